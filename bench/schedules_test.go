@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"testing"
@@ -14,26 +15,26 @@ import (
 var schedulesFlag = flag.Int("schedules", 0, "schedules of BenchmarkSchedules, each with a run a minute; 0 skips it")
 
 // BenchmarkSchedules measures what it costs that many schedules fire every minute. Before that, a client
-// starts as many of the same orchestrations within a minute. The difference is what the schedules cost.
+// starts as many of the same orchestrations at the same moments. The difference is what the schedules cost.
 func BenchmarkSchedules(b *testing.B) {
 	if *schedulesFlag == 0 {
 		b.Skip("-schedules is 0")
 	}
 	c, api := startCluster(b)
-	plain := coresInMinute(b, c, func() error {
-		_, err := startAll(b.Context(), api, empty, newValue(0), *schedulesFlag, 256, "plain")
-		return err
-	})
+	ways := []struct {
+		name   string
+		jitter time.Duration
+		plain  float64 // cores if a client starts the orchestrations
+	}{{name: "together"}, {name: "spread", jitter: time.Minute}}
+	for i, w := range ways {
+		ways[i].plain = coresInMinute(b, c, func() error { return startWithin(b.Context(), api, w.jitter, w.name) })
+	}
 	target, err := client.ScheduledStart(api, empty, newValue(0))
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(plain, "cores-started-by-client")
-	for _, w := range []struct {
-		name   string
-		jitter time.Duration
-	}{{"together", 0}, {"spread", time.Minute}} {
+	for _, w := range ways {
 		err := each(*schedulesFlag, 64, func(i int) error {
 			return api.Schedules().Replace(b.Context(), schedule.Spec{
 				Name: fmt.Sprintf("every-minute-%d", i), Every: schedule.Duration(time.Minute), Jitter: schedule.Duration(w.jitter), Target: target,
@@ -51,8 +52,22 @@ func BenchmarkSchedules(b *testing.B) {
 			b.Errorf("%d runs started in a minute, want about %d", runs, *schedulesFlag)
 		}
 		b.ReportMetric(cores, "cores-"+w.name)
-		b.ReportMetric(cores-plain, "cores-"+w.name+"-beyond-client")
+		b.ReportMetric(cores-w.plain, "cores-"+w.name+"-beyond-client")
 	}
+}
+
+// startWithin starts an orchestration for each schedule: an equal share in each second of the jitter.
+func startWithin(ctx context.Context, api *client.Client, jitter time.Duration, prefix string) error {
+	began, seconds := time.Now(), max(int(jitter/time.Second), 1)
+	for s := range seconds {
+		if err := wait(ctx, time.Duration(s)*time.Second-time.Since(began)); err != nil {
+			return err
+		}
+		if _, err := startAll(ctx, api, empty, newValue(0), *schedulesFlag/seconds, 256, fmt.Sprint(prefix, s)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // coresInMinute returns how many cores all nodes use on average in a minute that begins with a load.

@@ -80,7 +80,8 @@ func (c *Calendar) Next(after time.Time) time.Time {
 }
 
 // Delay returns how long after its scheduled time a run begins. It is the same each time, and so short that
-// the run begins before the next scheduled time.
+// the run begins before the next scheduled time. It has whole seconds: then the runs of many schedules share
+// their log entries.
 func (c *Calendar) Delay(at time.Time) time.Duration {
 	below := c.jitter
 	if below <= 0 {
@@ -90,7 +91,7 @@ func (c *Calendar) Delay(at time.Time) time.Duration {
 		below = min(below, next.Sub(at))
 	}
 	hash := xxhash.Sum64String(c.name + " " + strconv.FormatInt(at.Unix(), 10))
-	return time.Duration(hash % uint64(below)).Truncate(time.Millisecond) // as exact as the clock of an [Env]
+	return time.Duration(hash % uint64(below)).Truncate(time.Second)
 }
 
 // epoch is when intervals begin. No schedule has an earlier time.

@@ -194,7 +194,7 @@ func TestDelay(t *testing.T) {
 	for range 1000 {
 		next := a.Next(at)
 		d := a.Delay(at)
-		if d < 0 || d >= time.Duration(s.Jitter) || !at.Add(d).Before(next) {
+		if d < 0 || d >= time.Duration(s.Jitter) || d%time.Second != 0 || !at.Add(d).Before(next) {
 			t.Fatalf("delay %v at %v; the next time is %v", d, at, next)
 		}
 		if again.Delay(at) != d {
@@ -206,7 +206,7 @@ func TestDelay(t *testing.T) {
 		longest = max(longest, d)
 		at = next
 	}
-	if same > 10 || longest < 9*time.Minute {
+	if same > 30 || longest < 9*time.Minute {
 		t.Errorf("%d of 1000 delays are the same for two schedules; the longest is %v", same, longest)
 	}
 }
