@@ -21,9 +21,7 @@ func (st *step) join(r Run) {
 func (st *step) startWaiting() {
 	if q := st.Queued; q != nil && (len(st.Running) == 0 || st.atOnce()) && (!st.Paused || q.Cause == Triggered) {
 		st.Queued = nil
-		if why := st.start(q); why != "" {
-			st.skipRun(*q, why)
-		}
+		st.startOrSkip(*q)
 	}
 	for st.mayGoOn() && !st.doneEnough() {
 		st.startOldest()
@@ -46,12 +44,11 @@ func (st *step) startOldest() {
 		return
 	}
 	r := Run{Time: t, Cause: w.Cause}
-	if w.After, w.Left = t, max(w.Left-1, 1); calendar.upTo(t, w.To).IsZero() {
+	w.After, w.Left = t, max(w.Left-1, 1)
+	if calendar.upTo(t, w.To).IsZero() {
 		st.Backlog = st.Backlog[1:]
 	}
-	if why := st.start(&r); why != "" {
-		st.skipRun(r, why)
-	}
+	st.startOrSkip(r)
 }
 
 // mayGoOn reports whether a time of the backlog may start.

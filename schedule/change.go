@@ -98,7 +98,8 @@ func (st *step) change(c Command, a *Answer) {
 		}
 		r := Run{Time: st.Now.UTC().Truncate(time.Second), Cause: Triggered}
 		a.Error = st.overlap(&r)
-		if a.Waits = a.Error == "" && r.Status == history.Pending.String(); r.Status == history.Running.String() {
+		a.Waits = r.Status == history.Pending.String()
+		if r.Status == history.Running.String() {
 			a.Instance = r.Instance
 		}
 	case Backfill:
@@ -128,7 +129,8 @@ func (st *step) replace(spec *Spec) {
 			}
 		}
 	}
-	if changed.Until = times.Until; !times.Equal(changed) && len(st.Ran) > 0 {
+	changed.Until = times.Until // another end does not move any time
+	if !times.Equal(changed) && len(st.Ran) > 0 {
 		st.Ran, st.KnownFrom = nil, st.Now // the new times before now may be among the old ones
 	}
 	st.calendar, _ = st.Env.Calendar(&st.Spec) // it is valid
@@ -160,7 +162,7 @@ func (st *step) backfill(c Command, a *Answer) {
 		a.Error = fmt.Sprintf("there are more than %d times between %s and %s; choose a shorter range", countWaiting, c.From.Format(time.RFC3339), c.To.Format(time.RFC3339))
 		a.Times = 0
 	case len(st.Backlog)+len(waits) > maxStretches/2: // the other half is for missed times
-		a.Error, a.Times = "too many other times wait; try again when they have run", 0
+		a.Error, a.Times = tooManyWait+"; try again when they have run", 0
 	case !c.Count:
 		for _, w := range waits {
 			st.wait(w)

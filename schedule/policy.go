@@ -17,7 +17,7 @@ const (
 	Cancel Overlap = "cancel" // the one before is canceled, and the new one starts when it has ended
 )
 
-// ParseOverlap returns the policy with that name. An empty text is the default.
+// ParseOverlap returns the policy with that name. An empty text stays empty, which means [Skip].
 func ParseOverlap(text string) (Overlap, error) {
 	return parsePolicy("overlap", text, Skip, Queue, Allow, Cancel)
 }
@@ -33,7 +33,7 @@ const (
 	RunNone   Missed = "none"   // none runs
 )
 
-// ParseMissed returns the policy with that name. An empty text is the default.
+// ParseMissed returns the policy with that name. An empty text stays empty, which means [RunLatest].
 func ParseMissed(text string) (Missed, error) {
 	return parsePolicy("missed", text, RunLatest, RunAll, RunNone)
 }

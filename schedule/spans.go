@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -33,7 +34,7 @@ func (s spans) with(after, to time.Time) spans {
 		a, b = min(a, span[0]), max(b, span[1])
 	}
 	all = append(all, [2]int64{a, b})
-	slices.SortFunc(all, func(x, y [2]int64) int { return int(min(max(x[0]-y[0], -1), 1)) })
+	slices.SortFunc(all, func(x, y [2]int64) int { return cmp.Compare(x[0], y[0]) })
 	return all
 }
 

@@ -75,6 +75,9 @@ const (
 // Exists reports whether there is a schedule.
 func (s *State) Exists() bool { return !s.Created.IsZero() }
 
+// hadAllRuns reports whether the schedule has reached [Spec].Runs.
+func (s *State) hadAllRuns() bool { return s.Spec.Runs > 0 && s.Counted >= s.Spec.Runs }
+
 // clone returns a copy whose changes do not change s.
 func (s *State) clone() *State {
 	c := *s
@@ -110,6 +113,9 @@ func (s *State) claim(after, to time.Time) {
 		s.Ran = s.Ran[n-maxSpans:]
 	}
 }
+
+// unclaim lets a backfill run the time t.
+func (s *State) unclaim(t time.Time) { s.Ran = s.Ran.without(t.Add(-time.Second), t) }
 
 // skip records that times up to t do not run.
 func (s *State) skip(t time.Time, count int64, reason string) {

@@ -177,9 +177,7 @@ func (st *step) ended(o history.Outcome) {
 				return
 			}
 			r.Instance = ""
-			if why := st.start(&r); why != "" {
-				st.skipRun(r, why)
-			}
+			st.startOrSkip(r)
 			return
 		}
 		r.Ended, r.Status, r.Failure = st.Now, o.Status.String(), failure
@@ -305,7 +303,7 @@ func (st *step) skipTimes(c *Calendar, before, latest time.Time, reason string) 
 func (st *step) skipRun(r Run, reason string) {
 	st.skip(r.Time, 1, reason)
 	if r.counts() {
-		st.Ran = st.Ran.without(r.Time.Add(-time.Second), r.Time)
+		st.unclaim(r.Time)
 	}
 }
 
@@ -313,7 +311,7 @@ func (st *step) skipRun(r Run, reason string) {
 func (st *step) offer(r Run) {
 	switch {
 	case st.hadAllRuns(): // the schedule has no such time any more
-		st.Ran = st.Ran.without(r.Time.Add(-time.Second), r.Time)
+		st.unclaim(r.Time)
 	case st.missedWait(), st.doneEnough(), !st.atOnce() && st.onlyBackfills():
 		st.join(r)
 	default:
@@ -353,6 +351,13 @@ func (st *step) overlap(r *Run) (skipped string) {
 	queued := *r
 	st.Queued = &queued
 	return ""
+}
+
+// startOrSkip starts a run, or records why that is not possible.
+func (st *step) startOrSkip(r Run) {
+	if why := st.start(&r); why != "" {
+		st.skipRun(r, why)
+	}
 }
 
 // start starts a run. It returns why that is not possible.
@@ -423,9 +428,6 @@ func (st *step) atOnce() bool { return st.Spec.Overlap == Allow || st.Spec.Targe
 
 // doneEnough reports whether the step has done enough.
 func (st *step) doneEnough() bool { return st.launched >= maxStarts || st.bytes >= maxInputBytes }
-
-// hadAllRuns reports whether the schedule has had all its runs.
-func (st *step) hadAllRuns() bool { return st.Spec.Runs > 0 && st.Counted >= st.Spec.Runs }
 
 // arm asks for the next wake-up.
 func (st *step) arm() {

@@ -85,8 +85,7 @@ func (s *State) View(now time.Time) View {
 		v.Waiting++
 	}
 	calendar, err := NewCalendar(&s.Spec)
-	full := s.Spec.Runs > 0 && s.Counted >= s.Spec.Runs
-	if err == nil && !full {
+	if err == nil && !s.hadAllRuns() {
 		at := now
 		if at.Before(s.Decided) {
 			at = s.Decided
@@ -103,7 +102,7 @@ func (s *State) View(now time.Time) View {
 		v.Status, v.Reason = Paused, s.Reason
 	case err != nil:
 		v.Reason = err.Error()
-	case full:
+	case s.hadAllRuns():
 		v.Status, v.Reason = Ended, fmt.Sprintf("it has run %d times", s.Counted)
 	case len(v.Next) == 0:
 		v.Status, v.Reason = Ended, "it has no further time"
