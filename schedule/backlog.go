@@ -19,11 +19,11 @@ func (st *step) join(r Run) {
 
 // startWaiting starts what waits, as far as it may run now.
 func (st *step) startWaiting() {
-	if q := st.Queued; q != nil && (len(st.Running) == 0 || st.atOnce()) && (!st.Paused || q.Cause == Triggered) {
+	if q := st.Queued; q != nil && (len(st.Running) == 0 || st.mayOverlap()) && (!st.Paused || q.Cause == Triggered) {
 		st.Queued = nil
 		st.startOrSkip(*q)
 	}
-	for st.mayGoOn() && !st.doneEnough() {
+	for st.backlogMayStart() && !st.doneEnough() {
 		st.startOldest()
 	}
 }
@@ -51,18 +51,18 @@ func (st *step) startOldest() {
 	st.startOrSkip(r)
 }
 
-// mayGoOn reports whether a time of the backlog may start.
-func (st *step) mayGoOn() bool {
+// backlogMayStart reports whether a time of the backlog may start.
+func (st *step) backlogMayStart() bool {
 	switch {
 	case st.Paused || len(st.Backlog) == 0:
 		return false
-	case st.atOnce():
+	case st.mayOverlap():
 		return len(st.Running) < maxRunning
 	}
 	return len(st.Running) == 0 && st.Queued == nil
 }
 
-// onlyBackfills reports whether everything that runs belongs to a backfill.
+// onlyBackfills reports whether there are runs, and all of them belong to backfills.
 func (st *step) onlyBackfills() bool {
 	for _, r := range st.Running {
 		if r.Cause != Backfilled {

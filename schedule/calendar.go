@@ -29,7 +29,7 @@ type times interface {
 	next(after time.Time) time.Time
 }
 
-// NewCalendar returns the calendar of a schedule. It reads only when the schedule runs: Cron, Every, Zone,
+// NewCalendar returns the calendar of a schedule. It reads only the fields for times: Cron, Every, Zone,
 // Jitter, From and Until; and the name, on which [Calendar.Delay] depends.
 func NewCalendar(s *Spec) (*Calendar, error) {
 	zone, err := loadZone(s.Zone)

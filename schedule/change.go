@@ -10,7 +10,7 @@ import (
 // Change does what a client asks for. The answer is in the state, except to [Delete], after which the caller
 // must delete the state. name is that of the schedule. A repeated request changes nothing.
 func (s *State) Change(env Env, name string, c Command) Effects {
-	if _, done := s.Answer(c.Request); done || len(c.Request) > maxReason {
+	if _, done := s.Answer(c.Request); done || len(c.Request) > maxTextBytes {
 		return s.rearm(env)
 	}
 	a := Answer{Request: c.Request}
@@ -152,14 +152,14 @@ func (st *step) backfill(c Command, a *Answer) {
 	}
 	var waits []stretch
 	for _, gap := range gaps {
-		if n := st.calendar.count(gap[0], gap[1], countWaiting+1-a.Times); n > 0 {
+		if n := st.calendar.count(gap[0], gap[1], maxCountedWaits+1-a.Times); n > 0 {
 			waits = append(waits, stretch{After: gap[0], To: gap[1], Left: n, Cause: Backfilled})
 			a.Times += n
 		}
 	}
 	switch {
-	case a.Times > countWaiting:
-		a.Error = fmt.Sprintf("there are more than %d times between %s and %s; choose a shorter range", countWaiting, c.From.Format(time.RFC3339), c.To.Format(time.RFC3339))
+	case a.Times > maxCountedWaits:
+		a.Error = fmt.Sprintf("there are more than %d times between %s and %s; choose a shorter range", maxCountedWaits, c.From.Format(time.RFC3339), c.To.Format(time.RFC3339))
 		a.Times = 0
 	case len(st.Backlog)+len(waits) > maxStretches/2: // the other half is for missed times
 		a.Error, a.Times = tooManyWait+"; try again when they have run", 0

@@ -2,7 +2,7 @@ package schedule
 
 import "time"
 
-// last returns the last time after the first argument and up to the second one. Zero: there is none.
+// last returns the last time in (after, to]. Zero: there is none.
 func (c *Calendar) last(after, to time.Time) time.Time {
 	found := c.upTo(after, to)
 	if found.IsZero() {
@@ -11,8 +11,8 @@ func (c *Calendar) last(after, to time.Time) time.Time {
 	if next := c.upTo(found, to); next.IsZero() {
 		return found
 	}
-	// All times are whole seconds. The search is for the last second that a time follows: that is the last
-	// time. One follows low, and none follows high+1.
+	// All times are whole seconds. The search is for the last second that a time follows. One follows low,
+	// and none follows high+1.
 	low, high := found.Unix(), to.Unix()
 	for low < high {
 		middle := low + (high-low+1)/2
@@ -25,7 +25,7 @@ func (c *Calendar) last(after, to time.Time) time.Time {
 	return found
 }
 
-// upTo returns the first time after the first argument if it is not after the second one.
+// upTo returns the first time in (after, to]. Zero: there is none.
 func (c *Calendar) upTo(after, to time.Time) time.Time {
 	next := c.Next(after)
 	if next.After(to) {
@@ -34,7 +34,7 @@ func (c *Calendar) upTo(after, to time.Time) time.Time {
 	return next
 }
 
-// count counts the times after the first argument and up to the second one, up to a maximum.
+// count counts the times in (after, to], and stops when it has reached most.
 func (c *Calendar) count(after, to time.Time, most int64) int64 {
 	n := int64(0)
 	for n < most {

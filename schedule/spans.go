@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// spans are the stretches of time in which all scheduled times have run, or wait to run. They are in order,
+// spans are the periods in which all scheduled times have run, or wait to run. They are in order,
 // and do not touch. A span is the seconds after its first number, up to its second one. All scheduled times
 // are whole seconds.
 type spans [][2]int64
@@ -14,7 +14,7 @@ type spans [][2]int64
 // maxSpans is how many spans a schedule remembers. Each skipped time can make one more.
 const maxSpans = 64
 
-// with returns the spans with one more stretch.
+// with returns the spans with (after, to] added. It does not change s.
 func (s spans) with(after, to time.Time) spans {
 	a, b := after.Unix(), to.Unix()
 	if a >= b {
@@ -38,7 +38,7 @@ func (s spans) with(after, to time.Time) spans {
 	return all
 }
 
-// without returns the spans without a stretch.
+// without returns the spans with (after, to] removed. It does not change s.
 func (s spans) without(after, to time.Time) spans {
 	a, b := after.Unix(), to.Unix()
 	var all spans

@@ -61,15 +61,15 @@ type answered struct {
 
 // Bounds of the state.
 const (
-	maxRecent    = 10
-	maxSkipped   = 10
-	maxRunning   = 1000
-	maxStretches = 200
-	maxAnswers   = 1000
-	keepAnswers  = 10 * time.Minute
-	maxReason    = 300 // bytes of a text in the lists
-	countSkipped = 1000
-	countWaiting = 100_000
+	maxRecent       = 10
+	maxSkipped      = 10
+	maxRunning      = 1000
+	maxStretches    = 200
+	maxAnswers      = 1000
+	keepAnswers     = 10 * time.Minute
+	maxTextBytes    = 300     // of a reason, a failure or a request ID
+	maxCountedSkips = 1000    // more times that are skipped together count as this many
+	maxCountedWaits = 100_000 // the same for times that wait; also the largest backfill
 )
 
 // Exists reports whether there is a schedule.
@@ -100,12 +100,12 @@ func (s *State) Answer(request string) (Answer, bool) {
 	return Answer{}, false
 }
 
-// finish moves a run to those that have ended.
+// finish adds a run to those that have ended.
 func (s *State) finish(r Run) {
 	s.Recent = last(append(s.Recent, r), maxRecent)
 }
 
-// claim remembers that times run.
+// claim keeps backfills from running the times in (after, to].
 func (s *State) claim(after, to time.Time) {
 	s.Ran = s.Ran.with(after, to)
 	if n := len(s.Ran); n > maxSpans {
@@ -159,12 +159,12 @@ func (s *State) wait(w stretch) {
 
 func last[T any](all []T, most int) []T { return all[max(0, len(all)-most):] }
 
-// short shortens a text for the lists.
+// short cuts a text after maxTextBytes.
 func short(text string) string {
-	if len(text) <= maxReason {
+	if len(text) <= maxTextBytes {
 		return text
 	}
-	end := maxReason
+	end := maxTextBytes
 	for end > 0 && !utf8.RuneStart(text[end]) {
 		end--
 	}

@@ -44,15 +44,15 @@ type WakeUp struct {
 
 // A step is bounded. What is left continues in the next step, which follows at once.
 const (
-	maxStarts     = 100
-	maxInputBytes = 4 << 20
+	maxStarts    = 100
+	maxStepBytes = 4 << 20
 )
 
-// graceful is how late a time may be without being missed.
-const graceful = time.Minute
+// missedAfter is how late a time may be without being missed.
+const missedAfter = time.Minute
 
-// afterTrouble is when a step is tried again that has panicked.
-const afterTrouble = time.Minute
+// retryAfter is the pause after a step that panicked or had no calendar.
+const retryAfter = time.Minute
 
 // step is one operation on a schedule.
 type step struct {
@@ -60,8 +60,8 @@ type step struct {
 	Env
 	Effects
 	calendar *Calendar
-	launched int // how many inputs were made
-	bytes    int // of these
+	inputs   int // how many inputs were made
+	bytes    int // their total size
 }
 
 // do changes the schedule, and then decides what happens now. If one of the two panics, the schedule stays
@@ -90,7 +90,7 @@ func (s *State) do(env Env, change func(*step)) Effects {
 	}
 	st.State, st.Effects = s, done
 	s.Trouble = short(err.Error())
-	st.wakeAt(env.Now.Add(afterTrouble))
+	st.wakeAt(env.Now.Add(retryAfter))
 	return st.Effects
 }
 
@@ -143,7 +143,7 @@ func (s *State) Ended(env Env, o history.Outcome) Effects {
 	return s.do(env, func(st *step) { st.ended(o) })
 }
 
-// Refused is called when an effect was not possible: the run of a time. The time is skipped.
+// Refused is called when a [Start] or a [Signal] could not be sent. Its time is skipped.
 func (s *State) Refused(env Env, at time.Time, instance history.InstanceID, err error) Effects {
 	return s.do(env, func(st *step) {
 		of := func(r Run) bool { return r.Time.Equal(at) && r.Instance == instance }
@@ -156,7 +156,7 @@ func (s *State) Refused(env Env, at time.Time, instance history.InstanceID, err 
 				break
 			}
 		}
-		st.launched = maxStarts // others would be refused as well; the next step goes on
+		st.inputs = maxStarts // others would be refused as well; the next step goes on
 	})
 }
 
@@ -216,7 +216,7 @@ func (st *step) decide(d decision) {
 	}
 	before, missed := st.Decided, latest
 	if !d.paused {
-		missed = st.due(st.Now.Add(-graceful-1), false)
+		missed = st.due(st.Now.Add(-missedAfter-1), false)
 	}
 	st.Decided = latest
 	st.claim(before, latest)
@@ -224,7 +224,7 @@ func (st *step) decide(d decision) {
 		st.miss(before, missed, missed.Before(latest), d)
 		before = missed
 	}
-	if st.Spec.Missed != RunAll && (st.Spec.Overlap == "" || st.Spec.Overlap == Skip) && !st.atOnce() && len(st.Running) == 0 {
+	if st.Spec.Missed != RunAll && (st.Spec.Overlap == "" || st.Spec.Overlap == Skip) && !st.mayOverlap() && len(st.Running) == 0 {
 		// Several have come at once, and only one can run.
 		if previous := st.calendar.last(before, latest.Add(-1)); !previous.IsZero() {
 			st.skipTimes(st.calendar, before, previous, "it was late, and a later time runs")
@@ -236,10 +236,10 @@ func (st *step) decide(d decision) {
 	}
 }
 
-// due returns the last time after Decided whose jitter is over.
-func (st *step) due(now time.Time, early bool) time.Time {
+// due returns the last time after Decided that has come, and whose jitter is over or ignored.
+func (st *step) due(now time.Time, ignoreJitter bool) time.Time {
 	latest := st.calendar.last(st.Decided, now)
-	if !latest.IsZero() && !early && latest.Add(st.calendar.Delay(latest)).After(now) {
+	if !latest.IsZero() && !ignoreJitter && latest.Add(st.calendar.Delay(latest)).After(now) {
 		latest = st.calendar.last(st.Decided, latest.Add(-1)) // the jitter of one time ends before the next one
 	}
 	return latest
@@ -260,7 +260,7 @@ func (st *step) miss(before, latest time.Time, others bool, d decision) {
 	case len(st.Backlog) >= maxStretches:
 		st.skipTimes(st.calendar, before, latest, tooManyWait)
 	case st.Spec.Missed == RunAll:
-		st.wait(stretch{After: before, To: latest, Left: st.calendar.count(before, latest, countWaiting), Cause: WasMissed})
+		st.wait(stretch{After: before, To: latest, Left: st.calendar.count(before, latest, maxCountedWaits), Cause: WasMissed})
 	case others:
 		st.skipTimes(st.calendar, before, latest, why+", and a later time runs")
 	default:
@@ -294,7 +294,7 @@ func (st *step) skipTooLate(c *Calendar, before, latest time.Time) time.Time {
 // skipTimes skips the times after before, up to latest.
 func (st *step) skipTimes(c *Calendar, before, latest time.Time, reason string) {
 	if at := c.last(before, latest); !at.IsZero() {
-		st.skip(at, c.count(before, latest, countSkipped), reason)
+		st.skip(at, c.count(before, latest, maxCountedSkips), reason)
 		st.Ran = st.Ran.without(before, latest)
 	}
 }
@@ -312,7 +312,7 @@ func (st *step) offer(r Run) {
 	switch {
 	case st.hadAllRuns(): // the schedule has no such time any more
 		st.unclaim(r.Time)
-	case st.missedWait(), st.doneEnough(), !st.atOnce() && st.onlyBackfills():
+	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && st.onlyBackfills():
 		st.join(r)
 	default:
 		if why := st.overlap(&r); why != "" {
@@ -324,9 +324,9 @@ func (st *step) offer(r Run) {
 // overlap starts a run, or does with it what the overlap policy says. It returns why the run is skipped.
 func (st *step) overlap(r *Run) (skipped string) {
 	switch {
-	case st.atOnce() && len(st.Running) >= maxRunning:
+	case st.mayOverlap() && len(st.Running) >= maxRunning:
 		return fmt.Sprintf("%d runs have not ended, which is the maximum", maxRunning)
-	case st.atOnce(), len(st.Running) == 0:
+	case st.mayOverlap(), len(st.Running) == 0:
 		return st.start(r)
 	}
 	switch st.Spec.Overlap {
@@ -404,7 +404,7 @@ func (st *step) input(t time.Time) (input history.Payload, err error) {
 			err = fmt.Errorf("make the input: %v", v)
 		}
 	}()
-	st.launched++
+	st.inputs++
 	input, err = st.Spec.Target.InputAt(st.Spec.Name, t, st.calendar.Zone())
 	if len(input) > MaxInputBytes {
 		return nil, fmt.Errorf("its input has %d bytes; at most %d are allowed", len(input), MaxInputBytes)
@@ -413,7 +413,7 @@ func (st *step) input(t time.Time) (input history.Payload, err error) {
 	return input, err
 }
 
-// newID returns an ID that nobody can know before.
+// newID returns an instance ID for the run of a time. Its end is random, so nobody can take it in advance.
 func (st *step) newID(t time.Time) history.InstanceID {
 	const letters = "abcdefghijklmnopqrstuvwxyz0123456789"
 	var end [8]byte
@@ -423,17 +423,17 @@ func (st *step) newID(t time.Time) history.InstanceID {
 	return history.InstanceID(fmt.Sprintf("%s-%s-%s", st.Spec.Name, t.UTC().Format("20060102T150405Z"), end[:]))
 }
 
-// atOnce reports whether several runs may go on at the same time.
-func (st *step) atOnce() bool { return st.Spec.Overlap == Allow || st.Spec.Target.Entity != "" }
+// mayOverlap reports whether several runs may go on at the same time.
+func (st *step) mayOverlap() bool { return st.Spec.Overlap == Allow || st.Spec.Target.Entity != "" }
 
-// doneEnough reports whether the step has done enough.
-func (st *step) doneEnough() bool { return st.launched >= maxStarts || st.bytes >= maxInputBytes }
+// doneEnough reports whether the step has reached maxStarts or maxStepBytes.
+func (st *step) doneEnough() bool { return st.inputs >= maxStarts || st.bytes >= maxStepBytes }
 
 // arm asks for the next wake-up.
 func (st *step) arm() {
 	switch {
 	case st.Paused:
-	case st.mayGoOn():
+	case st.backlogMayStart():
 		st.wakeAt(st.Now)
 	case !st.hadAllRuns():
 		if next := st.calendar.Next(st.Decided); !next.IsZero() {
@@ -442,8 +442,8 @@ func (st *step) arm() {
 	}
 }
 
-// wakeAt asks for a wake-up, unless one comes before. Each answered one asks for the next, so there is
-// always one under way. One that should have come is replaced: then it is of no importance whether it comes.
+// wakeAt asks for a wake-up, unless one is due by then. An overdue wake-up is replaced, so the schedule
+// does not depend on its arrival.
 func (st *step) wakeAt(at time.Time) {
 	if st.WakeAt.After(st.Now) && !st.WakeAt.After(at) {
 		return

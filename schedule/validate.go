@@ -21,7 +21,7 @@ const (
 	MaxNameBytes        = history.MaxEntityIDBytes - len("@"+EntityName+"@")
 	MaxDescriptionBytes = 1 << 10
 	MaxTemplateBytes    = 16 << 10
-	MaxInputBytes       = 256 << 10 // of a fixed input
+	MaxInputBytes       = 256 << 10 // fixed, or made by a template
 )
 
 // ValidateName reports why a schedule cannot have that name.

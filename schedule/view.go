@@ -12,7 +12,7 @@ import (
 type View struct {
 	Spec    Spec      `json:"spec"`
 	Status  string    `json:"status"`           // [Active], [Paused] or [Ended]
-	Reason  string    `json:"reason,omitempty"` // why it is paused or has ended
+	Reason  string    `json:"reason,omitempty"` // why it is paused, has ended, or cannot run
 	Created time.Time `json:"created"`
 	Changed time.Time `json:"changed"` // when its spec was replaced, or it was paused or resumed
 	// Next are the next five times, without jitter. A paused schedule shows them too.
