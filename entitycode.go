@@ -178,9 +178,9 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, err error) 
 // goroutine may use it, and only until the function returns. It is not a context.Context.
 //
 // An operation reads and changes the state, sends signals and events, and starts and cancels
-// orchestrations. It must
-// not wait or do I/O, because other operations of the entity wait until it returns. For
-// that, start an orchestration with [Orchestrator.StartDetached]; [TellEnd] tells the entity when it has ended.
+// orchestrations. It must not wait or do I/O, because other operations of the entity wait
+// until it returns. For that, start an orchestration with [Orchestrator.StartDetached];
+// [TellEnd] tells the entity when it has ended.
 //
 // After a crash, the operation may run again on another node. The effects of only one run
 // are recorded.

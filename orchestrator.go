@@ -99,7 +99,7 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 	options.version = cmp.Or(options.version, d.version)
 	input, err := d.input(o.codec, f.what, in, options)
 	if err == nil {
-		if err = errors.Join(o.section.checkStart(), options.checkFollow()); err != nil {
+		if err = errors.Join(o.section.checkStart(), options.refuseTellEnd()); err != nil {
 			err = fmt.Errorf("start %s: %w", f.what, err)
 		}
 	}
@@ -139,7 +139,7 @@ func (d Orchestrator[In, Out]) StartDetached(from Sender, in In, opts ...ChildOp
 		return "", fmt.Errorf("start %s: a detached orchestration cannot be retried, because its outcome is not reported", what)
 	}
 	if _, ok := from.(*EntityContext); !ok {
-		if err := options.checkFollow(); err != nil {
+		if err := options.refuseTellEnd(); err != nil {
 			return "", fmt.Errorf("start %s: %w", what, err)
 		}
 	}
@@ -246,8 +246,8 @@ func TellEnd(operation string) ChildOption {
 	})
 }
 
-// checkFollow refuses [TellEnd] for starters that are not entities.
-func (s childOptions) checkFollow() error {
+// refuseTellEnd returns an error if [TellEnd] is set. It is for starters that are not entities.
+func (s childOptions) refuseTellEnd() error {
 	if s.tellEnd != "" {
 		return errors.New("TellEnd is only for StartDetached in an operation of an entity; an orchestration waits for the end with Start or Call")
 	}

@@ -71,10 +71,10 @@ func (n *Node) declareSchedule(ctx context.Context, spec schedule.Spec) error {
 
 // replaceCommand returns the command that replaces a schedule.
 func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
-	words := []string{"reprise schedule create", quoted(s.Name), "--replace"}
+	words := []string{"reprise schedule create", shellWord(s.Name), "--replace"}
 	add := func(flag, value string) {
 		if value != "" {
-			words = append(words, "--"+flag, quoted(value))
+			words = append(words, "--"+flag, shellWord(value))
 		}
 	}
 	duration := func(flag string, d schedule.Duration) {
@@ -115,8 +115,8 @@ func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
 	return strings.Join(words, " ")
 }
 
-// quoted returns a word for a shell.
-func quoted(word string) string {
+// shellWord quotes a word if a shell needs that.
+func shellWord(word string) string {
 	if word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@") == "" {
 		return word
 	}

@@ -50,9 +50,9 @@ func (ls *layouts) haveLists() bool {
 	return l != nil && l.FormatLevel >= layout.ManagementLevel
 }
 
-// letFollow reports whether all nodes know entities that follow orchestrations; see
+// mayFollow reports whether all nodes know entities that follow orchestrations; see
 // [leader.EntityRequest.MayFollow].
-func (ls *layouts) letFollow() bool {
+func (ls *layouts) mayFollow() bool {
 	l := ls.current()
 	return l != nil && l.FormatLevel >= layout.ScheduleLevel
 }

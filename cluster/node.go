@@ -316,7 +316,7 @@ func (n *Node) reconcile(ctx context.Context, g uint32, group *raftlog.Group) {
 func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
 	cfg := leader.Config{
 		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
-		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, Follows: n.layouts.letFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(), Meter: n.metrics.meter(partition),
+		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(), Meter: n.metrics.meter(partition),
 		Space: func() leader.Space { return n.space.of(log.Group()) },
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,

@@ -65,7 +65,7 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 		return schedule.Answer{}, fmt.Errorf("encode the command: %w", err)
 	}
 	signal := leader.SignalRequest{
-		Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, Operation: schedules.ChangeOperation(), Input: input, Identity: who,
+		Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, Operation: schedules.ChangeOperation, Input: input, Identity: who,
 	}
 	if err := n.Signal(ctx, signal); err != nil {
 		return schedule.Answer{}, err

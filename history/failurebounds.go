@@ -65,7 +65,7 @@ func FailureIn(body Body) *Failure {
 // failureRoom is how many bytes are left within the bounds.
 type failureRoom struct {
 	text, data int
-	noStacks   bool // there is none for stacks
+	noStacks   bool // stacks are left out
 }
 
 // take returns a copy of as much of a failure as there is room for.
@@ -76,7 +76,8 @@ func (r *failureRoom) take(f *Failure, depth int) *Failure {
 		kept.Code = "" // a shortened code would be a different code
 	}
 	kept.Type, kept.Message = r.brief(f.Type), r.brief(f.Message)
-	if kept.Stack = ""; !r.noStacks {
+	kept.Stack = ""
+	if !r.noStacks {
 		kept.Stack = r.brief(f.Stack)
 	}
 	kept.Data, kept.Extra = r.whole(f.Data), r.whole(f.Extra)

@@ -24,7 +24,7 @@ func Validate(r *Record, ep history.Episode) error {
 		if err := validateDecision(e.Body); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnsupported, err)
 		}
-		if r.Entity == nil && isOfEntities(e.Body) {
+		if r.Entity == nil && onlyForEntities(e.Body) {
 			return fmt.Errorf("%w: an orchestration decides what only entities may: %s", ErrUnsupported, history.Describe(e))
 		}
 		if e.Body.Kind() == history.KindExecutionCompleted && i != len(ep.Decided)-1 {
@@ -34,9 +34,9 @@ func Validate(r *Record, ep history.Episode) error {
 	return nil
 }
 
-// isOfEntities reports whether only an entity may decide this: to start an orchestration that tells it
+// onlyForEntities reports whether only an entity may decide this: to start an orchestration that tells it
 // its end, or to cancel any orchestration.
-func isOfEntities(body history.Body) bool {
+func onlyForEntities(body history.Body) bool {
 	switch b := body.(type) {
 	case *history.SubOrchestrationInstanceCreated:
 		return b.TellEnd != ""

@@ -11,19 +11,19 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// ScheduleSpec reads what a schedule is.
+// ScheduleSpec reads the settings of a schedule.
 func ScheduleSpec(m *reprisev1.ScheduleSpec) schedule.Spec {
 	to := m.GetTarget()
 	return schedule.Spec{
 		Name: m.GetName(), Description: m.GetDescription(), Tags: m.GetTags(),
-		Cron: m.GetCron(), Every: lasting(m.GetEvery()), Zone: m.GetZone(), Jitter: lasting(m.GetJitter()),
+		Cron: m.GetCron(), Every: scheduleDuration(m.GetEvery()), Zone: m.GetZone(), Jitter: scheduleDuration(m.GetJitter()),
 		From: Time(m.GetFrom()), Until: Time(m.GetUntil()), Runs: m.GetRuns(),
 		Target: schedule.Target{
 			Orchestration: to.GetOrchestration(), Version: to.GetVersion(),
 			Entity: history.InstanceID(to.GetEntity()), Operation: to.GetOperation(),
 			Input: Payload(to.GetInput()), Template: to.GetTemplate(),
 		},
-		Overlap: schedule.Overlap(m.GetOverlap()), Missed: schedule.Missed(m.GetMissed()), TooLate: lasting(m.GetTooLate()),
+		Overlap: schedule.Overlap(m.GetOverlap()), Missed: schedule.Missed(m.GetMissed()), TooLate: scheduleDuration(m.GetTooLate()),
 	}
 }
 
@@ -31,25 +31,30 @@ func ScheduleSpec(m *reprisev1.ScheduleSpec) schedule.Spec {
 func FromScheduleSpec(s schedule.Spec) *reprisev1.ScheduleSpec {
 	return &reprisev1.ScheduleSpec{
 		Name: s.Name, Description: s.Description, Tags: s.Tags,
-		Cron: s.Cron, Every: fromLasting(s.Every), Zone: s.Zone, Jitter: fromLasting(s.Jitter),
+		Cron: s.Cron, Every: fromScheduleDuration(s.Every), Zone: s.Zone, Jitter: fromScheduleDuration(s.Jitter),
 		From: FromTime(s.From), Until: FromTime(s.Until), Runs: s.Runs,
 		Target: &reprisev1.ScheduleTarget{
 			Orchestration: s.Target.Orchestration, Version: s.Target.Version,
 			Entity: string(s.Target.Entity), Operation: s.Target.Operation,
 			Input: FromPayload(s.Target.Input), Template: s.Target.Template,
 		},
-		Overlap: string(s.Overlap), Missed: string(s.Missed), TooLate: fromLasting(s.TooLate),
+		Overlap: string(s.Overlap), Missed: string(s.Missed), TooLate: fromScheduleDuration(s.TooLate),
 	}
 }
 
-func lasting(m *durationpb.Duration) schedule.Duration     { return schedule.Duration(duration(m)) }
-func fromLasting(d schedule.Duration) *durationpb.Duration { return fromDuration(time.Duration(d)) }
+func scheduleDuration(m *durationpb.Duration) schedule.Duration {
+	return schedule.Duration(duration(m))
+}
+
+func fromScheduleDuration(d schedule.Duration) *durationpb.Duration {
+	return fromDuration(time.Duration(d))
+}
 
 // Schedule reads a schedule with its runs.
 func Schedule(m *reprisev1.Schedule) schedule.View {
 	v := schedule.View{
 		Spec: ScheduleSpec(m.GetSpec()), Status: m.GetStatus(), Reason: m.GetReason(), Created: Time(m.GetCreated()), Changed: Time(m.GetChanged()),
-		Next: []time.Time{}, Running: runs(m.GetRunning()), Recent: runs(m.GetRecent()), Skipped: []schedule.SkippedTime{}, // not null in JSON
+		Next: []time.Time{}, Running: scheduledRuns(m.GetRunning()), Recent: scheduledRuns(m.GetRecent()), Skipped: []schedule.SkippedTime{}, // not null in JSON
 		Waiting: m.GetWaiting(), Started: m.GetStarted(), Failed: m.GetFailed(), SkippedCount: m.GetSkippedCount(),
 	}
 	for _, t := range m.GetNext() {
@@ -65,7 +70,7 @@ func Schedule(m *reprisev1.Schedule) schedule.View {
 func FromSchedule(v schedule.View) *reprisev1.Schedule {
 	m := &reprisev1.Schedule{
 		Spec: FromScheduleSpec(v.Spec), Status: v.Status, Reason: v.Reason, Created: FromTime(v.Created), Changed: FromTime(v.Changed),
-		Running: fromRuns(v.Running), Recent: fromRuns(v.Recent),
+		Running: fromScheduledRuns(v.Running), Recent: fromScheduledRuns(v.Recent),
 		Waiting: v.Waiting, Started: v.Started, Failed: v.Failed, SkippedCount: v.SkippedCount,
 	}
 	for _, t := range v.Next {
@@ -77,7 +82,7 @@ func FromSchedule(v schedule.View) *reprisev1.Schedule {
 	return m
 }
 
-func runs(all []*reprisev1.ScheduledRun) []schedule.Run {
+func scheduledRuns(all []*reprisev1.ScheduledRun) []schedule.Run {
 	out := []schedule.Run{}
 	for _, r := range all {
 		out = append(out, schedule.Run{
@@ -88,7 +93,7 @@ func runs(all []*reprisev1.ScheduledRun) []schedule.Run {
 	return out
 }
 
-func fromRuns(all []schedule.Run) (out []*reprisev1.ScheduledRun) {
+func fromScheduledRuns(all []schedule.Run) (out []*reprisev1.ScheduledRun) {
 	for _, r := range all {
 		out = append(out, &reprisev1.ScheduledRun{
 			Time: FromTime(r.Time), InstanceId: string(r.Instance), Cause: r.Cause,

@@ -1,4 +1,4 @@
-// Package schedules runs each schedule as an entity, which package schedule decides for.
+// Package schedules runs each schedule as an entity. Package schedule makes the decisions.
 //
 // The schedule nightly is the entity @reprise.schedule@nightly of its task hub. A signal to itself wakes it
 // when its next time has come, and another signal tells it how an orchestration has ended that it has started.

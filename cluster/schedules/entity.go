@@ -7,20 +7,23 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
+// ChangeOperation is the operation by which clients change a schedule. Its input is a [schedule.Command].
+const ChangeOperation = "change"
+
 var (
 	entity = reprise.NewEntity[schedule.State](schedule.EntityName)
 	wake   = reprise.NewOperation[schedule.WakeUp, reprise.None](entity, "wake")
 	ended  = reprise.NewOperation[reprise.Outcome, reprise.None](entity, "ended")
-	change = reprise.NewOperation[schedule.Command, reprise.None](entity, "change")
+	change = reprise.NewOperation[schedule.Command, reprise.None](entity, ChangeOperation)
 )
 
 // Registry returns a registry with the code of schedules.
 func Registry() *reprise.Registry {
 	r := reprise.NewRegistry()
 	known := &calendars{}
-	run := func(e *reprise.EntityContext, s *schedule.State, change func(schedule.Env) schedule.Effects) (reprise.None, error) {
+	run := func(e *reprise.EntityContext, s *schedule.State, step func(schedule.Env) schedule.Effects) (reprise.None, error) {
 		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), Calendar: known.of}
-		carryOut(e, s, env, change(env))
+		carryOut(e, s, env, step(env))
 		if !s.Exists() { // it was deleted, and something still came
 			e.Delete()
 		}
@@ -74,6 +77,3 @@ func carryOut(e *reprise.EntityContext, s *schedule.State, env schedule.Env, eff
 		}
 	}
 }
-
-// ChangeOperation is the operation by which clients change a schedule. Its input is a [schedule.Command].
-func ChangeOperation() string { return change.Name() }

@@ -27,8 +27,8 @@ type scheduleService struct {
 	backend ScheduleBackend
 }
 
-// maxSchedules is the largest page of a list.
-const maxSchedules = 100
+// maxSchedulesPerPage is the largest page of a list.
+const maxSchedulesPerPage = 100
 
 // change sends a command to a schedule.
 func (s *scheduleService) change(ctx context.Context, name string, c schedule.Command) (schedule.Answer, error) {
@@ -81,8 +81,8 @@ func (s *scheduleService) ListSchedules(ctx context.Context, m *reprisev1.ListSc
 		return nil, err
 	}
 	limit := int(m.GetLimit())
-	if limit <= 0 || limit > maxSchedules {
-		limit = maxSchedules
+	if limit <= 0 || limit > maxSchedulesPerPage {
+		limit = maxSchedulesPerPage
 	}
 	all, cursor, err := s.backend.Schedules(ctx, hub, m.GetCursor(), limit)
 	if err != nil {

@@ -130,8 +130,8 @@ the run before still runs, --overlap of the schedule says what happens.`,
 	return cmd
 }
 
-// confirmedTimes is how many times a backfill runs without --yes.
-const confirmedTimes = 100
+// maxUnconfirmedTimes is how many times a backfill runs without --yes.
+const maxUnconfirmedTimes = 100
 
 func (p *program) scheduleBackfillCommand() *cobra.Command {
 	var t target
@@ -190,8 +190,8 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 			return err
 		}
 		p.note("%s from %s to %s", timesText(times), momentIn(from, zone), momentIn(to, zone))
-		if times > confirmedTimes && !yes && !dryRun {
-			return usage("these are more than %d; repeat the command with --yes to run them all", confirmedTimes)
+		if times > maxUnconfirmedTimes && !yes && !dryRun {
+			return usage("these are more than %d; repeat the command with --yes to run them all", maxUnconfirmedTimes)
 		}
 		if times > 0 && !dryRun {
 			times, err = c.Schedules().Backfill(ctx, name, from, to, options...)

@@ -43,8 +43,8 @@ func newBase(cfg Config) *base {
 	if cfg.Lists == nil {
 		cfg.Lists = func() bool { return true }
 	}
-	if cfg.Follows == nil {
-		cfg.Follows = func() bool { return true }
+	if cfg.MayFollow == nil {
+		cfg.MayFollow = func() bool { return true }
 	}
 	if cfg.Hub == nil {
 		cfg.Hub = func(history.TaskHub) history.HubSettings { return history.HubSettings{} }

@@ -35,9 +35,9 @@ type Config struct {
 	// Lists reports whether instances are listed. It is false as long as the cluster has nodes that do
 	// not know lists, and never becomes false again. Nil: they are.
 	Lists func() bool
-	// Follows reports whether entities may follow the orchestrations that they start; see
+	// MayFollow reports whether entities may follow the orchestrations that they start; see
 	// [EntityRequest.MayFollow]. Nil: they may.
-	Follows func() bool
+	MayFollow func() bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything
 	// stays.
 	Hub func(history.TaskHub) history.HubSettings
