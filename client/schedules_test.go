@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// scheduleNode has two schedules, on two pages, and accepts one command of each kind.
+// scheduleNode has two schedules, on two pages.
 type scheduleNode struct {
 	reprisev1.UnimplementedScheduleServiceServer
 	created []*reprisev1.ScheduleSpec

@@ -129,15 +129,16 @@ func TestChangeSchedule(t *testing.T) {
 		if a := change(past, nil); a.Times != 4 {
 			t.Errorf("%d times would run", a.Times)
 		}
-		for past.Count = false; ; past.Again = true { // the second time also those that have run
-			if a := change(past, nil); past.Again && a.Times != 7 || !past.Again && a.Times != 4 {
-				t.Errorf("%d times run", a.Times)
-			}
-			time.Sleep(time.Minute) // until all have ended
-			if past.Again {
-				break
-			}
+		past.Count = false
+		if a := change(past, nil); a.Times != 4 {
+			t.Errorf("%d times run", a.Times)
 		}
+		time.Sleep(time.Minute) // until all have ended
+		past.Again = true
+		if a := change(past, nil); a.Times != 7 {
+			t.Errorf("%d times run again", a.Times)
+		}
+		time.Sleep(time.Minute) // until all have ended
 		if v, err := n.Schedule(w.within(time.Minute), "default", "tens"); err != nil || v.Started != 1+3+4+7 || len(v.Recent) != 10 || len(v.Next) != 5 || v.Waiting+v.Failed+v.SkippedCount != 0 {
 			t.Errorf("%+v, %v", v, err)
 		}

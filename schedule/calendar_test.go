@@ -104,9 +104,6 @@ func TestSharedCalendar(t *testing.T) {
 			for range 100 {
 				at := time.Date(2026, month, 1, 12, 0, 0, 0, time.UTC)
 				last := time.Date(2026, month+1, 0, 2, 0, 0, 0, c.Zone())
-				if month == time.March { // the last day is after the change, the 31st
-					last = time.Date(2026, 3, 31, 2, 0, 0, 0, c.Zone())
-				}
 				if got := c.Next(at); !got.Equal(last) {
 					t.Errorf("after %v comes %v, want %v", at, got, last)
 					return

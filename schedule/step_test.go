@@ -115,20 +115,17 @@ func TestOverlap(t *testing.T) {
 		before, after, then, skipped string
 	}{
 		{Skip, "12:10", "12:10", "12:10 12:50", "12:20 12:30 12:40"},
-		{Queue, "12:10", "12:10 12:20", "12:10 12:20", "12:30 12:40 12:50"},
+		{Queue, "12:10", "12:10 12:20", "12:10 12:20", "12:30 12:40"}, // 12:50 waits
 		{Allow, "12:10 12:20 12:30 12:40", "12:10 12:20 12:30 12:40", "12:10 12:20 12:30 12:40 12:50", ""},
 		{Cancel, "12:10", "12:10 12:40", "12:10 12:40", "12:20 12:30"},
 	} {
 		t.Run(string(c.overlap), func(t *testing.T) {
 			b := newBoard(t, func(s *Spec) { s.Overlap = c.overlap })
 			b.until("12:45")
-			b.want(c.before, strings.TrimSuffix(c.skipped, " 12:50"))
+			b.want(c.before, c.skipped)
 			b.end(completed)
-			b.want(c.after, strings.TrimSuffix(c.skipped, " 12:50"))
+			b.want(c.after, c.skipped)
 			b.until("12:55")
-			if c.overlap == Queue { // 12:50 waits now
-				c.skipped = strings.TrimSuffix(c.skipped, " 12:50")
-			}
 			b.want(c.then, c.skipped)
 			if (c.overlap == Cancel) != (len(b.ends) > 0) {
 				t.Errorf("canceled: %v", b.ends)

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"fmt"
 	"reflect"
 	"testing"
 	"time"
@@ -11,34 +12,35 @@ import (
 // Every field of a schedule arrives, also those that somebody adds later.
 func TestSchedule(t *testing.T) {
 	var want schedule.View
-	fill(t, reflect.ValueOf(&want).Elem())
+	fill(t, reflect.ValueOf(&want).Elem(), new(int64))
 	if got := Schedule(FromSchedule(want)); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}
 }
 
-// fill sets everything in a value.
-func fill(t *testing.T, v reflect.Value) {
+// fill sets everything in a value. It counts in serial, so that exchanged fields differ.
+func fill(t *testing.T, v reflect.Value, serial *int64) {
+	*serial++
 	if v.Type() == reflect.TypeFor[time.Time]() {
-		v.Set(reflect.ValueOf(time.Unix(7, 8).UTC()))
+		v.Set(reflect.ValueOf(time.Unix(*serial, 8).UTC()))
 		return
 	}
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(t, v.Field(i))
+			fill(t, v.Field(i), serial)
 		}
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(t, v.Index(0))
+		fill(t, v.Index(0), serial)
 	case reflect.Map:
 		v.Set(reflect.ValueOf(map[string]string{"a": "b"}))
 	case reflect.String:
-		v.SetString("text")
+		v.SetString(fmt.Sprint("text ", *serial))
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Int64:
-		v.SetInt(int64(time.Second))
+		v.SetInt(*serial)
 	case reflect.Uint8:
 		v.SetUint('1')
 	default:

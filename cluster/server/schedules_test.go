@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/schedule"
 )
 
-// noSchedules knows no schedule.
+// noSchedules answers every call with nothing, and without an error.
 type noSchedules struct{}
 
 func (noSchedules) Schedule(context.Context, history.TaskHub, string) (schedule.View, error) {
@@ -59,7 +59,7 @@ func TestChangeSchedule(t *testing.T) {
 		t.Errorf("backfill: %v, %v; the node got %+v", m, err, b)
 	}
 
-	// The entity finds its answer by the ID of the request, so there is always one.
+	// The node finds the answer by the ID of the request, so there is always one.
 	if _, err := service.TriggerSchedule(t.Context(), &reprisev1.TriggerScheduleRequest{Name: "nightly"}); err != nil || b.who.ID == "" {
 		t.Errorf("without a request ID: %v; the node got %+v", err, b)
 	}
