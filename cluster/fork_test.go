@@ -139,3 +139,40 @@ func TestForkRepeatedAfterPurge(t *testing.T) {
 		}
 	})
 }
+
+// A fork starts the children again that the original waited for, under IDs that are not in its history.
+// A recursive purge finds them, and leaves those of the original.
+func TestPurgeFork(t *testing.T) {
+	bubble(t, func(t *testing.T, c *testCluster) {
+		c.bind = bindHouse
+		a := c.start("a", 1)
+		c.ready()
+		ref := func(id history.InstanceID) leader.InstanceRef { return leader.InstanceRef{Hub: "default", ID: id} }
+		wait := func(id history.InstanceID) {
+			if _, err := a.Wait(c.within(3*time.Hour), leader.WaitRequest{Instance: ref(id), Ended: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := a.StartInstance(c.within(time.Minute), startOf("house", "original", nil)); err != nil {
+			t.Fatal(err)
+		}
+		wait("original")
+		for _, req := range []ForkRequest{
+			{Instance: ref("original"), Event: 6, As: "fork", Execution: "f"}, // it waits for the first of four children
+			{Instance: ref("fork"), Event: 12, As: "second", Execution: "s"},  // for the second one
+		} {
+			if _, err := a.Fork(c.within(time.Minute), req); err != nil {
+				t.Fatal(err)
+			}
+			wait(req.As)
+		}
+		for _, tree := range []struct {
+			id   history.InstanceID
+			size int64
+		}{{"second", 4}, {"fork", 5}, {"original", 5}} {
+			if purged, err := a.Purge(c.within(time.Minute), leader.PurgeRequest{Instance: ref(tree.id)}, true); err != nil || purged != tree.size {
+				t.Errorf("%s: %d purged, want %d: %v", tree.id, purged, tree.size, err)
+			}
+		}
+	})
+}

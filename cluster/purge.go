@@ -28,7 +28,8 @@ func (n *Node) Purge(ctx context.Context, req leader.PurgeRequest, children bool
 	if !children || req.Instance.ID.IsEntity() {
 		return purge(ctx, req)
 	}
-	t := treePurge{children: n.purgesOfChildren, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
+	finder := childFinder{node: n}
+	t := treePurge{children: finder.purgesOfChildren, purge: purge, helpers: make(chan struct{}, purgedAtOnce-1)}
 	return t.run(ctx, req)
 }
 
@@ -96,22 +97,60 @@ func (t *treePurge) purgeChild(ctx context.Context, req leader.PurgeRequest, fai
 	return 0
 }
 
+// childFinder finds the children in one tree.
+type childFinder struct {
+	node *Node
+	// copying says that the root is a fork, and that the events read so far are copies. copied has their
+	// decisions that start children. Only the root can be a fork, and only one goroutine reads its history.
+	copying bool
+	copied  []int32
+}
+
 // purgesOfChildren returns requests for the children of an ended instance. It finds them in the history.
-func (n *Node) purgesOfChildren(ctx context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error) {
-	in, err := n.Status(ctx, leader.StatusRequest{Instance: of.Instance, Run: of.Run})
+func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error) {
+	in, err := f.node.Status(ctx, leader.StatusRequest{Instance: of.Instance, Run: of.Run})
 	if err != nil || !in.Status.Ended() || !of.IsChild(in.Parent) {
 		return nil, 0, unlessGone(err)
 	}
-	page, err := n.History(ctx, leader.HistoryRequest{Instance: of.Instance, Run: of.Run, FromEpisode: from})
+	page, err := f.node.History(ctx, leader.HistoryRequest{Instance: of.Instance, Run: of.Run, FromEpisode: from})
 	if err != nil {
 		return nil, 0, unlessGone(err)
 	}
+	root := of.Parent == ""
 	for _, e := range page.Events {
-		if child, ok := e.Body.(*history.SubOrchestrationInstanceCreated); ok && !child.Detached {
-			some = append(some, purgeOfChild(of, e.ID, child.Instance))
+		switch b := e.Body.(type) {
+		case *history.ExecutionStarted:
+			if root {
+				f.copying = b.ForkOf != ""
+			}
+		case *history.ExecutionRewound:
+			if root && b.Fork == of.Instance.ID {
+				some = append(some, f.startedAgain(of, b.Execution)...)
+			}
+		case *history.SubOrchestrationInstanceCreated:
+			switch {
+			case b.Detached:
+			case root && f.copying:
+				f.copied = append(f.copied, e.ID)
+			default:
+				some = append(some, purgeOfChild(of, e.ID, b.Instance))
+			}
 		}
 	}
+	if root && page.NextEpisode == 0 { // a fork may have been terminated before its first step
+		some = append(some, f.startedAgain(of, in.Execution)...)
+	}
 	return some, page.NextEpisode, nil
+}
+
+// startedAgain returns requests for the children that a fork may have started when it began. Its history
+// has only the IDs of the original's children.
+func (f *childFinder) startedAgain(fork leader.PurgeRequest, first history.ExecutionID) (all []leader.PurgeRequest) {
+	for _, taskID := range f.copied {
+		all = append(all, purgeOfChild(fork, taskID, history.ChildInstance(first, taskID)))
+	}
+	f.copying, f.copied = false, nil
+	return all
 }
 
 // unlessGone returns an error, or nil if it says that the instance was purged meanwhile.
