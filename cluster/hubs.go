@@ -107,6 +107,9 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 	if name == jobs.Hub {
 		return fmt.Errorf("%w: the task hub %q belongs to the cluster", leader.ErrInvalid, name)
 	}
+	if settings == nil && len(fields) > 0 {
+		return fmt.Errorf("%w: the request names fields, but has no settings; send empty settings to clear these fields", leader.ErrInvalid)
+	}
 	if settings != nil {
 		if err := settings.Check(); err != nil {
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)

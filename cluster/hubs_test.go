@@ -111,6 +111,10 @@ func TestHubSettingsTogether(t *testing.T) {
 		if err := a.SetTaskHub(t.Context(), "x", &history.HubSettings{}, "color"); !errors.Is(err, leader.ErrInvalid) {
 			t.Errorf("an unknown setting: %v", err)
 		}
+		// This must not drop the other settings: the retention of all other task hubs may be shorter.
+		if err := a.SetTaskHub(t.Context(), "hub-1", nil, history.HubOpenInstances); !errors.Is(err, leader.ErrInvalid) {
+			t.Errorf("a field without settings: %v", err)
+		}
 	})
 }
 

@@ -36,6 +36,9 @@ func (l *Layout) Hub(name history.TaskHub) history.HubSettings {
 // WithHub returns the layout with new settings for a task hub; nil: those of all others. If fields are
 // given, only these change. The empty name stands for all task hubs without settings of their own.
 func (l *Layout) WithHub(name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) (*Layout, error) {
+	if l.Hubs[name].Deleted && (settings == nil || !settings.Deleted) {
+		return nil, ErrHubDeleted
+	}
 	if settings != nil && len(fields) > 0 {
 		changed, err := l.Hub(name).With(*settings, fields...)
 		if err != nil {
@@ -45,9 +48,6 @@ func (l *Layout) WithHub(name history.TaskHub, settings *history.HubSettings, fi
 	}
 	if _, own := l.Hubs[name]; !own && name != "" && settings != nil && len(l.Hubs) >= MaxHubs {
 		return nil, fmt.Errorf("%w: %d have", ErrTooManyHubs, len(l.Hubs))
-	}
-	if l.Hubs[name].Deleted && (settings == nil || !settings.Deleted) {
-		return nil, ErrHubDeleted
 	}
 	return l.with(func(next *Layout) {
 		if name == "" {
