@@ -39,9 +39,9 @@ const (
 )
 
 // ChangeSchedule changes a schedule, or creates one. who must have an ID. A repeated request changes nothing
-// more, and gets the same answer for ten minutes. Errors: [leader.ErrNotFound], [leader.ErrInvalid] with the
-// reason, [leader.ErrExists] if [schedule.Create] finds a schedule, [ErrNotTriggered], [ErrNeedsUpgrade], and
-// those of [Node.Signal].
+// more, and gets the same answer for ten minutes, unless the schedule was deleted meanwhile.
+// Errors: [leader.ErrNotFound], [leader.ErrInvalid] with the reason, [leader.ErrExists] if [schedule.Create]
+// finds a schedule, [ErrNotTriggered], [ErrNeedsUpgrade], and those of [Node.Signal].
 func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error) {
 	c.Request = who.ID
 	err := n.layouts.needsLevel(layout.ScheduleLevel, "a schedule")
@@ -102,10 +102,12 @@ func (n *Node) awaitAnswer(ctx context.Context, entity leader.InstanceRef, befor
 		switch {
 		case e.Exists && err != nil:
 			return schedule.Answer{}, err
-		case gone && c.Action == schedule.Delete:
+		case (gone || e.Backlog == 0) && c.Action == schedule.Delete:
 			return schedule.Answer{Request: c.Request}, nil
 		case gone && c.Action != schedule.Create && c.Action != schedule.Replace:
 			return schedule.Answer{}, errNoSchedule
+		case e.Backlog == 0: // the command has run, and its answer is gone
+			return schedule.Answer{}, leader.ErrRequestExpired
 		}
 		select {
 		case <-time.After(pause):

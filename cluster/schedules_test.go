@@ -196,3 +196,30 @@ func TestDeclaredSchedules(t *testing.T) {
 		}
 	})
 }
+
+// A deleted schedule takes its answers with it. A repeated request must not wait for one.
+func TestRepeatAfterScheduleWasDeleted(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		n := w.start("a", 1)
+		w.ready()
+		spec := &schedule.Spec{Name: "n", Cron: "@yearly", Target: schedule.Target{Orchestration: "on-time"}}
+		sent := time.Now()
+		for i, c := range []struct {
+			action  schedule.Action
+			request string
+			want    error
+		}{
+			{schedule.Create, "1", nil},
+			{schedule.Delete, "2", nil},
+			{schedule.Create, "1", leader.ErrRequestExpired},
+			{schedule.Create, "3", nil},
+			{schedule.Delete, "2", nil},
+			{schedule.Pause, "4", nil}, // the new schedule is still there
+		} {
+			_, err := n.ChangeSchedule(w.within(time.Minute), "default", "n", schedule.Command{Action: c.action, Spec: spec}, leader.RequestIdentity{ID: c.request, Sent: sent})
+			if !errors.Is(err, c.want) {
+				t.Errorf("call %d, %s: %v, want %v", i, c.action, err, c.want)
+			}
+		}
+	})
+}
