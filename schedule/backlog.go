@@ -1,6 +1,10 @@
 package schedule
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // The backlog has times that wait: missed ones, and those of backfills.
 
@@ -17,11 +21,40 @@ func (st *step) join(r Run) {
 	st.wait(stretch{After: after, To: r.Time, Left: 1, Cause: WasMissed})
 }
 
+// overlapBacklog handles a time that comes while a run has not ended and earlier times wait. It must not
+// wait behind them: with slow runs, the schedule would never catch up.
+func (st *step) overlapBacklog(r Run) {
+	if st.Spec.Overlap != Cancel {
+		st.skipRun(r, fmt.Sprintf("%s had not ended, and earlier times waited", st.Running[0].Instance))
+		return
+	}
+	for st.missedWait() {
+		w := st.Backlog[0]
+		st.Backlog = st.Backlog[1:]
+		st.skipTimes(st.calendarOf(w), w.After, w.To, "the run before had not ended, and a later time has replaced this one")
+	}
+	st.offer(r)
+}
+
+// skipOvertaken skips the time that waits as the latest one of a pause, if a later one has come.
+func (st *step) skipOvertaken(d decision) {
+	i := slices.IndexFunc(st.Backlog, func(w stretch) bool { return w.Latest })
+	if i < 0 || st.Spec.Missed == RunAll || st.due(st.Now, d.last).IsZero() {
+		return
+	}
+	st.skipRun(Run{Time: st.Backlog[i].To}, "it was missed, because the schedule was paused, and a later time has come")
+	st.Backlog = slices.Delete(st.Backlog, i, i+1)
+}
+
 // startWaiting starts what waits, as far as it may run now.
 func (st *step) startWaiting() {
 	if q := st.Queued; q != nil && (len(st.Running) == 0 || st.mayOverlap()) && (!st.Paused || q.Cause == Triggered) {
 		st.Queued = nil
-		st.startOrSkip(*q)
+		if q.counts() && st.Spec.TooLate > 0 && st.Now.Sub(q.Time) > time.Duration(st.Spec.TooLate) {
+			st.skipRun(*q, st.whyTooLate())
+		} else {
+			st.startOrSkip(*q)
+		}
 	}
 	for st.backlogMayStart() && !st.doneEnough() {
 		st.startOldest()
@@ -31,24 +64,34 @@ func (st *step) startWaiting() {
 // startOldest starts the first time of the backlog.
 func (st *step) startOldest() {
 	w := &st.Backlog[0]
-	calendar := st.calendar
-	if w.Times != nil {
-		calendar, _ = st.Env.Calendar(w.Times) // it was valid before
-	}
+	calendar := st.calendarOf(*w)
 	if w.Cause == WasMissed {
 		w.After = st.skipTooLate(calendar, w.After, w.To)
 	}
 	t := calendar.upTo(w.After, w.To)
 	if t.IsZero() || w.Cause == WasMissed && st.hadAllRuns() {
+		st.Ran = st.Ran.without(w.After, w.To)
 		st.Backlog = st.Backlog[1:]
 		return
 	}
-	r := Run{Time: t, Cause: w.Cause}
+	if w.Again {
+		st.claim(t.Add(-time.Second), t) // the time may have waited twice, and been skipped the first time
+	}
+	r := Run{Time: t, Cause: w.Cause, neverRan: w.Cause == Backfilled && !w.Again}
 	w.After, w.Left = t, max(w.Left-1, 1)
 	if calendar.upTo(t, w.To).IsZero() {
 		st.Backlog = st.Backlog[1:]
 	}
 	st.startOrSkip(r)
+}
+
+// calendarOf returns the calendar of times that wait.
+func (st *step) calendarOf(w stretch) *Calendar {
+	if w.Times == nil {
+		return st.calendar
+	}
+	calendar, _ := st.Env.Calendar(w.Times) // it was valid before
+	return calendar
 }
 
 // backlogMayStart reports whether a time of the backlog may start.

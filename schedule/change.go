@@ -88,6 +88,7 @@ func (st *step) change(c Command, a *Answer) {
 	case Resume:
 		if st.Paused {
 			st.Paused, st.Reason, st.Changed = false, "", st.Now
+			st.skipOvertaken(decision{})
 			st.startWaiting()
 			st.decide(decision{paused: true})
 		}
@@ -114,7 +115,9 @@ func (st *step) replace(spec *Spec) {
 		return
 	}
 	if st.calendar != nil {
-		st.decide(decision{paused: st.Paused, last: true})
+		d := decision{paused: st.Paused, last: true}
+		st.skipOvertaken(d)
+		st.decide(d)
 	}
 	st.Spec, st.Changed = *spec, st.Now
 	if st.Decided.Before(st.Now) {
@@ -139,6 +142,10 @@ func (st *step) replace(spec *Spec) {
 // backfill lets times run that have passed.
 func (st *step) backfill(c Command, a *Answer) {
 	after, to := c.From.Add(-1), c.To
+	if t := st.calendar.upTo(st.Decided, to); st.Paused && !t.IsZero() && !t.After(st.Now) {
+		a.Error = fmt.Sprintf("the times from %s on are in the present pause; resume the schedule first, or end the range earlier", t.Format(time.RFC3339))
+		return
+	}
 	if to.After(st.Decided) {
 		to = st.Decided // later ones run anyway
 	}
@@ -153,7 +160,7 @@ func (st *step) backfill(c Command, a *Answer) {
 	var waits []stretch
 	for _, gap := range gaps {
 		if n := st.calendar.count(gap[0], gap[1], maxCountedWaits+1-a.Times); n > 0 {
-			waits = append(waits, stretch{After: gap[0], To: gap[1], Left: n, Cause: Backfilled})
+			waits = append(waits, stretch{After: gap[0], To: gap[1], Left: n, Cause: Backfilled, Again: c.Again})
 			a.Times += n
 		}
 	}

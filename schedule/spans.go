@@ -41,6 +41,9 @@ func (s spans) with(after, to time.Time) spans {
 // without returns the spans with (after, to] removed. It does not change s.
 func (s spans) without(after, to time.Time) spans {
 	a, b := after.Unix(), to.Unix()
+	if a >= b {
+		return s
+	}
 	var all spans
 	for _, span := range s {
 		if span[0] < min(a, span[1]) {

@@ -50,6 +50,10 @@ type stretch struct {
 	To    time.Time `json:"to"`
 	Left  int64     `json:"left"`  // how many times wait; there can be more than were counted
 	Cause string    `json:"cause"` // [WasMissed] or [Backfilled]
+	// Again says that a backfill also runs times that have run.
+	Again bool `json:"again,omitempty"`
+	// Latest marks the latest time of a pause so far. It runs only if no later time comes in that pause.
+	Latest bool `json:"latest,omitempty"`
 	// Times has the times of the schedule before it was replaced. Nil: they did not change.
 	Times *Spec `json:"times,omitempty"`
 }
@@ -109,7 +113,9 @@ func (s *State) finish(r Run) {
 func (s *State) claim(after, to time.Time) {
 	s.Ran = s.Ran.with(after, to)
 	if n := len(s.Ran); n > maxSpans {
-		s.KnownFrom = time.Unix(s.Ran[n-maxSpans-1][1], 0).UTC()
+		if end := time.Unix(s.Ran[n-maxSpans-1][1], 0).UTC(); end.After(s.KnownFrom) { // a backfill claims older times, too
+			s.KnownFrom = end
+		}
 		s.Ran = s.Ran[n-maxSpans:]
 	}
 }
@@ -146,7 +152,7 @@ func (s *State) wait(w stretch) {
 		return
 	}
 	before := s.lastMissed()
-	if before != nil && before.Times == nil && before.To.Equal(w.After) {
+	if before != nil && before.Times == nil && !before.Latest && !w.Latest && before.To.Equal(w.After) {
 		before.To, before.Left = w.To, before.Left+w.Left
 		return
 	}

@@ -17,23 +17,24 @@ type Env struct {
 
 // Effects are what a step wants to happen. They must be recorded together with the state.
 type Effects struct {
-	Start  []Start
-	Signal []Signal
+	Start  []Launch // orchestrations; the end of each must be reported to [State.Ended]
+	Signal []Launch
 	Cancel []history.InstanceID
 	Wake   *WakeUp // nil: the one that is under way stays valid, or none is needed
 }
 
-// Start is an orchestration to start. Its end must be reported to [State.Ended].
-type Start struct {
-	Time     time.Time
-	Instance history.InstanceID
-	Input    history.Payload
+// Launch is a run to begin. It has its own target and tags, because the same step may replace the spec.
+type Launch struct {
+	Run
+	Target Target
+	Tags   map[string]string
+	Input  history.Payload
 }
 
-// Signal is a signal for the entity of the schedule.
-type Signal struct {
-	Time  time.Time
-	Input history.Payload
+// Refusal says why the run of a [Launch] could not be sent.
+type Refusal struct {
+	Run Run
+	Err error
 }
 
 // WakeUp asks for a call of [State.Woken] at a time.
@@ -143,18 +144,14 @@ func (s *State) Ended(env Env, o history.Outcome) Effects {
 	return s.do(env, func(st *step) { st.ended(o) })
 }
 
-// Refused is called when a [Start] or a [Signal] could not be sent. Its time is skipped.
-func (s *State) Refused(env Env, at time.Time, instance history.InstanceID, err error) Effects {
+// Refused is called with the runs of the last step that could not be sent. Their times are skipped.
+func (s *State) Refused(env Env, all []Refusal) Effects {
 	return s.do(env, func(st *step) {
-		of := func(r Run) bool { return r.Time.Equal(at) && r.Instance == instance }
-		for _, runs := range []*[]Run{&st.Running, &st.Recent} {
-			if i := slices.IndexFunc(*runs, of); i >= 0 {
-				r := (*runs)[i]
-				*runs = slices.Delete(*runs, i, i+1)
-				st.uncount(r)
-				st.skipRun(r, err.Error())
-				break
-			}
+		for _, refusal := range all {
+			same := func(r Run) bool { return r == refusal.Run }
+			st.Running, st.Recent = slices.DeleteFunc(st.Running, same), slices.DeleteFunc(st.Recent, same)
+			st.uncount(refusal.Run)
+			st.skipRun(refusal.Run, refusal.Err.Error())
 		}
 		st.inputs = maxStarts // others would be refused as well; the next step goes on
 	})
@@ -266,7 +263,7 @@ func (st *step) miss(before, latest time.Time, others bool, d decision) {
 	default:
 		st.skipTimes(st.calendar, before, latest.Add(-1), why+", and a later time runs")
 		if st.Paused {
-			st.wait(stretch{After: latest.Add(-time.Second), To: latest, Left: 1, Cause: WasMissed})
+			st.wait(stretch{After: latest.Add(-time.Second), To: latest, Left: 1, Cause: WasMissed, Latest: true})
 			return
 		}
 		st.offer(Run{Time: latest, Cause: WasMissed})
@@ -287,8 +284,12 @@ func (st *step) skipTooLate(c *Calendar, before, latest time.Time) time.Time {
 	if !limit.After(before) {
 		return before
 	}
-	st.skipTimes(c, before, limit, fmt.Sprintf("it was missed by more than %v, which is too late", st.Spec.TooLate))
+	st.skipTimes(c, before, limit, st.whyTooLate())
 	return limit
+}
+
+func (st *step) whyTooLate() string {
+	return fmt.Sprintf("it was missed by more than %v, which is too late", st.Spec.TooLate)
 }
 
 // skipTimes skips the times after before, up to latest.
@@ -299,10 +300,10 @@ func (st *step) skipTimes(c *Calendar, before, latest time.Time, reason string) 
 	}
 }
 
-// skipRun skips a run. If its time came by itself, a backfill can run it.
+// skipRun skips a run. Unless its time may have run before, a backfill can run it.
 func (st *step) skipRun(r Run, reason string) {
 	st.skip(r.Time, 1, reason)
-	if r.counts() {
+	if r.counts() || r.neverRan {
 		st.unclaim(r.Time)
 	}
 }
@@ -312,6 +313,8 @@ func (st *step) offer(r Run) {
 	switch {
 	case st.hadAllRuns(): // the schedule has no such time any more
 		st.unclaim(r.Time)
+	case st.missedWait() && st.Spec.Missed != RunAll && !st.mayOverlap() && len(st.Running) > 0 && !st.onlyBackfills():
+		st.overlapBacklog(r)
 	case st.missedWait(), st.doneEnough(), !st.mayOverlap() && st.onlyBackfills():
 		st.join(r)
 	default:
@@ -378,13 +381,13 @@ func (st *step) start(r *Run) (why string) {
 		st.Counted++
 	}
 	if entity := st.Spec.Target.Entity; entity != "" {
-		st.Effects.Signal = append(st.Effects.Signal, Signal{Time: r.Time, Input: input})
 		r.Instance, r.Ended, r.Status = entity, st.Now, signaled
+		st.Effects.Signal = append(st.Effects.Signal, Launch{*r, st.Spec.Target, st.Spec.Tags, input})
 		st.finish(*r)
 		return ""
 	}
-	st.Effects.Start = append(st.Effects.Start, Start{Time: r.Time, Instance: r.Instance, Input: input})
 	r.Status = history.Running.String()
+	st.Effects.Start = append(st.Effects.Start, Launch{*r, st.Spec.Target, st.Spec.Tags, input})
 	st.Running = append(st.Running, *r)
 	return ""
 }

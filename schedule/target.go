@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"github.com/reprise-run/reprise/history"
@@ -23,7 +24,7 @@ type Target struct {
 type targetJSON struct {
 	plainTarget
 	Input      json.RawMessage `json:"input,omitempty"`
-	InputBytes []byte          `json:"inputBytes,omitempty"` // an input that is not JSON
+	InputBytes []byte          `json:"inputBytes,omitempty"` // the exact input, if Input does not have it
 }
 
 // plainTarget is a Target without its methods.
@@ -32,9 +33,11 @@ type plainTarget Target
 // MarshalJSON implements [json.Marshaler].
 func (t Target) MarshalJSON() ([]byte, error) {
 	out := targetJSON{plainTarget: plainTarget(t)}
-	if json.Valid(t.Input) {
-		out.Input = json.RawMessage(t.Input)
-	} else {
+	// Encoding removes spaces and escapes some characters. The bytes of another codec may look like JSON.
+	if encoded, err := json.Marshal(json.RawMessage(t.Input)); err == nil && len(t.Input) > 0 && len(encoded) <= MaxInputBytes {
+		out.Input = encoded
+	}
+	if !bytes.Equal(out.Input, t.Input) {
 		out.InputBytes = t.Input
 	}
 	return json.Marshal(out)

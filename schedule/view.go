@@ -45,6 +45,8 @@ type Run struct {
 	Status   string             `json:"status"`             // that of the orchestration, such as "Completed"; or "Signaled"
 	Failure  string             `json:"failure,omitempty"`  // shortened
 	Canceled bool               `json:"canceled,omitempty"` // it was asked to end, because the next time had come
+
+	neverRan bool // a backfill knows that the time has not run; not stored
 }
 
 // counts reports whether the run counts for [Spec].Runs: its time came by itself.

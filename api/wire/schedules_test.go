@@ -28,7 +28,9 @@ func fill(t *testing.T, v reflect.Value, serial *int64) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(t, v.Field(i), serial)
+			if v.Field(i).CanSet() {
+				fill(t, v.Field(i), serial)
+			}
 		}
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))

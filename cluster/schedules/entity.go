@@ -1,6 +1,7 @@
 package schedules
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -48,32 +49,42 @@ func Registry() *reprise.Registry {
 // carryOut sends what a step wants. A run that cannot be sent is skipped: an operation that fails would take
 // its wake-up with it, and the schedule would sleep forever.
 func carryOut(e *reprise.EntityContext, s *schedule.State, env schedule.Env, effects schedule.Effects) {
+	for _, instance := range effects.Cancel {
+		if err := e.Cancel(instance, "the next run of its schedule waits"); err != nil {
+			e.Log().Warn("a schedule could not cancel a run", "instance", string(instance), "error", err)
+		}
+	}
+	if refused := launch(e, effects); len(refused) > 0 {
+		next := s.Refused(env, refused)
+		next.Wake = cmp.Or(next.Wake, effects.Wake)
+		carryOut(e, s, env, next)
+		return
+	}
 	if w := effects.Wake; w != nil {
 		if err := wake.Signal(e, entity.Key(e.Key()), *w, reprise.SignalAt(w.At)); err != nil {
 			e.Log().Error("a schedule could not arm its next wake-up; its next operation does that", "error", err)
 			s.WakeAt = time.Time{}
 		}
 	}
-	for _, instance := range effects.Cancel {
-		if err := e.Cancel(instance, "the next run of its schedule waits"); err != nil {
-			e.Log().Warn("a schedule could not cancel a run", "instance", string(instance), "error", err)
-		}
-	}
-	target := s.Spec.Target // a step that replaces it comes with the effects of the new one
+}
+
+// launch sends the starts and signals of a step, and returns those that it could not send.
+func launch(e *reprise.EntityContext, effects schedule.Effects) (refused []schedule.Refusal) {
 	for _, r := range effects.Start {
 		opts := []reprise.ChildOption{
-			reprise.ChildID(r.Instance), reprise.ChildVersion(target.Version), reprise.ChildTags(s.Spec.Tags), reprise.TellEnd(ended.Name()),
+			reprise.ChildID(r.Instance), reprise.ChildVersion(r.Target.Version), reprise.ChildTags(r.Tags), reprise.TellEnd(ended.Name()),
 		}
-		_, err := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](target.Orchestration).StartDetached(e, reprise.Raw(r.Input), opts...)
+		_, err := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](r.Target.Orchestration).StartDetached(e, reprise.Raw(r.Input), opts...)
 		if err != nil {
-			carryOut(e, s, env, s.Refused(env, r.Time, r.Instance, err))
+			refused = append(refused, schedule.Refusal{Run: r.Run, Err: err})
 		}
 	}
 	for _, r := range effects.Signal {
-		name, key := target.Entity.Entity()
+		name, key := r.Target.Entity.Entity()
 		of := reprise.NewEntity[reprise.Raw](name)
-		if err := reprise.NewOperation[reprise.Raw, reprise.None](of, target.Operation).Signal(e, of.Key(key), reprise.Raw(r.Input)); err != nil {
-			carryOut(e, s, env, s.Refused(env, r.Time, target.Entity, err))
+		if err := reprise.NewOperation[reprise.Raw, reprise.None](of, r.Target.Operation).Signal(e, of.Key(key), reprise.Raw(r.Input)); err != nil {
+			refused = append(refused, schedule.Refusal{Run: r.Run, Err: err})
 		}
 	}
+	return refused
 }

@@ -1,0 +1,133 @@
+package schedule
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// An operator pauses a schedule, repairs it, and resumes it. Only the latest time of the whole pause runs.
+func TestReplaceInPause(t *testing.T) {
+	for _, c := range []struct{ resume, began, skipped string }{
+		{"12:38", "12:30", "12:10 12:20"},
+		{"12:45", "12:40", "12:10 12:20 12:30"},
+	} {
+		b := newBoard(t, func(*Spec) {})
+		b.change(Command{Action: Pause})
+		for _, at := range []string{"12:15", "12:35"} {
+			b.until(at)
+			b.spec.Description = at
+			b.change(Command{Action: Replace, Spec: &b.spec})
+		}
+		b.until(c.resume)
+		b.change(Command{Action: Resume})
+		b.end(completed)
+		b.want(c.began, c.skipped)
+	}
+}
+
+// Times wait for the run of a backfill. If runs are slower than the schedule, later times must not line up
+// behind these, or the schedule would never catch up.
+func TestOverlapAfterBackfill(t *testing.T) {
+	for _, overlap := range []Overlap{Skip, Queue, Cancel} {
+		t.Run(string(overlap), func(t *testing.T) {
+			b := newBoard(t, func(s *Spec) { s.Overlap = overlap })
+			b.change(Command{Action: Backfill, From: noon, To: noon})
+			for range 20 {
+				b.until(b.env.Now.Add(25 * time.Minute).Format("15:04"))
+				b.end(completed)
+			}
+			if v := b.s.View(b.env.Now); v.Waiting > 0 || (overlap == Cancel) != (len(b.ends) > 0) {
+				t.Errorf("%d times wait, %d runs were canceled; started %v", v.Waiting, len(b.ends), b.began)
+			}
+		})
+	}
+}
+
+// A schedule that has forgotten which times have run does not remember them after a backfill of older ones.
+func TestForgottenTimesStayUnknown(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Cron = "* * * * *" })
+	for range 2 * maxSpans { // every second time is skipped
+		b.until(b.env.Now.Add(2 * time.Minute).Format("15:04"))
+		b.end(completed)
+	}
+	b.change(Command{Action: Backfill, From: noon.Add(-time.Hour), To: noon.Add(-time.Hour), Again: true})
+	ran := noon.Add(time.Minute)
+	if a := b.change(Command{Action: Backfill, From: ran, To: ran}); a.Times != 0 {
+		t.Errorf("%s runs twice", b.began[0])
+	}
+}
+
+func TestQueuedTimeIsTooLate(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Overlap, s.Missed, s.TooLate = Queue, RunNone, Duration(30*time.Minute) })
+	b.until("12:25")
+	b.change(Command{Action: Pause})
+	b.end(completed)
+	b.until("12:55")
+	b.change(Command{Action: Resume})
+	b.want("12:10", "12:20 12:50x3")
+}
+
+// The times of a pause are decided at its end. Until then, a backfill must not say that there are none.
+func TestBackfillInPause(t *testing.T) {
+	b := newBoard(t, func(*Spec) {})
+	b.change(Command{Action: Pause})
+	b.until("12:35")
+	if a := b.change(Command{Action: Backfill, From: noon.Add(time.Minute), To: b.env.Now}); !strings.Contains(a.Error, "resume") {
+		t.Errorf("times of the pause: %+v", a)
+	}
+	if a := b.change(Command{Action: Backfill, From: noon, To: noon.Add(time.Minute)}); a.Times != 1 {
+		t.Errorf("a time before the pause: %+v", a)
+	}
+}
+
+// Missed times that were left over after the last run have not run.
+func TestBackfillAfterLastRun(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Missed, s.Runs = RunAll, 1 })
+	b.change(Command{Action: Pause})
+	b.until("12:35")
+	b.change(Command{Action: Resume})
+	b.end(completed)
+	b.until("12:45")
+	if a := b.change(Command{Action: Backfill, From: noon.Add(time.Minute), To: noon.Add(30 * time.Minute)}); a.Times != 2 {
+		t.Errorf("%+v, want 2 times", a)
+	}
+}
+
+// A time waits twice: as a missed one, which is then too late, and in a backfill, which runs it.
+func TestBackfillOfTimeThatWaits(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Missed, s.TooLate = RunAll, Duration(16*time.Minute) })
+	b.change(Command{Action: Pause})
+	b.until("12:25")
+	b.change(Command{Action: Resume})
+	at := noon.Add(20 * time.Minute)
+	b.change(Command{Action: Backfill, From: at, To: at, Again: true})
+	b.until("12:38")
+	b.end(completed)
+	b.end(completed)
+	b.want("12:10 12:30 12:20", "12:20")
+	if a := b.change(Command{Action: Backfill, From: at, To: at}); a.Times != 0 {
+		t.Error("12:20 runs twice")
+	}
+}
+
+func TestStoredInputKeepsItsBytes(t *testing.T) {
+	for _, input := range []string{
+		"\x20\x31", // Protocol Buffers: field 4 is 49
+		`{"a": "b&c"}`,
+		`"` + strings.Repeat("<", MaxInputBytes-2) + `"`,
+	} {
+		stored, err := json.Marshal(Target{Input: history.Payload(input)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var read Target
+		if err := json.Unmarshal(stored, &read); err != nil || !bytes.Equal(read.Input, []byte(input)) {
+			t.Errorf("%.20q became %.20q, %v", input, read.Input, err)
+		}
+	}
+}
