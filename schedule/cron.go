@@ -51,6 +51,9 @@ func newClock(text string, zone *time.Location) (*clock, error) {
 	if full, ok := nicknames[strings.ToLower(strings.Join(fields, " "))]; ok {
 		fields = strings.Fields(full)
 	}
+	if strings.Contains(text, "TZ=") {
+		return nil, fmt.Errorf("cron: %q contains a time zone; remove it, and set the zone of the schedule (--zone)", text)
+	}
 	switch len(fields) {
 	case 5:
 		fields = slices.Insert(fields, 0, "0")

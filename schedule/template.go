@@ -33,7 +33,7 @@ func (t *Target) InputAt(name string, at time.Time, zone *time.Location) (histor
 	at = at.In(zone)
 	var out bytes.Buffer
 	if err := parsed.Execute(&out, moment{at, name}); err != nil {
-		return nil, fmt.Errorf("template: %w; %s", err, templateExample)
+		return nil, fmt.Errorf("%w; a template knows .Time and .Name; %s", err, templateExample)
 	}
 	if !json.Valid(out.Bytes()) {
 		return nil, fmt.Errorf("template: for %s, it makes %.200q, which is not JSON; %s", at.Format(time.RFC3339), out.Bytes(), templateExample)

@@ -60,7 +60,7 @@ func TestValidate(t *testing.T) {
 		{"our entity", func(s *Spec) { signal(s); s.Target.Entity = EntityID("other") }, `belongs to Reprise`},
 		{"input and template", func(s *Spec) { s.Target.Input, s.Target.Template = history.Payload("1"), "1" }, "input, template: a schedule has only one"},
 		{"large input", func(s *Spec) { s.Target.Input = make(history.Payload, MaxInputBytes+1) }, "input: 262145 bytes; at most 262144"},
-		{"template", func(s *Spec) { s.Target.Template = "{{.Day}}" }, "template: "},
+		{"template", func(s *Spec) { s.Target.Template = "{{.Day}}" }, "a template knows .Time and .Name"},
 		{"template fails on Mondays", func(s *Spec) { s.Target.Template = `{{if eq .Time.Weekday 1}}Monday{{else}}1{{end}}` }, `T02:00:00+01:00, it makes "Monday", which is not JSON`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestCronErrors(t *testing.T) {
 		"0-999999999999 * * * *":   `the minute cannot be "0-999999999999"`,
 		"@daily * * * *":           `the minute cannot be "@daily"`,
 		"@reboot":                  "has 1 fields",
-		"CRON_TZ=UTC 0 2 * * *":    `the second cannot be "CRON_TZ=UTC"`,
+		"CRON_TZ=UTC 0 2 * * *":    "set the zone of the schedule",
 		"0 0 30 2 *":               "never happens, because no such day exists",
 		"0 0 31 4,6,9,11 *":        "never happens",
 		strings.Repeat("1,", 2000): "4000 bytes; at most 1024",

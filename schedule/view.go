@@ -97,6 +97,9 @@ func (s *State) View(now time.Time) View {
 				break
 			}
 			v.Next = append(v.Next, at)
+			if s.Counted+int64(len(v.Next)) == s.Spec.Runs {
+				break
+			}
 		}
 	}
 	switch {
