@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,8 +17,15 @@ func (p *program) scheduleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "schedule",
 		Short: "Start orchestrations and signal entities on time",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return fmt.Errorf(`unknown command %q for "reprise schedule"; "show" describes a schedule, "create --replace" changes it`, args[0])
+			}
+			return nil
+		},
+		// Otherwise cobra complains about the flags of an unknown command, and not about the command.
+		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
+		RunE:               func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(
 		p.scheduleCreateCommand(), p.scheduleListCommand(), p.scheduleShowCommand(), p.schedulePauseCommand(), p.scheduleResumeCommand(),
@@ -37,6 +46,7 @@ func (p *program) scheduleListCommand() *cobra.Command {
 			}
 			all = append(all, v)
 		}
+		slices.SortFunc(all, func(a, b schedule.View) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 		if t.output == "json" {
 			return p.printJSON(struct {
 				Schedules []schedule.View `json:"schedules"`
@@ -67,9 +77,24 @@ func (p *program) scheduleShowCommand() *cobra.Command {
 		if t.output == "json" {
 			return p.printJSON(v)
 		}
-		return p.printSchedule(v, time.Now(), time.Local)
+		if err := p.printSchedule(v, time.Now(), time.Local); err != nil {
+			return err
+		}
+		p.noteObstacles(ctx, c, v)
+		return nil
 	})
 	return cmd
+}
+
+// noteObstacles writes notes about what can keep an active schedule from running.
+func (p *program) noteObstacles(ctx context.Context, c *client.Client, v schedule.View) {
+	if v.Spec.Target.Orchestration == "" {
+		return
+	}
+	p.noteUnbound(ctx, c, v.Spec.Target.Orchestration, "runs wait")
+	if len(v.Running) > 0 && len(v.Skipped) > 0 && v.Skipped[0].Time.After(v.Running[0].Began) {
+		p.note(`a run has not ended, and later times were skipped; "reprise status %s" shows what it waits for`, v.Running[0].Instance)
+	}
 }
 
 func (p *program) schedulePauseCommand() *cobra.Command {
@@ -93,8 +118,8 @@ func (p *program) scheduleResumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Let a paused schedule go on",
-		Long: `Let a paused schedule go on. The times that passed during the pause are missed times: --missed of
-"reprise schedule create" says what happens to them.`,
+		Long: `Let a paused schedule go on. The times that passed during the pause are missed times. By default,
+the latest of them runs at once; --missed of "reprise schedule create" changes that.`,
 		Args: oneSchedule,
 	}
 	t.flags(cmd)
@@ -122,9 +147,15 @@ the run before still runs, --overlap of the schedule says what happens.`,
 		}
 		if id == "" {
 			p.note("no orchestration has started: an entity got a signal, or the run waits for the one before; see \"reprise schedule show %s\"", args[0])
-			return nil
 		}
-		_, err = fmt.Fprintln(p.stdout, id)
+		if t.output == "json" {
+			return p.printJSON(struct {
+				InstanceID string `json:"instanceId,omitempty"`
+			}{string(id)})
+		}
+		if id != "" {
+			_, err = fmt.Fprintln(p.stdout, id)
+		}
 		return err
 	})
 	return cmd
@@ -198,6 +229,12 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 		}
 		if err != nil {
 			return err
+		}
+		switch {
+		case times == 0 && !again:
+			p.note("times that have run are left out, even if they failed; --again runs them too")
+		case times > 0 && v.Status == schedule.Paused:
+			p.note(`the schedule is paused, so these times wait for "reprise schedule resume %s"`, name)
 		}
 		return p.printCounts(t.output, map[string]int64{"times": times})
 	})

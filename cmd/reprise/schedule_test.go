@@ -45,11 +45,19 @@ func (b *scheduleBackend) Schedule(_ context.Context, _ history.TaskHub, name st
 	if b.made != nil {
 		v.Spec = *b.made
 	}
+	switch name {
+	case "new":
+		v.Created, v.Started = v.Next[0], 0
+	case "paused":
+		v.Status, v.Waiting = schedule.Paused, 1
+	case "stuck":
+		v.Skipped[0].Time = v.Next[0]
+	}
 	return v, nil
 }
 
 func (b *scheduleBackend) Schedules(context.Context, history.TaskHub, string, int) ([]schedule.View, string, error) {
-	return []schedule.View{shownSchedule()}, "", nil
+	return []schedule.View{{Spec: schedule.Spec{Name: "weekly"}}, shownSchedule()}, "", nil
 }
 
 // last returns the last command that changed something.
@@ -156,19 +164,45 @@ func TestScheduleCommands(t *testing.T) {
 		{"schedule|create|nightly|--every|1h", exitUsage, "--start report, or --signal @books@eu --operation close"},
 		{"schedule|create|nightly|--every|1h|--signal|@books@eu", exitUsage, "--signal @books@eu --operation close"},
 
-		{"schedule|list", exitOK, "nightly active 0 2 * * * report Tue 2026-12-22 02:00 CET Mon 2026-12-21 02:00 CET Running"},
+		{"schedule|list", exitOK, "nightly active 0 2 * * * report Tue 2026-12-22 02:00 CET Mon 2026-12-21 02:00 CET Running weekly"},
 		{"schedule|list|-o|json", exitOK, `"schedules": [ {`},
 		{"schedule|show|none", exitNotFound, "none"},
 		{"schedule|show", exitUsage, "want the name of one schedule"},
 		{"schedule|pause|nightly|--reason|stocktaking", exitOK, ""},
 		{"schedule|resume|nightly", exitOK, ""},
 		{"schedule|trigger|nightly", exitOK, "nightly-1"},
+		{"schedule|trigger|nightly|-o|json", exitOK, `{ "instanceId": "nightly-1" }`},
+		{"schedule|show|paused", exitOK, "; 1 time still to run"},
+		{"schedule|update|nightly|--every|1h", exitUsage, `"create --replace" changes it`},
 		{"schedule|delete|none", exitNotFound, "none"},
 	} {
 		got := try(t, "", strings.Split(c.args, "|")...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")
 		if got.code != c.code || !strings.Contains(text, c.want) {
 			t.Errorf("%s: exit code %d, %s\nwant %d, %s", c.args, got.code, text, c.code, c.want)
+		}
+	}
+}
+
+// Each note appears for one command, and not for a similar one.
+func TestScheduleNotes(t *testing.T) {
+	serve(t)
+	const create = "create new --start report --every 24h "
+	for _, c := range []struct{ note, with, without string }{
+		{"no node has code", "show nightly", "create new --every 1h --signal @books@eu --operation close"},
+		{"counts in UTC", create + "--zone Europe/Berlin", create + "--zone UTC"},
+		{"use --input-template", create + `--input "{{.Time}}"`, create + `--input-template "{{.Time}}"`},
+		{"backfill new 2026-12-01T00:00:00Z", create + "--from 2026-12-01", "create new --start report --every 1h"},
+		{"past times", create + "--from 2026-12-01", create + "--from 2027-12-01"},
+		{"reprise status nightly-20261221T010000Z-k3jd8f2a", "show stuck", "show nightly"},
+		{"is paused", "backfill paused 2026-12-01 2026-12-02", "backfill nightly 2026-12-01 2026-12-02"},
+		{"--again", "backfill nightly 2026-12-01 2026-12-01T03:00", "backfill nightly 2026-12-01 2026-12-02"},
+	} {
+		for _, args := range []string{c.with, c.without} {
+			got := try(t, "", strings.Fields("schedule "+args)...)
+			if want := args == c.with; got.code != exitOK || strings.Contains(got.stderr, c.note) != want {
+				t.Errorf("%s: exit code %d, %s\nwant the note %q: %v", args, got.code, got.stderr, c.note, want)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (p *program) scheduleCreateCommand() *cobra.Command {
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 1:
-				return fmt.Errorf("want the name of one schedule, got %q; put the cron expression in quotes: --cron '0 2 * * *'", args)
+				return fmt.Errorf("want the name of one schedule, got %d arguments; put the cron expression in quotes: --cron '0 2 * * *'", len(args))
 			case len(args) == 0 || args[0] == "":
 				return errors.New("want a name for the schedule, such as nightly")
 			}
@@ -74,9 +75,8 @@ func (p *program) scheduleCreateCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if spec.Target.Orchestration != "" {
-			p.noteUnbound(ctx, c, spec.Target.Orchestration, "runs wait")
-		}
+		p.noteObstacles(ctx, c, v)
+		p.noteSurprises(v)
 		if v.Status == schedule.Paused {
 			p.note("the schedule is still paused%s; \"reprise schedule resume %s\" lets it go on", because(v.Reason), spec.Name)
 		}
@@ -86,6 +86,20 @@ func (p *program) scheduleCreateCommand() *cobra.Command {
 		return p.printNext(v, time.Now(), time.Local)
 	})
 	return cmd
+}
+
+// noteSurprises writes notes about valid settings that may not do what the user expects.
+func (p *program) noteSurprises(v schedule.View) {
+	s := v.Spec
+	if time.Duration(s.Every) > time.Hour && zoneOf(s) != time.UTC {
+		p.note("--every counts in UTC, also with --zone; for a fixed local time, use --cron")
+	}
+	if bytes.Contains(s.Target.Input, []byte("{{")) && bytes.Contains(s.Target.Input, []byte(".Time")) {
+		p.note("each run gets --input as it is; to fill in the time, use --input-template")
+	}
+	if !s.From.IsZero() && s.From.Before(v.Created) && v.Started == 0 {
+		p.note(`past times do not run by themselves; "reprise schedule backfill %s %s" runs them`, s.Name, s.From.Format(time.RFC3339))
+	}
 }
 
 // scheduleFlags describe a schedule.

@@ -194,11 +194,10 @@ func targetText(t schedule.Target) string {
 
 // whenText says when a schedule runs.
 func whenText(s schedule.Spec) string {
-	text := s.Cron
+	text := s.Cron + " (" + cmp.Or(s.Zone, "UTC") + ")"
 	if s.Every > 0 {
 		text = "every " + s.Every.String()
 	}
-	text += " (" + cmp.Or(s.Zone, "UTC") + ")"
 	if s.Jitter > 0 {
 		text += ", up to " + s.Jitter.String() + " later"
 	}
@@ -207,10 +206,7 @@ func whenText(s schedule.Spec) string {
 
 // countText says how often a schedule has run: "312 runs, 4 failed; 2 times skipped".
 func countText(v schedule.View) string {
-	text := fmt.Sprintf("%d runs", v.Started)
-	if v.Started == 1 {
-		text = "1 run"
-	}
+	text := quantity(v.Started, "run")
 	if v.Spec.Runs > 0 {
 		text += fmt.Sprintf(" of %d", v.Spec.Runs)
 	}
@@ -218,12 +214,20 @@ func countText(v schedule.View) string {
 		text += fmt.Sprintf(", %d failed", v.Failed)
 	}
 	if v.SkippedCount > 0 {
-		text += fmt.Sprintf("; %d times skipped", v.SkippedCount)
+		text += "; " + quantity(v.SkippedCount, "time") + " skipped"
 	}
 	if v.Waiting > 0 {
-		text += fmt.Sprintf("; %d times still have to run", v.Waiting)
+		text += "; " + quantity(v.Waiting, "time") + " still to run"
 	}
 	return text
+}
+
+// quantity writes "1 run" or "2 runs".
+func quantity(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // momentIn writes a time as in a calendar.
