@@ -61,6 +61,7 @@ func (m merged[T, P]) page(after P, limit int) (items []T, next *P, err error) {
 				return items, &at, nil
 			}
 		}
+		share = limit - len(items) // the part that ran out may have all the rest
 	}
 	first, _ := m.first(parts)
 	return items, first.next, nil
