@@ -164,3 +164,24 @@ func (r *Registry) Versions() []string {
 	slices.Sort(all)
 	return all
 }
+
+// NamedStep is an [Activity] or an [Orchestrator].
+type NamedStep interface {
+	Name() string
+	isStep()
+}
+
+func (Activity[In, Out]) isStep()     {}
+func (Orchestrator[In, Out]) isStep() {}
+
+// Recorded reports whether the execution has passed this line before, and began the given step next. Use it
+// to repair a change that was deployed without a patch: some histories then have a step here that others lack.
+//
+//	if o.Recorded(Notify) || o.Patched("notify-first") {
+//		_, err = Notify.Call(o, order)
+//	}
+//
+// An execution that gets here for the first time hears false, and must hear the same on replay. So the next
+// thing that it records must not be that step. [Orchestration.Patched] ensures that, except in a loop, where it
+// records its marker only once.
+func (o *Orchestration) Recorded(step NamedStep) bool { return o.h.Recorded(step.Name()) }

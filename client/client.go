@@ -83,6 +83,9 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 // maxMessageBytes is the largest message that nodes send and receive.
 const maxMessageBytes = 64 << 20
 
+// TaskHubName returns the task hub in which the client works.
+func (c *Client) TaskHubName() history.TaskHub { return c.config.hub }
+
 // Close closes the connections. Calls under way fail.
 func (c *Client) Close() error { return c.nodes.close() }
 

@@ -43,6 +43,8 @@ type Node struct {
 	// Problems say what else keeps the node from leading: a slow disk, a node that it cannot connect
 	// to, or a partition that it has failed to lead in the last ten minutes.
 	Problems []string `json:"problems,omitempty"`
+	// Withheld says which orchestrators the node does not run because of preflight, and why.
+	Withheld []string `json:"withheld,omitempty"`
 	// DiskFree and DiskSize are the free bytes on the disk of the data directory, and its size; 0
 	// if that is unknown. DiskLow means that little is free: if a majority of a partition's nodes
 	// is like this, clients can start nothing new there. DiskFull means that nearly nothing is
@@ -139,7 +141,7 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 		d.Nodes = append(d.Nodes, Node{
 			Name: n.GetName(), State: n.GetState(), APIAddress: n.GetApiAddress(), PeerAddress: n.GetPeerAddress(), GossipAddress: n.GetGossipAddress(),
 			Labels: n.GetLabels(), Orchestrations: n.GetOrchestrations(), Activities: n.GetActivities(), Entities: n.GetEntities(), Running: n.GetRunning(),
-			ClockAhead: n.GetClockAhead().AsDuration(), ClockWrong: n.GetClockWrong(), Problems: n.GetProblems(),
+			ClockAhead: n.GetClockAhead().AsDuration(), ClockWrong: n.GetClockWrong(), Problems: n.GetProblems(), Withheld: n.GetWithheld(),
 			DiskFree: n.GetDiskFree(), DiskSize: n.GetDiskSize(), DiskLow: n.GetDiskLow(), DiskFull: n.GetDiskFull(),
 			Release: n.GetRelease(), FormatLevel: int(n.GetFormatLevel()),
 		})

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -20,24 +22,34 @@ type code struct {
 	activities *executor.Activities
 	entities   *executor.Entities
 	registry   *reprise.Registry
+	reasons    atomic.Pointer[map[string]string] // see [code.withheld]
 }
 
 func newCode(registry *reprise.Registry, cfg Config) *code {
 	options := executor.Options{Node: cfg.Name, Logger: cfg.Logger, KeptExecutions: cfg.KeptExecutions}
-	return &code{
+	c := &code{
 		Orchestrators: executor.NewOrchestrators(registry, options),
 		activities:    executor.NewActivities(registry, options),
 		entities:      executor.NewEntities(registry, options),
 		registry:      registry,
 	}
+	c.reasons.Store(&map[string]string{})
+	return c
 }
 
-// Orchestrations, Versions ("name@version"), Activities and Entities return the names that
-// are bound, sorted.
-func (c *code) Orchestrations() []string { return c.registry.Orchestrators() }
-func (c *code) Versions() []string       { return c.registry.Versions() }
-func (c *code) Activities() []string     { return c.activities.Names() }
-func (c *code) Entities() []string       { return c.entities.Names() }
+// Orchestrations returns the names of the orchestrators that are bound and not withheld, sorted.
+func (c *code) Orchestrations() []string {
+	return slices.DeleteFunc(c.registry.Orchestrators(), func(name string) bool { return c.withheld()[name] != "" })
+}
+
+// Versions returns their versions as "name@version", sorted.
+func (c *code) Versions() []string {
+	return slices.DeleteFunc(c.registry.Versions(), func(v string) bool { return c.withheld()[v[:strings.LastIndex(v, "@")]] != "" })
+}
+
+// Activities and Entities return the names that are bound, sorted.
+func (c *code) Activities() []string { return c.activities.Names() }
+func (c *code) Entities() []string   { return c.entities.Names() }
 
 // Limits returns the limits of an activity.
 func (c *code) Limits(activity string) reprise.ActivityLimits { return c.registry.Limits(activity) }
@@ -60,7 +72,7 @@ func (c *code) Close(ctx context.Context) error {
 	return errors.Join(c.Orchestrators.Close(ctx), c.entities.Close(ctx))
 }
 
-// hash returns a hash of all names that the process binds.
+// hash returns a hash of all names that the process binds and does not withhold.
 func (c *code) hash() uint64 {
 	h := xxhash.New()
 	for _, names := range [][]string{c.Orchestrations(), c.Activities(), c.Versions(), c.Entities()} {

@@ -97,6 +97,10 @@ type Config struct {
 	// program, or with the same one that binds other functions, it tries the instances once that
 	// others could not continue. Empty: a hash of the executable file.
 	Program string
+	// Preflight makes a node with a new program replay the open instances of each orchestrator, in all
+	// task hubs, before it runs that orchestrator. While some do not fit, it leaves the orchestrator to
+	// other nodes, and [Node.Serving] says why it is not ready. See docs/versions.md.
+	Preflight bool
 	// TaskHub is where the node creates the schedules of its registry; empty: [history.DefaultTaskHub].
 	TaskHub history.TaskHub
 	// KeptExecutions is how many executions stay in memory between their episodes. They use up

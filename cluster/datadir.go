@@ -44,6 +44,8 @@ type nodeRecord struct {
 	// Layout is the newest layout that the node has seen. Its addresses lead a restarted node
 	// to the others.
 	Layout *layout.Layout `json:",omitempty"`
+	// Checked is the last program that has passed preflight on this node.
+	Checked string `json:",omitempty"`
 }
 
 // dataDir is a node's directory, locked. It is safe for concurrent use.

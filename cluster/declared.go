@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -71,10 +72,10 @@ func (n *Node) declareSchedule(ctx context.Context, spec schedule.Spec) error {
 
 // replaceCommand returns the command that replaces a schedule.
 func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
-	words := []string{"reprise schedule create", shellWord(s.Name), "--replace"}
+	words := []string{"reprise schedule create", shell.Quote(s.Name), "--replace"}
 	add := func(flag, value string) {
 		if value != "" {
-			words = append(words, "--"+flag, shellWord(value))
+			words = append(words, "--"+flag, shell.Quote(value))
 		}
 	}
 	duration := func(flag string, d schedule.Duration) {
@@ -113,12 +114,4 @@ func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
 		add("tag", key+"="+s.Tags[key])
 	}
 	return strings.Join(words, " ")
-}
-
-// shellWord quotes a word if a shell needs that.
-func shellWord(word string) string {
-	if word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@") == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

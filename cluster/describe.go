@@ -69,6 +69,8 @@ type NodeDescription struct {
 	// Problems say what else keeps the node from leading: a slow disk, a node that it cannot connect
 	// to, or a partition that it has failed to lead in the last ten minutes.
 	Problems []string
+	// Withheld says which orchestrators the node does not run because of preflight, and why.
+	Withheld []string
 	// DiskFree and DiskSize are the free bytes on the disk of the data directory, and its size; 0
 	// if that is not known.
 	DiskFree, DiskSize uint64
@@ -147,7 +149,7 @@ func describeNode(node layout.Node, members []Member, info *nodeInfo) NodeDescri
 		d.Labels, d.Orchestrations, d.Activities, d.Running = info.Labels, slices.Concat(info.Orchestrations, info.Versions), info.Activities, info.Running
 		d.Entities, d.Release = info.Entities, cmp.Or(info.Release, "0.0")
 		d.ClockAhead, d.ClockWrong = info.Clock.Ahead, info.Clock.Wrong
-		d.Problems = info.Problems
+		d.Problems, d.Withheld = info.Problems, info.Withheld
 		d.DiskFree, d.DiskSize, d.DiskLow, d.DiskFull = info.Disk.Free, info.Disk.Size, info.Disk.Low, info.Disk.Full
 	}
 	return d

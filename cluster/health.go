@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"strings"
 )
 
 // Alive returns nil while the node works and its disk accepts writes. Otherwise the error says
@@ -21,8 +22,9 @@ func (n *Node) Alive() error {
 }
 
 // Serving returns nil if the node belongs to a cluster, and has all replicas that it should have:
-// their groups have leaders, and they have caught up and vote. Otherwise the error says what the
-// node waits for. It does not matter how other nodes are.
+// their groups have leaders, and they have caught up and vote. With [Config].Preflight, its code must
+// also fit the open instances. Otherwise the error says what the node waits for.
+// It does not matter how other nodes are.
 func (n *Node) Serving(ctx context.Context) error {
 	if err := n.Alive(); err != nil {
 		return err
@@ -32,6 +34,9 @@ func (n *Node) Serving(ctx context.Context) error {
 	}
 	if o := n.diagnosis.findHere(ctx); o.message != "" {
 		return errors.New(o.String())
+	}
+	if withheld := n.code.describeWithheld(); len(withheld) > 0 {
+		return errors.New(strings.Join(withheld, "\n"))
 	}
 	return nil
 }

@@ -24,6 +24,8 @@ type nodeInfo struct {
 	Versions       []string `json:",omitempty"`
 	Entities       []string `json:",omitempty"`
 	Program        string   `json:",omitempty"`
+	// Withheld says which orchestrators have not passed preflight, and why.
+	Withheld []string `json:",omitempty"`
 	// Release is the release of the program; empty: 0.0, which does not say it.
 	Release string `json:",omitempty"`
 	// Capacity is how many activities the node runs at a time.
@@ -50,7 +52,7 @@ type replicaInfo struct {
 // info returns what this node says of itself when it is asked.
 func (n *Node) info() nodeInfo {
 	i := nodeInfo{
-		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release,
+		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(),
 		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: programOf(n.cfg),
 		Capacity: n.cfg.Activities, Running: n.worker.Load(), Clock: n.clocks.state(), Problems: n.fitness.problems(), Disk: n.space.get(),
 	}

@@ -54,6 +54,7 @@ type known struct {
 	info     nodeInfo
 	informed bool
 	asking   bool
+	asked    uint64 // its functions when it was last asked
 }
 
 // memberChanges are the nodes with a new process, those that are gone, and those that have
@@ -107,7 +108,7 @@ func (ms *members) toAsk() (nodes []peer.NodeID) {
 	defer ms.mu.Unlock()
 	for name, k := range ms.known {
 		if k.alive && !k.informed && !k.asking {
-			k.asking = true
+			k.asking, k.asked = true, k.member.Functions
 			nodes = append(nodes, name)
 		}
 	}
@@ -123,7 +124,7 @@ func (ms *members) informed(name peer.NodeID, info nodeInfo, err error) (ok, lea
 	k.asking = false
 	ok = err == nil && k.alive && info.Process == k.member.Process
 	if ok {
-		k.info, k.informed = info, true
+		k.info, k.informed = info, k.asked == k.member.Functions // or the answer may be out of date
 	}
 	return ok, k.member.Leaving
 }

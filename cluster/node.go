@@ -33,12 +33,11 @@ import (
 // It consists of parts that own their state and lock it themselves. Node wires them, and is
 // what callers see.
 type Node struct {
-	cfg       Config
-	log       *slog.Logger
-	self      peer.NodeID
-	process   uint64 // a random number that differs in each process of the node
-	code      *code
-	functions uint64 // hash of what code binds
+	cfg     Config
+	log     *slog.Logger
+	self    peer.NodeID
+	process uint64 // a random number that differs in each process of the node
+	code    *code
 
 	secrets *secrets
 	data    *dataDir
@@ -97,7 +96,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
-	runner := &jobRunner{}
+	runner, orchestrators := &jobRunner{}, registry.Orchestrators()
 	registry = registry.With(jobs.Registry(runner)).With(schedules.Registry())
 	if err := registry.Err(); err != nil {
 		return nil, err
@@ -108,17 +107,17 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr},
 	}
 	runner.node = n
-	n.functions = n.code.hash()
 	n.disk = &diskSpeed{log: n.log}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	if err := n.start(ctx); err != nil {
+	if err := n.start(ctx, orchestrators); err != nil {
 		return nil, errors.Join(err, n.shutdown())
 	}
 	return n, nil
 }
 
 // start starts the parts from the disk up. A part may use those that were started before it.
-func (n *Node) start(ctx context.Context) (err error) {
+// orchestrators are those of the user.
+func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	if n.secrets, err = openSecrets(n.cfg, n.log); err != nil {
 		return err
 	}
@@ -150,6 +149,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 		return err
 	}
 	n.connect()
+	preflight := n.newPreflight(orchestrators)
 	switch {
 	case record.Cluster != "":
 		n.layouts.learn(record.Layout)
@@ -177,6 +177,9 @@ func (n *Node) start(ctx context.Context) (err error) {
 	}
 	if record.Cluster == "" && n.cfg.BootstrapExpect != 1 {
 		n.log.Info("this node belongs to no cluster yet; it waits for other nodes", "bootstrap-expect", n.cfg.BootstrapExpect, "join", n.cfg.Join)
+	}
+	if preflight != nil {
+		n.tasks.Go(func() { preflight.run(n.ctx) })
 	}
 	if n.spans != nil {
 		n.tasks.Go(func() { n.spans.run(n.ctx) })

@@ -49,7 +49,7 @@ func (n *Node) programs(name string) (all []string) {
 		name, bound, binding = entity, n.code.Entities(), n.members.bindingEntity
 	}
 	if slices.Contains(bound, name) {
-		all = append(all, codeID(programOf(n.cfg), n.functions))
+		all = append(all, codeID(programOf(n.cfg), n.code.hash()))
 	}
 	for _, node := range binding(name) {
 		if p := n.members.codeOf(node); !slices.Contains(all, p) {

@@ -138,8 +138,8 @@ func TestStandstill(t *testing.T) {
 			{"child", history.Cause{Kind: history.WaitsForChild, Target: "kid", Name: "standing", Task: new(int32)}, `sub-orchestration "standing" (task 0)`},
 			{"holder", history.Cause{Kind: history.WaitsForEvent, Target: "proceed"}, `event "proceed"`},
 			{"locked entity", history.Cause{Kind: history.WaitsForLock, Target: "@account@1", Task: new(int32)}, "entity @account@1, to enter a critical section"},
-			{"changed code", history.Cause{Kind: history.WaitsForCode}, "fitting code: "},
-			{"orchestrator without a node", history.Cause{Kind: history.WaitsForCode, Name: "unbound"}, `a node that binds orchestrator "unbound"`},
+			{"changed code", history.Cause{Kind: history.WaitsForCode, State: history.CodeMismatch}, "fitting code: "},
+			{"orchestrator without a node", history.Cause{Kind: history.WaitsForCode, Name: "unbound", State: history.CodeUnbound}, `a node that binds orchestrator "unbound"`},
 		}
 		for _, c := range causes {
 			name := standing.Name()
@@ -193,7 +193,7 @@ func sameCause(got, want history.Cause) bool {
 	}
 	known := !got.Since.IsZero() && (got.Task == nil) == (want.Task == nil) && (got.Node != "") == (want.State == history.ActivityRunning)
 	got.Task, got.Since, got.Until, got.Began = want.Task, want.Since, want.Until, want.Began
-	got.Reason, got.LastFailure, got.Node, got.Token = "", "", "", ""
+	got.Reason, got.LastFailure, got.Node, got.Token, got.Lost = "", "", "", "", false
 	return known && got == want
 }
 

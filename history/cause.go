@@ -12,7 +12,8 @@ import (
 // about that. Its text, [Cause.String], is the same wherever people read it.
 type Cause struct {
 	Kind WaitKind `json:"kind"`
-	// Target is that of a [Wait]. For a sub-orchestration it is the ID of the instance.
+	// Target is that of a [Wait]. It can also be the ID of a sub-orchestration, of a full entity or of
+	// the holder of a lock, or the number of a partition.
 	Target string `json:"target,omitempty"`
 	// Name is that of the sub-orchestration, of the operation of an entity, or of the orchestrator
 	// whose code is missing in Version.
@@ -33,35 +34,52 @@ type Cause struct {
 	// the leader has changed meanwhile.
 	Began time.Time `json:"began,omitzero"`
 
+	State CauseState `json:"state,omitempty"`
+
 	// The next fields are those of activities.
 
-	State       ActivityState `json:"state,omitempty"`
-	Attempt     int           `json:"attempt,omitempty"`
-	LastFailure string        `json:"lastFailure,omitempty"`
-	Node        string        `json:"node,omitempty"` // it runs the attempt
+	Attempt     int    `json:"attempt,omitempty"`
+	LastFailure string `json:"lastFailure,omitempty"`
+	Node        string `json:"node,omitempty"` // it runs the attempt
 	// Token completes the activity from outside.
 	Token string `json:"token,omitempty"`
 	// Overdue is how many functions of the activity run on after their attempt. They count towards
 	// its limits.
 	Overdue int `json:"overdue,omitempty"`
+	// Lost is set if nobody knows how an earlier attempt ended, for example because its node died. It may
+	// have had its effect.
+	Lost bool `json:"lost,omitempty"`
 
 	// More is only set in the last cause of a kind, together with Kind alone: so many more causes
 	// of the kind are not listed.
 	More int64 `json:"more,omitempty"`
 }
 
-// ActivityState says where a pending activity is. Empty: a node gets it in a moment.
-type ActivityState string
+// CauseState says more precisely what is the matter with an activity, with code, or with room.
+type CauseState string
 
-// The states.
+// The states of an activity. Without one, a node gets it in a moment.
 const (
-	ActivityRunning  ActivityState = "running"   // a node runs it
-	ActivityQueued   ActivityState = "queued"    // no node has room for it
-	ActivityLimited  ActivityState = "limited"   // its limits are reached
-	ActivityBacksOff ActivityState = "backs-off" // it is tried again later
-	ActivityByToken  ActivityState = "by-token"  // it waits for completion by its token
-	ActivityUnbound  ActivityState = "unbound"   // no node runs it, no matter how much room there is
+	ActivityRunning    CauseState = "running"     // a node runs it
+	ActivityQueued     CauseState = "queued"      // no node has room for it
+	ActivityLimited    CauseState = "limited"     // its limits are reached
+	ActivityHubLimited CauseState = "hub-limited" // the limit of its task hub is reached
+	ActivityBacksOff   CauseState = "backs-off"   // it is tried again later
+	ActivityByToken    CauseState = "by-token"    // it waits for completion by its token
+	ActivityUnbound    CauseState = "unbound"     // no node runs it, no matter how much room there is
 )
+
+// The states of an instance that waits for code.
+const (
+	CodeUnbound      CauseState = "unbound"      // no node binds the name in this version
+	CodeMismatch     CauseState = "mismatch"     // the code does not fit the history
+	CodeStuck        CauseState = "stuck"        // the code did not return
+	CodeUnrecordable CauseState = "unrecordable" // the code decided something that cannot be recorded
+	CodeLacksLocal   CauseState = "lacks-local"  // its node does not bind a local activity that it calls
+)
+
+// DisksFull is the state of an instance that waits for room on the disks of its partition.
+const DisksFull CauseState = "disks-full"
 
 // MarshalJSON returns the name of the kind.
 func (k WaitKind) MarshalJSON() ([]byte, error) { return json.Marshal(k.String()) }
@@ -103,6 +121,8 @@ func (c Cause) String() string {
 		return fmt.Sprintf("timer %d, due %s", *c.Task, shortTime(c.Until))
 	case c.Kind == WaitsForCode && c.Version != "":
 		return fmt.Sprintf("a node that binds orchestrator %q in version %q", c.Name, c.Version)
+	case c.Kind == WaitsForCode && strings.HasPrefix(c.Name, "@"):
+		return fmt.Sprintf("a node that binds entity %q", c.Name[1:])
 	case c.Kind == WaitsForCode && c.Name != "":
 		return fmt.Sprintf("a node that binds orchestrator %q", c.Name)
 	case c.Kind == WaitsForCode:
@@ -113,6 +133,14 @@ func (c Cause) String() string {
 		return fmt.Sprintf("its resumption; it was suspended at %s: %s", shortTime(c.Since), c.Reason)
 	case c.Kind == WaitsForResume:
 		return "its resumption; it was suspended at " + shortTime(c.Since)
+	case c.Kind == WaitsForUnlock:
+		return fmt.Sprintf("the end of a critical section of %q", c.Target)
+	case c.Kind == WaitsForMessage:
+		return "a message that is on its way: " + c.Reason
+	case c.Kind == WaitsForLeader:
+		return fmt.Sprintf("a leader of partition %s: %s", c.Target, c.Reason)
+	case c.Kind == WaitsForCancel:
+		return "nothing but its cancellation"
 	case !c.Began.IsZero():
 		return "an episode that has been running since " + shortTime(c.Began)
 	default:

@@ -32,14 +32,28 @@ type Body interface {
 	describe(*line)
 }
 
-// lastTime is the last time that the stored form can hold, in the year 2262.
-var lastTime = time.Unix(0, math.MaxInt64).UTC()
+// LastTime is the last time that the stored form can hold, in the year 2262.
+var LastTime = time.Unix(0, math.MaxInt64).UTC()
 
 // StoredTime returns t as a history stores it: times after the year 2262 become the last
 // one that fits.
 func StoredTime(t time.Time) time.Time {
-	if t.After(lastTime) {
-		return lastTime
+	if t.After(LastTime) {
+		return LastTime
 	}
 	return t
+}
+
+// StepOf returns the name of the activity or the orchestration that a decision starts; empty for all other
+// events.
+func StepOf(body Body) string {
+	switch b := body.(type) {
+	case *TaskScheduled:
+		return b.Name
+	case *LocalTaskRun:
+		return b.Name
+	case *SubOrchestrationInstanceCreated:
+		return b.Name
+	}
+	return ""
 }

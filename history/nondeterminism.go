@@ -6,7 +6,7 @@ import "fmt"
 // something else than before. The instance is parked, and nothing of the episode is
 // recorded.
 type NondeterminismError struct {
-	// EventIndex is the place in the history, from 0.
+	// EventIndex is the place in the history, from 0. The text counts from 1, as "reprise history" does.
 	EventIndex int
 	// Recorded and Decided describe both sides for people. One of them is empty if the code
 	// decided more or less than before.
@@ -16,6 +16,12 @@ type NondeterminismError struct {
 	Site string
 }
 
+// BadReleaseRecipe is the page that tells how to get out of a [NondeterminismError].
+const BadReleaseRecipe = "https://github.com/reprise-run/reprise/blob/main/docs/versions.md#we-shipped-a-bad-release"
+
+// WaysOut is the hint for a person that goes with a [NondeterminismError].
+const WaysOut = "run the old release on one node, or put the change behind a patch marker (o.Patched), or give the new code a version; see " + BadReleaseRecipe
+
 func (e *NondeterminismError) Error() string {
 	side := func(s string) string {
 		if s == "" {
@@ -24,5 +30,5 @@ func (e *NondeterminismError) Error() string {
 		return s
 	}
 	return fmt.Sprintf("nondeterministic orchestrator: at event %d the history says: %s; the code does: %s (at %s)",
-		e.EventIndex, side(e.Recorded), side(e.Decided), e.Site)
+		e.EventIndex+1, side(e.Recorded), side(e.Decided), e.Site)
 }

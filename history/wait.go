@@ -21,10 +21,20 @@ const (
 	WaitsForCode     WaitKind = 8  // code that fits: it is parked
 	WaitsForCapacity WaitKind = 9  // room in an entity or a lane
 	WaitsForResume   WaitKind = 10 // it is suspended
-	WaitsForTurn     WaitKind = 11 // its code runs, or will run soon; lists do not have it
+	WaitsForTurn     WaitKind = 11 // its code runs, or will run soon; lists do not have this kind and those below
+
+	// Only the answers of package why have these kinds.
+
+	WaitsForUnlock  WaitKind = 12 // an entity waits for the end of a critical section
+	WaitsForMessage WaitKind = 13 // a message between two instances is on its way
+	WaitsForLeader  WaitKind = 14 // a leader of its partition
+	WaitsForCancel  WaitKind = 15 // nothing but its cancellation
 )
 
-var waitKinds = []string{"", "event", "update", "activity", "child", "entity", "lock", "timer", "code", "capacity", "resume", "turn"}
+var waitKinds = []string{
+	"", "event", "update", "activity", "child", "entity", "lock", "timer", "code", "capacity", "resume", "turn",
+	"unlock", "message", "leader", "cancel",
+}
 
 // String returns the name of the kind, as filters have it.
 func (k WaitKind) String() string {
@@ -54,7 +64,7 @@ func (w Wait) String() string {
 func ParseWait(text string) (Wait, error) {
 	kind, target, _ := strings.Cut(text, ":")
 	i := slices.Index(waitKinds, kind)
-	if i <= 0 || WaitKind(i) == WaitsForTurn {
+	if i <= 0 || WaitKind(i) >= WaitsForTurn {
 		return Wait{}, fmt.Errorf("%q is nothing that an instance can wait for; use one of %s", text,
 			"event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, child, timer, code, capacity, resume")
 	}

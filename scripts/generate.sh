@@ -25,6 +25,7 @@ protoc -I api/proto \
   reprise/v1/lists.proto \
   reprise/v1/schedules.proto \
   reprise/v1/causes.proto \
+  reprise/v1/why.proto \
   reprise/v1/hubs.proto \
   reprise/v1/compact.proto \
   reprise/v1/orchestration.proto \

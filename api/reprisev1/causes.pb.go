@@ -48,6 +48,14 @@ const (
 	WaitKind_WAIT_KIND_RESUME WaitKind = 10
 	// Its code runs, or will run soon.
 	WaitKind_WAIT_KIND_TURN WaitKind = 11
+	// An entity waits for the end of a critical section.
+	WaitKind_WAIT_KIND_UNLOCK WaitKind = 12
+	// A message between two instances is on its way.
+	WaitKind_WAIT_KIND_MESSAGE WaitKind = 13
+	// A leader of its partition.
+	WaitKind_WAIT_KIND_LEADER WaitKind = 14
+	// Nothing but its cancellation.
+	WaitKind_WAIT_KIND_CANCEL WaitKind = 15
 )
 
 // Enum value maps for WaitKind.
@@ -65,6 +73,10 @@ var (
 		9:  "WAIT_KIND_CAPACITY",
 		10: "WAIT_KIND_RESUME",
 		11: "WAIT_KIND_TURN",
+		12: "WAIT_KIND_UNLOCK",
+		13: "WAIT_KIND_MESSAGE",
+		14: "WAIT_KIND_LEADER",
+		15: "WAIT_KIND_CANCEL",
 	}
 	WaitKind_value = map[string]int32{
 		"WAIT_KIND_UNSPECIFIED": 0,
@@ -79,6 +91,10 @@ var (
 		"WAIT_KIND_CAPACITY":    9,
 		"WAIT_KIND_RESUME":      10,
 		"WAIT_KIND_TURN":        11,
+		"WAIT_KIND_UNLOCK":      12,
+		"WAIT_KIND_MESSAGE":     13,
+		"WAIT_KIND_LEADER":      14,
+		"WAIT_KIND_CANCEL":      15,
 	}
 )
 
@@ -210,8 +226,9 @@ type Cause struct {
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// began is when the running episode or attempt began, if that is known.
 	Began *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=began,proto3" json:"began,omitempty"`
-	// state says where an activity is: running, queued, limited, backs-off, by-token or unbound. Empty: a
-	// node gets it in a moment.
+	// state says where an activity is: running, queued, limited, hub-limited, backs-off, by-token or
+	// unbound. Empty: a node gets it in a moment. For code it is unbound, mismatch, stuck, unrecordable or
+	// lacks-local. For room it may be disks-full.
 	State       string `protobuf:"bytes,10,opt,name=state,proto3" json:"state,omitempty"`
 	Attempt     int32  `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	LastFailure string `protobuf:"bytes,12,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
@@ -223,7 +240,9 @@ type Cause struct {
 	Overdue int32 `protobuf:"varint,15,opt,name=overdue,proto3" json:"overdue,omitempty"`
 	// more is only set in the last cause of a kind, together with kind alone: so many more causes of the
 	// kind are not listed.
-	More          int64 `protobuf:"varint,16,opt,name=more,proto3" json:"more,omitempty"`
+	More int64 `protobuf:"varint,16,opt,name=more,proto3" json:"more,omitempty"`
+	// lost is set if nobody knows how an earlier attempt of the activity ended.
+	Lost          bool `protobuf:"varint,17,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -370,6 +389,13 @@ func (x *Cause) GetMore() int64 {
 	return 0
 }
 
+func (x *Cause) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
 var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_causes_proto_rawDesc = "" +
@@ -381,7 +407,7 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x06update\x18\x02 \x01(\bR\x06update\x124\n" +
 	"\aarrived\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aarrived\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\x03R\x04more\"\xf2\x03\n" +
+	"\x04more\x18\x05 \x01(\x03R\x04more\"\x86\x04\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -399,8 +425,9 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x04node\x18\r \x01(\tR\x04node\x12\x14\n" +
 	"\x05token\x18\x0e \x01(\tR\x05token\x12\x18\n" +
 	"\aoverdue\x18\x0f \x01(\x05R\aoverdue\x12\x12\n" +
-	"\x04more\x18\x10 \x01(\x03R\x04moreB\a\n" +
-	"\x05_task*\x92\x02\n" +
+	"\x04more\x18\x10 \x01(\x03R\x04more\x12\x12\n" +
+	"\x04lost\x18\x11 \x01(\bR\x04lostB\a\n" +
+	"\x05_task*\xeb\x02\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_KIND_EVENT\x10\x01\x12\x14\n" +
@@ -414,7 +441,11 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x12WAIT_KIND_CAPACITY\x10\t\x12\x14\n" +
 	"\x10WAIT_KIND_RESUME\x10\n" +
 	"\x12\x12\n" +
-	"\x0eWAIT_KIND_TURN\x10\vB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"\x0eWAIT_KIND_TURN\x10\v\x12\x14\n" +
+	"\x10WAIT_KIND_UNLOCK\x10\f\x12\x15\n" +
+	"\x11WAIT_KIND_MESSAGE\x10\r\x12\x14\n" +
+	"\x10WAIT_KIND_LEADER\x10\x0e\x12\x14\n" +
+	"\x10WAIT_KIND_CANCEL\x10\x0fB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_causes_proto_rawDescOnce sync.Once

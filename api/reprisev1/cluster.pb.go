@@ -464,6 +464,8 @@ type Node struct {
 	// problems say what else keeps the node from leading partitions: a slow disk, a node that it
 	// cannot connect to, or a partition that it has failed to lead.
 	Problems []string `protobuf:"bytes,20,rep,name=problems,proto3" json:"problems,omitempty"`
+	// withheld says which orchestrators the node does not run because of preflight, and why.
+	Withheld []string `protobuf:"bytes,21,rep,name=withheld,proto3" json:"withheld,omitempty"`
 	// disk_free and disk_size are the bytes that are free on the disk of the data directory, and its
 	// size. Both are 0 if that is unknown.
 	DiskFree uint64 `protobuf:"varint,13,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
@@ -598,6 +600,13 @@ func (x *Node) GetEntities() []string {
 func (x *Node) GetProblems() []string {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *Node) GetWithheld() []string {
+	if x != nil {
+		return x.Withheld
 	}
 	return nil
 }
@@ -1347,7 +1356,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
 	"partitions\x12\x12\n" +
-	"\x04code\x18\x02 \x03(\tR\x04code\"\xb2\x05\n" +
+	"\x04code\x18\x02 \x03(\tR\x04code\"\xce\x05\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -1367,7 +1376,8 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\vclock_wrong\x18\v \x01(\bR\n" +
 	"clockWrong\x12\x1a\n" +
 	"\bentities\x18\f \x03(\tR\bentities\x12\x1a\n" +
-	"\bproblems\x18\x14 \x03(\tR\bproblems\x12\x1b\n" +
+	"\bproblems\x18\x14 \x03(\tR\bproblems\x12\x1a\n" +
+	"\bwithheld\x18\x15 \x03(\tR\bwithheld\x12\x1b\n" +
 	"\tdisk_free\x18\r \x01(\x04R\bdiskFree\x12\x1b\n" +
 	"\tdisk_size\x18\x0e \x01(\x04R\bdiskSize\x12\x19\n" +
 	"\bdisk_low\x18\x0f \x01(\bR\adiskLow\x12\x1b\n" +

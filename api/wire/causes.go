@@ -9,28 +9,36 @@ import (
 func FromCauses(causes []history.Cause) []*reprisev1.Cause {
 	var all []*reprisev1.Cause
 	for _, c := range causes {
-		all = append(all, &reprisev1.Cause{
-			Kind: reprisev1.WaitKind(c.Kind), Target: c.Target, Name: c.Name, Version: c.Version, Task: c.Task,
-			Since: FromTime(c.Since), Until: FromTime(c.Until), Reason: c.Reason, Began: FromTime(c.Began),
-			State: string(c.State), Attempt: int32(c.Attempt), LastFailure: c.LastFailure,
-			Node: c.Node, Token: c.Token, Overdue: int32(c.Overdue), More: c.More,
-		})
+		all = append(all, fromCause(c))
 	}
 	return all
+}
+
+func fromCause(c history.Cause) *reprisev1.Cause {
+	return &reprisev1.Cause{
+		Kind: reprisev1.WaitKind(c.Kind), Target: c.Target, Name: c.Name, Version: c.Version, Task: c.Task,
+		Since: FromTime(c.Since), Until: FromTime(c.Until), Reason: text(c.Reason), Began: FromTime(c.Began),
+		State: string(c.State), Attempt: int32(c.Attempt), LastFailure: text(c.LastFailure),
+		Node: c.Node, Token: c.Token, Overdue: int32(c.Overdue), Lost: c.Lost, More: c.More,
+	}
 }
 
 // Causes returns the causes that m stands for.
 func Causes(m []*reprisev1.Cause) []history.Cause {
 	var all []history.Cause
 	for _, c := range m {
-		all = append(all, history.Cause{
-			Kind: history.WaitKind(c.GetKind()), Target: c.GetTarget(), Name: c.GetName(), Version: c.GetVersion(), Task: c.Task,
-			Since: Time(c.GetSince()), Until: Time(c.GetUntil()), Reason: c.GetReason(), Began: Time(c.GetBegan()),
-			State: history.ActivityState(c.GetState()), Attempt: int(c.GetAttempt()), LastFailure: c.GetLastFailure(),
-			Node: c.GetNode(), Token: c.GetToken(), Overdue: int(c.GetOverdue()), More: c.GetMore(),
-		})
+		all = append(all, cause(c))
 	}
 	return all
+}
+
+func cause(c *reprisev1.Cause) history.Cause {
+	return history.Cause{
+		Kind: history.WaitKind(c.GetKind()), Target: c.GetTarget(), Name: c.GetName(), Version: c.GetVersion(), Task: c.Task,
+		Since: Time(c.GetSince()), Until: Time(c.GetUntil()), Reason: c.GetReason(), Began: Time(c.GetBegan()),
+		State: history.CauseState(c.GetState()), Attempt: int(c.GetAttempt()), LastFailure: c.GetLastFailure(),
+		Node: c.GetNode(), Token: c.GetToken(), Overdue: int(c.GetOverdue()), Lost: c.GetLost(), More: c.GetMore(),
+	}
 }
 
 // FromUntaken returns the wire form of events and updates that were not taken.

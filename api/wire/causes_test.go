@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/why"
 )
 
 // Every field of a cause reaches the client.
@@ -12,7 +13,7 @@ func TestCauses(t *testing.T) {
 	task := int32(0)
 	cause := history.Cause{
 		Kind: history.WaitsForActivity, Target: "charge", Name: "n", Version: "2", Task: &task, Since: at, Until: at, Reason: "r", Began: at,
-		State: history.ActivityRunning, Attempt: 2, LastFailure: "f", Node: "a", Token: "t", Overdue: 3, More: 4,
+		State: history.ActivityRunning, Attempt: 2, LastFailure: "f", Node: "a", Token: "t", Overdue: 3, Lost: true, More: 4,
 	}
 	untaken := history.Untaken{Name: "paid", Update: true, Arrived: at, Bytes: 5, More: 6}
 	for _, v := range []reflect.Value{reflect.ValueOf(cause), reflect.ValueOf(untaken)} {
@@ -27,5 +28,15 @@ func TestCauses(t *testing.T) {
 	}
 	if got := Untaken(FromUntaken([]history.Untaken{untaken})); !reflect.DeepEqual(got, []history.Untaken{untaken}) {
 		t.Errorf("got %+v\nwant %+v", got, untaken)
+	}
+}
+
+func TestWhy(t *testing.T) {
+	want := why.Answer{
+		Chain: []why.Link{{Instance: "a", Cause: history.Cause{Kind: history.WaitsForUnlock, Target: "b"}, Others: 2}}, Cycle: true,
+		Sentences: []string{"s"}, Advice: []why.Advice{{Text: "t", Command: []string{"reprise", "cluster"}}},
+	}
+	if got := Why(FromWhy(want)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

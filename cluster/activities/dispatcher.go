@@ -64,8 +64,6 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 		return false, false
 	}
 	t.ours++
-	delete(t.limited, task.Name)
-	delete(t.limited, hubScope(task.Attempt.Hub))
 	task.Process = t.process
 	d.attempts[task.Attempt] = &dispatched{to: t.name}
 	if t.name != d.cfg.Self {
@@ -79,6 +77,7 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 		return true, false
 	}
 	d.attempts[task.Attempt].taken = true
+	wasLimited := len(t.limited) > 0
 	d.mu.Unlock()
 	if v := d.worker.take(d.cfg.Self, []leader.ActivityTask{task})[0]; v != verdictTaken {
 		d.mu.Lock()
@@ -87,6 +86,11 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 		d.starved = true
 		d.mu.Unlock()
 		return false, v == verdictLimited || v == verdictHubFull
+	}
+	if wasLimited {
+		d.mu.Lock()
+		t.took(task)
+		d.mu.Unlock()
 	}
 	return true, false
 }

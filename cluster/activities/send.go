@@ -80,6 +80,9 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 		t.overdue[activity] = n
 	}
 	for i, task := range tasks {
+		if answer.Verdicts[i] == verdictTaken {
+			t.took(task)
+		}
 		a := d.attempts[task.Attempt]
 		switch v := answer.Verdicts[i]; {
 		case a == nil || a.to != t.name:

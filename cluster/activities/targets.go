@@ -75,6 +75,12 @@ func (t *target) refused(v verdict, task leader.ActivityTask) {
 	}
 }
 
+// took notes that a node has taken an attempt, so its limits had room.
+func (t *target) took(task leader.ActivityTask) {
+	delete(t.limited, task.Name)
+	delete(t.limited, hubScope(task.Attempt.Hub))
+}
+
 // idle reports whether a node runs fewer attempts than this node has processors, and less than
 // half of its capacity.
 func (t *target) idle() bool {
@@ -223,7 +229,6 @@ func (d *Dispatcher) better(a, b *target) bool {
 var (
 	errFull    = errors.New("all nodes that run it are full")
 	errLimited = fmt.Errorf("%w on all nodes that have room", leader.ErrLimited)
-	errHubFull = fmt.Errorf("%w: its task hub runs as many activities as it may (concurrent-activities)", leader.ErrLimited)
 )
 
 // Room implements [leader.Dispatcher].
@@ -257,9 +262,9 @@ func (d *Dispatcher) Obstacle(hub history.TaskHub, name string, options *history
 		if t.ours+t.others >= t.capacity+d.cfg.spare(name) || now.Before(t.fullUntil) {
 			continue
 		}
-		// A limit holds until the node says that it has room again, or gets another attempt.
+		// A limit holds until the node says that it has room again, or takes another attempt.
 		if _, here := t.limited[hubScope(hub)]; here {
-			limited = errHubFull
+			limited = leader.ErrHubLimited
 		} else if _, here := t.limited[name]; here {
 			limited = cmp.Or(limited, errLimited)
 		} else {
@@ -281,7 +286,7 @@ func (d *Dispatcher) Obstacle(hub history.TaskHub, name string, options *history
 func (d *Dispatcher) Node(attempt leader.AttemptID) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if a := d.attempts[attempt]; a != nil {
+	if a := d.attempts[attempt]; a != nil && a.taken {
 		return string(a.to)
 	}
 	return ""

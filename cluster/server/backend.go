@@ -50,6 +50,7 @@ type Backend interface {
 	BackupBackend
 	RepairBackend
 	ForkBackend
+	WhyBackend
 	HubBackend
 	JobBackend
 	ScheduleBackend

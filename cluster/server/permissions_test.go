@@ -70,6 +70,7 @@ const mayCall = `
 /reprise.v1.BackupService/ReadBackup             root node
 /reprise.v1.CancelService/CancelInstance         operate administer root node
 /reprise.v1.ListService/CountInstances           read operate administer root node
+/reprise.v1.WhyService/Why                       read operate administer root node
 /reprise.v1.ListService/ListInstances            read operate administer root node
 /reprise.v1.CompactService/CompactNode           root node
 /reprise.v1.ForkService/ForkInstance             operate administer root node

@@ -60,6 +60,7 @@ type fake struct {
 	CompactBackend
 	JobBackend
 	ScheduleBackend
+	WhyBackend
 }
 
 func (f *fake) StartInstance(_ context.Context, r leader.StartRequest) (leader.StartAnswer, error) {

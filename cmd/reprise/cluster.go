@@ -147,11 +147,14 @@ func (p *program) printDamage(d client.Cluster) {
 	}
 }
 
-// printProblems says what else keeps nodes from leading.
+// printProblems says what else keeps nodes from leading, or from running code.
 func (p *program) printProblems(d client.Cluster) {
 	for _, n := range d.Nodes {
 		for _, problem := range n.Problems {
 			fmt.Fprintf(p.stdout, "\nPROBLEM: %s gives leaderships away: %s\n", n.Name, problem)
+		}
+		for _, withheld := range n.Withheld {
+			fmt.Fprintf(p.stdout, "\nNOT READY: on %s, %s\n", n.Name, withheld)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 func (p *program) historyCommand() *cobra.Command {
 	var t target
-	var execution string
+	var execution, file string
 	cmd := &cobra.Command{
 		Use:   "history ID",
 		Short: "Show the events in the history of an instance",
@@ -23,7 +23,11 @@ func (p *program) historyCommand() *cobra.Command {
 	}
 	t.flags(cmd)
 	cmd.Flags().StringVar(&execution, "execution", "", "`ID` of the execution (default the current one)")
+	cmd.Flags().StringVar(&file, "export", "", "write the history to this `file`, for reprisetest.Replay")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if file != "" {
+			return export(ctx, c, history.InstanceID(args[0]), history.ExecutionID(execution), file)
+		}
 		events, position := []eventJSON{}, 0
 		for e, err := range c.History(ctx, history.InstanceID(args[0]), history.ExecutionID(execution)) {
 			position++

@@ -152,14 +152,14 @@ func printList(out io.Writer, all []client.Instance) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\tWHY")
 	for _, in := range all {
-		fmt.Fprintf(w, "%s\t%s\t%v\t%s\t%s\t%s\n", in.ID, in.Name, in.Status, shownTime(in.Created), shownTime(in.Updated), why(in))
+		fmt.Fprintf(w, "%s\t%s\t%v\t%s\t%s\t%s\n", in.ID, in.Name, in.Status, shownTime(in.Created), shownTime(in.Updated), briefCause(in))
 	}
 	return w.Flush()
 }
 
-// why says in a few words why an instance has its status: its failure, or the first thing that it waits
+// briefCause says in a few words why an instance has its status: its failure, or the first thing that it waits
 // for. "reprise status" shows all.
-func why(in client.Instance) string {
+func briefCause(in client.Instance) string {
 	switch {
 	case in.Failure != nil:
 		return shown([]byte(in.Failure.Text()))

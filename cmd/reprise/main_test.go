@@ -47,6 +47,7 @@ type backend struct {
 	repairBackend
 	hubBackend
 	scheduleBackend
+	server.WhyBackend // why_test.go uses a real node
 	server.JobBackend // the command starts no job here
 }
 

@@ -179,8 +179,9 @@ func (p *program) printStatus(in client.Instance) error {
 	if in.Parked != "" {
 		row("Parked", "%s", in.Parked)
 	}
+	reason, _, _ := strings.Cut(in.Parked, "\n")
 	for _, waiting := range in.Waiting {
-		row("Waits for", "%s", strings.TrimSuffix(waiting, ": "+in.Parked)) // the row above says it
+		row("Waits for", "%s", strings.TrimSuffix(waiting, ": "+reason)) // the row above says it
 	}
 	for _, u := range in.Untaken {
 		row("Not taken", "%s", u)

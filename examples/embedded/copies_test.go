@@ -20,9 +20,9 @@ import (
 
 // service is a copy of the program.
 type service struct {
-	name, http string
-	args       []string
-	log        string
+	name, http, api string
+	args            []string
+	log             string
 
 	cmd   *exec.Cmd
 	stdin io.Closer
@@ -41,9 +41,9 @@ func threeCopies(t *testing.T, payments string) []*service {
 	gossip := []string{address(), address(), address()}
 	var copies []*service
 	for i := range gossip {
-		c := &service{name: fmt.Sprintf("n%d", i+1), http: address()}
+		c := &service{name: fmt.Sprintf("n%d", i+1), http: address(), api: address()}
 		c.log = filepath.Join(dir, c.name+".log")
-		c.args = []string{"-name", c.name, "-data", filepath.Join(dir, c.name), "-http", c.http, "-api", address(), "-peer", address(),
+		c.args = []string{"-name", c.name, "-data", filepath.Join(dir, c.name), "-http", c.http, "-api", c.api, "-peer", address(),
 			"-gossip", gossip[i], "-join", strings.Join(gossip, ","), "-payments", payments}
 		copies = append(copies, c)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
+	"github.com/reprise-run/reprise/preflight"
 )
 
 // stopPatience is the time limit for an orderly stop.
@@ -32,9 +33,10 @@ func main() {
 
 // settings are the flags.
 type settings struct {
-	node     cluster.Config
-	http     string
-	payments string
+	node      cluster.Config
+	http      string
+	payments  string
+	preflight string
 }
 
 func parse(args []string) (s settings, err error) {
@@ -47,6 +49,7 @@ func parse(args []string) (s settings, err error) {
 	flags.StringVar(&s.node.GossipAddr, "gossip", "127.0.0.1:4003", "`address` for membership")
 	join := flags.String("join", "", "gossip `addresses` of all copies, comma-separated; empty: a single copy")
 	flags.StringVar(&s.payments, "payments", "", "`URL` of the card company; empty: payments are only logged")
+	flags.StringVar(&s.preflight, "preflight", "", "only check this program against the open orders of the cluster at this API `address`")
 	if err := flags.Parse(args); err != nil {
 		return s, err
 	}
@@ -63,6 +66,12 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
+	registry := reprise.NewRegistry()
+	bind(registry, shop{payments{s.payments}})
+	if s.preflight != "" {
+		return preflight.Command(ctx, os.Stdout, s.preflight, registry)
+	}
+
 	// Each write to disk blocks one of Go's processors, so there should be some more.
 	runtime.GOMAXPROCS(max(runtime.NumCPU(), 8))
 	stop := func(part func(context.Context) error) {
@@ -71,9 +80,8 @@ func run(ctx context.Context, args []string) (err error) {
 		err = errors.Join(err, part(ctx))
 	}
 
-	// Start the node.
-	registry := reprise.NewRegistry()
-	bind(registry, shop{payments{s.payments}})
+	// Start the node. It runs no orders while its code does not fit the open ones.
+	s.node.Preflight = true
 	node, err := embedded.Start(ctx, s.node, registry)
 	if err != nil {
 		return err
@@ -81,7 +89,10 @@ func run(ctx context.Context, args []string) (err error) {
 	defer stop(node.Stop) // the other copies take over its orders
 
 	// Start the HTTP API, which is a client of the node.
-	orders := &http.Server{Addr: s.http, Handler: api{node.Client(), ctx}.handler()}
+	mux := http.NewServeMux()
+	mux.Handle("/", api{node.Client(), ctx}.handler())
+	mux.Handle("/readyz", node.HTTPHandler()) // a rollout waits for this
+	orders := &http.Server{Addr: s.http, Handler: mux}
 	ended := make(chan error, 1)
 	go func() { ended <- orders.ListenAndServe() }()
 	defer stop(orders.Shutdown)

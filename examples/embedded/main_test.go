@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -62,6 +63,16 @@ func TestThreeCopies(t *testing.T) {
 	paying.By()
 	copies[0].end(t, syscall.SIGKILL)
 	paying.Release()
+
+	// The step for CI: this program fits the orders that wait.
+	check := exec.Command(os.Args[0], "-preflight", copies[1].api)
+	check.Env = append(os.Environ(), program+"=1")
+	if _, err := check.StdinPipe(); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := check.CombinedOutput(); err != nil || !strings.Contains(string(out), "This program fits all of them") {
+		t.Errorf("preflight: %v: %s", err, out)
+	}
 
 	// The other copies continue, and have all orders.
 	var again view

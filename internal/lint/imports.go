@@ -29,8 +29,9 @@ var layers = []layer{
 	{packages: []string{"internal/pack"}},
 	{packages: []string{"history"}, imports: []string{"internal/pack"}},
 	{packages: []string{"schedule"}, imports: []string{"history"}},
-	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "schedule"}},
-	{packages: []string{"internal/certs", "internal/freeaddr", "internal/heavy", "internal/lint", "internal/nodeproc", "internal/rowpage", "internal/wiretest"}},
+	{packages: []string{"why"}, imports: []string{"history"}},
+	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "schedule", "why"}},
+	{packages: []string{"internal/certs", "internal/freeaddr", "internal/heavy", "internal/lint", "internal/nodeproc", "internal/rowpage", "internal/shell", "internal/wiretest"}},
 	{packages: []string{"internal/eventjson"}, imports: []string{"history"}},
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 
@@ -43,13 +44,14 @@ var layers = []layer{
 
 	// clocks, goroutines, networks, disks
 	{packages: []string{"internal/peer/..."}, imports: []string{"internal/peer/..."}},
+	{packages: []string{"replay"}, imports: []string{".", "engine", "history"}},
 	{packages: []string{"raftlog/..."}, imports: []string{"raftlog/...", "internal/peer/..."}},
 	{packages: []string{"partition/leader/..."}, imports: []string{"partition/leader/...", "partition", "history"}},
 
 	// nodes and clients
 	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/peer"}},
 	{packages: []string{"cluster/access"}, imports: []string{"history", "internal/certs"}},
-	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/jobs", "cluster/server/...", "history", "partition/leader", "schedule", "internal/certs", "internal/peer"}},
+	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/jobs", "cluster/server/...", "history", "partition/leader", "schedule", "why", "internal/certs", "internal/peer"}},
 	{packages: []string{"cluster/layout"}, imports: []string{"history", "internal/peer"}},
 	{packages: []string{"cluster/gossip"}, imports: []string{"cluster/layout", "internal/peer"}},
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader"}},
@@ -57,17 +59,18 @@ var layers = []layer{
 	{packages: []string{"cluster/remotecode"}, imports: []string{"cluster/rpc", "history", "internal/peer", "partition/leader"}},
 	{
 		packages: []string{"cluster/..."},
-		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "schedule"},
+		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "why", "internal/shell"},
 		tests:    []string{"client", "otelreprise"},
 	},
 	{
 		packages: []string{"client/..."},
-		imports:  []string{".", "api/...", "client/...", "history", "schedule", "internal/certs"},
+		imports:  []string{".", "api/...", "client/...", "history", "schedule", "why", "internal/certs"},
 	},
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/rowpage"}},
+	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
 	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/server", "internal/certs"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "client", "cluster", "cluster/server", "history", "internal/peer", "raftlog"}, tests: []string{"schedule"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "raftlog", "replay"}, tests: []string{"schedule"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{"."}, tests: []string{"cluster", "engine", "history", "partition/leader"}},

@@ -15,6 +15,7 @@
 //   - lists and counts are exact, also under faults (G10a)
 //   - a purge leaves nothing (G11)
 //   - a rewind runs no successful activity again, and an activity gets one result by hand (G4)
+//   - every open orchestration has a cause and advice, also under faults (G18)
 //   - a scheduled time runs once, or is skipped if its schedule may do that (G20)
 //
 // A run in which too little happened is void.

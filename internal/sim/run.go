@@ -44,6 +44,7 @@ type Report struct {
 	Freed       int // orchestrations that got a retry and a result by hand
 	OnTime      int // scheduled times that ran
 	Lists       int // lists that were compared with what they must have, while faults happened
+	Explained   int // answers to why an open orchestration does not move
 	Followed    int // orchestrations that were watched to their end
 	Restamped   int // requests that expired and got a new time
 	Restored    int // orchestrations that a new cluster continued from a backup
@@ -61,14 +62,15 @@ const (
 	minStale       = 20
 	minBanked      = 500
 
-	minCanceled = 50
-	minBooks    = 50
-	minRewound  = 50
-	minFreed    = 25
-	minOnTime   = 100
-	minLists    = 100
-	minFollowed = 500
-	minRestored = 500
+	minCanceled  = 50
+	minBooks     = 50
+	minRewound   = 50
+	minFreed     = 25
+	minOnTime    = 100
+	minLists     = 100
+	minExplained = 500
+	minFollowed  = 500
+	minRestored  = 500
 )
 
 // Void says what happened too rarely. It returns "" if the run proves something.
@@ -101,6 +103,9 @@ func (r Report) Void() string {
 	if r.Lists < minLists {
 		void = append(void, fmt.Sprintf("%d lists, at least %d are needed", r.Lists, minLists))
 	}
+	if r.Explained < minExplained {
+		void = append(void, fmt.Sprintf("%d explanations, at least %d are needed", r.Explained, minExplained))
+	}
 	if r.Followed < minFollowed {
 		void = append(void, fmt.Sprintf("%d watched orchestrations, at least %d are needed", r.Followed, minFollowed))
 	}
@@ -116,8 +121,8 @@ func (r Report) Void() string {
 // String summarizes the run in a few lines.
 func (r Report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d freed by hand, %d scheduled times, %d lists, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities\n",
-		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Freed, r.OnTime, r.Lists, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects)
+	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d freed by hand, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities\n",
+		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Freed, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects)
 	b.WriteString("faults:")
 	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
 		fmt.Fprintf(&b, " %s %d", name, r.Faults[name])
@@ -148,7 +153,7 @@ func Run(o Options) Report {
 	hurt := &nemesis{World: world, probe: load.probe, done: map[string]int{}, only: o.Faults}
 	report := func() Report {
 		r := Report{
-			Options: o, Acked: len(load.acked), Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Freed: len(load.freed), OnTime: load.onTime, Lists: int(load.listed.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
+			Options: o, Acked: len(load.acked), Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Freed: len(load.freed), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
 			Stale: world.staleRejected(), Faults: hurt.done, Problems: load.problems,
 		}
 		for _, e := range book.effects {
@@ -173,6 +178,7 @@ func Run(o Options) Report {
 	}
 	clients.Go(func() { load.client(600, o.Seed).takeStock(ctx) })
 	clients.Go(func() { load.client(700, o.Seed).keepSchedules(ctx) })
+	clients.Go(func() { load.client(800, o.Seed).keepAsking(ctx) })
 	clients.Go(func() { load.raiseLevel(ctx) })
 	clients.Go(func() { load.endEarly(ctx, cancel) })
 	var saved *backup
@@ -194,6 +200,7 @@ func Run(o Options) Report {
 		what string
 		run  func()
 	}{
+		{"explanations", load.checkExplanations},
 		{"ends", load.checkEnds},
 		{"strays", func() { load.addStrays(); load.checkEnds() }},
 		{"schedules", func() { load.checkSchedules(book.timesheet) }},

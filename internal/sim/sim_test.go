@@ -54,6 +54,7 @@ func TestSimulation(t *testing.T) {
 		sum.Freed += r.Freed
 		sum.OnTime += r.OnTime
 		sum.Lists += r.Lists
+		sum.Explained += r.Explained
 		sum.Followed += r.Followed
 		sum.Restored += r.Restored
 	}

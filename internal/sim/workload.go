@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
+	"github.com/reprise-run/reprise/why"
 )
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
@@ -46,6 +47,7 @@ type workload struct {
 	followed  atomic.Int64 // orchestrations that were watched to their end
 	rewound   atomic.Int64 // rewinds that were acknowledged
 	listed    atomic.Int64 // lists that were compared with what they must have
+	explained atomic.Int64 // answers to why an open orchestration does not move
 	beacons   beacons
 	managed   atomic.Bool // the cluster has the format level for [manager]
 
@@ -207,6 +209,8 @@ type caller interface {
 	History(context.Context, leader.HistoryRequest) (leader.HistoryPage, error)
 	Signal(context.Context, leader.SignalRequest) error
 	Entity(context.Context, leader.EntityStatusRequest) (leader.Entity, error)
+	Why(context.Context, leader.InstanceRef) (why.Answer, error)
+	TaskHubs(context.Context) ([]cluster.TaskHub, error)
 	ChangeSchedule(context.Context, history.TaskHub, string, schedule.Command, leader.RequestIdentity) (schedule.Answer, error)
 	manager
 }

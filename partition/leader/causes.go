@@ -3,6 +3,7 @@ package leader
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -22,9 +23,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		cs.add(history.Cause{Kind: history.WaitsForResume, Since: rec.Suspended, Reason: rec.SuspendReason})
 	}
 	cs.addParked(rec)
-	if began, ok := rd.slowRuns.Load(in.Ref); ok {
-		cs.add(history.Cause{Kind: history.WaitsForTurn, Began: began.(time.Time)})
-	}
+	rd.addSlowRun(&cs)
 	cs.addNamed(history.WaitsForEvent, rec.Awaits)
 	cs.addNamed(history.WaitsForUpdate, rec.Updates)
 	if rec.StartArmed {
@@ -47,6 +46,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		c.Target, c.Name = string(call.Target), call.Operation
 	})
 	addRows(&cs, history.WaitsForLock, rec.Sections, partition.ReadSections, func(c *history.Cause, section *partition.Section) {
+		in.Sections = append(in.Sections, *c.Task)
 		if !section.Entered { // else it does not wait for it any more
 			c.Target = string(section.LockSet[section.Acquired])
 			c.Reason = fmt.Sprintf("%d of its %d entities are locked", section.Acquired, len(section.LockSet))
@@ -59,6 +59,25 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	}
 	return cs.err
 }
+
+// entityCauses returns why the code of an entity does not get on.
+func (rd *readers) entityCauses(addr partition.Address, rec *partition.Record) []history.Cause {
+	cs := causes{addr: addr, since: rec.Updated}
+	cs.addParked(rec)
+	rd.addSlowRun(&cs)
+	return cs.all
+}
+
+func (rd *readers) addSlowRun(cs *causes) {
+	if began, ok := rd.slowRuns.Load(InstanceRef{cs.addr.Hub, cs.addr.ID}); ok {
+		cs.add(history.Cause{Kind: history.WaitsForTurn, Began: began.(time.Time)})
+	}
+}
+
+// fullDisks is the cause of all that wait in a partition with [NoSpace].
+var fullDisks = history.Cause{Kind: history.WaitsForCapacity, State: history.DisksFull, Reason: "the disks of its partition are full"}
+
+func (rd *readers) disksFull() bool { return rd.cfg.Space != nil && rd.cfg.Space() == NoSpace }
 
 // causes collects why an instance stands still.
 type causes struct {
@@ -76,14 +95,24 @@ func (cs *causes) add(c history.Cause) {
 	cs.all = append(cs.all, c)
 }
 
+// codeStates are the states of instances that are parked because of their code.
+var codeStates = map[partition.ParkCause]history.CauseState{
+	partition.Unbound:              history.CodeUnbound,
+	partition.Nondeterministic:     history.CodeMismatch,
+	partition.Stuck:                history.CodeStuck,
+	partition.Unrecordable:         history.CodeUnrecordable,
+	partition.LocalActivityUnbound: history.CodeLacksLocal,
+}
+
 // addParked says why the instance is parked.
 func (cs *causes) addParked(rec *partition.Record) {
-	c := history.Cause{Kind: history.WaitsForCode, Reason: rec.Parked.Reason}
+	c := history.Cause{Kind: history.WaitsForCode, State: codeStates[rec.Parked.Cause], Reason: rec.Parked.Reason}
 	switch rec.Parked.Cause {
 	case partition.NotParked:
 		return
 	case partition.NoRoom:
 		c.Kind = history.WaitsForCapacity
+		_, c.Target, _ = strings.Cut(rec.Parked.Name, "/") // see [entityName]; lanes have no target
 	case partition.Unbound:
 		c.Name, c.Version = rec.Name, rec.Version
 	}
@@ -123,7 +152,7 @@ func addRows[T any](cs *causes, kind history.WaitKind, count int64, read func(pa
 
 // describeActivity says where an activity is.
 func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a *partition.Activity) {
-	c.Target, c.Since, c.Attempt, c.LastFailure = a.Name, a.First, a.Attempt, a.LastFailure
+	c.Target, c.Since, c.Attempt, c.LastFailure, c.Lost = a.Name, a.First, a.Attempt, a.LastFailure, a.MayHaveActed
 	if !a.Outside.IsZero() {
 		c.State, c.Until = history.ActivityByToken, a.OutsideDeadline
 		c.Token = history.AttemptToken{Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task, Fence: a.Outside}.String()
@@ -134,8 +163,10 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 	id := AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task}
 	if run, ok := rd.attempts.find(id); ok {
 		id.Fence = run.fence
-		c.State, c.Node, c.Began = history.ActivityRunning, rd.cfg.Dispatcher.Node(id), run.began
-		return
+		if c.Node = rd.cfg.Dispatcher.Node(id); c.Node != "" { // otherwise it is offered, and may be refused
+			c.State, c.Began = history.ActivityRunning, run.began
+			return
+		}
 	}
 	if a.NextAttempt.After(rd.cfg.Clock()) {
 		c.State = history.ActivityBacksOff
@@ -144,6 +175,8 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 	case errors.Is(err, ErrNoNode):
 		c.State, c.Reason = history.ActivityUnbound, err.Error()
 	case err == nil || c.State != "":
+	case errors.Is(err, ErrHubLimited):
+		c.State, c.Reason = history.ActivityHubLimited, err.Error()
 	case errors.Is(err, ErrLimited):
 		c.State, c.Reason = history.ActivityLimited, err.Error()
 	default:

@@ -66,6 +66,9 @@ type Executor interface {
 // it. The instance is parked until [Leader.BindingsChanged].
 var ErrUnbound = errors.New("no node binds the name")
 
+// ErrWithheld is the [ErrUnbound] of a node that has the code, but does not run it yet.
+var ErrWithheld = fmt.Errorf("%w with code that has passed preflight", ErrUnbound)
+
 // ErrNoLocal is the [ErrUnbound] of an orchestrator that is bound, but calls a local activity
 // that is not. Other instances of the same orchestrator may still run.
 var ErrNoLocal = fmt.Errorf("%w of a local activity", ErrUnbound)
@@ -151,7 +154,7 @@ type Dispatcher interface {
 	// Overdue returns how many functions of an activity run on after their attempt and count
 	// towards its limits, as far as this node knows. It does not block.
 	Overdue(name string) int
-	// Node returns the name of the node that has the attempt. Empty: none has it. It does not block.
+	// Node returns the name of the node that has taken the attempt. Empty: none has. It does not block.
 	Node(attempt AttemptID) string
 	// Cancel tells the node that runs the attempt that its result is not needed, and why.
 	// The reason may be empty. It does not block.
@@ -169,6 +172,9 @@ var ErrNoNode = errors.New("no node runs it")
 // ErrLimited says that the nodes have room, but already run as many attempts as the limits of the activity
 // or of the task hub allow.
 var ErrLimited = errors.New("its limits are reached")
+
+// ErrHubLimited is the [ErrLimited] of a task hub.
+var ErrHubLimited = fmt.Errorf("%w: its task hub runs as many activities as it may (concurrent-activities)", ErrLimited)
 
 // AttemptID names one attempt of one activity.
 type AttemptID struct {

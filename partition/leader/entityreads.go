@@ -23,7 +23,10 @@ type Entity struct {
 	Backlog  int       // operations and lock requests that wait
 	// LockedBy is the instance whose critical section holds the entity; empty: none.
 	LockedBy history.InstanceID
+	Section  int32           // the decision with which LockedBy began that section
 	State    history.Payload // only if it was asked for
+	// Causes say why its code does not get on: it is parked or slow, or the disks are full.
+	Causes []history.Cause
 }
 
 // EntitiesRequest lists entities of one partition, in the order of their IDs.
@@ -63,9 +66,12 @@ func (l *Leader) Entity(ctx context.Context, req EntityStatusRequest) (Entity, e
 	}
 	var e Entity
 	err := l.loop.readers.state.read(func(s partition.Reader) (err error) {
-		e, _, err = readEntity(s, partition.NewAddress(l.loop.cfg.Partition, req.Entity.Hub, req.Entity.ID), req.State)
+		e, _, err = l.loop.readers.readEntity(s, partition.NewAddress(l.loop.cfg.Partition, req.Entity.Hub, req.Entity.ID), req.State)
 		return err
 	})
+	if e.Backlog > 0 && l.loop.readers.disksFull() {
+		e.Causes = append(e.Causes, fullDisks)
+	}
 	return e, err
 }
 
@@ -89,7 +95,7 @@ func (l *Leader) Entities(ctx context.Context, req EntitiesRequest) (EntitiesPag
 				page.Next = last
 				return false, ctx.Err()
 			}
-			e, found, err := readEntity(s, addr, req.State)
+			e, found, err := l.loop.readers.readEntity(s, addr, req.State)
 			if err != nil {
 				return false, err
 			}
@@ -106,7 +112,7 @@ func (l *Leader) Entities(ctx context.Context, req EntitiesRequest) (EntitiesPag
 }
 
 // readEntity reads an entity from the applied state. found says whether it has any rows.
-func readEntity(s partition.Reader, addr partition.Address, state bool) (e Entity, found bool, err error) {
+func (rd *readers) readEntity(s partition.Reader, addr partition.Address, state bool) (e Entity, found bool, err error) {
 	e.Ref = InstanceRef{addr.Hub, addr.ID}
 	rec, err := partition.ReadRecord(s, addr)
 	if err != nil || rec == nil || rec.Entity == nil {
@@ -114,8 +120,9 @@ func readEntity(s partition.Reader, addr partition.Address, state bool) (e Entit
 	}
 	e.Exists, e.Modified, e.Backlog = rec.Entity.State != 0, rec.Entity.Modified, int(rec.Stored)
 	if by := rec.Entity.LockedBy; by != nil {
-		e.LockedBy = by.Instance
+		e.LockedBy, e.Section = by.Instance, by.TaskID
 	}
+	e.Causes = rd.entityCauses(addr, rec)
 	if state {
 		e.State, err = partition.ReadState(s, addr, rec)
 	}

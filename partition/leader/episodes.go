@@ -285,7 +285,9 @@ func (ep *episodes) whyInvalid(in *loadedInstance, j *job) (why, err error) {
 func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 	var unfit *history.NondeterminismError
 	var full *noRoomError
-	switch {
+	switch parked := in.record.Parked; {
+	case errors.Is(j.err, ErrWithheld) && slices.Contains(codeCauses, parked.Cause):
+		return ep.parking.parkAfter(j, parked.Cause, parked.Reason) // preflight must see that it was parked before
 	case errors.Is(j.err, ErrNoLocal):
 		return ep.parking.parkAfter(j, partition.LocalActivityUnbound, j.err.Error())
 	case errors.Is(j.err, ErrUnbound):

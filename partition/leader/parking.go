@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -174,7 +175,15 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 	if p.Cause == partition.Unbound {
 		level = UnboundLevel
 	}
-	pk.logger.Log(pk.ctx, level, ParkedMessage, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", p.Reason)
+	pk.logger.Log(pk.ctx, level, ParkedMessage, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", parkedText(p))
+}
+
+// parkedText says why an instance is parked. If its code does not fit, a second line names the ways out.
+func parkedText(p partition.Parked) string {
+	if p.Cause == partition.Nondeterministic {
+		return p.Reason + "\n" + history.WaysOut
+	}
+	return p.Reason
 }
 
 // bindingsChanged tries parked instances again, because nodes bind other names or run other

@@ -40,6 +40,8 @@ type Instance struct {
 	// of each. Nodes of release 0.1 send only the text, and read only that.
 	Causes  []history.Cause
 	Waiting []string
+	// Sections are the decisions that began the critical sections which the instance has not left.
+	Sections []int32
 	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
 	Untaken []history.Untaken
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
@@ -62,7 +64,11 @@ func (l *Leader) Status(ctx context.Context, req StatusRequest) (Instance, error
 	if err := l.loop.readers.confirm(ctx); err != nil {
 		return Instance{}, err
 	}
-	return l.loop.readers.status(req)
+	in, err := l.loop.readers.status(req)
+	if err == nil && !in.Status.Ended() && l.loop.readers.disksFull() {
+		in.Causes, in.Waiting = append(in.Causes, fullDisks), append(in.Waiting, fullDisks.String())
+	}
+	return in, err
 }
 
 // status reads an instance from the applied state.
@@ -142,7 +148,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 	return Instance{
 		Ref: ref, Execution: rec.Execution, Name: rec.Name, Version: rec.Version, Status: rec.ShownStatus(),
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
-		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: rec.Parked.Reason,
+		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec.Parked),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, begun: rec.Status != history.Pending,
 	}

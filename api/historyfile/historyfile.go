@@ -1,0 +1,99 @@
+package historyfile
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+)
+
+// format is the version of the files.
+const format = 1
+
+// Origin says whose history a file has.
+type Origin struct {
+	TaskHub  history.TaskHub    `json:"taskHub"`
+	Instance history.InstanceID `json:"instanceId"`
+}
+
+type file struct {
+	Format int `json:"repriseHistory"`
+	Origin
+	Events []json.RawMessage `json:"events,omitempty"`
+}
+
+// ErrEmpty says that there is nothing to write.
+var ErrEmpty = errors.New("the history has no events yet")
+
+// Write writes a history. It has only one event in memory at a time.
+func Write(to io.Writer, of Origin, events iter.Seq2[history.Event, error]) error {
+	head, err := json.Marshal(file{Format: format, Origin: of})
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriter(to) // Flush returns its first error
+	fmt.Fprintf(w, `%s,"events":[`, head[:len(head)-1])
+	comma := ""
+	for e, err := range events {
+		if err != nil {
+			return err
+		}
+		line, err := encode(e, of.Instance)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "%s\n%s", comma, line)
+		comma = ","
+	}
+	if comma == "" {
+		return ErrEmpty
+	}
+	fmt.Fprint(w, "\n]}\n")
+	return w.Flush()
+}
+
+func encode(e history.Event, of history.InstanceID) ([]byte, error) {
+	m, err := wire.FromEvent(e, of)
+	if err != nil {
+		return nil, err
+	}
+	text, err := protojson.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(json.RawMessage(text)) // removes the spaces that protojson adds at random
+}
+
+// Parse reads what [Write] has written.
+func Parse(data []byte) (Origin, []history.Event, error) {
+	const notOurs = `not a file of "reprise history ID --export FILE"`
+	var f file
+	switch err := json.Unmarshal(data, &f); {
+	case err != nil:
+		return Origin{}, nil, fmt.Errorf("%s: %w", notOurs, err)
+	case f.Format > format:
+		return Origin{}, nil, fmt.Errorf("the file has format %d, and this release of Reprise knows only %d; use a newer one", f.Format, format)
+	case f.Format != format || len(f.Events) == 0:
+		return Origin{}, nil, errors.New(notOurs)
+	}
+	events := make([]history.Event, len(f.Events))
+	for i, text := range f.Events {
+		var m durabletask.HistoryEvent
+		err := protojson.Unmarshal(text, &m)
+		if err == nil {
+			events[i], err = wire.Event(&m)
+		}
+		if err != nil {
+			return Origin{}, nil, fmt.Errorf("event %d: %w", i+1, err)
+		}
+	}
+	return f.Origin, events, nil
+}

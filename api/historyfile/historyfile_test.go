@@ -1,0 +1,71 @@
+package historyfile
+
+import (
+	"bytes"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// golden is format 1. People keep such files in their repositories, so it must stay readable.
+const golden = `{"repriseHistory":1,"taskHub":"shop","instanceId":"order-42","events":[
+{"eventId":-1,"timestamp":"2026-12-24T10:00:00Z","orchestratorStarted":{}},
+{"eventId":-1,"timestamp":"2026-12-24T10:00:00Z","executionStarted":{"name":"place","input":"ImxhbXAi","orchestrationInstance":{"instanceId":"order-42","executionId":"e1"}}},
+{"timestamp":"2026-12-24T10:00:00.000000001Z","taskScheduled":{"name":"charge","input":"/wA="}}
+]}
+`
+
+func write(of Origin, events []history.Event) ([]byte, error) {
+	var file bytes.Buffer
+	err := Write(&file, of, func(yield func(history.Event, error) bool) {
+		for _, e := range events {
+			if !yield(e, nil) {
+				return
+			}
+		}
+	})
+	return file.Bytes(), err
+}
+
+func TestGolden(t *testing.T) {
+	of, events, err := Parse([]byte(golden))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := write(of, events); err != nil || string(again) != golden {
+		t.Errorf("%v\n%s", err, again)
+	}
+}
+
+func TestBadFiles(t *testing.T) {
+	for text, want := range map[string]string{
+		`[{"position":1}]`:     "not a file of",
+		`{}`:                   "not a file of",
+		golden[:200]:           "not a file of",
+		`{"repriseHistory":2}`: "use a newer one",
+		strings.Replace(golden, "taskScheduled", "taskDreamed", 1): "event 3",
+	} {
+		if _, _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func FuzzRoundTrip(f *testing.F) {
+	f.Add([]byte(golden))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		of, events, err := Parse(data)
+		if err != nil {
+			return
+		}
+		file, err := write(of, events)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, again, err := Parse(file); err != nil || !reflect.DeepEqual(again, events) {
+			t.Errorf("%v\n%s", err, file)
+		}
+	})
+}

@@ -1,0 +1,193 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/replay"
+)
+
+// The pauses of preflight.
+const (
+	// preflightRetry follows a check that could not read the cluster.
+	preflightRetry = time.Second
+	// preflightRecheck follows a check that found mismatches: the instances may end meanwhile.
+	preflightRecheck = 10 * time.Second
+	// preflightRest makes both longer, by this multiple of the time that the check took.
+	preflightRest = 9
+)
+
+// preflight withholds the orchestrators of a new program until their open instances fit; see
+// [Config].Preflight. Only its own goroutine uses it.
+type preflight struct {
+	node    *Node
+	program string   // as [nodeRecord].Checked has it
+	left    []string // the names that are still to be checked
+}
+
+// newPreflight withholds the orchestrators with the given names. It returns nil if no check is needed.
+//
+// A program that has passed here is not checked again. Otherwise, after a restart of all nodes, one
+// instance that does not fit would stop all others of its name.
+func (n *Node) newPreflight(names []string) *preflight {
+	if !n.cfg.Preflight {
+		return nil
+	}
+	p := &preflight{node: n, program: codeID(programOf(n.cfg), n.code.hash()), left: names}
+	if programOf(n.cfg) != "" && n.data.get().Checked == p.program {
+		n.log.Info("skipped preflight, because this program has passed it on this node before")
+		return nil
+	}
+	for _, name := range names {
+		n.code.withhold(name, "its open instances are being checked")
+	}
+	return p
+}
+
+// run checks names until all have passed, or ctx is done.
+func (p *preflight) run(ctx context.Context) {
+	n := p.node
+	for n.Ready(ctx) == nil {
+		began, pause := time.Now(), preflightRecheck
+		if err := p.checkAll(ctx); err != nil && ctx.Err() == nil {
+			n.log.Warn("could not finish preflight; trying again", "error", err)
+			pause = preflightRetry
+		}
+		if len(p.left) == 0 {
+			return
+		}
+		select {
+		case <-time.After(pause + preflightRest*time.Since(began)):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// checkAll checks the names that are left, once.
+func (p *preflight) checkAll(ctx context.Context) error {
+	n := p.node
+	ctx = LimitSearch(ctx, whyPatience)
+	hubs, err := n.TaskHubs(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Clone(p.left) {
+		report, err := replay.Check(ctx, allHubs{n, hubs}, n.code.registry, name)
+		if err != nil {
+			return err
+		}
+		if report.WouldPark > 0 {
+			p.fail(name, report)
+		} else if err := p.pass(name, report); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pass lets the node run a name.
+func (p *preflight) pass(name string, report replay.Report) error {
+	n := p.node
+	if len(n.code.withheld()) == 1 { // before the node is ready, so that it still is after a crash
+		if err := n.data.update(func(r *nodeRecord) { r.Checked = p.program }); err != nil {
+			return err
+		}
+	}
+	p.done(name)
+	n.code.release(name)
+	n.log.Info("preflight passed", "name", name, "instances", report.Instances)
+	n.announce()
+	for _, l := range n.replicas.leaders() {
+		l.BindingsChanged()
+	}
+	return nil
+}
+
+// fail says why the node goes on to withhold a name.
+func (p *preflight) fail(name string, report replay.Report) {
+	n := p.node
+	// Probes need no identity, so their reason has no data of instances.
+	reason := fmt.Sprintf("it would park %d of its open instances", report.WouldPark)
+	if e, ok := errors.AsType[*history.NondeterminismError](report.Mismatches[0].Err); ok {
+		reason += ", at " + e.Site
+	}
+	reason += "; the log of the node has the differences"
+	if n.code.withheld()[name] != reason {
+		for _, m := range report.Mismatches {
+			n.log.Error("preflight failed, so this node does not run the orchestrator", "name", name, "version", m.Version,
+				"instances", m.Instances, "parked-already", m.Parked, "taskhub", m.TaskHub, "example", m.Example, "error", m.Err, "help", history.BadReleaseRecipe)
+		}
+	}
+	n.code.withhold(name, reason)
+	if slices.ContainsFunc(report.Mismatches, func(m replay.Mismatch) bool { return errors.Is(m.Err, replay.ErrStuck) }) {
+		p.done(name) // each further check would cost goroutines for good
+	}
+}
+
+func (p *preflight) done(name string) {
+	p.left = slices.DeleteFunc(p.left, func(other string) bool { return other == name })
+}
+
+// allHubs implements [replay.Source] for all task hubs.
+type allHubs struct {
+	node *Node
+	hubs []TaskHub
+}
+
+// errListsIncomplete: see [InstancesList].Incomplete.
+var errListsIncomplete = errors.New("the cluster still lists the orchestrations of an older release")
+
+func (s allHubs) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
+	return func(yield func(replay.Instance, error) bool) {
+		for _, hub := range s.hubs {
+			q := InstancesQuery{Hub: hub.Name, Filter: f, Limit: 1000}
+			for more := hub.Name != ""; more; more = q.Cursor != "" {
+				page, err := s.node.Instances(ctx, q)
+				if err == nil && page.Incomplete {
+					err = errListsIncomplete
+				}
+				if err != nil {
+					yield(replay.Instance{}, err)
+					return
+				}
+				for _, in := range page.Instances {
+					id := engine.Identity{Hub: hub.Name, Instance: in.Ref.ID, Execution: in.Execution}
+					if !yield(replay.Instance{Identity: id, Name: in.Name, Version: in.Version, Causes: in.Causes}, nil) {
+						return
+					}
+				}
+				q.Cursor = page.Cursor
+			}
+		}
+	}
+}
+
+func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[history.Event, error] {
+	return func(yield func(history.Event, error) bool) {
+		req := leader.HistoryRequest{Instance: leader.InstanceRef{Hub: in.Hub, ID: in.Instance}, Execution: in.Execution}
+		for more := true; more; more = req.FromEpisode != 0 {
+			page, err := s.node.History(ctx, req)
+			if errors.Is(err, leader.ErrNotFound) {
+				err = replay.ErrGone
+			}
+			if err != nil {
+				yield(history.Event{}, err)
+				return
+			}
+			for _, e := range page.Events {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/why"
+)
+
+// whyPatience is how long [Node.Why] waits for a leader. It is longer than a failover.
+const whyPatience = 4 * time.Second
+
+// Why says why an orchestration or an entity does not move. A partition without a leader is an answer, not
+// an error. Errors: [leader.ErrNotFound], and [ErrUnavailable] while this node belongs to no cluster.
+func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error) {
+	return why.Explain(ref.Hub, ref.ID, func(id history.InstanceID) (why.Facts, error) {
+		facts, err := n.facts(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
+		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
+			return why.Facts{Missing: true}, nil
+		}
+		return facts, err
+	})
+}
+
+// facts asks the leader of an instance.
+func (n *Node) facts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
+	read := n.orchestrationFacts
+	if ref.ID.IsEntity() {
+		read = n.entityFacts
+	}
+	once, cancel := context.WithTimeout(ctx, whyPatience)
+	defer cancel()
+	facts, err := read(once, ref)
+	unanswered := errors.Is(err, ErrNoLeader) || errors.Is(err, context.DeadlineExceeded)
+	if p, known := n.router.partitionOf(ref); unanswered && known && ctx.Err() == nil {
+		return why.Facts{Causes: []history.Cause{n.leaderless(p)}}, nil
+	}
+	return facts, err
+}
+
+func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
+	in, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err != nil {
+		return why.Facts{}, err
+	}
+	// WaitUntilCanceled makes a timer that is never due.
+	in.Causes = slices.DeleteFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForTimer && c.Until.Equal(history.LastTime) })
+	if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.More == 0 }) && !in.Status.Ended() {
+		in.Causes = []history.Cause{{Kind: history.WaitsForCancel, Since: in.Updated, Until: in.Deadline}}
+	}
+	return why.Facts{Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections}, nil
+}
+
+func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
+	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	if err != nil {
+		return why.Facts{}, err
+	}
+	causes := e.Causes
+	if e.LockedBy != "" {
+		locked := history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy)}
+		if n.layouts.current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
+			locked.Task = &e.Section
+		}
+		causes = append(causes, locked)
+	}
+	if e.Backlog > 0 {
+		causes = append(causes, history.Cause{Kind: history.WaitsForTurn, Reason: fmt.Sprintf("a backlog of %d", e.Backlog)})
+	}
+	return why.Facts{Causes: causes}, nil
+}
+
+// leaderless is the cause of all instances in a partition whose leader does not answer.
+func (n *Node) leaderless(partition uint32) history.Cause {
+	p, _ := n.layouts.current().Group(partition)
+	var nodes []string
+	for _, name := range p.Replicas {
+		state := " is up"
+		if n.members.Gone(name) {
+			state = " is down"
+		}
+		nodes = append(nodes, string(name)+state)
+	}
+	reason := fmt.Sprintf("as node %s sees it, %s", n.self, strings.Join(nodes, ", "))
+	return history.Cause{Kind: history.WaitsForLeader, Target: fmt.Sprint(partition), Reason: reason}
+}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprise-run/reprise/api/historyfile"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// export writes a history to a file, completely or not at all. Only its owner can read the file, because it
+// has all payloads.
+func export(ctx context.Context, c *client.Client, id history.InstanceID, execution history.ExecutionID, file string) error {
+	if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
+		return usage("%s is not a plain file; name one, such as testdata/order.json", file)
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return usage("%w", err)
+	}
+	part, err := os.CreateTemp(filepath.Dir(file), ".export-*")
+	if err != nil {
+		return usage("%w", err)
+	}
+	err = historyfile.Write(part, historyfile.Origin{TaskHub: c.TaskHubName(), Instance: id}, c.History(ctx, id, execution))
+	if errors.Is(err, historyfile.ErrEmpty) {
+		err = fmt.Errorf("export %q: %w: %w; \"reprise why\" says what it waits for", id, client.ErrRefused, err)
+	}
+	if err = errors.Join(err, part.Close()); err == nil {
+		err = os.Rename(part.Name(), file)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(part.Name()))
+	}
+	return nil
+}

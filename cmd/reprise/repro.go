@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
+)
+
+func (p *program) reproCommand() *cobra.Command {
+	var t target
+	var dir, registry string
+	cmd := &cobra.Command{
+		Use:   "repro ID",
+		Short: "Write a Go test that fails where an instance has failed or is parked",
+		Long: `Write a Go test that fails where an instance has failed or is parked.
+
+Run it in the Go package with the orchestrator. The test replays the history with its
+recorded results. It needs no cluster and runs no activity, so you can use a debugger.
+The history goes to testdata/repro, with all inputs and results.`,
+		Example: "  reprise repro order-42 --dir ./orders",
+		Args:    oneID,
+	}
+	t.flags(cmd)
+	cmd.Flags().StringVar(&dir, "dir", ".", "`directory` of the Go package")
+	cmd.Flags().StringVar(&registry, "registry", "", "Go `expression` for your *reprise.Registry (default: call the function of the package that makes or fills one)")
+	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		in, err := c.Status(ctx, history.InstanceID(args[0]))
+		if err != nil {
+			return err
+		}
+		test, err := newReproTest(in, dir, registry)
+		if err != nil {
+			return usage("%w", err)
+		}
+		source, err := test.source()
+		if err != nil {
+			return usage("--registry %q is not a Go expression: %w", registry, err)
+		}
+		testFile, historyFile := filepath.Join(dir, test.Stem+"_repro_test.go"), filepath.Join(dir, test.HistoryFile())
+		if _, err := os.Lstat(testFile); err == nil {
+			return usage("%s exists; delete it to write it again", testFile)
+		}
+		if err := export(ctx, c, in.ID, in.Execution, historyFile); err != nil {
+			return err
+		}
+		if err := os.WriteFile(testFile, source, 0o644); err != nil {
+			return errors.Join(err, os.Remove(historyFile))
+		}
+		p.noteRepro(in, test, testFile)
+		if t.output == "json" {
+			return p.printJSON(map[string]string{"test": test.Function(), "testFile": testFile, "historyFile": historyFile})
+		}
+		run := []string{"go", "test", "-run", test.Function()}
+		if path.Clean(dir) != "." {
+			run = slices.Insert(run, 2, "-C", dir)
+		}
+		_, err = fmt.Fprintf(p.stdout, "Wrote %s and %s. Run the test:\n    %s\n", testFile, historyFile, shell.Join(run))
+		return err
+	})
+	return cmd
+}
+
+// noteRepro says what keeps a test from failing as the instance does.
+func (p *program) noteRepro(in client.Instance, test reproTest, testFile string) {
+	if test.Registry == "" && test.Fill == "" {
+		p.note("found no function that makes or fills a registry; bind %q in %s", in.Name, testFile)
+	}
+	mismatch := slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.State == history.CodeMismatch })
+	if in.Status != history.Failed && !mismatch {
+		p.note("the history of %q has no failure, so the test only checks that the code fits it", in.ID)
+	}
+}

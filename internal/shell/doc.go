@@ -1,0 +1,2 @@
+// Package shell writes commands that people copy into a terminal.
+package shell

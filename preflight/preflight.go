@@ -1,0 +1,89 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/replay"
+)
+
+// ErrMismatch says that the program would park open instances.
+var ErrMismatch = errors.New("this program does not fit the open instances")
+
+// Run replays the open instances in the task hub of the client whose names the registry binds. If the
+// program would park some of them, the error is [ErrMismatch], and the report says why. Any other error
+// means that the check was not finished.
+func Run(ctx context.Context, c *client.Client, registry *reprise.Registry) (replay.Report, error) {
+	if err := registry.Err(); err != nil {
+		return replay.Report{}, err
+	}
+	report, err := replay.Check(ctx, source{c}, registry, registry.Orchestrators()...)
+	if err == nil && report.WouldPark > 0 {
+		err = fmt.Errorf("%w\nput the change behind a patch marker (o.Patched), or give the new code a version and keep the old one", ErrMismatch)
+	}
+	return report, err
+}
+
+// Command does [Run] for the cluster at the comma-separated addresses, and prints the report. It also names
+// the orchestrators with open instances that the registry does not bind. Let the process fail if it returns
+// an error.
+func Command(ctx context.Context, out io.Writer, addresses string, registry *reprise.Registry, opts ...client.Option) (err error) {
+	c, err := client.Dial(strings.Split(addresses, ","), opts...)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+	open, err := c.CountBy(ctx, replay.Open(""), client.ByName)
+	if err != nil {
+		return err
+	}
+	report, err := Run(ctx, c, registry)
+	if err != nil && !errors.Is(err, ErrMismatch) {
+		return err
+	}
+	lines, bound := []string{report.String()}, registry.Orchestrators()
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		if !slices.Contains(bound, name) {
+			lines = append(lines, fmt.Sprintf("Not checked: %s (%d open). This program does not bind it, so another one must.", name, open[name]))
+		}
+	}
+	_, printErr := fmt.Fprintln(out, strings.Join(lines, "\n"))
+	return errors.Join(err, printErr)
+}
+
+// source implements [replay.Source] for the task hub of a client.
+type source struct{ client *client.Client }
+
+func (s source) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
+	return func(yield func(replay.Instance, error) bool) {
+		for in, err := range s.client.List(ctx, f, client.WithPageSize(1000)) {
+			id := engine.Identity{Hub: s.client.TaskHubName(), Instance: in.ID, Execution: in.Execution}
+			if !yield(replay.Instance{Identity: id, Name: in.Name, Version: in.Version, Causes: in.Causes}, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s source) History(ctx context.Context, in replay.Instance) iter.Seq2[history.Event, error] {
+	return func(yield func(history.Event, error) bool) {
+		for e, err := range s.client.History(ctx, in.Instance, in.Execution) {
+			if errors.Is(err, client.ErrNotFound) {
+				err = replay.ErrGone
+			}
+			if !yield(e, err) {
+				return
+			}
+		}
+	}
+}

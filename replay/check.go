@@ -1,0 +1,192 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+)
+
+// Source reads a cluster. It must be safe for concurrent use.
+type Source interface {
+	// List yields the orchestrations that fit a filter.
+	List(ctx context.Context, f history.Filter) iter.Seq2[Instance, error]
+	// History yields the events of an execution; of the present one if the instance names none. The error is
+	// [ErrGone] if it does not exist, or if another one replaces it meanwhile.
+	History(ctx context.Context, in Instance) iter.Seq2[history.Event, error]
+}
+
+// ErrGone is an error of a [Source].
+var ErrGone = errors.New("the execution no longer exists")
+
+// Instance is an orchestration that a [Source] lists.
+type Instance struct {
+	engine.Identity
+	Name, Version string
+	Causes        []history.Cause
+}
+
+// Open returns the filter for the orchestrations of a name that have not ended. An empty name is any.
+func Open(name string) history.Filter {
+	return history.Filter{Name: name, Status: []history.Status{history.Pending, history.Running, history.Suspended}}
+}
+
+const (
+	// atOnce is how many histories are replayed at a time. Each has one page in memory.
+	atOnce = 16
+	// maxReads is how often a history is read whose instance keeps continuing as new.
+	maxReads = 3
+)
+
+// Check replays all open instances of the named orchestrators. An error means that it could not read all of
+// them.
+func Check(ctx context.Context, source Source, registry *reprise.Registry, names ...string) (Report, error) {
+	c := &check{source: source, registry: registry}
+	for _, name := range names {
+		// Each further instance of code that is stuck might cost a goroutine for good.
+		if err := c.checkName(ctx, name); err != nil && !errors.Is(err, ErrStuck) {
+			return Report{}, fmt.Errorf("check the open instances of %q: %w", name, err)
+		}
+	}
+	c.report.sort()
+	return c.report, nil
+}
+
+// check is a call of [Check].
+type check struct {
+	source   Source
+	registry *reprise.Registry
+
+	mu     sync.Mutex // guards report
+	report Report
+}
+
+func (c *check) checkName(ctx context.Context, name string) error {
+	all, ctx := errgroup.WithContext(ctx)
+	all.SetLimit(atOnce)
+	for in, err := range c.source.List(ctx, Open(name)) {
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			all.Go(func() error { return err }) // an earlier error counts instead
+			break
+		}
+		all.Go(func() error { return c.checkInstance(ctx, in) })
+	}
+	return all.Wait()
+}
+
+// checkInstance adds an instance to the report.
+func (c *check) checkInstance(ctx context.Context, in Instance) error {
+	if in.parkedAs(history.CodeStuck) {
+		return nil // it may be stuck here, too
+	}
+	last, err := c.play(ctx, &in)
+	for reads := 1; errors.Is(err, ErrGone) && reads < maxReads; reads++ {
+		in.Execution = ""
+		last, err = c.play(ctx, &in)
+	}
+	m := Mismatch{Name: in.Name, Version: in.Version, Err: err, Instances: 1, TaskHub: in.Hub, Example: in.Instance}
+	var differs *history.NondeterminismError
+	switch {
+	case errors.Is(err, ErrGone), ctx.Err() != nil:
+		return ctx.Err()
+	case errors.As(err, &differs):
+		m.place, m.Parked = placeOf(differs, last), in.parkedAs(history.CodeMismatch)
+	case errors.Is(err, ErrUnbound):
+		m.place, m.Parked = err.Error(), in.parkedAs(history.CodeUnbound) || in.parkedAs(history.CodeMismatch)
+	case errors.Is(err, ErrStuck):
+		m.place = err.Error()
+	case err != nil:
+		return fmt.Errorf("replay %q: %w", in.Instance, err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.report.Instances++
+	if err != nil {
+		c.report.add(m)
+	}
+	if errors.Is(err, ErrStuck) {
+		return err
+	}
+	return nil
+}
+
+// episode is a part of a history.
+type episode struct {
+	index  int // of its first event
+	events []history.Event
+}
+
+// play replays the history of an instance, and returns the last episode that it has played. If the instance
+// has got another version since it was listed, play notes that.
+func (c *check) play(ctx context.Context, in *Instance) (last episode, err error) {
+	var p *Player
+	for last, err = range episodes(c.source.History(ctx, *in)) {
+		if err == nil && p == nil {
+			if started := Started(last.events); started != nil {
+				if started.Name != in.Name { // the ID was used again
+					return last, ErrGone
+				}
+				in.Version = started.Version
+			}
+			p, err = NewPlayer(c.registry, in.Identity, in.Name, in.Version)
+		}
+		if err == nil {
+			err = p.Replay(ctx, last.events)
+		}
+		if err != nil {
+			break
+		}
+	}
+	if p != nil {
+		if closeErr := p.Close(ctx); closeErr != nil {
+			return last, closeErr
+		}
+	}
+	return last, err
+}
+
+// episodes divides a history, so that a long one need not be in memory. An empty history is one empty episode.
+func episodes(events iter.Seq2[history.Event, error]) iter.Seq2[episode, error] {
+	return func(yield func(episode, error) bool) {
+		var next episode
+		for e, err := range events {
+			if err != nil {
+				yield(episode{}, err)
+				return
+			}
+			if len(next.events) > 0 && e.Body.Kind() == history.KindOrchestratorStarted {
+				if !yield(next, nil) {
+					return
+				}
+				next = episode{index: next.index + len(next.events)}
+			}
+			next.events = append(next.events, e)
+		}
+		yield(next, nil)
+	}
+}
+
+// placeOf returns a text that is the same for all instances which one change of the code affects in the same
+// way. It has none of their data.
+func placeOf(e *history.NondeterminismError, in episode) string {
+	if e.Recorded == "" {
+		return e.Site
+	}
+	recorded := in.events[e.EventIndex-in.index].Body
+	return fmt.Sprintln(e.Site, recorded.Kind(), history.StepOf(recorded))
+}
+
+func (in Instance) parkedAs(state history.CauseState) bool {
+	return slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForCode && c.State == state })
+}

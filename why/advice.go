@@ -1,0 +1,116 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// advise says what to do about the end of a trail.
+func advise(hub history.TaskHub, t trail) []Advice {
+	last := t.links[len(t.links)-1]
+	if !t.cycle {
+		return advisor{hub, last.Instance}.on(last.Cause)
+	}
+	var all []Advice
+	for _, l := range t.inCycle() {
+		if !l.Instance.IsEntity() {
+			all = append(all, Advice{fmt.Sprintf("To break the cycle, it is enough to end %s", l.Instance), advisor{hub, l.Instance}.about("terminate")})
+		}
+	}
+	return all
+}
+
+// advisor gives advice about one instance.
+type advisor struct {
+	hub history.TaskHub
+	id  history.InstanceID
+}
+
+func (a advisor) on(c history.Cause) []Advice {
+	if next := awaited(c); next != "" {
+		return []Advice{{"Too many instances are involved for one answer. Ask about the next one", advisor{a.hub, next}.about("why")}}
+	}
+	switch c.Kind {
+	case history.WaitsForEvent:
+		return []Advice{{"Raise the event", a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")}}
+	case history.WaitsForUpdate:
+		return []Advice{{"Send the update", a.command("update", []string{string(a.id), c.Target}, "--data", "JSON")}}
+	case history.WaitsForTimer:
+		return []Advice{{Text: "Wait: it continues by itself at " + moment(c.Until)}}
+	case history.WaitsForActivity:
+		return a.onActivity(c)
+	case history.WaitsForCode:
+		return a.onCode(c)
+	case history.WaitsForResume:
+		return []Advice{{"Resume it", a.about("resume")}}
+	case history.WaitsForCancel:
+		return []Advice{{"Cancel it when it is no longer needed", a.about("cancel")}}
+	case history.WaitsForLeader:
+		return []Advice{{"Start the nodes that are down, or repair the network: a partition needs most of its nodes. See how they are", showCluster()}}
+	}
+	switch {
+	case c.State == history.DisksFull:
+		return []Advice{{"Make space on the disks. See which ones are full", showCluster()}}
+	case !c.Began.IsZero():
+		return []Advice{{Text: "Wait until its code returns. If that hangs, the log of its node has the stack; move slow work into an activity"}}
+	}
+	return []Advice{{"Wait: it continues by itself. If this answer stays the same, look for a node that is down or overloaded", showCluster()}}
+}
+
+func (a advisor) onActivity(c history.Cause) []Advice {
+	task := []string{string(a.id), fmt.Sprint(*c.Task)}
+	first := Advice{Text: "Wait until the activity returns"}
+	switch c.State {
+	case history.ActivityByToken:
+		return []Advice{{"Wait for the other system, or report the result in its place", a.command("complete", []string{c.Token}, "--data", "JSON")}}
+	case history.ActivityBacksOff:
+		first = Advice{"Repair what makes it fail. Then wait, or end the back-off", a.command("retry", task)}
+	case history.ActivityUnbound:
+		first.Text = fmt.Sprintf("Deploy a node that binds activity %q, with the labels that the call demands, if any", c.Target)
+	case history.ActivityQueued:
+		first.Text = "Wait until other activities return, or add a node, or let each node run more (Config.Activities)"
+	case history.ActivityLimited:
+		first.Text = fmt.Sprintf("Wait for its turn, or deploy higher limits for %q (reprise.LimitActivity)", c.Target)
+	case history.ActivityHubLimited:
+		first = Advice{"Wait until other activities return, or raise the limit of the task hub", a.command("hub set", nil, "--concurrent-activities", "N")}
+	}
+	return []Advice{first, {"Or give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}}
+}
+
+func (a advisor) onCode(c history.Cause) []Advice {
+	switch {
+	case c.Name != "":
+		return []Advice{{"Deploy " + c.String() + ". See what the nodes bind", append(showCluster(), "-o", "json")}}
+	case c.State == history.CodeMismatch:
+		return []Advice{
+			{Text: "Run the release that started it on at least one node. It continues there at once"},
+			{Text: "Then deploy code that fits, with a patch marker or a version; see " + history.BadReleaseRecipe},
+			{"Write a test that fails until the code fits", a.about("repro")},
+		}
+	case c.State == history.CodeStuck:
+		return []Advice{{Text: "Deploy a program in which this is repaired. If the code has waited for something that works again, restart its node instead"}}
+	case c.State == history.CodeLacksLocal:
+		return []Advice{{Text: "Deploy a program that binds the local activity together with the orchestrator"}}
+	}
+	return []Advice{{Text: "Deploy a program in which this is repaired. Each new program tries the instance again"}}
+}
+
+func showCluster() []string { return []string{"reprise", "cluster"} }
+
+// about returns a command whose only argument is the instance.
+func (a advisor) about(name string) []string { return a.command(name, []string{string(a.id)}) }
+
+// command returns a command for the task hub.
+func (a advisor) command(name string, args []string, flags ...string) []string {
+	words := strings.Fields("reprise " + name)
+	if a.hub != history.DefaultTaskHub {
+		flags = append(flags, "--task-hub", string(a.hub))
+	}
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
+		return slices.Concat(words, flags, []string{"--"}, args) // or an ID could act as a flag
+	}
+	return slices.Concat(words, args, flags)
+}

@@ -1,0 +1,170 @@
+package why
+
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Facts are what the partition of an orchestration or an entity knows about it.
+type Facts struct {
+	// Missing is set if there is no such orchestration.
+	Missing bool
+	Status  history.Status
+	Failure *history.Failure
+	// Causes has at least one element, unless the orchestration has ended or the entity has nothing to do.
+	Causes  []history.Cause
+	Untaken []history.Untaken
+	// Sections are the decisions that began the critical sections which the orchestration has not left.
+	Sections []int32
+}
+
+// Look returns the present facts about an instance.
+type Look func(history.InstanceID) (Facts, error)
+
+const (
+	// maxLooks is how many instances one walk reads.
+	maxLooks = 200
+	// maxWalks is how many walks may find different cycles, until the instances count as moving.
+	maxWalks = 3
+)
+
+// Explain says why an instance of a task hub does not move. If it waits for several things, the answer
+// follows the one that most likely needs a person. Errors are those of look.
+func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, error) {
+	var before trail
+	for walks := 1; ; walks++ {
+		first, err := look(id)
+		if err != nil {
+			return Answer{}, err
+		}
+		if len(first.Causes) == 0 {
+			return atRest(advisor{hub, id}, first), nil
+		}
+		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}
+		t, err := w.from(nil, id, first.Causes)
+		if err != nil {
+			return Answer{}, err
+		}
+		// A walk reads one instance after the other, so it may see a cycle that never existed. Only
+		// a real one is still there in the next walk.
+		if t.cycle && !slices.EqualFunc(t.links, before.links, sameWait) {
+			if before = t; walks < maxWalks {
+				continue
+			}
+			t = underWay(t.links[:1], "it moves at this moment")
+		}
+		last := t.links[len(t.links)-1]
+		return Answer{
+			Chain: t.links, Cycle: t.cycle,
+			Sentences: sentences(t, w.seen[last.Instance]), Advice: advise(hub, t),
+		}, nil
+	}
+}
+
+// trail is a chain of causes.
+type trail struct {
+	links   []Link
+	cycle   bool
+	urgency urgency // of its end
+}
+
+// walk searches the causes of an instance depth first.
+type walk struct {
+	look Look
+	seen map[history.InstanceID]Facts
+}
+
+// from returns the most urgent trail that continues a path with one of the causes of an instance.
+func (w *walk) from(path []Link, id history.InstanceID, causes []history.Cause) (trail, error) {
+	others := int64(-1)
+	for _, c := range causes {
+		others += max(c.More, 1)
+	}
+	if i := slices.IndexFunc(causes, stopsCode); i >= 0 {
+		causes = causes[i : i+1]
+	}
+	var best trail
+	for _, c := range causes {
+		if c.More > 0 || best.urgency == blocked {
+			continue
+		}
+		t, err := w.follow(append(slices.Clip(path), Link{id, c, others}))
+		if err != nil {
+			return trail{}, err
+		}
+		if best.links == nil || t.urgency > best.urgency {
+			best = t
+		}
+	}
+	return best, nil
+}
+
+// follow returns the most urgent trail that explains the last cause of a path.
+func (w *walk) follow(path []Link) (trail, error) {
+	last := path[len(path)-1]
+	next := awaited(last.Cause)
+	if next == "" {
+		return trail{links: path, urgency: urgencyOf(last.Cause)}, nil
+	}
+	facts, again := w.seen[next]
+	if !again {
+		if len(w.seen) >= maxLooks {
+			return trail{links: path, urgency: unexplored}, nil
+		}
+		var err error
+		if facts, err = w.look(next); err != nil {
+			return trail{}, err
+		}
+		w.seen[next] = facts
+	}
+	// A lock does not hold up its own holder.
+	causes := slices.DeleteFunc(slices.Clone(facts.Causes), func(c history.Cause) bool {
+		return c.Kind == history.WaitsForUnlock && awaited(c) == last.Instance
+	})
+	switch {
+	case facts.Missing:
+		return underWay(path, "it has not started yet, or was purged after its end"), nil
+	case facts.Status.Ended():
+		return underWay(path, "it has ended"), nil
+	case len(causes) == 0:
+		return underWay(path, "it has nothing to do at this moment"), nil
+	case hasLeft(facts, last.Cause):
+		return underWay(path, "it has left its critical section"), nil
+	case slices.ContainsFunc(path, func(l Link) bool { return l.Instance == next }):
+		if len(causes) < len(facts.Causes) {
+			return w.from(path, next, causes) // the holder calls the entity that the path began to explain
+		}
+		return trail{links: path, cycle: true, urgency: blocked}, nil
+	case again:
+		return trail{links: path, urgency: explored}, nil
+	}
+	return w.from(path, next, causes)
+}
+
+// awaited returns the instance that explains a cause; empty if there is none.
+func awaited(c history.Cause) history.InstanceID {
+	switch c.Kind {
+	case history.WaitsForChild, history.WaitsForEntity, history.WaitsForLock, history.WaitsForUnlock, history.WaitsForCapacity:
+		return history.InstanceID(c.Target)
+	}
+	return ""
+}
+
+// hasLeft reports whether an orchestration has left the critical section for whose end an entity waits.
+func hasLeft(holder Facts, c history.Cause) bool {
+	known := c.Kind == history.WaitsForUnlock && c.Task != nil && holder.Causes[0].Kind != history.WaitsForLeader
+	return known && !slices.Contains(holder.Sections, *c.Task)
+}
+
+// underWay ends a path whose last instance waits for one that does not hold it up.
+func underWay(path []Link, because string) trail {
+	last := path[len(path)-1]
+	message := history.Cause{Kind: history.WaitsForMessage, Target: string(last.Instance), Reason: because}
+	return trail{links: append(slices.Clip(path), Link{Instance: awaited(last.Cause), Cause: message}), urgency: moving}
+}
+
+func sameWait(a, b Link) bool {
+	x, y := a.Cause, b.Cause
+	return a.Instance == b.Instance && x.Kind == y.Kind && x.Target == y.Target && (x.Task == nil || y.Task != nil && *x.Task == *y.Task)
+}

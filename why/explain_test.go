@@ -1,0 +1,96 @@
+package why
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// cluster/why_test.go has each cause on three nodes. These tests have what is hard to arrange there.
+
+type world map[history.InstanceID]Facts
+
+func (w world) look(id history.InstanceID) (Facts, error) {
+	f, ok := w[id]
+	f.Missing = !ok
+	return f, nil
+}
+
+// waits returns the facts of an instance with causes such as "child:a". It is in the critical section 0.
+func waits(causes ...string) Facts {
+	f := Facts{Sections: []int32{0}}
+	for _, text := range causes {
+		kind, target, _ := strings.Cut(text, ":")
+		c := history.Cause{Target: target, Task: new(int32)}
+		if err := c.Kind.UnmarshalJSON([]byte(`"` + kind + `"`)); err != nil {
+			panic(err)
+		}
+		f.Causes = append(f.Causes, c)
+	}
+	return f
+}
+
+func chainOf(a Answer) string {
+	var words []string
+	for _, l := range a.Chain {
+		words = append(words, fmt.Sprintf("%s:%v", l.Instance, l.Cause.Kind))
+	}
+	if a.Cycle {
+		words = append(words, "cycle")
+	}
+	return strings.Join(words, " ")
+}
+
+func TestChains(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		world world
+		want  string
+	}{
+		{"an event with a time limit", world{"a": waits("update:u", "timer", "event:e")}, "a:event"},
+		{"the child that needs a person", world{"a": waits("child:b", "child:c", "child:d"), "b": waits("activity:x"), "c": waits("code"), "d": waits("event:e")}, "a:child c:code"},
+		{"suspended, whatever its child does", world{"a": waits("child:b", "resume"), "b": waits("code")}, "a:resume"},
+		{"a child that has ended", world{"a": waits("child:b"), "b": {Status: history.Completed}}, "a:child b:message"},
+		{"a child that has not started", world{"a": waits("child:b")}, "a:child b:message"},
+		{"a full entity", world{"a": waits("capacity:@e@1"), "@e@1": waits("code")}, "a:capacity @e@1:code"},
+		{"the holder calls its entity", world{"a": waits("entity:@e@1"), "@e@1": waits("unlock:a", "turn")}, "a:entity @e@1:turn"},
+		{"behind such a holder", world{"a": waits("lock:@e@1"), "b": waits("entity:@e@1"), "@e@1": waits("unlock:b", "turn")}, "a:lock @e@1:unlock b:entity @e@1:turn"},
+		{"two ways to one holder", world{"a": waits("entity:@e@1", "entity:@e@2"), "@e@1": waits("unlock:b"), "@e@2": waits("unlock:b"), "b": waits("timer")}, "a:entity @e@1:unlock b:timer"},
+		{"a cycle further down", world{"a": waits("child:b"), "b": waits("child:c"), "c": waits("lock:@e@1"), "@e@1": waits("unlock:b")}, "a:child b:child c:lock @e@1:unlock cycle"},
+		{"no cycle, because the release is on its way", world{"a": {Causes: waits("child:b").Causes}, "b": waits("lock:@e@1"), "@e@1": waits("unlock:a")}, "a:child b:lock @e@1:unlock a:message"},
+		{"a holder without a leader", world{"a": waits("lock:@e@1"), "@e@1": waits("unlock:b"), "b": {Causes: waits("leader:3").Causes}}, "a:lock @e@1:unlock b:leader"},
+	} {
+		a, err := Explain("default", "a", c.world.look)
+		if got := chainOf(a); err != nil || got != c.want || len(a.Advice) == 0 {
+			t.Errorf("%s: %q, want %q; advice %v, %v", c.name, got, c.want, a.Advice, err)
+		}
+	}
+}
+
+// Instances that move between the reads of a walk can look like a cycle.
+func TestMovingInstancesAreNoCycle(t *testing.T) {
+	w := world{"b": waits("lock:@e@1"), "@e@1": waits("unlock:a")}
+	task := int32(0)
+	a, err := Explain("default", "a", func(id history.InstanceID) (Facts, error) {
+		task++
+		w["a"] = waits("child:b")
+		*w["a"].Causes[0].Task = task
+		return w.look(id)
+	})
+	if got := chainOf(a); err != nil || got != "a:child b:message" {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestEndlessTree(t *testing.T) {
+	looks := 0
+	a, err := Explain("default", "a", func(history.InstanceID) (Facts, error) {
+		looks++
+		return waits(fmt.Sprint("child:left", looks), fmt.Sprint("child:right", looks)), nil
+	})
+	if err != nil || looks > maxLooks || strings.Join(a.Advice[0].Command, " ") != fmt.Sprint("reprise why left", maxLooks) {
+		t.Errorf("%d looks, advice %v, %v", looks, a.Advice, err)
+	}
+}

@@ -1,0 +1,140 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// atRest is the answer for an instance that waits for nothing.
+func atRest(a advisor, f Facts) Answer {
+	switch {
+	case a.id.IsEntity():
+		return Answer{Sentences: []string{fmt.Sprintf("%s has nothing to do, and is not locked.", a.id)}}
+	case f.Status == history.Failed && f.Failure != nil:
+		return Answer{
+			Sentences: []string{fmt.Sprintf("%s has failed: %q.", a.id, history.BriefReason(f.Failure.Message))},
+			Advice: []Advice{
+				{"Write a test that fails in the same place", a.about("repro")},
+				{"When the cause is repaired, run the failed steps again, unless a saga has undone earlier ones", a.about("rewind")},
+			},
+		}
+	}
+	return Answer{Sentences: []string{fmt.Sprintf("%s has ended: %v.", a.id, f.Status)}}
+}
+
+// sentences tells a trail. last are the facts about its last instance.
+func sentences(t trail, last Facts) []string {
+	var all []string
+	for _, l := range t.links {
+		text := sentence(l)
+		if l.Others > 0 && !stopsCode(l.Cause) && !l.Instance.IsEntity() {
+			text += fmt.Sprintf(" That is one of %d things for which it waits.", l.Others+1)
+		}
+		all = append(all, text)
+	}
+	end := t.links[len(t.links)-1].Cause
+	all = append(all, details(end, last)...)
+	if t.cycle {
+		var names []string
+		for _, l := range t.inCycle() {
+			names = append(names, string(l.Instance))
+		}
+		all = append(all, fmt.Sprintf("This is a cycle: %s → %s. Each one waits for the next.", strings.Join(names, " → "), end.Target))
+	}
+	return all
+}
+
+// inCycle returns the links that wait for each other.
+func (t trail) inCycle() []Link {
+	first := awaited(t.links[len(t.links)-1].Cause)
+	return t.links[slices.IndexFunc(t.links, func(l Link) bool { return l.Instance == first }):]
+}
+
+// sentence says what an instance waits for.
+func sentence(l Link) string {
+	c := l.Cause
+	what := c.String()
+	switch c.Kind {
+	case history.WaitsForUnlock:
+		return fmt.Sprintf("%s is locked by %s.", l.Instance, c.Target)
+	case history.WaitsForMessage:
+		return fmt.Sprintf("%s does not hold it up: %s. A message between the two is on its way.", l.Instance, c.Reason)
+	case history.WaitsForLeader:
+		return fmt.Sprintf("%s is in partition %s, which has no leader: %s.", l.Instance, c.Target, c.Reason)
+	case history.WaitsForResume:
+		if c.Reason == "" {
+			return fmt.Sprintf("%s has been suspended%s.", l.Instance, since(c.Since))
+		}
+		return fmt.Sprintf("%s has been suspended%s: %q.", l.Instance, since(c.Since), c.Reason)
+	case history.WaitsForTurn:
+		if c.Began.IsZero() {
+			return fmt.Sprintf("%s is running: it works on %s.", l.Instance, c.Reason)
+		}
+		return fmt.Sprintf("%s is busy: its code has been running%s.", l.Instance, since(c.Began))
+	case history.WaitsForLock:
+		what = "the lock of " + c.Target
+	case history.WaitsForActivity:
+		what = fmt.Sprintf("activity %q (task %d)", c.Target, *c.Task)
+	case history.WaitsForCode:
+		if c.Name == "" {
+			what = "code that can continue it"
+		}
+	}
+	return fmt.Sprintf("%s has been waiting%s for %s.", l.Instance, since(c.Since), what)
+}
+
+// details says why the last cause of a trail does not end.
+func details(c history.Cause, f Facts) (all []string) {
+	switch c.Kind {
+	case history.WaitsForCode:
+		all = append(all, "It is parked: "+c.Reason+".")
+	case history.WaitsForEvent:
+		if len(f.Untaken) > 0 && f.Untaken[0].More == 0 { // perhaps the sender has the wrong name
+			all = append(all, fmt.Sprintf("This has arrived, but its code has not taken it: %s.", f.Untaken[0]))
+		}
+	case history.WaitsForActivity:
+		if c.LastFailure != "" {
+			all = append(all, fmt.Sprintf("Attempt %d failed: %q.", c.Attempt-1, c.LastFailure))
+		}
+		if c.Lost && c.LastFailure == "" {
+			all = append(all, "An earlier run was lost with a node or a leader. It may have had its effect, and does not count as an attempt.")
+		} else if c.Lost {
+			all = append(all, "An earlier attempt was lost with its node or ran out of time, so it may have had its effect.")
+		}
+		all = append(all, fmt.Sprintf("Attempt %d %s.", c.Attempt, attempt(c)))
+		if c.Overdue > 0 {
+			all = append(all, fmt.Sprintf("Functions that ignore the end of their context take %d of its places.", c.Overdue))
+		}
+	}
+	return all
+}
+
+// attempt says where the present attempt of an activity is.
+func attempt(c history.Cause) string {
+	switch {
+	case c.State == history.ActivityRunning && c.Node != "":
+		return "has been running on node " + c.Node + since(c.Began)
+	case c.State == history.ActivityRunning:
+		return "has been running" + since(c.Began)
+	case c.State == history.ActivityBacksOff:
+		return "begins after a back-off, at " + moment(c.Until)
+	case c.State == history.ActivityByToken:
+		return "has handed its work to another system, which has not reported the result"
+	case c.Reason != "":
+		return "is queued, because " + c.Reason
+	}
+	return "is about to begin"
+}
+
+func since(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return " since " + moment(t)
+}
+
+func moment(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,0 +1,58 @@
+package why
+
+import "github.com/reprise-run/reprise/history"
+
+// urgency says how likely a cause needs a person. It decides which of several causes an answer follows.
+type urgency int
+
+const (
+	explored   urgency = iota // another trail has the explanation
+	listening                 // an update: code often handles them while it waits for something else
+	sleeping                  // a timer: it is often the time limit of something else
+	moving                    // work is being done
+	outside                   // somebody outside the cluster must act
+	unexplored                // the walk has read too many instances to find out
+	throttled                 // a limit holds work back
+	failing                   // an activity fails
+	blocked                   // nothing happens until a person acts
+)
+
+func urgencyOf(c history.Cause) urgency {
+	switch c.Kind {
+	case history.WaitsForUpdate:
+		return listening
+	case history.WaitsForTimer:
+		return sleeping
+	case history.WaitsForEvent, history.WaitsForCancel:
+		return outside
+	case history.WaitsForActivity:
+		return urgencyOfActivity(c)
+	case history.WaitsForCapacity, history.WaitsForCode, history.WaitsForResume, history.WaitsForLeader:
+		return blocked
+	}
+	return moving
+}
+
+func urgencyOfActivity(c history.Cause) urgency {
+	switch {
+	case c.State == history.ActivityUnbound:
+		return blocked
+	case c.State == history.ActivityByToken:
+		return outside
+	case c.LastFailure != "":
+		return failing
+	case c.State == history.ActivityQueued, c.State == history.ActivityLimited, c.State == history.ActivityHubLimited:
+		return throttled
+	}
+	return moving
+}
+
+// stopsCode reports whether a cause keeps the code of its instance from running. Then the other causes do
+// not matter.
+func stopsCode(c history.Cause) bool {
+	switch c.Kind {
+	case history.WaitsForResume, history.WaitsForCode, history.WaitsForCapacity, history.WaitsForUnlock:
+		return true
+	}
+	return c.Kind == history.WaitsForTurn && !c.Began.IsZero()
+}
