@@ -85,6 +85,17 @@ func (r *Registry) With(more *Registry) *Registry {
 	return both
 }
 
+// WrapActivities returns a copy of the registry in which wrap has replaced each bound activity,
+// together with its interceptors. Package reprisetest injects faults in this way. Programs use
+// [WithActivityInterceptor].
+func (r *Registry) WrapActivities(wrap func(ActivityFunc) ActivityFunc) *Registry {
+	wrapped := r.With(NewRegistry())
+	for name, fn := range wrapped.activities {
+		wrapped.activities[name] = wrap(fn)
+	}
+	return wrapped
+}
+
 func takenTwice[F any](kind string, bound, more map[string]F) (errs []error) {
 	for name := range more {
 		if _, twice := bound[name]; twice {
