@@ -31,6 +31,12 @@
 // The bubble does not notice when an activity waits for a real network. Time then stands
 // still, and time limits do not pass. So bind a fake for such activities.
 //
+// # Faults
+//
+// [Explore] runs a test many times, with crashes, activities that run twice, delays, and
+// results in another order. If the test fails, it reports the seed and the faults that are
+// needed for that. Use it in place of synctest.Test; docs/testing.md has an example.
+//
 // # Mistakes that a test finds
 //
 //   - Nondeterministic code. Every episode is replayed from its history, as after a crash.

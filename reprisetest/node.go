@@ -45,6 +45,10 @@ type Node struct {
 	network  *peer.Memory
 	client   *client.Client
 	faults   faults
+	injector *injector // nil outside of [Explore]
+	// up holds a token while the node runs, and is closed when it has stopped. A crash takes
+	// the token. With a mutex, simulated time would stand still while a second crash waits.
+	up chan struct{}
 
 	mu      sync.Mutex // guards the fields below
 	disk    *vfs.MemFS
@@ -86,22 +90,29 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	t.Helper()
 	n := &Node{
 		t: t, registry: registry, network: peer.NewMemory(1), disk: vfs.NewCrashableMem(),
-		options: options{patience: 30 * 24 * time.Hour, kept: -1},
+		options: options{patience: 30 * 24 * time.Hour, kept: -1}, up: make(chan struct{}, 1),
 	}
 	for _, opt := range opts {
 		opt(&n.options)
 	}
 	n.faults.n = n
 	n.log = slog.New(&handler{n: n})
-	c, err := client.Dial([]string{address}, client.WithDialOptions(
+	dial := []client.Option{client.WithDialOptions(
 		grpc.WithContextDialer(n.dial),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 1 << 62}),
-	), client.WithInterceptor(n.faults.around))
+	), client.WithInterceptor(n.faults.around)}
+	if in, ok := t.Context().Value(injectorKey{}).(*injector); ok {
+		n.injector, n.registry = in, in.attach(n)
+		// A series of crashes must not make the client give up.
+		dial = append(dial, client.WithInterceptor(in.around), client.WithPatience(2*mostFaults*downtime))
+	}
+	c, err := client.Dial([]string{address}, dial...)
 	if err != nil {
 		t.Fatalf("reprisetest: %v", err)
 	}
 	n.client = c
 	t.Cleanup(n.stop)
+	defer func() { n.up <- struct{}{} }()
 	if err := n.start(); err != nil {
 		t.Fatalf("reprisetest: start the node: %v", err)
 	}
@@ -118,8 +129,23 @@ func (n *Node) Client() *client.Client { return n.client }
 // result is lost.
 func (n *Node) Crash() {
 	n.t.Helper()
+	if err := n.crash(); err != nil {
+		n.t.Fatalf("reprisetest: %v", err)
+	}
+}
+
+// crash does nothing if the node has stopped.
+func (n *Node) crash() error {
+	if _, ok := <-n.up; !ok {
+		return nil
+	}
+	defer func() { n.up <- struct{}{} }()
 	n.mu.Lock()
 	old := n.process
+	if old.node == nil {
+		n.mu.Unlock()
+		return fmt.Errorf("crash the node: it did not start after the last crash")
+	}
 	n.process = process{}
 	n.network.Crash(nodeName)
 	n.disk = n.disk.CrashClone(vfs.CrashCloneCfg{})
@@ -131,8 +157,9 @@ func (n *Node) Crash() {
 		_ = old.node.Stop(now) // its errors do not matter; the new node has a copy of the disk
 	})
 	if err := n.start(); err != nil {
-		n.t.Fatalf("reprisetest: start the node again: %v", err)
+		return fmt.Errorf("start the node again: %w", err)
 	}
+	return nil
 }
 
 // start starts the node and waits until it is ready.
@@ -141,12 +168,17 @@ func (n *Node) start() error {
 	disk := n.disk
 	n.mu.Unlock()
 	ctx := context.Background()
-	node, err := cluster.Start(ctx, cluster.Config{
+	cfg := cluster.Config{
 		Name: nodeName, DataDir: "/data", APIAddr: address, Partitions: 1, BootstrapExpect: 1,
 		Labels: n.options.labels, KeptExecutions: n.options.kept, Logger: n.log,
 		FS: disk, Network: n.network.Node(nodeName), Members: &alone{}, TuneRaft: tuneRaft,
 		OnFatal: func(err error) { n.faults.fail(fmt.Errorf("the node has failed: %w", err)) },
-	}, n.registry)
+	}
+	if n.injector != nil {
+		cfg.TuneLeader = n.injector.starting()
+		defer n.injector.gate.awaitOpen(ctx)
+	}
+	node, err := cluster.Start(ctx, cfg, n.registry)
 	if err != nil {
 		return err
 	}
@@ -190,6 +222,8 @@ func (n *Node) dial(ctx context.Context, _ string) (net.Conn, error) {
 
 // stop stops the node when the test is over.
 func (n *Node) stop() {
+	<-n.up
+	close(n.up)
 	_ = n.client.Close() // there are no calls any more
 	n.mu.Lock()
 	p := n.process

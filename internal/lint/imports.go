@@ -70,7 +70,7 @@ var layers = []layer{
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
 	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/server", "internal/certs"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "raftlog", "replay"}, tests: []string{"schedule"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{"."}, tests: []string{"cluster", "engine", "history", "partition/leader"}},

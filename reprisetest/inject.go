@@ -1,0 +1,264 @@
+package reprisetest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// An election and a client that reconnects make random pauses. These must not change what
+// follows, so each start of a node takes the same time.
+const (
+	electionTime = 7 * time.Second  // until the leader begins
+	downtime     = 10 * time.Second // until code runs
+)
+
+// injectorKey is the key of the injector in the context of a test.
+type injectorKey struct{}
+
+// injector injects the faults of one run. It only makes activities wait and nodes crash. The
+// node itself decides what runs again, with which key and fence, as it does in production.
+// It is safe for concurrent use.
+type injector struct {
+	plan     plan
+	usual    baseline
+	maxDelay time.Duration
+	places   *places
+	gate     gate
+	overdue  *time.Timer // fires if the run hangs
+
+	mu       sync.Mutex // guards the fields below
+	injected []fault
+	seen     baseline
+	running  int                            // functions of activities
+	tasks    map[string]leader.ActivityTask // by idempotency key; local activities have none
+	cutOff   map[string]context.Context     // attempts that wait for their double, by place
+}
+
+// attach returns the registry that a node must run.
+func (in *injector) attach(n *Node) *reprise.Registry {
+	// A call that hangs fails before this limit, and can say more. The sum may overflow.
+	limit := 2*in.usual.took + n.options.patience + mostFaults*(in.maxDelay+downtime) + time.Hour
+	if in.usual.attempts > 0 && limit > 0 {
+		in.overdue.Reset(limit)
+	}
+	return n.registry.WrapActivities(func(fn reprise.ActivityFunc) reprise.ActivityFunc {
+		return func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
+			return in.attempt(ctx, n, fn, input)
+		}
+	})
+}
+
+// attempt runs an attempt of an activity, with the fault that the plan has for it.
+func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFunc, input history.Payload) (history.Payload, *history.Failure) {
+	a := reprise.Attempt(ctx)
+	rank := fmt.Sprintf("activity %s %010d", in.places.rank(a.Instance, &history.ExecutionStarted{}), a.TaskID)
+	wait := func(d time.Duration) bool { return sleep(ctx, d) && in.gate.pass(ctx, rank) }
+	if !wait(0) {
+		return interrupted(ctx)
+	}
+	place := in.places.activity(a.Instance, activityCall{a.Key, a.Name}, input)
+	if a.Number > 1 {
+		place = fmt.Sprintf("attempt %d of %s", a.Number, place)
+	}
+	f := in.choose(ctx, place)
+	if f.kind == crashBefore || f.kind == doubleRun {
+		return crashIn(ctx, n)
+	}
+	if f.kind == lateStart && !wait(f.delay) {
+		return interrupted(ctx)
+	}
+	var double sync.WaitGroup
+	if old := in.takeCutOff(place); old != nil {
+		double.Go(func() { in.callCutOff(ctx, old, n, fn, input) })
+		if !wait(0) {
+			return interrupted(ctx)
+		}
+	}
+	output, failure := in.call(ctx, fn, input)
+	double.Wait()
+	if f.kind == lateResult {
+		sleep(ctx, f.delay)
+	}
+	if wait(0) && f.kind == crashAfter {
+		return crashIn(ctx, n)
+	}
+	return output, failure
+}
+
+// choose returns the fault of an attempt, and records it.
+func (in *injector) choose(ctx context.Context, place string) fault {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.seen.attempts++
+	if len(in.injected) == mostFaults {
+		return fault{}
+	}
+	earlier := 0
+	for _, f := range in.injected {
+		if f.place == place {
+			earlier++
+		}
+	}
+	var longest time.Duration // a local activity has no queue and no network to wait in
+	task, dispatched := in.tasks[reprise.Attempt(ctx).Key]
+	if dispatched {
+		longest = in.longestDelay(task)
+	}
+	f := in.plan(place, earlier, possibleFaults(place, longest, task.Options != nil && task.Options.AtMostOnce))
+	if f.kind != noFault {
+		in.injected = append(in.injected, f)
+	}
+	if f.kind == doubleRun {
+		in.cutOff[place] = ctx
+	}
+	return f
+}
+
+// longestDelay returns a delay that leaves an activity well within its own time limits.
+func (in *injector) longestDelay(task leader.ActivityTask) time.Duration {
+	limits := []time.Duration{task.Timeout}
+	if o := task.Options; o != nil {
+		if o.ScheduleToClose > 0 {
+			return 0 // queues and retries may need all of that time
+		}
+		limits = append(limits, o.HeartbeatTimeout)
+	}
+	longest := in.maxDelay
+	took, known := in.usual.longest[task.Name]
+	for _, limit := range limits {
+		switch {
+		case limit > 0 && !known:
+			return 0
+		case limit > 0:
+			longest = min(longest, (limit-took)/2)
+		}
+	}
+	return longest
+}
+
+func (in *injector) takeCutOff(place string) context.Context {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	old := in.cutOff[place]
+	delete(in.cutOff, place)
+	return old
+}
+
+// callCutOff runs an old attempt, as a node does that does not know that it was replaced. The
+// outcome reaches nobody. The attempt ends with ctx at the latest.
+func (in *injector) callCutOff(ctx, old context.Context, n *Node, fn reprise.ActivityFunc, input history.Payload) {
+	old, cancel := context.WithCancel(context.WithoutCancel(old))
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	defer func() {
+		if v := recover(); v != nil {
+			n.log.Warn("activity panicked on the node that was cut off", "activity", reprise.Attempt(old).Name, "panic", v)
+		}
+	}()
+	in.call(old, fn, input)
+}
+
+// call calls the function of an activity, and measures it.
+func (in *injector) call(ctx context.Context, fn reprise.ActivityFunc, input history.Payload) (history.Payload, *history.Failure) {
+	name, began := reprise.Attempt(ctx).Name, time.Now()
+	in.mu.Lock()
+	in.running++
+	in.mu.Unlock()
+	defer func() {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.running--
+		in.seen.longest[name] = max(in.seen.longest[name], time.Since(began))
+	}()
+	return fn(ctx, input)
+}
+
+// crashIn crashes the node during an attempt.
+func crashIn(ctx context.Context, n *Node) (history.Payload, *history.Failure) {
+	if err := n.crash(); err != nil {
+		n.faults.fail(err)
+	}
+	return interrupted(ctx)
+}
+
+// interrupted waits for the end of an attempt. The node replaces the failure with the cause.
+func interrupted(ctx context.Context) (history.Payload, *history.Failure) {
+	<-ctx.Done()
+	return nil, &history.Failure{Type: history.FailureCanceled, Message: context.Cause(ctx).Error()}
+}
+
+// around is an interceptor that sends the calls of the client through the gate.
+func (in *injector) around(next client.Handler) client.Handler {
+	return func(ctx context.Context, call *client.Call) error {
+		instance := in.places.rank(call.Instance, &history.ExecutionStarted{Name: call.Name})
+		in.gate.awaitOpen(ctx)
+		defer in.gate.awaitOpen(ctx)
+		if call.Operation == "start" || call.Operation == "execute" {
+			sleep(ctx, tick) // concurrent starts get their order at the first episode, which knows the input
+		} else {
+			in.gate.pass(ctx, fmt.Sprintf("call %s %s %s", instance, call.Operation, call.Name))
+		}
+		return next(ctx, call) // fails if ctx is done
+	}
+}
+
+// starting begins the downtime of a node. It returns the function that lets the injector see
+// the episodes and attempts of the node's leader.
+func (in *injector) starting() func(*leader.Config) {
+	in.gate.closeFor(downtime)
+	elected := time.Now().Add(electionTime)
+	return func(c *leader.Config) {
+		time.Sleep(time.Until(elected))
+		c.Executor, c.Dispatcher = gatedExecutor{c.Executor, in}, watchedDispatcher{c.Dispatcher, in}
+		c.Limits.Episodes = 1 << 14 // episodes must wait at the gate, which knows their order
+	}
+}
+
+// gatedExecutor sends episodes through the gate, and names their instances.
+type gatedExecutor struct {
+	leader.Executor
+	in *injector
+}
+
+// Episode implements [leader.Executor].
+func (e gatedExecutor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+	start := &history.ExecutionStarted{Name: req.Name}
+	for _, event := range req.Arrived {
+		if b, ok := event.Body.(*history.ExecutionStarted); ok {
+			start = b
+		}
+	}
+	e.in.gate.awaitOpen(ctx)
+	if !e.in.gate.pass(ctx, "episode "+e.in.places.rank(req.Key.Instance, start)) {
+		return history.Episode{}, ctx.Err()
+	}
+	e.in.places.addInstance(req.Key.Instance, start)
+	return e.Executor.Episode(ctx, req)
+}
+
+// watchedDispatcher tells the injector the options of activities.
+type watchedDispatcher struct {
+	leader.Dispatcher
+	in *injector
+}
+
+// Dispatch implements [leader.Dispatcher].
+func (d watchedDispatcher) Dispatch(task leader.ActivityTask) bool {
+	d.in.mu.Lock()
+	d.in.tasks[task.Key] = task
+	d.in.mu.Unlock()
+	return d.Dispatcher.Dispatch(task)
+}
+
+// Survey implements [leader.Dispatcher]. The attempts that a crash has lost wait for it.
+func (d watchedDispatcher) Survey(ctx context.Context, partition uint32, epoch uint64) []leader.AttemptID {
+	d.in.gate.awaitOpen(ctx)
+	return d.Dispatcher.Survey(ctx, partition, epoch)
+}
