@@ -211,6 +211,11 @@ func (l *groupLog) GetLog(index uint64, log *raft.Log) error {
 		return nil
 	}
 	l.mu.RUnlock()
+	l.store.closing.RLock()
+	defer l.store.closing.RUnlock()
+	if l.store.closed {
+		return ErrClosed
+	}
 	value, closer, err := l.store.db.Get(entryKey(l.group, index))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return raft.ErrLogNotFound // truncated meanwhile

@@ -259,7 +259,7 @@ func (h *Host) closeStores() error {
 		errs = append(errs, h.state.Close())
 	}
 	if h.log != nil {
-		errs = append(errs, h.log.db.Close())
+		errs = append(errs, h.log.close())
 	}
 	if h.marks != nil {
 		errs = append(errs, h.marks.close())

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -16,6 +17,18 @@ type logStore struct {
 	db    *pebble.DB
 	marks *marks
 	fatal func(error)
+
+	// closing guards closed, and is held for reading while an entry is read. hashicorp/raft reads entries
+	// for its metrics on a goroutine that its shutdown does not wait for, and a closed Pebble panics.
+	closing sync.RWMutex
+	closed  bool
+}
+
+func (s *logStore) close() error {
+	s.closing.Lock()
+	s.closed = true
+	s.closing.Unlock()
+	return s.db.Close()
 }
 
 const rowVersion = 1

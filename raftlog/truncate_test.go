@@ -174,3 +174,16 @@ func TestCanceledFlushIsTriedAgain(t *testing.T) {
 		t.Errorf("nothing was flushed")
 	}
 }
+
+// A leader of hashicorp/raft reads its oldest entry every ten seconds, on a goroutine that may outlive it.
+func TestReadAfterClose(t *testing.T) {
+	h, logs := openLogs(t, Config{Dir: "data", FS: vfs.NewMem()}, 1)
+	appendEntry(t, logs[0], 10)
+	uncached, err := openGroupLog(h.log, 1, 0, h.failed)
+	if err := errors.Join(err, h.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if err := uncached.GetLog(1, new(raft.Log)); !errors.Is(err, ErrClosed) {
+		t.Errorf("got %v, want ErrClosed", err)
+	}
+}
