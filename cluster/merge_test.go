@@ -66,3 +66,24 @@ func TestMerged(t *testing.T) {
 		}
 	}
 }
+
+// One partition may have all of the newest items, for example because it was the last to catch up.
+func TestMergedFromOnePart(t *testing.T) {
+	reads := 0
+	m := merged[int, int]{
+		parts: 12, compare: func(a, b int) int { return a - b }, place: func(n int) int { return n }, full: func(int) bool { return false },
+		read: func(part, after, limit int) (items []int, next *int, err error) {
+			if part != 0 {
+				return nil, nil, nil
+			}
+			reads++
+			for i := range limit {
+				items = append(items, after+i+1)
+			}
+			return items, &items[limit-1], nil
+		},
+	}
+	if items, _, err := m.page(0, 50); err != nil || len(items) != 50 || reads > 2 {
+		t.Errorf("%d items in %d reads, %v", len(items), reads, err)
+	}
+}
