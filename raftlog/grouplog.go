@@ -211,19 +211,11 @@ func (l *groupLog) GetLog(index uint64, log *raft.Log) error {
 		return nil
 	}
 	l.mu.RUnlock()
-	l.store.closing.RLock()
-	defer l.store.closing.RUnlock()
-	if l.store.closed {
-		return ErrClosed
-	}
-	value, closer, err := l.store.db.Get(entryKey(l.group, index))
+	err := l.store.readEntry(l.group, index, log)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return raft.ErrLogNotFound // truncated meanwhile
 	}
-	if err == nil {
-		err = errors.Join(decodeEntryValue(index, value, log), closer.Close())
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrClosed) {
 		err = fmt.Errorf("read entry %d of group %d: %w", index, l.group, err)
 		l.store.fatal(err)
 	}

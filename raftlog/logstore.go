@@ -68,6 +68,20 @@ func (s *logStore) discard(start, end []byte) error {
 	return err
 }
 
+// readEntry reads an entry of a log. Unlike the other methods, it may be called after close.
+func (s *logStore) readEntry(g GroupID, index uint64, log *raft.Log) error {
+	s.closing.RLock()
+	defer s.closing.RUnlock()
+	if s.closed {
+		return ErrClosed
+	}
+	value, closer, err := s.db.Get(entryKey(g, index))
+	if err != nil {
+		return err
+	}
+	return errors.Join(decodeEntryValue(index, value, log), closer.Close())
+}
+
 // get returns the value of a row, or nil.
 func (s *logStore) get(key []byte) ([]byte, error) {
 	value, closer, err := s.db.Get(key)
