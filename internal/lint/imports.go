@@ -75,6 +75,9 @@ var layers = []layer{
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{"."}, tests: []string{"cluster", "engine", "history", "partition/leader"}},
 
+	// reads source code, and knows the authoring API only by name
+	{packages: []string{"reprisevet/..."}, imports: []string{"reprisevet"}},
+
 	// documentation
 	{packages: []string{"docs"}},
 
@@ -100,6 +103,8 @@ var foreign = []struct {
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},
 	{"go.opentelemetry.io", []string{"otelreprise", "cluster"}, "programs that do not use OpenTelemetry must not depend on it (cluster: only tests)"},
 	{"github.com/hashicorp/cronexpr", []string{"schedule"}, "only schedule knows cron expressions"},
+	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet"}, "only the analyzer needs it"},
+	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to object storage"},
 	{"github.com/johannesboyne/gofakes3", []string{"backup/s3", "cmd/...", "e2e/..."}, "it is object storage for tests"},

@@ -1,0 +1,9 @@
+package main
+
+import (
+	"golang.org/x/tools/go/analysis/singlechecker"
+
+	"github.com/reprise-run/reprise/reprisevet"
+)
+
+func main() { singlechecker.Main(reprisevet.Analyzer) }

@@ -1,0 +1,7 @@
+package right
+
+import (
+	"testing"
+)
+
+func TestWithLowLimit(t *testing.T) { limit = 1 }
