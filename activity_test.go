@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,8 +35,8 @@ func TestActivityOptions(t *testing.T) {
 	o := reprise.NewOrchestrator[int, []string]("o")
 	reprise.Bind(r, o, func(o *reprise.Orchestration, _ int) ([]string, error) {
 		var wrong []string
-		for what, opts := range bad {
-			if _, err := act.Call(o, 1, opts...); err == nil || !strings.Contains(err.Error(), what) {
+		for _, what := range slices.Sorted(maps.Keys(bad)) {
+			if _, err := act.Call(o, 1, bad[what]...); err == nil || !strings.Contains(err.Error(), what) {
 				wrong = append(wrong, fmt.Sprintf("%s: %v", what, err))
 			}
 		}

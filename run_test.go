@@ -340,6 +340,8 @@ func output(t *testing.T, r *run) string {
 }
 
 // elsewhere runs fn on another goroutine.
+//
+//reprisevet:ignore tests misuse an orchestration with it
 func elsewhere(fn func()) {
 	var other sync.WaitGroup
 	other.Go(fn)

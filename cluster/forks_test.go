@@ -21,6 +21,7 @@ func TestForkBomb(t *testing.T) {
 		over := make(chan struct{})
 		defer close(over)
 		w.bind = func(r *reprise.Registry, node string) {
+			//reprisevet:ignore the test counts the copies, and stops them from outside
 			reprise.Bind(r, fork, func(o *reprise.Orchestration, depth int) (int, error) {
 				w.mu.Lock()
 				w.runs["fork"]++

@@ -85,6 +85,7 @@ func (p *poison) bind(r *reprise.Registry, _ string) {
 	reprise.Bind(r, explodes, func(o *reprise.Orchestration, in reprise.None) (int, error) { return explode.Call(o, in) })
 	// It never gives the word back, like an endless loop. A loop that spins would keep the
 	// time of the bubble from passing; BenchmarkPoison has those.
+	//reprisevet:ignore it blocks on purpose
 	reprise.Bind(r, loops, func(o *reprise.Orchestration, _ reprise.None) (int, error) {
 		p.ran("loop of " + string(o.InstanceID()))
 		<-p.over
@@ -148,6 +149,7 @@ func (p *poison) bind(r *reprise.Registry, _ string) {
 	})
 	reprise.Bind(r, dig, func(o *reprise.Orchestration, n int) (int, error) { return dig.Call(o, n+1) })
 	reprise.Bind(r, tomorrow, func(_ context.Context, n int) (int, error) { return n, nil })
+	//reprisevet:ignore it decides differently on replay, on purpose
 	reprise.Bind(r, fickle, func(o *reprise.Orchestration, _ reprise.None) (int, error) {
 		p.mu.Lock()
 		changed := p.changed

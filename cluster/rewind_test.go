@@ -99,6 +99,7 @@ func (w *workshop) bindWorkshop(r *reprise.Registry, _ string) {
 		if _, err := assemble.Call(o, "frame"); err != nil {
 			return "", err
 		}
+		//reprisevet:ignore the flag stands for a release that fixes the bug
 		w.mu.Lock()
 		bug := w.broken
 		w.mu.Unlock()

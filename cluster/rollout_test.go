@@ -22,6 +22,7 @@ type rollout struct {
 func (r *rollout) bindRepaired(registry *reprise.Registry, node string) {
 	blocks := r.program[node] == "old"
 	reprise.Bind(registry, repaired, func(_ *reprise.Orchestration, n int) (int, error) {
+		//reprisevet:ignore the old release blocks on purpose
 		if blocks {
 			r.mu.Lock()
 			r.runs["blocked"]++

@@ -180,6 +180,7 @@ func unstarted(t *testing.T, answers ...answer) *endpoint {
 }
 
 func (e *endpoint) got() []received {
+	//reprisevet:ignore orchestrators of tests look at what has been sent so far
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Clone(e.requests)

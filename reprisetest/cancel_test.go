@@ -142,6 +142,7 @@ func TestLosingChildrenCleanUp(t *testing.T) {
 					defer saga.Compensate(o, &err)
 					saga.Add("it", func(o *reprise.Orchestration) error {
 						_, err := double.Call(o, n)
+						//reprisevet:ignore tells the test that the step was undone
 						undone <- n
 						return err
 					})

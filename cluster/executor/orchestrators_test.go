@@ -92,6 +92,7 @@ func registry(unwound *atomic.Int64, gate chan struct{}) *reprise.Registry {
 		return sum, nil
 	})
 	reprise.Bind(r, blocked, func(o *reprise.Orchestration, n int) (int, error) {
+		//reprisevet:ignore it blocks on purpose
 		blockHere(gate)
 		return work.Call(o, n)
 	})

@@ -40,6 +40,7 @@ func askable(gate chan struct{}) *Orchestrators {
 			case "goexit":
 				runtime.Goexit()
 			case "hang":
+				//reprisevet:ignore it blocks on purpose
 				<-gate
 			}
 			return sum, nil

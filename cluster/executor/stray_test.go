@@ -18,6 +18,7 @@ func TestStray(t *testing.T) {
 		late := make(chan struct{})
 		registry := reprise.NewRegistry()
 		reprise.Bind(registry, count, func(o *reprise.Orchestration, n int) (int, error) {
+			//reprisevet:ignore this mistake is what the test is about
 			go func() {
 				<-late
 				_, _ = work.Call(o, n)
