@@ -226,6 +226,7 @@ func TestMissingAndBlockingCode(t *testing.T) {
 		}
 		over := make(chan int)
 		defer close(over)
+		//reprisevet:ignore this code must block
 		report, err = preflight.Run(t.Context(), c, only("1", func(*reprise.Orchestration, int) (int, error) { return <-over, nil }))
 		if !errors.Is(err, preflight.ErrMismatch) || report.Instances == 40 || !errors.Is(report.Mismatches[0].Err, replay.ErrStuck) {
 			t.Errorf("with code that blocks: %v: %v", err, report)
