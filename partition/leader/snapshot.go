@@ -30,7 +30,8 @@ func (s *snapshot) Get(key []byte) ([]byte, error) {
 	if err := s.begin(); err != nil {
 		return nil, err
 	}
-	if !s.it.SeekGE(key) || !bytes.Equal(s.it.Key(), key) {
+	// The prefix is the whole key. Unlike SeekGE, this skips the tables whose filters lack it.
+	if !s.it.SeekPrefixGE(key) || !bytes.Equal(s.it.Key(), key) {
 		if err := s.it.Error(); err != nil {
 			return nil, fmt.Errorf("read the state: %w", err)
 		}
