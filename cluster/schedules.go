@@ -56,7 +56,7 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 	if creates := c.Action == schedule.Create || c.Action == schedule.Replace; !exists && !(creates && errors.Is(err, leader.ErrNotFound)) {
 		return schedule.Answer{}, err
 	}
-	if c.Action == schedule.Backfill && c.Count { // it changes nothing
+	if c.Action == schedule.Backfill && c.DryRun {
 		s.Change(schedule.Env{Now: time.Now().UTC(), Random: rand.New(rand.NewPCG(1, 1)), Calendar: schedule.NewCalendar}, name, c)
 		return answerOf(s, c)
 	}

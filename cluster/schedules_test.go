@@ -125,11 +125,11 @@ func TestChangeSchedule(t *testing.T) {
 			t.Errorf("%+v, %v", in, err)
 		}
 		time.Sleep(30 * time.Minute) // three times come
-		past := schedule.Command{Action: schedule.Backfill, From: time.Now().Add(-70 * time.Minute), To: time.Now(), Count: true}
+		past := schedule.Command{Action: schedule.Backfill, From: time.Now().Add(-70 * time.Minute), To: time.Now(), DryRun: true}
 		if a := change(past, nil); a.Times != 4 {
 			t.Errorf("%d times would run", a.Times)
 		}
-		past.Count = false
+		past.DryRun = false
 		if a := change(past, nil); a.Times != 4 {
 			t.Errorf("%d times run", a.Times)
 		}

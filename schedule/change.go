@@ -170,7 +170,7 @@ func (st *step) backfill(c Command, a *Answer) {
 		a.Times = 0
 	case len(st.Backlog)+len(waits) > maxStretches/2: // the other half is for missed times
 		a.Error, a.Times = tooManyWait+"; try again when they have run", 0
-	case !c.Count:
+	case !c.DryRun:
 		for _, w := range waits {
 			st.wait(w)
 			st.claim(w.After, w.To)

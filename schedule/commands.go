@@ -15,8 +15,8 @@ type Command struct {
 	From    time.Time `json:"from,omitzero"`    // of [Backfill]: from here
 	To      time.Time `json:"to,omitzero"`      // of [Backfill]: up to here, included
 	Again   bool      `json:"again,omitempty"`  // of [Backfill]: also times that have run
-	// Count lets a backfill only say how many times would run.
-	Count bool `json:"count,omitempty"`
+	// DryRun lets a backfill only say how many times would run.
+	DryRun bool `json:"dryRun,omitempty"`
 }
 
 // Action is what a [Command] does.

@@ -116,7 +116,7 @@ func (s *scheduleService) TriggerSchedule(ctx context.Context, m *reprisev1.Trig
 // BackfillSchedule runs a schedule for times that have passed.
 func (s *scheduleService) BackfillSchedule(ctx context.Context, m *reprisev1.BackfillScheduleRequest) (*reprisev1.BackfillScheduleResponse, error) {
 	answer, err := s.change(ctx, m.GetName(), schedule.Command{
-		Action: schedule.Backfill, From: wire.Time(m.GetFrom()), To: wire.Time(m.GetTo()), Again: m.GetAgain(), Count: m.GetCount(),
+		Action: schedule.Backfill, From: wire.Time(m.GetFrom()), To: wire.Time(m.GetTo()), Again: m.GetAgain(), DryRun: m.GetCount(),
 	})
 	return &reprisev1.BackfillScheduleResponse{Times: answer.Times}, err
 }

@@ -232,7 +232,7 @@ func TestDaysOfSchedule(t *testing.T) {
 	} {
 		got := try(t, "", strings.Fields("schedule backfill nightly "+c.args)...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")
-		ran := b.last().Action == schedule.Backfill && !b.last().Count
+		ran := b.last().Action == schedule.Backfill && !b.last().DryRun
 		if got.code != c.code || !strings.Contains(text, c.want) || c.code == exitOK && ran != c.runs {
 			t.Errorf("%s: exit code %d, ran: %v, %s\nwant %d, %v, %s", c.args, got.code, ran, text, c.code, c.runs, c.want)
 		}
