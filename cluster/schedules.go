@@ -57,7 +57,7 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 		return schedule.Answer{}, err
 	}
 	if c.Action == schedule.Backfill && c.DryRun {
-		s.Change(schedule.Env{Now: time.Now().UTC(), Random: rand.New(rand.NewPCG(1, 1)), Calendar: schedule.NewCalendar}, name, c)
+		s.Change(schedule.Env{Now: time.Now().UTC(), Random: rand.New(rand.NewPCG(1, 1)), NewCalendar: schedule.NewCalendar}, name, c)
 		return answerOf(s, c)
 	}
 	input, err := json.Marshal(c)

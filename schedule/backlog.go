@@ -90,7 +90,7 @@ func (st *step) calendarOf(w stretch) *Calendar {
 	if w.Times == nil {
 		return st.calendar
 	}
-	calendar, _ := st.Env.Calendar(w.Times) // it was valid before
+	calendar, _ := st.NewCalendar(w.Times) // it was valid before
 	return calendar
 }
 

@@ -25,7 +25,7 @@ func (s *State) Change(env Env, name string, c Command) Effects {
 	switch {
 	case creates && !s.Exists():
 		// The numbers of wake-ups begin after those of an earlier schedule with the same name.
-		*s = State{Spec: *c.Spec, Created: env.Now, Changed: env.Now, Decided: env.Now, Wake: env.Now.UnixMilli()}
+		*s = State{Spec: *c.Spec, Created: env.Now, Changed: env.Now, Decided: env.Now, WakeNumber: env.Now.UnixMilli()}
 		return s.do(env, func(st *step) { st.answer(st.Now, a) })
 	case !s.Exists() || c.Action == Delete:
 		return Effects{}
@@ -136,7 +136,7 @@ func (st *step) replace(spec *Spec) {
 	if !times.Equal(changed) && len(st.Ran) > 0 {
 		st.Ran, st.KnownFrom = nil, st.Now // the new times before now may be among the old ones
 	}
-	st.calendar, _ = st.Env.Calendar(&st.Spec) // it is valid
+	st.calendar, _ = st.NewCalendar(&st.Spec) // it is valid
 }
 
 // backfill lets times run that have passed.

@@ -21,9 +21,9 @@ type State struct {
 	Trouble string    `json:"trouble,omitempty"` // why nothing could be decided; it is tried again
 
 	Decided time.Time `json:"decided,omitzero"`
-	// Wake is the number of the wake-up that is under way, and WakeAt its time; zero: there is none.
-	Wake   int64     `json:"wake,omitempty"`
-	WakeAt time.Time `json:"wakeAt,omitzero"`
+	// WakeNumber is the number of the wake-up that is under way, and WakeAt its time; zero: there is none.
+	WakeNumber int64     `json:"wakeNumber,omitempty"`
+	WakeAt     time.Time `json:"wakeAt,omitzero"`
 
 	Running []Run     `json:"running,omitempty"` // the oldest first
 	Queued  *Run      `json:"queued,omitempty"`  // starts when all running ones have ended

@@ -27,7 +27,7 @@ var noon = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 
 // newBoard creates a schedule for each ten minutes at 12:00.
 func newBoard(t testing.TB, change func(*Spec)) *board {
-	b := &board{t: t, env: Env{Now: noon, Random: rand.New(rand.NewPCG(1, 1)), Calendar: NewCalendar}}
+	b := &board{t: t, env: Env{Now: noon, Random: rand.New(rand.NewPCG(1, 1)), NewCalendar: NewCalendar}}
 	b.spec = Spec{Name: "n", Cron: "*/10 * * * *", Target: Target{Orchestration: "R"}}
 	change(&b.spec)
 	b.change(Command{Action: Create, Spec: &b.spec})
@@ -234,13 +234,13 @@ func TestTrouble(t *testing.T) {
 	} {
 		b := newBoard(t, func(*Spec) {})
 		b.until("12:15")
-		b.env.Calendar = broken
+		b.env.NewCalendar = broken
 		b.until("12:22")
 		if b.wake == nil || b.s.Trouble == "" {
 			t.Errorf("%+v", b.s)
 		}
 		b.end(completed)
-		b.env.Calendar = NewCalendar
+		b.env.NewCalendar = NewCalendar
 		b.until("12:25")
 		b.want("12:10 12:20", "")
 	}
@@ -276,7 +276,7 @@ func TestLostWakeUp(t *testing.T) {
 func BenchmarkStep(bench *testing.B) {
 	b := newBoard(bench, func(s *Spec) { s.Cron = "* * * * *" })
 	calendar, _ := NewCalendar(&b.spec)
-	b.env.Calendar = func(*Spec) (*Calendar, error) { return calendar, nil }
+	b.env.NewCalendar = func(*Spec) (*Calendar, error) { return calendar, nil }
 	for range 20 {
 		b.env.Now = b.wake.At
 		b.note(b.s.Woken(b.env, b.wake.Number))
@@ -291,7 +291,7 @@ func BenchmarkStep(bench *testing.B) {
 			}
 			if i == 0 {
 				b.env.Now = s.WakeAt
-				s.Woken(b.env, s.Wake)
+				s.Woken(b.env, s.WakeNumber)
 			} else {
 				s.Ended(b.env, completed)
 			}

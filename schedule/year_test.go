@@ -66,7 +66,7 @@ func newLife(t *testing.T, seed uint64) *life {
 	l := &life{t: t, random: r, ran: map[int64]int{}, skipped: map[int64]int{}}
 	l.begin = time.Date(2026, time.Month(1+r.IntN(12)), 1+r.IntN(28), r.IntN(24), r.IntN(60), 30, 5e6, time.UTC)
 	l.end = l.begin.AddDate(1, 0, 0)
-	l.env = Env{Now: l.begin, Random: r, Calendar: func(*Spec) (*Calendar, error) { return l.calendar, l.err }}
+	l.env = Env{Now: l.begin, Random: r, NewCalendar: func(*Spec) (*Calendar, error) { return l.calendar, l.err }}
 	l.spec = Spec{
 		Name: fmt.Sprint("s", seed), Target: Target{Orchestration: "R"},
 		Overlap: []Overlap{"", Skip, Queue, Allow, Cancel}[r.IntN(5)], Missed: []Missed{"", RunLatest, RunAll, RunAll, RunNone}[r.IntN(5)],
@@ -157,7 +157,7 @@ func (l *life) live() {
 		l.carryOut(next.do(l.env, &l.state))
 		l.noteSkipped(l.state.SkippedCount - count)
 		if l.random.IntN(50) == 0 { // a message that a restart has repeated
-			if number := l.state.Wake - int64(l.random.IntN(2)) - 1; number > 0 {
+			if number := l.state.WakeNumber - int64(l.random.IntN(2)) - 1; number > 0 {
 				l.carryOut(l.state.Woken(l.env, number))
 			}
 		}

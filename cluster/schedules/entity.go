@@ -23,7 +23,7 @@ func Registry() *reprise.Registry {
 	r := reprise.NewRegistry()
 	known := &calendars{}
 	run := func(e *reprise.EntityContext, s *schedule.State, step func(schedule.Env) schedule.Effects) (reprise.None, error) {
-		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), Calendar: known.of}
+		env := schedule.Env{Now: e.Now().UTC().Truncate(time.Millisecond), Random: e.Rand(), NewCalendar: known.of}
 		carryOut(e, s, env, step(env))
 		if !s.Exists() { // it was deleted, and something still came
 			e.Delete()
