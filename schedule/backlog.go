@@ -30,8 +30,13 @@ func (st *step) overlapBacklog(r Run) {
 	}
 	for st.missedWait() {
 		w := st.Backlog[0]
+		calendar, err := st.calendarOf(w)
+		if err != nil {
+			st.err = err
+			return
+		}
 		st.Backlog = st.Backlog[1:]
-		st.skipTimes(st.calendarOf(w), w.After, w.To, "the run before had not ended, and a later time has replaced this one")
+		st.skipTimes(calendar, w.After, w.To, "the run before had not ended, and a later time has replaced this one")
 	}
 	st.offer(r)
 }
@@ -56,7 +61,7 @@ func (st *step) startWaiting() {
 			st.startOrSkip(*q)
 		}
 	}
-	for st.backlogMayStart() && !st.doneEnough() {
+	for st.err == nil && st.backlogMayStart() && !st.doneEnough() {
 		st.startOldest()
 	}
 }
@@ -64,7 +69,11 @@ func (st *step) startWaiting() {
 // startOldest starts the first time of the backlog.
 func (st *step) startOldest() {
 	w := &st.Backlog[0]
-	calendar := st.calendarOf(*w)
+	calendar, err := st.calendarOf(*w)
+	if err != nil {
+		st.err = err
+		return
+	}
 	if w.Cause == WasMissed {
 		w.After = st.skipTooLate(calendar, w.After, w.To)
 	}
@@ -86,12 +95,15 @@ func (st *step) startOldest() {
 }
 
 // calendarOf returns the calendar of times that wait.
-func (st *step) calendarOf(w stretch) *Calendar {
+func (st *step) calendarOf(w stretch) (*Calendar, error) {
 	if w.Times == nil {
-		return st.calendar
+		return st.calendar, nil
 	}
-	calendar, _ := st.NewCalendar(w.Times) // it was valid before
-	return calendar
+	calendar, err := st.NewCalendar(w.Times)
+	if err != nil {
+		return nil, fmt.Errorf("read the times from before the schedule was replaced: %w", err)
+	}
+	return calendar, nil
 }
 
 // backlogMayStart reports whether a time of the backlog may start.

@@ -114,6 +114,11 @@ func (st *step) replace(spec *Spec) {
 	if old.Equal(*spec) {
 		return
 	}
+	calendar, err := st.NewCalendar(spec)
+	if err != nil {
+		st.err = fmt.Errorf("read the new times: %w", err)
+		return
+	}
 	if st.calendar != nil {
 		d := decision{paused: st.Paused, last: true}
 		st.skipOvertaken(d)
@@ -136,7 +141,7 @@ func (st *step) replace(spec *Spec) {
 	if !times.Equal(changed) && len(st.Ran) > 0 {
 		st.Ran, st.KnownFrom = nil, st.Now // the new times before now may be among the old ones
 	}
-	st.calendar, _ = st.NewCalendar(&st.Spec) // it is valid
+	st.calendar = calendar
 }
 
 // backfill lets times run that have passed.

@@ -3,6 +3,7 @@ package schedule
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -130,4 +131,38 @@ func TestStoredInputKeepsItsBytes(t *testing.T) {
 			t.Errorf("%.20q became %.20q, %v", input, read.Input, err)
 		}
 	}
+}
+
+// withoutIceland makes calendars on a node that does not know one zone.
+func withoutIceland(s *Spec) (*Calendar, error) {
+	if s.Zone == "Iceland" {
+		return nil, errors.New("no such zone")
+	}
+	return NewCalendar(s)
+}
+
+func TestReplaceWithUnknownZone(t *testing.T) {
+	b := newBoard(t, func(*Spec) {})
+	b.env.NewCalendar, b.spec.Zone = withoutIceland, "Iceland"
+	if a := b.change(Command{Action: Replace, Spec: &b.spec}); !strings.Contains(a.Error, "no such zone") {
+		t.Errorf("%+v", a)
+	}
+	b.until("12:15")
+	b.want("12:10", "")
+}
+
+// Times of an earlier spec wait for a node that knows their zone, and the schedule says so.
+func TestBacklogWithUnknownZone(t *testing.T) {
+	b := newBoard(t, func(s *Spec) { s.Zone = "Iceland" })
+	b.change(Command{Action: Backfill, From: noon.Add(-10 * time.Minute), To: noon})
+	b.spec.Zone = "UTC"
+	b.change(Command{Action: Replace, Spec: &b.spec})
+	b.env.NewCalendar = withoutIceland
+	b.end(completed)
+	if !strings.Contains(b.s.Trouble, "no such zone") {
+		t.Errorf("the trouble is %q", b.s.Trouble)
+	}
+	b.env.NewCalendar = NewCalendar
+	b.until("12:05")
+	b.want("11:50 12:00", "")
 }

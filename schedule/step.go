@@ -60,17 +60,18 @@ type step struct {
 	calendar *Calendar // of Spec; nil if this node cannot make it
 	inputs   int       // how many inputs were made
 	bytes    int       // their total size
+	err      error     // why the step cannot go on; [State.do] then drops its changes
 }
 
-// do changes the schedule, and then decides what happens now. If one of the two panics, the schedule stays
+// do changes the schedule, and then decides what happens now. If one of the two fails, the schedule stays
 // as it was before that part, and is decided again later.
 func (s *State) do(env Env, change func(*step)) Effects {
 	st := &step{State: s.clone(), Env: env}
 	var unknown error // a new spec can still replace one that this node does not understand
-	if err := attempt(func() { st.calendar, unknown = env.NewCalendar(&s.Spec) }); err != nil {
+	if err := st.attempt(func() { st.calendar, unknown = env.NewCalendar(&s.Spec) }); err != nil {
 		unknown = err
 	}
-	err := attempt(func() { change(st) })
+	err := st.attempt(func() { change(st) })
 	done := Effects{}
 	if err == nil {
 		*s, done = *st.State, st.effects
@@ -80,7 +81,7 @@ func (s *State) do(env Env, change func(*step)) Effects {
 	}
 	if err == nil {
 		st.State = s.clone()
-		err = attempt(st.proceed)
+		err = st.attempt(st.proceed)
 	}
 	if err == nil {
 		*s = *st.State
@@ -92,15 +93,15 @@ func (s *State) do(env Env, change func(*step)) Effects {
 	return st.effects
 }
 
-// attempt returns a panic as an error.
-func attempt(what func()) (err error) {
+// attempt runs a part of the step, and returns its error or its panic.
+func (st *step) attempt(what func()) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("the schedule cannot be decided; please report this: %v", v)
 		}
 	}()
 	what()
-	return nil
+	return st.err
 }
 
 // proceed decides the times that have come, starts what can start, and asks for the next wake-up.
