@@ -39,7 +39,7 @@ const (
 )
 
 // ChangeSchedule changes a schedule, or creates one. who must have an ID. A repeated request changes nothing
-// more, and gets the same answer for ten minutes, unless the schedule was deleted meanwhile.
+// more, and gets the same answer for ten minutes, unless another request has deleted the schedule.
 // Errors: [leader.ErrNotFound], [leader.ErrInvalid] with the reason, [leader.ErrExists] if [schedule.Create]
 // finds a schedule, [ErrNotTriggered], [ErrNeedsUpgrade], and those of [Node.Signal].
 func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error) {
@@ -51,7 +51,13 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 	if err != nil {
 		return schedule.Answer{}, err
 	}
+	signal := leader.SignalRequest{
+		Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, Operation: schedules.ChangeOperation, Identity: who,
+	}
 	s, err := n.readSchedule(ctx, hub, name)
+	if c.Action == schedule.Delete && errors.Is(err, leader.ErrNotFound) {
+		return schedule.Answer{Request: c.Request}, n.confirmDelete(ctx, signal)
+	}
 	exists := err == nil
 	if creates := c.Action == schedule.Create || c.Action == schedule.Replace; !exists && !(creates && errors.Is(err, leader.ErrNotFound)) {
 		return schedule.Answer{}, err
@@ -60,12 +66,8 @@ func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name str
 		s.Change(schedule.Env{Now: time.Now().UTC(), Random: rand.New(rand.NewPCG(1, 1)), NewCalendar: schedule.NewCalendar}, name, c)
 		return answerOf(s, c)
 	}
-	input, err := json.Marshal(c)
-	if err != nil {
+	if signal.Input, err = json.Marshal(c); err != nil {
 		return schedule.Answer{}, fmt.Errorf("encode the command: %w", err)
-	}
-	signal := leader.SignalRequest{
-		Entity: leader.InstanceRef{Hub: hub, ID: schedule.EntityID(name)}, Operation: schedules.ChangeOperation, Input: input, Identity: who,
 	}
 	if err := n.Signal(ctx, signal); err != nil {
 		return schedule.Answer{}, err
@@ -85,6 +87,17 @@ func checkCommand(name string, c schedule.Command) error {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
 	return nil
+}
+
+// confirmDelete returns nil if an earlier copy of the signal has deleted the schedule. The answers of the
+// schedule are gone, but its partition remembers the signal.
+func (n *Node) confirmDelete(ctx context.Context, signal leader.SignalRequest) error {
+	signal.OnlyRepeat = true
+	err := n.Signal(ctx, signal)
+	if errors.Is(err, leader.ErrNotFound) {
+		return errNoSchedule
+	}
+	return err
 }
 
 // awaitAnswer waits until a schedule has answered a command that was committed. before is its state before that.

@@ -211,6 +211,9 @@ func TestRepeatAfterScheduleWasDeleted(t *testing.T) {
 		}{
 			{schedule.Create, "1", nil},
 			{schedule.Delete, "2", nil},
+			{schedule.Delete, "2", nil}, // its answer was lost
+			{schedule.Delete, "other", leader.ErrNotFound},
+			{schedule.Delete, "other", leader.ErrNotFound},
 			{schedule.Create, "1", leader.ErrRequestExpired},
 			{schedule.Create, "3", nil},
 			{schedule.Delete, "2", nil},

@@ -18,6 +18,9 @@ type SignalRequest struct {
 	ScheduledTime time.Time
 	history.Trace
 	Identity RequestIdentity
+	// OnlyRepeat sends nothing. The request gets the answer of an earlier one with its identity, or
+	// [ErrNotFound]. Nodes that do not know schedules ignore this field.
+	OnlyRepeat bool `msgpack:",omitempty"`
 }
 
 // Signal sends an operation to an entity. It returns when the operation is committed. Errors:
@@ -40,6 +43,10 @@ func (l *Leader) Signal(ctx context.Context, req SignalRequest) error {
 // do gives an operation to an entity. If the inbox is full, the request fails. No operation
 // that was accepted is ever dropped to make room.
 func (r *SignalRequest) do(l *loop, q *request, in *loadedInstance) error {
+	if r.OnlyRepeat { // a repeated request was answered before it came here
+		q.done <- outcome{err: ErrNotFound}
+		return nil
+	}
 	if b := backlogOf(in); b.operations >= int64(l.cfg.Limits.Events) || b.bytes >= int64(l.cfg.Limits.EventBytes) {
 		q.done <- outcome{err: fmt.Errorf("%w: %s", ErrFull, b)}
 		return nil
