@@ -27,8 +27,8 @@ func ScheduleSignal[State, In, Out any](r *Registry, name string, e EntityRef[St
 	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Entity: e.id, Operation: p.name, Input: input}}, err, opts)
 }
 
-// ScheduleOption sets a part of a schedule: [Cron], [Every], [InZone], [IfRunning], [IfMissed]. For other
-// parts, write a function:
+// ScheduleOption sets a part of a schedule: [Cron], [Every], [InZone], [IfRunning], [IfMissed],
+// [InputTemplate]. For other parts, write a function:
 //
 //	func(s *schedule.Spec) { s.Jitter = schedule.Duration(time.Minute) }
 type ScheduleOption func(*schedule.Spec)
@@ -53,6 +53,15 @@ func IfRunning(o schedule.Overlap) ScheduleOption { return func(s *schedule.Spec
 // IfMissed says what happens to times that passed during an outage or a pause. The default is
 // [schedule.RunLatest].
 func IfMissed(m schedule.Missed) ScheduleOption { return func(s *schedule.Spec) { s.Missed = m } }
+
+// InputTemplate makes the input of each run from its scheduled time; see [schedule.Target.InputAt]. It
+// replaces the whole input, so pass the zero value for that:
+//
+//	reprise.Schedule(registry, "nightly", Report, ReportInput{}, reprise.Cron("0 2 * * *"),
+//		reprise.InputTemplate(`{"day": "{{.Time.Format "2006-01-02"}}"}`))
+func InputTemplate(text string) ScheduleOption {
+	return func(s *schedule.Spec) { s.Target.Input, s.Target.Template = nil, text }
+}
 
 // schedule adds a schedule to the registry. err is what is wrong with its input.
 func (r *Registry) schedule(s schedule.Spec, err error, opts []ScheduleOption) {

@@ -44,9 +44,8 @@ func TestSchedule(t *testing.T) {
 			*all = append(*all, at)
 			return reprise.None{}, nil
 		})
-		reprise.Schedule(r, "reports", reporting, report{}, reprise.Cron("*/10 * * * *"), func(s *schedule.Spec) {
-			s.Target.Input, s.Target.Template = nil, `{"At": "{{.Time.Format "2006-01-02T15:04:05Z07:00"}}"}`
-		})
+		reprise.Schedule(r, "reports", reporting, report{}, reprise.Cron("*/10 * * * *"),
+			reprise.InputTemplate(`{"At": "{{.Time.Format "2006-01-02T15:04:05Z07:00"}}"}`))
 		n := reprisetest.Start(t, r)
 		begin := time.Now().Truncate(10 * time.Minute)
 		for i := range 30 {
