@@ -166,3 +166,26 @@ func TestBacklogWithUnknownZone(t *testing.T) {
 	b.until("12:05")
 	b.want("11:50 12:00", "")
 }
+
+func TestWhichRunsCountAsFailed(t *testing.T) {
+	for _, c := range []struct {
+		until  string // the schedule cancels the run at 12:20
+		status history.Status
+		failed int64
+	}{
+		{"12:15", history.Canceled, 1},
+		{"12:25", history.Canceled, 0},
+		{"12:25", history.Failed, 1},
+	} {
+		b := newBoard(t, func(s *Spec) { s.Overlap = Cancel })
+		b.until(c.until)
+		b.end(history.Outcome{Status: c.status})
+		if b.s.Failed != c.failed {
+			t.Errorf("%+v: %d failed", c, b.s.Failed)
+		}
+		b.s.Ended(b.env, history.Outcome{Instance: b.s.Recent[0].Instance, Status: history.Completed})
+		if b.s.Failed != 0 {
+			t.Errorf("%+v: %d failed after a rewind", c, b.s.Failed)
+		}
+	}
+}

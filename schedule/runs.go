@@ -84,7 +84,6 @@ func (st *step) ended(o history.Outcome) {
 	if o.Failure != nil {
 		failure = short(o.Failure.Message)
 	}
-	failed := o.Status != history.Completed
 	of := func(r Run) bool { return r.Instance == o.Instance }
 	if i := slices.IndexFunc(st.Running, of); i >= 0 {
 		r := st.Running[i]
@@ -101,19 +100,19 @@ func (st *step) ended(o history.Outcome) {
 		}
 		r.Ended, r.Status, r.Failure = st.Now, o.Status.String(), failure
 		st.finish(r)
-		if failed {
+		if r.failed() {
 			st.Failed++
 		}
 		return
 	}
 	if i := slices.IndexFunc(st.Recent, of); i >= 0 { // it was rewound, and has ended again
 		r := &st.Recent[i]
-		if r.Status != history.Completed.String() {
+		if r.failed() {
 			st.Failed--
 		}
-		if failed {
+		r.Ended, r.Status, r.Failure = st.Now, o.Status.String(), failure
+		if r.failed() {
 			st.Failed++
 		}
-		r.Ended, r.Status, r.Failure = st.Now, o.Status.String(), failure
 	}
 }

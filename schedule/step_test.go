@@ -220,7 +220,7 @@ func TestStolenID(t *testing.T) {
 		t.Errorf("%+v", b.s)
 	}
 	b.end(completed)
-	if v := b.s.View(b.env.Now); v.Status != Ended || len(v.Next) > 0 || v.Reason == "" {
+	if v := b.s.View(b.env.Now); v.Status != Ended || len(v.Next) > 0 || v.Counted != 1 || v.Reason != "it has run once" {
 		t.Errorf("%+v", v)
 	}
 }

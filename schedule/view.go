@@ -22,7 +22,8 @@ type View struct {
 	Skipped []SkippedTime `json:"skipped"` // the last ten, the newest first
 	// Waiting counts the missed and backfilled times, and the queued one, that still have to run.
 	Waiting      int64 `json:"waiting,omitempty"`
-	Started      int64 `json:"started"` // how many runs there were
+	Started      int64 `json:"started"`           // how many runs there were
+	Counted      int64 `json:"counted,omitempty"` // those that count for [Spec].Runs: no triggers or backfills
 	Failed       int64 `json:"failed,omitempty"`
 	SkippedCount int64 `json:"skippedCount,omitempty"`
 }
@@ -52,6 +53,14 @@ type Run struct {
 // counts reports whether the run counts for [Spec].Runs: its time came by itself.
 func (r Run) counts() bool { return r.Cause == "" || r.Cause == WasMissed }
 
+// failed reports whether an orchestration has ended in another way than the schedule wanted.
+func (r Run) failed() bool {
+	if r.Status == history.Canceled.String() {
+		return !r.Canceled
+	}
+	return r.Status != history.Completed.String()
+}
+
 // signaled is the status of a run that was a signal.
 const signaled = "Signaled"
 
@@ -78,7 +87,7 @@ func (s *State) View(now time.Time) View {
 	v := View{
 		Spec: s.Spec, Status: Active, Reason: s.Trouble, Created: s.Created, Changed: s.Changed, Next: []time.Time{},
 		Running: append([]Run{}, s.Running...), Recent: reversed(s.Recent), Skipped: reversed(s.Skipped),
-		Started: s.Started, Failed: s.Failed, SkippedCount: s.SkippedCount,
+		Started: s.Started, Counted: s.Counted, Failed: s.Failed, SkippedCount: s.SkippedCount,
 	}
 	for _, w := range s.Backlog {
 		v.Waiting += w.Left
@@ -109,6 +118,9 @@ func (s *State) View(now time.Time) View {
 		v.Reason = err.Error()
 	case s.hadAllRuns():
 		v.Status, v.Reason = Ended, fmt.Sprintf("it has run %d times", s.Counted)
+		if s.Counted == 1 {
+			v.Reason = "it has run once"
+		}
 	case len(v.Next) == 0:
 		v.Status, v.Reason = Ended, "it has no further time"
 		if !s.Spec.Until.IsZero() {

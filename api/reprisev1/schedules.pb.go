@@ -291,9 +291,11 @@ type Schedule struct {
 	// waiting is how many times have passed and still have to run: missed, backfilled and queued ones.
 	Waiting int64 `protobuf:"varint,10,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	// started counts all runs, failed those of them that failed, and skipped_count all times that did not run.
-	Started       int64 `protobuf:"varint,11,opt,name=started,proto3" json:"started,omitempty"`
-	Failed        int64 `protobuf:"varint,12,opt,name=failed,proto3" json:"failed,omitempty"`
-	SkippedCount  int64 `protobuf:"varint,13,opt,name=skipped_count,json=skippedCount,proto3" json:"skipped_count,omitempty"`
+	Started      int64 `protobuf:"varint,11,opt,name=started,proto3" json:"started,omitempty"`
+	Failed       int64 `protobuf:"varint,12,opt,name=failed,proto3" json:"failed,omitempty"`
+	SkippedCount int64 `protobuf:"varint,13,opt,name=skipped_count,json=skippedCount,proto3" json:"skipped_count,omitempty"`
+	// counted is how many runs count for spec.runs: all but triggers and backfills.
+	Counted       int64 `protobuf:"varint,14,opt,name=counted,proto3" json:"counted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -415,6 +417,13 @@ func (x *Schedule) GetFailed() int64 {
 func (x *Schedule) GetSkippedCount() int64 {
 	if x != nil {
 		return x.SkippedCount
+	}
+	return 0
+}
+
+func (x *Schedule) GetCounted() int64 {
+	if x != nil {
+		return x.Counted
 	}
 	return 0
 }
@@ -1389,7 +1398,7 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	"\x06entity\x18\x03 \x01(\tR\x06entity\x12\x1c\n" +
 	"\toperation\x18\x04 \x01(\tR\toperation\x121\n" +
 	"\x05input\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x05input\x12\x1a\n" +
-	"\btemplate\x18\x06 \x01(\tR\btemplate\"\x8e\x04\n" +
+	"\btemplate\x18\x06 \x01(\tR\btemplate\"\xa8\x04\n" +
 	"\bSchedule\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.reprise.v1.ScheduleSpecR\x04spec\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12\x16\n" +
@@ -1404,7 +1413,8 @@ const file_reprise_v1_schedules_proto_rawDesc = "" +
 	" \x01(\x03R\awaiting\x12\x18\n" +
 	"\astarted\x18\v \x01(\x03R\astarted\x12\x16\n" +
 	"\x06failed\x18\f \x01(\x03R\x06failed\x12#\n" +
-	"\rskipped_count\x18\r \x01(\x03R\fskippedCount\"\xa7\x02\n" +
+	"\rskipped_count\x18\r \x01(\x03R\fskippedCount\x12\x18\n" +
+	"\acounted\x18\x0e \x01(\x03R\acounted\"\xa7\x02\n" +
 	"\fScheduledRun\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +

@@ -132,6 +132,18 @@ Thu 2026-12-17 02:00 CET  2 times up to then: it was paused
 	}
 }
 
+func TestCountText(t *testing.T) {
+	for want, v := range map[string]schedule.View{
+		"7 runs":     {Started: 7, Counted: 2},
+		"1 of 1 run": {Spec: schedule.Spec{Runs: 1}, Started: 1, Counted: 1},
+		"2 of 3 runs and 5 by trigger or backfill": {Spec: schedule.Spec{Runs: 3}, Started: 7, Counted: 2},
+	} {
+		if got := countText(v); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
 func TestScheduleCommands(t *testing.T) {
 	serve(t)
 	create := func(flags string) string { return "schedule|create|nightly|--start|report|" + flags }

@@ -208,7 +208,10 @@ func whenText(s schedule.Spec) string {
 func countText(v schedule.View) string {
 	text := quantity(v.Started, "run")
 	if v.Spec.Runs > 0 {
-		text += fmt.Sprintf(" of %d", v.Spec.Runs)
+		text = fmt.Sprintf("%d of %s", v.Counted, quantity(v.Spec.Runs, "run"))
+		if others := v.Started - v.Counted; others > 0 {
+			text += fmt.Sprintf(" and %d by trigger or backfill", others)
+		}
 	}
 	if v.Failed > 0 {
 		text += fmt.Sprintf(", %d failed", v.Failed)
