@@ -25,7 +25,7 @@ func (st *step) join(r Run) {
 // wait behind them: with slow runs, the schedule would never catch up.
 func (st *step) overlapBacklog(r Run) {
 	if st.Spec.Overlap != Cancel {
-		st.skipRun(r, fmt.Sprintf("%s had not ended, and earlier times waited", st.Running[0].Instance))
+		st.skipRun(r, othersWaited)
 		return
 	}
 	for st.missedWait() {
@@ -36,7 +36,7 @@ func (st *step) overlapBacklog(r Run) {
 			return
 		}
 		st.Backlog = st.Backlog[1:]
-		st.skipTimes(calendar, w.After, w.To, "the run before had not ended, and a later time has replaced this one")
+		st.skipTimes(calendar, w.After, w.To, laterReplaced)
 	}
 	st.offer(r)
 }

@@ -99,6 +99,9 @@ func (st *step) change(c Command, a *Answer) {
 		}
 		r := Run{Time: st.Now.UTC().Truncate(time.Second), Cause: Triggered}
 		a.Error = st.overlap(&r)
+		if a.Error == notEnded || a.Error == othersWaited {
+			a.Error += fmt.Sprintf("; wait for %s", st.Running[0].Instance)
+		}
 		a.Waits = r.Status == history.Pending.String()
 		if r.Status == history.Running.String() {
 			a.Instance = r.Instance

@@ -189,3 +189,28 @@ func TestWhichRunsCountAsFailed(t *testing.T) {
 		}
 	}
 }
+
+// Runs that are always too slow take one entry, so an older reason stays visible.
+func TestOverlapSkipsAreMerged(t *testing.T) {
+	for _, overlap := range []Overlap{Skip, Queue, Cancel} {
+		b := newBoard(t, func(s *Spec) { s.Overlap = overlap })
+		b.change(Command{Action: Pause})
+		b.until("12:25")
+		b.change(Command{Action: Resume})
+		for range maxSkipped {
+			b.until(b.env.Now.Add(30 * time.Minute).Format("15:04"))
+			b.end(completed)
+		}
+		if s := b.s.Skipped; len(s) != 2 || !strings.Contains(s[0].Reason, "paused") || s[1].Count != b.s.SkippedCount-1 {
+			t.Errorf("%s: %v", overlap, s)
+		}
+	}
+}
+
+func TestRefusedTriggerNamesTheRun(t *testing.T) {
+	b := newBoard(t, func(*Spec) {})
+	b.until("12:15")
+	if a := b.change(Command{Action: Trigger}); !strings.Contains(a.Error, string(b.s.Running[0].Instance)) {
+		t.Errorf("%+v", a)
+	}
+}

@@ -86,7 +86,13 @@ func (st *step) miss(before, latest time.Time, others bool, d decision) {
 	}
 }
 
-const tooManyWait = "too many other times wait"
+// Reasons to skip a time. They name no run or time, so that [State.skip] can merge them.
+const (
+	tooManyWait   = "too many other times wait"
+	notEnded      = "the run before had not ended"
+	othersWaited  = notEnded + ", and an earlier time waited"
+	laterReplaced = notEnded + ", and a later time has replaced this one"
+)
 
 // skipTooLate skips the times after before that may not run any more. It returns where the others begin.
 func (st *step) skipTooLate(c *Calendar, before, latest time.Time) time.Time {
@@ -118,6 +124,9 @@ func (st *step) skipTimes(c *Calendar, before, latest time.Time, reason string) 
 
 // skipRun skips a run. Unless its time may have run before, a backfill can run it.
 func (st *step) skipRun(r Run, reason string) {
+	if r.Cause == Triggered { // its time is not a scheduled one
+		reason = "it was triggered, but " + reason
+	}
 	st.skip(r.Time, 1, reason)
 	if r.counts() || r.neverRan {
 		st.unclaim(r.Time)
@@ -151,7 +160,7 @@ func (st *step) overlap(r *Run) (skipped string) {
 	switch st.Spec.Overlap {
 	case Queue:
 		if st.Queued != nil {
-			return fmt.Sprintf("%s had not ended, and the run of %s waited already", st.Running[0].Instance, st.Queued.Time.Format(time.RFC3339))
+			return othersWaited
 		}
 	case Cancel:
 		for i := range st.Running {
@@ -161,10 +170,10 @@ func (st *step) overlap(r *Run) (skipped string) {
 			}
 		}
 		if st.Queued != nil {
-			st.skipRun(*st.Queued, fmt.Sprintf("the run before had not ended, and that of %s has replaced this one", r.Time.Format(time.RFC3339)))
+			st.skipRun(*st.Queued, laterReplaced)
 		}
 	default:
-		return fmt.Sprintf("%s had not ended", st.Running[0].Instance)
+		return notEnded
 	}
 	r.Instance, r.Status = st.newID(r.Time), history.Pending.String()
 	queued := *r

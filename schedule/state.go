@@ -123,13 +123,19 @@ func (s *State) claim(after, to time.Time) {
 // unclaim lets a backfill run the time t.
 func (s *State) unclaim(t time.Time) { s.Ran = s.Ran.without(t.Add(-time.Second), t) }
 
-// skip records that times up to t do not run.
+// skip records that times up to t do not run. It extends the last entry if that has the same reason, so that
+// a frequent reason does not push out the others.
 func (s *State) skip(t time.Time, count int64, reason string) {
 	s.SkippedCount += count
+	reason = short(reason)
+	if i := len(s.Skipped) - 1; i >= 0 && s.Skipped[i].Reason == reason && t.After(s.Skipped[i].Time) {
+		count += max(s.Skipped[i].Count, 1)
+		s.Skipped = s.Skipped[:i]
+	}
 	if count == 1 {
 		count = 0 // not shown
 	}
-	s.Skipped = last(append(s.Skipped, SkippedTime{t, count, short(reason)}), maxSkipped)
+	s.Skipped = last(append(s.Skipped, SkippedTime{t, count, reason}), maxSkipped)
 }
 
 // missedWait reports whether missed times wait.

@@ -74,7 +74,8 @@ const (
 // SkippedTime is a time at which nothing ran.
 type SkippedTime struct {
 	Time time.Time `json:"time"`
-	// Count is above 1 if so many times up to Time were skipped for the same reason.
+	// Count is above 1 if so many times up to Time were skipped for the same reason. Others may have run
+	// between them.
 	Count  int64  `json:"count,omitempty"`
 	Reason string `json:"reason"`
 }

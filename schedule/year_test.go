@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -207,12 +208,12 @@ func (l *life) noteSkipped(count int64) {
 			l.t.Fatalf("%d more skipped times are not in the list", count)
 		}
 		s := l.state.Skipped[i]
-		if !l.matches(s.Time) || s.Time.Second() != 0 { // a trigger that waited
+		if strings.HasPrefix(s.Reason, "it was triggered") {
 			count--
 			continue
 		}
 		at, _ := slices.BinarySearch(l.expected, s.Time.Unix())
-		for range max(s.Count, 1) {
+		for range min(max(s.Count, 1), count) { // earlier steps have skipped the rest
 			l.skipped[l.expected[at]]++
 			at--
 			count--
