@@ -293,9 +293,10 @@ func BenchmarkStep(bench *testing.B) {
 				b.env.Now = s.WakeAt
 				s.Woken(b.env, s.WakeNumber)
 			} else {
-				s.Ended(b.env, completed)
+				s.Ended(b.env, history.Outcome{Instance: s.Running[0].Instance, Status: history.Completed})
 			}
-			if _, err := json.Marshal(s); err != nil {
+			var err error
+			if stored, err = json.Marshal(s); err != nil {
 				bench.Fatal(err)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -13,35 +14,48 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// A year of 100 schedules, with crashes, clocks that jump, pauses and stolen IDs. A list that is made minute
-// by minute says which times there were. Each of them must have run once, or be skipped with a reason.
+// A year of 100 schedules, with summer time, crashes, clocks that jump, pauses, backfills and stolen IDs. A
+// list that is made by watching a clock says which times there were. Each of them must have run once, or be
+// skipped with a reason. Backfills must run exactly the times that have not run.
 func TestYear(t *testing.T) {
-	for seed := range uint64(100) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			l := newLife(t, seed)
-			l.live()
-			l.check()
-		})
+	from := time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC)
+	for i, name := range []string{"UTC", "Europe/Berlin", "America/Santiago", "Australia/Lord_Howe"} {
+		zone, err := time.LoadLocation(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ticks := watchClock(zone, from, from.AddDate(2, 1, 0), tickLength)
+		for seed := 25 * i; seed < 25*(i+1); seed++ {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				t.Parallel()
+				l := newLife(t, uint64(seed), name, ticks)
+				l.live()
+				l.check()
+			})
+		}
 	}
 }
 
+// tickLength divides all times of TestYear.
+const tickLength = 5 * time.Minute
+
 // life is one schedule in a world without cluster.
 type life struct {
-	t        *testing.T
-	random   *rand.Rand
-	env      Env
-	spec     Spec
-	calendar *Calendar
-	err      error // of calendar
-	matches  func(time.Time) bool
-	state    State
-	due      deliveries
-	ran      map[int64]int // how often each time ran
-	skipped  map[int64]int
-	expected []int64
-	begin    time.Time
-	end      time.Time
+	t          *testing.T
+	random     *rand.Rand
+	env        Env
+	spec       Spec
+	calendar   *Calendar
+	err        error // of calendar
+	state      State
+	due        deliveries
+	ran        map[int64]int // how often each time ran, except in backfills
+	skipped    map[int64]int
+	owed       map[int64]int // 1: a backfill must run the time
+	backfilled map[int64]int
+	expected   []int64 // also times before begin
+	begin      time.Time
+	end        time.Time
 }
 
 // delivery is a message to the schedule.
@@ -62,49 +76,23 @@ func (d *deliveries) Pop() any {
 	return x
 }
 
-func newLife(t *testing.T, seed uint64) *life {
+func newLife(t *testing.T, seed uint64, zone string, ticks []tick) *life {
 	r := rand.New(rand.NewPCG(seed, 1))
-	l := &life{t: t, random: r, ran: map[int64]int{}, skipped: map[int64]int{}}
+	l := &life{t: t, random: r, ran: map[int64]int{}, skipped: map[int64]int{}, owed: map[int64]int{}, backfilled: map[int64]int{}}
 	l.begin = time.Date(2026, time.Month(1+r.IntN(12)), 1+r.IntN(28), r.IntN(24), r.IntN(60), 30, 5e6, time.UTC)
 	l.end = l.begin.AddDate(1, 0, 0)
 	l.env = Env{Now: l.begin, Random: r, NewCalendar: func(*Spec) (*Calendar, error) { return l.calendar, l.err }}
 	l.spec = Spec{
-		Name: fmt.Sprint("s", seed), Target: Target{Orchestration: "R"},
+		Name: fmt.Sprint("s", seed), Zone: zone, Target: Target{Orchestration: "R"},
 		Overlap: []Overlap{"", Skip, Queue, Allow, Cancel}[r.IntN(5)], Missed: []Missed{"", RunLatest, RunAll, RunAll, RunNone}[r.IntN(5)],
 		Until:  l.end,
 		Jitter: []Duration{0, 0, Duration(time.Minute), Duration(5 * time.Hour)}[r.IntN(4)],
 	}
-	minute, hour, day := r.IntN(60), r.IntN(24), r.IntN(7)
-	kind := 1 + r.IntN(4)
-	switch { // few run often, because those take most of the time
-	case seed%10 == 0:
-		kind = 0
-	case seed%50 == 1:
-		kind = 5
+	if r.IntN(5) == 0 {
+		l.spec.Target, l.spec.Overlap = Target{Entity: "@e@k", Operation: "op"}, ""
 	}
-	switch kind {
-	case 0:
-		l.spec.Cron, l.matches = fmt.Sprintf("%d * * * *", minute), func(t time.Time) bool { return t.Minute() == minute }
-	case 1:
-		l.spec.Cron = fmt.Sprintf("%d %d * * *", minute, hour)
-		l.matches = func(t time.Time) bool { return t.Minute() == minute && t.Hour() == hour }
-	case 2:
-		l.spec.Cron = fmt.Sprintf("*/20 %d,%d * * %d", hour/2, 12+hour/2, day)
-		l.matches = func(t time.Time) bool {
-			return t.Minute()%20 == 0 && (t.Hour() == hour/2 || t.Hour() == 12+hour/2) && int(t.Weekday()) == day
-		}
-	case 3:
-		l.spec.Cron = fmt.Sprintf("%d %d %d * *", minute, hour, 1+day)
-		l.matches = func(t time.Time) bool { return t.Minute() == minute && t.Hour() == hour && t.Day() == 1+day }
-	case 4:
-		every := int64(40 + r.IntN(2000))
-		l.spec.Every = Duration(every) * Duration(time.Minute)
-		l.matches = func(t time.Time) bool { return t.Unix()/60%every == 0 }
-	default:
-		l.spec.Every, l.matches = Duration(15*time.Minute), func(t time.Time) bool { return t.Minute()%15 == 0 }
-	}
-	for at := l.begin.Truncate(time.Minute).Add(time.Minute); at.Before(l.end); at = at.Add(time.Minute) {
-		if l.matches(at) {
+	for _, at := range l.chooseTimes(seed, ticks) {
+		if at.Before(l.end) {
 			l.expected = append(l.expected, at.Unix())
 		}
 	}
@@ -113,6 +101,48 @@ func newLife(t *testing.T, seed uint64) *life {
 		t.Fatal(err)
 	}
 	return l
+}
+
+// chooseTimes sets the times of the spec, and returns the ticks that match.
+func (l *life) chooseTimes(seed uint64, ticks []tick) []time.Time {
+	r := l.random
+	minute, hour, day := 5*r.IntN(12), r.IntN(4), r.IntN(7) // clocks are changed in these hours
+	e := expression{second: set{0: true}}
+	for month := range 12 {
+		e.month[1+month] = true
+	}
+	e.minute[minute], e.hour[hour] = true, true
+	switch kind := r.IntN(4); {
+	case seed%50 == 1: // few run often, because those take most of the time
+		return l.every(15*time.Minute, ticks)
+	case seed%10 == 0:
+		l.spec.Cron = fmt.Sprintf("%d * * * *", minute)
+		for hour := range 24 {
+			e.hour[hour] = true
+		}
+	case kind == 0:
+		l.spec.Cron = fmt.Sprintf("%d %d * * *", minute, hour)
+	case kind == 1:
+		l.spec.Cron = fmt.Sprintf("*/20 %d,%d * * %d", hour, 12+hour, day)
+		e.minute, e.hour[12+hour] = set{0: true, 20: true, 40: true}, true
+		e.dayOfWeek = func(t time.Time) bool { return int(t.Weekday()) == day }
+	case kind == 2:
+		l.spec.Cron = fmt.Sprintf("%d %d %d * *", minute, hour, 1+day)
+		e.dayOfMonth = func(t time.Time) bool { return t.Day() == 1+day }
+	default:
+		return l.every(time.Duration(8+r.IntN(400))*tickLength, ticks)
+	}
+	return e.times(ticks)
+}
+
+func (l *life) every(d time.Duration, ticks []tick) (times []time.Time) {
+	l.spec.Every = Duration(d)
+	for _, now := range ticks {
+		if now.at%int64(d/time.Second) == 0 {
+			times = append(times, time.Unix(now.at, 0))
+		}
+	}
+	return times
 }
 
 func (l *life) send(at time.Time, do func(Env, *State) Effects) {
@@ -124,6 +154,30 @@ func (l *life) command(at time.Time, c Command) {
 	l.send(at, func(env Env, s *State) Effects { return s.Change(env, l.spec.Name, c) })
 }
 
+// backfill asks for the days before a time, and notes which of their times must run.
+func (l *life) backfill(at time.Time) {
+	c := Command{Request: at.String(), Action: Backfill, From: at.AddDate(0, 0, -1-l.random.IntN(7)), To: at}
+	l.send(at, func(env Env, s *State) Effects {
+		mayRefuse := s.Paused || !c.From.After(s.KnownFrom)
+		effects := s.Change(env, l.spec.Name, c)
+		a, _ := s.Answer(c.Request)
+		if lost := s != &l.state; lost || a.Error != "" && mayRefuse {
+			return effects
+		}
+		var want int64
+		for _, t := range l.expected {
+			if c.From.Unix() < t && t <= c.To.Unix() && l.owed[t] == 0 && (t < l.begin.Unix() || l.skipped[t] > 0) {
+				l.owed[t] = 1
+				want++
+			}
+		}
+		if a.Times != want || a.Error != "" {
+			l.t.Errorf("a backfill from %s: %+v, want %d times", c.From, a, want)
+		}
+		return effects
+	})
+}
+
 // live lets a year pass, and then everything run that waits.
 func (l *life) live() {
 	l.command(l.begin, Command{Action: Create, Spec: &l.spec})
@@ -132,6 +186,9 @@ func (l *life) live() {
 		l.command(at.Add(time.Duration(l.random.Int64N(int64(90*time.Hour)))), Command{Action: Resume})
 		if l.random.IntN(2) == 0 {
 			l.command(at.Add(time.Hour), Command{Action: Trigger})
+		}
+		for range l.random.IntN(3) {
+			l.backfill(at.Add(time.Duration(l.random.Int64N(int64(150 * time.Hour)))))
 		}
 	}
 	l.command(l.end.Add(-time.Hour), Command{Action: Resume})
@@ -185,6 +242,9 @@ func (l *life) carryOut(e Effects) {
 	if w := e.Wake; w != nil {
 		l.send(w.At, func(env Env, s *State) Effects { return s.Woken(env, w.Number) })
 	}
+	for _, signal := range e.Signal {
+		l.noteRun(signal.Run)
+	}
 	for _, start := range e.Start {
 		o := history.Outcome{Instance: start.Instance, Status: history.Completed}
 		took := time.Duration(l.random.ExpFloat64() * float64(30*time.Minute))
@@ -194,10 +254,20 @@ func (l *life) carryOut(e Effects) {
 			l.t.Fatalf("%s does not run", start.Instance)
 		case l.random.IntN(20) == 0:
 			o.Status, o.Failure, took = history.Failed, &history.Failure{Type: history.FailureExists}, 0
-		case l.state.Running[i].Cause != Triggered:
-			l.ran[start.Time.Unix()]++
+		default:
+			l.noteRun(start.Run)
 		}
 		l.send(l.env.Now.Add(took), func(env Env, s *State) Effects { return s.Ended(env, o) })
+	}
+}
+
+func (l *life) noteRun(r Run) {
+	switch r.Cause {
+	case Triggered:
+	case Backfilled:
+		l.backfilled[r.Time.Unix()]++
+	default:
+		l.ran[r.Time.Unix()]++
 	}
 }
 
@@ -225,6 +295,9 @@ func (l *life) noteSkipped(count int64) {
 func (l *life) check() {
 	wrong, runs := 0, 0
 	for _, at := range l.expected {
+		if at < l.begin.Unix() {
+			continue
+		}
 		runs += l.ran[at]
 		if l.ran[at]+l.skipped[at] != 1 {
 			if wrong++; wrong < 5 {
@@ -237,7 +310,10 @@ func (l *life) check() {
 	if len(l.ran)+len(l.skipped) > 0 {
 		l.t.Errorf("these times are not in the list: ran %v, skipped %v", l.ran, l.skipped)
 	}
-	if l.spec.Missed == RunAll && l.spec.Overlap == Allow && l.state.SkippedCount > 0 {
+	if !maps.Equal(l.backfilled, l.owed) {
+		l.t.Errorf("backfills ran %v, want %v", l.backfilled, l.owed)
+	}
+	if l.spec.Missed == RunAll && (l.spec.Overlap == Allow || l.spec.Target.Entity != "") && l.state.SkippedCount > 0 {
 		l.t.Errorf("%d times were skipped: %v", l.state.SkippedCount, l.state.Skipped)
 	}
 	if wrong > 0 || len(l.state.Running)+len(l.state.Backlog) > 0 || l.state.Queued != nil {
