@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // newForms use what nodes store or send only from a format level on. The cluster must refuse them
@@ -69,6 +70,21 @@ var newForms = []struct {
 		return err
 	}},
 	{"an entity that follows an orchestration", 4, useFollower},
+	{"a schedule", 4, func(ctx context.Context, api *client.Client) error {
+		spec := schedule.Spec{Name: "upgrade", Cron: "@yearly", Target: schedule.Target{Orchestration: "nobody-binds-this"}}
+		if err := api.Schedules().Create(ctx, spec); err != nil {
+			return err
+		}
+		id, err := api.Schedules().Trigger(ctx, spec.Name)
+		if err != nil {
+			return err
+		}
+		for { // the start is on its way to another partition
+			if err := api.Terminate(ctx, id, nil); !errors.Is(err, client.ErrNotFound) {
+				return errors.Join(err, api.Schedules().Delete(ctx, spec.Name))
+			}
+		}
+	}},
 }
 
 // TestUpgrade changes a cluster from the previous release to this one, back, and forward again. It
