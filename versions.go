@@ -168,11 +168,11 @@ func (r *Registry) Versions() []string {
 // NamedStep is an [Activity] or an [Orchestrator].
 type NamedStep interface {
 	Name() string
-	isStep()
+	step() engine.Step
 }
 
-func (Activity[In, Out]) isStep()     {}
-func (Orchestrator[In, Out]) isStep() {}
+func (a Activity[In, Out]) step() engine.Step     { return engine.Step{Name: a.Name()} }
+func (d Orchestrator[In, Out]) step() engine.Step { return engine.Step{Name: d.Name(), Child: true} }
 
 // Recorded reports whether the execution has passed this line before, and began the given step next. Use it
 // to repair a change that was deployed without a patch: some histories then have a step here that others lack.
@@ -181,7 +181,6 @@ func (Orchestrator[In, Out]) isStep() {}
 //		_, err = Notify.Call(o, order)
 //	}
 //
-// An execution that gets here for the first time hears false, and must hear the same on replay. So the next
-// thing that it records must not be that step. [Orchestration.Patched] ensures that, except in a loop, where it
-// records its marker only once.
-func (o *Orchestration) Recorded(step NamedStep) bool { return o.h.Recorded(step.Name()) }
+// An execution that gets here for the first time hears false, and hears the same on replay. In the history of an
+// earlier release, Recorded sees only the name of the next step, not which line or coroutine began it.
+func (o *Orchestration) Recorded(step NamedStep) bool { return o.h.Recorded(step.step()) }

@@ -10,7 +10,7 @@ import (
 
 // runEpisode applies the events of one episode in order, and runs the code after each.
 func (x *Execution) runEpisode(arrived []history.Event) {
-	x.applied, x.tracedEvents = 0, nil
+	x.applied, x.tracedEvents, x.denied = 0, nil, nil
 	for _, e := range arrived {
 		if x.err != nil || x.ended {
 			return

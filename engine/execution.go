@@ -99,6 +99,8 @@ type Execution struct {
 	inHandler bool
 	// patches has the answers that the code got from [Handle.Patched].
 	patches map[string]bool
+	// denied has the steps for which [Handle.Recorded] said false in this episode, with nextID at that time.
+	denied map[Step]int32
 
 	// refusal is why the next episode must not start anything; see [Execution.RefuseStart].
 	// refused is true once a start was refused.

@@ -76,12 +76,14 @@ func (h *Handle) Quiet() bool { return h.x.replay.active || h.x.unwinding }
 // Schedule decides to run an activity. When the outcome has arrived, the callback runs on
 // the orchestrator's goroutine, in a later wait.
 func (h *Handle) Schedule(task *history.TaskScheduled, settled func(*Promise)) *Promise {
+	h.keepDenial(task)
 	return h.start(task, &Promise{settled: settled})
 }
 
 // ScheduleAgain is like [Handle.Schedule] for a further attempt of an activity. All attempts
 // have the idempotency key of the first one.
 func (h *Handle) ScheduleAgain(first *Promise, task *history.TaskScheduled, settled func(*Promise)) *Promise {
+	h.keepDenial(task)
 	task.SinceFirst = h.x.nextID - first.id
 	return h.Schedule(task, settled)
 }
@@ -96,6 +98,7 @@ func (h *Handle) CreateTimer(fireAt time.Time, settled func(*Promise)) *Promise 
 // no instance ID, StartChild generates one and sets it. The callback runs as in
 // [Handle.Schedule].
 func (h *Handle) StartChild(child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
+	h.keepDenial(child)
 	h.chooseID(child)
 	return h.start(child, &Promise{kind: childPromise, settled: settled})
 }
@@ -104,6 +107,7 @@ func (h *Handle) StartChild(child *history.SubOrchestrationInstanceCreated, sett
 // instance ID, StartDetached generates one and sets it.
 func (h *Handle) StartDetached(child *history.SubOrchestrationInstanceCreated) {
 	child.Detached = true
+	h.keepDenial(child)
 	h.chooseID(child)
 	if h.checkUse("start something"); !h.x.unwinding {
 		h.decide(child)

@@ -42,6 +42,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	if !x.current.goroutine.isCurrent() {
 		x.refuseForeign("reprise: an orchestrator ran a local activity on a goroutine made with the go statement; use Orchestration.Go instead")
 	}
+	h.keepDenial(&task.LocalTaskRun)
 	if task.Attempt <= 1 {
 		task.Attempt, task.ID = 1, x.nextID
 	}

@@ -32,14 +32,6 @@ func (h *Handle) DeprecatePatch(patch string) {
 	}
 }
 
-// Recorded reports whether the next recorded decision starts the step with this name. Beyond the history
-// there is none.
-func (h *Handle) Recorded(step string) bool {
-	h.checkUse("ask for a recorded step")
-	r := h.x.replay
-	return r.cursor < len(r.recorded) && history.StepOf(r.recorded[r.cursor].Body) == step
-}
-
 // nextIsPatch reports whether the next recorded decision is that of the patch.
 func (x *Execution) nextIsPatch(patch string) bool {
 	if x.replay.cursor >= len(x.replay.recorded) {
