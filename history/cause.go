@@ -78,6 +78,15 @@ const (
 	CodeLacksLocal   CauseState = "lacks-local"  // its node does not bind a local activity that it calls
 )
 
+// WithheldReason ends the reason of an instance whose code has not passed preflight on the nodes that bind it.
+// It is stored.
+const WithheldReason = "with code that has passed preflight"
+
+// Withheld reports whether an instance is parked only because its code has not passed preflight.
+func (c Cause) Withheld() bool {
+	return c.Kind == WaitsForCode && strings.HasSuffix(c.Reason, WithheldReason)
+}
+
 // DisksFull is the state of an instance that waits for room on the disks of its partition.
 const DisksFull CauseState = "disks-full"
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -87,8 +86,12 @@ func (c *check) checkName(ctx context.Context, name string) error {
 
 // checkInstance adds an instance to the report.
 func (c *check) checkInstance(ctx context.Context, in Instance) error {
-	if in.parkedAs(history.CodeStuck) {
-		return nil // it may be stuck here, too
+	cause, parked := in.parked()
+	if cause.State == history.CodeStuck { // it may be stuck here, too
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.report.Skipped++
+		return nil
 	}
 	last, err := c.play(ctx, &in)
 	for reads := 1; errors.Is(err, ErrGone) && reads < maxReads; reads++ {
@@ -101,9 +104,11 @@ func (c *check) checkInstance(ctx context.Context, in Instance) error {
 	case errors.Is(err, ErrGone), ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &differs):
-		m.place, m.Parked = placeOf(differs, last), in.parkedAs(history.CodeMismatch)
+		// If the cause names missing code, its node may only be restarting with this program.
+		m.place, m.Parked = placeOf(differs, last), parked && cause.Name == ""
 	case errors.Is(err, ErrUnbound):
-		m.place, m.Parked = err.Error(), in.parkedAs(history.CodeUnbound) || in.parkedAs(history.CodeMismatch)
+		// What preflight itself has parked still counts, unless no program has ever run it.
+		m.place, m.Parked = err.Error(), parked && (!cause.Withheld() || len(last.events) == 0)
 	case errors.Is(err, ErrStuck):
 		m.place = err.Error()
 	case err != nil:
@@ -187,6 +192,12 @@ func placeOf(e *history.NondeterminismError, in episode) string {
 	return fmt.Sprintln(e.Site, recorded.Kind(), history.StepOf(recorded))
 }
 
-func (in Instance) parkedAs(state history.CauseState) bool {
-	return slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForCode && c.State == state })
+// parked returns why an instance waits for code, if it does.
+func (in Instance) parked() (history.Cause, bool) {
+	for _, c := range in.Causes {
+		if c.Kind == history.WaitsForCode {
+			return c, true
+		}
+	}
+	return history.Cause{}, false
 }

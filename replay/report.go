@@ -17,6 +17,8 @@ type Report struct {
 	// WouldPark is how many of them the program cannot continue, without those that are parked already.
 	// If it is 0, the program makes nothing worse.
 	WouldPark int
+	// Skipped is how many more were not replayed, because they are parked with code that did not return.
+	Skipped int
 	// Mismatches has each difference once. Those of parked instances come last.
 	Mismatches []Mismatch
 }
@@ -92,6 +94,9 @@ func (r Report) String() string {
 		text.WriteString("There is nothing that this program could park.")
 	default:
 		text.WriteString("This program fits all of them.")
+	}
+	if r.Skipped > 0 {
+		fmt.Fprintf(&text, "\nNot checked: %s, parked because the code did not return.", instances(r.Skipped))
 	}
 	return text.String()
 }

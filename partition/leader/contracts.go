@@ -67,7 +67,7 @@ type Executor interface {
 var ErrUnbound = errors.New("no node binds the name")
 
 // ErrWithheld is the [ErrUnbound] of a node that has the code, but does not run it yet.
-var ErrWithheld = fmt.Errorf("%w with code that has passed preflight", ErrUnbound)
+var ErrWithheld = fmt.Errorf("%w %s", ErrUnbound, history.WithheldReason)
 
 // ErrNoLocal is the [ErrUnbound] of an orchestrator that is bound, but calls a local activity
 // that is not. Other instances of the same orchestrator may still run.

@@ -286,7 +286,7 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 	var unfit *history.NondeterminismError
 	var full *noRoomError
 	switch parked := in.record.Parked; {
-	case errors.Is(j.err, ErrWithheld) && slices.Contains(codeCauses, parked.Cause):
+	case errors.Is(j.err, ErrWithheld) && (parked.Cause == partition.Unbound || slices.Contains(codeCauses, parked.Cause)):
 		return ep.parking.parkAfter(j, parked.Cause, parked.Reason) // preflight must see that it was parked before
 	case errors.Is(j.err, ErrNoLocal):
 		return ep.parking.parkAfter(j, partition.LocalActivityUnbound, j.err.Error())
