@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -138,5 +139,54 @@ func TestPreflightAfterARestart(t *testing.T) {
 		g.replace("first", "a", "b", "c")
 		w.serving("a")
 		g.finish(g.orders...)
+	})
+}
+
+// If all nodes withhold a name, the advice is not to deploy a node that binds it: they all do.
+func TestWhyNamesPreflight(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		g := newGuarded(w)
+		g.replace("wrong", "a", "b", "c")
+		g.proceed(g.orders[0])
+		time.Sleep(time.Second)
+		a, err := w.nodes["a"].Why(w.within(time.Minute), refOf(g.orders[0]))
+		if err != nil || !strings.Contains(a.Advice[0].Text, "passes preflight") {
+			t.Errorf("%v: %v\n%v", err, a, a.Advice)
+		}
+		g.replace("first", "a")
+		if in := w.status(w.nodes["a"], refOf(g.orders[0])); in.Status != history.Completed {
+			t.Errorf("after the advice: %+v", in)
+		}
+	})
+}
+
+// An instance that is parked only because its name is withheld still counts. One whose version never
+// existed does not.
+func TestPreflightCountsWhatItHasParked(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		g := newGuarded(w)
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, edition.Version(g.program), func(o *reprise.Orchestration, _ string) (reprise.None, error) { return proceed.Await(o) })
+		}
+		start := func(id, version string) {
+			req := startOf(edition.Name(), id, "")
+			req.Version = version
+			w.launch(w.nodes["a"], req)
+			time.Sleep(time.Second)
+		}
+		g.replace("0", "a", "b", "c")
+		start("abandoned", "0")
+		g.off = true
+		g.replace("1", "a", "b", "c")
+		g.proceed("abandoned")
+		start("it", "1")
+		g.off = false
+		g.replace("2", "a", "b", "c")
+		g.notReady("a", "it would park 1 of")
+		g.proceed("it")
+		g.proceed("abandoned")
+		start("typo", "22")
+		time.Sleep(time.Minute)
+		g.notReady("a", "it would park 1 of")
 	})
 }

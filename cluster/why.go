@@ -50,8 +50,10 @@ func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (
 	if err != nil {
 		return why.Facts{}, err
 	}
-	// WaitUntilCanceled makes a timer that is never due.
-	in.Causes = slices.DeleteFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForTimer && c.Until.Equal(history.LastTime) })
+	// Two timers let no code go on: that of WaitUntilCanceled is never due, and that of the deadline cancels.
+	in.Causes = slices.DeleteFunc(in.Causes, func(c history.Cause) bool {
+		return c.Kind == history.WaitsForTimer && (c.Until.Equal(history.LastTime) || c.Until.Equal(in.Deadline))
+	})
 	if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.More == 0 }) && !in.Status.Ended() {
 		in.Causes = []history.Cause{{Kind: history.WaitsForCancel, Since: in.Updated, Until: in.Deadline}}
 	}

@@ -73,6 +73,18 @@ func runPuzzle(o *reprise.Orchestration, cause string) (none reprise.None, err e
 			_, err := kid.Await(o)
 			return err
 		})
+	case "no cycle":
+		kid := puzzle.Start(o, "lock", reprise.ChildID("kid"))
+		err = reprise.Critical(o, reprise.Lock(accountOf(1)), func(*reprise.Section) error {
+			_, err := work.Call(o, 30_000)
+			return err
+		})
+		if err == nil {
+			_, err = kid.Await(o)
+		}
+	case "two timers":
+		o.Timer(24 * time.Hour)
+		err = o.Sleep(time.Minute)
 	case "cancel":
 		err = o.WaitUntilCanceled()
 	}
@@ -133,8 +145,6 @@ func (q *inquiry) obey(command []string) {
 		q.must(n.Resume(ctx, leader.ResumeRequest{Instance: ref, Identity: who}))
 	case "cancel":
 		q.must(n.Cancel(ctx, leader.CancelRequest{Instance: ref, Identity: who}))
-	case "terminate":
-		q.must(n.Terminate(ctx, leader.TerminateRequest{Instance: ref, Identity: who}))
 	case "hub":
 		q.limitHub(30)
 	default:
@@ -213,7 +223,15 @@ func TestWhy(t *testing.T) {
 			q.begin(puzzle, "it", "work")
 			q.setFree(diskNone, "a", "b", "c")
 		}, "it:capacity/disks-full", "are full", "Make space", func(q *inquiry) { q.setFree(diskFine, "a", "b", "c") }},
-		{"cycle", just(puzzle, "cycle"), "it:child kid:lock @account@1:unlock", "This is a cycle: it → kid → @account@1 → it", "to end kid", nil},
+		{"cycle", just(puzzle, "cycle"), "it:child kid:lock @account@1:unlock", "This is a cycle: it → kid → @account@1 → it", "to cancel kid", nil},
+		{"a holder that does not await its child yet", just(puzzle, "no cycle"), "it:activity/running", "running on node", "Wait", wait},
+		{"the earlier of two timers", just(puzzle, "two timers"), "it:timer", "for timer 1,", "continues by itself at 2000-01-01", wait},
+		{"a deadline is no way on", func(q *inquiry) {
+			req := startOf(puzzle.Name(), "it", "cancel")
+			req.Timeout = time.Hour
+			q.launch(q.any(), req)
+			time.Sleep(time.Second)
+		}, "it:cancel", "nothing but its cancellation", "Cancel it", nil},
 		{"cancellation", just(puzzle, "cancel"), "it:cancel", "nothing but its cancellation", "Cancel it", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

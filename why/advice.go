@@ -14,13 +14,18 @@ func advise(hub history.TaskHub, t trail) []Advice {
 	if !t.cycle {
 		return advisor{hub, last.Instance}.on(last.Cause)
 	}
-	var all []Advice
+	var doubts, remedies []Advice
 	for _, l := range t.inCycle() {
-		if !l.Instance.IsEntity() {
-			all = append(all, Advice{fmt.Sprintf("To break the cycle, it is enough to end %s", l.Instance), advisor{hub, l.Instance}.about("terminate")})
+		if l.Instance.IsEntity() {
+			continue
 		}
+		a := advisor{hub, l.Instance}
+		if l.Others > 0 {
+			doubts = append(doubts, Advice{fmt.Sprintf("First see what else %s waits for, because that may end the cycle", a.id), a.about("status")})
+		}
+		remedies = append(remedies, Advice{fmt.Sprintf("To break the cycle, it is enough to cancel %s", a.id), a.about("cancel")})
 	}
-	return all
+	return slices.Concat(doubts, remedies, []Advice{{Text: "Terminate one only if it ignores that: its code cannot undo anything then"}})
 }
 
 // advisor gives advice about one instance.
@@ -35,7 +40,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	}
 	switch c.Kind {
 	case history.WaitsForEvent:
-		return []Advice{{"Raise the event", a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")}}
+		return []Advice{{"Raise the event, if it should have come by now", a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")}}
 	case history.WaitsForUpdate:
 		return []Advice{{"Send the update", a.command("update", []string{string(a.id), c.Target}, "--data", "JSON")}}
 	case history.WaitsForTimer:
@@ -77,11 +82,13 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case history.ActivityHubLimited:
 		first = Advice{"Wait until other activities return, or raise the limit of the task hub", a.command("hub set", nil, "--concurrent-activities", "N")}
 	}
-	return []Advice{first, {"Or give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}}
+	return []Advice{first, {"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}}
 }
 
 func (a advisor) onCode(c history.Cause) []Advice {
 	switch {
+	case c.Withheld():
+		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
 	case c.Name != "":
 		return []Advice{{"Deploy " + c.String() + ". See what the nodes bind", append(showCluster(), "-o", "json")}}
 	case c.State == history.CodeMismatch:

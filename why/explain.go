@@ -69,6 +69,11 @@ type trail struct {
 	urgency urgency // of its end
 }
 
+// circles reports whether an instance is part of the cycle in which a trail ends.
+func (t trail) circles(id history.InstanceID) bool {
+	return t.cycle && slices.ContainsFunc(t.inCycle(), func(l Link) bool { return l.Instance == id })
+}
+
 // walk searches the causes of an instance depth first.
 type walk struct {
 	look Look
@@ -84,20 +89,24 @@ func (w *walk) from(path []Link, id history.InstanceID, causes []history.Cause) 
 	if i := slices.IndexFunc(causes, stopsCode); i >= 0 {
 		causes = causes[i : i+1]
 	}
-	var best trail
+	// The event for which it waits may be among those that its code has not seen yet.
+	unseen := slices.ContainsFunc(causes, func(c history.Cause) bool { return c.Kind == history.WaitsForTurn })
+	var all []trail
 	for _, c := range causes {
-		if c.More > 0 || best.urgency == blocked {
+		if c.More > 0 || unseen && c.Kind == history.WaitsForEvent {
 			continue
 		}
 		t, err := w.follow(append(slices.Clip(path), Link{id, c, others}))
-		if err != nil {
-			return trail{}, err
+		if err != nil || t.urgency == blocked && !t.circles(id) {
+			return t, err
 		}
-		if best.links == nil || t.urgency > best.urgency {
-			best = t
-		}
+		all = append(all, t)
 	}
-	return best, nil
+	// Code need not await all that it has started. When its other work is done, it may leave the cycle.
+	if slices.ContainsFunc(all, trail.works) {
+		all = slices.DeleteFunc(all, func(t trail) bool { return t.circles(id) })
+	}
+	return slices.MaxFunc(all, byUrgency), nil
 }
 
 // follow returns the most urgent trail that explains the last cause of a path.

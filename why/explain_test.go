@@ -60,12 +60,24 @@ func TestChains(t *testing.T) {
 		{"two ways to one holder", world{"a": waits("entity:@e@1", "entity:@e@2"), "@e@1": waits("unlock:b"), "@e@2": waits("unlock:b"), "b": waits("timer")}, "a:entity @e@1:unlock b:timer"},
 		{"a cycle further down", world{"a": waits("child:b"), "b": waits("child:c"), "c": waits("lock:@e@1"), "@e@1": waits("unlock:b")}, "a:child b:child c:lock @e@1:unlock cycle"},
 		{"no cycle, because the release is on its way", world{"a": {Causes: waits("child:b").Causes}, "b": waits("lock:@e@1"), "@e@1": waits("unlock:a")}, "a:child b:lock @e@1:unlock a:message"},
+		{"no cycle while the holder works", world{"a": waits("lock:@e@1"), "@e@1": waits("unlock:b"), "b": waits("child:a", "child:c"), "c": waits("activity:x")}, "a:lock @e@1:unlock b:child c:activity"},
+		{"work outside a cycle does not end it", world{"a": waits("activity:x", "child:b"), "b": waits("child:c"), "c": waits("lock:@e@1"), "@e@1": waits("unlock:b")}, "a:child b:child c:lock @e@1:unlock cycle"},
+		{"the event may be among those that are stored", world{"a": waits("event:e", "turn")}, "a:turn"},
 		{"a holder without a leader", world{"a": waits("lock:@e@1"), "@e@1": waits("unlock:b"), "b": {Causes: waits("leader:3").Causes}}, "a:lock @e@1:unlock b:leader"},
 	} {
 		a, err := Explain("default", "a", c.world.look)
 		if got := chainOf(a); err != nil || got != c.want || len(a.Advice) == 0 {
 			t.Errorf("%s: %q, want %q; advice %v, %v", c.name, got, c.want, a.Advice, err)
 		}
+	}
+}
+
+// The holder may leave its section when the event comes, without awaiting its child.
+func TestDoubtfulCycle(t *testing.T) {
+	w := world{"a": waits("event:e", "child:b"), "b": waits("lock:@e@1"), "@e@1": waits("unlock:a")}
+	a, err := Explain("default", "a", w.look)
+	if err != nil || !a.Cycle || strings.Join(a.Advice[0].Command, " ") != "reprise status a" {
+		t.Errorf("%v\n%v, %v", a, a.Advice, err)
 	}
 }
 

@@ -1,6 +1,10 @@
 package why
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"cmp"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // urgency says how likely a cause needs a person. It decides which of several causes an answer follows.
 type urgency int
@@ -45,6 +49,19 @@ func urgencyOfActivity(c history.Cause) urgency {
 		return throttled
 	}
 	return moving
+}
+
+// byUrgency compares trails. Of two timers, the earlier one is more urgent.
+func byUrgency(a, b trail) int {
+	if a.urgency == sleeping && b.urgency == sleeping {
+		return b.links[len(b.links)-1].Cause.Until.Compare(a.links[len(a.links)-1].Cause.Until)
+	}
+	return cmp.Compare(a.urgency, b.urgency)
+}
+
+// works reports whether a trail ends in work that the cluster does or tries.
+func (t trail) works() bool {
+	return t.urgency == moving || t.urgency == throttled || t.urgency == failing
 }
 
 // stopsCode reports whether a cause keeps the code of its instance from running. Then the other causes do
