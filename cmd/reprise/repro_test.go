@@ -92,6 +92,7 @@ func TestRepro_bill_1(t *testing.T) {
 func TestReproFindsTheRegistry(t *testing.T) {
 	for source, want := range map[string]string{
 		"func bind(r *reprise.Registry, s shop, a, b *sql.DB)": "bind(registry, *new(shop), nil, nil)",
+		"func serve(r *reprise.Registry, dir string) error":    "// Bind the orchestrator here",
 		"func register(more ...option) *reprise.Registry":      "registry := register()",
 		"func register(charge func()) *reprise.Registry":       "// Bind the orchestrator here",
 	} {

@@ -91,7 +91,9 @@ func (t *reproTest) consider(f *ast.FuncDecl) {
 	switch {
 	case slices.Contains(args, ""):
 	case slices.Contains(args, "registry"):
-		t.Fill = cmp.Or(t.Fill, call)
+		if f.Type.Results == nil { // one that can fail probably starts a node with the registry
+			t.Fill = cmp.Or(t.Fill, call)
+		}
 	case f.Type.Results.NumFields() == 1 && types.ExprString(f.Type.Results.List[0].Type) == registryType:
 		t.Registry = cmp.Or(t.Registry, call)
 	}
