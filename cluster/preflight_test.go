@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -188,5 +189,25 @@ func TestPreflightCountsWhatItHasParked(t *testing.T) {
 		start("typo", "22")
 		time.Sleep(time.Minute)
 		g.notReady("a", "it would park 1 of")
+	})
+}
+
+// A leader that withholds a name runs its episodes elsewhere. There, too, code must hear that a turn is too
+// large, or it cannot undo its earlier steps.
+func TestTooLargeWhileWithheld(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		g := newGuarded(w)
+		g.replace("wrong", "a")
+		episode, err := w.nodes["a"].executor.Episode(w.within(time.Minute), leader.EpisodeRequest{
+			Name: standing.Name(), TooLarge: "far too much",
+			History: func(context.Context) ([]history.Event, error) { return nil, nil },
+			Arrived: []history.Event{
+				{ID: history.NoID, Body: history.OrchestratorStarted{}},
+				{ID: history.NoID, Body: &history.ExecutionStarted{Name: standing.Name(), Input: history.Payload(`"changed code"`)}},
+			},
+		})
+		if err != nil || !episode.Refused {
+			t.Errorf("the start was not refused: %v", err)
+		}
 	})
 }

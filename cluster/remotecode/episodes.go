@@ -31,6 +31,7 @@ type episodeMessage struct {
 	Past     []byte
 	Arrived  []byte
 	Fence    history.Fence
+	TooLarge string
 }
 
 // episodeAnswer is an encoded Episode, or why the code does not fit, or the size of an Episode
@@ -65,7 +66,7 @@ func (e *Executor) remoteEpisode(ctx context.Context, to peer.NodeID, req leader
 		return history.Episode{}, fmt.Errorf("read history: %w", err)
 	}
 	body, err := msgpack.Marshal(episodeMessage{
-		Key: req.Key, Name: req.Name, Version: req.Version, Episodes: req.Episodes,
+		Key: req.Key, Name: req.Name, Version: req.Version, Episodes: req.Episodes, TooLarge: req.TooLarge,
 		Past: history.EncodeEvents(past), Arrived: history.EncodeEvents(req.Arrived), Fence: req.Fence,
 	})
 	if err != nil {
@@ -113,7 +114,7 @@ func (e *Executor) handleEpisode(ctx context.Context, _ peer.NodeID, body []byte
 		defer e.code.Forget(message.Key)
 		return e.code.Episode(ctx, leader.EpisodeRequest{
 			Key: message.Key, Name: message.Name, Version: message.Version, Episodes: message.Episodes, Arrived: arrived, Fence: message.Fence,
-			History: func(context.Context) ([]history.Event, error) { return past, nil },
+			TooLarge: message.TooLarge, History: func(context.Context) ([]history.Event, error) { return past, nil },
 		})
 	})
 	var unfit *history.NondeterminismError
