@@ -18,6 +18,9 @@ func export(ctx context.Context, c *client.Client, id history.InstanceID, execut
 	if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
 		return usage("%s is not a plain file; name one, such as testdata/order.json", file)
 	}
+	if file == "-" {
+		return usage("an export cannot go to standard output; name a file, such as testdata/order.json")
+	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return usage("%w", err)
 	}

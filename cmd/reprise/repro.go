@@ -27,7 +27,7 @@ func (p *program) reproCommand() *cobra.Command {
 Run it in the Go package with the orchestrator. The test replays the history with its
 recorded results. It needs no cluster and runs no activity, so you can use a debugger.
 The history goes to testdata/repro, with all inputs and results.`,
-		Example: "  reprise repro order-42 --dir ./orders",
+		Example: "  reprise repro order-42 --dir ./orders\n  reprise repro order-42 --registry 'newRegistry(fakeBank)'",
 		Args:    oneID,
 	}
 	t.flags(cmd)
@@ -73,7 +73,7 @@ The history goes to testdata/repro, with all inputs and results.`,
 // noteRepro says what keeps a test from failing as the instance does.
 func (p *program) noteRepro(in client.Instance, test reproTest, testFile string) {
 	if test.Registry == "" && test.Fill == "" {
-		p.note("found no function that makes or fills a registry; bind %q in %s", in.Name, testFile)
+		p.note("found no way to get your registry; bind %q in %s, or delete that file and use --registry", in.Name, testFile)
 	}
 	mismatch := slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.State == history.CodeMismatch })
 	if in.Status != history.Failed && !mismatch {

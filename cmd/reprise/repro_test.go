@@ -40,6 +40,7 @@ func TestExportAndRepro(t *testing.T) {
 		exits(t, exitOK, "history "+id+" --export histories/"+id+".json")
 	}
 	exits(t, exitUsage, "repro bill-1") // the test may have been edited
+	exits(t, exitUsage, "history bill-1 --export -")
 	exits(t, exitNotFound, "history nobody --export nothing/nobody.json")
 	if left, err := os.ReadDir("nothing"); err != nil || len(left) > 0 {
 		t.Errorf("a failed export left %v, %v", left, err)
@@ -102,6 +103,25 @@ func TestReproFindsTheRegistry(t *testing.T) {
 		}
 		if got, err := test.source(); err != nil || !strings.Contains(string(got), want) || test.Stem != "instance" {
 			t.Errorf("%s: %v\n%s", source, err, got)
+		}
+	}
+}
+
+// docs/testing.md recommends a function that takes the activities as arguments.
+func TestReproPassesActivities(t *testing.T) {
+	for activity, passed := range map[string]bool{
+		"func(context.Context, Order) (Receipt, error)":      true,
+		"func(ctx context.Context, o []Order) error":         true,
+		"func(context.Context, bank.Order) (Receipt, error)": false,
+		"func(*reprise.Orchestration, Order) error":          false,
+	} {
+		test, err := newReproTest(client.Instance{ID: "a"}, goPackage(t, "func register(f "+activity+") *reprise.Registry"), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := test.source()
+		if err != nil || strings.Contains(string(got), "register("+activity+" {") != passed || strings.Contains(string(got), `"context"`) != passed {
+			t.Errorf("%s: %v\n%s", activity, err, got)
 		}
 	}
 }

@@ -32,6 +32,7 @@ type reproTest struct {
 var reproTemplate = template.Must(template.New("").Parse(`package {{.Package}}
 
 import (
+	{{if .UsesContext}}"context"{{end}}
 	"testing"
 
 	{{if not .Registry}}"github.com/reprise-run/reprise"{{end}}
@@ -109,9 +110,26 @@ func argumentOf(typ ast.Expr) string {
 		return "nil"
 	case *ast.Ident:
 		return fmt.Sprintf("*new(%s)", typ)
+	case *ast.FuncType:
+		return unusedActivity(typ)
 	}
 	return ""
 }
+
+// unusedActivity returns a function to bind as an activity, because a registry refuses nil. It returns
+// nothing if the type is not that of an activity, or needs other packages than context.
+func unusedActivity(typ *ast.FuncType) string {
+	params, text := typ.Params.List, types.ExprString(typ)
+	if len(params) == 0 || types.ExprString(params[0].Type) != "context.Context" || strings.Count(text, ".") > 1 {
+		return ""
+	}
+	return text + ` { panic("a replay runs no activity") }`
+}
+
+var contextPackage = regexp.MustCompile(`\bcontext\.[A-Z]`)
+
+// UsesContext reports whether the test must import package context.
+func (t reproTest) UsesContext() bool { return contextPackage.MatchString(cmp.Or(t.Registry, t.Fill)) }
 
 // Function returns the name of the test.
 func (t reproTest) Function() string { return "TestRepro_" + t.Stem }
