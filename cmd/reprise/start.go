@@ -146,7 +146,19 @@ func (p *program) noteUnbound(ctx context.Context, c *client.Client, name, waits
 			return
 		}
 	}
-	p.note("no node has code for orchestration %q; %s for such a node (\"reprise cluster\" lists what nodes can run)", name, waits)
+	p.note("%s", unboundNote(d.Nodes, name, waits))
+}
+
+// unboundNote says why none of the nodes runs an orchestration.
+func unboundNote(nodes []client.Node, name, waits string) string {
+	for _, n := range nodes {
+		for _, reason := range n.Withheld {
+			if strings.HasPrefix(reason, fmt.Sprintf("%q ", name)) {
+				return fmt.Sprintf("orchestration %q has not passed preflight on any node; %s until it has (\"reprise cluster\" says why)", name, waits)
+			}
+		}
+	}
+	return fmt.Sprintf("no node has code for orchestration %q; %s for such a node (\"reprise cluster\" lists what nodes can run)", name, waits)
 }
 
 // printOutcome waits for the end and prints the output. It returns an error if the
