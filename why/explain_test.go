@@ -43,6 +43,15 @@ func chainOf(a Answer) string {
 	return strings.Join(words, " ")
 }
 
+func TestFailureNamesItsActivity(t *testing.T) {
+	inner := &history.Failure{Message: "no stock", Activity: &history.FailedActivity{Instance: "b", TaskID: 2, Name: "reserve"}}
+	w := world{"a": {Status: history.Failed, Failure: &history.Failure{Message: "order: no stock", Inner: []*history.Failure{inner}}}}
+	a, err := Explain("default", "a", w.look)
+	if want := `activity "reserve" (task 2) of b`; err != nil || !strings.Contains(a.String(), want) {
+		t.Errorf("%q, %v, want %q", a, err, want)
+	}
+}
+
 func TestChains(t *testing.T) {
 	for _, c := range []struct {
 		name  string

@@ -16,7 +16,7 @@ func atRest(a advisor, f Facts) Answer {
 		return Answer{Sentences: []string{fmt.Sprintf("%s has nothing to do, and is not locked.", a.id)}}
 	case f.Status == history.Failed && f.Failure != nil:
 		return Answer{
-			Sentences: []string{fmt.Sprintf("%s has failed: %q.", a.id, history.BriefReason(f.Failure.Message))},
+			Sentences: failed(a.id, f.Failure),
 			Advice: []Advice{
 				{"Write a test that fails in the same place", a.about("repro")},
 				{"When the cause is repaired, run the failed steps again, unless a saga has undone earlier ones", a.about("rewind")},
@@ -108,6 +108,17 @@ func details(c history.Cause, f Facts) (all []string) {
 		all = append(all, fmt.Sprintf("Attempt %d %s.", c.Attempt, attempt(c)))
 		if c.Overdue > 0 {
 			all = append(all, fmt.Sprintf("Functions that ignore the end of their context take %d of its places.", c.Overdue))
+		}
+	}
+	return all
+}
+
+// failed says how an orchestration has failed, and names the first activity that caused it.
+func failed(id history.InstanceID, failure *history.Failure) []string {
+	all := []string{fmt.Sprintf("%s has failed: %q.", id, history.BriefReason(failure.Message))}
+	for f := range failure.All() {
+		if a := f.Activity; a != nil {
+			return append(all, fmt.Sprintf("The error comes from activity %q (task %d) of %s.", a.Name, a.TaskID, a.Instance))
 		}
 	}
 	return all
