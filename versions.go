@@ -181,6 +181,6 @@ func (d Orchestrator[In, Out]) step() engine.Step { return engine.Step{Name: d.N
 //		_, err = Notify.Call(o, order)
 //	}
 //
-// An execution that gets here for the first time hears false, and hears the same on replay. In the history of an
+// An execution that comes here for the first time gets false, and gets the same on replay. In the history of an
 // earlier release, Recorded sees only the name of the next step, not which line or coroutine began it.
 func (o *Orchestration) Recorded(step NamedStep) bool { return o.h.Recorded(step.step()) }

@@ -39,12 +39,12 @@ func newCode(registry *reprise.Registry, cfg Config) *code {
 
 // Orchestrations returns the names of the orchestrators that are bound and not withheld, sorted.
 func (c *code) Orchestrations() []string {
-	return slices.DeleteFunc(c.registry.Orchestrators(), func(name string) bool { return c.withheld()[name] != "" })
+	return slices.DeleteFunc(c.registry.Orchestrators(), c.withholds)
 }
 
 // Versions returns their versions as "name@version", sorted.
 func (c *code) Versions() []string {
-	return slices.DeleteFunc(c.registry.Versions(), func(v string) bool { return c.withheld()[v[:strings.LastIndex(v, "@")]] != "" })
+	return slices.DeleteFunc(c.registry.Versions(), func(v string) bool { return c.withholds(v[:strings.LastIndex(v, "@")]) })
 }
 
 // Activities and Entities return the names that are bound, sorted.

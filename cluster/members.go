@@ -51,10 +51,10 @@ type known struct {
 	since time.Time // when this process of the node was first seen, or when it left
 	// info is what the process says of itself. informed is false until it has answered, and
 	// again after its functions changed.
-	info     nodeInfo
-	informed bool
-	asking   bool
-	asked    uint64 // its functions when it was last asked
+	info           nodeInfo
+	informed       bool
+	asking         bool
+	askedFunctions uint64 // member.Functions when it was last asked
 }
 
 // memberChanges are the nodes with a new process, those that are gone, and those that have
@@ -108,7 +108,7 @@ func (ms *members) toAsk() (nodes []peer.NodeID) {
 	defer ms.mu.Unlock()
 	for name, k := range ms.known {
 		if k.alive && !k.informed && !k.asking {
-			k.asking, k.asked = true, k.member.Functions
+			k.asking, k.askedFunctions = true, k.member.Functions
 			nodes = append(nodes, name)
 		}
 	}
@@ -124,7 +124,7 @@ func (ms *members) informed(name peer.NodeID, info nodeInfo, err error) (ok, lea
 	k.asking = false
 	ok = err == nil && k.alive && info.Process == k.member.Process
 	if ok {
-		k.info, k.informed = info, k.asked == k.member.Functions // or the answer may be out of date
+		k.info, k.informed = info, k.askedFunctions == k.member.Functions // or the answer may be out of date
 	}
 	return ok, k.member.Leaving
 }

@@ -116,7 +116,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 }
 
 // start starts the parts from the disk up. A part may use those that were started before it.
-// orchestrators are those of the user.
+// Preflight checks the given orchestrators: those of the user, without the built-in ones.
 func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	if n.secrets, err = openSecrets(n.cfg, n.log); err != nil {
 		return err

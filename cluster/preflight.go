@@ -20,8 +20,8 @@ const (
 	preflightRetry = time.Second
 	// preflightRecheck follows a check that found mismatches: the instances may end meanwhile.
 	preflightRecheck = 10 * time.Second
-	// preflightRest makes both longer, by this multiple of the time that the check took.
-	preflightRest = 9
+	// preflightRestFactor makes both longer, by this multiple of the time that the check took.
+	preflightRestFactor = 9
 )
 
 // preflight withholds the orchestrators of a new program until their open instances fit; see
@@ -51,7 +51,7 @@ func (n *Node) newPreflight(names []string) *preflight {
 	return p
 }
 
-// run checks names until all have passed, or ctx is done.
+// run checks names until none is left, or ctx is done.
 func (p *preflight) run(ctx context.Context) {
 	n := p.node
 	for n.Ready(ctx) == nil {
@@ -64,7 +64,7 @@ func (p *preflight) run(ctx context.Context) {
 			return
 		}
 		select {
-		case <-time.After(pause + preflightRest*time.Since(began)):
+		case <-time.After(pause + preflightRestFactor*time.Since(began)):
 		case <-ctx.Done():
 			return
 		}
@@ -74,34 +74,35 @@ func (p *preflight) run(ctx context.Context) {
 // checkAll checks the names that are left, once.
 func (p *preflight) checkAll(ctx context.Context) error {
 	n := p.node
-	ctx = LimitSearch(ctx, whyPatience)
+	ctx = LimitSearch(ctx, failoverPatience)
 	hubs, err := n.TaskHubs(ctx)
 	if err != nil {
 		return err
 	}
+	var errs []error // one unreadable history must not hold up other names
 	for _, name := range slices.Clone(p.left) {
-		report, err := replay.Check(ctx, allHubs{n, hubs}, n.code.registry, name)
-		if err != nil {
-			return err
-		}
-		if report.WouldPark > 0 {
+		switch report, err := replay.Check(ctx, allHubs{n, hubs}, n.code.registry, name); {
+		case err != nil:
+			errs = append(errs, err)
+		case report.WouldPark > 0:
 			p.fail(name, report)
-		} else if err := p.pass(name, report); err != nil {
-			return err
+		default:
+			errs = append(errs, p.pass(name, report))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // pass lets the node run a name.
 func (p *preflight) pass(name string, report replay.Report) error {
 	n := p.node
-	if len(n.code.withheld()) == 1 { // before the node is ready, so that it still is after a crash
+	// The last name makes the node ready. Store that first, so that it is still ready after a crash.
+	if len(n.code.withheld()) == 1 {
 		if err := n.data.update(func(r *nodeRecord) { r.Checked = p.program }); err != nil {
 			return err
 		}
 	}
-	p.done(name)
+	p.stopChecking(name)
 	n.code.release(name)
 	n.log.Info("preflight passed", "name", name, "instances", report.Instances)
 	n.announce()
@@ -111,7 +112,7 @@ func (p *preflight) pass(name string, report replay.Report) error {
 	return nil
 }
 
-// fail says why the node goes on to withhold a name.
+// fail says why the node still withholds a name.
 func (p *preflight) fail(name string, report replay.Report) {
 	n := p.node
 	// Probes need no identity, so their reason has no data of instances.
@@ -128,11 +129,11 @@ func (p *preflight) fail(name string, report replay.Report) {
 	}
 	n.code.withhold(name, reason)
 	if slices.ContainsFunc(report.Mismatches, func(m replay.Mismatch) bool { return errors.Is(m.Err, replay.ErrStuck) }) {
-		p.done(name) // each further check would cost goroutines for good
+		p.stopChecking(name) // each further check would leak goroutines
 	}
 }
 
-func (p *preflight) done(name string) {
+func (p *preflight) stopChecking(name string) {
 	p.left = slices.DeleteFunc(p.left, func(other string) bool { return other == name })
 }
 
@@ -148,8 +149,11 @@ var errListsIncomplete = errors.New("the cluster still lists the orchestrations 
 func (s allHubs) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
 	return func(yield func(replay.Instance, error) bool) {
 		for _, hub := range s.hubs {
+			if hub.Name == "" { // no task hub, but the default settings
+				continue
+			}
 			q := InstancesQuery{Hub: hub.Name, Filter: f, Limit: 1000}
-			for more := hub.Name != ""; more; more = q.Cursor != "" {
+			for more := true; more; more = q.Cursor != "" {
 				page, err := s.node.Instances(ctx, q)
 				if err == nil && page.Incomplete {
 					err = errListsIncomplete

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,7 +70,7 @@ func TestPreflightStopsARollout(t *testing.T) {
 		g.replace("wrong", "a")
 		g.notReady("a", `"standing" has not passed preflight: it would park 12 of its open instances, at standstill_test.go:`)
 		d := w.eventually(w.nodes["b"], "a leads again", spreadAsPreferred)
-		if a := d.Nodes[0]; len(a.Withheld) != 1 || strings.Contains(fmt.Sprint(a.Orchestrations), "standing") || !strings.Contains(fmt.Sprint(a.Orchestrations), "chain") {
+		if a := d.Nodes[0]; len(a.Withheld) != 1 || slices.Contains(a.Orchestrations, "standing") || !slices.Contains(a.Orchestrations, "chain") {
 			t.Errorf("a withholds %q and runs %q", a.Withheld, a.Orchestrations)
 		}
 		for _, id := range g.orders {
@@ -120,6 +121,9 @@ func TestPreflightIgnoresParked(t *testing.T) {
 		g.replace("first", "a", "b", "c")
 		g.proceed("hopeless")
 		time.Sleep(time.Second)
+		if in := g.status(w.nodes["a"], refOf("hopeless")); in.Parked == "" {
+			t.Fatalf("the instance is not parked: %+v", in)
+		}
 		g.off = false
 		g.replace("repaired", "a", "b", "c")
 		for node := range w.nodes {

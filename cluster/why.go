@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-run/reprise/why"
 )
 
-// whyPatience is how long [Node.Why] waits for a leader. It is longer than a failover.
-const whyPatience = 4 * time.Second
+// failoverPatience is how long [Node.Why] and preflight wait for a leader. It is longer than a failover.
+const failoverPatience = 4 * time.Second
 
 // Why says why an orchestration or an entity does not move. A partition without a leader is an answer, not
 // an error. Errors: [leader.ErrNotFound], and [ErrUnavailable] while this node belongs to no cluster.
@@ -35,9 +35,9 @@ func (n *Node) facts(ctx context.Context, ref leader.InstanceRef) (why.Facts, er
 	if ref.ID.IsEntity() {
 		read = n.entityFacts
 	}
-	once, cancel := context.WithTimeout(ctx, whyPatience)
+	limited, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
-	facts, err := read(once, ref)
+	facts, err := read(limited, ref)
 	unanswered := errors.Is(err, ErrNoLeader) || errors.Is(err, context.DeadlineExceeded)
 	if p, known := n.router.partitionOf(ref); unanswered && known && ctx.Err() == nil {
 		return why.Facts{Causes: []history.Cause{n.leaderless(p)}}, nil

@@ -53,6 +53,8 @@ func runPuzzle(o *reprise.Orchestration, cause string) (none reprise.None, err e
 	switch cause {
 	case "back-off":
 		_, err = moody.Call(o, none)
+	case "compute":
+		time.Sleep(20 * time.Second) //reprisevet:ignore this code must be slow
 	case "narrow":
 		_, err = narrow.Call(o, none)
 	case "work":
@@ -93,11 +95,11 @@ func runPuzzle(o *reprise.Orchestration, cause string) (none reprise.None, err e
 
 // begin starts an instance, and lets it get as far as it can.
 func (q *inquiry) begin(d reprise.Orchestrator[string, reprise.None], id, cause string) {
-	q.launch(q.any(), startOf(d.Name(), id, cause))
+	q.launch(q.liveNode(), startOf(d.Name(), id, cause))
 	time.Sleep(5 * time.Second) // of the bubble's time, as all waits in this file
 }
 
-func (q *inquiry) any() *Node {
+func (q *inquiry) liveNode() *Node {
 	if n := q.nodes["a"]; n != nil {
 		return n
 	}
@@ -112,18 +114,18 @@ func (q *inquiry) must(err error) {
 }
 
 func (q *inquiry) ask() why.Answer {
-	a, err := q.any().Why(q.within(time.Minute), refOf("it"))
+	a, err := q.liveNode().Why(q.within(time.Minute), refOf("it"))
 	q.must(err)
 	return a
 }
 
 func (q *inquiry) limitHub(activities int) {
-	q.must(q.any().SetTaskHub(q.within(time.Minute), "default", &history.HubSettings{Limits: history.HubLimits{ConcurrentActivities: activities}}))
+	q.must(q.liveNode().SetTaskHub(q.within(time.Minute), "default", &history.HubSettings{Limits: history.HubLimits{ConcurrentActivities: activities}}))
 }
 
 // obey does what a command would do.
 func (q *inquiry) obey(command []string) {
-	n, ctx, who, ref, null := q.any(), q.within(time.Minute), requestNow("advice", 0), refOf(command[2]), history.Payload("null")
+	n, ctx, who, ref, null := q.liveNode(), q.within(time.Minute), requestNow("advice", 0), refOf(command[2]), history.Payload("null")
 	activity := func() leader.PendingActivity {
 		task, err := strconv.Atoi(command[3])
 		q.must(err)
@@ -176,6 +178,14 @@ func TestWhy(t *testing.T) {
 			q.begin(standing, "others", "activities with a limit")
 			q.begin(puzzle, "it", "narrow")
 		}, "it:activity/limited", "is queued, because its limits are reached", "by hand", nil},
+		{"full nodes", func(q *inquiry) {
+			for i := range 6 {
+				q.launch(q.liveNode(), startOf(puzzle.Name(), fmt.Sprint("other-", i), "work"))
+			}
+			time.Sleep(5 * time.Second)
+			q.begin(puzzle, "it", "work")
+		}, "it:activity/queued", "all nodes that run it are full", "Wait until other activities return", wait},
+		{"simply running", just(puzzle, "compute"), "it:turn", "its code has been running since", "Wait", wait},
 		{"limit of the task hub", func(q *inquiry) {
 			q.limitHub(1)
 			q.begin(standing, "other", "activity that runs")
@@ -212,7 +222,7 @@ func TestWhy(t *testing.T) {
 		}},
 		{"suspended", func(q *inquiry) {
 			q.begin(puzzle, "it", "work")
-			q.must(q.any().Suspend(q.within(time.Minute), leader.SuspendRequest{Instance: refOf("it"), Reason: "audit"}))
+			q.must(q.liveNode().Suspend(q.within(time.Minute), leader.SuspendRequest{Instance: refOf("it"), Reason: "audit"}))
 		}, "it:resume", `"audit"`, "Resume", nil},
 		{"no leader", func(q *inquiry) {
 			q.begin(puzzle, "it", "work")
@@ -229,7 +239,7 @@ func TestWhy(t *testing.T) {
 		{"a deadline is no way on", func(q *inquiry) {
 			req := startOf(puzzle.Name(), "it", "cancel")
 			req.Timeout = time.Hour
-			q.launch(q.any(), req)
+			q.launch(q.liveNode(), req)
 			time.Sleep(time.Second)
 		}, "it:cancel", "nothing but its cancellation", "Cancel it", nil},
 		{"cancellation", just(puzzle, "cancel"), "it:cancel", "nothing but its cancellation", "Cancel it", nil},
@@ -237,7 +247,7 @@ func TestWhy(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				q := &inquiry{standstill: &standstill{testCluster: w}}
-				w.bind, w.configure = q.bind, func(c *Config) { c.Program = q.program }
+				w.bind, w.configure = q.bind, func(c *Config) { c.Program, c.Activities = q.program, 2 }
 				w.withDisks("a", "b", "c")
 				q.deploy("first")
 				c.arrange(q)
@@ -251,7 +261,7 @@ func TestWhy(t *testing.T) {
 				} else {
 					c.follow(q)
 				}
-				_, err := q.any().Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: refOf("it"), Ended: true})
+				_, err := q.liveNode().Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: refOf("it"), Ended: true})
 				if after := q.ask(); err != nil || len(after.Chain) > 0 {
 					t.Errorf("after the advice: %v: %v", err, after)
 				}

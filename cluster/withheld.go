@@ -13,8 +13,12 @@ import (
 // A node withholds an orchestrator that has not passed [preflight]: it acts as if it did not bind the name.
 // Its leaders then run the episodes on other nodes.
 
-// withheld returns the reasons for which orchestrators are withheld, by name. The map never changes.
+// withheld returns the reasons for which orchestrators are withheld, by name. The map is a snapshot,
+// and callers must not change it.
 func (c *code) withheld() map[string]string { return *c.reasons.Load() }
+
+// withholds reports whether an orchestrator is withheld.
+func (c *code) withholds(name string) bool { return c.withheld()[name] != "" }
 
 // withhold withholds an orchestrator, and release ends that. Only one goroutine may call the two.
 func (c *code) withhold(name, reason string) {
@@ -40,7 +44,7 @@ func (c *code) describeWithheld() (all []string) {
 
 // Episode implements [leader.Executor].
 func (c *code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
-	if c.withheld()[req.Name] != "" {
+	if c.withholds(req.Name) {
 		return history.Episode{}, leader.ErrWithheld
 	}
 	return c.Orchestrators.Episode(ctx, req)
@@ -48,7 +52,7 @@ func (c *code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.
 
 // Query implements [leader.Executor].
 func (c *code) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
-	if c.withheld()[q.Execution.Name] != "" {
+	if c.withholds(q.Execution.Name) {
 		return leader.QueryAnswer{}, leader.ErrWithheld
 	}
 	return c.Orchestrators.Query(ctx, q)

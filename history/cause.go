@@ -34,6 +34,7 @@ type Cause struct {
 	// the leader has changed meanwhile.
 	Began time.Time `json:"began,omitzero"`
 
+	// State refines Kind; it may be empty.
 	State CauseState `json:"state,omitempty"`
 
 	// The next fields are those of activities.
@@ -55,7 +56,8 @@ type Cause struct {
 	More int64 `json:"more,omitempty"`
 }
 
-// CauseState says more precisely what is the matter with an activity, with code, or with room.
+// CauseState refines the kinds [WaitsForActivity], [WaitsForCode] and [WaitsForCapacity]. Check the
+// kind too: [ActivityUnbound] and [CodeUnbound] are equal.
 type CauseState string
 
 // The states of an activity. Without one, a node gets it in a moment.

@@ -67,8 +67,8 @@ func with(stage int, steps ...step) stages {
 	return s
 }
 
-// changes are the kinds of changes, each with how many of its eight orders it parks: there is a cheap and a dear
-// one at each of four places.
+// changes are the kinds of changes, each with how many of its eight orders it parks: there is a cheap and an
+// expensive one at each of four places.
 var changes = []struct {
 	name  string
 	code  stages
@@ -78,7 +78,7 @@ var changes = []struct {
 	{"removed", with(0, call(reserve)), 6},
 	{"reordered", with(0, call(charge), call(reserve)), 6},
 	{"renamed", with(1, call(reprise.NewActivity[int, int]("wrap"))), 4},
-	{"arguments", with(1, func(o *reprise.Orchestration, price int) error { return call(pack)(o, price+1) }), 0},
+	{"arguments", with(1, func(o *reprise.Orchestration, price int) error { return call(pack)(o, price+1) }), 0}, // replay does not compare inputs
 	{"type", with(1, call(reprise.NewActivity[int, []string]("pack"))), 4},
 	{"timer", with(1, func(o *reprise.Orchestration, _ int) error { return o.Sleep(time.Second) }), 4},
 	{"branch", with(1, call(pack), func(o *reprise.Orchestration, price int) error {

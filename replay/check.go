@@ -39,8 +39,8 @@ func Open(name string) history.Filter {
 }
 
 const (
-	// atOnce is how many histories are replayed at a time. Each has one page in memory.
-	atOnce = 16
+	// maxReplays is how many histories are replayed at a time. Each has one page in memory.
+	maxReplays = 16
 	// maxReads is how often a history is read whose instance keeps continuing as new.
 	maxReads = 3
 )
@@ -50,7 +50,7 @@ const (
 func Check(ctx context.Context, source Source, registry *reprise.Registry, names ...string) (Report, error) {
 	c := &check{source: source, registry: registry}
 	for _, name := range names {
-		// Each further instance of code that is stuck might cost a goroutine for good.
+		// Stuck code ends only the check of its name: each further instance might leak a goroutine.
 		if err := c.checkName(ctx, name); err != nil && !errors.Is(err, ErrStuck) {
 			return Report{}, fmt.Errorf("check the open instances of %q: %w", name, err)
 		}
@@ -69,22 +69,23 @@ type check struct {
 }
 
 func (c *check) checkName(ctx context.Context, name string) error {
-	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(atOnce)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxReplays)
 	for in, err := range c.source.List(ctx, Open(name)) {
 		if err == nil {
 			err = ctx.Err()
 		}
 		if err != nil {
-			all.Go(func() error { return err }) // an earlier error counts instead
+			group.Go(func() error { return err }) // an earlier error counts instead
 			break
 		}
-		all.Go(func() error { return c.checkInstance(ctx, in) })
+		group.Go(func() error { return c.checkInstance(ctx, in) })
 	}
-	return all.Wait()
+	return group.Wait()
 }
 
-// checkInstance adds an instance to the report.
+// checkInstance adds an instance to the report. It leaves out one that is gone, or parked as stuck. It
+// returns [ErrStuck] to end the check of the name.
 func (c *check) checkInstance(ctx context.Context, in Instance) error {
 	cause, parked := in.parked()
 	if cause.State == history.CodeStuck { // it may be stuck here, too
@@ -105,12 +106,12 @@ func (c *check) checkInstance(ctx context.Context, in Instance) error {
 		return ctx.Err()
 	case errors.As(err, &differs):
 		// If the cause names missing code, its node may only be restarting with this program.
-		m.place, m.Parked = placeOf(differs, last), parked && cause.Name == ""
+		m.key, m.Parked = keyOf(differs, last), parked && cause.Name == ""
 	case errors.Is(err, ErrUnbound):
 		// What preflight itself has parked still counts, unless no program has ever run it.
-		m.place, m.Parked = err.Error(), parked && (!cause.Withheld() || len(last.events) == 0)
+		m.key, m.Parked = err.Error(), parked && (!cause.Withheld() || len(last.events) == 0)
 	case errors.Is(err, ErrStuck):
-		m.place = err.Error()
+		m.key = err.Error()
 	case err != nil:
 		return fmt.Errorf("replay %q: %w", in.Instance, err)
 	}
@@ -133,7 +134,7 @@ type episode struct {
 }
 
 // play replays the history of an instance, and returns the last episode that it has played. If the instance
-// has got another version since it was listed, play notes that.
+// has got another version since it was listed, play updates in.Version.
 func (c *check) play(ctx context.Context, in *Instance) (last episode, err error) {
 	var p *Player
 	for last, err = range episodes(c.source.History(ctx, *in)) {
@@ -182,13 +183,13 @@ func episodes(events iter.Seq2[history.Event, error]) iter.Seq2[episode, error] 
 	}
 }
 
-// placeOf returns a text that is the same for all instances which one change of the code affects in the same
+// keyOf returns a text that is the same for all instances which one change of the code affects in the same
 // way. It has none of their data.
-func placeOf(e *history.NondeterminismError, in episode) string {
+func keyOf(e *history.NondeterminismError, last episode) string {
 	if e.Recorded == "" {
 		return e.Site
 	}
-	recorded := in.events[e.EventIndex-in.index].Body
+	recorded := last.events[e.EventIndex-last.index].Body
 	return fmt.Sprintln(e.Site, recorded.Kind(), history.StepOf(recorded))
 }
 

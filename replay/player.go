@@ -14,7 +14,7 @@ import (
 // patience is how long the code of one episode may run. A leader parks an instance after the same time.
 const patience = time.Minute
 
-// Errors of a [Player], beside *[history.NondeterminismError].
+// Errors of a [Player], besides *[history.NondeterminismError].
 var (
 	// ErrUnbound: the registry has no function for the name and the version of the instance.
 	ErrUnbound = errors.New("the program has no code for it")
@@ -83,7 +83,7 @@ func (p *Player) Redo(ctx context.Context, episode []history.Event) (*history.Ex
 }
 
 // Close runs the deferred functions of code that still waits. It does not wait for code that is stuck.
-// The error is [ErrStuck] if one of these functions is, or that of the context.
+// The error is [ErrStuck] if a deferred function does not return, or that of the context.
 func (p *Player) Close(ctx context.Context) error {
 	unload := func() error {
 		p.code.Close()

@@ -37,7 +37,7 @@ type Mismatch struct {
 	// Parked is set if these instances are parked already: the running programs cannot continue them either.
 	Parked bool
 
-	place string // with the name, the version and Parked, it tells mismatches apart
+	key string // with the name, the version and Parked, it tells mismatches apart
 }
 
 // maxMismatches is how many mismatches a report lists for parked instances, and how many for the others.
@@ -54,7 +54,7 @@ func (r *Report) add(m Mismatch) {
 			continue
 		}
 		listed++
-		if known.Name == m.Name && known.Version == m.Version && known.place == m.place {
+		if known.Name == m.Name && known.Version == m.Version && known.key == m.key {
 			if m.Example < known.Example { // so that two runs give the same report
 				r.Mismatches[i] = m
 			}
@@ -67,7 +67,7 @@ func (r *Report) add(m Mismatch) {
 	}
 }
 
-// sort puts the mismatches first that would park the most instances.
+// sort orders the mismatches by how many instances they would park, the most first.
 func (r *Report) sort() {
 	harm := func(m Mismatch) int {
 		if m.Parked {
@@ -84,7 +84,7 @@ func (r Report) String() string {
 	for _, m := range r.Mismatches {
 		fmt.Fprintf(&text, "%v\n\n", m)
 	}
-	fmt.Fprintf(&text, "Replayed %s. ", instances(r.Instances))
+	fmt.Fprintf(&text, "Replayed %s. ", openInstances(r.Instances))
 	switch {
 	case r.WouldPark > 0:
 		fmt.Fprintf(&text, "This program would park %d of them.", r.WouldPark)
@@ -96,7 +96,7 @@ func (r Report) String() string {
 		text.WriteString("This program fits all of them.")
 	}
 	if r.Skipped > 0 {
-		fmt.Fprintf(&text, "\nNot checked: %s, parked because the code did not return.", instances(r.Skipped))
+		fmt.Fprintf(&text, "\nNot checked: %s, parked because the code did not return.", openInstances(r.Skipped))
 	}
 	return text.String()
 }
@@ -110,7 +110,7 @@ func (m Mismatch) String() string {
 	if m.Parked {
 		fate = "would stay parked"
 	}
-	text := fmt.Sprintf("%s: %s %s, for example %s", name, instances(m.Instances), fate, m.Example)
+	text := fmt.Sprintf("%s: %s %s, for example %s", name, openInstances(m.Instances), fate, m.Example)
 	if m.TaskHub != history.DefaultTaskHub {
 		text += " in task hub " + string(m.TaskHub)
 	}
@@ -122,7 +122,7 @@ func (m Mismatch) String() string {
 		text, cmp.Or(e.Recorded, "no further step"), e.EventIndex+1, cmp.Or(e.Decided, "no further step"), e.Site)
 }
 
-func instances(n int) string {
+func openInstances(n int) string {
 	if n == 1 {
 		return "1 open instance"
 	}

@@ -131,15 +131,15 @@ func (e *explorer) explain(seed uint64, found outcome) string {
 		}
 		if !e.run(scripted(least.faults)).failed {
 			return fmt.Sprintf("the test is flaky: with these faults of seed %d, it sometimes fails and sometimes passes:\n%s%s%s\n%s",
-				seed, sentences(least.faults), flakyHint, least.quote(), repeat)
+				seed, listFaults(least.faults), flakyHint, least.quote(), repeat)
 		}
 	}
 	return fmt.Sprintf("the test fails with seed %d. Faults needed (%d of %d):\n%s%s\n%s",
-		seed, len(least.faults), len(found.faults), sentences(least.faults), least.quote(), repeat)
+		seed, len(least.faults), len(found.faults), listFaults(least.faults), least.quote(), repeat)
 }
 
-// sentences returns the faults as a numbered list.
-func sentences(faults []fault) string {
+// listFaults returns the faults as a numbered list.
+func listFaults(faults []fault) string {
 	var list strings.Builder
 	for i, f := range faults {
 		fmt.Fprintf(&list, "  %d. %v\n", i+1, f)

@@ -86,9 +86,9 @@ func TestSeedRepeats(t *testing.T) {
 	steps := regexp.MustCompile(`(?m)\b[abc][xy][12] \S+$`)
 	story := func(o outcome) string {
 		if o.failed {
-			t.Fatal(sentences(o.faults), o.log)
+			t.Fatal(listFaults(o.faults), o.log)
 		}
-		return fmt.Sprint(sentences(o.faults), steps.FindAllString(o.log, -1))
+		return fmt.Sprint(listFaults(o.faults), steps.FindAllString(o.log, -1))
 	}
 	stories := map[string]bool{}
 	for i := range uint64(*seeds) {

@@ -18,7 +18,7 @@ type gate struct {
 	mu      sync.Mutex // guards the fields below, and the tickets
 	waiting []*ticket  // have no time to pass yet; in the order of arrival
 	last    time.Time  // of the newest ticket
-	opens   time.Time
+	opens   time.Time  // see closeFor; pass ignores it
 }
 
 type ticket struct {

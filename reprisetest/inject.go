@@ -36,15 +36,15 @@ type injector struct {
 	mu       sync.Mutex // guards the fields below
 	injected []fault
 	seen     baseline
-	running  int                            // functions of activities
+	running  int                            // how many functions of activities run now
 	tasks    map[string]leader.ActivityTask // by idempotency key; local activities have none
 	cutOff   map[string]context.Context     // attempts that wait for their double, by place
 }
 
-// attach returns the registry that a node must run.
+// attach sets the time limit of the run, and returns the registry that a node must run.
 func (in *injector) attach(n *Node) *reprise.Registry {
 	// A call that hangs fails before this limit, and can say more. The sum may overflow.
-	limit := 2*in.usual.took + n.options.patience + mostFaults*(in.maxDelay+downtime) + time.Hour
+	limit := 2*in.usual.took + n.options.patience + maxFaults*(in.maxDelay+downtime) + time.Hour
 	if in.usual.attempts > 0 && limit > 0 {
 		in.overdue.Reset(limit)
 	}
@@ -97,7 +97,7 @@ func (in *injector) choose(ctx context.Context, place string) fault {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.seen.attempts++
-	if len(in.injected) == mostFaults {
+	if len(in.injected) == maxFaults {
 		return fault{}
 	}
 	earlier := 0
@@ -183,7 +183,7 @@ func (in *injector) call(ctx context.Context, fn reprise.ActivityFunc, input his
 // crashIn crashes the node during an attempt.
 func crashIn(ctx context.Context, n *Node) (history.Payload, *history.Failure) {
 	if err := n.crash(); err != nil {
-		n.faults.fail(err)
+		n.watchdog.fail(err)
 	}
 	return interrupted(ctx)
 }

@@ -44,7 +44,7 @@ type Node struct {
 	log      *slog.Logger
 	network  *peer.Memory
 	client   *client.Client
-	faults   faults
+	watchdog watchdog
 	injector *injector // nil outside of [Explore]
 	// up holds a token while the node runs, and is closed when it has stopped. A crash takes
 	// the token. With a mutex, simulated time would stand still while a second crash waits.
@@ -95,16 +95,16 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	for _, opt := range opts {
 		opt(&n.options)
 	}
-	n.faults.n = n
+	n.watchdog.n = n
 	n.log = slog.New(&handler{n: n})
 	dial := []client.Option{client.WithDialOptions(
 		grpc.WithContextDialer(n.dial),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 1 << 62}),
-	), client.WithInterceptor(n.faults.around)}
+	), client.WithInterceptor(n.watchdog.around)}
 	if in, ok := t.Context().Value(injectorKey{}).(*injector); ok {
 		n.injector, n.registry = in, in.attach(n)
 		// A series of crashes must not make the client give up.
-		dial = append(dial, client.WithInterceptor(in.around), client.WithPatience(2*mostFaults*downtime))
+		dial = append(dial, client.WithInterceptor(in.around), client.WithPatience(2*maxFaults*downtime))
 	}
 	c, err := client.Dial([]string{address}, dial...)
 	if err != nil {
@@ -172,7 +172,7 @@ func (n *Node) start() error {
 		Name: nodeName, DataDir: "/data", APIAddr: address, Partitions: 1, BootstrapExpect: 1,
 		Labels: n.options.labels, KeptExecutions: n.options.kept, Logger: n.log,
 		FS: disk, Network: n.network.Node(nodeName), Members: &alone{}, TuneRaft: tuneRaft,
-		OnFatal: func(err error) { n.faults.fail(fmt.Errorf("the node has failed: %w", err)) },
+		OnFatal: func(err error) { n.watchdog.fail(fmt.Errorf("the node has failed: %w", err)) },
 	}
 	if n.injector != nil {
 		cfg.TuneLeader = n.injector.starting()
@@ -238,7 +238,7 @@ func (n *Node) stop() {
 		}
 	}
 	n.ended.Wait()
-	n.faults.end()
+	n.watchdog.end()
 }
 
 // alone is the membership of a single node.

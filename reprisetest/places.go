@@ -15,8 +15,8 @@ import (
 type baseline struct {
 	texts    map[string]bool          // instance IDs and inputs
 	attempts int                      // of all activities
-	longest  map[string]time.Duration // attempt, by activity
-	took     time.Duration            // the whole test
+	longest  map[string]time.Duration // the longest attempt of each activity
+	took     time.Duration            // how long the whole test took
 }
 
 // commonWith drops the texts that another run did not have. They are random.

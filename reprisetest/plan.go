@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// mostFaults limits the faults of a run. So each run ends, and shrink can try all subsets.
-const mostFaults = 6
+// maxFaults limits the faults of a run. So each run ends, and shrink can try all subsets.
+const maxFaults = 6
 
 // faultKind says what happens to an attempt. The mildest kind comes first.
 type faultKind int
@@ -55,7 +55,9 @@ func (f fault) equal(other fault) bool {
 
 // possibleFaults returns the faults for a place, the mildest first.
 func possibleFaults(place string, longest time.Duration, atMostOnce bool) (all []fault) {
-	add := func(kind faultKind, delay time.Duration) { all = append(all, fault{kind, place, delay, all}) }
+	add := func(kind faultKind, delay time.Duration) {
+		all = append(all, fault{kind: kind, place: place, delay: delay, milder: all})
+	}
 	for _, kind := range []faultKind{lateResult, lateStart} {
 		for _, part := range []time.Duration{60, 6, 1} {
 			if delay := (longest / part).Round(time.Millisecond); delay > 0 {
@@ -75,8 +77,9 @@ func possibleFaults(place string, longest time.Duration, atMostOnce bool) (all [
 // place again; earlier is the number of faults that it has had there.
 type plan func(place string, earlier int, possible []fault) fault
 
-// seeded returns a plan with a few faults for a test that makes so many attempts. Each choice
-// depends on the seed and the place, but not on the order in which the run reaches the places.
+// seeded returns a plan with a few faults for a test with the given number of attempts.
+// Each choice depends on the seed and the place, but not on the order in which the run reaches
+// the places.
 func seeded(seed uint64, attempts int) plan {
 	chance := min(float64(1+seed%4)/float64(attempts), 0.6)
 	return func(place string, earlier int, possible []fault) fault {

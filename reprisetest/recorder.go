@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// mostLogBytes limits the log of a run. Its end is kept.
-const mostLogBytes = 1 << 20
+// maxLogBytes limits the log of a run. Its end is kept.
+const maxLogBytes = 1 << 20
 
 // recorder is the testing.TB of one run. It keeps failures and output from the real test,
 // because only one run is worth a report. It is safe for concurrent use.
@@ -184,7 +184,7 @@ func (r *recorder) print(text string) {
 // add needs mu.
 func (r *recorder) add(text string) {
 	r.log = append(r.log, text...)
-	r.log = r.log[max(len(r.log)-mostLogBytes, 0):]
+	r.log = r.log[max(len(r.log)-maxLogBytes, 0):]
 }
 
 // callers returns the stack of its caller, without the innermost skip frames.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -88,7 +89,7 @@ func reproduce(p *replay.Player, ctx context.Context, events []history.Event) er
 	if !ended || recorded.Status != history.Failed {
 		return p.Replay(ctx, events)
 	}
-	if byCluster(events[last], recorded.Failure) {
+	if failedByCluster(events[last], recorded.Failure) {
 		return fmt.Errorf("the cluster has failed the instance, so a replay cannot show whether that is repaired: %s", describeFailure(recorded.Failure, events))
 	}
 	for last > 0 && events[last].Body.Kind() != history.KindOrchestratorStarted {
@@ -104,8 +105,8 @@ func reproduce(p *replay.Player, ctx context.Context, events []history.Event) er
 	return fmt.Errorf("the orchestration fails: %s", describeFailure(now.Failure, events))
 }
 
-// byCluster reports whether an orchestration has failed because of a limit, not by a decision of its code.
-func byCluster(end history.Event, f *history.Failure) bool {
+// failedByCluster reports whether an orchestration has failed because of a limit, not by a decision of its code.
+func failedByCluster(end history.Event, f *history.Failure) bool {
 	return end.ID == history.NoID || f != nil && (f.Type == history.FailureTooLarge || f.Type == history.FailureFlooded)
 }
 
@@ -116,7 +117,7 @@ func describeFailure(failure *history.Failure, events []history.Event) string {
 		if a := f.Activity; a != nil {
 			lines = append(lines, fmt.Sprintf("this is the recorded failure of activity %q in %s; the test does not run activities", a.Name, a.Instance))
 			for _, e := range events {
-				if task, ok := e.Body.(*history.TaskScheduled); ok && e.ID == a.TaskID && task.Name == a.Name {
+				if task, ok := e.Body.(*history.TaskScheduled); ok && e.ID == a.TaskID && hasFailed(events, a) {
 					lines = append(lines, "its input was "+history.Shorten(string(task.Input), 4096))
 				}
 			}
@@ -126,4 +127,12 @@ func describeFailure(failure *history.Failure, events []history.Event) string {
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// hasFailed reports whether an activity has failed in this history, and not in that of a child.
+func hasFailed(events []history.Event, a *history.FailedActivity) bool {
+	return slices.ContainsFunc(events, func(e history.Event) bool {
+		failed, ok := e.Body.(*history.TaskFailed)
+		return ok && failed.Failure != nil && failed.Failure.Activity != nil && *failed.Failure.Activity == *a
+	})
 }

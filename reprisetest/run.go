@@ -46,7 +46,7 @@ func (e *explorer) run(p plan) (o outcome) {
 		ctx, cancel := context.WithCancel(context.WithValue(t.Context(), injectorKey{}, in))
 		r.TB, r.ctx = t, ctx
 		in.overdue = time.NewTimer(time.Hour)
-		in.overdue.Stop() // Start sets it
+		in.overdue.Stop() // attach sets it
 		began := time.Now()
 		select {
 		case <-r.start(func() { e.test(r) }):

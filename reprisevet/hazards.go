@@ -146,7 +146,9 @@ func (w *hazardWalk) call(call *ast.CallExpr) {
 // use handles the mention of a function or variable.
 func (w *hazardWalk) use(at ast.Expr, object types.Object) {
 	v, variable := object.(*types.Var)
-	if _, function := object.(*types.Func); !variable && (!function || w.isData() && !isCalled(w.unit.code, at)) {
+	_, function := object.(*types.Func)
+	mayRun := function && (!w.isData() || isCalled(w.unit.code, at))
+	if !variable && !mayRun {
 		return
 	}
 	if k := forbiddenKind(object); k != 0 {
@@ -185,7 +187,7 @@ func (w *hazardWalk) read(at ast.Node, v *types.Var, s summary) {
 		if isGlobal(v) || w.unit.orchestrator && v.Kind() == types.LocalVar && !contains(w.unit.code, v.Pos()) {
 			w.add(at, random, "shared generator "+shownName(v))
 		}
-	case descriptorTypes.has(t):
+	case descriptorTypes.has(t): // harmless, even if it is written
 	case s.Written != "":
 		w.add(at, global, "read of "+shownName(v)+", written at "+s.Written)
 	case w.written[v] != nil:

@@ -35,6 +35,7 @@ func (n names) has(object types.Object) bool {
 	return false
 }
 
+// forbidden lists what an orchestrator must not use.
 var forbidden = []struct {
 	kind  kind
 	names names

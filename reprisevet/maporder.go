@@ -43,18 +43,27 @@ func (c *checker) durableIn(code ast.Node) (chain []string) {
 	return chain
 }
 
+// durableCall returns a chain of calls from this call to a durable one, or nil.
 func (c *checker) durableCall(call *ast.CallExpr) []string {
 	callee := c.named(call.Fun)
-	f, declared := callee.(*types.Func)
-	known := c.unitOf[callee] != nil && c.signature(c.unitOf[callee].code) != nil ||
-		declared && (f.Signature().Recv() == nil || !types.IsInterface(f.Signature().Recv().Type()))
 	// Unknown code that gets the orchestration will probably use it.
-	if isDurable(callee) || !known && c.info.Types[call.Fun].IsValue() && takes(c.info.TypeOf(call.Fun), durableTypes) {
+	if isDurable(callee) || !c.knowsCode(callee) && c.info.Types[call.Fun].IsValue() && takes(c.info.TypeOf(call.Fun), durableTypes) {
 		return []string{types.ExprString(call.Fun)}
 	}
 	return c.durableFunction(callee)
 }
 
+// knowsCode reports whether it is certain which code a call of callee runs.
+func (c *checker) knowsCode(callee types.Object) bool {
+	if f, ok := callee.(*types.Func); ok {
+		recv := f.Signature().Recv()
+		return recv == nil || !types.IsInterface(recv.Type())
+	}
+	u := c.unitOf[callee]
+	return u != nil && c.signature(u.code) != nil
+}
+
+// durableFunction returns a chain of calls from a function to a durable call, or nil.
 func (c *checker) durableFunction(object types.Object) []string {
 	if object == nil || !is[*types.Signature](object.Type()) {
 		return nil
@@ -178,6 +187,7 @@ func (w orderWalk) picksAny(value ast.Expr) bool {
 	return v != nil && assigns && first.Tok == token.ASSIGN && contains(first, value.Pos()) && contains(w.loop, v.Pos())
 }
 
+// countsRounds reports whether index is a counter that the loop increments or decrements.
 func (w orderWalk) countsRounds(index ast.Expr) bool {
 	for step := range all[*ast.IncDecStmt](w.loop) {
 		if w.outlivesLoop(index) && w.slotOf(step.X) == w.slotOf(index) {
@@ -191,7 +201,7 @@ func (w orderWalk) call(call *ast.CallExpr) {
 	callee := w.named(call.Fun)
 	s := w.summaryOf(callee)
 	if s.Sorts {
-		w.sorted(call)
+		w.forgetSorted(call)
 		return
 	}
 	if textWriters.has(callee) {
@@ -211,14 +221,14 @@ func (w orderWalk) call(call *ast.CallExpr) {
 	}
 }
 
-// sorted forgets the operands of a call that sorts, also in wrappers such as sort.Reverse(byName(keys)).
-func (w orderWalk) sorted(call *ast.CallExpr) {
+// forgetSorted forgets the operands of a call that sorts, also in wrappers such as sort.Reverse(byName(keys)).
+func (w orderWalk) forgetSorted(call *ast.CallExpr) {
 	for i := receiver; i < len(call.Args); i++ {
 		switch operand := withoutAddress(w.argument(call, i)).(type) {
 		case nil:
 		case *ast.CallExpr:
 			if _, builtin := w.named(operand.Fun).(*types.Builtin); !builtin {
-				w.sorted(operand)
+				w.forgetSorted(operand)
 			}
 		case *ast.CompositeLit, *ast.SliceExpr:
 			for e := range all[ast.Expr](operand) {

@@ -8,11 +8,18 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// advise says what to do about the end of a trail.
-func advise(hub history.TaskHub, t trail) []Advice {
-	last := t.links[len(t.links)-1]
+// advise says what to do about the end of a trail. facts are those of its last instance.
+func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
+	last := t.last()
 	if !t.cycle {
-		return advisor{hub, last.Instance}.on(last.Cause)
+		a := advisor{hub, last.Instance}
+		all := a.on(last.Cause)
+		for _, c := range facts.Causes { // a timer may be the time limit of an update
+			if last.Cause.Kind == history.WaitsForTimer && c.Kind == history.WaitsForUpdate && c.More == 0 {
+				all = append(all, a.on(c)...)
+			}
+		}
+		return all
 	}
 	var doubts, remedies []Advice
 	for _, l := range t.inCycle() {
@@ -42,7 +49,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	case history.WaitsForEvent:
 		return []Advice{{"Raise the event, if it should have come by now", a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")}}
 	case history.WaitsForUpdate:
-		return []Advice{{"Send the update", a.command("update", []string{string(a.id), c.Target}, "--data", "JSON")}}
+		return []Advice{{"Send the update, if it should have come by now", a.command("update", []string{string(a.id), c.Target}, "--data", "JSON")}}
 	case history.WaitsForTimer:
 		return []Advice{{Text: "Wait: it continues by itself at " + moment(c.Until)}}
 	case history.WaitsForActivity:
@@ -89,7 +96,7 @@ func (a advisor) onCode(c history.Cause) []Advice {
 	switch {
 	case c.Withheld():
 		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
-	case c.Name != "":
+	case c.Name != "": // it is unbound; older leaders send no state
 		return []Advice{{"Deploy " + c.String() + ". See what the nodes bind", append(showCluster(), "-o", "json")}}
 	case c.State == history.CodeMismatch:
 		return []Advice{

@@ -49,15 +49,16 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		// A walk reads one instance after the other, so it may see a cycle that never existed. Only
 		// a real one is still there in the next walk.
 		if t.cycle && !slices.EqualFunc(t.links, before.links, sameWait) {
-			if before = t; walks < maxWalks {
+			if walks < maxWalks {
+				before = t
 				continue
 			}
 			t = underWay(t.links[:1], "it moves at this moment")
 		}
-		last := t.links[len(t.links)-1]
+		last := w.seen[t.last().Instance]
 		return Answer{
 			Chain: t.links, Cycle: t.cycle,
-			Sentences: sentences(t, w.seen[last.Instance]), Advice: advise(hub, t),
+			Sentences: sentences(t, last), Advice: advise(hub, t, last),
 		}, nil
 	}
 }
@@ -74,6 +75,8 @@ func (t trail) circles(id history.InstanceID) bool {
 	return t.cycle && slices.ContainsFunc(t.inCycle(), func(l Link) bool { return l.Instance == id })
 }
 
+func (t trail) last() Link { return t.links[len(t.links)-1] }
+
 // walk searches the causes of an instance depth first.
 type walk struct {
 	look Look
@@ -82,7 +85,7 @@ type walk struct {
 
 // from returns the most urgent trail that continues a path with one of the causes of an instance.
 func (w *walk) from(path []Link, id history.InstanceID, causes []history.Cause) (trail, error) {
-	others := int64(-1)
+	others := int64(-1) // all but the one that the trail follows
 	for _, c := range causes {
 		others += max(c.More, 1)
 	}
@@ -116,8 +119,8 @@ func (w *walk) follow(path []Link) (trail, error) {
 	if next == "" {
 		return trail{links: path, urgency: urgencyOf(last.Cause)}, nil
 	}
-	facts, again := w.seen[next]
-	if !again {
+	facts, seen := w.seen[next]
+	if !seen {
 		if len(w.seen) >= maxLooks {
 			return trail{links: path, urgency: unexplored}, nil
 		}
@@ -145,7 +148,7 @@ func (w *walk) follow(path []Link) (trail, error) {
 			return w.from(path, next, causes) // the holder calls the entity that the path began to explain
 		}
 		return trail{links: path, cycle: true, urgency: blocked}, nil
-	case again:
+	case seen:
 		return trail{links: path, urgency: explored}, nil
 	}
 	return w.from(path, next, causes)
@@ -161,6 +164,7 @@ func awaited(c history.Cause) history.InstanceID {
 }
 
 // hasLeft reports whether an orchestration has left the critical section for whose end an entity waits.
+// That is unknown if the entity does not name the section, or if the holder has no leader.
 func hasLeft(holder Facts, c history.Cause) bool {
 	known := c.Kind == history.WaitsForUnlock && c.Task != nil && holder.Causes[0].Kind != history.WaitsForLeader
 	return known && !slices.Contains(holder.Sections, *c.Task)
@@ -173,6 +177,7 @@ func underWay(path []Link, because string) trail {
 	return trail{links: append(slices.Clip(path), Link{Instance: awaited(last.Cause), Cause: message}), urgency: moving}
 }
 
+// sameWait reports whether two walks have found an instance at the same step.
 func sameWait(a, b Link) bool {
 	x, y := a.Cause, b.Cause
 	return a.Instance == b.Instance && x.Kind == y.Kind && x.Target == y.Target && (x.Task == nil || y.Task != nil && *x.Task == *y.Task)

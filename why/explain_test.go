@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// cluster/why_test.go has each cause on three nodes. These tests have what is hard to arrange there.
+// cluster/why_test.go has the common causes on three nodes. These tests have what is hard to arrange there.
 
 type world map[history.InstanceID]Facts
 
@@ -90,6 +90,22 @@ func TestDoubtfulCycle(t *testing.T) {
 	}
 }
 
+func TestAdviceForRareCauses(t *testing.T) {
+	for want, c := range map[string]history.Cause{
+		"reprise update a approve --data JSON": {Kind: history.WaitsForUpdate, Target: "approve"},
+		"add a node":                           {Kind: history.WaitsForActivity, State: history.ActivityQueued, Task: new(int32)},
+		"restart its node":                     {Kind: history.WaitsForCode, State: history.CodeStuck},
+		"binds the local activity":             {Kind: history.WaitsForCode, State: history.CodeLacksLocal},
+		"Each new program tries":               {Kind: history.WaitsForCode, State: history.CodeUnrecordable},
+		"it continues by itself":               {Kind: history.WaitsForTurn},
+	} {
+		a, err := Explain("default", "a", world{"a": {Causes: []history.Cause{c}}}.look)
+		if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, want) {
+			t.Errorf("%v %s: advice %s, %v; want %q", c.Kind, c.State, got, err, want)
+		}
+	}
+}
+
 // Instances that move between the reads of a walk can look like a cycle.
 func TestMovingInstancesAreNoCycle(t *testing.T) {
 	w := world{"b": waits("lock:@e@1"), "@e@1": waits("unlock:a")}
@@ -113,5 +129,12 @@ func TestEndlessTree(t *testing.T) {
 	})
 	if err != nil || looks > maxLooks || strings.Join(a.Advice[0].Command, " ") != fmt.Sprint("reprise why left", maxLooks) {
 		t.Errorf("%d looks, advice %v, %v", looks, a.Advice, err)
+	}
+}
+
+func TestUpdateWithATimeLimit(t *testing.T) {
+	a, err := Explain("default", "a", world{"a": waits("update:approve", "timer")}.look)
+	if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, "reprise update a approve") {
+		t.Errorf("%s, %v", got, err)
 	}
 }

@@ -26,7 +26,7 @@ func atRest(a advisor, f Facts) Answer {
 	return Answer{Sentences: []string{fmt.Sprintf("%s has ended: %v.", a.id, f.Status)}}
 }
 
-// sentences tells a trail. last are the facts about its last instance.
+// sentences describes a trail for people. last has the facts about its last instance.
 func sentences(t trail, last Facts) []string {
 	var all []string
 	for _, l := range t.links {
@@ -36,7 +36,7 @@ func sentences(t trail, last Facts) []string {
 		}
 		all = append(all, text)
 	}
-	end := t.links[len(t.links)-1].Cause
+	end := t.last().Cause
 	all = append(all, details(end, last)...)
 	if t.cycle {
 		var names []string
@@ -50,7 +50,7 @@ func sentences(t trail, last Facts) []string {
 
 // inCycle returns the links that wait for each other.
 func (t trail) inCycle() []Link {
-	first := awaited(t.links[len(t.links)-1].Cause)
+	first := awaited(t.last().Cause)
 	return t.links[slices.IndexFunc(t.links, func(l Link) bool { return l.Instance == first }):]
 }
 
@@ -100,9 +100,10 @@ func details(c history.Cause, f Facts) (all []string) {
 		if c.LastFailure != "" {
 			all = append(all, fmt.Sprintf("Attempt %d failed: %q.", c.Attempt-1, c.LastFailure))
 		}
-		if c.Lost && c.LastFailure == "" {
+		switch {
+		case c.Lost && c.LastFailure == "":
 			all = append(all, "An earlier run was lost with a node or a leader. It may have had its effect, and does not count as an attempt.")
-		} else if c.Lost {
+		case c.Lost:
 			all = append(all, "An earlier attempt was lost with its node or ran out of time, so it may have had its effect.")
 		}
 		all = append(all, fmt.Sprintf("Attempt %d %s.", c.Attempt, attempt(c)))

@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// export writes a history to a file, completely or not at all. Only its owner can read the file, because it
+// exportHistory writes a history to a file, completely or not at all. Only its owner can read the file, because it
 // has all payloads.
-func export(ctx context.Context, c *client.Client, id history.InstanceID, execution history.ExecutionID, file string) error {
+func exportHistory(ctx context.Context, c *client.Client, id history.InstanceID, execution history.ExecutionID, file string) error {
 	if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
 		return usage("%s is not a plain file; name one, such as testdata/order.json", file)
 	}

@@ -26,7 +26,7 @@ func (p *program) historyCommand() *cobra.Command {
 	cmd.Flags().StringVar(&file, "export", "", "write the history to this `file`, for reprisetest.Replay")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if file != "" {
-			return export(ctx, c, history.InstanceID(args[0]), history.ExecutionID(execution), file)
+			return exportHistory(ctx, c, history.InstanceID(args[0]), history.ExecutionID(execution), file)
 		}
 		events, position := []eventJSON{}, 0
 		for e, err := range c.History(ctx, history.InstanceID(args[0]), history.ExecutionID(execution)) {

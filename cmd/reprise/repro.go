@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 
@@ -50,7 +49,7 @@ The history goes to testdata/repro, with all inputs and results.`,
 		if _, err := os.Lstat(testFile); err == nil {
 			return usage("%s exists; delete it to write it again", testFile)
 		}
-		if err := export(ctx, c, in.ID, in.Execution, historyFile); err != nil {
+		if err := exportHistory(ctx, c, in.ID, in.Execution, historyFile); err != nil {
 			return err
 		}
 		if err := os.WriteFile(testFile, source, 0o644); err != nil {
@@ -60,8 +59,8 @@ The history goes to testdata/repro, with all inputs and results.`,
 		if t.output == "json" {
 			return p.printJSON(map[string]string{"test": test.Function(), "testFile": testFile, "historyFile": historyFile})
 		}
-		run := []string{"go", "test", "-run", test.Function()}
-		if path.Clean(dir) != "." {
+		run := []string{"go", "test", "-run", test.Function() + "$"}
+		if filepath.Clean(dir) != "." {
 			run = slices.Insert(run, 2, "-C", dir)
 		}
 		_, err = fmt.Fprintf(p.stdout, "Wrote %s and %s. Run the test:\n    %s\n", testFile, historyFile, shell.Join(run))

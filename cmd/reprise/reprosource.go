@@ -90,7 +90,7 @@ func (t *reproTest) consider(f *ast.FuncDecl) {
 	}
 	call := fmt.Sprintf("%s(%s)", f.Name, strings.Join(args, ", "))
 	switch {
-	case slices.Contains(args, ""):
+	case slices.Contains(args, ""): // an argument has no safe value
 	case slices.Contains(args, "registry"):
 		if f.Type.Results == nil { // one that can fail probably starts a node with the registry
 			t.Fill = cmp.Or(t.Fill, call)
@@ -102,8 +102,11 @@ func (t *reproTest) consider(f *ast.FuncDecl) {
 
 // argumentOf returns an argument of a type; empty if the syntax alone does not tell a safe one.
 func argumentOf(typ ast.Expr) string {
-	if types.ExprString(typ) == registryType {
+	switch types.ExprString(typ) {
+	case registryType:
 		return "registry"
+	case "*testing.T", "testing.TB":
+		return "t"
 	}
 	switch typ := typ.(type) {
 	case *ast.StarExpr, *ast.MapType:

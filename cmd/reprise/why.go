@@ -27,7 +27,7 @@ If an instance waits for several things, it follows the one that most likely nee
 	}
 	t.flags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		same := t.typedFlags(cmd) // before the environment sets more
+		connection := t.connectionFlags(cmd) // before the environment sets more
 		return t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 			answer, err := c.Why(ctx, history.InstanceID(args[0]))
 			if err != nil {
@@ -44,7 +44,7 @@ If an instance waits for several things, it follows the one that most likely nee
 				if a.Command == nil {
 					text += fmt.Sprintf("* %s\n", a.Text)
 				} else {
-					text += fmt.Sprintf("* %s:\n    %s\n", a.Text, shell.Join(addFlags(a.Command, same)))
+					text += fmt.Sprintf("* %s:\n    %s\n", a.Text, shell.Join(addFlags(a.Command, connection)))
 				}
 			}
 			_, err = fmt.Fprint(p.stdout, text)
@@ -54,8 +54,8 @@ If an instance waits for several things, it follows the one that most likely nee
 	return cmd
 }
 
-// typedFlags returns the flags of the command line that another command needs to reach the same cluster.
-func (t *target) typedFlags(cmd *cobra.Command) (words []string) {
+// connectionFlags returns the flags of the command line that another command needs to reach the same cluster.
+func (t *target) connectionFlags(cmd *cobra.Command) (words []string) {
 	if cmd.Flags().Changed("address") {
 		words = append(words, "--address", strings.Join(t.addresses, ","))
 	}
@@ -67,7 +67,7 @@ func (t *target) typedFlags(cmd *cobra.Command) (words []string) {
 	return words
 }
 
-// addFlags adds flags to a command.
+// addFlags adds flags to a command, before its "--" if it has one.
 func addFlags(command, flags []string) []string {
 	at := slices.Index(command, "--")
 	if at < 0 {

@@ -60,7 +60,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	return cs.err
 }
 
-// entityCauses returns why the code of an entity does not get on.
+// entityCauses returns why the code of an entity makes no progress.
 func (rd *readers) entityCauses(addr partition.Address, rec *partition.Record) []history.Cause {
 	cs := causes{addr: addr, since: rec.Updated}
 	cs.addParked(rec)

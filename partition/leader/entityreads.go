@@ -25,7 +25,7 @@ type Entity struct {
 	LockedBy history.InstanceID
 	Section  int32           // the decision with which LockedBy began that section
 	State    history.Payload // only if it was asked for
-	// Causes say why its code does not get on: it is parked or slow, or the disks are full.
+	// Causes say why its code makes no progress: it is parked or slow, or the disks are full.
 	Causes []history.Cause
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// faults fails the test, and ends the client's calls, when further waiting is of no use.
-type faults struct {
+// watchdog fails the test, and ends the client's calls, when further waiting is of no use.
+type watchdog struct {
 	n *Node
 
 	mu    sync.Mutex // guards the fields below
@@ -28,55 +28,55 @@ type faults struct {
 }
 
 // fail fails the test, and with it the calls under way and all later ones.
-func (f *faults) fail(err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.over {
+func (w *watchdog) fail(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.over {
 		return
 	}
-	f.n.t.Errorf("reprisetest: %v", err)
-	if f.first == nil {
-		f.first = err
+	w.n.t.Errorf("reprisetest: %v", err)
+	if w.first == nil {
+		w.first = err
 	}
-	for _, cancel := range f.calls {
+	for _, cancel := range w.calls {
 		cancel(err)
 	}
 }
 
 // log writes a line of the node's log to the log of the test.
-func (f *faults) log(line string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.over {
-		f.n.t.Log("node: " + line)
+func (w *watchdog) log(line string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.over {
+		w.n.t.Log("node: " + line)
 	}
 }
 
 // end is called when the test has ended. A testing.TB must not be used after that.
-func (f *faults) end() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.over = true
+func (w *watchdog) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.over = true
 }
 
 // begin returns the context of a call; it ends with the first fault.
-func (f *faults) begin(ctx context.Context) (context.Context, func()) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (w *watchdog) begin(ctx context.Context) (context.Context, func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
-	if f.first != nil {
-		cancel(f.first)
+	if w.first != nil {
+		cancel(w.first)
 	}
-	if f.calls == nil {
-		f.calls = map[int]context.CancelCauseFunc{}
+	if w.calls == nil {
+		w.calls = map[int]context.CancelCauseFunc{}
 	}
-	id := f.next
-	f.next++
-	f.calls[id] = cancel
+	id := w.next
+	w.next++
+	w.calls[id] = cancel
 	return ctx, func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		delete(f.calls, id)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.calls, id)
 		cancel(nil)
 	}
 }
@@ -88,17 +88,17 @@ type own struct{}
 var errPatience = errors.New("out of patience")
 
 // around is an interceptor. It ends a call with the first fault, or when patience runs out.
-func (f *faults) around(next client.Handler) client.Handler {
+func (w *watchdog) around(next client.Handler) client.Handler {
 	return func(ctx context.Context, call *client.Call) error {
 		if ctx.Value(own{}) != nil {
 			return next(ctx, call)
 		}
-		during, end := f.begin(ctx)
+		during, end := w.begin(ctx)
 		defer end()
-		during, cancel := context.WithTimeoutCause(during, f.n.options.patience, errPatience)
+		during, cancel := context.WithTimeoutCause(during, w.n.options.patience, errPatience)
 		defer cancel()
 		if call.Instance != "" {
-			go f.watch(context.WithValue(during, own{}, true), call.Instance)
+			go w.watch(context.WithValue(during, own{}, true), call.Instance)
 		}
 		err := next(during, call)
 		if err == nil || ctx.Err() != nil || during.Err() == nil {
@@ -106,8 +106,8 @@ func (f *faults) around(next client.Handler) client.Handler {
 		}
 		cause := context.Cause(during)
 		if errors.Is(cause, errPatience) {
-			cause = fmt.Errorf("%s %q has not been answered for %v; %s", call.Operation, call.Instance, f.n.options.patience, f.waits(ctx, call.Instance))
-			f.n.t.Errorf("reprisetest: %v", cause)
+			cause = fmt.Errorf("%s %q has not been answered for %v; %s", call.Operation, call.Instance, w.n.options.patience, w.waits(ctx, call.Instance))
+			w.n.t.Errorf("reprisetest: %v", cause)
 		}
 		if errors.Is(err, cause) {
 			return err // the text of the cause is in it
@@ -117,8 +117,8 @@ func (f *faults) around(next client.Handler) client.Handler {
 }
 
 // waits says what an instance waits for.
-func (f *faults) waits(ctx context.Context, id history.InstanceID) string {
-	in, err := f.n.client.Status(context.WithValue(ctx, own{}, true), id)
+func (w *watchdog) waits(ctx context.Context, id history.InstanceID) string {
+	in, err := w.n.client.Status(context.WithValue(ctx, own{}, true), id)
 	switch {
 	case err != nil:
 		return err.Error()
@@ -134,15 +134,15 @@ const firstLook = time.Hour
 
 // watch fails the test if an instance waits for code that the registry does not bind. It
 // returns when ctx is done.
-func (f *faults) watch(ctx context.Context, id history.InstanceID) {
+func (w *watchdog) watch(ctx context.Context, id history.InstanceID) {
 	for pause := firstLook; ; pause *= 2 {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
 		}
-		if what := f.unbound(ctx, id); what != "" {
-			f.failUnbound(string(id), what)
+		if what := w.unbound(ctx, id); what != "" {
+			w.failUnbound(string(id), what)
 			return
 		}
 	}
@@ -150,22 +150,22 @@ func (f *faults) watch(ctx context.Context, id history.InstanceID) {
 
 // unbound returns the code that an instance waits for and that the registry does not bind;
 // empty: there is none, or the node does not answer.
-func (f *faults) unbound(ctx context.Context, id history.InstanceID) string {
-	in, err := f.n.client.Status(ctx, id)
+func (w *watchdog) unbound(ctx context.Context, id history.InstanceID) string {
+	in, err := w.n.client.Status(ctx, id)
 	if err != nil || in.Status.Ended() {
 		return ""
 	}
-	if what := f.unboundCode(in.Name, in.Version); what != "" {
+	if what := w.unboundCode(in.Name, in.Version); what != "" {
 		return what
 	}
 	pending := map[int32]string{} // unbound activities by the IDs of their tasks
-	for e, err := range f.n.client.History(ctx, id, in.Execution) {
+	for e, err := range w.n.client.History(ctx, id, in.Execution) {
 		if err != nil {
 			return ""
 		}
 		switch b := e.Body.(type) {
 		case *history.TaskScheduled:
-			if _, ok := f.n.registry.Activity(b.Name); !ok {
+			if _, ok := w.n.registry.Activity(b.Name); !ok {
 				pending[e.ID] = b.Name
 			}
 		case *history.TaskFailed:
@@ -182,14 +182,14 @@ func (f *faults) unbound(ctx context.Context, id history.InstanceID) string {
 
 // unboundCode returns what to bind before an orchestrator or an entity ("@name") can run; empty: it
 // is bound.
-func (f *faults) unboundCode(name, version string) string {
+func (w *watchdog) unboundCode(name, version string) string {
 	if entity, ok := strings.CutPrefix(name, "@"); ok {
-		if _, ok := f.n.registry.Entity(entity); ok {
+		if _, ok := w.n.registry.Entity(entity); ok {
 			return ""
 		}
 		return fmt.Sprintf("entity %q", entity)
 	}
-	switch _, err := f.n.registry.OrchestratorOf(name, version); {
+	switch _, err := w.n.registry.OrchestratorOf(name, version); {
 	case err == nil:
 		return ""
 	case version != "":
@@ -199,8 +199,8 @@ func (f *faults) unboundCode(name, version string) string {
 }
 
 // failUnbound fails the test because an instance cannot run: the registry does not bind what.
-func (f *faults) failUnbound(instance, what string) {
-	f.fail(fmt.Errorf("%q waits for %s, which the registry of the test does not bind; bind it, or a fake", instance, what))
+func (w *watchdog) failUnbound(instance, what string) {
+	w.fail(fmt.Errorf("%q waits for %s, which the registry of the test does not bind; bind it, or a fake", instance, what))
 }
 
 // handler passes the node's warnings and errors to the log of the test. A parked instance
@@ -238,15 +238,15 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	}
 	r.Attrs(add)
 	if r.Level == cluster.UnboundLevel {
-		if what := h.n.faults.unboundCode(values["name"], values["version"]); what != "" {
-			h.n.faults.failUnbound(values["instance"], what)
+		if what := h.n.watchdog.unboundCode(values["name"], values["version"]); what != "" {
+			h.n.watchdog.failUnbound(values["instance"], what)
 		}
 		return nil
 	}
 	if r.Message == cluster.ParkedMessage {
-		h.n.faults.fail(fmt.Errorf("instance %q of %q is parked: %s", values["instance"], values["name"], values["reason"]))
+		h.n.watchdog.fail(fmt.Errorf("instance %q of %q is parked: %s", values["instance"], values["name"], values["reason"]))
 		return nil
 	}
-	h.n.faults.log(text.String())
+	h.n.watchdog.log(text.String())
 	return nil
 }
