@@ -46,6 +46,9 @@ type InstancesList struct {
 // the call. An orchestration that exists from the first page to the last appears exactly once, if it
 // fits the filter all the time. Errors: [ErrNeedsUpgrade], [leader.ErrInvalid], ErrUnavailable.
 func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesList, err error) {
+	if err := n.checkFilterLevel(q.Filter); err != nil {
+		return list, err
+	}
 	size := 0
 	list.Instances, list.Cursor, list.Incomplete, err = listing[leader.Instance]{
 		hash: filterHash(q.Hub, q.Filter),
@@ -85,6 +88,9 @@ type InstanceCounts struct {
 // orchestrations. Other filters make the leaders look at each one. Errors: as for [Node.Instances].
 func (n *Node) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts, error) {
 	counts := InstanceCounts{Groups: make(map[string]int64)}
+	if err := n.checkFilterLevel(q.Filter); err != nil {
+		return counts, err
+	}
 	parts, err := n.listedPartitions()
 	if err != nil {
 		return counts, err
@@ -250,6 +256,14 @@ func (n *Node) listedPartitions() ([]layout.Partition, error) {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
 	return l.Partitions, n.layouts.needsLevel(layout.ManagementLevel, "a list of orchestrations")
+}
+
+// checkFilterLevel refuses a filter of which some leaders might ignore a part.
+func (n *Node) checkFilterLevel(f history.Filter) error {
+	if !f.TopLevel {
+		return nil
+	}
+	return n.layouts.needsLevel(layout.OverviewLevel, "a filter for top-level orchestrations")
 }
 
 // filterHash tells lists apart. Times do not count: somebody who lists the last two hours sends other

@@ -209,6 +209,18 @@ func (ms *members) with(fits func(nodeInfo) bool) []peer.NodeID {
 	return nodes
 }
 
+// versions returns the versions that other nodes bind, as "name@version", with repetitions.
+func (ms *members) versions() (all []string) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	for name, k := range ms.known {
+		if k.alive && name != ms.self {
+			all = append(all, k.info.Versions...)
+		}
+	}
+	return all
+}
+
 // Gone reports whether the process of a node that did not answer has ended. The network
 // often knows that much sooner than the membership: the connection was refused or reset.
 func (ms *members) Gone(name peer.NodeID) bool {

@@ -365,6 +365,8 @@ func (n *Node) handle() {
 	serveReading(n.router, entitiesReading)
 	serveReading(n.router, instancesReading)
 	serveReading(n.router, countReading)
+	serveReading(n.router, findingsReading)
+	serveReading(n.router, codeReading)
 	serveReading(n.router, endedReading)
 	serveReading(n.router, hubCountsReading)
 	serve(n.router, startRequest)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/wiretest"
+	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -37,6 +38,9 @@ func TestWireNames(t *testing.T) {
 		"instances page":     leader.InstancesPage{},
 		"count request":      leader.CountRequest{},
 		"count answer":       leader.CountAnswer{},
+		"sample request":     leader.SampleRequest{},
+		"findings":           partition.Findings{},
+		"code answer":        leader.CodeAnswer{},
 		"ended request":      leader.EndedRequest{},
 		"ended page":         leader.EndedPage{},
 		"query request":      leader.QueryRequest{},

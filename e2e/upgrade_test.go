@@ -38,6 +38,14 @@ var newForms = []struct {
 		_, err := api.ListPage(ctx, client.Filter{}, client.WithPageSize(1))
 		return err
 	}},
+	{"an overview", 4, func(ctx context.Context, api *client.Client) error {
+		_, err := api.Overview(ctx)
+		return err
+	}},
+	{"a filter for top-level orchestrations", 4, func(ctx context.Context, api *client.Client) error {
+		_, err := api.ListPage(ctx, client.Filter{TopLevel: true}, client.WithPageSize(1))
+		return err
+	}},
 	{"a suspended instance", 3, func(ctx context.Context, api *client.Client) error {
 		id, err := api.Start(ctx, "nobody-binds-this", nil)
 		if err != nil {

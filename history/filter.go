@@ -16,6 +16,8 @@ type Filter struct {
 	Tags     map[string]string // all of these
 	// Parent is the orchestration that started it, or the entity that is told its end.
 	Parent InstanceID
+	// TopLevel selects only orchestrations whose parent is no orchestration.
+	TopLevel bool `json:",omitempty"` // cursors have a hash of the JSON, and must fit older releases
 	// WaitsFor is what it waits for: "event:NAME", "update:NAME", "activity:NAME", "entity:ID",
 	// "lock:ID", "child", "timer", "code", "capacity" or "resume".
 	WaitsFor string

@@ -220,6 +220,9 @@ func ReadFailure(r Reader, a Address, rec *Record) (*history.Failure, error) {
 
 // fits reports whether a filter selects the orchestration, as far as the record tells.
 func (r *Record) fits(f *history.Filter) bool {
+	if f.TopLevel && r.Parent != nil && !r.Parent.Instance.IsEntity() {
+		return false
+	}
 	if f.Parent != "" && (r.Parent == nil || r.Parent.Instance != f.Parent) {
 		return false
 	}

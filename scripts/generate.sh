@@ -23,6 +23,7 @@ protoc -I api/proto \
   reprise/v1/fork.proto \
   reprise/v1/jobs.proto \
   reprise/v1/lists.proto \
+  reprise/v1/overview.proto \
   reprise/v1/schedules.proto \
   reprise/v1/causes.proto \
   reprise/v1/why.proto \

@@ -42,7 +42,9 @@ type InstanceFilter struct {
 	Changed   *Period `protobuf:"bytes,9,opt,name=changed,proto3" json:"changed,omitempty"`
 	Completed *Period `protobuf:"bytes,10,opt,name=completed,proto3" json:"completed,omitempty"`
 	// failure selects failed orchestrations whose failure contains this text, in upper or lower case.
-	Failure       string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
+	Failure string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
+	// top_level selects orchestrations whose parent is no orchestration.
+	TopLevel      bool `protobuf:"varint,12,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -152,6 +154,13 @@ func (x *InstanceFilter) GetFailure() string {
 		return x.Failure
 	}
 	return ""
+}
+
+func (x *InstanceFilter) GetTopLevel() bool {
+	if x != nil {
+		return x.TopLevel
+	}
+	return false
 }
 
 // Period is a time from from on, and before to. An absent time is no bound.
@@ -451,7 +460,7 @@ var File_reprise_v1_lists_proto protoreflect.FileDescriptor
 const file_reprise_v1_lists_proto_rawDesc = "" +
 	"\n" +
 	"\x16reprise/v1/lists.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x18reprise/v1/cluster.proto\"\xf0\x03\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x18reprise/v1/cluster.proto\"\x8d\x04\n" +
 	"\x0eInstanceFilter\x12C\n" +
 	"\x06status\x18\x01 \x03(\x0e2+.reprise.durabletask.v1.OrchestrationStatusR\x06status\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -464,7 +473,8 @@ const file_reprise_v1_lists_proto_rawDesc = "" +
 	"\achanged\x18\t \x01(\v2\x12.reprise.v1.PeriodR\achanged\x120\n" +
 	"\tcompleted\x18\n" +
 	" \x01(\v2\x12.reprise.v1.PeriodR\tcompleted\x12\x18\n" +
-	"\afailure\x18\v \x01(\tR\afailure\x1a7\n" +
+	"\afailure\x18\v \x01(\tR\afailure\x12\x1b\n" +
+	"\ttop_level\x18\f \x01(\bR\btopLevel\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +

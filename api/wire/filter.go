@@ -11,7 +11,7 @@ func Filter(m *reprisev1.InstanceFilter) history.Filter {
 	f := history.Filter{
 		Name: m.GetName(), Version: m.GetVersion(), IDPrefix: history.InstanceID(m.GetIdPrefix()),
 		Tags: m.GetTags(), Parent: history.InstanceID(m.GetParent()), WaitsFor: m.GetWaitsFor(), Failure: m.GetFailure(),
-		Created: period(m.GetCreated()), Changed: period(m.GetChanged()), Completed: period(m.GetCompleted()),
+		Created: period(m.GetCreated()), Changed: period(m.GetChanged()), Completed: period(m.GetCompleted()), TopLevel: m.GetTopLevel(),
 	}
 	for _, s := range m.GetStatus() {
 		f.Status = append(f.Status, history.Status(s))
@@ -23,7 +23,7 @@ func Filter(m *reprisev1.InstanceFilter) history.Filter {
 func FromFilter(f history.Filter) *reprisev1.InstanceFilter {
 	m := &reprisev1.InstanceFilter{
 		Name: f.Name, Version: f.Version, IdPrefix: string(f.IDPrefix), Tags: f.Tags, Parent: string(f.Parent), WaitsFor: f.WaitsFor, Failure: f.Failure,
-		Created: fromPeriod(f.Created), Changed: fromPeriod(f.Changed), Completed: fromPeriod(f.Completed),
+		Created: fromPeriod(f.Created), Changed: fromPeriod(f.Changed), Completed: fromPeriod(f.Completed), TopLevel: f.TopLevel,
 	}
 	for _, s := range f.Status {
 		m.Status = append(m.Status, durabletask.OrchestrationStatus(s))

@@ -21,6 +21,10 @@ const BackupLevel = 2
 // suspended or rewound. An older leader would not keep these rows and fields right.
 const ManagementLevel = 3
 
+// OverviewLevel is the first format level with overviews, and with lists of top-level orchestrations. An
+// older leader would ignore that filter.
+const OverviewLevel = 4
+
 // ScheduleLevel is the first format level with schedules, and with entities that follow the
 // orchestrations that they start. An older node could not read the messages between the two.
 const ScheduleLevel = 4

@@ -45,6 +45,7 @@ type Backend interface {
 	SteerBackend
 	EntityBackend
 	ListBackend
+	OverviewBackend
 	PurgeBackend
 	CompactBackend
 	BackupBackend

@@ -70,6 +70,9 @@ var permissions = map[string]access.Need{
 	reprisev1.ListService_ListInstances_FullMethodName:  reader,
 	reprisev1.ListService_CountInstances_FullMethodName: reader,
 
+	reprisev1.OverviewService_GetOverview_FullMethodName:  reader,
+	reprisev1.OverviewService_GetCodeInUse_FullMethodName: reader,
+
 	reprisev1.ActivityService_CompleteActivity_FullMethodName:  worker,
 	reprisev1.ActivityService_FailActivity_FullMethodName:      worker,
 	reprisev1.ActivityService_HeartbeatActivity_FullMethodName: beats,

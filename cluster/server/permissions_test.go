@@ -72,6 +72,8 @@ const mayCall = `
 /reprise.v1.ListService/CountInstances           read operate administer root node
 /reprise.v1.WhyService/Why                       read operate administer root node
 /reprise.v1.ListService/ListInstances            read operate administer root node
+/reprise.v1.OverviewService/GetCodeInUse         read operate administer root node
+/reprise.v1.OverviewService/GetOverview          read operate administer root node
 /reprise.v1.CompactService/CompactNode           root node
 /reprise.v1.ForkService/ForkInstance             operate administer root node
 /reprise.v1.JobService/CancelJob                 operate administer root node

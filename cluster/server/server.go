@@ -111,6 +111,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterRepriseServiceServer(services, &repriseService{backend: b})
 	reprisev1.RegisterCancelServiceServer(services, &cancelService{backend: b})
 	reprisev1.RegisterListServiceServer(services, &listService{backend: b})
+	reprisev1.RegisterOverviewServiceServer(services, &overviewService{backend: b})
 	reprisev1.RegisterCompactServiceServer(services, &compactService{backend: b})
 	reprisev1.RegisterJobServiceServer(services, &jobService{backend: b})
 	reprisev1.RegisterScheduleServiceServer(services, &scheduleService{backend: b})

@@ -60,6 +60,7 @@ type fake struct {
 	CompactBackend
 	JobBackend
 	ScheduleBackend
+	OverviewBackend
 	WhyBackend
 }
 

@@ -20,6 +20,7 @@ type filterFlags struct {
 	name, version, prefix, parent, waitsFor, failure string
 	tags                                             []string
 	created, changed, completed                      periodFlags
+	topLevel                                         bool
 
 	all *pflag.FlagSet // the flags themselves
 }
@@ -35,6 +36,7 @@ func (f *filterFlags) flags(cmd *cobra.Command) {
 	flags.StringVar(&f.prefix, "id-prefix", "", "only with an ID that begins with this `prefix`")
 	flags.StringArrayVar(&f.tags, "tag", nil, "only with this tag, as `key=value`; may be repeated")
 	flags.StringVar(&f.parent, "parent", "", "only those that the orchestration or entity with this `ID` has started and follows")
+	flags.BoolVar(&f.topLevel, "top-level", false, "only those whose parent is no orchestration")
 	flags.StringVar(&f.waitsFor, "waits-for", "", "only if it waits for this `cause`: event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, child, timer, code, capacity or resume")
 	flags.StringVar(&f.failure, "failure", "", "only failed ones whose failure contains this `text`, in upper or lower case")
 	f.created.flags(flags, "created")
@@ -63,6 +65,7 @@ func (p *periodFlags) flags(to *pflag.FlagSet, what string) {
 func (f *filterFlags) filter(now time.Time) (client.Filter, error) {
 	out := client.Filter{
 		Name: f.name, Version: f.version, IDPrefix: history.InstanceID(f.prefix), Parent: history.InstanceID(f.parent), WaitsFor: f.waitsFor, Failure: f.failure,
+		TopLevel: f.topLevel,
 	}
 	if f.waitsFor != "" {
 		if _, err := history.ParseWait(f.waitsFor); err != nil {
@@ -157,6 +160,9 @@ func filterText(f client.Filter) string {
 		add("tag", key+"="+f.Tags[key])
 	}
 	add("parent", string(f.Parent))
+	if f.TopLevel {
+		flags = append(flags, "--top-level")
+	}
 	add("waits-for", f.WaitsFor)
 	add("failure", f.Failure)
 	period := func(what string, p client.Period) {

@@ -47,6 +47,8 @@ type backend struct {
 	repairBackend
 	hubBackend
 	scheduleBackend
+	server.OverviewBackend // now_test.go uses a real node
+
 	server.WhyBackend // why_test.go uses a real node
 	server.JobBackend // the command starts no job here
 }

@@ -45,6 +45,9 @@ func (m *many) orID(one, filtered cobra.PositionalArgs) cobra.PositionalArgs {
 				if text := f.Value.String(); text == "" || text == "[]" {
 					return fmt.Errorf("--%s is empty; give it a value, or leave it out", f.Name)
 				}
+				if f.Name == "top-level" && !m.topLevel {
+					return errors.New("--top-level=false selects everything; leave it out")
+				}
 			}
 			if filtered(cmd, args) != nil {
 				return fmt.Errorf("want %q, got %q with --%s", cmd.Use, args, filters[0].Name)

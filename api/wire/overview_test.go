@@ -1,0 +1,27 @@
+package wire
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestOverviewRoundTrip(t *testing.T) {
+	o := history.Overview{
+		ByStatus: map[string]int64{"Running": 7}, MoreTroubles: 2, Waits: []history.WaitCount{{WaitsFor: "timer", Count: 3}},
+		Troubles: []history.Trouble{{
+			Kind: "a", Title: "b", Detail: "c", Name: "d", Version: "e", Recorded: "f", Decided: "g", Site: "h", Count: 4, AtLeast: true,
+			Oldest: time.Unix(5, 0).UTC(), Example: "i", Entities: true, Filter: history.Filter{TopLevel: true}, Exact: true,
+		}},
+	}
+	if got := Overview(FromOverview(o)); !reflect.DeepEqual(got, o) {
+		t.Errorf("got %+v, want %+v", got, o)
+	}
+	uses := []history.CodeUse{{Name: "a", Version: "b", Open: 2, Parked: 1, AtLeast: true}}
+	if got := CodeInUse(FromCodeInUse(uses)); !slices.Equal(got, uses) {
+		t.Errorf("got %+v, want %+v", got, uses)
+	}
+}

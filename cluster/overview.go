@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// How many records of an index all partitions read together, and each one at least.
+const (
+	overviewRecords  = 1800
+	codeRecords      = 4800
+	minSampleRecords = 32
+)
+
+// Overview says what needs a person in a task hub. Its cost does not depend on the number of instances.
+// Errors: as for [Node.Instances].
+func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error) {
+	answers, err := sampleAll(ctx, n, findingsReading, hub, overviewRecords)
+	if err != nil {
+		return history.Overview{}, err
+	}
+	sum := partition.NewFindings()
+	for _, found := range answers {
+		sum.Add(found)
+	}
+	o := sum.Overview()
+	err = atOnce(len(o.Troubles), func(i int) error { return n.addHolder(ctx, hub, &o.Troubles[i]) })
+	partition.SortTroubles(o.Troubles)
+	return o, err
+}
+
+// addHolder says who holds the entity for which a group waits. Only the entity's partition knows that.
+func (n *Node) addHolder(ctx context.Context, hub history.TaskHub, t *history.Trouble) error {
+	if t.Kind != history.TroubleLock {
+		return nil
+	}
+	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: hub, ID: history.InstanceID(t.Name)}})
+	switch {
+	case err != nil && !errors.Is(err, leader.ErrNotFound):
+		return fmt.Errorf("read entity %s: %w", t.Name, err)
+	case e.LockedBy != "":
+		t.Detail = fmt.Sprintf("%s is locked by %s.", t.Name, e.LockedBy)
+	default:
+		t.Kind, t.Detail = history.TroubleCapacity, fmt.Sprintf("%s is not locked. It has a backlog of %d.", t.Name, e.Backlog)
+	}
+	return nil
+}
+
+// CodeInUse counts the open orchestrations of a task hub by name and version, and sorts them so. Errors: as
+// for [Node.Instances].
+func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error) {
+	answers, err := sampleAll(ctx, n, codeReading, hub, codeRecords)
+	if err != nil {
+		return nil, err
+	}
+	var parts []history.CodeUse
+	for _, a := range answers {
+		if a.Incomplete { // a name that is missing would look unused
+			return nil, fmt.Errorf("%w to end: it still looks for the orchestrations of the older release; try again in a few minutes", ErrNeedsUpgrade)
+		}
+		parts = append(parts, a.Uses...)
+	}
+	return sumCodeUses(parts, append(n.members.versions(), n.code.Versions()...)), nil
+}
+
+// sumCodeUses adds up the rows of all partitions. An instance that was not read can have any version. So
+// each bound "name@version" of its name gets a row, and none looks unused.
+func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUse) {
+	unread := make(map[string]bool)
+	for _, u := range parts {
+		unread[u.Name] = unread[u.Name] || u.AtLeast
+	}
+	for _, b := range bound {
+		if at := strings.LastIndex(b, "@"); at > 0 && unread[b[:at]] {
+			parts = append(parts, history.CodeUse{Name: b[:at], Version: b[at+1:]})
+		}
+	}
+	compare := func(a, b history.CodeUse) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
+	}
+	slices.SortFunc(parts, compare)
+	for i, u := range parts {
+		if i == 0 || compare(parts[i-1], u) != 0 {
+			sums = append(sums, history.CodeUse{Name: u.Name, Version: u.Version, AtLeast: unread[u.Name]})
+		}
+		sum := &sums[len(sums)-1]
+		sum.Open += u.Open
+		sum.Parked += u.Parked
+	}
+	return sums
+}
+
+// sampleAll asks all partitions at once. They share the number of records.
+func sampleAll[A any](ctx context.Context, n *Node, r reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
+	if err := n.layouts.needsLevel(layout.OverviewLevel, "an overview"); err != nil {
+		return nil, err
+	}
+	parts, err := n.listedPartitions()
+	if err != nil {
+		return nil, err
+	}
+	answers := make([]A, len(parts))
+	return answers, atOnce(len(parts), func(i int) (err error) {
+		req := leader.SampleRequest{Partition: parts[i].ID, Hub: hub, Records: max(records/len(parts), minSampleRecords)}
+		if answers[i], err = readFrom(ctx, n.router, r, req); err != nil {
+			return fmt.Errorf("look at partition %d: %w", req.Partition, err)
+		}
+		return nil
+	})
+}
+
+var (
+	findingsReading = reading[leader.SampleRequest, partition.Findings]{
+		method:    "instance/findings",
+		partition: func(q leader.SampleRequest) uint32 { return q.Partition },
+		call:      (*leader.Leader).Findings,
+	}
+	codeReading = reading[leader.SampleRequest, leader.CodeAnswer]{
+		method:    "instance/code-in-use",
+		partition: func(q leader.SampleRequest) uint32 { return q.Partition },
+		call:      (*leader.Leader).CodeInUse,
+	}
+)

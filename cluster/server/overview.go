@@ -1,0 +1,46 @@
+package server
+
+import (
+	"context"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+)
+
+// OverviewBackend is the part of a [Backend] that looks at a whole task hub.
+type OverviewBackend interface {
+	Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error)
+	CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error)
+}
+
+type overviewService struct {
+	reprisev1.UnimplementedOverviewServiceServer
+	backend OverviewBackend
+}
+
+// GetOverview says what needs a person.
+func (s *overviewService) GetOverview(ctx context.Context, _ *reprisev1.GetOverviewRequest) (*reprisev1.GetOverviewResponse, error) {
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o, err := s.backend.Overview(ctx, hub)
+	if err != nil {
+		return nil, err
+	}
+	return wire.FromOverview(o), nil
+}
+
+// GetCodeInUse counts open orchestrations by name and version.
+func (s *overviewService) GetCodeInUse(ctx context.Context, _ *reprisev1.GetCodeInUseRequest) (*reprisev1.GetCodeInUseResponse, error) {
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	uses, err := s.backend.CodeInUse(ctx, hub)
+	if err != nil {
+		return nil, err
+	}
+	return wire.FromCodeInUse(uses), nil
+}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+func (p *program) codeCommand() *cobra.Command {
+	var t target
+	cmd := &cobra.Command{
+		Use:   "code",
+		Short: "Show which orchestrators and versions are still in use",
+		Long: `Count the orchestrations of the task hub that have not ended, by name and version.
+PARKED counts those of them that wait for code.
+
+If a name has too many instances to read each, its counts begin with "at least". Then
+it may also have versions that are not shown.`,
+		Example: "  reprise code\n  reprise code --task-hub shop",
+		Args:    cobra.NoArgs,
+	}
+	t.flags(cmd)
+	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		uses, err := c.CodeInUse(ctx)
+		if err != nil {
+			return err
+		}
+		if t.output == "json" {
+			return p.printJSON(append([]history.CodeUse{}, uses...)) // not null
+		}
+		return p.printCodeUses(uses)
+	})
+	return cmd
+}
+
+func (p *program) printCodeUses(uses []history.CodeUse) error {
+	if len(uses) == 0 {
+		p.note("the task hub has no open orchestrations")
+		return nil
+	}
+	if slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.AtLeast }) {
+		p.note("not all instances were read, so versions may be missing; before you remove one, run: reprise count --status pending,running,suspended --name NAME --version VERSION")
+	}
+	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tVERSION\tOPEN\tPARKED")
+	for _, u := range uses {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+func (p *program) nowCommand() *cobra.Command {
+	var t target
+	cmd := &cobra.Command{
+		Use:   "now",
+		Short: "Show what needs you, grouped by cause",
+		Long: `Show the instances that need a person, grouped by cause, the worst first.
+
+Give the example of a group to "reprise why", and its filter to "reprise list". The command
+is quick for any number of instances. If it could not check them all, it says so.`,
+		Example: "  reprise now\n  reprise now -o json",
+		Args:    cobra.NoArgs,
+	}
+	t.flags(cmd)
+	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		o, err := c.Overview(ctx)
+		if err != nil {
+			return err
+		}
+		if t.output == "json" {
+			return p.printJSON(overviewJSON(o))
+		}
+		_, err = fmt.Fprint(p.stdout, overviewText(o))
+		return err
+	})
+	return cmd
+}
+
+// overviewJSON has filters as flags, and no nulls.
+func overviewJSON(o history.Overview) any {
+	type trouble struct {
+		history.Trouble
+		Filter string `json:"filter"`
+	}
+	troubles, byStatus := []trouble{}, map[string]int64{}
+	for _, t := range o.Troubles {
+		troubles = append(troubles, trouble{t, filterText(t.Filter)})
+	}
+	maps.Copy(byStatus, o.ByStatus)
+	return map[string]any{"byStatus": byStatus, "troubles": troubles, "moreTroubles": o.MoreTroubles, "waits": append([]history.WaitCount{}, o.Waits...)}
+}
+
+func overviewText(o history.Overview) string {
+	var text strings.Builder
+	if len(o.Troubles) == 0 {
+		text.WriteString("Nothing needs you.\n\n")
+	}
+	for _, t := range o.Troubles {
+		text.WriteString(troubleText(t) + "\n")
+	}
+	if o.MoreTroubles > 0 {
+		fmt.Fprintf(&text, "Groups that are not shown: %d\n", o.MoreTroubles)
+	}
+	var statuses, waits []string
+	for _, status := range slices.Sorted(maps.Keys(o.ByStatus)) {
+		statuses = append(statuses, fmt.Sprintf("%d %s", o.ByStatus[status], strings.ToLower(status)))
+	}
+	fmt.Fprintf(&text, "Orchestrations: %s\n", cmp.Or(strings.Join(statuses, ", "), "none"))
+	for _, w := range o.Waits {
+		waits = append(waits, fmt.Sprintf("%d for %s", w.Count, w.WaitsFor))
+	}
+	if len(waits) > 0 {
+		fmt.Fprintf(&text, "Waiting: %s\n", strings.Join(waits, ", "))
+	}
+	return text.String()
+}
+
+func troubleText(t history.Trouble) string {
+	text := fmt.Sprintf("%s × %s\n", boundedCount(t.Count, t.AtLeast), t.Title)
+	row := func(label, value string) {
+		if value != "" {
+			text += fmt.Sprintf("  %-9s %s\n", label, value)
+		}
+	}
+	if t.Recorded != t.Decided {
+		row("Recorded", cmp.Or(t.Recorded, "nothing"))
+		row("Decided", cmp.Or(t.Decided, "nothing"))
+		row("At", t.Site)
+	} else {
+		row("Detail", strings.Join(strings.Fields(t.Detail), " "))
+	}
+	if !t.Oldest.IsZero() {
+		row("Since", shownTime(t.Oldest))
+	}
+	row("Example", string(t.Example))
+	switch {
+	case t.Exact:
+		row("Filter", filterText(t.Filter))
+	case !t.Entities:
+		row("Among", filterText(t.Filter))
+	}
+	return text
+}
+
+func boundedCount(n int64, atLeast bool) string {
+	if atLeast {
+		return fmt.Sprintf("at least %d", n)
+	}
+	return fmt.Sprint(n)
+}

@@ -1,0 +1,78 @@
+package history
+
+import "time"
+
+// Overview says whether anything in a task hub needs a person.
+type Overview struct {
+	// ByStatus counts the orchestrations. The keys are those of [Status.String].
+	ByStatus map[string]int64
+	// Troubles has at most 50 groups, the worst first. It is only empty if nothing was left unchecked.
+	Troubles []Trouble
+	// MoreTroubles is how many further groups were found.
+	MoreTroubles int
+	// Waits has the 10 largest groups of orchestrations that wait for something ordinary. In a large task
+	// hub, the counts are lower bounds.
+	Waits []WaitCount
+}
+
+// WaitCount says how many orchestrations wait for the same.
+type WaitCount struct {
+	WaitsFor string `json:"waitsFor"` // as in [Filter]
+	Count    int64  `json:"count"`
+}
+
+// The kinds of a [Trouble], the worst first.
+const (
+	TroubleMismatch  = "mismatch"  // the code does not fit the history
+	TroubleUnbound   = "unbound"   // no node binds the code, or its local activity
+	TroubleStuck     = "stuck"     // the code does not return, or its decisions cannot be recorded
+	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity or between partitions
+	TroubleActivity  = "activity"  // an activity keeps failing, or no node runs it
+	TroubleLock      = "lock"      // a long wait for a locked entity
+	TroubleFailed    = "failed"    // orchestrations have failed
+	TroubleSuspended = "suspended" // orchestrations are suspended
+	TroubleUnchecked = "unchecked" // there were too many instances to look at each; they may all be well
+)
+
+// Trouble is a group of instances that need a person for the same reason. An instance can be in several
+// groups.
+type Trouble struct {
+	Kind string `json:"kind"`
+	// Title is a short fragment without the count.
+	Title string `json:"title"`
+	// Detail says more about the example: its last error, or who holds the lock.
+	Detail string `json:"detail,omitempty"`
+	// Name is that of the orchestrator or activity, "@name" for the code of entities, or the ID of the entity
+	// for which the group waits.
+	Name    string `json:"name,omitempty"`
+	Version string `json:"version,omitempty"`
+	// Recorded, Decided and Site describe a mismatch; see [MismatchIn].
+	Recorded string `json:"recorded,omitempty"`
+	Decided  string `json:"decided,omitempty"`
+	Site     string `json:"site,omitempty"`
+
+	Count   int64 `json:"count"`
+	AtLeast bool  `json:"atLeast"` // there may be more
+	// Oldest is a time since when the trouble has lasted. It may have begun earlier. Zero: it is not known.
+	Oldest time.Time `json:"oldest,omitzero"`
+	// Example is one of the instances. Empty: none was read.
+	Example InstanceID `json:"example,omitempty"`
+	// Entities is set if the instances are entities. No filter lists these.
+	Entities bool `json:"entities,omitempty"`
+	// Filter lists the group. Exact is set if it selects nothing else at this moment.
+	Filter Filter `json:"filter"`
+	Exact  bool   `json:"exact"`
+}
+
+// CodeUse says how many orchestrations still need a version of an orchestrator.
+type CodeUse struct {
+	Name string `json:"name"`
+	// Version is that of the instances. A function with another version, or with none, may run them.
+	Version string `json:"version"`
+	// Open counts those that have not ended, Parked those of them that wait for code.
+	Open   int64 `json:"open"`
+	Parked int64 `json:"parked"`
+	// AtLeast is set in all rows of a name if not all its instances were read. Then there may be more of
+	// any version, even of one without a row.
+	AtLeast bool `json:"atLeast"`
+}

@@ -1,0 +1,61 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// SampleRequest asks for a bounded look at a task hub in one partition.
+type SampleRequest struct {
+	Partition uint32
+	Hub       history.TaskHub
+	Records   int // as in [partition.Sample]
+}
+
+// CodeAnswer says which code the open orchestrations of a partition need.
+type CodeAnswer struct {
+	Uses       []history.CodeUse
+	Incomplete bool // as in [InstancesPage]
+}
+
+// Findings looks for instances that need a person. It sees everything that was committed before the call.
+func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partition.Findings, err error) {
+	rd := &l.loop.readers
+	obstacles := make(map[queueKey]error) // the dispatcher has a lock that running work needs
+	noNode := func(a *partition.Activity) error {
+		key := queueKeyOf(req.Hub, a)
+		if _, known := obstacles[key]; !known {
+			obstacles[key] = rd.cfg.Dispatcher.Obstacle(req.Hub, a.Name, a.Options)
+		}
+		if err := obstacles[key]; errors.Is(err, ErrNoNode) {
+			return err
+		}
+		return nil
+	}
+	incomplete, err := l.search(ctx, req.Hub, history.Filter{}, func(s partition.Reader) (err error) {
+		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), NoNode: noNode})
+		return err
+	})
+	found.Partial = found.Partial || incomplete
+	return found, err
+}
+
+// CodeInUse counts open orchestrations by name and version, as [partition.Sample.CodeInUse] does.
+func (l *Leader) CodeInUse(ctx context.Context, req SampleRequest) (a CodeAnswer, err error) {
+	a.Incomplete, err = l.search(ctx, req.Hub, history.Filter{}, func(s partition.Reader) (err error) {
+		a.Uses, err = l.sample(req).CodeInUse(s)
+		return err
+	})
+	if errors.Is(err, partition.ErrTooManyNames) {
+		err = fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return a, err
+}
+
+func (l *Leader) sample(req SampleRequest) partition.Sample {
+	return partition.Sample{Partition: l.loop.cfg.Partition, Hub: req.Hub, Records: min(req.Records, maxPageReads)}
+}

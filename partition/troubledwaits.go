@@ -1,0 +1,144 @@
+package partition
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// longWait is how long an orchestration may wait for an entity, or for the second attempt of an activity,
+// before that counts as trouble.
+const longWait = time.Minute
+
+// countedWait says how many orchestrations stand still and wait for the same.
+type countedWait struct {
+	history.Wait
+	rows int64
+}
+
+func (w countedWait) size() int64 { return w.rows }
+
+// findStanding counts what orchestrations wait for that stand still. It reads only those that wait for an
+// activity or an entity: events, timers and children are no trouble, however many wait for them.
+func (f *finder) findStanding() error {
+	var suspects []countedWait
+	for kind := history.WaitsForEvent; kind <= history.WaitsForTimer; kind++ {
+		waits, all, err := f.waits(kind)
+		if err != nil {
+			return err
+		}
+		for _, w := range waits {
+			f.found.Waits[w.String()] += w.rows
+		}
+		if kind == history.WaitsForActivity || kind == history.WaitsForEntity || kind == history.WaitsForLock {
+			suspects = append(suspects, waits...)
+			if !all {
+				f.leaveOut(1)
+			}
+		}
+	}
+	return share(f.Records, suspects, countedWait.size, func(w countedWait, most int) error {
+		f.leaveOut(w.rows - int64(most))
+		return f.readPicked(f.state, waitPrefix(f.Partition, f.Hub, w.Wait, 0), w.rows, most, func(a Address, rec *Record) error {
+			return f.checkWait(a, rec, w.Wait)
+		})
+	})
+}
+
+// leaveOut notes that n orchestrations are not checked. It does not add them up, because the same ones
+// can be left out of several groups.
+func (f *finder) leaveOut(n int64) { f.found.Unchecked = max(f.found.Unchecked, n) }
+
+// waits returns the counts of a kind of wait, and whether these are all.
+func (f *finder) waits(kind history.WaitKind) (waits []countedWait, all bool, err error) {
+	from := append(tallyPrefix(f.Partition, TableWaits, f.Hub), byte(kind))
+	all = true
+	err = Scan(f.state, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+		if all = len(waits) < maxSampledTargets; !all {
+			return false, nil
+		}
+		target, _, err := cutText(key[len(from):])
+		if err != nil {
+			return false, err
+		}
+		t, err := DecodeTally(value)
+		waits = append(waits, countedWait{history.Wait{Kind: kind, Target: target}, t.Rows})
+		return true, err
+	})
+	return waits, all, err
+}
+
+// findMoving counts and checks the waits of orchestrations that have no rows for them yet; see [Settle].
+func (f *finder) findMoving(lists []countedList) error {
+	return share(f.Records, lists, countedList.size, func(l countedList, most int) error {
+		f.leaveOut(l.rows - int64(most))
+		return f.readPicked(f.state, l.prefix(f.Partition, 0), l.rows, most, func(a Address, rec *Record) error {
+			rows := int(min(rec.Activities, maxWaitRows) + min(rec.Calls, maxWaitRows))
+			if rows > 0 && f.rows <= 0 {
+				f.leaveOut(1)
+				return nil
+			}
+			waits, err := ReadWaits(f.state, a, rec)
+			for _, w := range waits {
+				if err == nil && w.Kind <= history.WaitsForTimer {
+					f.found.Waits[w.String()]++
+					err = f.checkWait(a, rec, w)
+				}
+			}
+			f.rows -= rows
+			return err
+		})
+	})
+}
+
+// checkWait notes an orchestration if it has trouble with something that it waits for.
+func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
+	if rec.IsSuspended() {
+		return nil // it would not go on anyway
+	}
+	if rec.Calls > maxWaitRows {
+		f.leaveOut(1)
+	}
+	t := history.Trouble{Name: w.Target, Count: 1, Example: a.ID, Filter: history.Filter{WaitsFor: w.String()}}
+	switch w.Kind {
+	case history.WaitsForActivity:
+		return f.checkActivities(a, rec, t)
+	case history.WaitsForLock:
+		t.Title = "long wait for the lock of " + w.Target
+	case history.WaitsForEntity:
+		t.Title = "long wait for an answer of " + w.Target
+	default:
+		return nil
+	}
+	if f.Now.Sub(rec.Updated) >= longWait {
+		t.Kind, t.Oldest = history.TroubleLock, rec.Updated
+		f.found.note(t)
+	}
+	return nil
+}
+
+// checkActivities completes and notes t if an activity with its name does not get on.
+func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) error {
+	left := min(rec.Activities, maxWaitRows, int64(max(f.rows, 1)))
+	if left < rec.Activities {
+		f.leaveOut(1)
+	}
+	return ReadActivities(f.state, a, func(_ int32, x *Activity) bool {
+		left, f.rows = left-1, f.rows-1
+		if x.Name != t.Name || !x.Outside.IsZero() {
+			return left > 0
+		}
+		switch err := f.NoNode(x); {
+		case err != nil:
+			t.Title, t.Detail = fmt.Sprintf("no node runs activity %q", x.Name), detail(err.Error())
+		case x.Attempt > 2 || x.Attempt == 2 && x.NextAttempt.After(f.Now) && x.NextAttempt.Sub(x.First) >= longWait:
+			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(x.LastFailure)
+		default:
+			return left > 0
+		}
+		t.Kind, t.Oldest = history.TroubleActivity, x.First
+		f.found.note(t)
+		return false
+	})
+}

@@ -1,0 +1,180 @@
+package partition
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+const (
+	// maxDetailBytes bounds the detail of a trouble.
+	maxDetailBytes = 1000
+	// maxFailureBytes bounds what is read to find the failures of examples, apart from the last one.
+	maxFailureBytes = 1 << 20
+)
+
+// Surroundings tell a [Sample] what the state does not.
+type Surroundings struct {
+	Now       time.Time
+	DisksFull bool
+	// NoNode returns why no node can run an activity; nil if one can.
+	NoNode func(*Activity) error
+}
+
+// finder collects the findings of a partition.
+type finder struct {
+	Sample
+	Surroundings
+	state Reader
+	found *Findings
+	rows  int // how many more pending activities and calls it may read
+}
+
+// Findings looks for instances that need a person. r must be a snapshot.
+func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
+	f := finder{Sample: s, Surroundings: around, state: r, found: NewFindings(), rows: s.Records * keysPerRecord}
+	lists, all, err := s.lists(r)
+	if err != nil {
+		return Findings{}, err
+	}
+	f.found.Partial = !all
+	var stopped, moving []countedList
+	for _, l := range lists {
+		status := l.Listing.Status()
+		f.found.ByStatus[status.String()] += l.rows
+		if status == history.Failed || status == history.Suspended {
+			stopped = append(stopped, l)
+		}
+		if l.Listing.Moves() {
+			moving = append(moving, l)
+		}
+		if f.DisksFull && !status.Ended() {
+			f.found.note(history.Trouble{
+				Kind: history.TroubleCapacity, Title: "the disks are full", Detail: "Make space on the disks of the nodes.", Count: l.rows, Filter: openFilter(),
+			})
+		}
+	}
+	if err := f.findParked(); err != nil {
+		return Findings{}, err
+	}
+	if err := f.findStopped(stopped); err != nil {
+		return Findings{}, err
+	}
+	if err := f.findStanding(); err != nil {
+		return Findings{}, err
+	}
+	err = f.findMoving(moving)
+	return *f.found, err
+}
+
+// findParked notes the parked instances. Their keys say to which group they belong, except for mismatches.
+func (f *finder) findParked() error {
+	groups, all, err := f.parked(f.state)
+	if err != nil {
+		return err
+	}
+	f.found.Partial = f.found.Partial || !all
+	return share(f.Records, groups, parkedGroup.size, func(g parkedGroup, most int) error {
+		t := parkedTrouble(g.Parked, g.ids[0].IsEntity())
+		t.Count, t.AtLeast = g.size()-int64(most), g.more
+		if g.Cause == Nondeterministic {
+			t.AtLeast = t.AtLeast || t.Count > 0
+		} else {
+			f.found.note(t) // those that are not read
+		}
+		return f.read(f.state, g.ids[:most], func(a Address, rec *Record) error {
+			t.Count, t.Example, t.Oldest, t.Detail = 1, a.ID, rec.Updated, detail(rec.Parked.Reason)
+			if g.Cause == Nondeterministic {
+				t.Recorded, t.Decided, t.Site = history.MismatchIn(rec.Parked.Reason)
+			}
+			f.found.note(t)
+			return nil
+		})
+	})
+}
+
+// parkedTrouble returns an empty group of parked instances.
+func parkedTrouble(p Parked, entities bool) history.Trouble {
+	t := history.Trouble{
+		Name: p.Name, Version: p.Version, Entities: entities,
+		Filter: history.Filter{Name: p.Name, Version: p.Version, WaitsFor: history.WaitsForCode.String()},
+	}
+	code := fmt.Sprintf("orchestrator %q", p.Name)
+	if entities {
+		code = fmt.Sprintf("entity %q", strings.TrimPrefix(p.Name, "@"))
+	}
+	if p.Version != "" {
+		code += fmt.Sprintf(" in version %q", p.Version)
+	}
+	switch p.Cause {
+	case Unbound:
+		t.Kind, t.Title = history.TroubleUnbound, "no node binds "+code
+	case LocalActivityUnbound:
+		t.Kind, t.Title = history.TroubleUnbound, code+" lacks a local activity"
+	case Nondeterministic:
+		t.Kind, t.Title = history.TroubleMismatch, code+" does not fit the history"
+	case Stuck:
+		t.Kind, t.Title = history.TroubleStuck, code+" is stuck"
+	case Unrecordable:
+		t.Kind, t.Title = history.TroubleStuck, code+" decides something that cannot be recorded"
+	case NoRoom:
+		t.Kind, t.Title, t.Name = history.TroubleCapacity, "no room for the messages of orchestrations", ""
+		t.Filter, t.Exact = history.Filter{WaitsFor: history.WaitsForCapacity.String()}, !entities
+		if entities {
+			t.Title, t.Filter.IDPrefix = "no room for the messages of entities", "@"
+		}
+	}
+	return t
+}
+
+// findStopped notes the lists of failed and of suspended orchestrations, each with its newest as the example.
+func (f *finder) findStopped(lists []countedList) error {
+	failures := &meter{Reader: f.state}
+	return share(f.Records, lists, countedList.size, func(l countedList, most int) error {
+		ids, err := pick(f.state, l.prefix(f.Partition, 0), l.rows, most)
+		if err != nil {
+			return err
+		}
+		if len(ids) > 2 {
+			ids = append(ids[:1], ids[len(ids)-1])
+		}
+		status := l.Listing.Status()
+		t := history.Trouble{
+			Kind: history.TroubleFailed, Title: fmt.Sprintf("orchestrator %q has failed", l.Name), Name: l.Name,
+			Count: l.rows, Filter: history.Filter{Name: l.Name, Status: []history.Status{status}}, Exact: true,
+		}
+		if status == history.Suspended {
+			t.Kind, t.Title = history.TroubleSuspended, fmt.Sprintf("orchestrator %q is suspended", l.Name)
+		}
+		err = f.read(f.state, ids, func(a Address, rec *Record) error {
+			since, reason := rec.Completed, ""
+			if status == history.Suspended {
+				since, reason = rec.Suspended, rec.SuspendReason
+			}
+			if t.Example != "" {
+				if since.Before(t.Oldest) {
+					t.Oldest = since
+				}
+				return nil
+			}
+			t.Example, t.Oldest, t.Detail = a.ID, since, detail(reason)
+			if failures.bytes >= maxFailureBytes {
+				return nil
+			}
+			failure, err := ReadFailure(failures, a, rec)
+			if failure != nil {
+				t.Detail = detail(failure.Text())
+			}
+			return err
+		})
+		f.found.note(t)
+		return err
+	})
+}
+
+// detail makes a text from user code fit for an answer.
+func detail(text string) string {
+	return strings.ToValidUTF8(history.Shorten(text, maxDetailBytes), "\uFFFD")
+}
