@@ -60,7 +60,6 @@ type fake struct {
 	CompactBackend
 	JobBackend
 	ScheduleBackend
-	OverviewBackend
 	WhyBackend
 }
 

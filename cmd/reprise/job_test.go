@@ -50,7 +50,7 @@ func TestFilterText(t *testing.T) {
 	period := client.Period{From: time.Unix(1, 5).UTC(), To: time.Unix(2, 0).UTC()}
 	want := client.Filter{
 		Status: []history.Status{history.Failed, history.Canceled}, Name: "o", Version: "v", IDPrefix: "p-", Tags: map[string]string{"a": "b", "c": "d"},
-		Parent: "x", WaitsFor: "event:go", Failure: "stock", Created: period, Changed: period, Completed: period,
+		Parent: "x", TopLevel: true, WaitsFor: "event:go", Failure: "stock", Created: period, Changed: period, Completed: period,
 	}
 	all := reflect.ValueOf(want)
 	for i := range all.NumField() {
