@@ -100,6 +100,9 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w", what.what, err)
 	}
+	if c.badHub != nil {
+		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, c.badHub)
+	}
 	r := &repetition{Client: c, call: what, since: c.config.now()}
 	if what.identity {
 		r.id = newID()
@@ -201,6 +204,9 @@ func (r *repetition) rest(ctx context.Context, pause time.Duration, address stri
 func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Time) context.Context {
 	search := max(min(leaderTimeout, c.config.patience), time.Millisecond)
 	md := metadata.Pairs("taskhub", string(c.config.hub), "reprise-leader-timeout", search.String())
+	if isDispensable(ctx) {
+		md.Set("reprise-dispensable", "true")
+	}
 	if c.run != "" {
 		md.Set("reprise-execution", string(c.run))
 	}

@@ -26,6 +26,8 @@ type Client struct {
 	// run is the execution with which an instance was started, if all calls are for that run
 	// only; see [Handle.Client].
 	run history.ExecutionID
+	// badHub says why the name that [Client.InTaskHub] got is not valid.
+	badHub error
 }
 
 // only returns a client whose calls fail with [ErrReplaced] if the instance was not started as
@@ -50,7 +52,12 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 	if err := history.ValidateTaskHub(c.hub); err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	if c.token != nil {
+	switch {
+	case c.tokenFrom != nil && c.token != nil:
+		return nil, fmt.Errorf("dial: there is both a token and a function that returns tokens")
+	case c.tokenFrom != nil:
+		c.dial = append(c.dial, grpc.WithPerRPCCredentials(c.tokenFrom))
+	case c.token != nil:
 		if _, err := c.token.get(); err != nil {
 			return nil, fmt.Errorf("dial: %w", err)
 		}
@@ -85,6 +92,14 @@ const maxMessageBytes = 64 << 20
 
 // TaskHubName returns the task hub in which the client works.
 func (c *Client) TaskHubName() history.TaskHub { return c.config.hub }
+
+// InTaskHub returns a client that works in another task hub. Both share their connections, so closing one
+// closes the other. If the name is not valid, all calls fail with [ErrInvalid].
+func (c *Client) InTaskHub(hub history.TaskHub) *Client {
+	other := c.only("")
+	other.config.hub, other.badHub = hub, history.ValidateTaskHub(hub)
+	return other
+}
 
 // Close closes the connections. Calls under way fail.
 func (c *Client) Close() error { return c.nodes.close() }

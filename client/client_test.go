@@ -43,6 +43,7 @@ type fakeNode struct {
 	stream func(grpc.ServerStreamingServer[durabletask.HistoryChunk]) error
 	routes *reprisev1.GetRoutesResponse
 	entityNode
+	newsNode
 	listNode
 	scheduleNode
 
@@ -130,6 +131,7 @@ func connect(t *testing.T, nodes []*fakeNode, opts ...Option) *Client {
 		s := grpc.NewServer()
 		durabletask.RegisterTaskHubSidecarServiceServer(s, n)
 		reprisev1.RegisterRepriseServiceServer(s, n)
+		reprisev1.RegisterNewsServiceServer(s, n)
 		reprisev1.RegisterCancelServiceServer(s, n)
 		reprisev1.RegisterListServiceServer(s, n)
 		reprisev1.RegisterScheduleServiceServer(s, n)

@@ -38,6 +38,8 @@ var (
 	// ErrLimited: a limit of the task hub refused the start. Nothing was done. The error is a
 	// *[LimitedError], which says when to try again. The client does not try again by itself.
 	ErrLimited = fmt.Errorf("%w: limit of the task hub", ErrRefused)
+	// ErrShed: the cluster is close to overload, and the read was [Dispensable]. Try again later.
+	ErrShed = fmt.Errorf("%w: the cluster is busy", ErrRefused)
 	// ErrNoHandler: the orchestration has no handler for the query or the update. The text
 	// lists those that it has.
 	ErrNoHandler = fmt.Errorf("%w: nothing handles it", ErrRefused)
@@ -93,6 +95,7 @@ var reasons = map[string]answer{
 	"not-leading":     {err: ErrUnavailable, again: true},
 	"no-leader":       {err: ErrUnavailable, again: true, leaderless: true},
 	"overloaded":      {err: ErrUnavailable, again: true, undone: true},
+	"shed":            {err: ErrShed, undone: true},
 	"unauthenticated": {err: ErrUnauthenticated, undone: true},
 	"denied":          {err: ErrDenied, undone: true},
 	"revoked":         {err: ErrDenied},

@@ -17,15 +17,16 @@ import (
 type Option func(*config)
 
 type config struct {
-	hub      history.TaskHub
-	tls      *tls.Config   // nil: none, or files
-	tlsFiles *certs.Config // nil: none
-	token    *token        // nil: none
-	codec    reprise.Codec
-	patience time.Duration
-	now      func() time.Time
-	dial     []grpc.DialOption
-	around   []Interceptor // outermost first
+	hub       history.TaskHub
+	tls       *tls.Config   // nil: none, or files
+	tlsFiles  *certs.Config // nil: none
+	token     *token        // nil: none
+	tokenFrom tokenFunc     // nil: none
+	codec     reprise.Codec
+	patience  time.Duration
+	now       func() time.Time
+	dial      []grpc.DialOption
+	around    []Interceptor // outermost first
 }
 
 // WithTaskHub sets the task hub, the namespace of instance IDs. The default is

@@ -24,6 +24,12 @@ func WithToken(text string) Option { return func(c *config) { c.token = &token{t
 // so that a token can be replaced while the program runs.
 func WithTokenFile(path string) Option { return func(c *config) { c.token = &token{path: path} } }
 
+// WithTokenFrom is for a program that calls in the name of others. The function returns the token for a
+// call, from its context. If it fails, the call is not sent, and fails with [ErrUnauthenticated].
+func WithTokenFrom(get func(context.Context) (string, error)) Option {
+	return func(c *config) { c.tokenFrom = get }
+}
+
 // token says who the client is. It is safe for concurrent use, and implements
 // credentials.PerRPCCredentials.
 type token struct {
@@ -83,7 +89,11 @@ func readToken(path string) (string, error) {
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
 func (t *token) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	text, err := t.get()
+	return bearer(t.get())
+}
+
+// bearer returns the metadata that shows a token.
+func bearer(text string, err error) (map[string]string, error) {
 	if err != nil {
 		return nil, status.Error(codes.Unauthenticated, err.Error())
 	}
@@ -93,3 +103,14 @@ func (t *token) GetRequestMetadata(context.Context, ...string) (map[string]strin
 // RequireTransportSecurity implements credentials.PerRPCCredentials. A service mesh encrypts outside
 // of the program, so the client cannot know.
 func (*token) RequireTransportSecurity() bool { return false }
+
+// tokenFunc returns the token for a call.
+type tokenFunc func(context.Context) (string, error)
+
+// GetRequestMetadata implements credentials.PerRPCCredentials.
+func (f tokenFunc) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	return bearer(f(ctx))
+}
+
+// RequireTransportSecurity implements credentials.PerRPCCredentials, as [token] does.
+func (tokenFunc) RequireTransportSecurity() bool { return false }

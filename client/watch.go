@@ -68,23 +68,23 @@ func (c *Client) Watch(ctx context.Context, id history.InstanceID) iter.Seq2[Ins
 }
 
 // newest holds the newest message of a stream, until a reader takes it.
-type newest struct {
-	came  chan *reprisev1.WatchInstanceResponse // capacity 1; closed at the end of the stream
-	err   error                                 // why the stream ended; set before came is closed
+type newest[M any] struct {
+	came  chan *M // capacity 1; closed at the end of the stream
+	err   error   // why the stream ended; set before came is closed
 	ended chan struct{}
 }
 
 // newestOf reads a stream to its end. A slow reader does not delay it, and so gets no old
 // messages.
-func newestOf(stream grpc.ServerStreamingClient[reprisev1.WatchInstanceResponse]) *newest {
-	n := &newest{came: make(chan *reprisev1.WatchInstanceResponse, 1), ended: make(chan struct{})}
+func newestOf[M any](stream grpc.ServerStreamingClient[M]) *newest[M] {
+	n := &newest[M]{came: make(chan *M, 1), ended: make(chan struct{})}
 	go func() {
 		defer close(n.ended)
 		defer close(n.came)
 		for {
 			m, err := stream.Recv()
 			if errors.Is(err, io.EOF) {
-				// The reader stops at the end of the instance. If the stream ends earlier,
+				// The reader stops when it has all it wants. If the stream ends earlier,
 				// another node must continue.
 				n.err = status.Error(codes.Unavailable, "the node ended the stream")
 				return
@@ -104,4 +104,4 @@ func newestOf(stream grpc.ServerStreamingClient[reprisev1.WatchInstanceResponse]
 }
 
 // wait returns when the stream is no longer read.
-func (n *newest) wait() { <-n.ended }
+func (n *newest[M]) wait() { <-n.ended }

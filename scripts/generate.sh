@@ -17,6 +17,7 @@ protoc -I api/proto \
   reprise/durabletask/v1/history.proto \
   reprise/durabletask/v1/management.proto \
   reprise/v1/cluster.proto \
+  reprise/v1/news.proto \
   reprise/v1/backup.proto \
   reprise/v1/cancel.proto \
   reprise/v1/repair.proto \
