@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"runtime"
 	"strings"
@@ -48,6 +49,9 @@ type Config struct {
 	HTTPAddr string
 	// Pprof also serves Go's profiles there, under /debug/pprof.
 	Pprof bool
+	// Console returns the pages that the node serves there under /console/. Package embedded sets it. It is
+	// called during the start, and may only use the node's methods Access and ClientTLS. Nil: no console.
+	Console func(*Node) (http.Handler, error)
 	// Join holds the gossip addresses of some other nodes. It is needed only for the first
 	// start, because the node remembers the addresses of all others.
 	Join []string

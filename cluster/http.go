@@ -86,7 +86,7 @@ func health(ask func(context.Context) error) http.HandlerFunc {
 	}
 }
 
-// serveHTTP serves HTTPHandler at the configured address, if there is one, until shutdown
+// serveHTTP serves HTTPHandler and the console at the configured address, if there is one, until shutdown
 // closes it.
 func (n *Node) serveHTTP() error {
 	if n.cfg.HTTPAddr == "" {
@@ -97,18 +97,20 @@ func (n *Node) serveHTTP() error {
 		return listenError("HTTP address", n.cfg.HTTPAddr, err)
 	}
 	n.http = &http.Server{
-		Handler: n.HTTPHandler(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: n.withConsole(n.HTTPHandler()), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug), // of connections: anyone can cause these errors
 	}
 	n.addrs.http = l.Addr().String()
 	serve := n.http.Serve
-	if host, _, _ := net.SplitHostPort(n.cfg.HTTPAddr); n.secrets.tls != nil && !isLoopback(host) {
+	if n.servesHTTPS() {
 		n.http.TLSConfig = n.secrets.tls.Server(tls.VerifyClientCertIfGiven, "h2", "http/1.1")
 		serve = func(l net.Listener) error { return n.http.ServeTLS(l, "", "") }
 	}
 	n.tasks.Go(func() { _ = serve(n.access.Limit(l)) }) // ends with Close
 	return nil
 }
+
+func (n *Node) servesHTTPS() bool { return n.secrets.tls != nil && !local(n.cfg.HTTPAddr) }
 
 // HTTPAddr returns where the node serves HTTP; empty: nowhere.
 func (n *Node) HTTPAddr() string { return n.addrs.http }

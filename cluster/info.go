@@ -28,6 +28,8 @@ type nodeInfo struct {
 	Withheld []string `json:",omitempty"`
 	// Release is the release of the program; empty: 0.0, which does not say it.
 	Release string `json:",omitempty"`
+	// Console is [Node.ConsoleURL].
+	Console string `json:",omitempty"`
 	// Capacity is how many activities the node runs at a time.
 	Capacity int
 	Running  int
@@ -52,7 +54,7 @@ type replicaInfo struct {
 // info returns what this node says of itself when it is asked.
 func (n *Node) info() nodeInfo {
 	i := nodeInfo{
-		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(),
+		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(), Console: n.ConsoleURL(),
 		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: programOf(n.cfg),
 		Capacity: n.cfg.Activities, Running: n.worker.Load(), Clock: n.clocks.state(), Problems: n.fitness.problems(), Disk: n.space.get(),
 	}

@@ -68,9 +68,11 @@ type Node struct {
 	messages   *messageTransport
 	held       *heldStates
 	diagnosis  *diagnosis
+	feed       *newsFeed
 	spans      *spans // nil: not wanted
 	metrics    *metrics
 	http       *http.Server // nil: none
+	console    http.Handler // nil: none
 
 	ctx     context.Context // ends when the node stops
 	cancel  context.CancelFunc
@@ -157,6 +159,9 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 		n.expect(record.Bootstrap.Layout)
 	}
 	n.handle()
+	if err := n.openConsole(); err != nil {
+		return err
+	}
 	if err := n.serveHTTP(); err != nil {
 		return err
 	}
@@ -194,6 +199,7 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	n.tasks.Go(func() { n.upgrades.run(n.ctx) })
 	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })
 	n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
+	n.tasks.Go(func() { n.feed.run(n.ctx) })
 	n.tasks.Go(func() { n.declareSchedules(n.ctx, n.code.registry.Schedules()) })
 	n.worker.Start()
 	return nil
@@ -293,6 +299,10 @@ func (n *Node) connect() {
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
 		bootstrap: n.bootstrap, askAll: n.askAll, describe: n.Describe,
 	}
+	n.feed = &newsFeed{
+		log: n.log, members: n.members, layouts: n.layouts, wanted: make(chan struct{}, 1),
+		pulses: &pulses{self: n.self, rpc: n.rpc, members: n.members, replicas: n.replicas, askInfo: n.askInfo, changed: &n.changed},
+	}
 	n.replicas.leading = leading{
 		await:     n.fitness.await,
 		reconcile: n.reconcile,
@@ -319,7 +329,8 @@ func (n *Node) reconcile(ctx context.Context, g uint32, group *raftlog.Group) {
 func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
 	cfg := leader.Config{
 		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
-		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(), Meter: n.metrics.meter(partition),
+		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(),
+		Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.of(log.Group()) },
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
@@ -338,6 +349,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 func (n *Node) handle() {
 	r := n.rpc
 	r.Handle(methodInfo, n.handleInfo)
+	r.Handle(methodPulse, n.feed.pulses.handle)
 	r.Handle(methodClock, n.clocks.handle)
 	r.Handle(methodFitness, n.fitness.handle)
 	r.Handle(methodLayout, n.joiner.handleLayout)

@@ -61,6 +61,7 @@ func TestWireNames(t *testing.T) {
 	}, map[string]any{
 		"node":            nodeInfo{},
 		"node record":     nodeRecord{},
+		"pulse":           pulse{},
 		"replica request": replicaRequest{},
 		"fitnessAnswer":   fitnessAnswer{},
 		"join request":    joinRequest{},

@@ -48,6 +48,7 @@ type Control struct {
 
 	own       string // a token that only this process knows
 	ownDigest digest
+	visits    sync.Map // digest of a token → Credentials, for each request in [Web.Visit]
 
 	wrong     atomic.Uint64 // wrong tokens
 	delayed   chan struct{} // has an item for each wrong token whose refusal is held back
@@ -179,6 +180,10 @@ type Admission struct {
 func (c *Control) Admit(ctx context.Context, call Call) (context.Context, *Admission, error) {
 	if c == nil || call.Needs.Where == Public {
 		return ctx, nil, nil
+	}
+	var err error
+	if call.Credentials, err = c.visitorFor(call.Credentials); err != nil {
+		return ctx, nil, err // no record: it happens whenever a visitor leaves a page that still loads
 	}
 	a := &Admission{control: c, call: call, began: time.Now()}
 	if call.Long {

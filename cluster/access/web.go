@@ -85,7 +85,11 @@ func refuse(out http.ResponseWriter, r *http.Request, err error) string {
 		return "denied"
 	}
 	if r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") {
-		http.Redirect(out, r, "/sign-in?"+url.Values{"to": {r.URL.RequestURI()}}.Encode(), http.StatusSeeOther)
+		to := r.RequestURI // it still has the path under which the handler is mounted
+		if !strings.HasPrefix(to, "/") {
+			to = r.URL.RequestURI()
+		}
+		http.Redirect(out, r, "/sign-in?"+url.Values{"to": {to}}.Encode(), http.StatusSeeOther)
 	} else {
 		out.Header().Set("WWW-Authenticate", "Bearer")
 		http.Error(out, err.Error(), http.StatusUnauthorized)

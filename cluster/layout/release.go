@@ -25,6 +25,9 @@ const ManagementLevel = 3
 // older leader would ignore that filter.
 const OverviewLevel = 4
 
+// PulseLevel is the first format level whose programs tell other nodes when they have committed something.
+const PulseLevel = 4
+
 // ScheduleLevel is the first format level with schedules, and with entities that follow the
 // orchestrations that they start. An older node could not read the messages between the two.
 const ScheduleLevel = 4

@@ -48,6 +48,7 @@ type Backend interface {
 	OverviewBackend
 	PurgeBackend
 	CompactBackend
+	NewsBackend
 	BackupBackend
 	RepairBackend
 	ForkBackend

@@ -85,6 +85,7 @@ var permissions = map[string]access.Need{
 	reprisev1.RepriseService_GetInstanceDetail_FullMethodName: reader,
 	reprisev1.RepriseService_StreamHistory_FullMethodName:     reader,
 	reprisev1.RepriseService_DescribeCluster_FullMethodName:   readsNodes,
+	reprisev1.NewsService_WatchChanges_FullMethodName:         readsNodes,
 	reprisev1.RepriseService_SafeToStop_FullMethodName:        readsNodes,
 	reprisev1.RepriseService_RemoveNode_FullMethodName:        adminOfAll,
 	reprisev1.RepriseService_UpgradeCluster_FullMethodName:    adminOfAll,

@@ -60,6 +60,7 @@ type Server struct {
 	grpc    *grpc.Server
 	metrics *metrics
 	access  *access.Control
+	shedder shedder
 	beyond  atomic.Bool   // programs on other machines can reach the port
 	public  chan struct{} // has an item while a request is read that needs no identity
 	// stopping is canceled when the server stops. Then long waits end, and their clients
@@ -76,7 +77,7 @@ func New(b Backend, c Config) *Server {
 	if node, ok := b.(*cluster.Node); ok && c.Access == nil {
 		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
-	s := &Server{metrics: newMetrics(), access: c.Access, public: make(chan struct{}, 1)}
+	s := &Server{metrics: newMetrics(), access: c.Access, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
 	if c.Metrics != nil {
 		c.Metrics.MustRegister(s.metrics.all()...)
 	}
@@ -109,6 +110,7 @@ func New(b Backend, c Config) *Server {
 	services := doorman{s, c.Logger}
 	durabletask.RegisterTaskHubSidecarServiceServer(services, &taskHubService{backend: b})
 	reprisev1.RegisterRepriseServiceServer(services, &repriseService{backend: b})
+	reprisev1.RegisterNewsServiceServer(services, &newsService{backend: b})
 	reprisev1.RegisterCancelServiceServer(services, &cancelService{backend: b})
 	reprisev1.RegisterListServiceServer(services, &listService{backend: b})
 	reprisev1.RegisterOverviewServiceServer(services, &overviewService{backend: b})
@@ -161,6 +163,7 @@ func (s *Server) untilStop(ctx context.Context) (context.Context, func()) {
 
 // waits are the methods that can take long. They end when the server stops.
 var waits = map[string]bool{
+	reprisev1.NewsService_WatchChanges_FullMethodName:                          true,
 	durabletask.TaskHubSidecarService_WaitForInstanceStart_FullMethodName:      true,
 	durabletask.TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName: true,
 	reprisev1.OrchestrationService_ExecuteInstance_FullMethodName:              true,
@@ -172,7 +175,9 @@ var waits = map[string]bool{
 func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		call := s.callOf(ctx, info.FullMethod, req)
-		answer, trailer, err := s.do(ctx, log, call, req, func(ctx context.Context) (any, error) { return handler(ctx, req) })
+		answer, trailer, err := s.do(ctx, log, call, req, func(ctx context.Context) (any, error) {
+			return s.shedder.do(ctx, info.FullMethod, func(ctx context.Context) (any, error) { return handler(ctx, req) })
+		})
 		if trailer != nil {
 			_ = grpc.SetTrailer(ctx, trailer) // fails only if the call has ended
 		}
@@ -188,7 +193,7 @@ func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 			if permissions[info.FullMethod] == public {
 				in.read = s.readPublic(in.read)
 			}
-			return nil, handler(srv, in)
+			return s.shedder.do(ctx, info.FullMethod, func(context.Context) (any, error) { return nil, handler(srv, in) })
 		})
 		if trailer != nil {
 			stream.SetTrailer(trailer)

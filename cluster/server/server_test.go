@@ -58,6 +58,7 @@ type fake struct {
 	HubBackend
 	PurgeBackend
 	CompactBackend
+	newsFake
 	JobBackend
 	ScheduleBackend
 	WhyBackend

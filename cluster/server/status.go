@@ -25,6 +25,7 @@ var statuses = []struct {
 	reason string
 }{
 	{errStopping, codes.Unavailable, "stopping"},
+	{errShed, codes.ResourceExhausted, "shed"},
 	{access.ErrRevoked, codes.PermissionDenied, "revoked"},
 	{access.ErrUnauthenticated, codes.Unauthenticated, "unauthenticated"},
 	{access.ErrDenied, codes.PermissionDenied, "denied"},

@@ -34,6 +34,7 @@ func (p *program) clusterCommand() *cobra.Command {
 		}
 		return p.printCluster(d)
 	})
+	cmd.AddCommand(p.newsCommand())
 	cmd.AddCommand(p.safeToStopCommand())
 	cmd.AddCommand(p.removeCommand())
 	cmd.AddCommand(p.upgradeCommand())
@@ -85,6 +86,7 @@ func (p *program) printCluster(d client.Cluster) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	p.printConsoles(d)
 	p.printClocks(d)
 	p.printDamage(d)
 	p.printProblems(d)
@@ -92,6 +94,19 @@ func (p *program) printCluster(d client.Cluster) error {
 	p.printDown(d)
 	p.printNeeded(d)
 	return nil
+}
+
+// printConsoles says where the nodes serve the console.
+func (p *program) printConsoles(d client.Cluster) {
+	var urls []string
+	for _, n := range d.Nodes {
+		if n.HTTPURL != "" {
+			urls = append(urls, n.HTTPURL)
+		}
+	}
+	if len(urls) > 0 {
+		fmt.Fprintf(p.stdout, "\nConsole: %s\n", strings.Join(urls, "  "))
+	}
 }
 
 // clockOf says how far a node's clock differs from most others.

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+)
+
+func (p *program) newsCommand() *cobra.Command {
+	var t target
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Print a line when nodes or leaders go and come back, until Ctrl-C",
+		Long: `Print which nodes are down or overloaded, and which partitions have no leader: now, and
+whenever that changes. With -o json, each line is an object.`,
+		Args: cobra.NoArgs,
+	}
+	t.flags(cmd)
+	cmd.Flags().BoolVar(&all, "commits", false, "also print a line after something was committed, at most ten a second")
+	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		last := ""
+		for news, err := range c.Changes(ctx) {
+			if err != nil {
+				return err
+			}
+			text := cmp.Or(strings.Join(news.Notices, " "), "All nodes are up, and all partitions have leaders.")
+			if text == last && !all {
+				continue
+			}
+			last = text
+			if t.output == "json" {
+				err = p.encoder().Encode(news)
+			} else {
+				_, err = fmt.Fprintf(p.stdout, "%s  %s\n", shownTime(time.Now()), text)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return cmd
+}

@@ -1,0 +1,20 @@
+package leader
+
+// strainedPart is the part of a queue that must be full for a leader to be strained: an eighth.
+const strainedPart = 8
+
+// Strained reports whether the leader is on its way to [ErrOverloaded]. Then callers should spare it
+// all work that is not needed.
+func (l *Leader) Strained() bool {
+	// Instances also wait while the disk is full. Then no episode runs, and less work does not help.
+	s := l.Stats()
+	return s.Episodes > 0 && s.Runnable > l.loop.cfg.Limits.Runnable/strainedPart || l.loop.inputs.strained()
+}
+
+// strained reports whether many requests or results wait.
+func (q *inputQueue) strained() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	many := func(kind inputKind) bool { return q.counts[kind] > q.limits[kind]/strainedPart }
+	return many(requestInputs) || many(resultInputs)
+}
