@@ -35,6 +35,7 @@ func TestUp(t *testing.T) {
 		"node n1 is ready: " + first,
 		fmt.Sprintf("node n2 is ready: 127.0.0.1:%d", port+10),
 		fmt.Sprintf("node n3 is ready: 127.0.0.1:%d", port+20),
+		fmt.Sprintf("Console: http://127.0.0.1:%d/console/", port+3),
 		"Ctrl-C stops it",
 	} {
 		if !strings.Contains(u.stdout.String(), line) {
@@ -216,8 +217,8 @@ func freePorts(t *testing.T) int {
 }
 
 func portsFree(first int) bool {
-	for i := range 9 {
-		if freeaddr.Check(fmt.Sprintf("127.0.0.1:%d", first+10*(i/3)+i%3)) != nil {
+	for i := range 12 {
+		if freeaddr.Check(fmt.Sprintf("127.0.0.1:%d", first+10*(i/4)+i%4)) != nil {
 			return false
 		}
 	}

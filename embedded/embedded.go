@@ -26,13 +26,14 @@ const StopPatience = 15 * time.Second
 const wantedProcs = 8
 
 // Node is a node in this program, with a server for clients and a client of its own. It also
-// has the methods of [cluster.Node], for example Ready and Metrics. It is safe for concurrent
-// use.
+// has the methods of [cluster.Node], for example Ready, Metrics and Console. It is safe for
+// concurrent use.
 type Node struct {
 	*cluster.Node
-	client *client.Client
-	server *server.Server
-	addr   string
+	client  *client.Client
+	server  *server.Server
+	console *nodeConsole
+	addr    string
 	// served is closed when the server has ended; err is its error.
 	served chan struct{}
 	err    error
@@ -45,6 +46,7 @@ type Node struct {
 // Name and DataDir are required. The default of APIAddr is [client.DefaultAddress]. The
 // defaults of PeerAddr and GossipAddr are the next two ports on the same host. The default of
 // AuditFile is audit.log in DataDir. With TLSCert, TLSKey and TLSCA, clients must use TLS.
+// With HTTPAddr, the node serves the console there.
 //
 // Errors are those of [cluster.Start], for example [cluster.ErrConfig] and
 // [cluster.ErrPortInUse].
@@ -68,26 +70,30 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	}
 	own := ownAddress(config.APIAddr, listener.Addr().String())
 	config.APIAddr = listener.Addr().String() // it may have been port 0
+	console := &nodeConsole{address: own, codec: registry.Codec()}
+	if config.Console == nil {
+		config.Console = console.open
+	}
 	node, err := cluster.Start(ctx, config, registry)
 	if err != nil {
-		return nil, errors.Join(err, listener.Close())
+		return nil, errors.Join(err, console.close(), listener.Close())
 	}
 	options := []client.Option{client.WithCodec(registry.Codec())}
 	if tls := node.ClientTLS(); tls != nil {
 		options = append(options, client.WithTLS(tls))
 	} else if node.Access().HasFile() {
-		options = append(options, onlyHere(own, node.Access().OwnToken())...)
+		options = append(options, client.WithToken(node.Access().OwnToken()), onlyHere(own))
 	}
 	c, err := client.Dial([]string{own}, options...)
 	if err != nil {
-		return nil, errors.Join(err, node.Stop(ctx), listener.Close())
+		return nil, errors.Join(err, console.close(), node.Stop(ctx), listener.Close())
 	}
 	log := config.Logger
 	if log == nil {
 		log = slog.Default()
 	}
 	n := &Node{
-		Node: node, client: c, addr: config.APIAddr, served: make(chan struct{}),
+		Node: node, client: c, console: console, addr: config.APIAddr, served: make(chan struct{}),
 		server: server.New(node, server.Config{TLS: node.ServerTLS(), Logger: log, Ready: node.Serving, Metrics: node.Metrics()}),
 	}
 	go func() {
@@ -150,7 +156,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	defer cancel()
 	n.server.Stop(ctx)
 	<-n.served
-	err := n.err
+	err := errors.Join(n.err, n.console.close()) // now, so that open pages do not wait for this node
 	if stopErr := n.Node.Stop(ctx); stopErr != nil {
 		err = errors.Join(err, fmt.Errorf("stop the node: %w", stopErr))
 	}

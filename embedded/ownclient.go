@@ -19,12 +19,12 @@ func ownAddress(configured, listening string) string {
 	return listening
 }
 
-// onlyHere returns the options with which a node's own client shows a token that only this node knows.
+// onlyHere returns the option for a client that shows a token that only this node knows.
 // The client learns the addresses of the other nodes, so the dialer leads them here, too.
-func onlyHere(node, token string) []client.Option {
-	return []client.Option{client.WithToken(token), client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+func onlyHere(node string) client.Option {
+	return client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", node)
-	})}
+	})
 }
 
 // loopbackFor returns the loopback address of the same family if host stands for all

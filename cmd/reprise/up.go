@@ -25,7 +25,7 @@ func (p *program) upCommand() *cobra.Command {
 		Use:   "up",
 		Short: "Run a local cluster with sample orchestrations until Ctrl-C",
 		Long: `Run a local cluster with the sample orchestrations hello and wordcount until Ctrl-C. All
-other commands find it without --address.
+other commands find it without --address. It prints the address of the console.
 
 The next start continues with the same data. With more --nodes, the cluster grows. If
 you kill a node, the others take over its work, and it starts again after a few seconds.`,
@@ -34,12 +34,12 @@ you kill a node, the others take over its work, and it starts again after a few 
 	f := cmd.Flags()
 	f.IntVar(&count, "nodes", 3, "number of nodes, each a process of its own")
 	f.StringVar(&dir, "data-dir", "reprise-data", "`directory` for the data of the cluster; created if missing")
-	f.IntVar(&port, "port", defaultPort, "port of the first node; the cluster uses up to 83 ports from there")
+	f.IntVar(&port, "port", defaultPort, "port of the first node; the cluster uses up to 84 ports from there")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if count < 1 || count > maxUpNodes {
 			return usage("--nodes %d: want 1 to %d", count, maxUpNodes)
 		}
-		if last := port + 10*(maxUpNodes-1) + 2; port < 1 || last > 65535 {
+		if last := port + 10*(maxUpNodes-1) + 3; port < 1 || last > 65535 {
 			return usage("--port %d: the cluster uses the ports from there up to %d, and all must be from 1 to 65535", port, last)
 		}
 		return p.up(cmd.Context(), count, port, dir)
@@ -56,6 +56,9 @@ func upAddresses(port, i int) nodeAddresses {
 	at := func(offset int) string { return "127.0.0.1:" + strconv.Itoa(port+10*i+offset) }
 	return nodeAddresses{at(0), at(1), at(2)}
 }
+
+// upHTTP returns the HTTP address of node i, which has the port after those of [upAddresses].
+func upHTTP(port, i int) string { return "127.0.0.1:" + strconv.Itoa(port+10*i+3) }
 
 // upNodes describes the processes. If no node has a directory yet, all of them create the
 // cluster together. Otherwise the nodes without a directory join it.
@@ -74,7 +77,7 @@ func upNodes(count, port int, dir string) []*nodeProcess {
 	}
 	var nodes []*nodeProcess
 	for i := range count {
-		var more []string
+		more := []string{"--http", upHTTP(port, i)}
 		if count > 1 {
 			more = append(more, "--join", strings.Join(join, ","))
 		}
@@ -111,6 +114,7 @@ func (p *program) up(ctx context.Context, count, port int, dir string) (err erro
 	for _, n := range nodes {
 		fmt.Fprintf(p.stdout, "node %s is ready: %s (process %d)\n", n.name, n.api, n.cmd.Process.Pid)
 	}
+	fmt.Fprintf(p.stdout, "\nConsole: http://%s/console/\n", upHTTP(port, 0))
 	address := ""
 	if port != defaultPort {
 		address = " --address " + nodes[0].api

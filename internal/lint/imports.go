@@ -69,7 +69,8 @@ var layers = []layer{
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
-	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/server", "internal/certs"}},
+	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/server", "console", "internal/certs"}},
+	{packages: []string{"console"}, imports: []string{"client", "history"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 
 	// built only on the authoring API
@@ -83,7 +84,7 @@ var layers = []layer{
 
 	// programs, benchmarks and tests of the whole
 	{packages: []string{"internal/samples/..."}, imports: []string{".", "internal/samples/..."}},
-	{packages: []string{"internal/testcluster"}, imports: []string{".", "cluster", "cluster/server", "internal/freeaddr", "internal/nodeproc"}},
+	{packages: []string{"internal/testcluster"}, imports: []string{".", "cluster", "cluster/server", "embedded", "internal/freeaddr", "internal/nodeproc"}},
 	{packages: []string{"internal/sim/..."}, imports: []string{"...", "!bench/...", "!e2e/...", "!cmd/..."}},
 	{packages: []string{"bench/..."}, imports: []string{"...", "!internal/sim/...", "!e2e/...", "!cmd/..."}},
 	{packages: []string{"e2e/..."}, imports: []string{"...", "!internal/sim/...", "!bench/...", "!cmd/..."}},

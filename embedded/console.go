@@ -1,0 +1,41 @@
+package embedded
+
+import (
+	"net/http"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/console"
+)
+
+// nodeConsole is the console of a node. Its client has no rights of its own: each call shows the token of
+// a visit, and a call without one is not sent.
+type nodeConsole struct {
+	address string // of the node's API
+	codec   reprise.Codec
+	client  *client.Client // nil before open
+}
+
+// open is [cluster.Config].Console.
+func (c *nodeConsole) open(node *cluster.Node) (_ http.Handler, err error) {
+	options := []client.Option{client.WithCodec(c.codec), client.WithTokenFrom(access.VisitToken), onlyHere(c.address)}
+	if tls := node.ClientTLS(); tls != nil {
+		options = append(options, client.WithTLS(tls))
+	}
+	if c.client, err = client.Dial([]string{c.address}, options...); err != nil {
+		return nil, err
+	}
+	if node.Access().HasFile() {
+		return console.New(c.client, console.Guarded(console.AnyHost)), nil
+	}
+	return console.New(c.client), nil
+}
+
+func (c *nodeConsole) close() error {
+	if c.client == nil {
+		return nil
+	}
+	return c.client.Close()
+}
