@@ -24,6 +24,8 @@ type Spec struct {
 	Dir string
 	// The addresses of this node, host:port.
 	APIAddr, PeerAddr, GossipAddr, ControlAddr string
+	// HTTPAddr is where the node serves the console; empty: nowhere.
+	HTTPAddr string
 	// Peers are all nodes of the cluster, including this one.
 	Peers []Peer
 	// Extra is [Config].Extra.

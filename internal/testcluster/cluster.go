@@ -25,6 +25,9 @@ type Config struct {
 	Program string
 	// Env has further environment variables ("NAME=value") for the processes.
 	Env []string
+	// Console lets [RunNode] serve the console at [Node.ConsoleURL]. The nodes are then those of package
+	// embedded, so they also keep an audit log.
+	Console bool
 }
 
 // Cluster is a set of node processes. It is safe for concurrent use, except that only one
@@ -44,7 +47,11 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 		if err := os.MkdirAll(n.spec.Dir, 0o755); err != nil {
 			return nil, fmt.Errorf("make the directory of node %s: %w", n.spec.Name, err)
 		}
-		for _, addr := range []*string{&n.spec.APIAddr, &n.spec.PeerAddr, &n.spec.GossipAddr, &n.spec.ControlAddr} {
+		addrs := []*string{&n.spec.APIAddr, &n.spec.PeerAddr, &n.spec.GossipAddr, &n.spec.ControlAddr}
+		if cfg.Console {
+			addrs = append(addrs, &n.spec.HTTPAddr)
+		}
+		for _, addr := range addrs {
 			var err error
 			if *addr, err = freeaddr.Loopback(); err != nil {
 				return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/embedded"
 )
 
 // NodeReport is the report of a process that runs [RunNode].
@@ -37,7 +38,7 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 	bind(registry)
 	cfg := cluster.Config{
 		Name: spec.Name, DataDir: spec.Dir,
-		APIAddr: spec.APIAddr, PeerAddr: spec.PeerAddr, GossipAddr: spec.GossipAddr,
+		APIAddr: spec.APIAddr, PeerAddr: spec.PeerAddr, GossipAddr: spec.GossipAddr, HTTPAddr: spec.HTTPAddr,
 		BootstrapExpect: len(spec.Peers),
 	}
 	if len(spec.Peers) > 1 {
@@ -47,6 +48,9 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 	}
 	for _, change := range tune {
 		change(&cfg)
+	}
+	if spec.HTTPAddr != "" {
+		return runEmbedded(ctx, spec, cfg, registry)
 	}
 	listener, err := net.Listen("tcp", spec.APIAddr)
 	if err != nil {
@@ -59,10 +63,7 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 	api := server.New(node, server.Config{})
 	served := make(chan error, 1)
 	go func() { served <- api.Serve(listener) }()
-	go Serve(spec, func(r *http.Request) (any, error) {
-		description, err := node.Describe(r.Context())
-		return NodeReport{node.Stats(), description}, err
-	}, nil)
+	go serveReports(spec, node)
 	select {
 	case <-ctx.Done():
 	case err := <-served:
@@ -72,6 +73,27 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 	defer cancel()
 	api.Stop(patience)
 	return node.Stop(patience)
+}
+
+// runEmbedded runs a node with a console until ctx is done.
+func runEmbedded(ctx context.Context, spec Spec, cfg cluster.Config, registry *reprise.Registry) error {
+	node, err := embedded.Start(ctx, cfg, registry)
+	if err != nil {
+		return err
+	}
+	go serveReports(spec, node.Node)
+	select {
+	case <-ctx.Done():
+	case <-node.Served(): // Stop returns the reason
+	}
+	return node.Stop(context.Background())
+}
+
+func serveReports(spec Spec, node *cluster.Node) {
+	Serve(spec, func(r *http.Request) (any, error) {
+		description, err := node.Describe(r.Context())
+		return NodeReport{node.Stats(), description}, err
+	}, nil)
 }
 
 // Reports returns the reports of all nodes; nil for a node that does not answer within two

@@ -41,6 +41,15 @@ func (n *Node) Name() string { return n.spec.Name }
 // APIAddr returns the API address of the node.
 func (n *Node) APIAddr() string { return n.spec.APIAddr }
 
+// ConsoleURL returns the address of the node's console, with a final slash. It stays the same when the node
+// starts again. It is empty without [Config].Console.
+func (n *Node) ConsoleURL() string {
+	if n.spec.HTTPAddr == "" {
+		return ""
+	}
+	return "http://" + n.spec.HTTPAddr + "/console/"
+}
+
 // Dir returns the node's directory.
 func (n *Node) Dir() string { return n.spec.Dir }
 

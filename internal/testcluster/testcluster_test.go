@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise"
 )
 
 func TestMain(m *testing.M) {
@@ -27,6 +29,7 @@ func TestMain(m *testing.M) {
 				},
 			})
 		},
+		"node": func() { RunNode(func(*reprise.Registry) {}) },
 		"fail": func() { Fatal(errors.New("as planned")) },
 	})
 	os.Exit(m.Run())
@@ -91,5 +94,25 @@ func TestNodeThatFailsTellsWhy(t *testing.T) {
 	_, err := Start(ctx, Config{Dir: t.TempDir(), Nodes: 1, Role: "fail"})
 	if err == nil || !strings.Contains(fmt.Sprint(err), "as planned") {
 		t.Errorf("error is %v, want the last words of the process", err)
+	}
+}
+
+func TestConsoleKeepsItsURL(t *testing.T) {
+	c, err := Start(t.Context(), Config{Dir: t.TempDir(), Nodes: 1, Role: "node", Console: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	n, url := c.Nodes[0], c.Nodes[0].ConsoleURL()
+	if err := errors.Join(c.Ready(t.Context()), n.Stop(), n.Start(t.Context()), c.Ready(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := http.Get(url + "instances?hub=default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		t.Errorf("after a restart: %s", answer.Status)
 	}
 }
