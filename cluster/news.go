@@ -220,9 +220,9 @@ func (f *newsFeed) notices(l *layout.Layout, sources map[peer.NodeID]*pulseSourc
 	}
 	for _, node := range l.Nodes {
 		s := sources[node.Name]
-		silent := s != nil && s.asked && s.pulse.Count == 0
+		silent := s != nil && s.pulse.Count == 0
 		switch {
-		case s == nil, silent && f.members.Gone(node.Name):
+		case s == nil, !s.asked, silent && f.members.Gone(node.Name): // a node is back when it has answered
 			notices = append(notices, fmt.Sprintf("Node %s is down.", node.Name))
 		case silent:
 			notices = append(notices, fmt.Sprintf("Node %s does not answer.", node.Name))
