@@ -2,7 +2,6 @@ package history
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -64,7 +63,7 @@ func (c Change) Validate() error {
 	switch {
 	case !ok:
 		var names []string
-		for _, a := range slices.Sorted(maps.Keys(actions)) {
+		for _, a := range JobActions() {
 			names = append(names, string(a))
 		}
 		return fmt.Errorf("a job cannot %q orchestrations; use one of %s", c.Action, strings.Join(names, ", "))

@@ -97,7 +97,7 @@ func LockEntity(s Store, a Address, r *Record, request *InboxMessage, now time.T
 	if err := deleteSource(s, a, r, request); err != nil {
 		return OutboxMessage{}, err
 	}
-	r.Entity.LockedBy, r.Updated = holder, now
+	r.Entity.LockedBy, r.LockedSince, r.Updated = holder, now, now
 	writeEntity(s, a, r)
 	return a.messageTo(r, holder.Instance, holder.Execution, &history.EntityLockGranted{TaskID: holder.TaskID}), nil
 }
@@ -109,7 +109,7 @@ func UnlockEntity(s Store, a Address, r *Record, release *InboxMessage, now time
 		return err
 	}
 	if r.Entity.IsHolder(release.Event.Body.(*history.EntityUnlockSent).Holder) {
-		r.Entity.LockedBy, r.Updated = nil, now
+		r.Entity.LockedBy, r.LockedSince, r.Updated = nil, time.Time{}, now
 	}
 	writeEntity(s, a, r)
 	return nil

@@ -37,6 +37,7 @@ func stored() map[string][2][]byte {
 	}
 	limited := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Activities: 3, Limited: 2}
 	waiting := &Record{Execution: "ff", Name: "@o", LastID: history.NoID, Stored: 2, Entity: &Entity{Scheduled: 1}, StoredBytes: 70000, ScheduledBytes: 3}
+	locked := &Record{Execution: "ff", Name: "@o", LastID: history.NoID, Entity: &Entity{LockedBy: record.Parent}, LockedSince: at(2)}
 	before := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Stored: 2, NextMessage: 1<<40 + 7, Prepended: 3}
 	canceled := &Record{Execution: "ff", Name: "o", LastID: history.NoID, CancelRequested: at(3), CancelReason: "enough"}
 	listed := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Created: at(1), Completed: at(4), Listing: ListingOf(history.Suspended, true), Bytes: 70000, Suspended: at(3), SuspendReason: "a check"}
@@ -80,6 +81,7 @@ func stored() map[string][2][]byte {
 		"listed":      {anAddress.RecordKey(), listed.Encode()},
 		"rewound":     {anAddress.RecordKey(), rewound.Encode()},
 		"followed":    {anAddress.RecordKey(), followed.Encode()},
+		"locked":      {anAddress.RecordKey(), locked.Encode()},
 		"untaken":     {anAddress.RecordKey(), untaken.Encode()},
 		"in-list":     {anAddress.listKey(listed, listed.Listing), encodeWaits(waits)},
 		"wait":        {anAddress.waitKey(listed, waits[0]), emptyValue},

@@ -196,8 +196,8 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 // takes only so many pieces of large rows in a row.
 const maxCopiedBytes = 64 << 20
 
-// takeLate returns the outcomes that keepForRewind has kept, by decision, and deletes them.
-func takeLate(s Store, a Address, r *Record) (map[int32]history.Event, error) {
+// readLate returns the outcomes that keepForRewind has kept, by decision.
+func readLate(s Reader, a Address, r *Record) (map[int32]history.Event, error) {
 	if r.Kept == 0 {
 		return nil, nil
 	}
@@ -212,11 +212,17 @@ func takeLate(s Store, a Address, r *Record) (map[int32]history.Event, error) {
 		late[int32(binary.BigEndian.Uint32(key[len(key)-4:]))], err = decodeEvent(k.Outcome)
 		return true, err
 	})
-	if err != nil {
-		return nil, err
+	return late, err
+}
+
+// forgetLate deletes the n outcomes that readLate has returned.
+func forgetLate(s Store, a Address, r *Record, n int) error {
+	if n == 0 {
+		return nil
 	}
-	r.Kept -= int64(len(late))
-	return late, deleteAll(s, from, to)
+	r.Kept -= int64(n)
+	from := a.keptKey(0, 0)
+	return deleteAll(s, from, prefixEnd(from[:len(from)-4]))
 }
 
 // forgetKept deletes what an instance has kept.

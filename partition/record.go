@@ -91,6 +91,9 @@ type Record struct {
 	Untaken []history.Untaken
 	// Kept counts the decisions that the instance made before it was rewound, see kept.go.
 	Kept int64
+	// LockedSince is when an entity was locked, for people. Zero: it is not locked, or an older release has
+	// written the record. It is not in Entity, because older releases refuse more fields there.
+	LockedSince time.Time
 
 	counted int64 // what the list of the instance counts as its size; not stored, see countedSize
 }
@@ -102,7 +105,7 @@ func (r *Record) Encode() []byte {
 	suspended := !r.Suspended.IsZero()
 	c := newRecord(192+len(r.Name)+len(r.Parked.Reason),
 		count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
-			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0))
+			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero()))
 	r.fields(c)
 	return c.w.Bytes()
 }
@@ -170,6 +173,7 @@ func (r *Record) fields(c *codec) {
 	text(c, &r.HistoryOf)
 	values(c, &r.Untaken)
 	number(c, &r.Kept)
+	c.time(&r.LockedSince)
 }
 
 // RecordKey is the key of the instance's record.

@@ -32,22 +32,13 @@ const (
 // Rewind lets an instance that has ended run on from before its failure. The caller carries out the
 // effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
 func Rewind(s Store, a Address, r *Record, reason string, now time.Time) (fx Effects, err error) {
-	p, err := readPast(s, a, r)
+	w, err := planRewind(s, a, r)
 	if err != nil {
 		return fx, err
 	}
-	w := rewinding{Store: s, a: a, r: r, past: p, cut: p.cut(), now: now, pause: now.Sub(r.Completed), reason: reason}
-	if err := w.check(); err != nil {
+	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), reason
+	if err := forgetLate(s, a, r, w.late); err != nil {
 		return fx, err
-	}
-	late, err := takeLate(s, a, r)
-	if err != nil {
-		return fx, err
-	}
-	for id, outcome := range late {
-		if d := p.decisions[id]; d != nil && d.outcome == nil {
-			d.outcome, d.outcomeRow = &outcome, r.Episodes
-		}
 	}
 	if err := w.keepDecisions(); err != nil {
 		return fx, err
@@ -63,6 +54,30 @@ func Rewind(s Store, a Address, r *Record, reason string, now time.Time) (fx Eff
 	return fx, writeRecord(s, a, r)
 }
 
+// planRewind finds out how far an instance goes back, and what became of its decisions. The result cannot
+// write yet.
+func planRewind(s Reader, a Address, r *Record) (*rewinding, error) {
+	p, err := readPast(s, a, r)
+	if err != nil {
+		return nil, err
+	}
+	w := &rewinding{a: a, r: r, past: p, cut: p.cut()}
+	if err := w.check(); err != nil {
+		return nil, err
+	}
+	late, err := readLate(s, a, r)
+	if err != nil {
+		return nil, err
+	}
+	w.late = len(late)
+	for id, outcome := range late {
+		if d := p.decisions[id]; d != nil && d.outcome == nil {
+			d.outcome, d.outcomeRow = &outcome, r.Episodes
+		}
+	}
+	return w, nil
+}
+
 // rewinding is an instance that is being rewound.
 type rewinding struct {
 	Store
@@ -70,6 +85,7 @@ type rewinding struct {
 	r      *Record
 	past   *past
 	cut    int64 // the first episode that is taken again
+	late   int   // outcomes that came too late for the history
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string
@@ -227,6 +243,9 @@ func (w *rewinding) isReturned(d *pastDecision) bool {
 	return d != nil && d.isOpen(w.cut) && d.outcome != nil && !d.failed()
 }
 
+// isResumed reports whether what a decision started is pending again.
+func (w *rewinding) isResumed(d *pastDecision) bool { return d.isOpen(w.cut) && !w.isReturned(d) }
+
 // resume makes everything pending again that the code waits for.
 func (w *rewinding) resume(fx *Effects) error {
 	for _, d := range w.inDecidedOrder() {
@@ -238,7 +257,7 @@ func (w *rewinding) resume(fx *Effects) error {
 				return err
 			}
 		}
-		if !d.isOpen(w.cut) || w.isReturned(d) {
+		if !w.isResumed(d) {
 			continue
 		}
 		if !w.forked {

@@ -50,6 +50,20 @@ func ReadSignal(r Reader, a Address, id int32, due time.Time) (*InboxMessage, er
 	return m, nil
 }
 
+// ScanSignals calls fn with the scheduled operations of an entity, in the order of their IDs, until it returns
+// false.
+func ScanSignals(r Reader, a Address, fn func(history.Event) bool) error {
+	from := a.key(TableSignals, 0)
+	err := scanRows(r, from, prefixEnd(from), func(_, data []byte, _ int) (bool, error) {
+		event, err := decodeEvent(data)
+		return err == nil && fn(event), err
+	})
+	if err != nil {
+		return fmt.Errorf("read scheduled operations of %s: %w", a, err)
+	}
+	return nil
+}
+
 // removeSignal deletes the rows of a scheduled operation that has become a message.
 func removeSignal(s Store, a Address, r *Record, m *InboxMessage) {
 	deleteRow(s, a.signalKey(m.Signal.ID), m.Pieces)

@@ -56,9 +56,17 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answers.conclude(q, StartAnswer{}, r.ended())
 		return nil
 	}
-	if n := in.record.Buffered + int64(untaken(in)); n >= int64(l.cfg.Limits.Events) {
-		q.done <- outcome{err: fmt.Errorf("%w: %d events", ErrFull, n)}
+	if err := refuseEvent(in.record.Buffered+int64(untaken(in)), l.cfg.Limits.Events); err != nil {
+		q.done <- outcome{err: err}
 		return nil
 	}
 	return l.instances.post(in, l.answers.newMessage(q, &history.EventRaised{Name: r.Name, Input: r.Data, Trace: r.Trace}))
+}
+
+// refuseEvent returns [ErrFull] if too many events wait for an instance.
+func refuseEvent(waiting int64, limit int) error {
+	if waiting >= int64(limit) {
+		return fmt.Errorf("%w: %d events", ErrFull, waiting)
+	}
+	return nil
 }

@@ -19,6 +19,9 @@ type readers struct {
 	ctx     context.Context // of the leadership; set before running is closed
 	ended   chan struct{}   // closed when the loop has ended
 
+	// wholeHistory has an element while a forecast holds a whole history in memory.
+	wholeHistory chan struct{}
+
 	state    stateReader
 	waiters  waiters
 	watchers watchers
@@ -30,7 +33,7 @@ type readers struct {
 func newReaders(cfg Config, inputs *inputQueue, state applied) readers {
 	return readers{
 		cfg: cfg, epoch: cfg.Log.Epoch(), inputs: inputs,
-		running: make(chan struct{}), ended: make(chan struct{}),
+		running: make(chan struct{}), ended: make(chan struct{}), wholeHistory: make(chan struct{}, 1),
 		state:    stateReader{applied: state},
 		waiters:  waiters{by: make(map[InstanceRef][]*waiter), limit: cfg.Limits.Waiters},
 		watchers: watchers{by: make(map[partition.Owner]*watched), limit: cfg.Limits.Watchers},

@@ -73,28 +73,36 @@ func (r *RetryNowRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if a == nil {
 		return err
 	}
-	doing := ""
-	switch {
-	case a.state == attemptRunning:
-		doing = "runs"
-	case !a.row.Outside.IsZero():
-		doing = "waits for completion by its token"
-	case l.activities.mayRun(a):
+	if a.state != attemptRunning && l.activities.mayRun(a) {
 		q.postpone(l)
 		return nil
-	case a.state == attemptQueued, !a.row.NextAttempt.After(l.now):
-		doing = "waits for a node with room"
-		if in.record.IsSuspended() {
-			doing = "waits until the orchestration is resumed"
-		}
 	}
-	if doing != "" {
-		l.answers.conclude(q, StartAnswer{}, &busyActivity{fmt.Sprintf("%q is not in a back-off: attempt %d %s", a.row.Name, a.row.Attempt, doing)})
+	due := a.state == attemptQueued || !a.row.NextAttempt.After(l.now)
+	if err := refuseRetry(in.record, a.row, a.state == attemptRunning, due); err != nil {
+		l.answers.conclude(q, StartAnswer{}, err)
 		return nil
 	}
 	l.timers.addAll(partition.EndBackoff(&l.state, in.addr, a.id.TaskID, a.row, l.now))
 	l.answers.conclude(q, StartAnswer{}, nil)
 	return nil
+}
+
+// refuseRetry says what an activity does, unless it is in a back-off.
+func refuseRetry(rec *partition.Record, a *partition.Activity, runs, due bool) error {
+	var doing string
+	switch {
+	case runs:
+		doing = "runs"
+	case !a.Outside.IsZero():
+		doing = "waits for completion by its token"
+	case !due:
+		return nil
+	case rec.IsSuspended():
+		doing = "waits until the orchestration is resumed"
+	default:
+		doing = "waits for a node with room"
+	}
+	return &busyActivity{fmt.Sprintf("%q is not in a back-off: attempt %d %s", a.Name, a.Attempt, doing)}
 }
 
 func (r *ResolveRequest) do(l *loop, q *request, in *loadedInstance) error {

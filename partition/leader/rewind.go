@@ -74,6 +74,9 @@ func (ep *episodes) runOn(in *loadedInstance, fx partition.Effects) error {
 	return nil
 }
 
+// RewoundWithParent reports whether a child with this status is rewound when its parent wants it again.
+func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history.Completed }
+
 // deliverRewind gives an instance the message that its parent was rewound and wants it again. If the
 // instance has completed, the parent gets the result once more. If it has failed, it is rewound too. If
 // it does not exist any more, it is started.
@@ -94,7 +97,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		return dl.discardRecorded(m)
 	}
 	var problem error
-	if in.record.Status != history.Completed {
+	if RewoundWithParent(in.record.Status) {
 		problem = dl.episodes.rewind(in, rewound.Reason)
 		if problem == nil {
 			return dl.discardRecorded(m)

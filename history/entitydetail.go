@@ -1,0 +1,33 @@
+package history
+
+import "time"
+
+// EntityDetail describes an entity and what waits for it.
+type EntityDetail struct {
+	ID       InstanceID
+	Exists   bool // it has a state
+	State    Payload
+	Modified time.Time // when its last operations were recorded
+	// LockedBy is the orchestration that holds the lock; empty: none. LockedSince is zero if a release
+	// before 0.3 granted the lock.
+	LockedBy    InstanceID
+	LockedSince time.Time
+	// Queue is in the order in which the entity takes it, and Scheduled in the order of the due times. Each has
+	// the first [MaxQueuedOperations].
+	Queue, Scheduled            []QueuedOperation
+	QueueLength, ScheduledCount int64
+	// Incomplete is set if the lists may lack some of the first operations: too much waits to read it all, or
+	// the cluster is not upgraded to release 0.3. In the second case, ScheduledCount is unknown.
+	Incomplete bool
+}
+
+// MaxQueuedOperations bounds each list of an [EntityDetail].
+const MaxQueuedOperations = 50
+
+// QueuedOperation is an operation or a lock request that waits for an entity.
+type QueuedOperation struct {
+	Operation string     `json:"operation,omitempty"` // empty: a lock request
+	From      InstanceID `json:"from,omitempty"`      // who waits for the answer; empty for a signal
+	Time      time.Time  `json:"time"`                // when it arrived, or is due
+	Input     string     `json:"input,omitempty"`     // shortened
+}

@@ -1,0 +1,49 @@
+package history
+
+import (
+	"maps"
+	"slices"
+)
+
+// RetryNow ends the back-off of one activity. It has a [Preview], but no job can do it.
+const RetryNow Action = "retry"
+
+// JobActions returns the actions of jobs, sorted by name.
+func JobActions() []Action { return slices.Sorted(maps.Keys(actions)) }
+
+// Fits reports whether the change does something to an orchestration with the given status.
+func (c Change) Fits(s Status) bool {
+	if c.Action == RetryNow {
+		return !s.Ended()
+	}
+	return c.NewIDs || slices.Contains(actions[c.Action].of, s)
+}
+
+// Preview says what an action would do to one instance now. Its texts are sentences for people.
+type Preview struct {
+	// Refusal says why the action is not possible, or would change nothing. Empty: it is possible. If the
+	// caller only lacks a role, the other fields are set, too.
+	Refusal      string   `json:"refusal,omitempty"`
+	Consequences []string `json:"consequences,omitempty"`
+	// RunsAgain are the first [MaxReruns] activities that a rewind runs again, also in sub-orchestrations.
+	// MoreRunAgain counts the others.
+	RunsAgain    []Rerun `json:"runsAgain,omitempty"`
+	MoreRunAgain int     `json:"moreRunAgain,omitempty"`
+	// Incomplete is set if the action may reach more than is listed and counted. A consequence says why.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// MaxReruns is how many activities a [Preview] lists.
+const MaxReruns = 100
+
+// Rerun is an activity that a rewind runs again.
+type Rerun struct {
+	Instance InstanceID `json:"instanceId"`
+	Activity string     `json:"activity"`
+	Task     int32      `json:"taskId"`
+	// MayHaveActed is set if an earlier attempt may have had its effect.
+	MayHaveActed bool `json:"mayHaveActed"`
+	// Conditional is set if the code called the activity after the point to which it goes back. The activity
+	// runs again only if the code calls it again: a parallel branch does, but a handler of the failure may not.
+	Conditional bool `json:"conditional"`
+}

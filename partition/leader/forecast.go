@@ -1,0 +1,125 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// ForecastRequest asks what an action would do to an orchestration.
+type ForecastRequest struct {
+	Instance InstanceRef
+	Action   history.Action
+	Event    string // for [history.Raise]
+	Task     int32  // for [history.RetryNow]
+	NewID    bool   // for [history.Restart]
+	// Child is set if a rewind reaches the instance through its parent.
+	Child *partition.WantedChild
+}
+
+// Forecast has the facts for a [history.Preview].
+type Forecast struct {
+	Instance Instance
+	// Obstacle is the text of the error that the action would get although the status fits. Empty: none.
+	Obstacle string
+	Begun    bool // its code has run
+	Awaited  bool // its code waits for the event
+	// Activity is the one that would be retried.
+	Activity history.Cause
+	Rewind   partition.RewindForecast
+}
+
+// Forecast says what an action would do. It changes nothing, and the loop does not wait for it. The answer is
+// linearizable. Errors: [ErrNotFound], and [ErrExists] if another instance has the ID of the child.
+func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast, err error) {
+	if err := validateTarget(req.Instance, RequestIdentity{}); err != nil {
+		return f, err
+	}
+	rd := &l.loop.readers
+	if err := rd.confirm(ctx); err != nil {
+		return f, err
+	}
+	if req.Action == history.Rewind {
+		select {
+		case rd.wholeHistory <- struct{}{}:
+			defer func() { <-rd.wholeHistory }()
+		case <-ctx.Done():
+			return f, ctx.Err()
+		}
+	}
+	in, err := rd.readInstance(req.Instance, func(s partition.Reader, addr partition.Address, rec *partition.Record, _ *Instance) error {
+		f = Forecast{Begun: rec.Status != history.Pending}
+		switch req.Action {
+		case history.Raise:
+			f.Awaited = slices.ContainsFunc(rec.Awaits, func(name string) bool { return history.EventName(name) == history.EventName(req.Event) })
+			f.setObstacle(rd.refuseRaise(rec))
+		case history.Restart:
+			f.setObstacle(rd.space().refuse(&StartRequest{}, !req.NewID))
+		case history.RetryNow:
+			return rd.forecastRetry(s, addr, rec, req.Task, &f)
+		case history.Rewind:
+			return forecastRewind(s, addr, rec, req.Child, &f)
+		}
+		return nil
+	})
+	f.Instance = in
+	return f, err
+}
+
+func (f *Forecast) setObstacle(refusal error) {
+	if refusal != nil {
+		f.Obstacle = refusal.Error()
+	}
+}
+
+// space returns how much space the disks have now.
+func (rd *readers) space() (s space) {
+	if rd.cfg.Space != nil {
+		s.now = rd.cfg.Space()
+	}
+	return s
+}
+
+func (rd *readers) refuseRaise(rec *partition.Record) error {
+	if err := rd.space().refuse(&RaiseRequest{}, true); err != nil {
+		return err
+	}
+	return refuseEvent(rec.Buffered+rec.Stored, rd.cfg.Limits.Events)
+}
+
+func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec *partition.Record, task int32, f *Forecast) error {
+	value, err := s.Get(addr.ActivityKey(task))
+	if err != nil {
+		return err
+	}
+	if value == nil {
+		f.Obstacle = fmt.Sprintf("task %d is not a pending activity; it may have ended", task)
+		return nil
+	}
+	row, err := partition.DecodeActivity(value)
+	if err != nil {
+		return err
+	}
+	f.Activity = history.Cause{Kind: history.WaitsForActivity, Task: &task}
+	rd.describeActivity(addr, &f.Activity, row)
+	f.setObstacle(refuseRetry(rec, row, f.Activity.State == history.ActivityRunning, !row.NextAttempt.After(rd.cfg.Clock())))
+	return nil
+}
+
+func forecastRewind(s partition.Reader, addr partition.Address, rec *partition.Record, child *partition.WantedChild, f *Forecast) (err error) {
+	if child != nil && !child.Is(rec) {
+		return ErrExists
+	}
+	if rec.Status == history.Failed || child != nil && RewoundWithParent(rec.Status) {
+		f.Rewind, err = partition.ForecastRewind(s, addr, rec)
+	}
+	if errors.Is(err, ErrNotRewindable) {
+		f.setObstacle(err)
+		return nil
+	}
+	return err
+}

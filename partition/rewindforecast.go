@@ -1,0 +1,141 @@
+package partition
+
+import "github.com/reprise-run/reprise/history"
+
+// RewindForecast is what [Rewind] would do to one instance.
+type RewindForecast struct {
+	// Activities counts those that run again, and Unclear those among them that may have had their effect.
+	// Reruns are the first [history.MaxReruns].
+	Activities, Unclear int
+	Reruns              []history.Rerun
+	// Children are the first [MaxWantedChildren] that the instance wants again.
+	Children     []WantedChild
+	MoreChildren int
+	// Calls counts the calls of entities that are sent again, and Results the results that stay.
+	Calls, Results int
+}
+
+// MaxWantedChildren is how many children a [RewindForecast] lists.
+const MaxWantedChildren = 1000
+
+// WantedChild is a child that its parent wants again after a rewind.
+type WantedChild struct {
+	Parent, ID  history.InstanceID
+	Name        string
+	Conditional bool // as in [history.Rerun]
+}
+
+// Is reports whether the instance that has the child's ID now is that child.
+func (c WantedChild) Is(r *Record) bool {
+	return IsWantedAgain(r, &history.ExecutionStarted{Name: c.Name, Parent: &history.ParentInstance{Instance: c.Parent}})
+}
+
+// ForecastRewind returns what [Rewind] would do, or the same [ErrNotRewindable].
+func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error) {
+	w, err := planRewind(s, a, r)
+	if err != nil {
+		return f, err
+	}
+	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
+	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
+	for _, d := range w.inDecidedOrder() {
+		again, conditional := w.runsAgain(d), d.row >= w.cut
+		if d.hasResult() && !again {
+			f.Results++
+		}
+		switch b := d.Body.(type) {
+		case *history.TaskScheduled:
+			reruns.addAttempt(d.ID-b.SinceFirst, again, history.Rerun{Activity: b.Name, Task: d.ID, MayHaveActed: d.isUnclear(), Conditional: conditional})
+		case *history.LocalTaskRun:
+			reruns.addLocal(d.ID, b, again)
+		case *history.EntityOperationCalled:
+			if again {
+				f.Calls++
+			}
+		case *history.SubOrchestrationInstanceCreated:
+			if again && !wanted[b.Instance] {
+				wanted[b.Instance] = true
+				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional})
+			}
+		}
+	}
+	f.Children = f.Children[:min(len(wanted), MaxWantedChildren)]
+	f.MoreChildren = len(wanted) - len(f.Children)
+	reruns.addTo(&f)
+	return f, nil
+}
+
+// runsAgain reports whether the work of a decision is done a second time, if the code decides the same again.
+func (w *rewinding) runsAgain(d *pastDecision) bool {
+	switch {
+	case d.Body.Kind() == history.KindLocalTaskRun:
+		return d.row >= w.cut // its result is not kept
+	case !d.isWork():
+		return false
+	case d.row < w.cut:
+		return w.isResumed(d)
+	}
+	return !d.hasResult()
+}
+
+// hasResult reports whether a decision started work that has succeeded.
+func (d *pastDecision) hasResult() bool {
+	if b, ok := d.Body.(*history.LocalTaskRun); ok {
+		return b.Failure == nil
+	}
+	return d.isWork() && d.outcome != nil && succeeded(d.outcome.Body)
+}
+
+// isUnclear reports whether an attempt may have had its effect. Only a clear failure rules that out.
+func (d *pastDecision) isUnclear() bool {
+	return d.outcome == nil || mayHaveActed(history.FailureIn(d.outcome.Body))
+}
+
+func mayHaveActed(f *history.Failure) bool { return f == nil || f.OutcomeUnclear() }
+
+// rerunList collects the activities that run again. If the code retries an activity, each attempt is a decision.
+// The list has the activity once, and knows it by the ID of its first attempt.
+type rerunList struct {
+	of           history.InstanceID
+	order        []int32
+	byFirst      map[int32]*history.Rerun
+	unclear      map[int32]bool     // any attempt may have acted, also one that does not run again
+	failedLocals map[string][]int32 // by name: local activities that may get another attempt
+}
+
+func (l *rerunList) addAttempt(first int32, again bool, r history.Rerun) {
+	if r.MayHaveActed {
+		l.unclear[first] = true
+	}
+	if again && l.byFirst[first] == nil {
+		l.order, l.byFirst[first] = append(l.order, first), &r
+	}
+}
+
+// addLocal adds an attempt of a local activity. It does not name its first attempt, so it counts for the newest
+// one with its name that has failed.
+func (l *rerunList) addLocal(id int32, b *history.LocalTaskRun, again bool) {
+	first, failed := id, l.failedLocals[b.Name]
+	if n := len(failed); b.Attempt > 1 && n > 0 {
+		first, failed = failed[n-1], failed[:n-1]
+	}
+	if b.Failure != nil {
+		failed = append(failed, first)
+	}
+	l.failedLocals[b.Name] = failed
+	l.addAttempt(first, again, history.Rerun{Activity: b.Name, Task: id, MayHaveActed: mayHaveActed(b.Failure), Conditional: true})
+}
+
+func (l *rerunList) addTo(f *RewindForecast) {
+	f.Activities = len(l.order)
+	for _, first := range l.order {
+		r := *l.byFirst[first]
+		r.Instance, r.MayHaveActed = l.of, l.unclear[first]
+		if r.MayHaveActed {
+			f.Unclear++
+		}
+		if len(f.Reruns) < history.MaxReruns {
+			f.Reruns = append(f.Reruns, r)
+		}
+	}
+}
