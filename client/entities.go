@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -144,25 +145,43 @@ func (c *Client) Entities(ctx context.Context, opts ...EntitiesOption) iter.Seq2
 			opt(q)
 		}
 		for {
-			what := c.general("list", "list entities")
-			m, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.QueryEntities, &durabletask.QueryEntitiesRequest{Query: q})
+			page, next, err := c.queryEntities(ctx, q)
 			if err != nil {
 				yield(Entity{}, err)
 				return
 			}
-			for _, one := range m.GetEntities() {
-				e := entityFromWire(one)
-				e.Exists = true
+			for _, e := range page {
 				if !yield(e, nil) {
 					return
 				}
 			}
-			if m.GetContinuationToken().GetValue() == "" {
+			if next == "" {
 				return
 			}
-			q.ContinuationToken = wrapperspb.String(m.GetContinuationToken().GetValue())
+			q.ContinuationToken = wrapperspb.String(next)
 		}
 	}
+}
+
+// EntitiesPage returns a page of the entities whose ID begins with the prefix, without their states. Unlike
+// [Client.Entities], it includes those that have no state, but a lock or waiting operations. cursor is next of
+// the page before, or empty; next is empty after the last page. A page has at most 1,000; limit 0 means 100.
+func (c *Client) EntitiesPage(ctx context.Context, prefix history.InstanceID, cursor string, limit int) (entities []Entity, next string, err error) {
+	return c.queryEntities(ctx, &durabletask.EntityQuery{
+		InstanceIdStartsWith: wire.FromText(string(prefix)), IncludeTransient: true,
+		PageSize: wrapperspb.Int32(int32(min(limit, math.MaxInt32))), ContinuationToken: wire.FromText(cursor),
+	})
+}
+
+func (c *Client) queryEntities(ctx context.Context, q *durabletask.EntityQuery) (page []Entity, next string, err error) {
+	what := c.general("list", "list entities")
+	m, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.QueryEntities, &durabletask.QueryEntitiesRequest{Query: q})
+	for _, one := range m.GetEntities() {
+		e := entityFromWire(one)
+		e.Exists = !one.GetTransient()
+		page = append(page, e)
+	}
+	return page, m.GetContinuationToken().GetValue(), err
 }
 
 // EntityOf is an entity with its decoded state.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
@@ -64,23 +65,33 @@ func (s *Schedules) Get(ctx context.Context, name string) (schedule.View, error)
 // List yields all schedules. An error ends the loop.
 func (s *Schedules) List(ctx context.Context) iter.Seq2[schedule.View, error] {
 	return func(yield func(schedule.View, error) bool) {
-		req := &reprisev1.ListSchedulesRequest{}
-		for {
-			m, err := ask(ctx, s.client, s.client.general("schedules", "list schedules"), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ListSchedules, req)
+		for cursor := ""; ; {
+			views, next, err := s.Page(ctx, cursor, 0)
 			if err != nil {
 				yield(schedule.View{}, err)
 				return
 			}
-			for _, one := range m.GetSchedules() {
-				if !yield(wire.Schedule(one), nil) {
+			for _, v := range views {
+				if !yield(v, nil) {
 					return
 				}
 			}
-			if req.Cursor = m.GetCursor(); req.Cursor == "" {
+			if cursor = next; cursor == "" {
 				return
 			}
 		}
 	}
+}
+
+// Page returns a page of the schedules, in no useful order. cursor is next of the page before, or empty; next is
+// empty after the last page. A page has at most 100, which is also what limit 0 means.
+func (s *Schedules) Page(ctx context.Context, cursor string, limit int) (views []schedule.View, next string, err error) {
+	m, err := ask(ctx, s.client, s.client.general("schedules", "list schedules"), reprisev1.NewScheduleServiceClient, reprisev1.ScheduleServiceClient.ListSchedules,
+		&reprisev1.ListSchedulesRequest{Cursor: cursor, Limit: int32(min(limit, math.MaxInt32))})
+	for _, one := range m.GetSchedules() {
+		views = append(views, wire.Schedule(one))
+	}
+	return views, m.GetCursor(), err
 }
 
 // Pause stops a schedule until [Schedules.Resume]. What it has started runs on. The reason is for people.

@@ -391,6 +391,8 @@ func (n *Node) handle() {
 	serve(n.router, raiseRequest)
 	serve(n.router, cancelRequest)
 	serve(n.router, rewindRequest)
+	serve(n.router, forecastRequest)
+	serve(n.router, entityDetailRequest)
 	serve(n.router, forkRequest)
 	serve(n.router, statusRequest)
 	serve(n.router, waitRequest)

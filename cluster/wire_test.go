@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wiretest"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -21,6 +22,9 @@ func TestWireNames(t *testing.T) {
 		"resume request":     leader.ResumeRequest{},
 		"origin request":     leader.OriginRequest{},
 		"rewind request":     leader.RewindRequest{},
+		"forecast request":   leader.ForecastRequest{},
+		"forecast":           leader.Forecast{},
+		"entity detail":      history.EntityDetail{},
 		"fork request":       leader.ForkRequest{},
 		"status request":     leader.StatusRequest{},
 		"instance":           leader.Instance{},

@@ -21,6 +21,7 @@ protoc -I api/proto \
   reprise/v1/backup.proto \
   reprise/v1/cancel.proto \
   reprise/v1/repair.proto \
+  reprise/v1/preview.proto \
   reprise/v1/fork.proto \
   reprise/v1/jobs.proto \
   reprise/v1/lists.proto \

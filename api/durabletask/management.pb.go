@@ -1769,8 +1769,10 @@ type EntityMetadata struct {
 	BacklogQueueSize int32                   `protobuf:"varint,3,opt,name=backlog_queue_size,json=backlogQueueSize,proto3" json:"backlog_queue_size,omitempty"`
 	LockedBy         *wrapperspb.StringValue `protobuf:"bytes,4,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
 	SerializedState  *wrapperspb.BytesValue  `protobuf:"bytes,5,opt,name=serialized_state,json=serializedState,proto3" json:"serialized_state,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Reprise only: in a list with transient entities, this one has no state.
+	Transient     bool `protobuf:"varint,50001,opt,name=transient,proto3" json:"transient,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EntityMetadata) Reset() {
@@ -1836,6 +1838,13 @@ func (x *EntityMetadata) GetSerializedState() *wrapperspb.BytesValue {
 		return x.SerializedState
 	}
 	return nil
+}
+
+func (x *EntityMetadata) GetTransient() bool {
+	if x != nil {
+		return x.Transient
+	}
+	return false
 }
 
 // EntityQuery is a filter and a page.
@@ -2287,14 +2296,15 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\rinclude_state\x18\x02 \x01(\bR\fincludeState\"k\n" +
 	"\x11GetEntityResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12>\n" +
-	"\x06entity\x18\x02 \x01(\v2&.reprise.durabletask.v1.EntityMetadataR\x06entity\"\xac\x02\n" +
+	"\x06entity\x18\x02 \x01(\v2&.reprise.durabletask.v1.EntityMetadataR\x06entity\"\xcc\x02\n" +
 	"\x0eEntityMetadata\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12H\n" +
 	"\x12last_modified_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x10lastModifiedTime\x12,\n" +
 	"\x12backlog_queue_size\x18\x03 \x01(\x05R\x10backlogQueueSize\x129\n" +
 	"\tlocked_by\x18\x04 \x01(\v2\x1c.google.protobuf.StringValueR\blockedBy\x12F\n" +
-	"\x10serialized_state\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x0fserializedState\"\xcb\x03\n" +
+	"\x10serialized_state\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x0fserializedState\x12\x1e\n" +
+	"\ttransient\x18ц\x03 \x01(\bR\ttransient\"\xcb\x03\n" +
 	"\vEntityQuery\x12S\n" +
 	"\x17instance_id_starts_with\x18\x01 \x01(\v2\x1c.google.protobuf.StringValueR\x14instanceIdStartsWith\x12H\n" +
 	"\x12last_modified_from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x10lastModifiedFrom\x12D\n" +

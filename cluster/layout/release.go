@@ -28,6 +28,10 @@ const OverviewLevel = 4
 // PulseLevel is the first format level whose programs tell other nodes when they have committed something.
 const PulseLevel = 4
 
+// PreviewLevel is the first format level at which all leaders say what an action would do, and what waits for
+// an entity.
+const PreviewLevel = 4
+
 // ScheduleLevel is the first format level with schedules, and with entities that follow the
 // orchestrations that they start. An older node could not read the messages between the two.
 const ScheduleLevel = 4

@@ -47,6 +47,7 @@ type Backend interface {
 	ListBackend
 	OverviewBackend
 	PurgeBackend
+	PreviewBackend
 	CompactBackend
 	NewsBackend
 	BackupBackend

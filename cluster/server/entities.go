@@ -80,7 +80,9 @@ func (s *taskHubService) QueryEntities(ctx context.Context, m *durabletask.Query
 	}
 	answer := &durabletask.QueryEntitiesResponse{ContinuationToken: wire.FromText(list.Token)}
 	for _, e := range list.Entities {
-		answer.Entities = append(answer.Entities, entityToWire(e))
+		one := entityToWire(e)
+		one.Transient = q.GetIncludeTransient() && !e.Exists
+		answer.Entities = append(answer.Entities, one)
 	}
 	return answer, nil
 }

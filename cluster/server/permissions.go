@@ -77,6 +77,11 @@ var permissions = map[string]access.Need{
 	reprisev1.ActivityService_FailActivity_FullMethodName:      worker,
 	reprisev1.ActivityService_HeartbeatActivity_FullMethodName: beats,
 
+	reprisev1.PreviewService_PreviewChange_FullMethodName:  reader,
+	reprisev1.PreviewService_PreviewRetry_FullMethodName:   reader,
+	reprisev1.PreviewService_GetRefusals_FullMethodName:    reader,
+	reprisev1.PreviewService_DescribeEntity_FullMethodName: reader,
+
 	reprisev1.RepairService_RetryActivity_FullMethodName:   operator,
 	reprisev1.RepairService_ResolveActivity_FullMethodName: operator,
 	reprisev1.ForkService_ForkInstance_FullMethodName:      operator,

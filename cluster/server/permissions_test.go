@@ -85,6 +85,10 @@ const mayCall = `
 /reprise.v1.OrchestrationService/QueryInstance   read operate administer root node
 /reprise.v1.OrchestrationService/UpdateInstance  operate administer root node
 /reprise.v1.OrchestrationService/WatchInstance   read operate administer root node
+/reprise.v1.PreviewService/DescribeEntity        read operate administer root node
+/reprise.v1.PreviewService/GetRefusals           read operate administer root node
+/reprise.v1.PreviewService/PreviewChange         read operate administer root node
+/reprise.v1.PreviewService/PreviewRetry          read operate administer root node
 /reprise.v1.RepairService/ResolveActivity        operate administer root node
 /reprise.v1.RepairService/RetryActivity          operate administer root node
 /reprise.v1.RepriseService/DescribeCluster       read operate administer elsewhere root node

@@ -57,6 +57,7 @@ type fake struct {
 	ForkBackend
 	HubBackend
 	PurgeBackend
+	PreviewBackend
 	CompactBackend
 	newsFake
 	JobBackend

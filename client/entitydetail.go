@@ -1,0 +1,27 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+)
+
+// DescribeEntity is like [Client.Entity], and adds since when the entity is locked and what waits for it.
+func (c *Client) DescribeEntity(ctx context.Context, id history.InstanceID) (history.EntityDetail, error) {
+	if err := history.ValidateEntityID(id); err != nil {
+		return history.EntityDetail{}, fmt.Errorf("read entity: %w: %w", ErrInvalid, err)
+	}
+	what := c.reads(id, "read", "read entity %q", id)
+	m, err := ask(ctx, c, what, reprisev1.NewPreviewServiceClient, reprisev1.PreviewServiceClient.DescribeEntity, &reprisev1.DescribeEntityRequest{InstanceId: string(id)})
+	if !errors.Is(err, ErrNotSupported) {
+		return wire.EntityDetail(m), err
+	}
+	e, err := c.Entity(ctx, id) // the node has an older release
+	return history.EntityDetail{
+		ID: id, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog), Incomplete: true,
+	}, err
+}

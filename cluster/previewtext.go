@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// statusRefusal says why an action does not fit a status.
+func statusRefusal(action history.Action, status history.Status) string {
+	word := strings.ToLower(status.String())
+	it := "It is " + word
+	switch status {
+	case history.Completed, history.Failed:
+		it = "It has " + word
+	case history.Canceled, history.Terminated:
+		it = "It was " + word
+	}
+	switch action {
+	case history.Rewind:
+		return it + ". Only an orchestration that has failed can be rewound."
+	case history.Resume:
+		return it + ". Only a suspended orchestration can be resumed."
+	case history.Restart:
+		return it + ". Restart it under a new ID, or terminate it first."
+	case history.Purge:
+		return it + ". Only an orchestration that has ended can be purged."
+	case history.Raise:
+		return it + ", and takes no more events."
+	}
+	return it + " already."
+}
+
+// asSentences turns the text of an error into sentences.
+func asSentences(text string) string {
+	parts := strings.Split(text, "; ")
+	for i, p := range parts {
+		if p != "" && 'a' <= p[0] && p[0] <= 'z' {
+			parts[i] = strings.ToUpper(p[:1]) + p[1:]
+		}
+	}
+	return strings.Join(parts, ". ") + "."
+}
+
+// consequences are the sentences of a preview.
+type consequences []string
+
+func (s *consequences) add(format string, args ...any) { *s = append(*s, fmt.Sprintf(format, args...)) }
+
+// count adds a sentence about n things, unless there are none. many has a %d.
+func (s *consequences) count(n int, one, many string) {
+	switch {
+	case n == 1:
+		*s = append(*s, one)
+	case n > 1:
+		s.add(many, n)
+	}
+}
+
+// awaitedOf counts the things of one kind for which an instance waits.
+func awaitedOf(in leader.Instance, kind history.WaitKind) (n int) {
+	for _, c := range in.Causes {
+		if c.Kind == kind {
+			n += int(max(c.More, 1))
+		}
+	}
+	return n
+}
+
+func (s *consequences) ofCancel(f leader.Forecast) {
+	in := f.Instance
+	if !f.Begun {
+		s.add("It has not begun, so it ends at once as Canceled.")
+	} else {
+		s.add("Its code is asked to end, and can clean up first.")
+		s.ifHeld(in, "the request")
+		s.count(awaitedOf(in, history.WaitsForActivity),
+			"1 pending activity is canceled, unless the code shields it.", "%d pending activities are canceled, unless the code shields them.")
+		s.count(awaitedOf(in, history.WaitsForChild),
+			"1 sub-orchestration is canceled, unless the code shields it.", "%d sub-orchestrations are canceled, unless the code shields them.")
+	}
+	s.ifChild(in, "Its parent %q is told how it has ended.")
+}
+
+func (s *consequences) ofTerminate(in leader.Instance, recursive bool) {
+	s.add("It ends at once as Terminated. Its code cannot clean up or undo anything.")
+	s.count(awaitedOf(in, history.WaitsForActivity),
+		"1 pending activity is given up. An attempt that runs may still have its effect.",
+		"%d pending activities are given up. Attempts that run may still have their effect.")
+	s.count(awaitedOf(in, history.WaitsForEntity), "1 call of an entity may still run.", "%d calls of entities may still run.")
+	if recursive {
+		s.count(awaitedOf(in, history.WaitsForChild),
+			"1 sub-orchestration is terminated, with all below it.", "%d sub-orchestrations are terminated, with all below them.")
+	} else {
+		s.childrenRunOn(in)
+	}
+	switch {
+	case awaitedOf(in, history.WaitsForLock) > 0:
+		s.add("It stops waiting for a lock, and releases those that it has.")
+	case len(in.Sections) > 0:
+		s.add("Its locks are released. What its critical section has changed so far stays changed.")
+	}
+	s.ifChild(in, "Its parent %q is told that it was terminated.")
+}
+
+func (s *consequences) ofRaise(f leader.Forecast, c history.Change) {
+	switch {
+	case c.Event == "":
+		s.add("The event is kept until the code waits for its name.")
+	case f.Awaited:
+		s.add("Its code waits for the event %q, and gets it.", c.Event)
+	default:
+		s.add("Its code does not wait for the event %q now. The event is kept until it does.", c.Event)
+	}
+	for _, cause := range f.Instance.Causes {
+		if !f.Awaited && cause.Kind == history.WaitsForEvent && cause.More == 0 {
+			s.add("It waits for the event %q.", cause.Target)
+		}
+	}
+	s.ifHeld(f.Instance, "the event")
+	if c.Data == nil {
+		s.add("If the event has no data, code that expects data gets a zero value, such as false.")
+	}
+}
+
+func (s *consequences) ofSuspend(in leader.Instance) {
+	s.add("Its code does not run until it is resumed. Events, results and timers that become due are kept.")
+	if awaitedOf(in, history.WaitsForActivity) > 0 {
+		s.add("Attempts of activities that run go on, but no other attempt begins.")
+	}
+	s.childrenRunOn(in)
+	if len(in.Sections) > 0 {
+		s.add("It keeps its locks, and those that it waits for. Others that need these entities must wait.")
+	}
+	if !in.Deadline.IsZero() {
+		s.add("Its deadline stays at %s.", in.Deadline.UTC().Format(time.RFC3339))
+	}
+}
+
+func (s *consequences) ofResume(in leader.Instance) {
+	s.add("Its code runs again, and gets everything that has arrived meanwhile.")
+	s.count(awaitedOf(in, history.WaitsForActivity), "1 pending activity goes on.", "%d pending activities go on.")
+	if !in.CancelRequested.IsZero() {
+		s.add("It was asked to end, and that request still counts.")
+	}
+}
+
+func (s *consequences) ofRestart(in leader.Instance, newID bool) {
+	s.add("%q starts from the beginning, with the same input.", in.Name)
+	s.add("All activities run again, also those that succeeded. They get new idempotency keys.")
+	switch {
+	case !newID:
+		s.add("The new instance replaces this one, whose result and history are deleted.")
+	case in.Status.Ended():
+		s.add("The new instance gets another ID. This one stays as it is.")
+	default:
+		s.add("The new instance gets another ID. This one has not ended, so both do the same work.")
+	}
+	s.ifChild(in, "Its parent %q does not get the new result.")
+}
+
+func (s *consequences) ofRetry(f leader.Forecast) {
+	a, when := f.Activity, "now"
+	switch {
+	case f.Instance.Status == history.Suspended:
+		when = "when the orchestration is resumed"
+	case a.State == history.ActivityUnbound:
+		when = "when a node can run it"
+	}
+	s.add("Attempt %d of %q begins %s. Its back-off would have lasted until %s.", a.Attempt, a.Target, when, a.Until.UTC().Format(time.RFC3339))
+	s.add("It counts as one of the attempts that the retry policy allows.")
+	if a.Lost {
+		s.add("An earlier attempt may have had its effect. All attempts have the same idempotency key.")
+	}
+}
+
+func (s *consequences) childrenRunOn(in leader.Instance) {
+	s.count(awaitedOf(in, history.WaitsForChild), "1 sub-orchestration runs on.", "%d sub-orchestrations run on.")
+}
+
+// ifHeld says that the code cannot take a message now, if that is so.
+func (s *consequences) ifHeld(in leader.Instance, message string) {
+	switch {
+	case in.Status == history.Suspended:
+		s.add("It is suspended, so %s waits until it is resumed.", message)
+	case in.Parked != "":
+		s.add("It is parked, so %s waits until its code can run again.", message)
+	}
+}
+
+// ifChild adds a sentence about the parent, if there is one. format has a %q.
+func (s *consequences) ifChild(in leader.Instance, format string) {
+	if in.Parent != nil {
+		s.add(format, in.Parent.Instance)
+	}
+}
