@@ -70,24 +70,29 @@ func (p *program) entityCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "entity ENTITY",
-		Short: "Show an entity and its state",
-		Long: `Show an entity and its newest committed state. The ID of an entity is @NAME@KEY. An
-entity without a state does not exist (exit code 3).`,
+		Short: "Show an entity, its state and what waits for it",
+		Long: `Show an entity: its newest committed state, who has locked it, and the first 50 operations
+that wait or are scheduled. The ID of an entity is @NAME@KEY. An entity without a state
+does not exist (exit code 3), but its lock and its operations are shown.`,
 		Args: oneEntity,
 	}
 	t.flags(cmd)
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
-		e, err := c.Entity(ctx, entityID(args[0]))
+		e, err := c.DescribeEntity(ctx, entityID(args[0]))
 		if err != nil {
 			return err
 		}
-		if !e.Exists {
+		switch {
+		case !e.Exists && e.LockedBy == "" && e.QueueLength+e.ScheduledCount == 0: // there is nothing to show
+		case t.output == "json":
+			err = p.printJSON(entityDetailJSON(e))
+		default:
+			err = p.printEntity(e)
+		}
+		if err == nil && !e.Exists {
 			return fmt.Errorf("entity %q has no state%s: %w", e.ID, entityWaits(e), client.ErrNotFound)
 		}
-		if t.output == "json" {
-			return p.printJSON(entityJSON(e))
-		}
-		return p.printEntity(e)
+		return err
 	})
 	return cmd
 }
@@ -165,28 +170,14 @@ func (p *program) countEntities(output string, all iter.Seq2[client.Entity, erro
 	return p.printCounts(output, map[string]int64{"total": total})
 }
 
-func (p *program) printEntity(e client.Entity) error {
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "ID\t%s\n", e.ID)
-	fmt.Fprintf(w, "Modified\t%s\n", shownTime(e.Modified))
-	if e.LockedBy != "" {
-		fmt.Fprintf(w, "Locked by\t%s\n", e.LockedBy)
-	}
-	if e.Backlog > 0 {
-		fmt.Fprintf(w, "Waiting\t%d\n", e.Backlog)
-	}
-	fmt.Fprintf(w, "State\t%s\n", shown(e.State))
-	return w.Flush()
-}
-
 // entityWaits says what is known about an entity without a state.
-func entityWaits(e client.Entity) string {
+func entityWaits(e history.EntityDetail) string {
 	var all []string
 	if e.LockedBy != "" {
 		all = append(all, fmt.Sprintf("is locked by %q", e.LockedBy))
 	}
-	if e.Backlog > 0 {
-		all = append(all, fmt.Sprintf("%d waiting operations", e.Backlog))
+	if e.QueueLength > 0 {
+		all = append(all, fmt.Sprintf("%d waiting operations", e.QueueLength))
 		if e.LockedBy == "" {
 			all = append(all, "perhaps because no node has code for the entity")
 		}

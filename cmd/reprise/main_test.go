@@ -41,6 +41,7 @@ type backend struct {
 	started        chan leader.StartRequest
 	server.Started // the command executes nothing
 	entityBackend
+	server.PreviewBackend // preview_test.go uses a real node
 	asked
 	lists
 	backupBackend

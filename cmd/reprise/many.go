@@ -23,13 +23,16 @@ type many struct {
 // manyHelp explains the flags at the end of a command's help.
 const manyHelp = `
 
+With an ID, --dry-run says what the command would do. If it is not possible or would change
+nothing, --dry-run says why (exit code 5).
+
 With filters instead of an ID, the command changes all orchestrations that fit them and were
 created before the command. --dry-run shows them first. More than 100 need --yes, or their exact number
 with --expect. The work goes on in the cluster if you press Ctrl-C; see "reprise job".`
 
 func (m *many) flags(cmd *cobra.Command) {
 	m.filterFlags.flags(cmd)
-	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "with filters: only show what would be changed")
+	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "only show what would happen")
 	cmd.Flags().BoolVar(&m.yes, "yes", false, "with filters: change any number of orchestrations")
 	cmd.Flags().IntVar(&m.expect, "expect", 0, "with filters: change exactly `N` orchestrations, or none")
 	cmd.Long += manyHelp
@@ -54,8 +57,8 @@ func (m *many) orID(one, filtered cobra.PositionalArgs) cobra.PositionalArgs {
 			}
 			return nil
 		}
-		if m.dryRun || m.yes || m.expects {
-			return errors.New("--dry-run, --yes and --expect are for filters, such as --status failed")
+		if m.yes || m.expects {
+			return errors.New("--yes and --expect are for filters, such as --status failed")
 		}
 		if len(args) == 0 {
 			return fmt.Errorf("want %q, got no arguments; a filter is, for example, --id-prefix monday-", cmd.Use)
@@ -75,8 +78,12 @@ func (p *program) reasonedCommand(cmd *cobra.Command, reasonHelp string, one fun
 	m.flags(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", reasonHelp)
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		change := client.Change{Action: history.Action(cmd.Name()), Reason: reason}
 		if len(args) == 0 {
-			return m.change(ctx, p, c, &t, client.Change{Action: history.Action(cmd.Name()), Reason: reason})
+			return m.change(ctx, p, c, &t, change)
+		}
+		if m.dryRun {
+			return p.previewOne(ctx, c, &t, args[0], change)
 		}
 		return one(c, ctx, history.InstanceID(args[0]), reason)
 	})

@@ -42,8 +42,12 @@ removes it at once.`,
 	m.flags(cmd)
 	cmd.Flags().BoolVar(&recursive, "recursive", false, "purge its sub-orchestrations that have ended too, at any depth")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		change := client.Change{Action: history.Purge, Recursive: recursive}
 		if len(args) == 0 {
-			return m.change(ctx, p, c, &t, client.Change{Action: history.Purge, Recursive: recursive})
+			return m.change(ctx, p, c, &t, change)
+		}
+		if m.dryRun {
+			return p.previewOne(ctx, c, &t, args[0], change)
 		}
 		purged, err := purgeOne(ctx, c, history.InstanceID(args[0]), recursive)
 		if err != nil {

@@ -36,6 +36,9 @@ Without --data, code that expects data gets a zero value, such as false.`,
 			}
 			return m.change(ctx, p, c, &t, client.Change{Action: history.Raise, Event: args[0], Data: payload})
 		}
+		if m.dryRun {
+			return p.previewOne(ctx, c, &t, args[0], client.Change{Action: history.Raise, Event: args[1], Data: payload})
+		}
 		return c.RaiseEvent(ctx, history.InstanceID(args[0]), args[1], payload)
 	})
 	return cmd

@@ -14,6 +14,7 @@ import (
 
 func (p *program) retryCommand() *cobra.Command {
 	var t target
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "retry ID TASK",
 		Short: "Let the next attempt of an activity begin now",
@@ -26,12 +27,21 @@ instead.`,
 		Args:    oneTask,
 	}
 	t.flags(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would happen")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		task, err := parseTask(args[1])
 		if err != nil {
 			return err
 		}
-		return c.RetryNow(ctx, history.InstanceID(args[0]), task)
+		id := history.InstanceID(args[0])
+		if !dryRun {
+			return c.RetryNow(ctx, id, task)
+		}
+		preview, err := c.PreviewRetry(ctx, id, task)
+		if err != nil {
+			return err
+		}
+		return p.showPreview(&t, preview)
 	})
 	return cmd
 }

@@ -74,6 +74,9 @@ old one stays as it is, and may still run.`,
 		} else if asNew {
 			opts = append(opts, client.AsNew(""))
 		}
+		if m.dryRun {
+			return p.previewRestart(ctx, c, &t, args[0], as, asNew)
+		}
 		id, err := c.Restart(ctx, history.InstanceID(args[0]), opts...)
 		if err != nil {
 			return err

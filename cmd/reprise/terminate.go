@@ -27,8 +27,12 @@ Sub-orchestrations continue, unless --recursive is given.`,
 	cmd.Flags().StringVar(&reason, "reason", "", "why; it becomes the output of the instance")
 	cmd.Flags().BoolVar(&recursive, "recursive", false, "end its sub-orchestrations too, at any depth")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		change := client.Change{Action: history.Terminate, Reason: reason, Recursive: recursive}
 		if len(args) == 0 {
-			return m.change(ctx, p, c, &t, client.Change{Action: history.Terminate, Reason: reason, Recursive: recursive})
+			return m.change(ctx, p, c, &t, change)
+		}
+		if m.dryRun {
+			return p.previewOne(ctx, c, &t, args[0], change)
 		}
 		var payload history.Payload
 		if cmd.Flags().Changed("reason") {

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+func (p *program) printEntity(e history.EntityDetail) error {
+	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "ID\t%s\n", e.ID)
+	fmt.Fprintf(w, "Modified\t%s\n", shownTime(e.Modified))
+	if e.LockedBy != "" {
+		fmt.Fprintf(w, "Locked by\t%s\n", e.LockedBy)
+		fmt.Fprintf(w, "Locked since\t%s\n", shownTime(e.LockedSince))
+	}
+	if e.QueueLength > 0 {
+		fmt.Fprintf(w, "Waiting\t%d\n", e.QueueLength)
+	}
+	if e.ScheduledCount > 0 {
+		fmt.Fprintf(w, "Scheduled\t%d\n", e.ScheduledCount)
+	}
+	fmt.Fprintf(w, "State\t%s\n", shown(e.State))
+	printOperations(w, "WAITS SINCE", e.Queue, e.QueueLength)
+	printOperations(w, "DUE", e.Scheduled, e.ScheduledCount)
+	if e.Incomplete {
+		p.note("some operations that wait may be missing: there are too many, or the cluster is not upgraded")
+	}
+	return w.Flush()
+}
+
+func printOperations(w io.Writer, timeTitle string, first []history.QueuedOperation, total int64) {
+	if len(first) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\n%s\tOPERATION\tFROM\tINPUT\n", timeTitle)
+	for _, op := range first {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", shownTime(op.Time), cmp.Or(op.Operation, "(lock)"), orDash(string(op.From)), shown(history.Payload(history.Shorten(op.Input, 60))))
+	}
+	if more := total - int64(len(first)); more > 0 {
+		fmt.Fprintf(w, "and %d more\n", more)
+	}
+}
+
+// entityDetailForm is an entity with what waits for it, for programs.
+type entityDetailForm struct {
+	entityForm
+	LockedSince    time.Time                 `json:"lockedSince,omitzero"`
+	Queue          []history.QueuedOperation `json:"queue,omitempty"`
+	Scheduled      []history.QueuedOperation `json:"scheduled,omitempty"`
+	ScheduledCount int64                     `json:"scheduledCount"`
+	Incomplete     bool                      `json:"incomplete,omitempty"`
+}
+
+func entityDetailJSON(e history.EntityDetail) entityDetailForm {
+	return entityDetailForm{
+		entityForm{string(e.ID), e.Modified, int(e.QueueLength), string(e.LockedBy), asJSON(e.State)},
+		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete,
+	}
+}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func (b *backend) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
+	e, err := b.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	d := history.EntityDetail{ID: ref.ID, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog)}
+	if e.LockedBy != "" {
+		d.LockedSince, d.Queue = time.Unix(2, 0), []history.QueuedOperation{{From: "order-43"}}
+		d.ScheduledCount, d.Scheduled = 8, []history.QueuedOperation{{Operation: "expire", Input: "12345"}}
+	}
+	return d, err
+}
+
+func TestEntityShowsWhatWaits(t *testing.T) {
+	serve(t)
+	for args, want := range map[string][]string{
+		"entity @counter@A":         {"Locked since", "(lock)", "order-43", "and 1 more", "expire", "12345", "and 7 more"},
+		"entity @counter@locked":    {"order-43"},
+		"entity @counter@A -o json": {`"lockedSince"`, `"from": "order-43"`, `"operation": "expire"`, `"scheduledCount": 8`},
+	} {
+		got := try(t, "", strings.Fields(args)...)
+		for _, text := range want {
+			if !strings.Contains(got.stdout, text) {
+				t.Errorf("%s: %+v lacks %q", args, got, text)
+			}
+		}
+	}
+}
+
+// The commands run in order on a real node. If a dry run changed something, a later command would fail.
+func TestDryRunWithAnID(t *testing.T) {
+	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
+	for _, c := range []struct {
+		args string
+		code int
+		text string
+	}{
+		{"start split --id t --input 13", exitOK, ""},
+		{"cancel t --dry-run", exitOK, "nothing was changed"},
+		{"terminate t --dry-run", exitOK, "ends at once as Terminated"},
+		{"suspend t --dry-run", exitOK, "until it is resumed"},
+		{"resume t --dry-run", exitRefused, "Only a suspended"},
+		{"retry t 7 --dry-run", exitRefused, "Task 7 is not a pending activity"},
+		{"restart t --dry-run -o json", exitRefused, `"refusal"`},
+		{"restart t --id u --dry-run", exitOK, "another ID"},
+		{"rewind u --dry-run", exitNotFound, "no such instance"},
+		{"raise t guests --dry-run", exitOK, "zero value"},
+		{"raise t guests --data 2", exitOK, ""},
+		{"wait t", exitEnded, "no such table"},
+		{"purge t --recursive --dry-run", exitOK, "deleted for good"},
+		{"restart t --id u", exitOK, ""},
+		{"restart t --id u --dry-run", exitRefused, `"u" exists`},
+		{"restart t --dry-run", exitOK, "replaces this one"},
+		{"rewind t --dry-run", exitOK, "look-up"},
+		{"rewind t --dry-run -o json", exitOK, `"activity": "look-up"`},
+		{"rewind t --yes", exitUsage, "are for filters"},
+	} {
+		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.text) {
+			t.Errorf("%s: %+v, want code %d and %q", c.args, got, c.code, c.text)
+		}
+	}
+}
