@@ -182,3 +182,26 @@ func TestListEntities(t *testing.T) {
 		t.Errorf("%d failures", failures)
 	}
 }
+
+func TestEntitiesPage(t *testing.T) {
+	n := &fakeNode{entityNode: entityNode{entities: func(q *durabletask.EntityQuery) (*durabletask.QueryEntitiesResponse, error) {
+		if !q.GetIncludeTransient() || q.GetIncludeState() || q.GetPageSize().GetValue() != 2 ||
+			q.GetContinuationToken().GetValue() != "here" || q.GetInstanceIdStartsWith().GetValue() != "@a" {
+			t.Errorf("asked for %v", q)
+		}
+		return &durabletask.QueryEntitiesResponse{Entities: []*durabletask.EntityMetadata{{}, {Transient: true}}, ContinuationToken: wire.FromText("there")}, nil
+	}}}
+	page, next, err := connect(t, []*fakeNode{n}).EntitiesPage(t.Context(), "@a", "here", 2)
+	if err != nil || next != "there" || len(page) != 2 || !page[0].Exists || page[1].Exists {
+		t.Errorf("%+v, %q, %v", page, next, err)
+	}
+}
+
+func TestDescribeEntityAtAnOlderNode(t *testing.T) {
+	n := &fakeNode{entityNode: entityNode{entity: func(*durabletask.GetEntityRequest) *durabletask.GetEntityResponse {
+		return &durabletask.GetEntityResponse{Exists: true, Entity: &durabletask.EntityMetadata{BacklogQueueSize: 3}}
+	}}}
+	if d, err := connect(t, []*fakeNode{n}).DescribeEntity(t.Context(), "@a@b"); err != nil || !d.Exists || d.QueueLength != 3 || !d.Incomplete {
+		t.Errorf("%+v, %v", d, err)
+	}
+}
