@@ -116,7 +116,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterOverviewServiceServer(services, &overviewService{backend: b})
 	reprisev1.RegisterCompactServiceServer(services, &compactService{backend: b})
 	reprisev1.RegisterJobServiceServer(services, &jobService{backend: b})
-	reprisev1.RegisterPreviewServiceServer(services, &previewService{backend: b, guarded: c.Access != nil})
+	reprisev1.RegisterPreviewServiceServer(services, &previewService{backend: b, guarded: s.access != nil})
 	reprisev1.RegisterScheduleServiceServer(services, &scheduleService{backend: b})
 	reprisev1.RegisterBackupServiceServer(services, &backupService{backend: b})
 	reprisev1.RegisterTaskHubServiceServer(services, &hubService{backend: b})
