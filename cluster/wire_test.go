@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/internal/wiretest"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/timeline"
 )
 
 func TestWireNames(t *testing.T) {
@@ -33,6 +34,10 @@ func TestWireNames(t *testing.T) {
 		"watch answer":       leader.WatchAnswer{},
 		"history request":    leader.HistoryRequest{},
 		"history page":       sentHistoryPage{},
+		"timeline request":   leader.TimelineRequest{},
+		"timeline":           timeline.Timeline{},
+		"lines request":      leader.LinesRequest{},
+		"lines":              timeline.Lines{},
 		"signal request":     leader.SignalRequest{},
 		"entity request":     leader.EntityStatusRequest{},
 		"entity":             leader.Entity{},

@@ -27,6 +27,9 @@ type (
 	TaskCompleted struct {
 		TaskID int32
 		Result Payload
+		// Attempts are the recorded attempts, oldest first. They stay in the cluster; clients see them in
+		// the timeline.
+		Attempts []Attempt
 	}
 
 	// TaskFailed arrives when an activity failed and is not tried again.
@@ -36,6 +39,7 @@ type (
 		// Progress is what the attempts saved, if the code of the orchestrator may retry the
 		// activity; nil: nothing.
 		Progress Payload
+		Attempts []Attempt // as in [TaskCompleted]
 	}
 
 	// TaskCanceled decides that the result of a scheduled activity is not needed any
@@ -79,16 +83,18 @@ func (b *TaskScheduled) fields(c *codec) {
 }
 
 func (b *TaskCompleted) fields(c *codec) {
-	c.array(2)
+	c.array(count(2, len(b.Attempts) > 0), 2, 3)
 	number(c, &b.TaskID)
 	binary(c, &b.Result)
+	list(c, &b.Attempts)
 }
 
 func (b *TaskFailed) fields(c *codec) {
-	c.array(count(2, b.Progress != nil), 2, 3)
+	c.array(count(2, b.Progress != nil, len(b.Attempts) > 0), 2, 3, 4)
 	number(c, &b.TaskID)
 	pointer(c, &b.Failure)
 	binary(c, &b.Progress)
+	list(c, &b.Attempts)
 }
 
 func (b *TaskCanceled) fields(c *codec) {

@@ -94,6 +94,10 @@ func every() []Event {
 		{ID: 33, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Name: "shop.kid", Detached: true, TellEnd: "ended"}},
 		{ID: 34, Time: at, Body: &SubOrchestrationInstanceCanceled{TaskID: NoID, Request: true, Reason: "late", Instance: "kid"}},
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "shop.kid", ExecutionID: "05ff", Parent: &ParentInstance{Name: "@q", Instance: "@q@1", Execution: "06ff", TaskID: 33, Operation: "ended"}}},
+		{ID: NoID, Time: at, Body: &TaskCompleted{TaskID: 35, Attempts: []Attempt{{Number: 1, Node: "n1", Took: time.Millisecond}}}},
+		{ID: NoID, Time: at, Body: &TaskFailed{TaskID: 36, Failure: &Failure{Message: "no"}, Attempts: []Attempt{
+			{Number: 1, End: at, Error: "lost"}, {Number: 1, Node: "n2", Took: time.Second, End: at, Error: "no", Retry: at.Add(time.Hour)}, {Number: 2, End: at},
+		}}},
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // codec writes or reads the fields of a stored value. Each type lists its fields once,
 // in a method fields that serves both directions:
 //
-//	func (b *TaskCompleted) fields(c *codec) {
+//	func (b *EntityOperationCompleted) fields(c *codec) {
 //		c.array(2)
 //		number(c, &b.TaskID)
 //		binary(c, &b.Result)

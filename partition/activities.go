@@ -51,6 +51,20 @@ type Activity struct {
 	// TaskKey is the execution and the ID with which the activity was scheduled before its instance was
 	// rewound, as they stand in its idempotency key. Empty: they are the present ones.
 	TaskKey string
+	// Attempts are the recorded attempts that have failed. While Outside is set, the part of that attempt
+	// that ran on a node follows them.
+	Attempts []history.Attempt
+}
+
+// OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
+// one began, if this is recorded.
+func (a *Activity) OutsideAttempt() (earlier []history.Attempt, node string, began time.Time) {
+	n := len(a.Attempts) - 1
+	if n < 0 || a.Attempts[n].Error != "" {
+		return a.Attempts, "", time.Time{}
+	}
+	last := a.Attempts[n]
+	return a.Attempts[:n], last.Node, last.End.Add(-last.Took)
 }
 
 // Encode returns the stored form. Activities without options have the short form.
@@ -58,6 +72,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case len(a.Attempts) > 0:
+		fields = 24
 	case a.TaskKey != "":
 		fields = 23
 	case a.MayHaveActed:
@@ -103,6 +119,7 @@ func (a *Activity) fields(c *codec) {
 	c.bool(&a.Progress)
 	c.bool(&a.MayHaveActed)
 	text(c, &a.TaskKey)
+	values(c, &a.Attempts)
 }
 
 // DemandBytes returns how many bytes of a pending activity's row depend on the orchestrator:

@@ -53,6 +53,8 @@ func stored() map[string][2][]byte {
 		AtMostOnce: true, Priority: -3, FairnessKey: "tenant", Nodes: map[string]string{"gpu": "true"}}
 	special.Outside, special.OutsideDeadline, special.OutsideLimit, special.MayHaveBegun = history.Fence{Epoch: 70000, N: 13}, at(6), at(8), history.Fence{Epoch: 70000, N: 14}
 	special.StartBy, special.CloseBy, special.Progress = at(7), at(9), true
+	retried := *activity
+	retried.Attempts = []history.Attempt{{Number: 2, Node: "n1", Took: time.Second, End: at(3), Error: "no", Retry: at(4)}}
 	doubtful := *activity
 	doubtful.MayHaveActed = true
 	progress := newMapStore()
@@ -97,6 +99,7 @@ func stored() map[string][2][]byte {
 		"waiting":     {anAddress.RecordKey(), waiting.Encode()},
 		"activity":    {anAddress.ActivityKey(3), activity.Encode()},
 		"special":     {anAddress.ActivityKey(3), special.Encode()},
+		"retried":     {anAddress.ActivityKey(3), retried.Encode()},
 		"doubtful":    {anAddress.ActivityKey(3), doubtful.Encode()},
 		"progress":    {anAddress.progressKey(3), progress.rows[string(anAddress.progressKey(3))]},
 		"history":     {pieceKey(anAddress.historyKey(record.Execution, 258), 1), pieceValue(2, []byte("data"))},

@@ -181,7 +181,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 		if !succeeded(m.Event.Body) {
 			continue
 		}
-		if copied += payloadBytes(m); copied > maxCopiedBytes {
+		if copied += payloadBytes(m) + int64(history.AttemptBytes(m.Event.Body)); copied > maxCopiedBytes {
 			break // the other activities run again
 		}
 		id, _ := history.OutcomeOf(m.Event.Body)

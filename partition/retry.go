@@ -40,6 +40,9 @@ func ScheduleRetry(s Store, a Address, taskID int32, activity *Activity, next ti
 func EndBackoff(s Store, a Address, taskID int32, activity *Activity, now time.Time) []Timer {
 	return activity.update(s, a, taskID, func() {
 		activity.NextAttempt = normalTime(now)
+		if n := len(activity.Attempts); n > 0 {
+			activity.Attempts[n-1].Retry = activity.NextAttempt
+		}
 		activity.setLimits(now)
 	})
 }

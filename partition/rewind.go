@@ -112,7 +112,7 @@ func (w *rewinding) check() error {
 			}
 		}
 	}
-	if copied := history.PayloadBytes(slices.Concat(w.past.rows[w.cut:]...)); copied > maxCopiedBytes {
+	if copied := copiedBytes(slices.Concat(w.past.rows[w.cut:]...)); copied > maxCopiedBytes {
 		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, copied, maxCopiedBytes)
 	}
 	if resent > maxResentBytes {
@@ -134,7 +134,7 @@ func (w *rewinding) inDecidedOrder() []*pastDecision {
 // keepDecisions keeps the decisions that the history loses.
 func (w *rewinding) keepDecisions() error {
 	inline := rowBytes
-	if history.PayloadBytes(slices.Concat(w.past.rows[w.cut:]...)) > littleCarried {
+	if copiedBytes(slices.Concat(w.past.rows[w.cut:]...)) > littleCarried {
 		inline = briefCarried
 	}
 	for _, d := range w.inDecidedOrder() {
@@ -230,12 +230,21 @@ func (w *rewinding) returnMessages() {
 		}
 	}
 	inline := rowBytes
-	if history.PayloadBytes(messages) > littleCarried {
+	if copiedBytes(messages) > littleCarried {
 		inline = briefCarried
 	}
 	for _, e := range messages {
 		storeMessage(w, w.a, w.r, &InboxMessage{Event: e}, w.r.nextNumber(), inline)
 	}
+}
+
+// copiedBytes returns the size of the payloads and recorded attempts in events.
+func copiedBytes(events []history.Event) int {
+	n := history.PayloadBytes(events)
+	for _, e := range events {
+		n += history.AttemptBytes(e.Body)
+	}
+	return n
 }
 
 // isReturned reports whether the instance gets the outcome of a decision once more.

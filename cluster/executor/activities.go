@@ -73,7 +73,7 @@ func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat fun
 		if o.failure != nil && ctx.Err() != nil {
 			result.Failure = endedEarly(ctx, task) // the end of its context is the reason
 		} else if o.failure != nil && o.failure.Type == history.FailurePending {
-			result.Failure, result.Pending, result.Ran = nil, true, time.Since(began)
+			result.Failure, result.Pending = nil, true
 		}
 	case <-ctx.Done():
 		result.Failure = endedEarly(ctx, task)
@@ -86,6 +86,7 @@ func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat fun
 			close(late)
 		}()
 	}
+	result.Ran = time.Since(began)
 	if result.Failure != nil || result.Pending {
 		result.Progress = pulse.progress()
 	}

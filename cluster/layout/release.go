@@ -13,6 +13,10 @@ const Release = "0.3"
 // rises to a new level only when every node knows that. CONTRIBUTING.md says when to raise this number.
 const FormatLevel = 4
 
+// TimelineLevel is the first format level at which the outcome of an activity has its attempts, and leaders
+// make timelines. An older node would refuse such an event.
+const TimelineLevel = 4
+
 // BackupLevel is the first format level with backups: partitions take part in cuts, and leaders know
 // that their partition was restored. An older node would execute requests of the old cluster again.
 const BackupLevel = 2

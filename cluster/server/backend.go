@@ -50,6 +50,7 @@ type Backend interface {
 	PreviewBackend
 	CompactBackend
 	NewsBackend
+	TimelineBackend
 	BackupBackend
 	RepairBackend
 	ForkBackend

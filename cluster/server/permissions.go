@@ -66,6 +66,9 @@ var permissions = map[string]access.Need{
 	reprisev1.OrchestrationService_WatchInstance_FullMethodName:   reader,
 	reprisev1.CancelService_CancelInstance_FullMethodName:         operator,
 
+	reprisev1.TimelineService_GetTimeline_FullMethodName:     reader,
+	reprisev1.TimelineService_GetHistoryLines_FullMethodName: reader,
+
 	reprisev1.WhyService_Why_FullMethodName:             reader,
 	reprisev1.ListService_ListInstances_FullMethodName:  reader,
 	reprisev1.ListService_CountInstances_FullMethodName: reader,

@@ -75,6 +75,8 @@ const mayCall = `
 /reprise.v1.OverviewService/GetCodeInUse         read operate administer root node
 /reprise.v1.OverviewService/GetOverview          read operate administer root node
 /reprise.v1.CompactService/CompactNode           root node
+/reprise.v1.TimelineService/GetTimeline          read operate administer root node
+/reprise.v1.TimelineService/GetHistoryLines      read operate administer root node
 /reprise.v1.ForkService/ForkInstance             operate administer root node
 /reprise.v1.JobService/CancelJob                 operate administer root node
 /reprise.v1.JobService/GetJob                    read operate administer root node

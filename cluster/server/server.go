@@ -114,6 +114,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterCancelServiceServer(services, &cancelService{backend: b})
 	reprisev1.RegisterListServiceServer(services, &listService{backend: b})
 	reprisev1.RegisterOverviewServiceServer(services, &overviewService{backend: b})
+	reprisev1.RegisterTimelineServiceServer(services, &timelineService{backend: b})
 	reprisev1.RegisterCompactServiceServer(services, &compactService{backend: b})
 	reprisev1.RegisterJobServiceServer(services, &jobService{backend: b})
 	reprisev1.RegisterPreviewServiceServer(services, &previewService{backend: b, guarded: s.access != nil})

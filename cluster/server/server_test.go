@@ -58,6 +58,7 @@ type fake struct {
 	HubBackend
 	PurgeBackend
 	PreviewBackend
+	TimelineBackend
 	CompactBackend
 	newsFake
 	JobBackend

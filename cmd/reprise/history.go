@@ -11,11 +11,13 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/timeline"
 )
 
 func (p *program) historyCommand() *cobra.Command {
 	var t target
 	var execution, file string
+	var page timeline.LineQuery
 	cmd := &cobra.Command{
 		Use:   "history ID",
 		Short: "Show the events in the history of an instance",
@@ -24,7 +26,14 @@ func (p *program) historyCommand() *cobra.Command {
 	t.flags(cmd)
 	cmd.Flags().StringVar(&execution, "execution", "", "`ID` of the execution (default the current one)")
 	cmd.Flags().StringVar(&file, "export", "", "write the history to this `file`, for reprisetest.Replay")
+	lineFlags(cmd, &page)
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if page != (timeline.LineQuery{}) {
+			if file != "" || execution != "" {
+				return usage("--export and --execution are for a whole history; leave out --from, --limit, --match and --failures")
+			}
+			return p.printHistoryLines(ctx, c, history.InstanceID(args[0]), page, t.output == "json")
+		}
 		if file != "" {
 			return exportHistory(ctx, c, history.InstanceID(args[0]), history.ExecutionID(execution), file)
 		}

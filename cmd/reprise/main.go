@@ -95,7 +95,7 @@ func (p *program) command() *cobra.Command {
 		{"Try it on this machine:", []*cobra.Command{p.upCommand(), p.demoCommand()}},
 		{"A task hub at a glance:", []*cobra.Command{p.nowCommand(), p.codeCommand()}},
 		{"Orchestrations:", []*cobra.Command{
-			p.startCommand(), p.waitCommand(), p.watchCommand(), p.statusCommand(), p.whyCommand(), p.historyCommand(), p.reproCommand(),
+			p.startCommand(), p.waitCommand(), p.watchCommand(), p.statusCommand(), p.whyCommand(), p.historyCommand(), p.timelineCommand(), p.reproCommand(),
 			p.listCommand(), p.countCommand(), p.jobCommand(), p.scheduleCommand(),
 			p.raiseCommand(), p.queryCommand(), p.updateCommand(), p.cancelCommand(), p.terminateCommand(),
 			p.suspendCommand(), p.resumeCommand(), p.restartCommand(), p.rewindCommand(), p.forkCommand(), p.purgeCommand(),

@@ -50,6 +50,7 @@ type backend struct {
 	scheduleBackend
 	server.OverviewBackend // now_test.go uses a real node
 
+	server.TimelineBackend
 	server.WhyBackend // why_test.go uses a real node
 	server.JobBackend // the command starts no job here
 }

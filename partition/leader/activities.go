@@ -52,6 +52,9 @@ type attempt struct {
 	recordingIntent bool
 	// refused is set if a node has refused it: then it keeps its place before the others.
 	refused bool
+	// began is when the running attempt began; zero: not known. node is set when its result has come.
+	began time.Time
+	node  string
 	// duplicates holds the callbacks of nodes that sent the result again before it was written.
 	duplicates []func(error)
 }
@@ -90,11 +93,11 @@ func (ac *activities) setState(a *attempt, to attemptState) {
 	}
 	if to == attemptRunning {
 		ac.running++
-		began := ac.now
+		a.began = ac.now
 		if a.id.Fence.Epoch < ac.epoch {
-			began = time.Time{}
+			a.began = time.Time{}
 		}
-		ac.readers.attempts.set(a.id, began)
+		ac.readers.attempts.set(a.id, a.began)
 	}
 	a.state = to
 }

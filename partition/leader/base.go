@@ -46,6 +46,9 @@ func newBase(cfg Config) *base {
 	if cfg.MayFollow == nil {
 		cfg.MayFollow = func() bool { return true }
 	}
+	if cfg.RecordAttempts == nil {
+		cfg.RecordAttempts = func() bool { return true }
+	}
 	if cfg.Hub == nil {
 		cfg.Hub = func(history.TaskHub) history.HubSettings { return history.HubSettings{} }
 	}

@@ -38,6 +38,8 @@ type Config struct {
 	// MayFollow reports whether entities may follow the orchestrations that they start; see
 	// [EntityRequest.MayFollow]. Nil: they may.
 	MayFollow func() bool
+	// RecordAttempts reports whether all nodes can read a [history.Attempt]. Nil: they can.
+	RecordAttempts func() bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything
 	// stays.
 	Hub func(history.TaskHub) history.HubSettings

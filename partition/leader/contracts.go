@@ -214,7 +214,7 @@ type ActivityResult struct {
 	Result  history.Payload
 	Failure *history.Failure
 	// Pending is set if the function has returned and the attempt will be completed by its
-	// token. Ran is how long it has taken so far.
+	// token. Ran is how long the function ran.
 	Pending bool          `msgpack:",omitempty"`
 	Ran     time.Duration `msgpack:",omitempty"`
 	// Progress is the newest progress that the attempt saved, if the leader may not have it.

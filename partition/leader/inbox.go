@@ -181,9 +181,9 @@ func (is *instances) confirm(in *loadedInstance, all []*message) error {
 	return nil
 }
 
-// bytesOf returns the size of what a message carries: a payload or a failure.
+// bytesOf returns the size of what a message carries: a payload or a failure, and attempts.
 func bytesOf(m *message) int {
-	return len(history.PayloadOf(m.Event.Body)) + history.FailureIn(m.Event.Body).Bytes()
+	return len(history.PayloadOf(m.Event.Body)) + history.FailureIn(m.Event.Body).Bytes() + history.AttemptBytes(m.Event.Body)
 }
 
 // untaken returns how many messages of an instance no turn has recorded.

@@ -32,6 +32,7 @@ func (r *result) handle(l *loop) error {
 		l.activities.handleStrayResult(r)
 		return nil
 	}
+	a.node, a.began = r.Node, l.now.Add(-r.Ran)
 	if len(r.Result) > history.MaxPayloadBytes {
 		r.Failure = &history.Failure{Type: history.FailureTooLarge, NonRetriable: true,
 			Message: fmt.Sprintf("the activity returned %d bytes; at most %d are allowed", len(r.Result), history.MaxPayloadBytes)}
@@ -79,6 +80,7 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	if !again {
 		return false
 	}
+	ac.noteFailed(a, f, next)
 	ac.timers.addAll(partition.ScheduleRetry(&ac.state, a.instance.addr, a.id.TaskID, a.row, next, f, a.id.Fence))
 	ac.detach(a)
 	return true
@@ -94,6 +96,7 @@ func (ac *activities) fail(a *attempt, f *history.Failure) error {
 
 // finish sends the outcome of an activity to its instance.
 func (ac *activities) finish(a *attempt, m *message) error {
+	ac.addAttempts(a, m.Event.Body)
 	ac.setState(a, attemptFinished)
 	m.attempt = a
 	failed, ok := m.Event.Body.(*history.TaskFailed)
@@ -145,6 +148,7 @@ func (ac *activities) replaceLost(ids []AttemptID) error {
 			}
 			continue
 		}
+		ac.noteLost(a)
 		ac.setState(a, attemptCommitting)
 		ac.restartQueueTimeout(a)
 		ac.dispatchAgain(a)

@@ -64,6 +64,7 @@ func (ac *activities) expectCompletionByToken(a *attempt, r *result) error {
 	if scheduled.Timeout > 0 {
 		closes = ac.now.Add(max(scheduled.Timeout-r.Ran, 0))
 	}
+	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now})
 	ac.timers.addAll(partition.RecordOutside(&ac.state, a.instance.addr, a.id.TaskID, a.row, a.id.Fence, closes, ac.now))
 	ac.detach(a)
 	ac.state.open.recorded = append(ac.state.open.recorded, resultNotice{r.recorded, nil})

@@ -1,0 +1,33 @@
+package client
+
+import (
+	"context"
+	"strings"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/timeline"
+)
+
+// Timeline returns when the steps of an orchestration's current execution ran, with the attempts and back-offs
+// of its activities. Many steps are folded; ask again with the From and To of a row to divide it. The error is
+// [ErrNotFound] if there is no such orchestration.
+func (c *Client) Timeline(ctx context.Context, id history.InstanceID, q timeline.Query) (timeline.Timeline, error) {
+	what := c.reads(id, "timeline", "read timeline of %q", id)
+	req := &reprisev1.GetTimelineRequest{InstanceId: string(id), From: int64(q.From), To: int64(q.To)}
+	m, err := ask(ctx, c, what, reprisev1.NewTimelineServiceClient, reprisev1.TimelineServiceClient.GetTimeline, req)
+	return wire.Timeline(m), err
+}
+
+// HistoryLines returns a page of the current execution's history, as lines for people. The cluster does the
+// filtering. Programs should read [Client.History] instead. The error is [ErrNotFound] if there is no such
+// orchestration.
+func (c *Client) HistoryLines(ctx context.Context, id history.InstanceID, q timeline.LineQuery) (timeline.Lines, error) {
+	what := c.reads(id, "history", "read history of %q", id)
+	req := &reprisev1.GetHistoryLinesRequest{
+		InstanceId: string(id), From: int64(q.From), Limit: int64(q.Limit), Match: strings.ToValidUTF8(q.Match, "?"), Failures: q.Failures,
+	}
+	m, err := ask(ctx, c, what, reprisev1.NewTimelineServiceClient, reprisev1.TimelineServiceClient.GetHistoryLines, req)
+	return wire.Lines(m), err
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/timeline"
+)
+
+// Timeline returns when the steps of an orchestration ran. Below [layout.TimelineLevel] it has only what the
+// history says, and no attempts. Errors: [leader.ErrNotFound].
+func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error) {
+	if n.layouts.haveTimelines() {
+		return invoke(ctx, n.router, timelineRequest, req)
+	}
+	events := 0 // only a query with bounds needs the number
+	if req.Query != (timeline.Query{}) {
+		if err := n.eachEvent(ctx, req.Instance, func(history.Event) bool { events++; return true }); err != nil {
+			return timeline.Timeline{}, err
+		}
+	}
+	b := timeline.NewBuilder(req.Query, events)
+	err := n.eachEvent(ctx, req.Instance, func(e history.Event) bool { b.Add(e); return true })
+	return b.Finish(time.Now(), nil), err
+}
+
+// HistoryLines returns a page of an orchestration's history for people. Errors: [leader.ErrNotFound].
+func (n *Node) HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error) {
+	if n.layouts.haveTimelines() {
+		return invoke(ctx, n.router, linesRequest, req)
+	}
+	p := timeline.NewPager(req.Query)
+	err := n.eachEvent(ctx, req.Instance, p.Add)
+	return p.Page(), err
+}
+
+// eachEvent calls fn with the events of a history until it returns false. Leaders of all releases answer this.
+func (n *Node) eachEvent(ctx context.Context, ref leader.InstanceRef, fn func(history.Event) bool) error {
+	for req := (leader.HistoryRequest{Instance: ref}); ; {
+		page, err := n.History(ctx, req)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Events {
+			if !fn(e) {
+				return nil
+			}
+		}
+		if page.NextEpisode == 0 {
+			return nil
+		}
+		req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
+	}
+}
+
+// haveTimelines reports whether all nodes know recorded attempts and the requests of this file.
+func (ls *layouts) haveTimelines() bool {
+	l := ls.current()
+	return l != nil && l.FormatLevel >= layout.TimelineLevel
+}
+
+var timelineRequest = request[leader.TimelineRequest, timeline.Timeline]{
+	method:     "instance/timeline",
+	instance:   func(q leader.TimelineRequest) leader.InstanceRef { return q.Instance },
+	repeatable: func(leader.TimelineRequest) bool { return true },
+	call:       (*leader.Leader).Timeline,
+}
+
+var linesRequest = request[leader.LinesRequest, timeline.Lines]{
+	method:     "instance/lines",
+	instance:   func(q leader.LinesRequest) leader.InstanceRef { return q.Instance },
+	repeatable: func(leader.LinesRequest) bool { return true },
+	call:       (*leader.Leader).HistoryLines,
+}

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/timeline"
+)
+
+// lineFlags adds the flags with which "reprise history" prints a page of readable lines.
+func lineFlags(cmd *cobra.Command, q *timeline.LineQuery) {
+	cmd.Flags().IntVar(&q.From, "from", 0, "show a page that begins at this `position`; -1: the last page")
+	cmd.Flags().IntVar(&q.Limit, "limit", 0, fmt.Sprintf("show a page with this `number` of events, at most %d (default %d)", timeline.MaxLines, timeline.DefaultLines))
+	cmd.Flags().StringVar(&q.Match, "match", "", "show a page of the events with this `text` in their name, kind or error")
+	cmd.Flags().BoolVar(&q.Failures, "failures", false, "show a page of the events with a failure")
+}
+
+func (p *program) printHistoryLines(ctx context.Context, c *client.Client, id history.InstanceID, q timeline.LineQuery, asJSON bool) error {
+	if q.From < timeline.LastPage || q.Limit < 0 || q.Limit > timeline.MaxLines {
+		return usage("--from must be a position or -1, and --limit must be between 1 and %d", timeline.MaxLines)
+	}
+	page, err := c.HistoryLines(ctx, id, q)
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		return p.printJSON(page)
+	}
+	for _, l := range page.Lines {
+		text := l.Text + because(l.Failure)
+		for _, field := range [][2]string{{"instance", string(l.Target)}, {"input", l.Input}, {"output", l.Output}} {
+			if field[1] != "" {
+				text += fmt.Sprintf("  %s=%s", field[0], history.Shorten(field[1], 200))
+			}
+		}
+		if _, err := fmt.Fprintf(p.stdout, "%4d  %s  %s\n", l.Position, shownTime(l.Time), withoutControls(text)); err != nil {
+			return err
+		}
+	}
+	if page.Next != 0 {
+		p.note("there are more; continue with --from %d", page.Next)
+	} else if len(page.Lines) == 0 {
+		p.note("no event of %q matches", id)
+	}
+	return nil
+}
+
+// withoutControls keeps a text on one line, and from steering the terminal.
+func withoutControls(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, text)
+}

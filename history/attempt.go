@@ -1,0 +1,68 @@
+package history
+
+import (
+	"slices"
+	"time"
+)
+
+// Attempt says where and when one attempt of an activity ran. It is for people: orchestrators never see it,
+// so it cannot change a replay.
+type Attempt struct {
+	// Number counts from 1 for each [TaskScheduled]. An attempt that was lost runs again with the same number.
+	Number int32
+	Node   string        // empty: not known
+	Took   time.Duration // 0 if the begin is not known
+	// End is when the leader heard of the end. The attempt that ends its activity has neither End nor Error:
+	// the event has both. So an activity that succeeds at once needs about 12 bytes.
+	End   time.Time
+	Error string
+	// Retry is the end of the back-off that followed. Zero: there was none.
+	Retry time.Time
+}
+
+func (a *Attempt) fields(c *codec) {
+	c.array(count(3, !a.End.IsZero(), a.Error != "", !a.Retry.IsZero()), 3, 4, 5, 6)
+	number(c, &a.Number)
+	text(c, &a.Node)
+	number(c, &a.Took)
+	c.time(&a.End)
+	text(c, &a.Error)
+	c.time(&a.Retry)
+}
+
+// MaxRecordedAttempts is how many attempts an activity keeps: the first three, and the newest.
+const MaxRecordedAttempts = 10
+
+const firstAttempts = 3
+
+// WithAttempt returns a new list that ends with a, and has at most [MaxRecordedAttempts].
+func WithAttempt(earlier []Attempt, a Attempt) []Attempt {
+	all := append(slices.Clip(earlier), a)
+	if over := len(all) - MaxRecordedAttempts; over > 0 {
+		return slices.Delete(all, firstAttempts, firstAttempts+over)
+	}
+	return all
+}
+
+// AttemptsIn returns the attempts in the outcome of an activity; nil for all other events.
+func AttemptsIn(body Body) []Attempt {
+	switch b := body.(type) {
+	case *TaskCompleted:
+		return b.Attempts
+	case *TaskFailed:
+		return b.Attempts
+	}
+	return nil
+}
+
+// AttemptBytes returns about how many bytes the failed attempts in an event take.
+func AttemptBytes(body Body) int {
+	const numbers = 40
+	n := 0
+	for _, a := range AttemptsIn(body) {
+		if a.Error != "" {
+			n += numbers + len(a.Node) + len(a.Error)
+		}
+	}
+	return n
+}

@@ -1,0 +1,60 @@
+package leader
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// The attempts of an activity collect in its row, and then move to its outcome. Both are written anyway, so
+// only a lost attempt can cost a write of its own.
+
+// attemptsWith returns the recorded attempts of an activity, followed by the present one if that has begun.
+// present says how it ended; this function adds where and how long it ran.
+func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []history.Attempt {
+	if !ac.cfg.RecordAttempts() {
+		return a.row.Attempts
+	}
+	earlier, began := a.row.Attempts, a.began
+	present.Number, present.Node = int32(a.row.Attempt), a.node
+	switch {
+	case !a.row.Outside.IsZero():
+		earlier, present.Node, began = a.row.OutsideAttempt()
+	case a.state != attemptRunning:
+		return earlier
+	case present.Node == "":
+		present.Node = ac.cfg.Dispatcher.Node(a.id)
+	}
+	if !began.IsZero() {
+		present.Took = max(ac.now.Sub(began), 0)
+	}
+	return history.WithAttempt(earlier, present)
+}
+
+// noteFailed adds the present attempt to the row in memory. The caller writes the row.
+func (ac *activities) noteFailed(a *attempt, f *history.Failure, retry time.Time) {
+	text := history.Shorten(cmp.Or(f.Text(), f.Type, "no message"), 200)
+	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now, Error: text, Retry: history.StoredTime(retry)})
+}
+
+// noteLost adds an attempt whose node is gone. [activities.dispatchAgain] must follow: it writes the row
+// after the first loss.
+func (ac *activities) noteLost(a *attempt) {
+	ac.noteFailed(a, &history.Failure{Message: "the node was lost; the attempt may have acted"}, time.Time{})
+	if a.row.MayHaveActed && ac.cfg.RecordAttempts() {
+		partition.RecordMayHaveActed(&ac.state, a.instance.addr, a.id.TaskID, a.row)
+	}
+}
+
+// addAttempts gives the outcome of an activity its attempts.
+func (ac *activities) addAttempts(a *attempt, outcome history.Body) {
+	all := ac.attemptsWith(a, history.Attempt{})
+	switch b := outcome.(type) {
+	case *history.TaskCompleted:
+		b.Attempts = all
+	case *history.TaskFailed:
+		b.Attempts = all
+	}
+}

@@ -1,0 +1,112 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/timeline"
+)
+
+// TimelineRequest reads the timeline of an orchestration's current execution.
+type TimelineRequest struct {
+	Instance InstanceRef
+	Query    timeline.Query
+}
+
+// LinesRequest reads a page of the current execution's history, as lines for people.
+type LinesRequest struct {
+	Instance InstanceRef
+	Query    timeline.LineQuery
+}
+
+// Timeline reads the whole history, and what is pending. The answer is linearizable. Errors: [ErrNotFound].
+func (l *Leader) Timeline(ctx context.Context, req TimelineRequest) (t timeline.Timeline, err error) {
+	err = l.loop.readers.readExecution(ctx, req.Instance, func(x executionReader) error {
+		b := timeline.NewBuilder(req.Query, int(x.record.Events))
+		if err := x.events(ctx, func(e history.Event) bool { b.Add(e); return true }); err != nil {
+			return err
+		}
+		now := x.cfg.Clock()
+		err := partition.ReadActivities(x.state, x.addr, func(task int32, a *partition.Activity) bool {
+			b.AddPending(task, x.pending(task, a), now)
+			return true
+		})
+		if err == nil && x.record.Stored > 0 {
+			err = partition.ScanInbox(x.state, x.addr, func(m *partition.InboxMessage) bool {
+				b.AddUntaken(m.Event)
+				return true
+			})
+		}
+		t = b.Finish(now, x.record.Awaits)
+		return err
+	})
+	return t, err
+}
+
+// HistoryLines reads the history up to the end of the page. The answer is linearizable. Errors: [ErrNotFound].
+func (l *Leader) HistoryLines(ctx context.Context, req LinesRequest) (timeline.Lines, error) {
+	p := timeline.NewPager(req.Query)
+	err := l.loop.readers.readExecution(ctx, req.Instance, func(x executionReader) error { return x.events(ctx, p.Add) })
+	return p.Page(), err
+}
+
+// executionReader reads the current execution of an orchestration from a snapshot.
+type executionReader struct {
+	*readers
+	state  partition.Reader
+	addr   partition.Address
+	record *partition.Record
+}
+
+func (rd *readers) readExecution(ctx context.Context, ref InstanceRef, read func(executionReader) error) error {
+	if err := rd.confirm(ctx); err != nil {
+		return err
+	}
+	addr := partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID)
+	return rd.state.readSnapshot(func(s partition.Reader) error {
+		rec, err := partition.ReadRecord(s, addr)
+		if err != nil {
+			return err
+		}
+		if rec == nil || rec.Entity != nil {
+			return ErrNotFound
+		}
+		return read(executionReader{rd, s, addr, rec})
+	})
+}
+
+// events calls fn with the events of the history until it returns false. It holds one episode at a time.
+func (x executionReader) events(ctx context.Context, fn func(history.Event) bool) error {
+	return partition.ReadHistory(x.state, x.addr, x.record.StoredAs(), 0, x.record.Episodes, func(episode int64, data []byte) (bool, error) {
+		if x.ctx.Err() != nil { // the end of the leadership waits for this read
+			return false, ErrNotLeading
+		}
+		events, err := history.DecodeEvents(data)
+		if err != nil {
+			return false, fmt.Errorf("read episode %d of %s: %w", episode, x.addr, err)
+		}
+		for _, e := range events {
+			if !fn(e) {
+				return false, nil
+			}
+		}
+		return true, ctx.Err()
+	})
+}
+
+// pending says where an activity is.
+func (x executionReader) pending(task int32, a *partition.Activity) timeline.Pending {
+	p := timeline.Pending{Earlier: a.Attempts, Number: a.Attempt}
+	id := AttemptID{Partition: x.addr.Partition, Hub: x.addr.Hub, Instance: x.addr.ID, Execution: a.Execution, TaskID: task}
+	if !a.Outside.IsZero() {
+		p.Running = true
+		p.Earlier, p.Node, p.Began = a.OutsideAttempt()
+	} else if run, ok := x.attempts.find(id); ok {
+		id.Fence = run.fence
+		p.Node, p.Began = x.cfg.Dispatcher.Node(id), run.began
+		p.Running = p.Node != "" // otherwise it is offered, and may be refused
+	}
+	return p
+}

@@ -1,0 +1,229 @@
+package timeline
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// maxAwaited is how many rows are reserved for the events that the code waits for.
+const maxAwaited = 20
+
+// phases are in the order of the totals.
+var phases = [...]string{Queued, Running, Failed, BackOff, Waiting}
+
+// Builder makes a [Timeline]. Add the whole history, then what is pending or untaken, and then call Finish. It is
+// not safe for concurrent use.
+type Builder struct {
+	query  Query
+	result Timeline
+	rows   folder
+	totals [len(phases)]time.Duration
+	open   map[int32]*step
+	work   int // open steps that are no timers
+	// episode is the time of the newest episode. idle is since when the code had nothing but timers and events
+	// to wait for before that; zero: it had more.
+	episode, idle time.Time
+	scratch       []Segment
+}
+
+// step is a step that has not ended.
+type step struct {
+	subject
+	task     int32
+	position int
+	begin    time.Time
+	rewound  time.Time // when it began again; zero: it did not
+	earlier  int       // attempts that the code made before, as steps of their own
+	rows     [2]*Row   // see [folder.place]
+}
+
+// Pending says where an activity is that has not ended.
+type Pending struct {
+	Earlier []history.Attempt
+	Number  int // of the attempt that runs or comes next
+	Running bool
+	Node    string
+	Began   time.Time // zero: not known
+}
+
+// NewBuilder returns a builder for a history with the given number of events.
+func NewBuilder(q Query, events int) *Builder {
+	return &Builder{query: q, rows: newFolder(q, events), open: make(map[int32]*step), result: Timeline{Open: true}}
+}
+
+// Add takes the next event of the history.
+func (b *Builder) Add(e history.Event) {
+	t := &b.result
+	t.Events++
+	t.End = later(t.End, e.Time)
+	if t.FirstFailure == 0 && history.FailureIn(e.Body) != nil {
+		t.FirstFailure = t.Events
+	}
+	switch body := e.Body.(type) {
+	case history.OrchestratorStarted:
+		if b.idle, b.episode = b.episode, e.Time; b.work > 0 {
+			b.idle = time.Time{}
+		}
+	case *history.ExecutionStarted:
+		t.Begin = e.Time
+	case *history.ExecutionCompleted:
+		t.Open = false
+	case *history.ExecutionRewound:
+		for task, s := range b.open {
+			s.rewound = e.Time
+			s.rewind(task, body)
+		}
+	default:
+		b.begin(e)
+		b.settle(e)
+	}
+}
+
+// AddPending takes an activity that has no outcome yet.
+func (b *Builder) AddPending(task int32, p Pending, now time.Time) {
+	if s := b.take(task); s != nil {
+		drawn := b.barOf(s, later(now, b.result.End))
+		drawn.pending(p)
+		b.record(&drawn, Open)
+	}
+}
+
+// AddUntaken takes an event that has arrived but is not in the history yet, for example because the instance
+// is suspended. If it is an outcome, its step has ended.
+func (b *Builder) AddUntaken(e history.Event) {
+	if e.Body.Kind() == history.KindExecutionStarted {
+		b.result.Begin = e.Time
+	}
+	b.settle(e)
+}
+
+// Finish returns the timeline. awaited are the names of the events that the code waits for.
+func (b *Builder) Finish(now time.Time, awaited []string) Timeline {
+	t, state := &b.result, Canceled
+	if t.Open {
+		t.End, state = later(t.End, now), Open
+	}
+	for _, s := range b.open {
+		b.end(s, state, history.Event{Time: t.End})
+	}
+	t.Rows = b.rows.finish()
+	if t.Open && b.selects(t.Events) {
+		for _, name := range awaited[:min(len(awaited), maxAwaited)] {
+			s := &step{subject: subject{Event, name, ""}, task: history.NoID, position: t.Events, begin: b.episode}
+			s.rows[0] = newRow(s)
+			b.end(s, Open, history.Event{Time: t.End})
+			t.Rows = append(t.Rows, *s.rows[0])
+		}
+	}
+	limitSegments(t.Rows)
+	for i, took := range b.totals {
+		if took > 0 {
+			t.Totals = append(t.Totals, Total{phases[i], took})
+		}
+	}
+	b.frame()
+	return *t
+}
+
+// frame sets the time that the timeline spans.
+func (b *Builder) frame() {
+	t := &b.result
+	if b.query != (Query{}) && len(t.Rows) > 0 {
+		t.Begin, t.End, t.Open = t.Rows[0].Begin, t.Rows[0].End, false
+	}
+	if t.Begin.IsZero() {
+		t.Begin = t.End
+	}
+	for _, r := range t.Rows {
+		t.Begin, t.End, t.Open = earlier(t.Begin, r.Begin), later(t.End, r.End), t.Open || r.State == Open
+	}
+}
+
+func (b *Builder) selects(position int) bool {
+	return position >= b.query.From && (b.query.To <= 0 || position <= b.query.To)
+}
+
+// begin adds the step that an event begins, if any.
+func (b *Builder) begin(e history.Event) {
+	what, lasts := begunBy(e.Body)
+	if what.kind == "" {
+		return
+	}
+	s := &step{subject: what, task: e.ID, position: b.result.Events, begin: e.Time}
+	if scheduled, ok := e.Body.(*history.TaskScheduled); ok {
+		s.earlier = int(scheduled.Earlier)
+	}
+	// A history does not say when a wait for an event began. The idle time before the event comes closest.
+	if e.ID == history.NoID && !b.idle.IsZero() {
+		s.begin, b.idle = earlier(b.idle, e.Time), time.Time{}
+	}
+	if b.selects(s.position) {
+		s.rows = b.rows.place(s)
+	}
+	if !lasts {
+		b.end(s, Done, e)
+		return
+	}
+	if b.open[e.ID] = s; s.kind != Timer {
+		b.work++
+	}
+}
+
+// settle ends the step that an event ends, if any.
+func (b *Builder) settle(e history.Event) {
+	state := Done
+	task, ok := history.OutcomeOf(e.Body)
+	if !ok {
+		if task, ok = canceledBy(e.Body); !ok {
+			return
+		}
+		state = Canceled
+	}
+	if s := b.take(task); s != nil {
+		b.end(s, state, e)
+	}
+}
+
+// take removes a step from the open ones. It returns nil if it is not among them.
+func (b *Builder) take(task int32) *step {
+	s := b.open[task]
+	if s != nil && s.kind != Timer {
+		b.work--
+	}
+	delete(b.open, task)
+	return s
+}
+
+func (b *Builder) end(s *step, state string, outcome history.Event) {
+	if history.FailureIn(outcome.Body) != nil {
+		state = Failed
+		b.result.Failures++
+	}
+	drawn := b.barOf(s, outcome.Time)
+	drawn.ended(outcome.Body)
+	b.record(&drawn, state)
+}
+
+func (b *Builder) barOf(s *step, end time.Time) bar {
+	return bar{step: s, at: s.begin, end: later(s.begin, end), segments: b.scratch[:0]}
+}
+
+// record adds a step to its rows and to the totals.
+func (b *Builder) record(drawn *bar, state string) {
+	b.scratch = drawn.segments
+	if !b.selects(drawn.position) {
+		return
+	}
+	for _, s := range drawn.segments {
+		total := &b.totals[slices.Index(phases[:], s.Phase)]
+		*total += min(s.End.Sub(s.Begin), math.MaxInt64-*total) // 30,000 steps of four days would overflow
+	}
+	for _, r := range drawn.rows {
+		if r != nil {
+			r.add(drawn, state)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package timeline
+
+import (
+	"slices"
+	"sort"
+)
+
+const (
+	stepRows = MaxRows - maxAwaited
+	// A query with bounds divides its positions into at most maxParts parts of at least minWidth. That is less
+	// than stepRows: so steps that must be folded are never all in one part, and zooming always divides a row.
+	maxParts = 50
+	minWidth = 200
+	// fewestSegments is what each row may have in any case.
+	fewestSegments = MaxSegments / MaxRows
+)
+
+// folder puts steps into rows. It does not know how many will come, so it makes two answers at once: one with a
+// row for each step, and one with a row for each name in each part of the history.
+type folder struct {
+	from, width, parts int
+
+	steps          int
+	single, folded []*Row
+	part           int
+	byName         map[subject]*Row // of the present part; the keys have no target
+}
+
+func newFolder(q Query, events int) folder {
+	f := folder{from: max(q.From, 1), width: minWidth, parts: 1, byName: make(map[subject]*Row)}
+	if q.To > 0 {
+		events = min(events, q.To)
+	}
+	if span := events - f.from; q != (Query{}) && span > 0 {
+		f.width = max(span/maxParts+1, minWidth)
+		f.parts = span/f.width + 1
+	}
+	return f
+}
+
+// place returns the rows of the next step in both answers. The first is nil if there are too many steps.
+func (f *folder) place(s *step) [2]*Row {
+	var single *Row
+	if f.steps++; f.steps <= stepRows {
+		single = newRow(s)
+		f.single = append(f.single, single)
+	}
+	if part := min((s.position-f.from)/f.width, f.parts-1); part != f.part {
+		f.part = part
+		clear(f.byName)
+	}
+	key := subject{kind: s.kind, name: s.name}
+	if s.kind == Lock {
+		key.name = "locks" // each is named after its entities
+	}
+	if f.byName[key] == nil && len(f.byName) >= stepRows/f.parts-1 {
+		key = subject{kind: Mixed, name: "other steps"}
+	}
+	r := f.byName[key]
+	if r == nil {
+		r = newRow(s)
+		f.byName[key], f.folded = r, append(f.folded, r)
+		return [2]*Row{single, r}
+	}
+	if r.Count++; r.Count == 2 {
+		r.Kind, r.Name, r.OmittedAttempts = key.kind, shorten(key.name, shortBytes), 0
+		r.Segments = r.Segments[len(r.Segments)-r.Failed:] // a failed step ends with its failure
+	}
+	r.To, r.Begin = s.position, earlier(r.Begin, s.begin)
+	return [2]*Row{single, r}
+}
+
+// finish returns the rows, after all steps were added to them.
+func (f *folder) finish() (rows []Row) {
+	chosen := f.single
+	if f.steps > stepRows {
+		chosen = f.folded
+	}
+	for _, r := range chosen {
+		if r.Count > 1 {
+			whole := Segment{Phase: Waiting, Begin: r.Begin, End: r.End}
+			if r.Kind == Activity || r.Kind == Child {
+				whole.Phase = Running
+			}
+			r.Segments = slices.Insert(r.Segments, 0, whole)
+		}
+		rows = append(rows, *r)
+	}
+	return rows
+}
+
+func newRow(s *step) *Row {
+	return &Row{Kind: s.kind, Name: shorten(s.name, shortBytes), Task: s.task, From: s.position, To: s.position, Count: 1, Begin: s.begin}
+}
+
+// byWeight has the states. A later one wins in a folded row.
+var byWeight = []string{Canceled, Done, Failed, Open}
+
+// add takes what became of one of the row's steps.
+func (r *Row) add(b *bar, state string) {
+	if r.State == "" {
+		r.Target = b.target
+	} else if r.Target != b.target {
+		r.Target = ""
+	}
+	if slices.Index(byWeight, state) > slices.Index(byWeight, r.State) {
+		r.State = state
+	}
+	if r.End = later(r.End, b.end); state == Failed {
+		r.Failed++
+	}
+	if r.Count == 1 {
+		r.Segments, r.OmittedAttempts = slices.Clone(b.segments), b.omitted
+	} else if state == Failed && r.Failed < fewestSegments {
+		r.Segments = append(r.Segments, b.segments[len(b.segments)-1])
+	}
+}
+
+// limitSegments joins the oldest segments of the longest rows until there are at most [MaxSegments].
+func limitSegments(rows []Row) {
+	most := sort.Search(MaxSegments, func(n int) bool {
+		sum := 0
+		for i := range rows {
+			sum += min(len(rows[i].Segments), n+1)
+		}
+		return sum > MaxSegments
+	})
+	for i := range rows {
+		r := &rows[i]
+		over := len(r.Segments) - most
+		if over <= 0 {
+			continue
+		}
+		for _, s := range r.Segments[:over+1] {
+			if s.Phase == Failed {
+				r.OmittedAttempts++
+			}
+		}
+		r.Segments = r.Segments[over:]
+		r.Segments[0] = Segment{Phase: Waiting, Begin: r.Begin, End: r.Segments[0].End}
+	}
+}

@@ -1,0 +1,162 @@
+package timeline
+
+import (
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Sizes of a page of lines.
+const (
+	DefaultLines = 100
+	MaxLines     = 500
+)
+
+// LastPage is the From of the page that ends with the last line.
+const LastPage = -1
+
+// LineQuery selects a page of [Lines].
+type LineQuery struct {
+	From  int // a position or [LastPage]; 0: the first
+	Limit int // at most [MaxLines]; 0: [DefaultLines]
+	// Match selects lines with this in their text, target or failure, or in the kind of their step or event, in
+	// upper or lower case. Payloads are not searched.
+	Match string
+	// Failures selects lines with a failure.
+	Failures bool
+}
+
+// Lines is a page of a history for people.
+type Lines struct {
+	Lines []Line `json:"lines"`
+	// Next is the From of the next page; 0: there is none.
+	Next int `json:"next,omitempty"`
+}
+
+// Line is an event. [history.OrchestratorStarted] has no line.
+type Line struct {
+	Position int       `json:"position"`
+	Time     time.Time `json:"time"`
+	// Text is a fragment without payloads: "card.charge (task 2) completed".
+	Text string `json:"text"`
+	// Target is the other instance that the event is about.
+	Target history.InstanceID `json:"target,omitempty"`
+	// Input, Output and Failure are shortened to 2 KiB. An outcome also has the input of its step.
+	Input   string `json:"input,omitempty"`
+	Output  string `json:"output,omitempty"`
+	Failure string `json:"failure,omitempty"`
+}
+
+// Pager makes a page of [Lines]. It is not safe for concurrent use.
+type Pager struct {
+	query    LineQuery
+	page     Lines
+	position int
+	open     map[int32]topic
+}
+
+// topic is the step that a line is about. It is zero for events of the execution itself.
+type topic struct {
+	subject
+	task    int32
+	input   string
+	earlier int32 // attempts that the code made before
+}
+
+// NewPager returns a pager that needs the history from its first event.
+func NewPager(q LineQuery) *Pager {
+	if q.Limit <= 0 {
+		q.Limit = DefaultLines
+	}
+	q.Limit, q.Match = min(q.Limit, MaxLines), strings.ToLower(q.Match)
+	return &Pager{query: q, open: make(map[int32]topic)}
+}
+
+// Add takes the next event. When it returns false, the page is complete: add no more.
+func (p *Pager) Add(e history.Event) bool {
+	p.position++
+	if e.Body.Kind() == history.KindOrchestratorStarted {
+		return true
+	}
+	about := p.follow(e)
+	if p.position < p.query.From || p.query.Failures && history.FailureIn(e.Body) == nil {
+		return true
+	}
+	l := lineOf(p.position, e, about)
+	if !p.matches(l.Text, string(l.Target), l.Failure, about.kind, e.Body.Kind().String()) {
+		return true
+	}
+	if len(p.page.Lines) == p.query.Limit {
+		if p.query.From >= 0 {
+			p.page.Next = p.position
+			return false
+		}
+		p.page.Lines = p.page.Lines[1:]
+	}
+	p.page.Lines = append(p.page.Lines, l)
+	return true
+}
+
+// Page returns the lines.
+func (p *Pager) Page() Lines { return p.page }
+
+// follow keeps track of the open steps, and returns the one that an event is about.
+func (p *Pager) follow(e history.Event) topic {
+	if what, lasts := begunBy(e.Body); what.kind != "" {
+		t := topic{subject: what, task: e.ID, input: shorten(history.PayloadOf(e.Body), longBytes)}
+		if scheduled, ok := e.Body.(*history.TaskScheduled); ok {
+			t.earlier = scheduled.Earlier
+		}
+		if lasts {
+			p.open[e.ID] = t
+		}
+		return t
+	}
+	if rewound, ok := e.Body.(*history.ExecutionRewound); ok {
+		for task, t := range p.open {
+			t.rewind(task, rewound)
+			p.open[task] = t
+		}
+	}
+	task, ends := history.OutcomeOf(e.Body)
+	if !ends {
+		task, ends = canceledBy(e.Body)
+	}
+	t := p.open[task]
+	t.task = task
+	if ends && e.Body.Kind() != history.KindEntityLockGranted { // the release follows
+		delete(p.open, task)
+	}
+	return t
+}
+
+func (p *Pager) matches(texts ...string) bool {
+	for _, text := range texts {
+		if p.query.Match == "" || strings.Contains(strings.ToLower(text), p.query.Match) {
+			return true
+		}
+	}
+	return false
+}
+
+func lineOf(position int, e history.Event, about topic) Line {
+	l := Line{
+		Position: position, Time: e.Time, Text: shorten(textOf(e.Body, about), 3*shortBytes),
+		Target: about.target, Input: about.input, Failure: failureText(e.Body, longBytes),
+	}
+	switch b := e.Body.(type) {
+	case *history.ExecutionStarted:
+		if l.Input = shorten(b.Input, longBytes); b.Parent != nil {
+			l.Target = b.Parent.Instance
+		}
+	case *history.ExecutionTerminated:
+		l.Input = shorten(b.Reason, longBytes)
+	case *history.LocalTaskRun: // its input is not recorded
+		l.Input, l.Output = "", shorten(b.Result, longBytes)
+	case *history.TaskCompleted, *history.SubOrchestrationInstanceCompleted, *history.EntityOperationCompleted,
+		*history.UpdateCompleted, *history.ExecutionCompleted:
+		l.Output = shorten(history.PayloadOf(b), longBytes)
+	}
+	return l
+}
