@@ -86,7 +86,7 @@ func (d *Dispatcher) auditOnce(node peer.NodeID) {
 		}
 	}
 	d.mu.Unlock()
-	d.tellLeaders(lost, (*leader.Leader).AttemptsLost)
+	d.tellLost(node, lost)
 }
 
 // askMissing asks a node which of its attempts it no longer has.

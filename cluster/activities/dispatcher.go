@@ -164,6 +164,10 @@ func (d *Dispatcher) tellLeaders(ids []leader.AttemptID, tell func(*leader.Leade
 	}
 }
 
+func (d *Dispatcher) tellLost(node peer.NodeID, lost []leader.AttemptID) {
+	d.tellLeaders(lost, func(l *leader.Leader, ids []leader.AttemptID) { l.AttemptsLost(string(node), ids) })
+}
+
 // Cancel implements [leader.Dispatcher].
 func (d *Dispatcher) Cancel(id leader.AttemptID, reason string) {
 	d.mu.Lock()

@@ -108,7 +108,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 	for _, stop := range unwanted {
 		d.stop(t.name, stop.Attempt, stop.Reason)
 	}
-	d.tellLeaders(lost, (*leader.Leader).AttemptsLost)
+	d.tellLost(t.name, lost)
 	d.tellLeaders(refused, (*leader.Leader).AttemptsRefused)
 }
 

@@ -135,7 +135,7 @@ func (d *Dispatcher) RemoveTarget(name peer.NodeID, dead bool) {
 		t.capacity = 0
 	}
 	d.mu.Unlock()
-	d.tellLeaders(lost, (*leader.Leader).AttemptsLost)
+	d.tellLost(name, lost)
 }
 
 // heard notes how many attempts a node runs for leaders on other nodes.

@@ -52,7 +52,7 @@ type attempt struct {
 	recordingIntent bool
 	// refused is set if a node has refused it: then it keeps its place before the others.
 	refused bool
-	// began is when the running attempt began; zero: not known. node is set when its result has come.
+	// began is when the running attempt began; zero: not known. node is set when it ends or is lost.
 	began time.Time
 	node  string
 	// duplicates holds the callbacks of nodes that sent the result again before it was written.
@@ -93,7 +93,7 @@ func (ac *activities) setState(a *attempt, to attemptState) {
 	}
 	if to == attemptRunning {
 		ac.running++
-		a.began = ac.now
+		a.began, a.node = ac.now, ""
 		if a.id.Fence.Epoch < ac.epoch {
 			a.began = time.Time{}
 		}

@@ -73,11 +73,11 @@ func (l *Leader) Complete(r ActivityResult, recorded func(error)) {
 	}
 }
 
-// AttemptsLost says that the nodes that ran these attempts, or may have begun them, are dead.
+// AttemptsLost says that the node that ran these attempts, or may have begun them, is dead.
 // The leader dispatches the activities again with a higher fence; a lost attempt does not count
 // as a failed one. An activity that may run at most once fails.
-func (l *Leader) AttemptsLost(ids []AttemptID) {
-	_ = l.loop.inputs.push(lostAttempts(ids), internalInputs) // after the end, the next leader asks the nodes
+func (l *Leader) AttemptsLost(node string, ids []AttemptID) {
+	_ = l.loop.inputs.push(lostAttempts{node, ids}, internalInputs) // after the end, the next leader asks the nodes
 }
 
 // AttemptsRefused says that nodes did not begin these attempts. The leader dispatches the

@@ -312,7 +312,7 @@ func (g *gambler) again() {
 	}
 	r := g.sent[g.rng.IntN(len(g.sent))]
 	if g.rng.IntN(2) == 0 {
-		g.s.leader.AttemptsLost([]AttemptID{r.Attempt})
+		g.s.leader.AttemptsLost("n", []AttemptID{r.Attempt})
 		return
 	}
 	g.send(r)

@@ -123,16 +123,19 @@ func (ac *activities) finish(a *attempt, m *message) error {
 	return ac.instances.post(a.instance, m)
 }
 
-// lostAttempts is an input: attempts whose nodes are dead.
-type lostAttempts []AttemptID
+// lostAttempts is an input: attempts whose node is dead.
+type lostAttempts struct {
+	node string
+	ids  []AttemptID
+}
 
-func (ids lostAttempts) fail() {}
+func (lostAttempts) fail() {}
 
-func (ids lostAttempts) handle(l *loop) error { return l.activities.replaceLost(ids) }
+func (a lostAttempts) handle(l *loop) error { return l.activities.replaceLost(a.node, a.ids) }
 
 // replaceLost dispatches the activities again whose nodes are dead, or fails those that run at
 // most once.
-func (ac *activities) replaceLost(ids []AttemptID) error {
+func (ac *activities) replaceLost(node string, ids []AttemptID) error {
 	for _, id := range ids {
 		if !ac.surveyed && id.Fence.Epoch < ac.epoch {
 			ac.lostBeforeSurvey[id] = true // the survey may still report it
@@ -142,6 +145,7 @@ func (ac *activities) replaceLost(ids []AttemptID) error {
 		if a == nil {
 			continue
 		}
+		a.node = node
 		if atMostOnce(a.row) {
 			if err := ac.fail(a, outcomeUnknown(a)); err != nil {
 				return err

@@ -367,7 +367,7 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 	case "refused":
 		s.leader.AttemptsRefused([]AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
 	case "lost":
-		s.leader.AttemptsLost([]AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
+		s.leader.AttemptsLost("n", []AttemptID{s.newestAttempt(c.arg(0), c.opt("fence"))})
 	case "wait":
 		s.wait(c)
 	case "watch":
