@@ -213,8 +213,12 @@ func TestDecodeUnknownField(t *testing.T) {
 			for i, field := range event[4].([]any) {
 				if _, failure := field.([]any); failure {
 					grown = append(grown, &event[4].([]any)[i])
+					break
 				}
 			}
+		}
+		if fields := event[4].([]any); AttemptsIn(e.Body) != nil {
+			grown = append(grown, &fields[len(fields)-1].([]any)[0])
 		}
 		for _, array := range grown {
 			known := *array

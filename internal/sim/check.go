@@ -148,6 +148,9 @@ func checkHistory(a *acked, events []history.Event, book *ledger) []string {
 			}
 			last = e.ID
 		}
+		if err := checkAttempts(e); err != nil {
+			complain("G4: event %d: %v", i, err)
+		}
 		switch b := e.Body.(type) {
 		case history.OrchestratorStarted:
 			if e.Time.Before(clock) {
