@@ -1,38 +1,139 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
+	"time"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/history"
 )
 
-// New returns the console for the cluster of a client.
+// New returns the console of the cluster that a client calls. Visitors act with the rights of that client. So
+// it answers only on loopback, unless an [Option] says otherwise.
 func New(c *client.Client, opts ...Option) http.Handler {
-	in := func(r *http.Request) *client.Client { return c.InTaskHub(history.TaskHub(r.FormValue("hub"))) }
-	pages := http.NewServeMux()
-	pages.HandleFunc("GET /instances", func(w http.ResponseWriter, r *http.Request) {
-		if n, err := in(r).Count(client.Dispensable(r.Context()), history.Filter{}); !failed(w, err) {
-			fmt.Fprintln(w, n)
-		}
-	})
-	pages.HandleFunc("POST /act", func(w http.ResponseWriter, r *http.Request) {
-		if !failed(w, in(r).Suspend(r.Context(), history.InstanceID(r.FormValue("id")), "")) {
-			w.Header().Set("Location", "instances")
-			w.WriteHeader(http.StatusSeeOther)
-		}
-	})
-	return protect(pages, opts)
+	return protect(&console{client: c, reading: make(chan struct{}, maxReading), streaming: make(chan struct{}, maxStreams)}, opts)
 }
 
-func failed(w http.ResponseWriter, err error) bool {
-	switch {
-	case errors.Is(err, client.ErrDenied):
-		http.Error(w, err.Error(), http.StatusForbidden)
-	case err != nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+const (
+	// maxReading is how many pages read the cluster at a time; others wait. maxStreams is how many pages can be live.
+	maxReading, maxStreams = 16, 200
+	// patience is how long the cluster may take to answer for one page, and the browser to take it.
+	patience = 20 * time.Second
+)
+
+// console serves the pages. It is safe for concurrent use.
+type console struct {
+	client             *client.Client
+	reading, streaming chan struct{} // have an element for each page that does so
+}
+
+// screen is a kind of page.
+type screen struct {
+	template string
+	section  string // of the navigation
+	load     func(context.Context, *visit) (any, error)
+}
+
+// screens are by the last part of their path. All lie in one folder, so that relative URLs work wherever the
+// console is mounted.
+var screens = map[string]screen{
+	"":          {"now", "Now", loadNow},
+	"instances": {"instances", "Instances", loadInstances},
+	"instance":  {"instance", "Instances", loadInstance},
+	"jobs":      {"jobs", "Instances", loadJobs},
+	"entities":  {"entities", "Entities", loadEntities},
+	"entity":    {"entity", "Entities", loadEntity},
+	"code":      {"code", "Code", loadCode},
+	"schedules": {"schedules", "Schedules", loadSchedules},
+	"schedule":  {"schedule", "Schedules", loadSchedule},
+	"cluster":   {"cluster", "Cluster", loadCluster},
+}
+
+func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, name := path.Split(r.URL.Path)
+	if r.Method != http.MethodGet && r.Method != http.MethodHead && (r.Method != http.MethodPost || name != "act") {
+		http.Error(w, "this page can only be read", http.StatusMethodNotAllowed)
+		return
 	}
-	return err != nil
+	if serveAsset(w, r, name) {
+		return
+	}
+	v, err := newVisit(c.client, name, w, r)
+	s, known := screens[name]
+	switch {
+	case err != nil:
+		v.problem(err).serve(w)
+	case known && r.Header.Get("Accept") == eventStream:
+		c.stream(w, r, v, s)
+	default:
+		if err := c.inTurn(r.Context(), func(ctx context.Context) error { return answer(ctx, w, r, v) }); err != nil {
+			p := v.problem(err)
+			p.Section, p.Live = s.section, known // it appears as soon as it can
+			p.serve(w)
+		}
+	}
+}
+
+// answer answers a request. It has written nothing if it returns an error.
+func answer(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) error {
+	switch s, known := screens[v.name]; {
+	case known:
+		p, err := v.load(ctx, s)
+		if err == nil {
+			p.serve(w)
+		}
+		return err
+	case v.name == "act":
+		return act(ctx, w, r, v)
+	case v.name == "search":
+		return search(ctx, w, v)
+	}
+	return errNoPage
+}
+
+// inTurn runs what reads the cluster for one page.
+func (c *console) inTurn(ctx context.Context, read func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("the cluster did not answer within %v", patience))
+	defer cancel()
+	select {
+	case c.reading <- struct{}{}:
+		defer func() { <-c.reading }()
+		return read(ctx)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// redirect leads to another page. Unlike [http.Redirect], it leaves the URL relative: a proxy may have
+// removed a part of the path.
+func redirect(w http.ResponseWriter, to string) {
+	w.Header().Set("Location", to)
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+var errNoPage = errors.New("the console has no such page")
+
+// inputError is a mistake in a URL or a form.
+type inputError struct{ error }
+
+func badInput(format string, args ...any) error { return inputError{fmt.Errorf(format, args...)} }
+
+// statusOf returns the HTTP status for an error, and a heading for people.
+func statusOf(err error) (int, string) {
+	switch {
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, errNoPage):
+		return http.StatusNotFound, "Not found"
+	case errors.Is(err, client.ErrDenied), errors.Is(err, client.ErrUnauthenticated):
+		return http.StatusForbidden, "Not allowed"
+	case errors.Is(err, client.ErrInvalid), errors.As(err, new(inputError)):
+		return http.StatusBadRequest, "Check your input"
+	case errors.Is(err, client.ErrShed):
+		return http.StatusServiceUnavailable, "The cluster is busy"
+	case errors.Is(err, client.ErrRefused):
+		return http.StatusConflict, "The cluster refused"
+	}
+	return http.StatusServiceUnavailable, "The cluster does not answer"
 }

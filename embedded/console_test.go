@@ -15,8 +15,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/internal/certtest"
@@ -61,15 +59,11 @@ func testVisitors(t *testing.T, cfg cluster.Config) {
 		t.Fatal(err)
 	}
 	node := greetItself(t, cfg)
-	unbound := reprise.NewOrchestrator[string, string]("unbound")
-	if _, err := client.Run(t.Context(), node.Client().InTaskHub("orders"), unbound, "", client.WithID("a")); err != nil {
-		t.Fatal(err)
-	}
 	pages := http.StripPrefix("/ops", node.Console())
 	for _, c := range []struct {
 		who  string
 		show func(*http.Request)
-		want []int // read in orders, read in default, suspend in orders
+		want []int // read in orders, read in default, signal in orders
 	}{
 		{"nobody", func(*http.Request) {}, []int{401, 401, 401}},
 		{"alice", func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+aliceToken) }, []int{200, 200, 403}},
@@ -81,7 +75,7 @@ func testVisitors(t *testing.T, cfg cluster.Config) {
 		if got := []int{
 			visit(pages, "GET", "/ops/instances?hub=orders", "", c.show).Code,
 			visit(pages, "GET", "/ops/instances?hub=default", "", c.show).Code,
-			visit(pages, "POST", "/ops/act", "action=suspend&id=a&hub=orders", c.show).Code,
+			visit(pages, "POST", "/ops/act", "operation=add&id=@a@1&hub=orders", c.show).Code,
 		}; !slices.Equal(got, c.want) {
 			t.Errorf("%s gets %v, want %v", c.who, got, c.want)
 		}
@@ -101,7 +95,7 @@ func testVisitors(t *testing.T, cfg cluster.Config) {
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
 			t.Fatal(err)
 		}
-		if strings.HasSuffix(r.Call, "/SuspendInstance") && r.Address == visitor && r.TaskHub == "orders" && r.Instance == "a" {
+		if strings.HasSuffix(r.Call, "/SignalEntity") && r.Address == visitor && r.TaskHub == "orders" && r.Instance == "@a@1" {
 			got = append(got, r.Caller+" "+r.Result)
 		}
 	}

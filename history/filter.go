@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -81,4 +82,27 @@ func ParseStatus(text string) (Status, error) {
 		names = append(names, strings.ToLower(name))
 	}
 	return 0, fmt.Errorf("%q is not a status; use one of %s", text, strings.Join(names, ", "))
+}
+
+// ParsePast reads a time, a date in the zone of now, or an age. An empty text is no time.
+func ParsePast(text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		if n, err := strconv.ParseUint(days, 10, 16); err == nil {
+			return now.Add(-time.Duration(n) * 24 * time.Hour), nil
+		}
+	}
+	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
+		return now.Add(-age), nil
+	}
+	if day, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
+		return day, nil
+	}
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return at, fmt.Errorf("%q is neither a time like %s, nor a date like %s, nor an age like 90s, 2h or 7d", text, now.UTC().Format(time.RFC3339), now.Format(time.DateOnly))
+	}
+	return at, nil
 }

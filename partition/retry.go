@@ -50,7 +50,9 @@ func EndBackoff(s Store, a Address, taskID int32, activity *Activity, now time.T
 // FailureText describes a failure in one short line.
 func FailureText(f *history.Failure) string {
 	text := f.Message
-	if f.Type != "" {
+	switch f.Type {
+	case "", "*errors.errorString", "*fmt.wrapError": // these types tell a person nothing
+	default:
 		text = fmt.Sprintf("%s: %s", f.Type, f.Message)
 	}
 	return history.Shorten(text, 200)

@@ -3,7 +3,6 @@ package main
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -116,23 +115,9 @@ func (p *periodFlags) period(what string, now time.Time) (out client.Period, err
 
 // pastTime parses a time, or an age. An empty text is no time.
 func pastTime(flag, text string, now time.Time) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, err := strconv.ParseUint(days, 10, 16); err == nil {
-			return now.Add(-time.Duration(n) * 24 * time.Hour), nil
-		}
-	}
-	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
-		return now.Add(-age), nil
-	}
-	if day, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
-		return day, nil
-	}
-	at, err := time.Parse(time.RFC3339, text)
+	at, err := history.ParsePast(text, now)
 	if err != nil {
-		return at, usage("%s %q is neither a time like %s, nor a date like %s, nor an age like 90s, 2h or 7d", flag, text, now.UTC().Format(time.RFC3339), now.Format(time.DateOnly))
+		return at, usage("%s %w", flag, err)
 	}
 	return at, nil
 }

@@ -70,7 +70,7 @@ var layers = []layer{
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
 	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/server", "console", "internal/certs"}},
-	{packages: []string{"console"}, imports: []string{"client", "history"}},
+	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/shell", "schedule", "timeline", "why"}, tests: []string{"reprisetest"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 
 	// built only on the authoring API
@@ -109,6 +109,7 @@ var foreign = []struct {
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to object storage"},
 	{"github.com/johannesboyne/gofakes3", []string{"backup/s3", "cmd/...", "e2e/..."}, "it is object storage for tests"},
+	{"github.com/chromedp", []string{"e2e/journeys"}, "only the tests of the console drive a browser"},
 	{"github.com/anishathalye/porcupine", []string{"internal/sim/...", "e2e/..."}, "only tests of the whole use the checker"},
 }
 

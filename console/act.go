@@ -1,0 +1,120 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// plan is an action before a person has confirmed it.
+type plan struct {
+	Verb, Subject string
+	Danger        bool // it cannot be undone
+	history.Preview
+	// Fields are for the person to fill in. Asks says that the consequences depend on them, so they come first.
+	Fields []field
+	Asks   bool
+	// Variant leads to another form of the action, with other consequences.
+	Variant *link
+	// Seen stands for what the person confirms. If it has changed by then, they are asked again.
+	Seen string
+	// Problem is why the last confirmation had no success.
+	Problem string
+	Back    string
+	// Hidden are the parameters that the form passes on.
+	Hidden url.Values
+
+	// do carries the action out, and returns the page that shows its effect.
+	do func() (string, error)
+}
+
+type field struct{ Name, Label, Example string }
+
+type link struct{ Text, URL string }
+
+var reasonField = field{"reason", "Reason (optional)", ""}
+
+// dataField is for a payload.
+var dataField = field{"data", "Data, as JSON (optional)", `{"approved": true}`}
+
+// maxFormBytes bounds a form with its payload.
+const maxFormBytes = 1 << 20
+
+// act shows the consequences of an action for GET, and carries it out for POST. A busy cluster does not refuse
+// that first: the action may be what relieves it.
+func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) error {
+	p, err := makePlan(ctx, v)
+	if err != nil {
+		return err
+	}
+	dialog := &page{visit: v, template: "act", status: http.StatusOK, Data: p}
+	if r.Method == http.MethodPost && !p.Asks {
+		dialog.status = http.StatusConflict
+		switch data := v.data(); {
+		case p.Refusal != "":
+		case p.Seen != v.Get("seen"):
+			p.Problem = "Nothing was done, because this has changed since you opened the page. Read it again."
+		case data != nil && !json.Valid(data):
+			dialog.status, p.Problem = http.StatusBadRequest, `The data is not JSON. A text needs quotes: "yes".`
+		default:
+			to, err := p.do()
+			if err == nil {
+				redirect(w, to)
+				return nil
+			}
+			dialog.status, _ = statusOf(err)
+			p.Problem = sentence(err.Error())
+		}
+	}
+	p.Hidden = maps.Clone(v.query)
+	p.Hidden.Set("seen", p.Seen)
+	for _, f := range p.Fields {
+		p.Hidden.Del(f.Name)
+	}
+	dialog.serve(w)
+	return nil
+}
+
+func makePlan(ctx context.Context, v *visit) (*plan, error) {
+	switch {
+	case v.query.Has("schedule"):
+		return planSchedule(ctx, v)
+	case v.query.Has("job"):
+		return planStopJob(ctx, v)
+	case !v.query.Has("id"):
+		return planJob(ctx, v)
+	case v.id().IsEntity():
+		return planSignal(ctx, v)
+	case v.Get("action") == string(history.RetryNow):
+		return planRetry(ctx, v)
+	}
+	return planInstance(ctx, v)
+}
+
+// readForm reads the parameters of a request into r.Form.
+func readForm(w http.ResponseWriter, r *http.Request) error {
+	if r.Method == http.MethodPost {
+		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		in := http.NewResponseController(w)
+		_ = in.SetReadDeadline(time.Now().Add(patience)) // not every server has deadlines
+		defer func() { _ = in.SetReadDeadline(time.Time{}) }()
+	}
+	if err := r.ParseForm(); err != nil {
+		return badInput("read the form, which may have 1 MiB: %w", err)
+	}
+	return nil
+}
+
+// data returns the payload of a form; nil if there is none.
+func (v *visit) data() history.Payload {
+	if text := strings.TrimSpace(v.Get("data")); text != "" {
+		return history.Payload(text)
+	}
+	return nil
+}

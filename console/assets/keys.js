@@ -1,0 +1,28 @@
+// A key does what a visible control does: the one that names it in data-key.
+
+function move(by) {
+  const rows = [...document.querySelectorAll("[data-row]")];
+  rows[Math.max(rows.indexOf(document.activeElement) + by, 0)]?.focus();
+}
+
+document.addEventListener("keydown", event => {
+  if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector(":popover-open")) return;
+  if (event.target.matches("input, textarea")) {
+    if (event.key === "Escape") event.target.blur();
+    if (event.key === "Enter" && event.repeat) event.preventDefault(); // it opened this dialog, and must not confirm it
+    return;
+  }
+  const control = document.querySelector(`[data-key="${CSS.escape(event.key)}"]`);
+  if (event.key === "j" || event.key === "k") move(event.key === "j" ? 1 : -1);
+  else if (control?.matches("input")) control.focus();
+  else if (control) control.click();
+  else return;
+  event.preventDefault();
+});
+
+// A double click must not raise an event twice.
+const confirm = document.getElementById("confirm");
+if (confirm) {
+  confirm.form.addEventListener("submit", () => { confirm.disabled = true; });
+  window.addEventListener("pageshow", () => { confirm.disabled = false; });
+}

@@ -1,0 +1,74 @@
+// Keeps the page up to date. live.go has the other side.
+import { patchChildren } from "./patch.js";
+import { showTimes } from "./times.js";
+
+const main = document.getElementById("main");
+const reconnectAfter = 1000;
+const deadAfter = 50_000; // longer than the server's silence and one rendering together
+
+let stream, timer;
+let last = {}; // the last update
+let consoles = {};
+let goodUntil = new Date(); // when the content was last known to be right
+
+function connect() {
+  disconnect();
+  if (document.hidden) return; // a browser has few connections for one server
+  stream = new EventSource(main.dataset.live);
+  stream.onmessage = event => receive(JSON.parse(event.data));
+  stream.onerror = lose;
+  timer = setTimeout(lose, deadAfter);
+}
+
+function disconnect() {
+  stream?.close();
+  clearTimeout(timer);
+}
+
+function receive(update) {
+  clearTimeout(timer);
+  timer = setTimeout(lose, deadAfter);
+  last = update;
+  consoles = update.consoles ?? consoles;
+  if (!update.stale) goodUntil = new Date();
+  if (update.main) {
+    const wanted = new DOMParser().parseFromString(`<!doctype html><body>${update.main}`, "text/html").body;
+    showTimes(wanted);
+    patchChildren(main, wanted);
+  }
+  notify(update.stale, (update.notices ?? []).map(text => element("p", {}, text)));
+}
+
+function lose() {
+  disconnect();
+  timer = setTimeout(connect, reconnectAfter);
+  const view = `./${location.pathname.split("/").pop()}${location.search}${location.hash}`;
+  const links = Object.entries(consoles)
+    .filter(([, url]) => /^https?:/.test(url) && new URL(url).host !== location.host)
+    .flatMap(([name, url]) => [" ", element("a", { href: new URL(view, url) }, name)]);
+  notify(last.stale ?? "Lost the connection to this node. Trying again.", links.length ? [element("p", {}, "Open this view on", ...links)] : []);
+  last = {};
+}
+
+// notify shows why the content is old, if it is, and some more lines.
+function notify(stale, lines) {
+  if (stale) {
+    const time = element("time", { dateTime: goodUntil.toISOString() });
+    lines.unshift(element("p", {}, element("b", {}, stale), " You see the state of ", time, "."));
+  }
+  const wanted = element("div", {}, ...lines);
+  showTimes(wanted);
+  patchChildren(document.getElementById("notice"), wanted);
+  document.getElementById("live").textContent = stale ? "This page is not live." : "This page is live.";
+}
+
+function element(name, properties, ...children) {
+  const made = Object.assign(document.createElement(name), properties);
+  made.append(...children);
+  return made;
+}
+
+if (main.dataset.live) {
+  document.addEventListener("visibilitychange", connect);
+  connect();
+}

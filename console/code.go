@@ -1,0 +1,80 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// code answers: can everything run, and may I remove version 1?
+type code struct {
+	now                  // with the troubles of code only
+	Nodes                []client.Node
+	Orchestrators        []binding
+	Activities, Entities []binding
+}
+
+// binding is a function, the nodes that have it, and the instances that need it.
+type binding struct {
+	history.CodeUse
+	Nodes []string
+	// Shared is set if it may run instances whose own version no node binds.
+	Shared bool
+}
+
+func loadCode(ctx context.Context, v *visit) (any, error) {
+	cluster, err := v.client.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	uses, err := v.client.CodeInUse(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := code{
+		Nodes:         cluster.Nodes,
+		Orchestrators: bindings(cluster.Nodes, uses, func(n client.Node) []string { return n.Orchestrations }),
+		Activities:    bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Activities }),
+		Entities:      bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Entities }),
+	}
+	c.Overview, err = v.client.Overview(ctx)
+	c.Troubles = slices.DeleteFunc(c.Troubles, func(t history.Trouble) bool {
+		return t.Kind != history.TroubleMismatch && t.Kind != history.TroubleUnbound && t.Kind != history.TroubleStuck
+	})
+	return c, err
+}
+
+// bindings joins what nodes bind, as "name" or "name@version", with what instances need.
+func bindings(nodes []client.Node, uses []history.CodeUse, bound func(client.Node) []string) []binding {
+	type key struct{ name, version string }
+	all := map[key]binding{}
+	for _, n := range nodes {
+		for _, text := range bound(n) {
+			if name, version, _ := strings.Cut(text, "@"); !strings.HasPrefix(name, "reprise.") { // jobs and schedules
+				k := key{name, version}
+				all[k] = binding{CodeUse: history.CodeUse{Name: name, Version: version}, Nodes: append(all[k].Nodes, n.Name)}
+			}
+		}
+	}
+	shared, uncounted := map[string]bool{}, map[string]bool{}
+	for _, use := range uses {
+		k := key{use.Name, use.Version}
+		all[k] = binding{CodeUse: use, Nodes: all[k].Nodes}
+		// Nodes list a name also if they bind only versions of it.
+		shared[use.Name] = shared[use.Name] || use.Open > use.Parked && (use.Version == "" || all[k].Nodes == nil)
+		uncounted[use.Name] = uncounted[use.Name] || use.AtLeast
+	}
+	rows := slices.SortedFunc(maps.Values(all), func(a, b binding) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), reprise.CompareVersions(a.Version, b.Version), cmp.Compare(a.Version, b.Version))
+	})
+	for i, b := range rows {
+		rows[i].Shared, rows[i].AtLeast = shared[b.Name], uncounted[b.Name]
+	}
+	return rows
+}

@@ -1,0 +1,119 @@
+package console
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// formats are the functions of templates.
+var formats = template.FuncMap{
+	"number":   number,
+	"count":    count,
+	"duration": duration,
+	"relative": relative,
+	"bytes":    size,
+	"payload":  payload,
+	"sentence": sentence,
+	"verb":     verb,
+	"capital":  capital,
+	"short":    func(text string) string { return history.Shorten(text, 2048) },
+	"lower":    func(v any) string { return strings.ToLower(fmt.Sprint(v)) },
+	"iso":      iso,
+	"utc":      func(t time.Time) string { return t.UTC().Format(time.DateTime) },
+}
+
+func iso(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// number returns an integer with commas between its thousands.
+func number(n any) string {
+	text := fmt.Sprint(n)
+	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+// count returns an integer with a noun whose plural ends with s.
+func count(n any, noun string) string {
+	if number(n) != "1" {
+		noun += "s"
+	}
+	return number(n) + " " + noun
+}
+
+const day = 24 * time.Hour
+
+// duration returns a duration with at most two units.
+func duration(d time.Duration) string {
+	switch d = d.Abs(); {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	case d < time.Minute:
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	case d < time.Hour:
+		return fmt.Sprintf("%d min %d s", d/time.Minute, d%time.Minute/time.Second)
+	case d < day:
+		return fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute)
+	}
+	return fmt.Sprintf("%d d %d h", d/day, d%day/time.Hour)
+}
+
+// relative says roughly how far a time is from now. times.js does the same.
+func relative(t time.Time) string {
+	d := time.Since(t).Abs()
+	text := fmt.Sprintf("%d d", d/day)
+	switch {
+	case d < time.Minute:
+		text = fmt.Sprintf("%d s", d/time.Second)
+	case d < time.Hour:
+		text = fmt.Sprintf("%d min", d/time.Minute)
+	case d < day:
+		text = fmt.Sprintf("%d h", d/time.Hour)
+	}
+	if time.Until(t) >= time.Second {
+		return "in " + text
+	}
+	return text + " ago"
+}
+
+func size(n uint64) string {
+	if n < 1<<30 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
+	return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
+}
+
+// shownBytes is how much of a payload a page shows.
+const shownBytes = 16 << 10
+
+// payload returns a payload for people.
+func payload(p history.Payload) string {
+	if len(p) > shownBytes {
+		return fmt.Sprintf("%s…\n\n%s in all. The command line prints all of it with -o json.", bytes.ToValidUTF8(p[:shownBytes], nil), count(len(p), "byte"))
+	}
+	var indented bytes.Buffer
+	shallow := bytes.Count(p, []byte("["))+bytes.Count(p, []byte("{")) <= 200 // indentation grows with the square of the depth
+	if shallow && json.Indent(&indented, p, "", "  ") == nil {
+		p = indented.Bytes()
+	}
+	return history.Shorten(strings.ToValidUTF8(string(p), "\uFFFD"), 4*shownBytes)
+}
+
+// sentence makes a sentence of a fragment, such as the text of an error.
+func sentence(text string) string { return capital(strings.TrimSuffix(text, ".")) + "." }
+
+func capital(text string) string {
+	first, n := utf8.DecodeRuneInString(text)
+	if n == 0 {
+		return ""
+	}
+	return string(unicode.ToUpper(first)) + text[n:]
+}

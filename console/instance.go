@@ -1,0 +1,56 @@
+package console
+
+import (
+	"context"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// instance answers: what happened, why does it not move, what can I do?
+type instance struct {
+	client.Instance
+	Why     *explanation // nil: it has ended
+	Actions []offer
+	// Past reads the timeline or the history. The template calls it after the browser has got the rest, so
+	// that the actions never wait for a long history.
+	Past func() *past
+}
+
+// offer is an action, and why it is not possible.
+type offer struct {
+	Action  history.Action
+	Refusal string
+}
+
+func loadInstance(ctx context.Context, v *visit) (any, error) {
+	in, err := v.client.Status(ctx, v.id())
+	if err != nil {
+		return nil, err
+	}
+	refusals, err := v.client.Refusals(ctx, in.ID)
+	if err != nil {
+		return nil, err
+	}
+	view := instance{Instance: in, Past: func() *past { return v.pastOf(ctx, in) }}
+	for _, action := range instanceActions {
+		view.Actions = append(view.Actions, offer{action, refusals[action]})
+	}
+	if !in.Status.Ended() {
+		view.Why, err = explain(ctx, v)
+	}
+	return view, err
+}
+
+// Children returns the filter for its children.
+func (in instance) Children() client.Filter { return childrenOf(in.Instance) }
+
+// Origins returns the first parts of its failure that say where it happened.
+func (in instance) Origins() (all []*history.Failure) {
+	for f := range in.Failure.All() {
+		if (f.Activity != nil || f.Stack != "") && len(all) < 5 {
+			all = append(all, f)
+		}
+	}
+	return all
+}

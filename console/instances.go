@@ -1,0 +1,144 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// pageRows is how many rows a page of a list has.
+const pageRows = 50
+
+// instances answers: which, and how many?
+type instances struct {
+	client.Page
+	Filter   client.Filter
+	Filtered bool
+	// Mistake is what is wrong with the filter.
+	Mistake error
+	// Statuses and Total are from counters, so they know only the name. Counted says that this is all of
+	// the filter.
+	Statuses []statusCount
+	Total    int64
+	Counted  bool
+	// Newer are the instances that have begun since the page was opened.
+	Newer client.Page
+	// Children are those of the row that is unfolded.
+	Children client.Page
+}
+
+func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
+	var l instances
+	if l.Filter, l.Mistake = parseFilter(v.query); l.Mistake != nil {
+		return l, nil
+	}
+	query := filterQuery(l.Filter)
+	l.Filtered = len(query) > 0
+	l.Filter.TopLevel = !l.Filtered // a search finds children, too
+	query.Del("name")
+	query.Del("status")
+	l.Counted = len(query) == 0
+	counts, err := v.client.CountBy(ctx, client.Filter{Name: l.Filter.Name}, client.ByStatus)
+	if err != nil && !errors.Is(err, client.ErrIncomplete) { // the page says that, too
+		return nil, err
+	}
+	l.Statuses, l.Total = statusCounts(counts)
+	err = l.readRows(ctx, v)
+	if l.Filter.TopLevel && errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) { // the cluster is not upgraded yet
+		l.Filter.TopLevel = false
+		err = l.readRows(ctx, v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range l.Instances {
+		if string(in.ID) == v.Get("open") {
+			l.Children, err = v.client.ListPage(ctx, childrenOf(in), client.WithPageSize(pageRows/5))
+			return l, err
+		}
+	}
+	return l, nil
+}
+
+// readRows reads the page. The parameter "newest" keeps new instances from pushing its rows down.
+func (l *instances) readRows(ctx context.Context, v *visit) error {
+	newest, err := history.ParsePast(v.Get("newest"), time.Now())
+	if err != nil {
+		return inputError{err}
+	}
+	shown, newer := l.Filter, l.Filter
+	if !newest.IsZero() {
+		shown.Created.To, newer.Created.From = newest.Add(1), newest.Add(1)
+		if l.Newer, err = v.client.ListPage(ctx, newer, client.WithPageSize(pageRows/2)); err != nil {
+			return err
+		}
+	}
+	l.Page, err = v.client.ListPage(ctx, shown, client.WithPageSize(pageRows), client.WithCursor(v.Get("cursor")))
+	if newest.IsZero() && v.Get("cursor") == "" && len(l.Instances) > 0 {
+		v.query.Set("newest", iso(l.Instances[0].Created))
+	}
+	return err
+}
+
+// childrenOf returns the filter for the children of an instance. Its times keep the search short. They leave
+// room for messages that are late, and for clocks that differ.
+func childrenOf(in client.Instance) client.Filter {
+	f := client.Filter{Parent: in.ID, Created: client.Period{From: in.Created.Add(-time.Minute)}}
+	if in.Status.Ended() {
+		f.Created.To = in.Completed.Add(time.Minute)
+	}
+	return f
+}
+
+// Actions returns what a job can do with the instances of the filter.
+func (l instances) Actions() (all []history.Action) {
+	for _, action := range instanceActions {
+		change := history.Change{Action: action}
+		if action == history.Raise {
+			change.Event = "any"
+		}
+		if _, err := change.Fitting(l.Filter); err == nil {
+			all = append(all, action)
+		}
+	}
+	return all
+}
+
+// Brief says in a few words why an instance has its status.
+func (instances) Brief(in client.Instance) string {
+	switch {
+	case in.Failure != nil:
+		return history.BriefReason(in.Failure.Text())
+	case len(in.Causes) == 0:
+		return ""
+	}
+	c := in.Causes[0]
+	text := "waits for " + awaited(c)
+	if c.LastFailure != "" {
+		text += " after: " + c.LastFailure
+	}
+	return history.BriefReason(text)
+}
+
+// search leads to the instance with an ID, or else to all whose IDs begin like that.
+func search(ctx context.Context, w http.ResponseWriter, v *visit) error {
+	id := history.InstanceID(strings.TrimSpace(v.Get("q")))
+	if id.IsEntity() {
+		redirect(w, v.To("entities", "prefix", id))
+		return nil
+	}
+	switch _, err := v.client.Status(client.Dispensable(ctx), id); {
+	case err == nil:
+		redirect(w, v.Of(id))
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrInvalid):
+		redirect(w, v.To("instances", "id-prefix", id))
+	default:
+		return err
+	}
+	return nil
+}

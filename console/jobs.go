@@ -1,0 +1,91 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// job is a row of the newest jobs.
+type job struct{ client.Job }
+
+func loadJobs(ctx context.Context, v *visit) (any, error) {
+	var newest []job
+	for j, err := range v.client.Jobs(ctx) {
+		if err != nil || len(newest) == pageRows {
+			return newest, err
+		}
+		newest = append(newest, job{j})
+	}
+	return newest, nil
+}
+
+func (j job) Selects() string { return describeFilter(j.Filter) }
+func (j job) Handled() int64  { return j.Done + j.Skipped + j.Failed }
+
+// planJob plans a change of all instances that fit a filter.
+func planJob(ctx context.Context, v *visit) (*plan, error) {
+	filter, err := parseFilter(v.query)
+	if err != nil {
+		return nil, err
+	}
+	if len(filterQuery(filter)) == 0 {
+		return nil, badInput("choose an instance, or set at least one filter")
+	}
+	p, change := planChange(v, "all that match", v.Select("instances", filter))
+	if p.Asks {
+		return p, nil
+	}
+	fitting, err := change.Fitting(filter)
+	if err != nil {
+		return nil, inputError{err}
+	}
+	selects := describeFilter(fitting)
+	if fitting.Created.To.IsZero() { // instances that begin from now on must not change the number
+		fitting.Created.To = time.Now()
+		v.query.Set("created-before", iso(fitting.Created.To))
+	}
+	n, err := v.client.Count(ctx, fitting)
+	if err != nil {
+		return nil, err
+	}
+	p.Subject, p.Seen = count(n, "instance"), fmt.Sprint(n)
+	p.Consequences = []string{
+		fmt.Sprintf("Changes %s with %s.", p.Subject, selects), effects[change.Action],
+		"Runs as a job in the cluster, also if you close this page. You can stop it, but not undo it.",
+	}
+	if n == 0 {
+		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)
+	}
+	p.do = func() (string, error) {
+		_, _, err := v.client.StartJob(ctx, fitting, change, client.Exactly(int(n)))
+		return v.To("jobs"), err
+	}
+	return p, nil
+}
+
+// effects say what a job does to each instance.
+var effects = map[history.Action]string{
+	history.Raise:     "Each one gets the event.",
+	history.Suspend:   "Their code stops until you resume them. Events wait meanwhile.",
+	history.Resume:    "Their code runs again, with all that has arrived meanwhile.",
+	history.Cancel:    "Their code is asked to end, and can clean up first.",
+	history.Terminate: "They end at once. Their code cannot clean up.",
+	history.Rewind:    "Their failed activities and children run again, which may have acted before. All results stay.",
+	history.Restart:   "Each one runs again from its beginning, with all effects.",
+	history.Purge:     "They are deleted with their histories, and their IDs can be used again.",
+}
+
+func planStopJob(ctx context.Context, v *visit) (*plan, error) {
+	j, err := v.client.Job(ctx, v.Get("job"))
+	p := &plan{Verb: "Stop", Subject: "the job", Back: v.To("jobs")}
+	p.Consequences = []string{fmt.Sprintf("The job has changed %s of %s. These stay changed.", number(j.Done), count(j.Matched, "instance"))}
+	if j.Status.Ended() {
+		p.Refusal = "The job has ended."
+	}
+	p.do = func() (string, error) { return p.Back, v.client.CancelJob(ctx, j.ID) }
+	return p, err
+}

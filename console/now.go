@@ -1,0 +1,61 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// now answers: does anything need me?
+type now struct {
+	history.Overview
+	// Unchecked says that there were too many instances to look at each. It is not among the troubles.
+	Unchecked *history.Trouble
+	Statuses  []statusCount
+	Total     int64
+	// OtherHubs have instances, while this task hub has none.
+	OtherHubs []client.TaskHub
+}
+
+type statusCount struct {
+	Status history.Status
+	Count  int64
+}
+
+func loadNow(ctx context.Context, v *visit) (any, error) {
+	overview, err := v.client.Overview(ctx)
+	n := now{Overview: overview}
+	if last := len(n.Troubles) - 1; last >= 0 && n.Troubles[last].Kind == history.TroubleUnchecked {
+		n.Troubles, n.Unchecked = n.Troubles[:last], &n.Troubles[last]
+	}
+	if n.Statuses, n.Total = statusCounts(overview.ByStatus); err != nil || n.Total > 0 {
+		return n, err
+	}
+	hubs, err := v.client.TaskHubs(ctx)
+	if errors.Is(err, client.ErrDenied) { // the visitor may not know of others
+		return n, nil
+	}
+	hubs = slices.DeleteFunc(hubs, func(h client.TaskHub) bool { return h.Open+h.Ended == 0 })
+	n.OtherHubs = hubs[:min(len(hubs), pageRows)]
+	return n, err
+}
+
+// statusCounts returns all statuses, also those without instances, so that none moves on the page.
+func statusCounts(byStatus map[string]int64) (all []statusCount, total int64) {
+	for _, s := range []history.Status{history.Running, history.Pending, history.Suspended, history.Failed, history.Completed, history.Canceled, history.Terminated} {
+		all = append(all, statusCount{s, byStatus[s.String()]})
+		total += byStatus[s.String()]
+	}
+	return all, total
+}
+
+// Remedy returns the action that usually helps a whole group; empty if there is none.
+func (now) Remedy(t history.Trouble) history.Action {
+	if !t.Exact {
+		return "" // it would change other instances, too
+	}
+	return map[string]history.Action{history.TroubleFailed: history.Rewind, history.TroubleSuspended: history.Resume}[t.Kind]
+}

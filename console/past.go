@@ -1,0 +1,132 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/timeline"
+)
+
+// past is what an instance has done: its timeline, or a page of its history.
+type past struct {
+	timeline.Timeline
+	History timeline.Lines
+	Err     error
+
+	of   string // the state of the instance
+	read time.Time
+}
+
+const (
+	// historyRows is how many lines a page of a history has.
+	historyRows = 100
+	// redrawAfter is when the bars of an instance that stands still are drawn longer.
+	redrawAfter = time.Minute
+)
+
+// pastOf returns the past of an instance. That may be long, so a live page reads it again only if the instance
+// has changed.
+func (v *visit) pastOf(ctx context.Context, in client.Instance) *past {
+	state := fmt.Sprint(in.Execution, in.HistoryEvents, in.Waiting)
+	if p := v.past; p != nil && p.of == state && (!p.Open || time.Since(p.read) < redrawAfter) {
+		return p
+	}
+	p := &past{of: state, read: time.Now()}
+	if p.Err = p.load(ctx, v); p.Err == nil {
+		v.past = p
+	} else if v.past != nil { // the old content stays
+		p.Timeline, p.History = v.past.Timeline, v.past.History
+	}
+	return p
+}
+
+func (p *past) load(ctx context.Context, v *visit) (err error) {
+	from, fromErr := v.number("from")
+	to, toErr := v.number("to")
+	switch err = errors.Join(fromErr, toErr); {
+	case err != nil:
+	case v.Get("view") == "history":
+		q := timeline.LineQuery{From: from, Limit: historyRows, Match: v.Get("match"), Failures: v.Get("failures") != ""}
+		p.History, err = v.client.HistoryLines(ctx, v.id(), q)
+	default:
+		p.Timeline, err = v.client.Timeline(ctx, v.id(), timeline.Query{From: from, To: to})
+	}
+	return err
+}
+
+// Earlier returns the position at which the page before begins; 0 if this is the first one.
+func (p *past) Earlier() int {
+	if lines := p.History.Lines; len(lines) > 0 && lines[0].Position > 2 { // the first event has no line
+		return max(lines[0].Position-historyRows, 1)
+	}
+	return 0
+}
+
+// Ticks returns the labels of the axis.
+func (p *past) Ticks() []string {
+	whole := p.End.Sub(p.Begin)
+	return []string{"0", duration(whole / 2), duration(whole)}
+}
+
+// bar is a segment in percent of the axis.
+type bar struct {
+	Phase    string
+	X, Width float64
+}
+
+// thinnest is the least width of a bar. An attempt of a millisecond must be visible beside an hour of back-off.
+const thinnest = 0.6
+
+// Bars places the segments of a row. Those that are too thin push their neighbours aside.
+func (p *past) Bars(row timeline.Row) []bar {
+	at := func(t time.Time) float64 { return 100 * float64(t.Sub(p.Begin)) / float64(max(p.End.Sub(p.Begin), 1)) }
+	least := min(thinnest, 100/float64(len(row.Segments)+1))
+	bars, free := make([]bar, len(row.Segments)), 0.0
+	for i, s := range row.Segments {
+		limit := 100 - least*float64(len(bars)-1-i) // leaves room for the rest
+		if row.Count > 1 {                          // the segments of several steps may overlap
+			free, limit = 0, 100
+		}
+		x := min(max(at(s.Begin), free), limit-least)
+		free = min(max(at(s.End), x+least), limit)
+		bars[i] = bar{s.Phase, x, free - x}
+	}
+	return bars
+}
+
+// Words says what the bars of a row show, one a line.
+func (*past) Words(row timeline.Row) string {
+	var lines []string
+	for _, s := range row.Segments {
+		line := fmt.Sprintf("%s, %s", s.Phase, duration(s.End.Sub(s.Begin)))
+		if s.Attempt > 0 && s.Phase != timeline.BackOff {
+			line = fmt.Sprintf("attempt %d %s", s.Attempt, line)
+		}
+		if s.Node != "" {
+			line += " on " + s.Node
+		}
+		if s.Error != "" {
+			line += ": " + s.Error
+		}
+		lines = append(lines, capital(line))
+	}
+	if row.OmittedAttempts > 0 {
+		lines = append(lines, fmt.Sprintf("Not drawn: %s", count(row.OmittedAttempts, "attempt")))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// FailedAttempts counts the attempts of a single step that have failed.
+func (*past) FailedAttempts(row timeline.Row) int {
+	n := row.OmittedAttempts
+	for _, s := range row.Segments {
+		if s.Phase == timeline.Failed && s.Attempt > 0 {
+			n++
+		}
+	}
+	return n
+}

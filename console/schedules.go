@@ -1,0 +1,154 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
+)
+
+// timetable answers for one schedule: what starts next, what was missed?
+type timetable struct{ schedule.View }
+
+type timetables struct {
+	Schedules []timetable
+	Cursor    string
+}
+
+func loadSchedules(ctx context.Context, v *visit) (any, error) {
+	views, cursor, err := v.client.Schedules().Page(ctx, v.Get("cursor"), pageRows)
+	l := timetables{Cursor: cursor}
+	for _, view := range views {
+		l.Schedules = append(l.Schedules, timetable{view})
+	}
+	slices.SortFunc(l.Schedules, func(a, b timetable) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+	return l, err
+}
+
+func loadSchedule(ctx context.Context, v *visit) (any, error) {
+	view, err := v.client.Schedules().Get(ctx, v.Get("name"))
+	return timetable{view}, err
+}
+
+// When returns its cron expression or its interval.
+func (t timetable) When() string { return cmp.Or(t.Spec.Cron, "every "+t.Spec.Every.String()) }
+
+// Does says what each run does.
+func (t timetable) Does() string {
+	if to := t.Spec.Target; to.Entity != "" {
+		return fmt.Sprintf("signals %q to %s", to.Operation, to.Entity)
+	}
+	return "starts " + t.Spec.Target.Orchestration
+}
+
+// Runs returns the newest runs, first those that have not ended.
+func (t timetable) Runs() []schedule.Run {
+	running := slices.Clone(t.Running[max(len(t.Running)-10, 0):])
+	slices.Reverse(running)
+	return append(running, t.Recent...)
+}
+
+// InZone returns a time in the zone of the schedule.
+func (t timetable) InZone(at time.Time) string {
+	return at.In(t.zone()).Format("Mon 2006-01-02 15:04:05 MST")
+}
+
+func (t timetable) zone() *time.Location {
+	zone, err := time.LoadLocation(t.Spec.Zone)
+	if err != nil { // the nodes know newer zones than this program; each time names its zone
+		return time.UTC
+	}
+	return zone
+}
+
+// Missed says what happens with missed times.
+func (t timetable) Missed() string {
+	text := "the latest one runs"
+	switch t.Spec.Missed {
+	case schedule.RunAll:
+		text = "all run, one after the other"
+	case schedule.RunNone:
+		return "none runs"
+	}
+	if t.Spec.TooLate > 0 {
+		text += fmt.Sprintf(", at most %v late", t.Spec.TooLate)
+	}
+	return text
+}
+
+// Overlap says what happens with a time while the run before still runs.
+func (t timetable) Overlap() string {
+	return cmp.Or(map[schedule.Overlap]string{
+		schedule.Queue: "the new run waits", schedule.Allow: "both run", schedule.Cancel: "the old run is canceled",
+	}[t.Spec.Overlap], "the new run is skipped")
+}
+
+func planSchedule(ctx context.Context, v *visit) (*plan, error) {
+	all, name := v.client.Schedules(), v.Get("schedule")
+	view, err := all.Get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	t, p := timetable{view}, &plan{Verb: capital(v.Get("action")), Subject: name, Back: v.To("schedule", "name", name)}
+	switch v.Get("action") {
+	case "pause":
+		if t.Status != schedule.Active {
+			p.Refusal = fmt.Sprintf("The schedule is %s.", t.Status)
+		}
+		p.Fields = []field{reasonField}
+		p.Consequences = []string{"Starts nothing until you resume it. What runs, runs on.", "Of the times that it misses, " + t.Missed() + "."}
+		p.do = func() (string, error) { return p.Back, all.Pause(ctx, name, v.Get("reason")) }
+	case "resume":
+		if t.Status != schedule.Paused {
+			p.Refusal = "The schedule is not paused."
+		}
+		p.Consequences = []string{"Runs at its times again.", "Of the times that it has missed, " + t.Missed() + "."}
+		p.do = func() (string, error) { return p.Back, all.Resume(ctx, name) }
+	case "trigger":
+		p.Consequences = []string{sentence(t.Does() + " once, now")}
+		if len(t.Running) > 0 {
+			p.Consequences = append(p.Consequences, fmt.Sprintf("But %s has not ended, so %s.", t.Running[0].Instance, t.Overlap()))
+		}
+		p.do = func() (string, error) {
+			_, err := all.Trigger(ctx, name)
+			return p.Back, err
+		}
+	case "backfill":
+		err = t.planBackfill(ctx, v, p)
+	default:
+		err = badInput("a schedule has no action %q", v.Get("action"))
+	}
+	return p, err
+}
+
+func (t timetable) planBackfill(ctx context.Context, v *visit, p *plan) error {
+	now := time.Now().In(t.zone())
+	from, fromErr := history.ParsePast(v.Get("from"), now)
+	to, toErr := history.ParsePast(v.Get("to"), now)
+	if err := cmp.Or(fromErr, toErr); err != nil {
+		p.Problem = sentence(err.Error())
+	}
+	if p.Asks = from.IsZero() || to.IsZero(); p.Asks {
+		p.Fields = []field{{"from", "From: a date, a time or an age", "7d"}, {"to", "To: the same, or 0 for now", "0"}}
+		return nil
+	}
+	v.query.Set("from", iso(from)) // an age must not move until the person confirms
+	v.query.Set("to", iso(to))
+	n, err := v.client.Schedules().Backfill(ctx, t.Spec.Name, from, to, client.OnlyCount())
+	period := fmt.Sprintf("from %s to %s", t.InZone(from), t.InZone(to))
+	p.Seen = fmt.Sprint(n)
+	p.Consequences = []string{sentence(t.Does() + " " + count(n, "time")), "These are the times " + period + " that have not run."}
+	if n == 0 {
+		p.Refusal = "No time " + period + " is left to run."
+	}
+	p.do = func() (string, error) {
+		_, err := v.client.Schedules().Backfill(ctx, t.Spec.Name, from, to)
+		return p.Back, err
+	}
+	return err
+}

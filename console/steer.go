@@ -1,0 +1,127 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// instanceActions are the actions on orchestrations, in the order of their buttons.
+var instanceActions = []history.Action{
+	history.Raise, history.Suspend, history.Resume, history.Cancel, history.Terminate, history.Rewind, history.Restart, history.Purge,
+}
+
+// verb returns the name of an action for people.
+func verb(action history.Action) string {
+	if action == history.Raise {
+		return "Raise event"
+	}
+	return capital(string(action))
+}
+
+// planChange begins the plan of a change, for one orchestration or for many.
+func planChange(v *visit, subject, back string) (*plan, history.Change) {
+	change := history.Change{Action: history.Action(v.Get("action")), Reason: v.Get("reason")}
+	p := &plan{Verb: verb(change.Action), Subject: subject, Back: back, Fields: []field{reasonField}}
+	variant := func(parameter, on, off string) bool {
+		if v.Get(parameter) == "" {
+			p.Variant = &link{on, v.With(parameter, "yes")}
+			return false
+		}
+		p.Variant = &link{off, v.With(parameter, "")}
+		return true
+	}
+	switch change.Action {
+	case history.Raise:
+		change.Event, change.Data, p.Fields = v.Get("event"), v.data(), []field{dataField}
+		if p.Asks = change.Event == ""; p.Asks {
+			p.Fields = []field{{"event", "Name of the event", "approved"}}
+		} else {
+			p.Verb = fmt.Sprintf("Raise %q", change.Event)
+		}
+	case history.Terminate, history.Purge:
+		p.Danger, change.Recursive = true, variant("recursive", "Include the children", "Leave the children out")
+		if change.Recursive {
+			p.Verb += " with children"
+		}
+		if change.Action == history.Purge {
+			p.Fields = nil
+		}
+	case history.Restart:
+		change.NewIDs = variant("new-id", "Use a new ID, and keep the old run", "Use the same ID")
+		if p.Danger, p.Fields = !change.NewIDs, nil; change.NewIDs {
+			p.Verb += " under a new ID"
+		}
+	case history.Cancel:
+		p.Danger = true
+	}
+	return p, change
+}
+
+// planInstance plans a change of one orchestration.
+func planInstance(ctx context.Context, v *visit) (*plan, error) {
+	p, change := planChange(v, v.Get("id"), v.Of(v.id()))
+	if p.Asks {
+		return p, nil
+	}
+	in, err := v.client.Status(ctx, v.id())
+	if err != nil {
+		return nil, err
+	}
+	if in.Status.Ended() { // it may run and end again, with other consequences
+		p.Seen = string(in.Execution)
+	}
+	p.do = func() (string, error) { return carryOut(ctx, v, change) }
+	p.Preview, err = v.client.Preview(ctx, in.ID, change)
+	return p, err
+}
+
+// carryOut changes one orchestration, and returns the page that shows the effect.
+func carryOut(ctx context.Context, v *visit, change history.Change) (to string, err error) {
+	c, id := v.client, v.id()
+	switch change.Action {
+	case history.Raise:
+		err = c.RaiseEvent(ctx, id, change.Event, change.Data)
+	case history.Suspend:
+		err = c.Suspend(ctx, id, change.Reason)
+	case history.Resume:
+		err = c.Resume(ctx, id, change.Reason)
+	case history.Cancel:
+		err = client.Cancel(ctx, c, id, client.Reason(change.Reason))
+	case history.Terminate:
+		reason, _ := json.Marshal(change.Reason) // a string always has a JSON form
+		err = c.Terminate(ctx, id, reason, only(change.Recursive, client.Recursive())...)
+	case history.Rewind:
+		err = c.Rewind(ctx, id, change.Reason)
+	case history.Restart:
+		id, err = c.Restart(ctx, id, only(change.NewIDs, client.AsNew(""))...)
+	case history.Purge:
+		_, err = c.Purge(ctx, id, only(change.Recursive, client.WithChildren())...)
+		return v.To("instances"), err
+	default:
+		err = badInput("there is no action %q", change.Action)
+	}
+	return v.Of(id), err
+}
+
+// only returns an option if it is wanted.
+func only[Option any](wanted bool, option Option) []Option {
+	if !wanted {
+		return nil
+	}
+	return []Option{option}
+}
+
+func planRetry(ctx context.Context, v *visit) (*plan, error) {
+	task, err := v.number("task")
+	if err != nil {
+		return nil, err
+	}
+	p := &plan{Verb: "Retry now", Subject: v.Get("id"), Back: v.Of(v.id())}
+	p.do = func() (string, error) { return p.Back, v.client.RetryNow(ctx, v.id(), int32(task)) }
+	p.Preview, err = v.client.PreviewRetry(ctx, v.id(), int32(task))
+	return p, err
+}

@@ -1,0 +1,104 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/schedule"
+)
+
+// visit is one view of one visitor. Its URL says all about the view. A live page is rendered many times
+// in one visit. Templates use the exported methods.
+type visit struct {
+	client *client.Client // for the task hub of the view
+	name   string         // of the page
+	query  url.Values
+
+	past *past // of the instance, when it was last read
+}
+
+// newVisit returns a visit that can show an error page, even if it also returns an error.
+func newVisit(c *client.Client, name string, w http.ResponseWriter, r *http.Request) (*visit, error) {
+	err := readForm(w, r)
+	v := &visit{client: c, name: name, query: r.Form}
+	if hub := history.TaskHub(v.Get("hub")); hub != "" {
+		if err := history.ValidateTaskHub(hub); err != nil {
+			v.query.Del("hub")
+			return v, inputError{err}
+		}
+		v.client = c.InTaskHub(hub)
+	}
+	return v, err
+}
+
+// load reads what a screen shows. A busy cluster refuses that before anything else.
+func (v *visit) load(ctx context.Context, s screen) (*page, error) {
+	data, err := s.load(client.Dispensable(ctx), v)
+	return &page{visit: v, template: s.template, status: http.StatusOK, Section: s.section, Live: true, Data: data}, err
+}
+
+// problem returns the page for an error.
+func (v *visit) problem(err error) *page {
+	status, heading := statusOf(err)
+	return &page{visit: v, template: "problem", status: status, Data: struct{ Heading, Text string }{heading, sentence(err.Error())}}
+}
+
+// Hub returns the task hub of the view.
+func (v *visit) Hub() history.TaskHub { return v.client.TaskHubName() }
+
+// Get returns a parameter of the view.
+func (v *visit) Get(name string) string { return v.query.Get(name) }
+
+func (v *visit) id() history.InstanceID { return history.InstanceID(v.Get("id")) }
+
+// number returns a parameter that is a number; 0 if it is missing.
+func (v *visit) number(name string) (int, error) {
+	n, err := strconv.ParseInt(cmp.Or(v.Get(name), "0"), 10, 32)
+	if err != nil {
+		return 0, badInput("%s is %q; it must be a number", name, v.Get(name))
+	}
+	return int(n), nil
+}
+
+// To returns the URL of a page in the same task hub. The parameters are pairs of a name and a value.
+func (v *visit) To(page string, parameters ...any) string {
+	return v.url(page, url.Values{}, parameters...)
+}
+
+// With returns the URL of this view with some other parameters. An empty value removes one.
+func (v *visit) With(parameters ...any) string {
+	return v.url(v.name, maps.Clone(v.query), parameters...)
+}
+
+// Select returns the URL of a page about the instances that fit a filter.
+func (v *visit) Select(page string, f client.Filter, parameters ...any) string {
+	return v.url(page, filterQuery(f), parameters...)
+}
+
+// Of returns the URL of an orchestration, an entity or a schedule.
+func (v *visit) Of(id history.InstanceID) string {
+	if name, ok := strings.CutPrefix(string(id), string(schedule.EntityID(""))); ok {
+		return v.To("schedule", "name", name)
+	}
+	if id.IsEntity() {
+		return v.To("entity", "id", id)
+	}
+	return v.To("instance", "id", id)
+}
+
+func (v *visit) url(page string, query url.Values, parameters ...any) string {
+	query.Set("hub", v.Get("hub"))
+	for i := 0; i < len(parameters); i += 2 {
+		query.Set(fmt.Sprint(parameters[i]), fmt.Sprint(parameters[i+1]))
+	}
+	maps.DeleteFunc(query, func(_ string, values []string) bool { return strings.Join(values, "") == "" })
+	return strings.TrimSuffix("./"+page+"?"+query.Encode(), "?")
+}
