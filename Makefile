@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race sim planted e2e e2e-long bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight backup demo proto
+.PHONY: help check fmt test race sim planted e2e e2e-long bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight console journeys backup demo proto
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -69,6 +69,12 @@ schedules: ## measure 10,000 schedules that fire every minute
 
 preflight: ## measure the replay of 10,000 open orchestrations
 	$(BENCH) -bench Preflight $(ON) -w0=false -open=10000
+
+console: ## measure what ten open pages of the console cost
+	$(BENCH) -bench Console $(ON) -w0=false -console=3
+
+journeys: ## use the console in a browser, with 1,000,000 instances
+	$(GO) test -count=1 -v -timeout 60m ./e2e/journeys -instances=1000000
 
 retention: ## check that memory and disk stay small in an hour of W3 with retention
 	$(GO) test -run '^$$' -timeout 90m -bench Retention -v $(ON) -w0=false -retained=1h

@@ -118,10 +118,14 @@ func dataDir(b *testing.B) string {
 }
 
 // startCluster starts a cluster and waits until its leaders are spread.
-func startCluster(b *testing.B) (*testcluster.Cluster, *client.Client) {
+func startCluster(b *testing.B, tune ...func(*testcluster.Config)) (*testcluster.Cluster, *client.Client) {
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{Dir: dataDir(b), Nodes: *nodesFlag, Role: roleNode})
+	config := testcluster.Config{Dir: dataDir(b), Nodes: *nodesFlag, Role: roleNode}
+	for _, change := range tune {
+		change(&config)
+	}
+	c, err := testcluster.Start(ctx, config)
 	if err != nil {
 		b.Fatal(err)
 	}
