@@ -57,6 +57,12 @@ func (ls *layouts) mayFollow() bool {
 	return l != nil && l.FormatLevel >= layout.ScheduleLevel
 }
 
+// keepChildIDs reports whether all nodes know [history.KeptChild].
+func (ls *layouts) keepChildIDs() bool {
+	l := ls.current()
+	return l != nil && l.FormatLevel >= layout.KeptChildLevel
+}
+
 // hub returns the settings of a task hub. Nobody can change those of [jobs.Hub]: a limit for all others
 // would keep an operator from starting a job.
 func (ls *layouts) hub(name history.TaskHub) history.HubSettings {

@@ -113,12 +113,8 @@ func runScene(o *reprise.Orchestration, plot string) (int, error) {
 		_, e := scene.Call(o, "fails", reprise.ChildID("kid"))
 		_, f := first.Await(o)
 		return 0, errors.Join(a, b, c, d, e, f)
-	case "shifts":
-		first := cueBad.Start(o, 0)
-		_, a := cueCoded.Call(o, 0)
-		_, b := scene.Call(o, "completes")
-		_, c := first.Await(o)
-		return 0, errors.Join(a, b, c)
+	case "slow":
+		return cueGood.Call(o, 9)
 	case "completes":
 		return cueGood.Call(o, 0)
 	case "parent":
@@ -220,24 +216,6 @@ func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
 		slices.Sort(promised)
 		if slices.Sort(w.ranAgain); !slices.Equal(promised, w.ranAgain) {
 			t.Errorf("the previews list %q\nbut these ran again: %q", promised, w.ranAgain)
-		}
-	})
-}
-
-// After the repair, an activity needs fewer attempts. So the child behind it gets another ID, and runs a second time.
-func TestPreviewWarnsOfChildrenWithGeneratedIDs(t *testing.T) {
-	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *Node) {
-		w.play("shifts")
-		if p := w.preview("shifts", history.Change{Action: history.Rewind}, "1 sub-orchestration with a generated ID"); !p.Incomplete {
-			t.Errorf("%+v", p)
-		}
-		w.mu.Lock()
-		w.repaired = true
-		w.mu.Unlock()
-		w.must(w.do("shifts", history.Rewind))
-		time.Sleep(5 * time.Second)
-		if list, err := n.Instances(w.within(time.Minute), InstancesQuery{Hub: "default"}); err != nil || len(list.Instances) != 3 {
-			t.Errorf("%d instances, %v; if the child was kept, the preview need not warn", len(list.Instances), err)
 		}
 	})
 }

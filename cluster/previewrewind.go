@@ -29,7 +29,7 @@ func previewRewind(ctx context.Context, root leader.Forecast, read func(context.
 	t.sum.MoreChildren += len(t.sum.Children) - next
 	return history.Preview{
 		Consequences: t.consequences(root.Instance), RunsAgain: t.sum.Reruns, MoreRunAgain: t.sum.Activities - len(t.sum.Reruns),
-		Incomplete: t.sum.MoreChildren > 0 || t.sum.Numbered > 0 || t.purged > 0,
+		Incomplete: t.sum.MoreChildren > 0 || t.purged > 0,
 	}, nil
 }
 
@@ -76,7 +76,6 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	sum.Activities += one.Activities
 	sum.Unclear += one.Unclear
 	sum.Calls += one.Calls
-	sum.Numbered += one.Numbered
 	sum.Results += one.Results
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
 		r.Conditional = r.Conditional || conditional
@@ -93,7 +92,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	sum := t.sum
 	s.add("It runs on from before its failure.")
-	if sum.Activities+sum.Calls+sum.MoreChildren+sum.Numbered+t.purged == 0 {
+	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
 	s.count(sum.Activities, "1 activity runs again.", "%d activities run again.")
@@ -108,9 +107,6 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	s.count(t.purged,
 		"1 sub-orchestration no longer exists, and starts from the beginning. All its activities run again; they are not listed.",
 		"%d sub-orchestrations no longer exist, and start from the beginning. All their activities run again; they are not listed.")
-	s.count(sum.Numbered,
-		"1 sub-orchestration with a generated ID began after the first failure. If the steps before it change, all its activities run again.",
-		"%d sub-orchestrations with generated IDs began after the first failure. If the steps before them change, all their activities run again.")
 	if t.refused > 0 {
 		s = append(s, t.firstRefusal)
 	}

@@ -117,6 +117,7 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 		return nil, 0, unlessGone(err)
 	}
 	root := of.Parent == ""
+	var rewound *history.ExecutionRewound // the last one; it also lists what is left of earlier ones
 	for _, e := range page.Events {
 		switch b := e.Body.(type) {
 		case *history.ExecutionStarted:
@@ -124,6 +125,7 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 				f.copying = b.ForkOf != ""
 			}
 		case *history.ExecutionRewound:
+			rewound = b
 			if root && b.Fork == of.Instance.ID {
 				some = append(some, f.startedAgain(of, b.Execution)...)
 			}
@@ -140,7 +142,28 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 	if root && page.NextEpisode == 0 { // a fork may have been terminated before its first step
 		some = append(some, f.startedAgain(of, in.Execution)...)
 	}
+	if rewound != nil {
+		some = withKeptChildren(some, of, rewound)
+	}
 	return some, page.NextEpisode, nil
+}
+
+// withKeptChildren adds requests for the children from before a rewind, because the code may not have
+// started them again.
+func withKeptChildren(some []leader.PurgeRequest, of leader.PurgeRequest, rewound *history.ExecutionRewound) []leader.PurgeRequest {
+	found := make(map[history.InstanceID]bool)
+	for _, req := range some {
+		found[req.Instance.ID] = true
+	}
+	if of.Identity.ID != "" {
+		of.Identity.ID += string(rewound.Execution) // a repeated identity would count a child twice
+	}
+	for i, child := range rewound.Children {
+		if !found[child.Instance] {
+			some = append(some, purgeOfChild(of, int32(i), child.Instance))
+		}
+	}
+	return some
 }
 
 // startedAgain returns requests for the children that a fork may have started when it began. Its history

@@ -11,6 +11,7 @@ import (
 // runEpisode applies the events of one episode in order, and runs the code after each.
 func (x *Execution) runEpisode(arrived []history.Event) {
 	x.applied, x.tracedEvents, x.denied = 0, nil, nil
+	x.childIDs.noteRewinds(arrived)
 	for _, e := range arrived {
 		if x.err != nil || x.ended {
 			return

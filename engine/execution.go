@@ -64,6 +64,8 @@ type Execution struct {
 	now time.Time
 	// nextID is the ID of the next decision.
 	nextID int32
+	// childIDs generates the instance IDs of children.
+	childIDs childIDs
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// settled has the promises whose callbacks are still to run, in order.

@@ -117,7 +117,7 @@ func (h *Handle) StartDetached(child *history.SubOrchestrationInstanceCreated) {
 // chooseID gives the child a generated instance ID if it has none.
 func (h *Handle) chooseID(child *history.SubOrchestrationInstanceCreated) {
 	if child.Instance == "" {
-		child.Instance = history.ChildInstance(h.x.self.Execution, h.x.nextID)
+		child.Instance = h.x.childIDs.take(child, h.x.self.Execution, h.x.nextID)
 	}
 }
 

@@ -98,6 +98,9 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &TaskFailed{TaskID: 36, Failure: &Failure{Message: "no"}, Attempts: []Attempt{
 			{Number: 1, End: at, Error: "lost"}, {Number: 1, Node: "n2", Took: time.Second, End: at, Error: "no", Retry: at.Add(time.Hour)}, {Number: 2, End: at},
 		}}},
+		{ID: NoID, Time: at, Body: &ExecutionRewound{Execution: "07ff", Children: []KeptChild{
+			{Instance: "01ff:0003", Fingerprint: (&SubOrchestrationInstanceCreated{Name: "shop.kid", Input: Payload(`1`)}).Fingerprint()},
+		}}},
 	}
 }
 

@@ -1,5 +1,11 @@
 package history
 
+import (
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+)
+
 // ExecutionRewound arrives when an execution that has failed runs on from an earlier place of its
 // history. It is also the first event that arrives at a fork.
 type ExecutionRewound struct {
@@ -14,22 +20,29 @@ type ExecutionRewound struct {
 	Fork InstanceID
 	// Failure is why the execution had failed.
 	Failure string
+	// Children are those with generated IDs whose starts the history has lost, in the order in which
+	// the code gets their IDs again.
+	Children []KeptChild
 }
 
 // Kind implements Body.
 func (*ExecutionRewound) Kind() Kind { return KindExecutionRewound }
 
 func (b *ExecutionRewound) fields(c *codec) {
-	c.array(count(2, b.Start != nil, b.Fork != "", b.Failure != ""), 2, 3, 4, 5)
+	c.array(count(2, b.Start != nil, b.Fork != "", b.Failure != "", len(b.Children) > 0), 2, 3, 4, 5, 6)
 	text(c, &b.Reason)
 	text(c, &b.Execution)
 	pointer(c, &b.Start)
 	text(c, &b.Fork)
 	text(c, &b.Failure)
+	list(c, &b.Children)
 }
 
 func (b *ExecutionRewound) describe(l *line) {
 	l.quoted("reason", b.Reason).quoted("fork", string(b.Fork)).quoted("failure", b.Failure)
+	if len(b.Children) > 0 {
+		l.number("children", len(b.Children))
+	}
 	if b.Start != nil {
 		l.quoted("start", b.Start.Name)
 	}
@@ -37,3 +50,24 @@ func (b *ExecutionRewound) describe(l *line) {
 
 // RewoundExecution returns the ID of the execution that follows when e is rewound.
 func RewoundExecution(e ExecutionID) ExecutionID { return derivedExecution(e, ":rewound") }
+
+// KeptChild is a child that was started before a rewind. A start with the same
+// [SubOrchestrationInstanceCreated.Fingerprint] gets its ID instead of a new one.
+type KeptChild struct {
+	Instance    InstanceID
+	Fingerprint int64
+}
+
+func (k *KeptChild) fields(c *codec) {
+	c.array(2)
+	text(c, &k.Instance)
+	number(c, &k.Fingerprint)
+}
+
+// Fingerprint returns a hash of Name, Input and Detached. Histories store it, so it must never change.
+func (b *SubOrchestrationInstanceCreated) Fingerprint() int64 {
+	d := xxhash.New() // its writes never fail
+	_, _ = fmt.Fprintf(d, "%t %d %s", b.Detached, len(b.Name), b.Name)
+	_, _ = d.Write(b.Input)
+	return int64(d.Sum64())
+}

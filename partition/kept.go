@@ -13,6 +13,7 @@ import (
 // When an instance is rewound, its history loses its end. What was decided there may have had its
 // effect: an activity has its result, a message was sent. So each of these decisions is kept in a row.
 // If the code decides the same again, it gets the outcome at once, and nothing happens a second time.
+// A child is the same only if it has the same ID; [history.KeptChild] gives it a generated one again.
 
 // kept is a decision that an instance made before it was rewound.
 type kept struct {

@@ -254,3 +254,40 @@ func (p *past) failedAtOnce() bool {
 	}
 	return rewound
 }
+
+// keptChildren returns the children with generated IDs whose starts the history lacks after a cut. First come
+// those that it loses now, then those of earlier rewinds that the code has not started again.
+func (p *past) keptChildren(cut int64) []history.KeptChild {
+	var lost, earlier []history.KeptChild
+	var self history.ExecutionID // generated IDs come from it, or from the execution of their decision
+	unused := make(map[history.InstanceID]bool)
+	for row := p.forkedIn; row < int64(len(p.rows)); row++ {
+		for _, e := range p.rows[row] {
+			switch b := e.Body.(type) {
+			case *history.ExecutionStarted:
+				self = b.ExecutionID
+			case *history.ExecutionRewound:
+				if b.Fork != "" {
+					self = b.Execution
+				}
+				earlier = b.Children
+				for _, c := range earlier {
+					unused[c.Instance] = true
+				}
+			case *history.SubOrchestrationInstanceCreated:
+				generated := unused[b.Instance] || b.Instance == history.ChildInstance(self, e.ID) ||
+					b.Instance == history.ChildInstance(p.decisions[e.ID].execution, e.ID)
+				if generated && row >= cut {
+					lost = append(lost, history.KeptChild{Instance: b.Instance, Fingerprint: b.Fingerprint()})
+				}
+				delete(unused, b.Instance)
+			}
+		}
+	}
+	for _, c := range earlier {
+		if unused[c.Instance] {
+			lost = append(lost, c)
+		}
+	}
+	return lost
+}

@@ -31,10 +31,14 @@ const (
 
 // Rewind lets an instance that has ended run on from before its failure. The caller carries out the
 // effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
-func Rewind(s Store, a Address, r *Record, reason string, now time.Time) (fx Effects, err error) {
+// keepChildIDs says that all nodes can read [history.ExecutionRewound].Children.
+func Rewind(s Store, a Address, r *Record, reason string, now time.Time, keepChildIDs bool) (fx Effects, err error) {
 	w, err := planRewind(s, a, r)
 	if err != nil {
 		return fx, err
+	}
+	if !keepChildIDs {
+		w.children = nil
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), reason
 	if err := forgetLate(s, a, r, w.late); err != nil {
@@ -62,6 +66,7 @@ func planRewind(s Reader, a Address, r *Record) (*rewinding, error) {
 		return nil, err
 	}
 	w := &rewinding{a: a, r: r, past: p, cut: p.cut()}
+	w.children = p.keptChildren(w.cut)
 	if err := w.check(); err != nil {
 		return nil, err
 	}
@@ -90,6 +95,8 @@ type rewinding struct {
 	pause  time.Duration // since the end; timers stood still
 	reason string
 	forked bool // the instance is a new fork, and repeats nothing
+	// children keep their generated IDs.
+	children []history.KeptChild
 }
 
 func (w *rewinding) check() error {
@@ -118,7 +125,7 @@ func (w *rewinding) check() error {
 	if resent > maxResentBytes {
 		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", ErrNotRewindable, resent, maxResentBytes)
 	}
-	if repeated > maxRewound {
+	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
 		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
 	}
 	return nil
@@ -205,7 +212,7 @@ func (r *Record) measure(rows [][]history.Event) {
 
 // returnMessages puts what had arrived back into the inbox, without the failures.
 func (w *rewinding) returnMessages() {
-	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.past.failureText()})
+	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.past.failureText(), Children: w.children})
 	messages := []history.Event{rewound}
 	for _, events := range w.past.rows[w.cut:] {
 		for _, e := range events {

@@ -25,7 +25,7 @@ func TestRewindOfManyEvents(t *testing.T) {
 			{ID: 1, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
 		}}})
 		rows := len(s.rows)
-		_, err := Rewind(s, anAddress, r, "", at(3))
+		_, err := Rewind(s, anAddress, r, "", at(3), true)
 		if !errors.Is(err, want) || want != nil && len(s.rows) != rows {
 			t.Errorf("rewind with %d events: %v; %d rows before, %d afterwards", events, err, rows, len(s.rows))
 		}
@@ -56,7 +56,7 @@ func TestResultsCopiedAtTheEnd(t *testing.T) {
 		apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: activities}})
 		apply(t, s, r, turn)
 		if name == "recorded" {
-			if _, err := Rewind(s, anAddress, r, "", at(2)); !errors.Is(err, ErrNotRewindable) {
+			if _, err := Rewind(s, anAddress, r, "", at(2), true); !errors.Is(err, ErrNotRewindable) {
 				t.Errorf("rewind: %v", err)
 			}
 		}
@@ -77,7 +77,7 @@ func TestLongHistoryIsNotRewound(t *testing.T) {
 	s := newMapStore()
 	r := NewRecord(&history.ExecutionStarted{Name: "long", ExecutionID: "x1"}, at(0))
 	r.Status, r.Events = history.Failed, maxPastEvents+1
-	if _, err := Rewind(s, anAddress, r, "", at(2)); !errors.Is(err, ErrNotRewindable) || len(s.rows) > 0 {
+	if _, err := Rewind(s, anAddress, r, "", at(2), true); !errors.Is(err, ErrNotRewindable) || len(s.rows) > 0 {
 		t.Errorf("%v, and %d rows were written", err, len(s.rows))
 	}
 }

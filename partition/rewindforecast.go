@@ -1,10 +1,6 @@
 package partition
 
-import (
-	"strings"
-
-	"github.com/reprise-run/reprise/history"
-)
+import "github.com/reprise-run/reprise/history"
 
 // RewindForecast is what [Rewind] would do to one instance.
 type RewindForecast struct {
@@ -15,9 +11,6 @@ type RewindForecast struct {
 	// Children are the first [MaxWantedChildren] that the instance wants again.
 	Children     []WantedChild
 	MoreChildren int
-	// Numbered counts the children that the code must start again, and whose ID has the number of their decision.
-	// If the code takes more or fewer steps before, such a child gets another ID, and nothing of it is kept.
-	Numbered int
 	// Calls counts the calls of entities that are sent again, and Results the results that stay.
 	Calls, Results int
 }
@@ -60,9 +53,6 @@ func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error
 				f.Calls++
 			}
 		case *history.SubOrchestrationInstanceCreated:
-			if conditional && strings.HasSuffix(string(b.Instance), string(history.ChildInstance("", d.ID))) {
-				f.Numbered++
-			}
 			if again && !wanted[b.Instance] {
 				wanted[b.Instance] = true
 				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional})

@@ -1967,7 +1967,9 @@ type ExecutionRewoundEvent struct {
 	// Reprise only: the ID of the fork that begins here. The events before were copied.
 	Fork string `protobuf:"bytes,50002,opt,name=fork,proto3" json:"fork,omitempty"`
 	// Reprise only: why the execution had failed.
-	Failure       string `protobuf:"bytes,50003,opt,name=failure,proto3" json:"failure,omitempty"`
+	Failure string `protobuf:"bytes,50003,opt,name=failure,proto3" json:"failure,omitempty"`
+	// Reprise only: the children that get their generated IDs again.
+	Children      []*KeptChild `protobuf:"bytes,50004,rep,name=children,proto3" json:"children,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2086,6 +2088,67 @@ func (x *ExecutionRewoundEvent) GetFailure() string {
 	return ""
 }
 
+func (x *ExecutionRewoundEvent) GetChildren() []*KeptChild {
+	if x != nil {
+		return x.Children
+	}
+	return nil
+}
+
+// KeptChild is a child that was started before a rewind. Reprise only.
+type KeptChild struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	// A hash of its name, its input, and whether it is detached.
+	Fingerprint   int64 `protobuf:"fixed64,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptChild) Reset() {
+	*x = KeptChild{}
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptChild) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptChild) ProtoMessage() {}
+
+func (x *KeptChild) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptChild.ProtoReflect.Descriptor instead.
+func (*KeptChild) Descriptor() ([]byte, []int) {
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *KeptChild) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *KeptChild) GetFingerprint() int64 {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return 0
+}
+
 // TaskCanceledEvent cancels an activity. Reprise only.
 type TaskCanceledEvent struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -2097,7 +2160,7 @@ type TaskCanceledEvent struct {
 
 func (x *TaskCanceledEvent) Reset() {
 	*x = TaskCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2172,7 @@ func (x *TaskCanceledEvent) String() string {
 func (*TaskCanceledEvent) ProtoMessage() {}
 
 func (x *TaskCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2185,7 @@ func (x *TaskCanceledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCanceledEvent.ProtoReflect.Descriptor instead.
 func (*TaskCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{31}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskCanceledEvent) GetTaskScheduledId() int32 {
@@ -2149,7 +2212,7 @@ type TimerCanceledEvent struct {
 
 func (x *TimerCanceledEvent) Reset() {
 	*x = TimerCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2224,7 @@ func (x *TimerCanceledEvent) String() string {
 func (*TimerCanceledEvent) ProtoMessage() {}
 
 func (x *TimerCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2237,7 @@ func (x *TimerCanceledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimerCanceledEvent.ProtoReflect.Descriptor instead.
 func (*TimerCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{32}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TimerCanceledEvent) GetTimerId() int32 {
@@ -2197,7 +2260,7 @@ type SubOrchestrationInstanceCanceledEvent struct {
 
 func (x *SubOrchestrationInstanceCanceledEvent) Reset() {
 	*x = SubOrchestrationInstanceCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2209,7 +2272,7 @@ func (x *SubOrchestrationInstanceCanceledEvent) String() string {
 func (*SubOrchestrationInstanceCanceledEvent) ProtoMessage() {}
 
 func (x *SubOrchestrationInstanceCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2222,7 +2285,7 @@ func (x *SubOrchestrationInstanceCanceledEvent) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use SubOrchestrationInstanceCanceledEvent.ProtoReflect.Descriptor instead.
 func (*SubOrchestrationInstanceCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{33}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SubOrchestrationInstanceCanceledEvent) GetTaskScheduledId() int32 {
@@ -2256,7 +2319,7 @@ type ExecutionCancelRequestedEvent struct {
 
 func (x *ExecutionCancelRequestedEvent) Reset() {
 	*x = ExecutionCancelRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2268,7 +2331,7 @@ func (x *ExecutionCancelRequestedEvent) String() string {
 func (*ExecutionCancelRequestedEvent) ProtoMessage() {}
 
 func (x *ExecutionCancelRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2281,7 +2344,7 @@ func (x *ExecutionCancelRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCancelRequestedEvent.ProtoReflect.Descriptor instead.
 func (*ExecutionCancelRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{34}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExecutionCancelRequestedEvent) GetReason() string {
@@ -2305,7 +2368,7 @@ type LocalTaskRunEvent struct {
 
 func (x *LocalTaskRunEvent) Reset() {
 	*x = LocalTaskRunEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2317,7 +2380,7 @@ func (x *LocalTaskRunEvent) String() string {
 func (*LocalTaskRunEvent) ProtoMessage() {}
 
 func (x *LocalTaskRunEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2330,7 +2393,7 @@ func (x *LocalTaskRunEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskRunEvent.ProtoReflect.Descriptor instead.
 func (*LocalTaskRunEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{35}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LocalTaskRunEvent) GetName() string {
@@ -2371,7 +2434,7 @@ type PatchAppliedEvent struct {
 
 func (x *PatchAppliedEvent) Reset() {
 	*x = PatchAppliedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2446,7 @@ func (x *PatchAppliedEvent) String() string {
 func (*PatchAppliedEvent) ProtoMessage() {}
 
 func (x *PatchAppliedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2459,7 @@ func (x *PatchAppliedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAppliedEvent.ProtoReflect.Descriptor instead.
 func (*PatchAppliedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{36}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PatchAppliedEvent) GetPatch() string {
@@ -2419,7 +2482,7 @@ type UpdateRequestedEvent struct {
 
 func (x *UpdateRequestedEvent) Reset() {
 	*x = UpdateRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2494,7 @@ func (x *UpdateRequestedEvent) String() string {
 func (*UpdateRequestedEvent) ProtoMessage() {}
 
 func (x *UpdateRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2507,7 @@ func (x *UpdateRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequestedEvent.ProtoReflect.Descriptor instead.
 func (*UpdateRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{37}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UpdateRequestedEvent) GetRequestId() string {
@@ -2490,7 +2553,7 @@ type UpdateCompletedEvent struct {
 
 func (x *UpdateCompletedEvent) Reset() {
 	*x = UpdateCompletedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2502,7 +2565,7 @@ func (x *UpdateCompletedEvent) String() string {
 func (*UpdateCompletedEvent) ProtoMessage() {}
 
 func (x *UpdateCompletedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2515,7 +2578,7 @@ func (x *UpdateCompletedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCompletedEvent.ProtoReflect.Descriptor instead.
 func (*UpdateCompletedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{38}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UpdateCompletedEvent) GetRequestId() string {
@@ -2605,7 +2668,7 @@ type HistoryEvent struct {
 
 func (x *HistoryEvent) Reset() {
 	*x = HistoryEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2680,7 @@ func (x *HistoryEvent) String() string {
 func (*HistoryEvent) ProtoMessage() {}
 
 func (x *HistoryEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2693,7 @@ func (x *HistoryEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryEvent.ProtoReflect.Descriptor instead.
 func (*HistoryEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{39}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *HistoryEvent) GetEventId() int32 {
@@ -3371,7 +3434,7 @@ const file_reprise_durabletask_v1_history_proto_rawDesc = "" +
 	"\x12parent_instance_id\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x10parentInstanceId\x12J\n" +
 	"\x12target_instance_id\x18\x03 \x01(\v2\x1c.google.protobuf.StringValueR\x10targetInstanceId\"H\n" +
 	"\x16EntityLockGrantedEvent\x12.\n" +
-	"\x13critical_section_id\x18\x01 \x01(\tR\x11criticalSectionId\"\x81\x06\n" +
+	"\x13critical_section_id\x18\x01 \x01(\tR\x11criticalSectionId\"\xc2\x06\n" +
 	"\x15ExecutionRewoundEvent\x124\n" +
 	"\x06reason\x18\x01 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\x12L\n" +
 	"\x13parent_execution_id\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x11parentExecutionId\x12=\n" +
@@ -3385,10 +3448,15 @@ const file_reprise_durabletask_v1_history_proto_rawDesc = "" +
 	"\x04tags\x18\t \x03(\v27.reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntryR\x04tags\x12#\n" +
 	"\fexecution_id\x18ц\x03 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x04fork\x18҆\x03 \x01(\tR\x04fork\x12\x1a\n" +
-	"\afailure\x18ӆ\x03 \x01(\tR\afailure\x1a7\n" +
+	"\afailure\x18ӆ\x03 \x01(\tR\afailure\x12?\n" +
+	"\bchildren\x18Ԇ\x03 \x03(\v2!.reprise.durabletask.v1.KeptChildR\bchildren\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
+	"\tKeptChild\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\x12 \n" +
+	"\vfingerprint\x18\x02 \x01(\x10R\vfingerprint\"W\n" +
 	"\x11TaskCanceledEvent\x12*\n" +
 	"\x11task_scheduled_id\x18\x01 \x01(\x05R\x0ftaskScheduledId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"/\n" +
@@ -3479,7 +3547,7 @@ func file_reprise_durabletask_v1_history_proto_rawDescGZIP() []byte {
 	return file_reprise_durabletask_v1_history_proto_rawDescData
 }
 
-var file_reprise_durabletask_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_reprise_durabletask_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_reprise_durabletask_v1_history_proto_goTypes = []any{
 	(*ExecutionStartedEvent)(nil),                  // 0: reprise.durabletask.v1.ExecutionStartedEvent
 	(*ExecutionCompletedEvent)(nil),                // 1: reprise.durabletask.v1.ExecutionCompletedEvent
@@ -3512,153 +3580,155 @@ var file_reprise_durabletask_v1_history_proto_goTypes = []any{
 	(*EntityUnlockSentEvent)(nil),                  // 28: reprise.durabletask.v1.EntityUnlockSentEvent
 	(*EntityLockGrantedEvent)(nil),                 // 29: reprise.durabletask.v1.EntityLockGrantedEvent
 	(*ExecutionRewoundEvent)(nil),                  // 30: reprise.durabletask.v1.ExecutionRewoundEvent
-	(*TaskCanceledEvent)(nil),                      // 31: reprise.durabletask.v1.TaskCanceledEvent
-	(*TimerCanceledEvent)(nil),                     // 32: reprise.durabletask.v1.TimerCanceledEvent
-	(*SubOrchestrationInstanceCanceledEvent)(nil),  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
-	(*ExecutionCancelRequestedEvent)(nil),          // 34: reprise.durabletask.v1.ExecutionCancelRequestedEvent
-	(*LocalTaskRunEvent)(nil),                      // 35: reprise.durabletask.v1.LocalTaskRunEvent
-	(*PatchAppliedEvent)(nil),                      // 36: reprise.durabletask.v1.PatchAppliedEvent
-	(*UpdateRequestedEvent)(nil),                   // 37: reprise.durabletask.v1.UpdateRequestedEvent
-	(*UpdateCompletedEvent)(nil),                   // 38: reprise.durabletask.v1.UpdateCompletedEvent
-	(*HistoryEvent)(nil),                           // 39: reprise.durabletask.v1.HistoryEvent
-	nil,                                            // 40: reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
-	nil,                                            // 41: reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
-	nil,                                            // 42: reprise.durabletask.v1.TaskOptions.NodesEntry
-	nil,                                            // 43: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
-	nil,                                            // 44: reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
-	(*wrapperspb.StringValue)(nil),                 // 45: google.protobuf.StringValue
-	(*wrapperspb.BytesValue)(nil),                  // 46: google.protobuf.BytesValue
-	(*OrchestrationInstance)(nil),                  // 47: reprise.durabletask.v1.OrchestrationInstance
-	(*ParentInstanceInfo)(nil),                     // 48: reprise.durabletask.v1.ParentInstanceInfo
-	(*timestamppb.Timestamp)(nil),                  // 49: google.protobuf.Timestamp
-	(*TraceContext)(nil),                           // 50: reprise.durabletask.v1.TraceContext
-	(OrchestrationStatus)(0),                       // 51: reprise.durabletask.v1.OrchestrationStatus
-	(*TaskFailureDetails)(nil),                     // 52: reprise.durabletask.v1.TaskFailureDetails
-	(*durationpb.Duration)(nil),                    // 53: google.protobuf.Duration
-	(*OrchestrationState)(nil),                     // 54: reprise.durabletask.v1.OrchestrationState
+	(*KeptChild)(nil),                              // 31: reprise.durabletask.v1.KeptChild
+	(*TaskCanceledEvent)(nil),                      // 32: reprise.durabletask.v1.TaskCanceledEvent
+	(*TimerCanceledEvent)(nil),                     // 33: reprise.durabletask.v1.TimerCanceledEvent
+	(*SubOrchestrationInstanceCanceledEvent)(nil),  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
+	(*ExecutionCancelRequestedEvent)(nil),          // 35: reprise.durabletask.v1.ExecutionCancelRequestedEvent
+	(*LocalTaskRunEvent)(nil),                      // 36: reprise.durabletask.v1.LocalTaskRunEvent
+	(*PatchAppliedEvent)(nil),                      // 37: reprise.durabletask.v1.PatchAppliedEvent
+	(*UpdateRequestedEvent)(nil),                   // 38: reprise.durabletask.v1.UpdateRequestedEvent
+	(*UpdateCompletedEvent)(nil),                   // 39: reprise.durabletask.v1.UpdateCompletedEvent
+	(*HistoryEvent)(nil),                           // 40: reprise.durabletask.v1.HistoryEvent
+	nil,                                            // 41: reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
+	nil,                                            // 42: reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
+	nil,                                            // 43: reprise.durabletask.v1.TaskOptions.NodesEntry
+	nil,                                            // 44: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
+	nil,                                            // 45: reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
+	(*wrapperspb.StringValue)(nil),                 // 46: google.protobuf.StringValue
+	(*wrapperspb.BytesValue)(nil),                  // 47: google.protobuf.BytesValue
+	(*OrchestrationInstance)(nil),                  // 48: reprise.durabletask.v1.OrchestrationInstance
+	(*ParentInstanceInfo)(nil),                     // 49: reprise.durabletask.v1.ParentInstanceInfo
+	(*timestamppb.Timestamp)(nil),                  // 50: google.protobuf.Timestamp
+	(*TraceContext)(nil),                           // 51: reprise.durabletask.v1.TraceContext
+	(OrchestrationStatus)(0),                       // 52: reprise.durabletask.v1.OrchestrationStatus
+	(*TaskFailureDetails)(nil),                     // 53: reprise.durabletask.v1.TaskFailureDetails
+	(*durationpb.Duration)(nil),                    // 54: google.protobuf.Duration
+	(*OrchestrationState)(nil),                     // 55: reprise.durabletask.v1.OrchestrationState
 }
 var file_reprise_durabletask_v1_history_proto_depIdxs = []int32{
-	45,  // 0: reprise.durabletask.v1.ExecutionStartedEvent.version:type_name -> google.protobuf.StringValue
-	46,  // 1: reprise.durabletask.v1.ExecutionStartedEvent.input:type_name -> google.protobuf.BytesValue
-	47,  // 2: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
-	48,  // 3: reprise.durabletask.v1.ExecutionStartedEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
-	49,  // 4: reprise.durabletask.v1.ExecutionStartedEvent.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
-	50,  // 5: reprise.durabletask.v1.ExecutionStartedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	45,  // 6: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_span_id:type_name -> google.protobuf.StringValue
-	40,  // 7: reprise.durabletask.v1.ExecutionStartedEvent.tags:type_name -> reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
-	49,  // 8: reprise.durabletask.v1.ExecutionStartedEvent.deadline:type_name -> google.protobuf.Timestamp
-	51,  // 9: reprise.durabletask.v1.ExecutionCompletedEvent.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	46,  // 10: reprise.durabletask.v1.ExecutionCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	52,  // 11: reprise.durabletask.v1.ExecutionCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	46,  // 12: reprise.durabletask.v1.ExecutionTerminatedEvent.input:type_name -> google.protobuf.BytesValue
-	45,  // 13: reprise.durabletask.v1.TaskScheduledEvent.version:type_name -> google.protobuf.StringValue
-	46,  // 14: reprise.durabletask.v1.TaskScheduledEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 15: reprise.durabletask.v1.TaskScheduledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	41,  // 16: reprise.durabletask.v1.TaskScheduledEvent.tags:type_name -> reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
+	46,  // 0: reprise.durabletask.v1.ExecutionStartedEvent.version:type_name -> google.protobuf.StringValue
+	47,  // 1: reprise.durabletask.v1.ExecutionStartedEvent.input:type_name -> google.protobuf.BytesValue
+	48,  // 2: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
+	49,  // 3: reprise.durabletask.v1.ExecutionStartedEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
+	50,  // 4: reprise.durabletask.v1.ExecutionStartedEvent.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
+	51,  // 5: reprise.durabletask.v1.ExecutionStartedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	46,  // 6: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_span_id:type_name -> google.protobuf.StringValue
+	41,  // 7: reprise.durabletask.v1.ExecutionStartedEvent.tags:type_name -> reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
+	50,  // 8: reprise.durabletask.v1.ExecutionStartedEvent.deadline:type_name -> google.protobuf.Timestamp
+	52,  // 9: reprise.durabletask.v1.ExecutionCompletedEvent.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	47,  // 10: reprise.durabletask.v1.ExecutionCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	53,  // 11: reprise.durabletask.v1.ExecutionCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	47,  // 12: reprise.durabletask.v1.ExecutionTerminatedEvent.input:type_name -> google.protobuf.BytesValue
+	46,  // 13: reprise.durabletask.v1.TaskScheduledEvent.version:type_name -> google.protobuf.StringValue
+	47,  // 14: reprise.durabletask.v1.TaskScheduledEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 15: reprise.durabletask.v1.TaskScheduledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	42,  // 16: reprise.durabletask.v1.TaskScheduledEvent.tags:type_name -> reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
 	5,   // 17: reprise.durabletask.v1.TaskScheduledEvent.retry:type_name -> reprise.durabletask.v1.RetryPolicy
-	53,  // 18: reprise.durabletask.v1.TaskScheduledEvent.timeout:type_name -> google.protobuf.Duration
+	54,  // 18: reprise.durabletask.v1.TaskScheduledEvent.timeout:type_name -> google.protobuf.Duration
 	4,   // 19: reprise.durabletask.v1.TaskScheduledEvent.options:type_name -> reprise.durabletask.v1.TaskOptions
-	53,  // 20: reprise.durabletask.v1.TaskOptions.heartbeat_timeout:type_name -> google.protobuf.Duration
-	53,  // 21: reprise.durabletask.v1.TaskOptions.schedule_to_start:type_name -> google.protobuf.Duration
-	53,  // 22: reprise.durabletask.v1.TaskOptions.schedule_to_close:type_name -> google.protobuf.Duration
-	42,  // 23: reprise.durabletask.v1.TaskOptions.nodes:type_name -> reprise.durabletask.v1.TaskOptions.NodesEntry
-	53,  // 24: reprise.durabletask.v1.RetryPolicy.first_interval:type_name -> google.protobuf.Duration
-	53,  // 25: reprise.durabletask.v1.RetryPolicy.max_interval:type_name -> google.protobuf.Duration
-	53,  // 26: reprise.durabletask.v1.RetryPolicy.total:type_name -> google.protobuf.Duration
-	46,  // 27: reprise.durabletask.v1.TaskCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	52,  // 28: reprise.durabletask.v1.TaskFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	45,  // 29: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.version:type_name -> google.protobuf.StringValue
-	46,  // 30: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 31: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	43,  // 32: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.tags:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
-	53,  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.timeout:type_name -> google.protobuf.Duration
-	46,  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	52,  // 35: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	49,  // 36: reprise.durabletask.v1.TimerCreatedEvent.fire_at:type_name -> google.protobuf.Timestamp
-	49,  // 37: reprise.durabletask.v1.TimerFiredEvent.fire_at:type_name -> google.protobuf.Timestamp
-	46,  // 38: reprise.durabletask.v1.EventSentEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 39: reprise.durabletask.v1.EventSentEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	46,  // 40: reprise.durabletask.v1.EventRaisedEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 41: reprise.durabletask.v1.EventRaisedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	46,  // 42: reprise.durabletask.v1.GenericEvent.data:type_name -> google.protobuf.BytesValue
-	54,  // 43: reprise.durabletask.v1.HistoryStateEvent.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
-	46,  // 44: reprise.durabletask.v1.ContinueAsNewEvent.input:type_name -> google.protobuf.BytesValue
-	46,  // 45: reprise.durabletask.v1.ExecutionSuspendedEvent.input:type_name -> google.protobuf.BytesValue
-	46,  // 46: reprise.durabletask.v1.ExecutionResumedEvent.input:type_name -> google.protobuf.BytesValue
-	49,  // 47: reprise.durabletask.v1.EntityOperationSignaledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
-	46,  // 48: reprise.durabletask.v1.EntityOperationSignaledEvent.input:type_name -> google.protobuf.BytesValue
-	45,  // 49: reprise.durabletask.v1.EntityOperationSignaledEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	50,  // 50: reprise.durabletask.v1.EntityOperationSignaledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	49,  // 51: reprise.durabletask.v1.EntityOperationCalledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
-	46,  // 52: reprise.durabletask.v1.EntityOperationCalledEvent.input:type_name -> google.protobuf.BytesValue
-	45,  // 53: reprise.durabletask.v1.EntityOperationCalledEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	45,  // 54: reprise.durabletask.v1.EntityOperationCalledEvent.parent_execution_id:type_name -> google.protobuf.StringValue
-	45,  // 55: reprise.durabletask.v1.EntityOperationCalledEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	50,  // 56: reprise.durabletask.v1.EntityOperationCalledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	45,  // 57: reprise.durabletask.v1.EntityLockRequestedEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	46,  // 58: reprise.durabletask.v1.EntityOperationCompletedEvent.output:type_name -> google.protobuf.BytesValue
-	52,  // 59: reprise.durabletask.v1.EntityOperationFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	45,  // 60: reprise.durabletask.v1.EntityUnlockSentEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	45,  // 61: reprise.durabletask.v1.EntityUnlockSentEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	45,  // 62: reprise.durabletask.v1.ExecutionRewoundEvent.reason:type_name -> google.protobuf.StringValue
-	45,  // 63: reprise.durabletask.v1.ExecutionRewoundEvent.parent_execution_id:type_name -> google.protobuf.StringValue
-	45,  // 64: reprise.durabletask.v1.ExecutionRewoundEvent.instance_id:type_name -> google.protobuf.StringValue
-	50,  // 65: reprise.durabletask.v1.ExecutionRewoundEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	45,  // 66: reprise.durabletask.v1.ExecutionRewoundEvent.name:type_name -> google.protobuf.StringValue
-	45,  // 67: reprise.durabletask.v1.ExecutionRewoundEvent.version:type_name -> google.protobuf.StringValue
-	46,  // 68: reprise.durabletask.v1.ExecutionRewoundEvent.input:type_name -> google.protobuf.BytesValue
-	48,  // 69: reprise.durabletask.v1.ExecutionRewoundEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
-	44,  // 70: reprise.durabletask.v1.ExecutionRewoundEvent.tags:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
-	46,  // 71: reprise.durabletask.v1.LocalTaskRunEvent.result:type_name -> google.protobuf.BytesValue
-	52,  // 72: reprise.durabletask.v1.LocalTaskRunEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	49,  // 73: reprise.durabletask.v1.UpdateRequestedEvent.sent:type_name -> google.protobuf.Timestamp
-	46,  // 74: reprise.durabletask.v1.UpdateRequestedEvent.input:type_name -> google.protobuf.BytesValue
-	49,  // 75: reprise.durabletask.v1.UpdateCompletedEvent.sent:type_name -> google.protobuf.Timestamp
-	46,  // 76: reprise.durabletask.v1.UpdateCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	52,  // 77: reprise.durabletask.v1.UpdateCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	49,  // 78: reprise.durabletask.v1.HistoryEvent.timestamp:type_name -> google.protobuf.Timestamp
-	0,   // 79: reprise.durabletask.v1.HistoryEvent.execution_started:type_name -> reprise.durabletask.v1.ExecutionStartedEvent
-	1,   // 80: reprise.durabletask.v1.HistoryEvent.execution_completed:type_name -> reprise.durabletask.v1.ExecutionCompletedEvent
-	2,   // 81: reprise.durabletask.v1.HistoryEvent.execution_terminated:type_name -> reprise.durabletask.v1.ExecutionTerminatedEvent
-	3,   // 82: reprise.durabletask.v1.HistoryEvent.task_scheduled:type_name -> reprise.durabletask.v1.TaskScheduledEvent
-	6,   // 83: reprise.durabletask.v1.HistoryEvent.task_completed:type_name -> reprise.durabletask.v1.TaskCompletedEvent
-	7,   // 84: reprise.durabletask.v1.HistoryEvent.task_failed:type_name -> reprise.durabletask.v1.TaskFailedEvent
-	8,   // 85: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_created:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent
-	9,   // 86: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_completed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
-	10,  // 87: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_failed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
-	11,  // 88: reprise.durabletask.v1.HistoryEvent.timer_created:type_name -> reprise.durabletask.v1.TimerCreatedEvent
-	12,  // 89: reprise.durabletask.v1.HistoryEvent.timer_fired:type_name -> reprise.durabletask.v1.TimerFiredEvent
-	13,  // 90: reprise.durabletask.v1.HistoryEvent.orchestrator_started:type_name -> reprise.durabletask.v1.OrchestratorStartedEvent
-	14,  // 91: reprise.durabletask.v1.HistoryEvent.orchestrator_completed:type_name -> reprise.durabletask.v1.OrchestratorCompletedEvent
-	15,  // 92: reprise.durabletask.v1.HistoryEvent.event_sent:type_name -> reprise.durabletask.v1.EventSentEvent
-	16,  // 93: reprise.durabletask.v1.HistoryEvent.event_raised:type_name -> reprise.durabletask.v1.EventRaisedEvent
-	17,  // 94: reprise.durabletask.v1.HistoryEvent.generic_event:type_name -> reprise.durabletask.v1.GenericEvent
-	18,  // 95: reprise.durabletask.v1.HistoryEvent.history_state:type_name -> reprise.durabletask.v1.HistoryStateEvent
-	19,  // 96: reprise.durabletask.v1.HistoryEvent.continue_as_new:type_name -> reprise.durabletask.v1.ContinueAsNewEvent
-	20,  // 97: reprise.durabletask.v1.HistoryEvent.execution_suspended:type_name -> reprise.durabletask.v1.ExecutionSuspendedEvent
-	21,  // 98: reprise.durabletask.v1.HistoryEvent.execution_resumed:type_name -> reprise.durabletask.v1.ExecutionResumedEvent
-	22,  // 99: reprise.durabletask.v1.HistoryEvent.entity_operation_signaled:type_name -> reprise.durabletask.v1.EntityOperationSignaledEvent
-	23,  // 100: reprise.durabletask.v1.HistoryEvent.entity_operation_called:type_name -> reprise.durabletask.v1.EntityOperationCalledEvent
-	26,  // 101: reprise.durabletask.v1.HistoryEvent.entity_operation_completed:type_name -> reprise.durabletask.v1.EntityOperationCompletedEvent
-	27,  // 102: reprise.durabletask.v1.HistoryEvent.entity_operation_failed:type_name -> reprise.durabletask.v1.EntityOperationFailedEvent
-	25,  // 103: reprise.durabletask.v1.HistoryEvent.entity_lock_requested:type_name -> reprise.durabletask.v1.EntityLockRequestedEvent
-	29,  // 104: reprise.durabletask.v1.HistoryEvent.entity_lock_granted:type_name -> reprise.durabletask.v1.EntityLockGrantedEvent
-	28,  // 105: reprise.durabletask.v1.HistoryEvent.entity_unlock_sent:type_name -> reprise.durabletask.v1.EntityUnlockSentEvent
-	30,  // 106: reprise.durabletask.v1.HistoryEvent.execution_rewound:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent
-	32,  // 107: reprise.durabletask.v1.HistoryEvent.timer_canceled:type_name -> reprise.durabletask.v1.TimerCanceledEvent
-	31,  // 108: reprise.durabletask.v1.HistoryEvent.task_canceled:type_name -> reprise.durabletask.v1.TaskCanceledEvent
-	33,  // 109: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_canceled:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
-	24,  // 110: reprise.durabletask.v1.HistoryEvent.entity_operation_canceled:type_name -> reprise.durabletask.v1.EntityOperationCanceledEvent
-	36,  // 111: reprise.durabletask.v1.HistoryEvent.patch_applied:type_name -> reprise.durabletask.v1.PatchAppliedEvent
-	37,  // 112: reprise.durabletask.v1.HistoryEvent.update_requested:type_name -> reprise.durabletask.v1.UpdateRequestedEvent
-	38,  // 113: reprise.durabletask.v1.HistoryEvent.update_completed:type_name -> reprise.durabletask.v1.UpdateCompletedEvent
-	34,  // 114: reprise.durabletask.v1.HistoryEvent.execution_cancel_requested:type_name -> reprise.durabletask.v1.ExecutionCancelRequestedEvent
-	35,  // 115: reprise.durabletask.v1.HistoryEvent.local_task_run:type_name -> reprise.durabletask.v1.LocalTaskRunEvent
-	116, // [116:116] is the sub-list for method output_type
-	116, // [116:116] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	54,  // 20: reprise.durabletask.v1.TaskOptions.heartbeat_timeout:type_name -> google.protobuf.Duration
+	54,  // 21: reprise.durabletask.v1.TaskOptions.schedule_to_start:type_name -> google.protobuf.Duration
+	54,  // 22: reprise.durabletask.v1.TaskOptions.schedule_to_close:type_name -> google.protobuf.Duration
+	43,  // 23: reprise.durabletask.v1.TaskOptions.nodes:type_name -> reprise.durabletask.v1.TaskOptions.NodesEntry
+	54,  // 24: reprise.durabletask.v1.RetryPolicy.first_interval:type_name -> google.protobuf.Duration
+	54,  // 25: reprise.durabletask.v1.RetryPolicy.max_interval:type_name -> google.protobuf.Duration
+	54,  // 26: reprise.durabletask.v1.RetryPolicy.total:type_name -> google.protobuf.Duration
+	47,  // 27: reprise.durabletask.v1.TaskCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	53,  // 28: reprise.durabletask.v1.TaskFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	46,  // 29: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.version:type_name -> google.protobuf.StringValue
+	47,  // 30: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 31: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	44,  // 32: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.tags:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
+	54,  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.timeout:type_name -> google.protobuf.Duration
+	47,  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	53,  // 35: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	50,  // 36: reprise.durabletask.v1.TimerCreatedEvent.fire_at:type_name -> google.protobuf.Timestamp
+	50,  // 37: reprise.durabletask.v1.TimerFiredEvent.fire_at:type_name -> google.protobuf.Timestamp
+	47,  // 38: reprise.durabletask.v1.EventSentEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 39: reprise.durabletask.v1.EventSentEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	47,  // 40: reprise.durabletask.v1.EventRaisedEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 41: reprise.durabletask.v1.EventRaisedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	47,  // 42: reprise.durabletask.v1.GenericEvent.data:type_name -> google.protobuf.BytesValue
+	55,  // 43: reprise.durabletask.v1.HistoryStateEvent.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
+	47,  // 44: reprise.durabletask.v1.ContinueAsNewEvent.input:type_name -> google.protobuf.BytesValue
+	47,  // 45: reprise.durabletask.v1.ExecutionSuspendedEvent.input:type_name -> google.protobuf.BytesValue
+	47,  // 46: reprise.durabletask.v1.ExecutionResumedEvent.input:type_name -> google.protobuf.BytesValue
+	50,  // 47: reprise.durabletask.v1.EntityOperationSignaledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
+	47,  // 48: reprise.durabletask.v1.EntityOperationSignaledEvent.input:type_name -> google.protobuf.BytesValue
+	46,  // 49: reprise.durabletask.v1.EntityOperationSignaledEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	51,  // 50: reprise.durabletask.v1.EntityOperationSignaledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	50,  // 51: reprise.durabletask.v1.EntityOperationCalledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
+	47,  // 52: reprise.durabletask.v1.EntityOperationCalledEvent.input:type_name -> google.protobuf.BytesValue
+	46,  // 53: reprise.durabletask.v1.EntityOperationCalledEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	46,  // 54: reprise.durabletask.v1.EntityOperationCalledEvent.parent_execution_id:type_name -> google.protobuf.StringValue
+	46,  // 55: reprise.durabletask.v1.EntityOperationCalledEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	51,  // 56: reprise.durabletask.v1.EntityOperationCalledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	46,  // 57: reprise.durabletask.v1.EntityLockRequestedEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	47,  // 58: reprise.durabletask.v1.EntityOperationCompletedEvent.output:type_name -> google.protobuf.BytesValue
+	53,  // 59: reprise.durabletask.v1.EntityOperationFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	46,  // 60: reprise.durabletask.v1.EntityUnlockSentEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	46,  // 61: reprise.durabletask.v1.EntityUnlockSentEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	46,  // 62: reprise.durabletask.v1.ExecutionRewoundEvent.reason:type_name -> google.protobuf.StringValue
+	46,  // 63: reprise.durabletask.v1.ExecutionRewoundEvent.parent_execution_id:type_name -> google.protobuf.StringValue
+	46,  // 64: reprise.durabletask.v1.ExecutionRewoundEvent.instance_id:type_name -> google.protobuf.StringValue
+	51,  // 65: reprise.durabletask.v1.ExecutionRewoundEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	46,  // 66: reprise.durabletask.v1.ExecutionRewoundEvent.name:type_name -> google.protobuf.StringValue
+	46,  // 67: reprise.durabletask.v1.ExecutionRewoundEvent.version:type_name -> google.protobuf.StringValue
+	47,  // 68: reprise.durabletask.v1.ExecutionRewoundEvent.input:type_name -> google.protobuf.BytesValue
+	49,  // 69: reprise.durabletask.v1.ExecutionRewoundEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
+	45,  // 70: reprise.durabletask.v1.ExecutionRewoundEvent.tags:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
+	31,  // 71: reprise.durabletask.v1.ExecutionRewoundEvent.children:type_name -> reprise.durabletask.v1.KeptChild
+	47,  // 72: reprise.durabletask.v1.LocalTaskRunEvent.result:type_name -> google.protobuf.BytesValue
+	53,  // 73: reprise.durabletask.v1.LocalTaskRunEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	50,  // 74: reprise.durabletask.v1.UpdateRequestedEvent.sent:type_name -> google.protobuf.Timestamp
+	47,  // 75: reprise.durabletask.v1.UpdateRequestedEvent.input:type_name -> google.protobuf.BytesValue
+	50,  // 76: reprise.durabletask.v1.UpdateCompletedEvent.sent:type_name -> google.protobuf.Timestamp
+	47,  // 77: reprise.durabletask.v1.UpdateCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	53,  // 78: reprise.durabletask.v1.UpdateCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	50,  // 79: reprise.durabletask.v1.HistoryEvent.timestamp:type_name -> google.protobuf.Timestamp
+	0,   // 80: reprise.durabletask.v1.HistoryEvent.execution_started:type_name -> reprise.durabletask.v1.ExecutionStartedEvent
+	1,   // 81: reprise.durabletask.v1.HistoryEvent.execution_completed:type_name -> reprise.durabletask.v1.ExecutionCompletedEvent
+	2,   // 82: reprise.durabletask.v1.HistoryEvent.execution_terminated:type_name -> reprise.durabletask.v1.ExecutionTerminatedEvent
+	3,   // 83: reprise.durabletask.v1.HistoryEvent.task_scheduled:type_name -> reprise.durabletask.v1.TaskScheduledEvent
+	6,   // 84: reprise.durabletask.v1.HistoryEvent.task_completed:type_name -> reprise.durabletask.v1.TaskCompletedEvent
+	7,   // 85: reprise.durabletask.v1.HistoryEvent.task_failed:type_name -> reprise.durabletask.v1.TaskFailedEvent
+	8,   // 86: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_created:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent
+	9,   // 87: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_completed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
+	10,  // 88: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_failed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
+	11,  // 89: reprise.durabletask.v1.HistoryEvent.timer_created:type_name -> reprise.durabletask.v1.TimerCreatedEvent
+	12,  // 90: reprise.durabletask.v1.HistoryEvent.timer_fired:type_name -> reprise.durabletask.v1.TimerFiredEvent
+	13,  // 91: reprise.durabletask.v1.HistoryEvent.orchestrator_started:type_name -> reprise.durabletask.v1.OrchestratorStartedEvent
+	14,  // 92: reprise.durabletask.v1.HistoryEvent.orchestrator_completed:type_name -> reprise.durabletask.v1.OrchestratorCompletedEvent
+	15,  // 93: reprise.durabletask.v1.HistoryEvent.event_sent:type_name -> reprise.durabletask.v1.EventSentEvent
+	16,  // 94: reprise.durabletask.v1.HistoryEvent.event_raised:type_name -> reprise.durabletask.v1.EventRaisedEvent
+	17,  // 95: reprise.durabletask.v1.HistoryEvent.generic_event:type_name -> reprise.durabletask.v1.GenericEvent
+	18,  // 96: reprise.durabletask.v1.HistoryEvent.history_state:type_name -> reprise.durabletask.v1.HistoryStateEvent
+	19,  // 97: reprise.durabletask.v1.HistoryEvent.continue_as_new:type_name -> reprise.durabletask.v1.ContinueAsNewEvent
+	20,  // 98: reprise.durabletask.v1.HistoryEvent.execution_suspended:type_name -> reprise.durabletask.v1.ExecutionSuspendedEvent
+	21,  // 99: reprise.durabletask.v1.HistoryEvent.execution_resumed:type_name -> reprise.durabletask.v1.ExecutionResumedEvent
+	22,  // 100: reprise.durabletask.v1.HistoryEvent.entity_operation_signaled:type_name -> reprise.durabletask.v1.EntityOperationSignaledEvent
+	23,  // 101: reprise.durabletask.v1.HistoryEvent.entity_operation_called:type_name -> reprise.durabletask.v1.EntityOperationCalledEvent
+	26,  // 102: reprise.durabletask.v1.HistoryEvent.entity_operation_completed:type_name -> reprise.durabletask.v1.EntityOperationCompletedEvent
+	27,  // 103: reprise.durabletask.v1.HistoryEvent.entity_operation_failed:type_name -> reprise.durabletask.v1.EntityOperationFailedEvent
+	25,  // 104: reprise.durabletask.v1.HistoryEvent.entity_lock_requested:type_name -> reprise.durabletask.v1.EntityLockRequestedEvent
+	29,  // 105: reprise.durabletask.v1.HistoryEvent.entity_lock_granted:type_name -> reprise.durabletask.v1.EntityLockGrantedEvent
+	28,  // 106: reprise.durabletask.v1.HistoryEvent.entity_unlock_sent:type_name -> reprise.durabletask.v1.EntityUnlockSentEvent
+	30,  // 107: reprise.durabletask.v1.HistoryEvent.execution_rewound:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent
+	33,  // 108: reprise.durabletask.v1.HistoryEvent.timer_canceled:type_name -> reprise.durabletask.v1.TimerCanceledEvent
+	32,  // 109: reprise.durabletask.v1.HistoryEvent.task_canceled:type_name -> reprise.durabletask.v1.TaskCanceledEvent
+	34,  // 110: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_canceled:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
+	24,  // 111: reprise.durabletask.v1.HistoryEvent.entity_operation_canceled:type_name -> reprise.durabletask.v1.EntityOperationCanceledEvent
+	37,  // 112: reprise.durabletask.v1.HistoryEvent.patch_applied:type_name -> reprise.durabletask.v1.PatchAppliedEvent
+	38,  // 113: reprise.durabletask.v1.HistoryEvent.update_requested:type_name -> reprise.durabletask.v1.UpdateRequestedEvent
+	39,  // 114: reprise.durabletask.v1.HistoryEvent.update_completed:type_name -> reprise.durabletask.v1.UpdateCompletedEvent
+	35,  // 115: reprise.durabletask.v1.HistoryEvent.execution_cancel_requested:type_name -> reprise.durabletask.v1.ExecutionCancelRequestedEvent
+	36,  // 116: reprise.durabletask.v1.HistoryEvent.local_task_run:type_name -> reprise.durabletask.v1.LocalTaskRunEvent
+	117, // [117:117] is the sub-list for method output_type
+	117, // [117:117] is the sub-list for method input_type
+	117, // [117:117] is the sub-list for extension type_name
+	117, // [117:117] is the sub-list for extension extendee
+	0,   // [0:117] is the sub-list for field type_name
 }
 
 func init() { file_reprise_durabletask_v1_history_proto_init() }
@@ -3667,7 +3737,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 		return
 	}
 	file_reprise_durabletask_v1_common_proto_init()
-	file_reprise_durabletask_v1_history_proto_msgTypes[39].OneofWrappers = []any{
+	file_reprise_durabletask_v1_history_proto_msgTypes[40].OneofWrappers = []any{
 		(*HistoryEvent_ExecutionStarted)(nil),
 		(*HistoryEvent_ExecutionCompleted)(nil),
 		(*HistoryEvent_ExecutionTerminated)(nil),
@@ -3712,7 +3782,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_durabletask_v1_history_proto_rawDesc), len(file_reprise_durabletask_v1_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   45,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

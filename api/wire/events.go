@@ -31,7 +31,7 @@ func FromEvent(e history.Event, instance history.InstanceID) (*durabletask.Histo
 	case *history.ExecutionResumed:
 		m.EventType = &durabletask.HistoryEvent_ExecutionResumed{ExecutionResumed: &durabletask.ExecutionResumedEvent{Input: fromReason(b.Reason)}}
 	case *history.ExecutionRewound:
-		m.EventType = &durabletask.HistoryEvent_ExecutionRewound{ExecutionRewound: &durabletask.ExecutionRewoundEvent{Reason: FromText(b.Reason), ExecutionId: string(b.Execution), Fork: string(b.Fork), Failure: text(b.Failure)}}
+		m.EventType = &durabletask.HistoryEvent_ExecutionRewound{ExecutionRewound: fromRewound(b)}
 	case *history.TaskScheduled:
 		m.EventType = &durabletask.HistoryEvent_TaskScheduled{TaskScheduled: fromScheduled(b)}
 	case *history.TaskCompleted:
@@ -113,8 +113,7 @@ func Event(m *durabletask.HistoryEvent) (history.Event, error) {
 	case *durabletask.HistoryEvent_ExecutionResumed:
 		e.Body = &history.ExecutionResumed{Reason: string(t.ExecutionResumed.GetInput().GetValue())}
 	case *durabletask.HistoryEvent_ExecutionRewound:
-		r := t.ExecutionRewound
-		e.Body = &history.ExecutionRewound{Reason: r.GetReason().GetValue(), Execution: history.ExecutionID(r.GetExecutionId()), Fork: history.InstanceID(r.GetFork()), Failure: r.GetFailure()}
+		e.Body = rewound(t.ExecutionRewound)
 	case *durabletask.HistoryEvent_TaskScheduled:
 		e.Body = scheduled(t.TaskScheduled)
 	case *durabletask.HistoryEvent_TaskCompleted:
@@ -291,6 +290,22 @@ func scheduled(m *durabletask.TaskScheduledEvent) *history.TaskScheduled {
 			FairnessKey:      o.GetFairnessKey(),
 			Nodes:            o.GetNodes(),
 		}
+	}
+	return b
+}
+
+func fromRewound(b *history.ExecutionRewound) *durabletask.ExecutionRewoundEvent {
+	r := &durabletask.ExecutionRewoundEvent{Reason: FromText(b.Reason), ExecutionId: string(b.Execution), Fork: string(b.Fork), Failure: text(b.Failure)}
+	for _, c := range b.Children {
+		r.Children = append(r.Children, &durabletask.KeptChild{InstanceId: string(c.Instance), Fingerprint: c.Fingerprint})
+	}
+	return r
+}
+
+func rewound(r *durabletask.ExecutionRewoundEvent) *history.ExecutionRewound {
+	b := &history.ExecutionRewound{Reason: r.GetReason().GetValue(), Execution: history.ExecutionID(r.GetExecutionId()), Fork: history.InstanceID(r.GetFork()), Failure: r.GetFailure()}
+	for _, c := range r.GetChildren() {
+		b.Children = append(b.Children, history.KeptChild{Instance: history.InstanceID(c.GetInstanceId()), Fingerprint: c.GetFingerprint()})
 	}
 	return b
 }

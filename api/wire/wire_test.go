@@ -54,7 +54,7 @@ func events() []history.Event {
 		&history.ExecutionCancelRequested{Reason: "enough"},
 		&history.ExecutionSuspended{Reason: "a check"},
 		&history.ExecutionResumed{},
-		&history.ExecutionRewound{Reason: "fixed", Execution: "e2", Failure: "broken"},
+		&history.ExecutionRewound{Reason: "fixed", Execution: "e2", Failure: "broken", Children: []history.KeptChild{{Instance: "e1:0003", Fingerprint: -7}}},
 		&history.ExecutionRewound{Execution: "e3", Fork: "i"},
 		&history.ExecutionStarted{Name: "o", ExecutionID: "e4", ForkOf: "other"},
 		&history.EventSent{Instance: "other", Name: "e", Input: history.Payload(`1`), Trace: history.Trace{Parent: "00-f", State: "a=1"}},

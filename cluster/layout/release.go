@@ -40,6 +40,10 @@ const PreviewLevel = 4
 // orchestrations that they start. An older node could not read the messages between the two.
 const ScheduleLevel = 4
 
+// KeptChildLevel is the first format level at which children keep their generated IDs in a rewind. An older
+// node could not read the event that lists them.
+const KeptChildLevel = 4
+
 // firstLevel is the level of the programs that do not name one.
 const firstLevel = 1
 

@@ -49,6 +49,9 @@ func newBase(cfg Config) *base {
 	if cfg.RecordAttempts == nil {
 		cfg.RecordAttempts = func() bool { return true }
 	}
+	if cfg.KeepChildIDs == nil {
+		cfg.KeepChildIDs = func() bool { return true }
+	}
 	if cfg.Hub == nil {
 		cfg.Hub = func(history.TaskHub) history.HubSettings { return history.HubSettings{} }
 	}

@@ -40,6 +40,8 @@ type Config struct {
 	MayFollow func() bool
 	// RecordAttempts reports whether all nodes can read a [history.Attempt]. Nil: they can.
 	RecordAttempts func() bool
+	// KeepChildIDs reports whether a rewind may write [history.ExecutionRewound].Children. Nil: it may.
+	KeepChildIDs func() bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything
 	// stays.
 	Hub func(history.TaskHub) history.HubSettings

@@ -51,7 +51,7 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
 func (ep *episodes) rewind(in *loadedInstance, reason string) error {
-	fx, err := partition.Rewind(&ep.state, in.addr, in.record, reason, ep.now)
+	fx, err := partition.Rewind(&ep.state, in.addr, in.record, reason, ep.now, ep.cfg.KeepChildIDs())
 	if err != nil {
 		return err
 	}

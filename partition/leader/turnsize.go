@@ -39,6 +39,9 @@ func portion(messages []*message) int {
 	sum := 0
 	for i, m := range messages[:min(len(messages), maxPendingDecisions)] {
 		if sum += bytesOf(m); sum > messageBytes {
+			if i+1 < len(messages) && messages[i+1].Event.Body.Kind() == history.KindExecutionRewound {
+				continue // it follows a large start, whose code needs the IDs of the kept children
+			}
 			return i + 1
 		}
 	}
