@@ -31,7 +31,8 @@ func (m merged[T, P]) page(after P, limit int) (items []T, next *P, err error) {
 		parts[i].next = &after
 	}
 	// A page takes about the same from each part. If it takes more from one, that is asked again.
-	share := min(2*limit/max(m.parts, 1)+4, limit)
+	share := min(3*limit/max(2*m.parts, 1)+3, limit)
+	items = make([]T, 0, min(limit, listPage))
 	for range mergeRounds {
 		err := atOnce(len(parts), func(i int) (err error) {
 			if p := &parts[i]; len(p.items) == 0 && p.next != nil {

@@ -85,6 +85,9 @@ func (l *Leader) Instances(ctx context.Context, req InstancesRequest) (page Inst
 			if err != nil {
 				return false, err
 			}
+			if page.Instances == nil { // instances are large, and the slowest pages are those that wait for a garbage collection
+				page.Instances = make([]Instance, 0, min(req.Limit, 64))
+			}
 			page.Instances = append(page.Instances, in)
 			bytes += in.Bytes()
 			return true, nil

@@ -18,43 +18,43 @@ type StatusRequest struct {
 	Payloads bool // read also its input, output and custom status
 }
 
-// Instance describes an instance.
+// Instance describes an instance. Lists send many between nodes, so what is mostly empty is left out.
 type Instance struct {
 	Ref            InstanceRef
 	Execution      history.ExecutionID
 	Name           string
-	Version        string
+	Version        string `msgpack:",omitempty"`
 	Status         history.Status
 	Created        time.Time
 	Updated        time.Time
-	Completed      time.Time // zero: it has not ended
-	ScheduledStart time.Time
+	Completed      time.Time       // zero: it has not ended
+	ScheduledStart time.Time       `msgpack:",omitempty"`
 	Input          history.Payload // only if payloads were asked for, like the next two
 	Output         history.Payload
 	CustomStatus   history.Payload
-	Failure        *history.Failure
-	Tags           map[string]string
-	Parent         *history.ParentInstance // is told its end; nil: there is none
+	Failure        *history.Failure        `msgpack:",omitempty"`
+	Tags           map[string]string       `msgpack:",omitempty"`
+	Parent         *history.ParentInstance `msgpack:",omitempty"` // is told its end; nil: there is none
 	HistoryEvents  int64
 	// Causes say why the instance stands still. There are none if it has ended. Waiting has the text
 	// of each. Nodes of release 0.1 send only the text, and read only that.
-	Causes  []history.Cause
-	Waiting []string
+	Causes  []history.Cause `msgpack:",omitempty"`
+	Waiting []string        `msgpack:",omitempty"`
 	// Sections are the decisions that began the critical sections which the instance has not left.
-	Sections []int32
+	Sections []int32 `msgpack:",omitempty"`
 	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
-	Untaken []history.Untaken
+	Untaken []history.Untaken `msgpack:",omitempty"`
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
-	Parked string
+	Parked string `msgpack:",omitempty"`
 	// Deadline is when the orchestration is canceled if it has not ended. Zero: never.
-	Deadline time.Time
+	Deadline time.Time `msgpack:",omitempty"`
 	// CancelRequested is when a client or another instance asked the orchestration to end, for
 	// CancelReason. It is zero if there was no such request, and after the end.
-	CancelRequested time.Time
-	CancelReason    string
+	CancelRequested time.Time `msgpack:",omitempty"`
+	CancelReason    string    `msgpack:",omitempty"`
 	// Suspended is when the instance was suspended, for SuspendReason. Zero: it is not suspended.
-	Suspended     time.Time
-	SuspendReason string
+	Suspended     time.Time `msgpack:",omitempty"`
+	SuspendReason string    `msgpack:",omitempty"`
 
 	begun bool // its code has run; unlike the status, this is known of a suspended instance, too
 }
