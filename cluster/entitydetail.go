@@ -3,13 +3,14 @@ package cluster
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.
 func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
-	if n.layouts.havePreviews() {
+	if n.layouts.atLevel(layout.ConsoleLevel) {
 		return invoke(ctx, n.router, entityDetailRequest, ref)
 	}
 	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})

@@ -44,18 +44,21 @@ func (ls *layouts) needsLevel(level int, what string) error {
 	return fmt.Errorf("%w: the cluster has format level %d, and %s needs level %d; run \"reprise cluster upgrade\" when all nodes have the new release", ErrNeedsUpgrade, l.FormatLevel, what, level)
 }
 
-// haveLists reports whether all nodes know the lists of instances.
-func (ls *layouts) haveLists() bool {
+// atLevel reports whether the cluster is known to have at least this format level.
+func (ls *layouts) atLevel(level int) bool {
 	l := ls.current()
-	return l != nil && l.FormatLevel >= layout.ManagementLevel
+	return l != nil && l.FormatLevel >= level
 }
+
+// haveLists reports whether all nodes know the lists of instances.
+func (ls *layouts) haveLists() bool { return ls.atLevel(layout.ManagementLevel) }
 
 // mayFollow reports whether all nodes know entities that follow orchestrations; see
 // [leader.EntityRequest.MayFollow].
-func (ls *layouts) mayFollow() bool {
-	l := ls.current()
-	return l != nil && l.FormatLevel >= layout.ScheduleLevel
-}
+func (ls *layouts) mayFollow() bool { return ls.atLevel(layout.ScheduleLevel) }
+
+// mayRecordAttempts reports whether all nodes can read a [history.Attempt].
+func (ls *layouts) mayRecordAttempts() bool { return ls.atLevel(layout.ConsoleLevel) }
 
 // keepChildIDs reports whether all nodes know [history.KeptChild].
 func (ls *layouts) keepChildIDs() bool {

@@ -263,7 +263,7 @@ func (n *Node) checkFilterLevel(f history.Filter) error {
 	if !f.TopLevel {
 		return nil
 	}
-	return n.layouts.needsLevel(layout.OverviewLevel, "a filter for top-level orchestrations")
+	return n.layouts.needsLevel(layout.ConsoleLevel, "a filter for top-level orchestrations")
 }
 
 // filterHash tells lists apart. Times do not count: somebody who lists the last two hours sends other

@@ -118,7 +118,7 @@ func TestNewsOfOlderPrograms(t *testing.T) {
 		w.configure = func(c *Config) {
 			c.Network = pulseCounter{c.Network.(*peer.MemoryNode), &asked}
 			if c.Name != "n1" {
-				c.FormatLevel = layout.PulseLevel - 1
+				c.FormatLevel = layout.ConsoleLevel - 1
 			}
 		}
 		w.readNews().hearsOfCommits("a", 2*pulsePoll)

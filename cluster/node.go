@@ -330,7 +330,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 	cfg := leader.Config{
 		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
 		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(),
-		KeepChildIDs: n.layouts.keepChildIDs, RecordAttempts: n.layouts.haveTimelines, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
+		KeepChildIDs: n.layouts.keepChildIDs, RecordAttempts: n.layouts.mayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.of(log.Group()) },
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,

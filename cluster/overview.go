@@ -101,7 +101,7 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 
 // sampleAll asks all partitions at once. They share the number of records.
 func sampleAll[A any](ctx context.Context, n *Node, r reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
-	if err := n.layouts.needsLevel(layout.OverviewLevel, "an overview"); err != nil {
+	if err := n.layouts.needsLevel(layout.ConsoleLevel, "an overview"); err != nil {
 		return nil, err
 	}
 	parts, err := n.listedPartitions()

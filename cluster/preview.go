@@ -58,7 +58,7 @@ func validatePreview(c history.Change) error {
 }
 
 func (n *Node) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
-	exact, read := n.layouts.havePreviews(), n.forecast
+	exact, read := n.layouts.atLevel(layout.ConsoleLevel), n.forecast
 	if !exact {
 		read = n.forecastFromStatus
 	}
@@ -108,7 +108,7 @@ func (n *Node) forecast(ctx context.Context, req leader.ForecastRequest) (leader
 	return invoke(ctx, n.router, forecastRequest, req)
 }
 
-// forecastFromStatus returns as much of a forecast as a leader below [layout.PreviewLevel] can tell.
+// forecastFromStatus returns as much of a forecast as a leader below [layout.ConsoleLevel] can tell.
 func (n *Node) forecastFromStatus(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
 	in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance})
 	awaited := slices.ContainsFunc(in.Causes, func(c history.Cause) bool {
@@ -143,12 +143,6 @@ func (n *Node) levelRefusal(action history.Action) string {
 var featureOfAction = map[history.Action]string{
 	history.Suspend: suspendRequest.feature, history.Resume: resumeRequest.feature, history.Rewind: rewindRequest.feature,
 	history.Restart: originRequest.feature, history.Purge: purgeRequest.feature, history.RetryNow: retryNowRequest.feature,
-}
-
-// havePreviews reports whether all leaders know the requests of [layout.PreviewLevel].
-func (ls *layouts) havePreviews() bool {
-	l := ls.current()
-	return l != nil && l.FormatLevel >= layout.PreviewLevel
 }
 
 var forecastRequest = request[leader.ForecastRequest, leader.Forecast]{

@@ -373,7 +373,7 @@ func TestDescribeEntity(t *testing.T) {
 }
 
 func TestPreviewBeforeTheUpgrade(t *testing.T) {
-	rehearse(t, layout.PreviewLevel-1, func(t *testing.T, w *rehearsal, n *Node) {
+	rehearse(t, layout.ConsoleLevel-1, func(t *testing.T, w *rehearsal, n *Node) {
 		w.play("fails", "locks")
 		if p := w.preview("fails", history.Change{Action: history.Rewind}, "upgraded"); p.Refusal != "" || !p.Incomplete {
 			t.Errorf("%+v", p)

@@ -60,7 +60,7 @@ func (ps *pulses) next(ctx context.Context, node peer.NodeID, seen pulse) (p pul
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if ps.members.formatLevel(node) < layout.PulseLevel {
+	if ps.members.formatLevel(node) < layout.ConsoleLevel {
 		return ps.nextOfOlder(ctx, node, seen)
 	}
 	answer, err := ps.rpc.Call(ctx, node, methodPulse, mustJSON(seen))

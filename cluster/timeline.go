@@ -10,10 +10,10 @@ import (
 	"github.com/reprise-run/reprise/timeline"
 )
 
-// Timeline returns when the steps of an orchestration ran. Below [layout.TimelineLevel] it has only what the
+// Timeline returns when the steps of an orchestration ran. Below [layout.ConsoleLevel] it has only what the
 // history says, and no attempts. Errors: [leader.ErrNotFound].
 func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error) {
-	if n.layouts.haveTimelines() {
+	if n.layouts.atLevel(layout.ConsoleLevel) {
 		return invoke(ctx, n.router, timelineRequest, req)
 	}
 	events := 0 // only a query with bounds needs the number
@@ -29,7 +29,7 @@ func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeli
 
 // HistoryLines returns a page of an orchestration's history for people. Errors: [leader.ErrNotFound].
 func (n *Node) HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error) {
-	if n.layouts.haveTimelines() {
+	if n.layouts.atLevel(layout.ConsoleLevel) {
 		return invoke(ctx, n.router, linesRequest, req)
 	}
 	p := timeline.NewPager(req.Query)
@@ -54,12 +54,6 @@ func (n *Node) eachEvent(ctx context.Context, ref leader.InstanceRef, fn func(hi
 		}
 		req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
 	}
-}
-
-// haveTimelines reports whether all nodes know recorded attempts and the requests of this file.
-func (ls *layouts) haveTimelines() bool {
-	l := ls.current()
-	return l != nil && l.FormatLevel >= layout.TimelineLevel
 }
 
 var timelineRequest = request[leader.TimelineRequest, timeline.Timeline]{

@@ -129,7 +129,7 @@ func TestTimelineOfLostAttempt(t *testing.T) {
 func TestTimelineBelowItsLevel(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = bindJobs(failsOnce, reprise.Retry(5, time.Second))
-		w.release(layout.TimelineLevel - 1)
+		w.release(layout.ConsoleLevel - 1)
 		w.three()
 		ref := w.begin("b", 1)
 		w.end("c", ref)

@@ -13,10 +13,6 @@ const Release = "0.3"
 // rises to a new level only when every node knows that. CONTRIBUTING.md says when to raise this number.
 const FormatLevel = 4
 
-// TimelineLevel is the first format level at which the outcome of an activity has its attempts, and leaders
-// make timelines. An older node would refuse such an event.
-const TimelineLevel = 4
-
 // BackupLevel is the first format level with backups: partitions take part in cuts, and leaders know
 // that their partition was restored. An older node would execute requests of the old cluster again.
 const BackupLevel = 2
@@ -25,17 +21,6 @@ const BackupLevel = 2
 // suspended or rewound. An older leader would not keep these rows and fields right.
 const ManagementLevel = 3
 
-// OverviewLevel is the first format level with overviews, and with lists of top-level orchestrations. An
-// older leader would ignore that filter.
-const OverviewLevel = 4
-
-// PulseLevel is the first format level whose programs tell other nodes when they have committed something.
-const PulseLevel = 4
-
-// PreviewLevel is the first format level at which all leaders say what an action would do, and what waits for
-// an entity.
-const PreviewLevel = 4
-
 // ScheduleLevel is the first format level with schedules, and with entities that follow the
 // orchestrations that they start. An older node could not read the messages between the two.
 const ScheduleLevel = 4
@@ -43,6 +28,11 @@ const ScheduleLevel = 4
 // KeptChildLevel is the first format level at which children keep their generated IDs in a rewind. An older
 // node could not read the event that lists them.
 const KeptChildLevel = 4
+
+// ConsoleLevel is the first format level with what the console reads: overviews, timelines, previews, details
+// of entities and pulses. An older node would refuse an outcome that has its attempts, and would ignore the
+// filter for top-level orchestrations.
+const ConsoleLevel = 4
 
 // firstLevel is the level of the programs that do not name one.
 const firstLevel = 1
