@@ -138,10 +138,13 @@ func (s *site) crawl() map[string]bool {
 		kind, _, _ := strings.Cut(view, "?")
 		seen[view], kinds[kind] = true, true
 		w := s.ask(view, nil)
-		page := w.Body.String()
-		whole := strings.Contains(kind, ".") || strings.Contains(page, "</html>") && strings.Contains(view, "hub=shop")
+		page, asset := w.Body.String(), strings.Contains(kind, ".")
+		whole := asset || strings.Contains(page, "</html>") && strings.Contains(view, "hub=shop")
 		if !relative || !whole || w.Code != http.StatusOK || strings.Contains(page, "<blink") {
 			s.t.Fatalf("%s: status %d\n%s", queue[0], w.Code, page)
+		}
+		if cache := w.Header().Get("Cache-Control"); !asset && cache != "no-store" {
+			s.t.Errorf("%s: Cache-Control is %q, so a browser may keep its payloads", queue[0], cache)
 		}
 		for _, m := range links.FindAllStringSubmatch(page, -1) {
 			link, _, _ := strings.Cut(html.UnescapeString(m[1]), "#")

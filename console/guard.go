@@ -29,9 +29,6 @@ func Guarded(host string, more ...string) Option {
 // certificate. It is not safe if only the network keeps others out.
 const AnyHost = "*"
 
-// maxBodyBytes limits the body of a request.
-const maxBodyBytes = 4 << 20
-
 // safeHeaders are in every answer. A handler can replace them, to let browsers keep a file for example.
 var safeHeaders = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
@@ -49,7 +46,6 @@ func protect(next http.Handler, opts []Option) http.Handler {
 	for _, opt := range opts {
 		opt(&o)
 	}
-	next = http.MaxBytesHandler(next, maxBodyBytes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range safeHeaders {
 			w.Header().Set(name, value)

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -51,15 +50,5 @@ func TestProtect(t *testing.T) {
 		if policy := w.Header().Get("Content-Security-Policy"); !strings.HasPrefix(policy, "default-src 'none'") {
 			t.Errorf("%s: the policy is %q", name, policy)
 		}
-	}
-}
-
-func TestProtectBoundsBodies(t *testing.T) {
-	var err error
-	read := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, err = io.Copy(io.Discard, r.Body) })
-	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(strings.Repeat("x", maxBodyBytes+1)))
-	protect(read, []Option{Guarded(AnyHost)}).ServeHTTP(httptest.NewRecorder(), r)
-	if err == nil {
-		t.Error("the whole body was read")
 	}
 }

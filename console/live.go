@@ -50,7 +50,6 @@ type livePage struct {
 // stream sends a page again whenever it changes, until the browser leaves.
 func (c *console) stream(w http.ResponseWriter, r *http.Request, v *visit, s screen) {
 	w.Header().Set("Content-Type", eventStream)
-	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // for nginx
 	l := &livePage{console: c, w: w, visit: v, screen: s}
 	select {

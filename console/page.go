@@ -66,7 +66,6 @@ func (p *page) serve(w http.ResponseWriter) {
 	p.out = http.NewResponseController(w)
 	_ = p.out.SetWriteDeadline(time.Now().Add(2 * patience)) // not every server has deadlines
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(p.status)
 	if err := templates()[p.template].Execute(w, p); err != nil {
 		if _, gone := fmt.Fprint(w, "The rest of this page could not be rendered."); gone == nil {
