@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -98,11 +99,7 @@ func childrenOf(in client.Instance) client.Filter {
 // Actions returns what a job can do with the instances of the filter.
 func (l instances) Actions() (all []history.Action) {
 	for _, action := range instanceActions {
-		change := history.Change{Action: action}
-		if action == history.Raise {
-			change.Event = "any"
-		}
-		if _, err := change.Fitting(l.Filter); err == nil {
+		if len(l.Filter.Status) == 0 || slices.ContainsFunc(l.Filter.Status, history.Change{Action: action}.Fits) {
 			all = append(all, action)
 		}
 	}

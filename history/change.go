@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -23,7 +24,7 @@ type Change struct {
 // names are stored.
 type Action string
 
-// The actions.
+// The actions of jobs.
 const (
 	Cancel    Action = "cancel"
 	Terminate Action = "terminate"
@@ -34,6 +35,9 @@ const (
 	Restart   Action = "restart"
 	Purge     Action = "purge"
 )
+
+// RetryNow ends the back-off of one activity. It has a [Preview], but no job can do it.
+const RetryNow Action = "retry"
 
 // actionRule says which orchestrations an action changes, and which fields of a [Change] it uses besides
 // the reason.
@@ -56,6 +60,17 @@ var (
 		Purge:     {of: ended, recursive: true},
 	}
 )
+
+// JobActions returns the actions of jobs, sorted by name.
+func JobActions() []Action { return slices.Sorted(maps.Keys(actions)) }
+
+// Fits reports whether the change does something to an orchestration with the given status.
+func (c Change) Fits(s Status) bool {
+	if c.Action == RetryNow {
+		return !s.Ended()
+	}
+	return c.NewIDs || slices.Contains(actions[c.Action].of, s)
+}
 
 // Validate reports what is wrong with a change.
 func (c Change) Validate() error {

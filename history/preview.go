@@ -1,24 +1,5 @@
 package history
 
-import (
-	"maps"
-	"slices"
-)
-
-// RetryNow ends the back-off of one activity. It has a [Preview], but no job can do it.
-const RetryNow Action = "retry"
-
-// JobActions returns the actions of jobs, sorted by name.
-func JobActions() []Action { return slices.Sorted(maps.Keys(actions)) }
-
-// Fits reports whether the change does something to an orchestration with the given status.
-func (c Change) Fits(s Status) bool {
-	if c.Action == RetryNow {
-		return !s.Ended()
-	}
-	return c.NewIDs || slices.Contains(actions[c.Action].of, s)
-}
-
 // Preview says what an action would do to one instance now. Its texts are sentences for people.
 type Preview struct {
 	// Refusal says why the action is not possible, or would change nothing. Empty: it is possible. If the
