@@ -24,7 +24,7 @@ type plan struct {
 	Variant *link
 	// Seen stands for what the person confirms. If it has changed by then, they are asked again.
 	Seen string
-	// Problem is why the last confirmation had no success.
+	// Problem is why the last confirmation failed.
 	Problem string
 	Back    string
 	// Hidden are the parameters that the form passes on.

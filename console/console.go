@@ -71,7 +71,7 @@ func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		if err := c.inTurn(r.Context(), func(ctx context.Context) error { return answer(ctx, w, r, v) }); err != nil {
 			p := v.problem(err)
-			p.Section, p.Live = s.section, known // it appears as soon as it can
+			p.Section, p.Live = s.section, known // the screen replaces the error as soon as it can be read
 			p.serve(w)
 		}
 	}
@@ -94,7 +94,7 @@ func answer(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visi
 	return errNoPage
 }
 
-// inTurn runs what reads the cluster for one page.
+// inTurn calls read when fewer than [maxReading] pages read. Waiting and reading together end after [patience].
 func (c *console) inTurn(ctx context.Context, read func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("the cluster did not answer within %v", patience))
 	defer cancel()

@@ -19,7 +19,7 @@ var formats = template.FuncMap{
 	"count":    count,
 	"duration": duration,
 	"relative": relative,
-	"bytes":    size,
+	"size":     size,
 	"payload":  payload,
 	"sentence": sentence,
 	"verb":     verb,

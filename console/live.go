@@ -21,7 +21,7 @@ const (
 	minRest    = 500 * time.Millisecond
 	restFactor = 4
 	// Some things change without a commit, such as the node of an attempt. So a page is rendered again after
-	// a second without news, and then ever more seldom, up to maxQuiet. live.js expects an update that often.
+	// a second without news, and then less and less often, up to maxQuiet. live.js expects an update that often.
 	maxQuiet = 20 * time.Second
 )
 
@@ -59,10 +59,10 @@ func (c *console) stream(w http.ResponseWriter, r *http.Request, v *visit, s scr
 	default:
 		l.next.Stale = fmt.Sprintf("This node keeps %d pages live already.", maxStreams)
 	}
-	_ = l.send() // or the browser is gone
+	_ = l.send() // fails only if the browser is gone
 }
 
-// follow returns why it cannot go on.
+// follow renders and sends the page whenever there is news. It returns why it cannot go on, never nil.
 func (l *livePage) follow(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	news := make(chan client.News, 1)

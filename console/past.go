@@ -17,8 +17,8 @@ type past struct {
 	History timeline.Lines
 	Err     error
 
-	of   string // the state of the instance
-	read time.Time
+	state  string // of the instance, when this was read
+	readAt time.Time
 }
 
 const (
@@ -32,10 +32,10 @@ const (
 // has changed.
 func (v *visit) pastOf(ctx context.Context, in client.Instance) *past {
 	state := fmt.Sprint(in.Execution, in.HistoryEvents, in.Waiting)
-	if p := v.past; p != nil && p.of == state && (!p.Open || time.Since(p.read) < redrawAfter) {
+	if p := v.past; p != nil && p.state == state && (!p.Open || time.Since(p.readAt) < redrawAfter) {
 		return p
 	}
-	p := &past{of: state, read: time.Now()}
+	p := &past{state: state, readAt: time.Now()}
 	if p.Err = p.load(ctx, v); p.Err == nil {
 		v.past = p
 	} else if v.past != nil { // the old content stays

@@ -57,11 +57,11 @@ func AttemptsIn(body Body) []Attempt {
 
 // AttemptBytes returns about how many bytes the failed attempts in an event take.
 func AttemptBytes(body Body) int {
-	const numbers = 40
+	const fixedBytes = 40 // the number, the duration and two times
 	n := 0
 	for _, a := range AttemptsIn(body) {
 		if a.Error != "" {
-			n += numbers + len(a.Node) + len(a.Error)
+			n += fixedBytes + len(a.Node) + len(a.Error)
 		}
 	}
 	return n

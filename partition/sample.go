@@ -33,6 +33,8 @@ type countedList struct {
 	rows int64
 }
 
+func (l countedList) size() int64 { return l.rows }
+
 // lists returns the lists of the task hub, and whether these are all.
 func (s Sample) lists(r Reader) (lists []countedList, all bool, err error) {
 	all = true
@@ -59,19 +61,17 @@ func share[G any](records int, groups []G, size func(G) int64, fn func(g G, most
 	return nil
 }
 
-func (l countedList) size() int64 { return l.rows }
-
-// pick returns most of the instances in a list or among those that wait for the same. The first is the
+// pick returns up to limit instances of a list, or of those that wait for the same. The first is the
 // newest. The others are the oldest within reach, because instances in trouble stay longest.
-func pick(r Reader, prefix []byte, rows int64, most int) (ids []history.InstanceID, err error) {
-	left := min(rows, int64(most*keysPerRecord)) // the end of the range is slow to find; see [source]
+func pick(r Reader, prefix []byte, rows int64, limit int) (ids []history.InstanceID, err error) {
+	left := min(rows, int64(limit*keysPerRecord)) // the end of the range is slow to find; see [source]
 	err = Scan(r, prefix, prefixEnd(prefix), func(key, _ []byte) (bool, error) {
-		if left--; len(ids) > 0 && left >= int64(most-1) {
+		if left--; len(ids) > 0 && left >= int64(limit-1) {
 			return true, nil
 		}
 		p, err := parseNewest(key[len(prefix):])
 		ids = append(ids, p.ID)
-		return len(ids) < most, err
+		return len(ids) < limit, err
 	})
 	return ids, err
 }

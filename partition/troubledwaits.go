@@ -19,7 +19,7 @@ type countedWait struct {
 
 func (w countedWait) size() int64 { return w.rows }
 
-// findStanding counts what orchestrations wait for that stand still. It reads only those that wait for an
+// findStanding counts the waits of orchestrations that stand still. It reads only those that wait for an
 // activity or an entity: events, timers and children are no trouble, however many wait for them.
 func (f *finder) findStanding() error {
 	var suspects []countedWait
@@ -118,7 +118,7 @@ func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
 	return nil
 }
 
-// checkActivities completes and notes t if an activity with its name does not get on.
+// checkActivities completes and notes t if an activity with its name keeps failing, or has no node.
 func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) error {
 	left := min(rec.Activities, maxWaitRows, int64(max(f.rows, 1)))
 	if left < rec.Activities {

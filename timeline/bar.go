@@ -12,7 +12,7 @@ type bar struct {
 	*step
 	at, end  time.Time
 	segments []Segment
-	number   int // of the newest attempt, without step.earlier
+	number   int // of the newest attempt, without step.earlierAttempts
 	omitted  int
 }
 
@@ -41,7 +41,7 @@ func (b *bar) leadTo(number int, begin time.Time) {
 		b.pause(Waiting, 0, b.rewound)
 	}
 	b.number = number
-	b.pause(Queued, b.earlier+number, begin)
+	b.pause(Queued, b.earlierAttempts+number, begin)
 }
 
 // attempts draws recorded attempts. failure is that of the activity.
@@ -51,7 +51,7 @@ func (b *bar) attempts(all []history.Attempt, failure string) {
 			a.End, a.Error = b.end, failure
 		}
 		b.leadTo(int(a.Number), a.End.Add(-a.Took))
-		s := Segment{Phase: Running, Attempt: b.earlier + b.number, Node: a.Node, Error: a.Error}
+		s := Segment{Phase: Running, Attempt: b.earlierAttempts + b.number, Node: a.Node, Error: a.Error}
 		if a.Error != "" {
 			s.Phase = Failed
 		}
@@ -65,11 +65,11 @@ func (b *bar) pending(p Pending) {
 	b.attempts(p.Earlier, "")
 	if p.Running {
 		b.leadTo(p.Number, p.Began)
-		b.draw(Segment{Phase: Running, Attempt: b.earlier + p.Number, Node: p.Node}, b.end)
+		b.draw(Segment{Phase: Running, Attempt: b.earlierAttempts + p.Number, Node: p.Node}, b.end)
 		return
 	}
 	if b.leadTo(p.Number, b.end); len(b.segments) == 0 {
-		b.draw(Segment{Phase: Queued, Attempt: b.earlier + p.Number}, b.end)
+		b.draw(Segment{Phase: Queued, Attempt: b.earlierAttempts + p.Number}, b.end)
 	}
 }
 
@@ -77,7 +77,7 @@ func (b *bar) pending(p Pending) {
 func (b *bar) ended(outcome history.Body) {
 	failure, all := failureText(outcome, shortBytes), history.AttemptsIn(outcome)
 	if local, ok := outcome.(*history.LocalTaskRun); ok {
-		b.earlier, all = int(local.Attempt)-1, []history.Attempt{{Number: 1}}
+		b.earlierAttempts, all = int(local.Attempt)-1, []history.Attempt{{Number: 1}}
 	}
 	b.attempts(all, failure)
 	switch {

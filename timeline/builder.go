@@ -32,12 +32,12 @@ type Builder struct {
 // step is a step that has not ended.
 type step struct {
 	subject
-	task     int32
-	position int
-	begin    time.Time
-	rewound  time.Time // when it began again; zero: it did not
-	earlier  int       // attempts that the code made before, as steps of their own
-	rows     [2]*Row   // see [folder.place]
+	task            int32
+	position        int
+	begin           time.Time
+	rewound         time.Time // when it began again; zero: it did not
+	earlierAttempts int       // those that the code made before, as steps of their own
+	rows            [2]*Row   // see [folder.place]
 }
 
 // Pending says where an activity is that has not ended.
@@ -154,7 +154,7 @@ func (b *Builder) begin(e history.Event) {
 	}
 	s := &step{subject: what, task: e.ID, position: b.result.Events, begin: e.Time}
 	if scheduled, ok := e.Body.(*history.TaskScheduled); ok {
-		s.earlier = int(scheduled.Earlier)
+		s.earlierAttempts = int(scheduled.Earlier)
 	}
 	// A history does not say when a wait for an event began. The idle time before the event comes closest.
 	if e.ID == history.NoID && !b.idle.IsZero() {

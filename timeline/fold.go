@@ -93,7 +93,7 @@ func newRow(s *step) *Row {
 	return &Row{Kind: s.kind, Name: shorten(s.name, shortBytes), Task: s.task, From: s.position, To: s.position, Count: 1, Begin: s.begin}
 }
 
-// byWeight has the states. A later one wins in a folded row.
+// byWeight orders the states. A folded row has the last of them that any of its steps has.
 var byWeight = []string{Canceled, Done, Failed, Open}
 
 // add takes what became of one of the row's steps.

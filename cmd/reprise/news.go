@@ -14,7 +14,7 @@ import (
 
 func (p *program) newsCommand() *cobra.Command {
 	var t target
-	var all bool
+	var commits bool
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Print a line when nodes or leaders go and come back, until Ctrl-C",
@@ -23,7 +23,7 @@ whenever that changes. With -o json, each line is an object.`,
 		Args: cobra.NoArgs,
 	}
 	t.flags(cmd)
-	cmd.Flags().BoolVar(&all, "commits", false, "also print a line after something was committed, at most ten a second")
+	cmd.Flags().BoolVar(&commits, "commits", false, "also print a line after something was committed, at most ten a second")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, _ []string) error {
 		last := ""
 		for news, err := range c.Changes(ctx) {
@@ -31,7 +31,7 @@ whenever that changes. With -o json, each line is an object.`,
 				return err
 			}
 			text := cmp.Or(strings.Join(news.Notices, " "), "All nodes are up, and all partitions have leaders.")
-			if text == last && !all {
+			if text == last && !commits {
 				continue
 			}
 			last = text
