@@ -179,17 +179,17 @@ func TestActions(t *testing.T) {
 		s.start("a", `""`)
 		s.nightly()
 		for _, c := range []struct{ query, says, data, then string }{
-			{"id=a&action=suspend", "Suspend", "", ">Suspended<"},
-			{"id=a&action=resume", "Resume", "", ">Running<"},
-			{"id=a&action=raise&event=" + url.QueryEscape(goOn.Name()), "Raise", `"the answer"`, "the answer"},
-			{"id=a&action=restart", "Restart", "", ">Running<"},
-			{"id=a&action=cancel", "Cancel", "", ">Canceled<"},
-			{"id=a&action=restart", "Restart", "", ">Running<"},
+			{"id=a&action=suspend", "does not run until", "", ">Suspended<"},
+			{"id=a&action=resume", "Its code runs again", "", ">Running<"},
+			{"id=a&action=raise&event=" + url.QueryEscape(goOn.Name()), "and gets it", `"the answer"`, "the answer"},
+			{"id=a&action=restart", "replaces this one", "", ">Running<"},
+			{"id=a&action=cancel", "can clean up first", "", ">Canceled<"},
+			{"id=a&action=restart", "replaces this one", "", ">Running<"},
 			{"id=a&action=terminate&recursive=yes", "with children", "", ">Terminated<"},
-			{"id=a&action=purge", "Purge", "", "No instances yet"},
+			{"id=a&action=purge", "deleted for good", "", "No instances yet"},
 			{"id=@board@1&operation=write", `"write" once`, `"hello"`, `"hello"`},
 			{"schedule=nightly&action=pause", "the latest one runs", "", ">Paused<"},
-			{"schedule=nightly&action=resume", "Resume", "", ">Active<"},
+			{"schedule=nightly&action=resume", "Runs at its times again", "", ">Active<"},
 			{"schedule=nightly&action=backfill&from=3d&to=0", "3 times", "", "3 runs"},
 			{"status=failed&action=purge", "3 instances", "", "3 done"},
 		} {
@@ -205,7 +205,7 @@ func TestStaleDialogs(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.start("a", `"fail"`)
 		s.start("b", `""`)
-		rewind, suspend, purge := s.dialog("id=a&action=rewind", ""), s.dialog("id=b&action=suspend", ""), s.dialog("tag=k%3D"+url.QueryEscape(evil)+"&action=purge", "1 instance")
+		rewind, suspend, purge := s.dialog("id=a&action=rewind", "1 activity runs again"), s.dialog("id=b&action=suspend", ""), s.dialog("tag=k%3D"+url.QueryEscape(evil)+"&action=purge", "1 instance")
 		s.confirm(rewind, ">Failed<")
 		s.must(s.client.Terminate(s.t.Context(), "b", nil))
 		s.expect(s.ask("act", rewind), http.StatusConflict, "has changed since")

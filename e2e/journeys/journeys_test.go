@@ -139,17 +139,18 @@ func TestLostLeader(t *testing.T) {
 	orphan.showsEachEventOnce(s, "parcel")
 }
 
-func (s *shop) leaderOf(id history.InstanceID) *testcluster.Node {
-	d, err := s.client.Cluster(s.t.Context())
-	must(s.t, err)
+func (s *shop) leaderOf(id history.InstanceID) (leader *testcluster.Node) {
 	slot := uint32(history.SlotOf(history.DefaultTaskHub, id))
-	i := slices.IndexFunc(d.Partitions, func(p client.Partition) bool {
-		return slices.ContainsFunc(p.Slots, func(r client.SlotRange) bool { return r.First <= slot && slot <= r.Last })
+	eventually(s.t, "the partition has a leader", func() (bool, any) {
+		d, err := s.client.Cluster(s.t.Context())
+		must(s.t, err)
+		i := slices.IndexFunc(d.Partitions, func(p client.Partition) bool {
+			return slices.ContainsFunc(p.Slots, func(r client.SlotRange) bool { return r.First <= slot && slot <= r.Last })
+		})
+		leader = s.Node(d.Partitions[i].Leader)
+		return leader != nil, d.Partitions[i]
 	})
-	if n := s.Node(d.Partitions[i].Leader); n != nil {
-		return n
-	}
-	return s.leaderOf(id) // an election is under way
+	return leader
 }
 
 func (b *tab) showsEachEventOnce(s *shop, id history.InstanceID) {
