@@ -57,9 +57,9 @@ type Node struct {
 	// the newest format level that the program knows; 0 if that is unknown.
 	Release     string `json:"release"`
 	FormatLevel int    `json:"formatLevel"`
-	// HTTPURL is the address of the node's console, with a final slash; empty if the node serves none, or
+	// ConsoleURL is the address of the node's console, with a final slash; empty if the node serves none, or
 	// does not answer.
-	HTTPURL string `json:"httpUrl,omitempty"`
+	ConsoleURL string `json:"consoleUrl,omitempty"`
 }
 
 // Partition is a Raft group. Number 0 is the system group, which has no slots.
@@ -146,7 +146,7 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 			Labels: n.GetLabels(), Orchestrations: n.GetOrchestrations(), Activities: n.GetActivities(), Entities: n.GetEntities(), Running: n.GetRunning(),
 			ClockAhead: n.GetClockAhead().AsDuration(), ClockWrong: n.GetClockWrong(), Problems: n.GetProblems(), Withheld: n.GetWithheld(),
 			DiskFree: n.GetDiskFree(), DiskSize: n.GetDiskSize(), DiskLow: n.GetDiskLow(), DiskFull: n.GetDiskFull(),
-			Release: n.GetRelease(), FormatLevel: int(n.GetFormatLevel()), HTTPURL: n.GetHttpUrl(),
+			Release: n.GetRelease(), FormatLevel: int(n.GetFormatLevel()), ConsoleURL: n.GetConsoleUrl(),
 		})
 	}
 	for _, p := range m.GetPartitions() {

@@ -49,8 +49,8 @@ type NodeDescription struct {
 	APIAddr    string
 	PeerAddr   string
 	GossipAddr string
-	// HTTPURL is [Node.ConsoleURL]; empty if the node did not answer.
-	HTTPURL string
+	// ConsoleURL is [Node.ConsoleURL]; empty if the node did not answer.
+	ConsoleURL string
 	// Release is the release of the node's program; empty if the node did not answer.
 	Release string
 	// FormatLevel is the newest format level that the program knows; 0 if the node is dead.
@@ -151,7 +151,7 @@ func describeNode(node layout.Node, members []Member, info *nodeInfo) NodeDescri
 		d.Labels, d.Orchestrations, d.Activities, d.Running = info.Labels, slices.Concat(info.Orchestrations, info.Versions), info.Activities, info.Running
 		d.Entities, d.Release = info.Entities, cmp.Or(info.Release, "0.0")
 		d.ClockAhead, d.ClockWrong = info.Clock.Ahead, info.Clock.Wrong
-		d.Problems, d.Withheld, d.HTTPURL = info.Problems, info.Withheld, info.Console
+		d.Problems, d.Withheld, d.ConsoleURL = info.Problems, info.Withheld, info.Console
 		d.DiskFree, d.DiskSize, d.DiskLow, d.DiskFull = info.Disk.Free, info.Disk.Size, info.Disk.Low, info.Disk.Full
 	}
 	return d

@@ -123,8 +123,8 @@ func (l *livePage) tell(ctx context.Context, n client.News) error {
 	cluster, err := l.visit.client.Cluster(ctx)
 	l.next.Consoles = map[string]string{}
 	for _, node := range cluster.Nodes {
-		if node.HTTPURL != "" {
-			l.next.Consoles[node.Name] = node.HTTPURL
+		if node.ConsoleURL != "" {
+			l.next.Consoles[node.Name] = node.ConsoleURL
 		}
 	}
 	return err

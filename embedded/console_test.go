@@ -110,7 +110,7 @@ func TestConsoleWithoutAccessFile(t *testing.T) {
 	node := greetItself(t, cfg)
 	root := "http://" + node.HTTPAddr() + "/"
 	d, err := node.Client().Cluster(t.Context())
-	if err != nil || d.Nodes[0].HTTPURL != root+"console/" {
+	if err != nil || d.Nodes[0].ConsoleURL != root+"console/" {
 		t.Errorf("%+v, %v", d.Nodes, err)
 	}
 	get := func(url string) *http.Response {

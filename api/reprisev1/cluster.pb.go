@@ -479,9 +479,9 @@ type Node struct {
 	Release string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
 	// format_level is the newest format level that the program knows; 0 if that is unknown.
 	FormatLevel int32 `protobuf:"varint,18,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`
-	// http_url is the address of the node's console, with a final slash; empty if it serves none, or does
+	// console_url is the address of the node's console, with a final slash; empty if it serves none, or does
 	// not answer.
-	HttpUrl       string `protobuf:"bytes,22,opt,name=http_url,json=httpUrl,proto3" json:"http_url,omitempty"`
+	ConsoleUrl    string `protobuf:"bytes,22,opt,name=console_url,json=consoleUrl,proto3" json:"console_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -656,9 +656,9 @@ func (x *Node) GetFormatLevel() int32 {
 	return 0
 }
 
-func (x *Node) GetHttpUrl() string {
+func (x *Node) GetConsoleUrl() string {
 	if x != nil {
-		return x.HttpUrl
+		return x.ConsoleUrl
 	}
 	return ""
 }
@@ -1366,7 +1366,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
 	"partitions\x12\x12\n" +
-	"\x04code\x18\x02 \x03(\tR\x04code\"\xe9\x05\n" +
+	"\x04code\x18\x02 \x03(\tR\x04code\"\xef\x05\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -1393,8 +1393,9 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\bdisk_low\x18\x0f \x01(\bR\adiskLow\x12\x1b\n" +
 	"\tdisk_full\x18\x10 \x01(\bR\bdiskFull\x12\x18\n" +
 	"\arelease\x18\x11 \x01(\tR\arelease\x12!\n" +
-	"\fformat_level\x18\x12 \x01(\x05R\vformatLevel\x12\x19\n" +
-	"\bhttp_url\x18\x16 \x01(\tR\ahttpUrl\x1a9\n" +
+	"\fformat_level\x18\x12 \x01(\x05R\vformatLevel\x12\x1f\n" +
+	"\vconsole_url\x18\x16 \x01(\tR\n" +
+	"consoleUrl\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +

@@ -100,8 +100,8 @@ func (p *program) printCluster(d client.Cluster) error {
 func (p *program) printConsoles(d client.Cluster) {
 	var urls []string
 	for _, n := range d.Nodes {
-		if n.HTTPURL != "" {
-			urls = append(urls, n.HTTPURL)
+		if n.ConsoleURL != "" {
+			urls = append(urls, n.ConsoleURL)
 		}
 	}
 	if len(urls) > 0 {
