@@ -16,12 +16,12 @@ import (
 // select just so many instances.
 func (q *inquiry) expectTroubles(want ...string) history.Overview {
 	q.t.Helper()
-	o, err := q.any().Overview(q.within(time.Minute), "default")
+	o, err := q.liveNode().Overview(q.within(time.Minute), "default")
 	q.must(err)
 	var got []string
 	for _, g := range o.Troubles {
 		got = append(got, fmt.Sprintf("%s %d %s: %s", g.Kind, g.Count, g.Title, g.Detail))
-		counts, err := q.any().CountInstances(q.within(time.Minute), CountQuery{Hub: "default", Filter: g.Filter})
+		counts, err := q.liveNode().CountInstances(q.within(time.Minute), CountQuery{Hub: "default", Filter: g.Filter})
 		q.must(err)
 		if n := counts.Groups[""]; g.AtLeast || g.Example == "" || g.Oldest.IsZero() || g.Exact == g.Entities || g.Exact && n != g.Count || g.Entities && n != 0 {
 			q.t.Errorf("%+v; its filter selects %d", g, n)
@@ -41,13 +41,13 @@ func TestOverview(t *testing.T) {
 		q.deploy("first")
 		q.expectTroubles()
 		for _, cause := range []string{"holder", "token", "activity that fails", "activity without a node", "event"} {
-			q.launch(q.any(), startOf(standing.Name(), cause, cause))
+			q.launch(q.liveNode(), startOf(standing.Name(), cause, cause))
 		}
 		for _, cause := range []string{"lock", "version", "unbound entity", "back-off"} {
-			q.launch(q.any(), startOf(puzzle.Name(), cause, cause))
+			q.launch(q.liveNode(), startOf(puzzle.Name(), cause, cause))
 		}
 		time.Sleep(5 * time.Second) // of the bubble's time; the instances still count as moving
-		q.must(q.any().Suspend(q.within(time.Minute), leader.SuspendRequest{Instance: refOf("event"), Reason: "audit"}))
+		q.must(q.liveNode().Suspend(q.within(time.Minute), leader.SuspendRequest{Instance: refOf("event"), Reason: "audit"}))
 		want := []string{
 			`unbound 1 no node binds entity "scarce"`,
 			`unbound 1 no node binds orchestrator "edition" in version "2"`,
@@ -66,17 +66,17 @@ func TestOverview(t *testing.T) {
 		if got := fmt.Sprint(o.ByStatus, o.Waits); got != "map[Pending:1 Running:8 Suspended:1] [{event:proceed 2} {activity:outside 1} {child 1}]" {
 			t.Error(got)
 		}
-		uses, err := q.any().CodeInUse(q.within(time.Minute), "default")
+		uses, err := q.liveNode().CodeInUse(q.within(time.Minute), "default")
 		if want := []history.CodeUse{{Name: "edition", Version: "2", Open: 1, Parked: 1}, {Name: "puzzle", Open: 4}, {Name: "standing", Open: 5}}; err != nil || !slices.Equal(uses, want) {
 			t.Errorf("code in use: %+v, %v", uses, err)
 		}
-		top, err := q.any().Instances(q.within(time.Minute), InstancesQuery{Hub: "default", Filter: history.Filter{TopLevel: true}})
+		top, err := q.liveNode().Instances(q.within(time.Minute), InstancesQuery{Hub: "default", Filter: history.Filter{TopLevel: true}})
 		if err != nil || len(top.Instances) != 9 {
 			t.Errorf("%d top-level orchestrations, %v", len(top.Instances), err)
 		}
 
 		q.setFree(diskNone, "a", "b")
-		o, err = q.any().Overview(q.within(time.Minute), "default")
+		o, err = q.liveNode().Overview(q.within(time.Minute), "default")
 		if err != nil || !slices.ContainsFunc(o.Troubles, func(g history.Trouble) bool { return g.Title == "the disks are full" && g.Count == 10 }) {
 			t.Errorf("with full disks: %+v, %v", o.Troubles, err)
 		}
@@ -103,7 +103,7 @@ func TestOverviewOfABadRelease(t *testing.T) {
 		}
 		q.deploy("first")
 		for i := range 20 {
-			q.launch(q.any(), startOf(puzzle.Name(), fmt.Sprint(i), strings.Repeat("x", i%4)))
+			q.launch(q.liveNode(), startOf(puzzle.Name(), fmt.Sprint(i), strings.Repeat("x", i%4)))
 		}
 		time.Sleep(time.Second)
 		q.deploy("wrong")
