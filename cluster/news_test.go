@@ -220,3 +220,35 @@ func TestNewsWaitsForTheAnswerOfANewProcess(t *testing.T) {
 		t.Errorf("notices: %q", got)
 	}
 }
+
+// slowMeter lets each commit take a second.
+type slowMeter struct{ leader.Meter }
+
+func (slowMeter) Committed(time.Duration, int) { time.Sleep(time.Second) }
+
+// The loop takes all requests from their queue at once. Then they wait for the log.
+func TestStrainOfASlowLog(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *Config) {
+			c.Partitions, c.Limits.Requests, c.Limits.EntryBytes = 1, 80, 1
+			c.TuneLeader = func(c *leader.Config) { c.Meter = slowMeter{c.Meter} }
+		}
+		n := w.start("n1", 1)
+		w.ready()
+		ref := w.launch(n, startOf("list", "a", collection{Want: 1})) // the leader is at work
+		var requests sync.WaitGroup
+		defer requests.Wait()
+		for i := range 70 {
+			requests.Go(func() {
+				if _, err := n.StartInstance(w.within(time.Hour), startOf("list", fmt.Sprint(ref.ID, i), collection{Want: 1})); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		for second := range 10 {
+			if time.Sleep(time.Second); second > 5 && !n.Strained() {
+				t.Errorf("not strained after %d seconds", second)
+			}
+		}
+	})
+}

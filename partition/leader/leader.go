@@ -102,6 +102,7 @@ type Stats struct {
 	Entries        uint64 // proposed
 	EntryBytes     uint64 // proposed
 	InFlight       int    // entries proposed and not applied
+	Inputs         int    // taken from their queue; they wait until the log has room
 	Instances      int    // in memory
 	Runnable       int    // instances that wait for a turn
 	Episodes       int    // running

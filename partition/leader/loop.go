@@ -319,6 +319,7 @@ func (l *loop) handleFlags() error {
 func (l *loop) publishStats() {
 	s := l.stats
 	s.InFlight = len(l.inFlight)
+	s.Inputs = len(l.taken)
 	s.Instances = len(l.instances.loaded)
 	s.Runnable = len(l.instances.runnable)
 	s.Episodes = l.episodes.running

@@ -7,8 +7,9 @@ const strainedPart = 8
 // all work that is not needed.
 func (l *Leader) Strained() bool {
 	// Instances also wait while the disk is full. Then no episode runs, and less work does not help.
-	s := l.Stats()
-	return s.Episodes > 0 && s.Runnable > l.loop.cfg.Limits.Runnable/strainedPart || l.loop.inputs.strained()
+	s, limits := l.Stats(), &l.loop.cfg.Limits
+	return s.Runnable > limits.Runnable/strainedPart && !l.loop.readers.disksFull() ||
+		s.Inputs > limits.Requests/strainedPart || l.loop.inputs.strained()
 }
 
 // strained reports whether many requests or results wait.
