@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 )
@@ -75,9 +76,12 @@ func (o options) refusal(r *http.Request) string {
 }
 
 // fromThisMachine reports whether a request comes from loopback. A proxy on this machine may say that it
-// does not. Anybody can send that header, so it counts only against a request.
+// does not. Anybody can send such headers, so they count only against a request.
 func fromThisMachine(r *http.Request) bool {
-	way := strings.Join(append([]string{r.RemoteAddr}, r.Header.Values("X-Forwarded-For")...), ",")
+	if r.Header.Get("Forwarded") != "" {
+		return false
+	}
+	way := strings.Join(slices.Concat([]string{r.RemoteAddr}, r.Header.Values("X-Forwarded-For"), r.Header.Values("X-Real-IP")), ",")
 	for address := range strings.SplitSeq(way, ",") {
 		if address = strings.TrimSpace(address); !isLoopback(address) && !isLoopback(withoutPort(address)) {
 			return false
@@ -87,10 +91,12 @@ func fromThisMachine(r *http.Request) bool {
 }
 
 // fromOtherSite reports whether a page of another origin has made a request, other than by a link. Such a
-// page cannot see the answer to a read, but it could measure its time, and load the cluster.
+// page cannot see the answer to a read, but it could measure its time, and load the cluster. It must not
+// link to a dialog either: a key or a click that was meant for that page would confirm it.
 func fromOtherSite(r *http.Request) bool {
 	site := r.Header.Get("Sec-Fetch-Site")
-	if (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document" {
+	harmless := r.Header.Get("Sec-Fetch-Dest") == "document" && path.Base(r.URL.Path) != "act"
+	if (site == "cross-site" || site == "same-site") && !harmless {
 		return true
 	}
 	return http.NewCrossOriginProtection().Check(r) != nil

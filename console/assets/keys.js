@@ -6,10 +6,10 @@ function move(by) {
 }
 
 document.addEventListener("keydown", event => {
+  if (event.key === "Enter" && event.repeat) event.preventDefault(); // it opened this dialog, and must not confirm it
   if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector(":popover-open")) return;
   if (event.target.matches("input, textarea")) {
     if (event.key === "Escape") event.target.blur();
-    if (event.key === "Enter" && event.repeat) event.preventDefault(); // it opened this dialog, and must not confirm it
     return;
   }
   const control = document.querySelector(`[data-key="${CSS.escape(event.key)}"]`);
