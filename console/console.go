@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/client"
@@ -14,11 +15,14 @@ import (
 // New returns the console of the cluster that a client calls. Visitors act with the rights of that client. So
 // it answers only on loopback, unless an [Option] says otherwise.
 func New(c *client.Client, opts ...Option) http.Handler {
-	return protect(&console{client: c, reading: make(chan struct{}, maxReading), streaming: make(chan struct{}, maxStreams)}, opts)
+	return protect(&console{
+		client: c, opening: make(turns, maxReading), updating: make(turns, maxReading), acting: make(turns, maxReading),
+		streaming: make(turns, maxStreams),
+	}, opts)
 }
 
 const (
-	// maxReading is how many pages read the cluster at a time; others wait. maxStreams is how many pages can be live.
+	// maxReading is how many pages of a kind read the cluster at a time; others wait. maxStreams is how many pages can be live.
 	maxReading, maxStreams = 16, 200
 	// patience is how long the cluster may take to answer for one page, and the browser to take it.
 	patience = 20 * time.Second
@@ -26,9 +30,14 @@ const (
 
 // console serves the pages. It is safe for concurrent use.
 type console struct {
-	client             *client.Client
-	reading, streaming chan struct{} // have an element for each page that does so
+	client *client.Client
+	// Each kind has its own turns. Otherwise live pages that wait for one partition would keep everybody out.
+	opening, updating, acting, streaming turns
+	shutdowns                            sync.Map // *http.Server → a context that ends when it shuts down
 }
+
+// turns has an element for each page whose turn it is.
+type turns chan struct{}
 
 // screen is a kind of page.
 type screen struct {
@@ -69,7 +78,11 @@ func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case known && r.Header.Get("Accept") == eventStream:
 		c.stream(w, r, v, s)
 	default:
-		if err := c.inTurn(r.Context(), func(ctx context.Context) error { return answer(ctx, w, r, v) }); err != nil {
+		queue := c.opening
+		if name == "act" {
+			queue = c.acting
+		}
+		if err := queue.inTurn(r.Context(), func(ctx context.Context) error { return answer(ctx, w, r, v) }); err != nil {
 			p := v.problem(err)
 			p.Section, p.Live = s.section, known // the screen replaces the error as soon as it can be read
 			p.serve(w)
@@ -94,13 +107,13 @@ func answer(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visi
 	return errNoPage
 }
 
-// inTurn calls read when fewer than [maxReading] pages read. Waiting and reading together end after [patience].
-func (c *console) inTurn(ctx context.Context, read func(context.Context) error) error {
+// inTurn calls read when it has a turn. Waiting and reading together end after [patience].
+func (t turns) inTurn(ctx context.Context, read func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("the cluster did not answer within %v", patience))
 	defer cancel()
 	select {
-	case c.reading <- struct{}{}:
-		defer func() { <-c.reading }()
+	case t <- struct{}{}:
+		defer func() { <-t }()
 		return read(ctx)
 	case <-ctx.Done():
 		return context.Cause(ctx)

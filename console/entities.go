@@ -50,6 +50,6 @@ func planSignal(ctx context.Context, v *visit) (*plan, error) {
 	if e.QueueLength > 0 {
 		p.Consequences = append(p.Consequences, fmt.Sprintf("It waits behind %s.", count(e.QueueLength, "other request")))
 	}
-	p.do = func() (string, error) { return p.Back, v.client.SignalEntity(ctx, e.ID, operation, v.data()) }
+	p.do = func() (string, error) { return p.Back, v.client.SignalEntity(ctx, v.id(), operation, v.data()) }
 	return p, err
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,14 +24,18 @@ const (
 	// Some things change without a commit, such as the node of an attempt. So a page is rendered again after
 	// a second without news, and then less and less often, up to maxQuiet. live.js expects an update that often.
 	maxQuiet = 20 * time.Second
+	// slowAfter is when a page says that its rendering waits for the cluster.
+	slowAfter = 3 * time.Second
 )
 
 // update is an event of a stream.
 type update struct {
 	// Main is the new content of the page; empty if that has not changed.
 	Main string `json:"main,omitempty"`
-	// Stale is why the content could not be read again. Empty: it is up to date.
-	Stale   string   `json:"stale,omitempty"`
+	// Stale is why the content could not be read again.
+	Stale string `json:"stale,omitempty"`
+	// Fresh says that the content was read just now. An update may also have only notices.
+	Fresh   bool     `json:"fresh,omitempty"`
 	Notices []string `json:"notices,omitempty"`
 	// Consoles are the URLs of the consoles by node, for the case that this one dies.
 	Consoles map[string]string `json:"consoles,omitempty"`
@@ -69,6 +74,7 @@ func (l *livePage) follow(ctx context.Context) error {
 	var listener sync.WaitGroup
 	defer listener.Wait()
 	defer end(nil)
+	defer context.AfterFunc(l.untilShutdown(ctx), func() { end(errors.New("this node is stopping")) })()
 	listener.Go(func() { end(listen(ctx, l.visit.client, news)) })
 	for quiet := maxQuiet; ; {
 		select {
@@ -91,6 +97,22 @@ func (l *livePage) follow(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// untilShutdown returns a context that ends when the server of a request shuts down. [http.Server.Shutdown]
+// waits for all requests, and does not end them.
+func (c *console) untilShutdown(request context.Context) context.Context {
+	server, ok := request.Value(http.ServerContextKey).(*http.Server)
+	if !ok {
+		return context.Background()
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	if known, ok := c.shutdowns.LoadOrStore(server, ctx); ok {
+		cancel()
+		return known.(context.Context)
+	}
+	server.RegisterOnShutdown(cancel)
+	return ctx
 }
 
 // listen keeps the latest news in a channel with the capacity 1.
@@ -134,7 +156,8 @@ func (l *livePage) tell(ctx context.Context, n client.News) error {
 func (l *livePage) render(ctx context.Context) time.Duration {
 	began := time.Now()
 	var main string
-	err := l.inTurn(ctx, func(ctx context.Context) error {
+	done := l.sayIfSlow()
+	err := l.updating.inTurn(ctx, func(ctx context.Context) error {
 		p, err := l.visit.load(ctx, l.screen)
 		if errors.Is(err, client.ErrNotFound) || errors.As(err, new(inputError)) {
 			p, err = l.visit.problem(err), nil
@@ -144,15 +167,31 @@ func (l *livePage) render(ctx context.Context) time.Duration {
 		}
 		return err
 	})
-	if err != nil {
+	if err = errors.Join(err, done()); err != nil {
 		l.next.Stale = sentence(err.Error())
 		return 2 * minRest
 	}
-	l.next.Stale = ""
+	l.next.Stale, l.next.Fresh = "", true
 	if main != l.shown {
 		l.next.Main, l.shown = main, main
 	}
 	return min(max(minRest, restFactor*time.Since(began)), maxQuiet/4)
+}
+
+// sayIfSlow tells the browser that its content is old, unless done is called soon. Until then, the caller must
+// not use the next update.
+func (l *livePage) sayIfSlow() (done func() error) {
+	sent := make(chan error, 1)
+	timer := time.AfterFunc(slowAfter, func() {
+		l.next.Stale = cmp.Or(l.next.Stale, "The cluster is slow to answer.")
+		sent <- l.send()
+	})
+	return func() error {
+		if timer.Stop() {
+			return nil
+		}
+		return <-sent
+	}
 }
 
 func (l *livePage) send() error {
@@ -164,6 +203,6 @@ func (l *livePage) send() error {
 	fmt.Fprint(l.w, "data: ") // Flush returns the error
 	err := encoder.Encode(l.next)
 	fmt.Fprint(l.w, "\n")
-	l.next.Main = ""
+	l.next.Main, l.next.Fresh = "", false
 	return errors.Join(err, out.Flush())
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/timeline"
 )
 
@@ -32,7 +34,9 @@ const (
 // has changed.
 func (v *visit) pastOf(ctx context.Context, in client.Instance) *past {
 	state := fmt.Sprint(in.Execution, in.HistoryEvents, in.Waiting)
-	if p := v.past; p != nil && p.state == state && (!p.Open || time.Since(p.readAt) < redrawAfter) {
+	// The status tells the attempts of only a few activities.
+	untold := slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForActivity && c.More > 0 })
+	if p := v.past; p != nil && !untold && p.state == state && (!p.Open || time.Since(p.readAt) < redrawAfter) {
 		return p
 	}
 	p := &past{state: state, readAt: time.Now()}

@@ -8,6 +8,7 @@ const deadAfter = 50_000; // longer than the server's silence and one rendering 
 
 let stream, timer;
 let last = {}; // the last update
+let old; // why the content is old, if it is
 let consoles = {};
 let goodUntil = new Date(); // when the content was last known to be right
 
@@ -30,13 +31,13 @@ function receive(update) {
   timer = setTimeout(lose, deadAfter);
   last = update;
   consoles = update.consoles ?? consoles;
-  if (!update.stale) goodUntil = new Date();
+  if (update.fresh) goodUntil = new Date();
   if (update.main) {
     const wanted = new DOMParser().parseFromString(`<!doctype html><body>${update.main}`, "text/html").body;
     showTimes(wanted);
     patchChildren(main, wanted);
   }
-  notify(update.stale, (update.notices ?? []).map(text => element("p", {}, text)));
+  notify(update.fresh ? undefined : update.stale ?? old, (update.notices ?? []).map(text => element("p", {}, text)));
 }
 
 function lose() {
@@ -52,6 +53,7 @@ function lose() {
 
 // notify shows why the content is old, if it is, and some more lines.
 function notify(stale, lines) {
+  old = stale;
   if (stale) {
     const time = element("time", { dateTime: goodUntil.toISOString() });
     lines.unshift(element("p", {}, element("b", {}, stale), " You see the state of ", time, "."));
