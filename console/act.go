@@ -3,12 +3,14 @@ package console
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -49,6 +51,9 @@ const maxFormBytes = 1 << 20
 // act shows the consequences of an action for GET, and carries it out for POST. A busy cluster does not refuse
 // that first: the action may be what relieves it.
 func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) error {
+	if r.Method != http.MethodPost {
+		v.query.Del("data") // a link could hide it below empty lines
+	}
 	p, err := makePlan(ctx, v)
 	if err != nil {
 		return err
@@ -69,7 +74,9 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 				return nil
 			}
 			dialog.status, _ = statusOf(err)
-			p.Problem = sentence(err.Error())
+			if p.Problem = sentence(err.Error()); dialog.status == http.StatusServiceUnavailable || errors.Is(err, client.ErrExpired) {
+				p.Problem += " It may have been done all the same. Go back and look before you repeat it."
+			}
 		}
 	}
 	p.Hidden = maps.Clone(v.query)

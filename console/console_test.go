@@ -205,12 +205,13 @@ func TestStaleDialogs(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.start("a", `"fail"`)
 		s.start("b", `""`)
-		rewind, suspend, purge := s.dialog("id=a&action=rewind", "1 activity runs again"), s.dialog("id=b&action=suspend", ""), s.dialog("tag=k%3D"+url.QueryEscape(evil)+"&action=purge", "1 instance")
+		s.start("c", `""`)
+		rewind, suspend, cancel := s.dialog("id=a&action=rewind", ""), s.dialog("id=b&action=suspend", ""), s.dialog("tag=k%3D"+url.QueryEscape(evil)+"&action=cancel", "2 instances")
 		s.confirm(rewind, ">Failed<")
 		s.must(s.client.Terminate(s.t.Context(), "b", nil))
 		s.expect(s.ask("act", rewind), http.StatusConflict, "has changed since")
 		s.expect(s.ask("act", suspend), http.StatusConflict, `id="refusal"`)
-		s.expect(s.ask("act", purge), http.StatusConflict, "2 instances")
+		s.expect(s.ask("act", cancel), http.StatusConflict, "1 instance")
 	})
 }
 

@@ -130,7 +130,7 @@ func search(ctx context.Context, w http.ResponseWriter, v *visit) error {
 		return nil
 	}
 	switch _, err := v.client.Status(client.Dispensable(ctx), id); {
-	case err == nil:
+	case err == nil, errors.Is(err, client.ErrShed): // that page has actions even then
 		redirect(w, v.Of(id))
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrInvalid):
 		redirect(w, v.To("instances", "id-prefix", id))

@@ -48,6 +48,10 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		fitting.Created.To = time.Now()
 		v.query.Set("created-before", iso(fitting.Created.To))
 	}
+	if !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
+		fitting.Completed.To = time.Now()
+		v.query.Set("completed-before", iso(fitting.Completed.To))
+	}
 	n, err := v.client.Count(ctx, fitting)
 	if err != nil {
 		return nil, err
@@ -56,6 +60,12 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	p.Consequences = []string{
 		fmt.Sprintf("Changes %s with %s.", p.Subject, selects), effects[change.Action],
 		"Runs as a job in the cluster, also if you close this page. You can stop it, but not undo it.",
+	}
+	switch {
+	case change.Recursive:
+		p.Consequences = append(p.Consequences, "The number leaves out their children, which are changed even if they do not match.")
+	case change.Action == history.Restart && !change.NewIDs:
+		p.Consequences = append(p.Consequences, "The new runs replace the old ones, whose results and histories are deleted.")
 	}
 	if n == 0 {
 		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)

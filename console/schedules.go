@@ -123,6 +123,7 @@ func planSchedule(ctx context.Context, v *visit) (*plan, error) {
 	default:
 		err = badInput("a schedule has no action %q", v.Get("action"))
 	}
+	p.Seen = fmt.Sprintf("%q", p.Consequences)
 	return p, err
 }
 
@@ -141,7 +142,6 @@ func (t timetable) planBackfill(ctx context.Context, v *visit, p *plan) error {
 	v.query.Set("to", iso(to))
 	n, err := v.client.Schedules().Backfill(ctx, t.Spec.Name, from, to, client.OnlyCount())
 	period := fmt.Sprintf("from %s to %s", t.InZone(from), t.InZone(to))
-	p.Seen = fmt.Sprint(n)
 	p.Consequences = []string{sentence(t.Does() + " " + count(n, "time")), "These are the times " + period + " that have not run."}
 	if n == 0 {
 		p.Refusal = "No time " + period + " is left to run."

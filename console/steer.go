@@ -71,7 +71,8 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if in.Status.Ended() { // it may run and end again, with other consequences
+	p.Seen = iso(in.Created) // another instance may get its ID
+	if in.Status.Ended() {   // it may run and end again, with other consequences
 		p.Seen = string(in.Execution)
 	}
 	p.do = func() (string, error) { return carryOut(ctx, v, change) }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -48,7 +49,27 @@ func (v *visit) load(ctx context.Context, s screen) (*page, error) {
 // problem returns the page for an error.
 func (v *visit) problem(err error) *page {
 	status, heading := statusOf(err)
-	return &page{visit: v, template: "problem", status: status, Data: struct{ Heading, Text string }{heading, sentence(err.Error())}}
+	return &page{visit: v, template: "problem", status: status, Data: struct {
+		Heading, Text string
+		Shed          bool
+	}{heading, sentence(err.Error()), errors.Is(err, client.ErrShed)}}
+}
+
+// Reliefs returns the actions of the view that may end an overload. It does not read the cluster.
+func (v *visit) Reliefs() (all []link) {
+	if v.name == "schedule" {
+		return []link{{"Pause", v.To("act", "action", "pause", "schedule", v.Get("name"))}}
+	}
+	filter, mistake := parseFilter(v.query)
+	for _, action := range []history.Action{history.Suspend, history.Cancel, history.Terminate} {
+		switch {
+		case v.name == "instance":
+			all = append(all, link{verb(action), v.To("act", "action", action, "id", v.id())})
+		case v.name == "instances" && mistake == nil && len(filterQuery(filter)) > 0:
+			all = append(all, link{verb(action) + " all that match", v.Select("act", filter, "action", action)})
+		}
+	}
+	return all
 }
 
 // Hub returns the task hub of the view.
