@@ -22,7 +22,8 @@ var signInPage = template.Must(template.New("").Parse(`<!doctype html>
 <meta name="viewport" content="width=device-width">
 <title>Sign in to Reprise</title>
 <style>
-body { font: 1rem/1.5 system-ui, sans-serif; max-width: 24rem; margin: 15vh auto; padding: 0 1rem; color-scheme: light dark }
+:root { color-scheme: light dark }
+body { font: 1rem/1.5 system-ui, sans-serif; max-width: 24rem; margin: 15vh auto; padding: 0 1rem }
 input, button { font: inherit; padding: .5rem; width: 100%; box-sizing: border-box; margin: .5rem 0 }
 </style>
 <h1>Reprise</h1>
@@ -34,6 +35,8 @@ input, button { font: inherit; padding: .5rem; width: 100%; box-sizing: border-b
 <label>Token <input type="password" name="token" autocomplete="current-password" required autofocus></label>
 <button>Sign in</button>
 </form>
+<p>Paste the content of your token file. It begins with <code>rpt_</code>.
+<p>No token yet? Run <code>reprise token create --file me.token</code>, and ask your administrator to add the printed hash to the access file.
 {{end}}</html>
 `))
 
