@@ -91,7 +91,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 
 func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	sum := t.sum
-	s.add("It runs on from before its failure.")
+	s.add("It goes back to just before its failure, and continues from there.")
 	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}

@@ -124,6 +124,7 @@ func (s *consequences) ofRaise(f leader.Forecast, c history.Change) {
 	if c.Data == nil {
 		s.add("If the event has no data, code that expects data gets a zero value, such as false.")
 	}
+	s.add("Data of the wrong type can make the instance fail. A rewind does not take the event back.")
 }
 
 func (s *consequences) ofSuspend(in leader.Instance) {
