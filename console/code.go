@@ -43,7 +43,8 @@ func loadCode(ctx context.Context, v *visit) (any, error) {
 		Activities:    bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Activities }),
 		Entities:      bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Entities }),
 	}
-	c.Overview, err = v.client.Overview(ctx)
+	overview, err := v.client.Overview(ctx)
+	c.now = newNow(overview)
 	c.Troubles = slices.DeleteFunc(c.Troubles, func(t history.Trouble) bool {
 		return t.Kind != history.TroubleMismatch && t.Kind != history.TroubleUnbound && t.Kind != history.TroubleStuck
 	})
@@ -56,7 +57,7 @@ func bindings(nodes []client.Node, uses []history.CodeUse, bound func(client.Nod
 	all := map[key]binding{}
 	for _, n := range nodes {
 		for _, text := range bound(n) {
-			if name, version, _ := strings.Cut(text, "@"); !strings.HasPrefix(name, "reprise.") { // jobs and schedules
+			if name, version := splitVersion(text, bound(n)); !strings.HasPrefix(name, "reprise.") { // jobs and schedules
 				k := key{name, version}
 				all[k] = binding{CodeUse: history.CodeUse{Name: name, Version: version}, Nodes: append(all[k].Nodes, n.Name)}
 			}
@@ -74,7 +75,18 @@ func bindings(nodes []client.Node, uses []history.CodeUse, bound func(client.Nod
 		return cmp.Or(cmp.Compare(a.Name, b.Name), reprise.CompareVersions(a.Version, b.Version), cmp.Compare(a.Version, b.Version))
 	})
 	for i, b := range rows {
-		rows[i].Shared, rows[i].AtLeast = shared[b.Name], uncounted[b.Name]
+		rows[i].Shared, rows[i].AtLeast = shared[b.Name] || shared[b.Name+"@"+b.Version], uncounted[b.Name]
 	}
 	return rows
+}
+
+// splitVersion divides "name@version". A name may contain "@" itself, but a node that lists a version also lists
+// its name.
+func splitVersion(text string, bound []string) (name, version string) {
+	for i := strings.LastIndex(text, "@"); i > 0; i = strings.LastIndex(text[:i], "@") {
+		if slices.Contains(bound, text[:i]) {
+			return text[:i], text[i+1:]
+		}
+	}
+	return text, ""
 }

@@ -27,7 +27,7 @@ import (
 const evil = `"'><blink x=&y>`
 
 var (
-	order = reprise.NewOrchestrator[string, string]("order" + evil)
+	order = reprise.NewOrchestrator[string, string]("order@eu" + evil)
 	step  = reprise.NewActivity[string, string]("step"+evil, reprise.Retry(2, time.Second))
 	goOn  = reprise.NewEvent[string]("go" + evil)
 	board = reprise.NewEntity[reprise.Raw]("board")
@@ -224,5 +224,24 @@ func TestMistakes(t *testing.T) {
 		s.expect(s.ask("act", url.Values{"action": {"purge"}}), http.StatusBadRequest, "at least one filter")
 		s.expect(s.ask("act", url.Values{"id": {"@board@1"}, "operation": {"write"}, "data": {"yes"}}), http.StatusBadRequest, "not JSON")
 		s.expect(s.ask("act", url.Values{"data": {strings.Repeat("1", 2<<20)}}), http.StatusBadRequest, "1 MiB")
+	})
+}
+
+func TestBulkRewindSaysWhatItSelects(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.start("a", `"parent"`)
+		s.dialog("action=rewind&status=failed", "2 failed with: "+evil)
+		s.dialog("action=rewind&status=failed&top-level=only", "Changes 1 instance")
+	})
+}
+
+// The name of the orchestrator contains "@", as versions do in the description of a node.
+func TestCodeInUseMustStay(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.expect(s.ask("code?hub=shop", nil), http.StatusOK, "Yes, if")
+		s.start("a", `""`)
+		if page := s.ask("code?hub=shop", nil).Body.String(); strings.Contains(page, "Yes, if") {
+			t.Error(page)
+		}
 	})
 }

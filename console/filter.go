@@ -48,6 +48,7 @@ func parseFilter(query url.Values) (f client.Filter, err error) {
 		}
 		f.Status = append(f.Status, status)
 	}
+	f.TopLevel = query.Get("top-level") != ""
 	f.Tags = map[string]string{}
 	for _, tag := range query["tag"] {
 		if key, value, ok := strings.Cut(tag, "="); ok {
@@ -74,6 +75,9 @@ func filterQuery(f client.Filter) url.Values {
 	}
 	for _, status := range f.Status {
 		query.Set("status", strings.TrimPrefix(query.Get("status")+","+strings.ToLower(status.String()), ","))
+	}
+	if f.TopLevel {
+		query.Set("top-level", "only")
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Tags)) {
 		query.Add("tag", key+"="+f.Tags[key])

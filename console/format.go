@@ -107,8 +107,12 @@ func payload(p history.Payload) string {
 	return history.Shorten(strings.ToValidUTF8(string(p), "\uFFFD"), 4*shownBytes)
 }
 
-// sentence makes a sentence of a fragment, such as the text of an error.
-func sentence(text string) string { return capital(strings.TrimSuffix(text, ".")) + "." }
+// sentence makes a sentence of a fragment, such as the text of an error. It takes only the first line:
+// all partitions may have the same error.
+func sentence(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return capital(strings.TrimSuffix(line, ".")) + "."
+}
 
 func capital(text string) string {
 	first, n := utf8.DecodeRuneInString(text)

@@ -40,7 +40,7 @@ func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
 	}
 	query := filterQuery(l.Filter)
 	l.Filtered = len(query) > 0
-	l.Filter.TopLevel = !l.Filtered // a search finds children, too
+	l.Filter.TopLevel = l.Filter.TopLevel || !l.Filtered // a search finds children, too
 	query.Del("name")
 	query.Del("status")
 	l.Counted = len(query) == 0
@@ -50,7 +50,7 @@ func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
 	}
 	l.Statuses, l.Total = statusCounts(counts)
 	err = l.readRows(ctx, v)
-	if l.Filter.TopLevel && errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) { // the cluster is not upgraded yet
+	if !l.Filtered && errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) { // the cluster is not upgraded yet
 		l.Filter.TopLevel = false
 		err = l.readRows(ctx, v)
 	}

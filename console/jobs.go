@@ -1,8 +1,11 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/client"
@@ -67,6 +70,13 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	case change.Action == history.Restart && !change.NewIDs:
 		p.Consequences = append(p.Consequences, "The new runs replace the old ones, whose results and histories are deleted.")
 	}
+	if change.Action == history.Rewind && n <= maxExplained {
+		failures, err := v.client.CountBy(ctx, fitting, client.ByFailure)
+		if err != nil {
+			return nil, err
+		}
+		p.Consequences = slices.Insert(p.Consequences, 1, describeFailures(failures)...)
+	}
 	if n == 0 {
 		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)
 	}
@@ -75,6 +85,21 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		return v.To("jobs"), err
 	}
 	return p, nil
+}
+
+// maxExplained is for how many instances a dialog reads why they have failed.
+const maxExplained = 10_000
+
+// describeFailures names the most frequent failures. A repair may have removed only one of them.
+func describeFailures(counts map[string]int64) (lines []string) {
+	byCount := func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) }
+	for i, failure := range slices.SortedFunc(maps.Keys(counts), byCount) {
+		if i == 5 {
+			return append(lines, fmt.Sprintf("The rest have %s.", count(len(counts)-i, "other failure")))
+		}
+		lines = append(lines, fmt.Sprintf("%s failed with: %s", number(counts[failure]), failure))
+	}
+	return lines
 }
 
 // effects say what a job does to each instance.

@@ -25,12 +25,17 @@ type statusCount struct {
 	Count  int64
 }
 
-func loadNow(ctx context.Context, v *visit) (any, error) {
-	overview, err := v.client.Overview(ctx)
+func newNow(overview history.Overview) now {
 	n := now{Overview: overview}
 	if last := len(n.Troubles) - 1; last >= 0 && n.Troubles[last].Kind == history.TroubleUnchecked {
 		n.Troubles, n.Unchecked = n.Troubles[:last], &n.Troubles[last]
 	}
+	return n
+}
+
+func loadNow(ctx context.Context, v *visit) (any, error) {
+	overview, err := v.client.Overview(ctx)
+	n := newNow(overview)
 	if n.Statuses, n.Total = statusCounts(overview.ByStatus); err != nil || n.Total > 0 {
 		return n, err
 	}

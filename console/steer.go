@@ -93,7 +93,10 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 	case history.Cancel:
 		err = client.Cancel(ctx, c, id, client.Reason(change.Reason))
 	case history.Terminate:
-		reason, _ := json.Marshal(change.Reason) // a string always has a JSON form
+		var reason history.Payload
+		if change.Reason != "" {
+			reason, _ = json.Marshal(change.Reason) // a string always has a JSON form
+		}
 		err = c.Terminate(ctx, id, reason, only(change.Recursive, client.Recursive())...)
 	case history.Rewind:
 		err = c.Rewind(ctx, id, change.Reason)

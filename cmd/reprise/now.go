@@ -84,7 +84,7 @@ func troubleText(t history.Trouble) string {
 	text := fmt.Sprintf("%s × %s\n", boundedCount(t.Count, t.AtLeast), t.Title)
 	row := func(label, value string) {
 		if value != "" {
-			text += fmt.Sprintf("  %-9s %s\n", label, value)
+			text += fmt.Sprintf("  %-9s %s\n", label, withoutControls(value))
 		}
 	}
 	if t.Recorded != t.Decided {

@@ -41,13 +41,15 @@ function receive(update) {
 }
 
 function lose() {
+  const refused = stream.readyState === EventSource.CLOSED; // there was an answer, but no stream
+  const why = refused ? "The server refuses live updates. Reload the page; you may have to sign in." : "Lost the connection to this node. Trying again.";
   disconnect();
   timer = setTimeout(connect, reconnectAfter);
   const view = `./${location.pathname.split("/").pop()}${location.search}${location.hash}`;
   const links = Object.entries(consoles)
     .filter(([, url]) => /^https?:/.test(url) && new URL(url).host !== location.host)
     .flatMap(([name, url]) => [" ", element("a", { href: new URL(view, url) }, name)]);
-  notify(last.stale ?? "Lost the connection to this node. Trying again.", links.length ? [element("p", {}, "Open this view on", ...links)] : []);
+  notify(last.stale ?? why, links.length ? [element("p", {}, "Open this view on", ...links)] : []);
   last = {};
 }
 
