@@ -123,7 +123,7 @@ type BackfillOption func(*reprisev1.BackfillScheduleRequest)
 // RunAgain makes a backfill also run times that have run before.
 func RunAgain() BackfillOption { return func(r *reprisev1.BackfillScheduleRequest) { r.Again = true } }
 
-// OnlyCount makes a backfill only return how many times would run.
+// OnlyCount makes a backfill only return how many times would run. That needs only the role read.
 func OnlyCount() BackfillOption { return func(r *reprisev1.BackfillScheduleRequest) { r.Count = true } }
 
 // Backfill runs a schedule for the past times in a period that have not run. Both ends belong to the period.

@@ -115,7 +115,7 @@ var permissions = map[string]access.Need{
 	reprisev1.ScheduleService_PauseSchedule_FullMethodName:    operator,
 	reprisev1.ScheduleService_ResumeSchedule_FullMethodName:   operator,
 	reprisev1.ScheduleService_TriggerSchedule_FullMethodName:  operator,
-	reprisev1.ScheduleService_BackfillSchedule_FullMethodName: operator,
+	reprisev1.ScheduleService_BackfillSchedule_FullMethodName: operator, // see callOf
 	reprisev1.ScheduleService_DeleteSchedule_FullMethodName:   operator,
 
 	reprisev1.BackupService_BeginBackup_FullMethodName: adminOfAll,
@@ -134,6 +134,9 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	}
 	if job, ok := req.(*reprisev1.StartJobRequest); ok && job.GetChange().GetAction() == string(history.Purge) {
 		need = permissions[durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName]
+	}
+	if backfill, ok := req.(*reprisev1.BackfillScheduleRequest); ok && backfill.GetCount() {
+		need = reader // it changes nothing
 	}
 	c := access.Call{Method: method, Needs: need, Long: req == nil || waits[method], Credentials: access.Credentials{
 		Token: access.BearerToken(first(ctx, "authorization")), Local: !s.beyond.Load(),
