@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,6 +33,7 @@ type plan struct {
 	// Hidden are the parameters that the form passes on.
 	Hidden url.Values
 
+	purges bool // so it needs a higher role
 	// do carries the action out, and returns the page that shows its effect.
 	do func() (string, error)
 }
@@ -57,6 +59,9 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 	p, err := makePlan(ctx, v)
 	if err != nil {
 		return err
+	}
+	if r.Method != http.MethodPost { // a confirmation goes to the cluster, which records its refusal
+		p.Refusal = cmp.Or(p.Refusal, v.roleRefusal(p))
 	}
 	dialog := &page{visit: v, template: "act", status: http.StatusOK, Data: p}
 	if r.Method == http.MethodPost && !p.Asks {

@@ -10,15 +10,17 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // New returns the console of the cluster that a client calls. Visitors act with the rights of that client. So
 // it answers only on loopback, unless an [Option] says otherwise.
 func New(c *client.Client, opts ...Option) http.Handler {
+	o := newOptions(opts)
 	return protect(&console{
 		client: c, opening: make(turns, maxReading), updating: make(turns, maxReading), acting: make(turns, maxReading),
-		streaming: make(turns, maxStreams),
-	}, opts)
+		streaming: make(turns, maxStreams), identify: o.identify,
+	}, o)
 }
 
 const (
@@ -30,7 +32,8 @@ const (
 
 // console serves the pages. It is safe for concurrent use.
 type console struct {
-	client *client.Client
+	client   *client.Client
+	identify func(context.Context, history.TaskHub) Visitor // may be nil
 	// Each kind has its own turns. Otherwise live pages that wait for one partition would keep everybody out.
 	opening, updating, acting, streaming turns
 	shutdowns                            sync.Map // *http.Server → a context that ends when it shuts down
@@ -71,6 +74,10 @@ func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	v, err := newVisit(c.client, name, w, r)
+	if c.identify != nil {
+		visitor := c.identify(r.Context(), v.Hub())
+		v.Visitor = &visitor
+	}
 	s, known := screens[name]
 	switch {
 	case err != nil:

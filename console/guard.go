@@ -1,19 +1,30 @@
 package console
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/url"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // Option configures a console.
 type Option func(*options)
 
 type options struct {
-	hosts []string // empty: only visitors on loopback
+	hosts    []string                                       // empty: only visitors on loopback
+	identify func(context.Context, history.TaskHub) Visitor // nil: visitors are not known
+}
+
+func newOptions(opts []Option) (o options) {
+	for _, opt := range opts {
+		opt(&o)
+	}
+	return o
 }
 
 // Guarded opens the console to other machines. It says that your service decides who gets to the handler:
@@ -42,11 +53,7 @@ var safeHeaders = map[string]string{
 }
 
 // protect keeps strangers and the pages of other sites away from a handler.
-func protect(next http.Handler, opts []Option) http.Handler {
-	var o options
-	for _, opt := range opts {
-		opt(&o)
-	}
+func protect(next http.Handler, o options) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range safeHeaders {
 			w.Header().Set(name, value)

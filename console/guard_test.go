@@ -46,7 +46,7 @@ func TestProtect(t *testing.T) {
 			r.Header.Set(name, value)
 		}
 		w, reached := httptest.NewRecorder(), false
-		protect(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached = true }), c.opts).ServeHTTP(w, r)
+		protect(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached = true }), newOptions(c.opts)).ServeHTTP(w, r)
 		if reached != (c.refusal == "") || reached == (w.Code == http.StatusForbidden) || !strings.Contains(w.Body.String(), c.refusal) {
 			t.Errorf("%s: reached the pages: %v; answer: %d %s", name, reached, w.Code, w.Body)
 		}

@@ -48,7 +48,7 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 			p.Verb += " with children"
 		}
 		if change.Action == history.Purge {
-			p.Fields = nil
+			p.Fields, p.purges = nil, true
 		}
 	case history.Restart:
 		change.NewIDs = variant("new-id", "Use a new ID, and keep the old run", "Use the same ID")

@@ -23,6 +23,8 @@ type visit struct {
 	name   string         // of the page
 	query  url.Values
 
+	Visitor *Visitor // nil: not known
+
 	past *past // of the instance, when it was last read
 }
 

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/reprise-run/reprise"
@@ -8,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/console"
+	"github.com/reprise-run/reprise/history"
 )
 
 // nodeConsole is the console of a node. Its client has no rights of its own: each call shows the token of
@@ -28,9 +30,16 @@ func (c *nodeConsole) open(node *cluster.Node) (_ http.Handler, err error) {
 		return nil, err
 	}
 	if node.Access().HasFile() {
-		return console.New(c.client, console.Guarded(console.AnyHost)), nil
+		return console.New(c.client, console.Guarded(console.AnyHost), console.WithVisitors(visitorOf)), nil
 	}
 	return console.New(c.client), nil
+}
+
+// visitorOf returns the visitor whom [access.Web.Visit] has admitted.
+func visitorOf(ctx context.Context, hub history.TaskHub) console.Visitor {
+	caller := access.CallerOf(ctx)
+	has := func(role access.Role) bool { return caller.Check(access.Need{Role: role}, string(hub)) == nil }
+	return console.Visitor{Name: caller.Name, MayOperate: has(access.Operate), MayAdminister: has(access.Administer)}
 }
 
 func (c *nodeConsole) close() error {

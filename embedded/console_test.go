@@ -6,11 +6,14 @@ import (
 	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
+	"html"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +21,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // visitor is the address of a visitor on another machine.
@@ -85,22 +89,92 @@ func testVisitors(t *testing.T, cfg cluster.Config) {
 		t.Errorf("a browser is led to %q", to)
 	}
 
-	audit, err := os.ReadFile(filepath.Join(cfg.DataDir, "audit.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	var got []string
-	for line := range strings.Lines(string(audit)) {
-		var r access.Record
-		if err := json.Unmarshal([]byte(line), &r); err != nil {
-			t.Fatal(err)
-		}
+	for _, r := range auditLog(t, cfg) {
 		if strings.HasSuffix(r.Call, "/SignalEntity") && r.Address == visitor && r.TaskHub == "orders" && r.Instance == "@a@1" {
 			got = append(got, r.Caller+" "+r.Result)
 		}
 	}
 	if want := []string{"alice denied", "carol denied", "bob ok"}; !slices.Equal(got, want) {
-		t.Errorf("the audit log has %q, want %q:\n%s", got, want, audit)
+		t.Errorf("the audit log has %q, want %q", got, want)
+	}
+}
+
+func auditLog(t *testing.T, cfg cluster.Config) (all []access.Record) {
+	t.Helper()
+	audit, err := os.ReadFile(filepath.Join(cfg.DataDir, "audit.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(audit)) {
+		var r access.Record
+		if err := json.Unmarshal([]byte(line), &r); err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+var hiddenField = regexp.MustCompile(`type="hidden" name="([^"]*)" value="([^"]*)"`)
+
+func TestDialogsNameTheMissingRole(t *testing.T) {
+	cfg, callers := consoleConfig(t), "callers:"
+	roles, as := []string{"read", "operate", "administer"}, map[string]func(*http.Request){}
+	for _, role := range roles {
+		token, hash := access.NewToken()
+		callers += fmt.Sprintf("\n- {name: may-%s, token: %q, roles: {default: %[1]s, other: operate}}", role, hash)
+		as[role] = func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
+	}
+	cfg.AccessFile = filepath.Join(t.TempDir(), "access.yaml")
+	if err := os.WriteFile(cfg.AccessFile, []byte(callers), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := greetItself(t, cfg)
+	spec := schedule.Spec{Name: "nightly", Cron: "0 2 * * *", Target: schedule.Target{Orchestration: greet.Name(), Input: []byte(`"you"`)}}
+	if err := node.Client().Schedules().Create(t.Context(), spec); err != nil {
+		t.Fatal(err)
+	}
+	open := func(role, view string) string { return visit(node.Console(), "GET", view, "", as[role]).Body.String() }
+
+	const backfill = "/act?schedule=nightly&action=backfill&from=3d&to=1d"
+	for view, need := range map[string]string{
+		"/act?status=completed&action=restart": "operate",
+		"/act?status=completed&action=purge":   "administer",
+		"/act?id=@a@1":                         "operate",
+		"/act?id=@a@1&operation=add":           "operate",
+		"/act?id=@a@1&hub=other":               "read", // all may operate there
+		"/act?schedule=nightly&action=pause":   "operate",
+		backfill:                               "operate",
+	} {
+		for i, role := range roles {
+			page, lacks := open(role, view), i < slices.Index(roles, need)
+			if strings.Contains(page, "You need the role "+need) != lacks || strings.Contains(page, `id="confirm"`) == lacks {
+				t.Errorf("%s needs %s; the role %s gets %s", view, need, role, page)
+			}
+		}
+	}
+	for _, view := range []string{"/instances", "/instances?hub=forbidden"} {
+		if page := open("read", view); !strings.Contains(page, "<b>may-read</b>") || !strings.Contains(page, `action="/sign-out"`) {
+			t.Errorf("%s lacks the visitor: %s", view, page)
+		}
+	}
+
+	// The audit log has confirmations, also refused ones, but none of the dialogs.
+	form := url.Values{}
+	for _, field := range hiddenField.FindAllStringSubmatch(open("operate", backfill), -1) {
+		form.Set(field[1], html.UnescapeString(field[2]))
+	}
+	visit(node.Console(), "POST", "/act", form.Encode(), as["read"])
+	visit(node.Console(), "POST", "/act", form.Encode(), as["operate"])
+	var got []string
+	for _, r := range auditLog(t, cfg) {
+		if strings.HasSuffix(r.Call, "/BackfillSchedule") {
+			got = append(got, r.Caller+" "+r.Result)
+		}
+	}
+	if want := []string{"may-read denied", "may-operate ok"}; !slices.Equal(got, want) {
+		t.Errorf("the audit log has %q, want %q", got, want)
 	}
 }
 

@@ -1,0 +1,39 @@
+package console
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Visitor is a person who has signed in, with their roles in one task hub. It only decides what pages say: the
+// cluster checks each call itself.
+type Visitor struct {
+	Name                      string
+	MayOperate, MayAdminister bool
+}
+
+// WithVisitors lets pages show who is signed in, with a button that posts to /sign-out. Dialogs then name a
+// missing role before the visitor confirms. It protects nothing.
+//
+// The console calls identify once for each request, with its context. It must not block, and must be safe for
+// concurrent use.
+func WithVisitors(identify func(context.Context, history.TaskHub) Visitor) Option {
+	return func(o *options) { o.identify = identify }
+}
+
+// roleRefusal says which role the visitor lacks for a plan. Empty: none, or the visitor is not known.
+func (v *visit) roleRefusal(p *plan) string {
+	if v.Visitor == nil {
+		return ""
+	}
+	role, has := "operate", v.Visitor.MayOperate
+	if p.purges {
+		role, has = "administer", v.Visitor.MayAdminister
+	}
+	if has {
+		return ""
+	}
+	return fmt.Sprintf("You need the role %s in the task hub %q.", role, v.Hub())
+}
