@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,71 @@ func TestTimelineKeepsAttempts(t *testing.T) {
 		w.end("c", ref)
 		w.drawnAfter(0, ref, "done, "+first+", running#2 1m [ac]")
 		w.hasLine(ref, "(task 0) completed in attempt 2")
+	})
+}
+
+// An activity keeps its attempts although its outcome never gets into the history.
+func TestTimelineOfAbandonedActivity(t *testing.T) {
+	const first = "canceled, failed#1 1m [abc] closed, back-off#1 "
+	for name, c := range map[string]struct {
+		after        time.Duration
+		suspend, old bool
+		want         string
+	}{
+		"no failure": {after: 50 * time.Second, want: "canceled, waiting#0 1m"},
+		"back-off":   {after: 2 * time.Minute, want: first + "1m"},
+		"running":    {after: 220 * time.Second, want: first + "2m, running#2 1m [abc]"},
+		"untaken":    {after: 220 * time.Second, suspend: true, want: first + "2m, running#2 1m [abc], waiting#0 1m"},
+		"old level":  {after: 2 * time.Minute, old: true, want: "canceled, waiting#0 2m"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.bind = bindJobs(failsOnce, reprise.Retry(5, 2*time.Minute))
+				if c.old {
+					w.release(layout.ConsoleLevel - 1)
+				}
+				w.three()
+				terminated, canceled, a, ctx := w.begin("b", 1), w.begin("c", 1), w.nodes["a"], w.within(time.Hour)
+				time.Sleep(c.after)
+				err := a.Cancel(ctx, leader.CancelRequest{Instance: canceled})
+				if c.suspend {
+					err = errors.Join(err, a.Suspend(ctx, leader.SuspendRequest{Instance: terminated}))
+					time.Sleep(time.Minute)
+				}
+				if err := errors.Join(err, a.Terminate(ctx, leader.TerminateRequest{Instance: terminated})); err != nil {
+					t.Fatal(err)
+				}
+				w.crash("b")
+				w.drawnAfter(10*time.Second, terminated, c.want)
+				if !c.suspend {
+					w.drawnAfter(0, canceled, c.want)
+				}
+			})
+		})
+	}
+}
+
+// A new leader replays a cancellation that has attempts.
+func TestReplayOfAbandonedActivity(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = func(r *reprise.Registry, node string) {
+			reprise.Bind(r, job, func(context.Context, string) (string, error) { return "", errors.New("closed") })
+			reprise.Bind(r, tasks, func(o *reprise.Orchestration, _ int) ([]string, error) {
+				f := job.Start(o, "", reprise.Retry(5, time.Hour))
+				err := o.Sleep(time.Second)
+				f.Cancel(o)
+				return nil, errors.Join(err, o.Sleep(time.Minute))
+			})
+		}
+		w.three()
+		ref := w.begin("b", 1)
+		time.Sleep(10 * time.Second)
+		w.crash("b")
+		w.end("c", ref)
+		got, err := w.nodes["a"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: ref})
+		if err != nil || got.FirstFailure != 0 || !slices.ContainsFunc(got.Rows[0].Segments, func(s timeline.Segment) bool { return s.Error == "closed" }) {
+			t.Errorf("%+v, %v", got, err)
+		}
 	})
 }
 

@@ -47,6 +47,8 @@ type (
 	TaskCanceled struct {
 		TaskID int32
 		Reason string
+		// Attempts are as in [AbandonedTask]. The leader adds them.
+		Attempts []Attempt
 	}
 
 	// LocalTaskRun records how an attempt of a local activity ended. The attempt ran
@@ -98,9 +100,10 @@ func (b *TaskFailed) fields(c *codec) {
 }
 
 func (b *TaskCanceled) fields(c *codec) {
-	c.array(2, 1, 2)
+	c.array(count(2, len(b.Attempts) > 0), 1, 2, 3)
 	number(c, &b.TaskID)
 	text(c, &b.Reason)
+	list(c, &b.Attempts)
 }
 
 func (b *LocalTaskRun) fields(c *codec) {

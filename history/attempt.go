@@ -30,6 +30,25 @@ func (a *Attempt) fields(c *codec) {
 	c.time(&a.Retry)
 }
 
+// Bytes returns about the size of the stored form.
+func (a *Attempt) Bytes() int {
+	const fixedBytes = 40 // the number, the duration and two times
+	return fixedBytes + len(a.Node) + len(a.Error)
+}
+
+// AbandonedTask is an activity whose outcome never gets into the history.
+type AbandonedTask struct {
+	TaskID int32
+	// Attempts are the recorded ones. If the last one has no End, it was still running.
+	Attempts []Attempt
+}
+
+func (t *AbandonedTask) fields(c *codec) {
+	c.array(2)
+	number(c, &t.TaskID)
+	list(c, &t.Attempts)
+}
+
 // MaxRecordedAttempts is how many attempts an activity keeps: the first three, and the newest.
 const MaxRecordedAttempts = 10
 
@@ -57,11 +76,10 @@ func AttemptsIn(body Body) []Attempt {
 
 // AttemptBytes returns about how many bytes the failed attempts in an event take.
 func AttemptBytes(body Body) int {
-	const fixedBytes = 40 // the number, the duration and two times
 	n := 0
 	for _, a := range AttemptsIn(body) {
 		if a.Error != "" {
-			n += fixedBytes + len(a.Node) + len(a.Error)
+			n += a.Bytes()
 		}
 	}
 	return n

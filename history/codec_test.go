@@ -101,6 +101,10 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &ExecutionRewound{Execution: "07ff", Children: []KeptChild{
 			{Instance: "01ff:0003", Fingerprint: (&SubOrchestrationInstanceCreated{Name: "shop.kid", Input: Payload(`1`)}).Fingerprint()},
 		}}},
+		{ID: 37, Time: at, Body: &TaskCanceled{TaskID: 1, Attempts: []Attempt{{Number: 1, End: at, Error: "no"}}}},
+		{ID: NoID, Time: at, Body: &ExecutionCompleted{Status: Terminated, Abandoned: []AbandonedTask{
+			{TaskID: 2, Attempts: []Attempt{{Number: 1, End: at, Error: "no"}, {Number: 2, Node: "n1"}}},
+		}}},
 	}
 }
 

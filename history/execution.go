@@ -34,6 +34,8 @@ type (
 		Failure *Failure
 		// NextVersion is the version of the new execution. Empty: it stays the same.
 		NextVersion string
+		// Abandoned are activities with failed attempts that were still open. The leader adds them.
+		Abandoned []AbandonedTask
 	}
 
 	// ExecutionTerminated arrives when a client, or the parent, terminates the instance.
@@ -75,11 +77,12 @@ func (b *ExecutionStarted) fields(c *codec) {
 }
 
 func (b *ExecutionCompleted) fields(c *codec) {
-	c.array(count(3, b.NextVersion != ""), 3, 4)
+	c.array(count(3, b.NextVersion != "", len(b.Abandoned) > 0), 3, 4, 5)
 	number(c, &b.Status)
 	binary(c, &b.Result)
 	pointer(c, &b.Failure)
 	text(c, &b.NextVersion)
+	list(c, &b.Abandoned)
 }
 
 func (b *ExecutionTerminated) fields(c *codec) {

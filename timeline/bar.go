@@ -79,10 +79,15 @@ func (b *bar) ended(outcome history.Body) {
 	if local, ok := outcome.(*history.LocalTaskRun); ok {
 		b.earlierAttempts, all = int(local.Attempt)-1, []history.Attempt{{Number: 1}}
 	}
+	if len(b.abandoned) > 0 {
+		all = b.abandoned
+	}
 	b.attempts(all, failure)
 	switch {
 	case len(all) > 0 && all[len(all)-1].End.IsZero():
 		return
+	case len(b.abandoned) > 0 && all[len(all)-1].Retry.IsZero(): // its outcome was not taken, or its node was lost
+		b.pause(Waiting, 0, b.end)
 	case len(all) > 0: // a person or a time limit ended it between two attempts
 		b.pause(Queued, 0, b.end)
 	case b.kind != Child:

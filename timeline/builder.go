@@ -35,9 +35,10 @@ type step struct {
 	task            int32
 	position        int
 	begin           time.Time
-	rewound         time.Time // when it began again; zero: it did not
-	earlierAttempts int       // those that the code made before, as steps of their own
-	rows            [2]*Row   // see [folder.place]
+	rewound         time.Time         // when it began again; zero: it did not
+	earlierAttempts int               // those that the code made before, as steps of their own
+	rows            [2]*Row           // see [folder.place]
+	abandoned       []history.Attempt // those of an activity that ends without an outcome
 }
 
 // Pending says where an activity is that has not ended.
@@ -71,6 +72,12 @@ func (b *Builder) Add(e history.Event) {
 		t.Begin = e.Time
 	case *history.ExecutionCompleted:
 		t.Open = false
+		for _, a := range body.Abandoned {
+			b.abandon(a.TaskID, a.Attempts)
+		}
+	case *history.TaskCanceled:
+		b.abandon(body.TaskID, body.Attempts)
+		b.settle(e)
 	case *history.ExecutionRewound:
 		for task, s := range b.open {
 			s.rewound = e.Time
@@ -184,6 +191,13 @@ func (b *Builder) settle(e history.Event) {
 	}
 	if s := b.take(task); s != nil {
 		b.end(s, state, e)
+	}
+}
+
+// abandon gives an open activity the attempts that no outcome will bring.
+func (b *Builder) abandon(task int32, attempts []history.Attempt) {
+	if s := b.open[task]; s != nil {
+		s.abandoned = attempts
 	}
 }
 

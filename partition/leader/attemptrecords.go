@@ -35,8 +35,11 @@ func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []histor
 
 // noteFailed adds the present attempt to the row in memory. The caller writes the row.
 func (ac *activities) noteFailed(a *attempt, f *history.Failure, retry time.Time) {
-	text := history.Shorten(cmp.Or(f.Text(), f.Type, "no message"), 200)
-	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now, Error: text, Retry: history.StoredTime(retry)})
+	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now, Error: attemptError(f), Retry: history.StoredTime(retry)})
+}
+
+func attemptError(f *history.Failure) string {
+	return history.Shorten(cmp.Or(f.Text(), f.Type, "no message"), 200)
 }
 
 // noteLost adds an attempt whose node is gone. [activities.dispatchAgain] must follow: it writes the row

@@ -44,6 +44,9 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if err := ep.tracer.canceledSpans(in, t); err != nil {
 		return fx, err
 	}
+	if t.Episode.Decided, err = ep.activities.withAbandoned(in, t); err != nil {
+		return fx, err
+	}
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)
 	if err != nil {
 		return fx, err
