@@ -50,6 +50,9 @@ func Exactly(n int) JobOption {
 // ID of the job, and how many orchestrations match now. The error is [ErrUnconfirmed] if these are too
 // many; see [AnyNumber] and [Exactly].
 func (c *Client) StartJob(ctx context.Context, f Filter, change Change, opts ...JobOption) (id string, matched int64, err error) {
+	if err := c.checkFilter(ctx, f); err != nil {
+		return "", 0, err
+	}
 	req := &reprisev1.StartJobRequest{Filter: wire.FromFilter(f), Change: wire.FromChange(change)}
 	for _, opt := range opts {
 		opt(req)

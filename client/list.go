@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -93,6 +94,9 @@ func (c *Client) List(ctx context.Context, f Filter, opts ...ListOption) iter.Se
 // ListPage returns a page of the orchestrations that fit a filter, newest first. It has everything that
 // was acknowledged before the call.
 func (c *Client) ListPage(ctx context.Context, f Filter, opts ...ListOption) (Page, error) {
+	if err := c.checkFilter(ctx, f); err != nil {
+		return Page{}, err
+	}
 	req := &reprisev1.ListInstancesRequest{Filter: wire.FromFilter(f)}
 	for _, opt := range opts {
 		opt(req)
@@ -123,10 +127,33 @@ func (c *Client) Count(ctx context.Context, f Filter) (int64, error) {
 func (c *Client) CountBy(ctx context.Context, f Filter, by GroupBy) (map[string]int64, error) {
 	what := c.general("count", "count orchestrations")
 	what.long = true
+	if err := c.checkFilter(ctx, f); err != nil {
+		return nil, err
+	}
 	req := &reprisev1.CountInstancesRequest{Filter: wire.FromFilter(f), By: string(by)}
 	m, err := ask(ctx, c, what, reprisev1.NewListServiceClient, reprisev1.ListServiceClient.CountInstances, req)
 	if err == nil && m.GetIncomplete() {
 		err = ErrIncomplete
 	}
 	return m.GetGroups(), err
+}
+
+// topLevelFormat is the first format level with [Filter].TopLevel.
+const topLevelFormat = 4
+
+// checkFilter refuses a filter that some nodes may not understand. A node of an older release would ignore
+// the new field, and so select too much.
+func (c *Client) checkFilter(ctx context.Context, f Filter) error {
+	if !f.TopLevel || c.nodes.knowTopLevel.Load() {
+		return nil
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if cluster.FormatLevel < topLevelFormat {
+		return fmt.Errorf("%w: a filter for top-level orchestrations needs format level %d; finish the upgrade with \"reprise cluster upgrade\"", ErrNotSupported, topLevelFormat)
+	}
+	c.nodes.knowTopLevel.Store(true)
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -33,6 +34,9 @@ type nodes struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+
+	// knowTopLevel is set once all nodes are known to understand [Filter].TopLevel.
+	knowTopLevel atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	closed     bool
