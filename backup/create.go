@@ -208,8 +208,7 @@ func (r *run) leave(ctx context.Context, why error) {
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
-		return nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
+	return context.Cause(ctx) // also if both were ready
 }
