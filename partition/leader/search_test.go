@@ -98,7 +98,7 @@ func ask(rng *rand.Rand, all []recorded) question {
 		q.filter.WaitsFor = x.waits[rng.IntN(len(x.waits))]
 		q.and(func(r recorded) bool { return slices.Contains(r.waits, q.filter.WaitsFor) })
 	}
-	if x.failure != nil && rng.IntN(2) == 0 {
+	if x.failure != nil && rng.IntN(2) == 0 && x.failure.Text() != "" { // an empty text is no filter
 		q.filter.Failure = x.failure.Text()
 		q.and(func(r recorded) bool { return r.failure.Mentions(q.filter.Failure) })
 	}
