@@ -40,6 +40,7 @@ func BenchmarkList(b *testing.B) {
 		}
 	}
 	b.ReportMetric(0, "ns/op")
+	listPages(ctx, b, c, api, "-compacting") // the stores still work off the load
 	listPages(ctx, b, c, api, "")
 	if victim, _ := c.Busiest(ctx); victim == nil {
 		b.Fatal("nobody leads")
