@@ -16,6 +16,7 @@ protoc -I api/proto \
   reprise/durabletask/v1/common.proto \
   reprise/durabletask/v1/history.proto \
   reprise/durabletask/v1/management.proto \
+  reprise/durabletask/v1/work.proto \
   reprise/v1/cluster.proto \
   reprise/v1/news.proto \
   reprise/v1/backup.proto \

@@ -18,7 +18,7 @@ const ourFields = 50001
 var old = map[string]bool{"OrchestrationIdReusePolicy 2": true}
 
 // ourMessages are not in the protocol.
-var ourMessages = map[string]bool{"RetryPolicy": true, "TaskCanceledEvent": true, "TimerCanceledEvent": true, "SubOrchestrationInstanceCanceledEvent": true, "LocalTaskRunEvent": true, "ExecutionCancelRequestedEvent": true, "PatchAppliedEvent": true, "UpdateRequestedEvent": true, "UpdateCompletedEvent": true, "TaskOptions": true, "EntityOperationCanceledEvent": true, "FailedActivity": true, "KeptChild": true}
+var ourMessages = map[string]bool{"RetryPolicy": true, "TaskCanceledEvent": true, "TimerCanceledEvent": true, "SubOrchestrationInstanceCanceledEvent": true, "LocalTaskRunEvent": true, "ExecutionCancelRequestedEvent": true, "PatchAppliedEvent": true, "UpdateRequestedEvent": true, "UpdateCompletedEvent": true, "TaskOptions": true, "EntityOperationCanceledEvent": true, "FailedActivity": true, "KeptChild": true, "ActionNote": true}
 
 // TestFieldsAreThoseOfTheProtocol compares each message that we declare with the
 // table of the protocol's fields.
@@ -66,8 +66,12 @@ func TestFieldsAreThoseOfTheProtocol(t *testing.T) {
 func describeFields(d protoreflect.MessageDescriptor) []string {
 	var all []string
 	oneofs := map[protoreflect.Name]string{
-		"event_type": "eventType",
-		"request":    "request",
+		"event_type":               "eventType",
+		"request":                  "request",
+		"orchestrator_action_type": "orchestratorActionType",
+		"entity_message_type":      "EntityMessageType",
+		"result_type":              "resultType",
+		"operation_action_type":    "operationActionType",
 	}
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)

@@ -2160,6 +2160,149 @@ func (x *CleanEntityStorageResponse) GetOrphanedLocksReleased() int32 {
 	return 0
 }
 
+// CreateTaskHubRequest prepares the task hub of the call. With recreate_if_exists it is emptied.
+type CreateTaskHubRequest struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	RecreateIfExists bool                   `protobuf:"varint,1,opt,name=recreate_if_exists,json=recreateIfExists,proto3" json:"recreate_if_exists,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *CreateTaskHubRequest) Reset() {
+	*x = CreateTaskHubRequest{}
+	mi := &file_reprise_durabletask_v1_management_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateTaskHubRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateTaskHubRequest) ProtoMessage() {}
+
+func (x *CreateTaskHubRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_durabletask_v1_management_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateTaskHubRequest.ProtoReflect.Descriptor instead.
+func (*CreateTaskHubRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_durabletask_v1_management_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *CreateTaskHubRequest) GetRecreateIfExists() bool {
+	if x != nil {
+		return x.RecreateIfExists
+	}
+	return false
+}
+
+// SkipGracefulOrchestrationTerminationsRequest terminates instances without running their code.
+type SkipGracefulOrchestrationTerminationsRequest struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	InstanceBatch *InstanceBatch          `protobuf:"bytes,1,opt,name=instance_batch,json=instanceBatch,proto3" json:"instance_batch,omitempty"`
+	Reason        *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SkipGracefulOrchestrationTerminationsRequest) Reset() {
+	*x = SkipGracefulOrchestrationTerminationsRequest{}
+	mi := &file_reprise_durabletask_v1_management_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkipGracefulOrchestrationTerminationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkipGracefulOrchestrationTerminationsRequest) ProtoMessage() {}
+
+func (x *SkipGracefulOrchestrationTerminationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_durabletask_v1_management_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkipGracefulOrchestrationTerminationsRequest.ProtoReflect.Descriptor instead.
+func (*SkipGracefulOrchestrationTerminationsRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_durabletask_v1_management_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *SkipGracefulOrchestrationTerminationsRequest) GetInstanceBatch() *InstanceBatch {
+	if x != nil {
+		return x.InstanceBatch
+	}
+	return nil
+}
+
+func (x *SkipGracefulOrchestrationTerminationsRequest) GetReason() *wrapperspb.StringValue {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+// SkipGracefulOrchestrationTerminationsResponse has the instances that were not terminated.
+type SkipGracefulOrchestrationTerminationsResponse struct {
+	state                   protoimpl.MessageState `protogen:"open.v1"`
+	UnterminatedInstanceIds []string               `protobuf:"bytes,1,rep,name=unterminated_instance_ids,json=unterminatedInstanceIds,proto3" json:"unterminated_instance_ids,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
+}
+
+func (x *SkipGracefulOrchestrationTerminationsResponse) Reset() {
+	*x = SkipGracefulOrchestrationTerminationsResponse{}
+	mi := &file_reprise_durabletask_v1_management_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkipGracefulOrchestrationTerminationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkipGracefulOrchestrationTerminationsResponse) ProtoMessage() {}
+
+func (x *SkipGracefulOrchestrationTerminationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_durabletask_v1_management_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkipGracefulOrchestrationTerminationsResponse.ProtoReflect.Descriptor instead.
+func (*SkipGracefulOrchestrationTerminationsResponse) Descriptor() ([]byte, []int) {
+	return file_reprise_durabletask_v1_management_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *SkipGracefulOrchestrationTerminationsResponse) GetUnterminatedInstanceIds() []string {
+	if x != nil {
+		return x.UnterminatedInstanceIds
+	}
+	return nil
+}
+
 var File_reprise_durabletask_v1_management_proto protoreflect.FileDescriptor
 
 const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
@@ -2325,7 +2468,14 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\x1aCleanEntityStorageResponse\x12K\n" +
 	"\x12continuation_token\x18\x01 \x01(\v2\x1c.google.protobuf.StringValueR\x11continuationToken\x124\n" +
 	"\x16empty_entities_removed\x18\x02 \x01(\x05R\x14emptyEntitiesRemoved\x126\n" +
-	"\x17orphaned_locks_released\x18\x03 \x01(\x05R\x15orphanedLocksReleased*\x95\x01\n" +
+	"\x17orphaned_locks_released\x18\x03 \x01(\x05R\x15orphanedLocksReleased\"D\n" +
+	"\x14CreateTaskHubRequest\x12,\n" +
+	"\x12recreate_if_exists\x18\x01 \x01(\bR\x10recreateIfExists\"\xb2\x01\n" +
+	",SkipGracefulOrchestrationTerminationsRequest\x12L\n" +
+	"\x0einstance_batch\x18\x01 \x01(\v2%.reprise.durabletask.v1.InstanceBatchR\rinstanceBatch\x124\n" +
+	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"k\n" +
+	"-SkipGracefulOrchestrationTerminationsResponse\x12:\n" +
+	"\x19unterminated_instance_ids\x18\x01 \x03(\tR\x17unterminatedInstanceIds*\x95\x01\n" +
 	"\x19CreateOrchestrationAction\x12%\n" +
 	"!CREATE_ORCHESTRATION_ACTION_ERROR\x10\x00\x12&\n" +
 	"\"CREATE_ORCHESTRATION_ACTION_IGNORE\x10\x01\x12)\n" +
@@ -2344,119 +2494,124 @@ func file_reprise_durabletask_v1_management_proto_rawDescGZIP() []byte {
 }
 
 var file_reprise_durabletask_v1_management_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_reprise_durabletask_v1_management_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_reprise_durabletask_v1_management_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_reprise_durabletask_v1_management_proto_goTypes = []any{
-	(CreateOrchestrationAction)(0),       // 0: reprise.durabletask.v1.CreateOrchestrationAction
-	(*CreateInstanceRequest)(nil),        // 1: reprise.durabletask.v1.CreateInstanceRequest
-	(*OrchestrationIdReusePolicy)(nil),   // 2: reprise.durabletask.v1.OrchestrationIdReusePolicy
-	(*CreateInstanceResponse)(nil),       // 3: reprise.durabletask.v1.CreateInstanceResponse
-	(*GetInstanceRequest)(nil),           // 4: reprise.durabletask.v1.GetInstanceRequest
-	(*GetInstanceResponse)(nil),          // 5: reprise.durabletask.v1.GetInstanceResponse
-	(*TerminateRequest)(nil),             // 6: reprise.durabletask.v1.TerminateRequest
-	(*RaiseEventRequest)(nil),            // 7: reprise.durabletask.v1.RaiseEventRequest
-	(*SuspendRequest)(nil),               // 8: reprise.durabletask.v1.SuspendRequest
-	(*ResumeRequest)(nil),                // 9: reprise.durabletask.v1.ResumeRequest
-	(*RewindInstanceRequest)(nil),        // 10: reprise.durabletask.v1.RewindInstanceRequest
-	(*RestartInstanceRequest)(nil),       // 11: reprise.durabletask.v1.RestartInstanceRequest
-	(*RestartInstanceResponse)(nil),      // 12: reprise.durabletask.v1.RestartInstanceResponse
-	(*QueryInstancesRequest)(nil),        // 13: reprise.durabletask.v1.QueryInstancesRequest
-	(*InstanceQuery)(nil),                // 14: reprise.durabletask.v1.InstanceQuery
-	(*QueryInstancesResponse)(nil),       // 15: reprise.durabletask.v1.QueryInstancesResponse
-	(*ListInstanceIdsRequest)(nil),       // 16: reprise.durabletask.v1.ListInstanceIdsRequest
-	(*ListInstanceIdsResponse)(nil),      // 17: reprise.durabletask.v1.ListInstanceIdsResponse
-	(*PurgeInstancesRequest)(nil),        // 18: reprise.durabletask.v1.PurgeInstancesRequest
-	(*PurgeInstanceFilter)(nil),          // 19: reprise.durabletask.v1.PurgeInstanceFilter
-	(*InstanceBatch)(nil),                // 20: reprise.durabletask.v1.InstanceBatch
-	(*PurgeInstancesResponse)(nil),       // 21: reprise.durabletask.v1.PurgeInstancesResponse
-	(*StreamInstanceHistoryRequest)(nil), // 22: reprise.durabletask.v1.StreamInstanceHistoryRequest
-	(*HistoryChunk)(nil),                 // 23: reprise.durabletask.v1.HistoryChunk
-	(*SignalEntityRequest)(nil),          // 24: reprise.durabletask.v1.SignalEntityRequest
-	(*GetEntityRequest)(nil),             // 25: reprise.durabletask.v1.GetEntityRequest
-	(*GetEntityResponse)(nil),            // 26: reprise.durabletask.v1.GetEntityResponse
-	(*EntityMetadata)(nil),               // 27: reprise.durabletask.v1.EntityMetadata
-	(*EntityQuery)(nil),                  // 28: reprise.durabletask.v1.EntityQuery
-	(*QueryEntitiesRequest)(nil),         // 29: reprise.durabletask.v1.QueryEntitiesRequest
-	(*QueryEntitiesResponse)(nil),        // 30: reprise.durabletask.v1.QueryEntitiesResponse
-	(*CleanEntityStorageRequest)(nil),    // 31: reprise.durabletask.v1.CleanEntityStorageRequest
-	(*CleanEntityStorageResponse)(nil),   // 32: reprise.durabletask.v1.CleanEntityStorageResponse
-	nil,                                  // 33: reprise.durabletask.v1.CreateInstanceRequest.TagsEntry
-	(*wrapperspb.StringValue)(nil),       // 34: google.protobuf.StringValue
-	(*wrapperspb.BytesValue)(nil),        // 35: google.protobuf.BytesValue
-	(*timestamppb.Timestamp)(nil),        // 36: google.protobuf.Timestamp
-	(*TraceContext)(nil),                 // 37: reprise.durabletask.v1.TraceContext
-	(*durationpb.Duration)(nil),          // 38: google.protobuf.Duration
-	(OrchestrationStatus)(0),             // 39: reprise.durabletask.v1.OrchestrationStatus
-	(*OrchestrationState)(nil),           // 40: reprise.durabletask.v1.OrchestrationState
-	(*wrapperspb.BoolValue)(nil),         // 41: google.protobuf.BoolValue
-	(*HistoryEvent)(nil),                 // 42: reprise.durabletask.v1.HistoryEvent
-	(*wrapperspb.Int32Value)(nil),        // 43: google.protobuf.Int32Value
+	(CreateOrchestrationAction)(0),                        // 0: reprise.durabletask.v1.CreateOrchestrationAction
+	(*CreateInstanceRequest)(nil),                         // 1: reprise.durabletask.v1.CreateInstanceRequest
+	(*OrchestrationIdReusePolicy)(nil),                    // 2: reprise.durabletask.v1.OrchestrationIdReusePolicy
+	(*CreateInstanceResponse)(nil),                        // 3: reprise.durabletask.v1.CreateInstanceResponse
+	(*GetInstanceRequest)(nil),                            // 4: reprise.durabletask.v1.GetInstanceRequest
+	(*GetInstanceResponse)(nil),                           // 5: reprise.durabletask.v1.GetInstanceResponse
+	(*TerminateRequest)(nil),                              // 6: reprise.durabletask.v1.TerminateRequest
+	(*RaiseEventRequest)(nil),                             // 7: reprise.durabletask.v1.RaiseEventRequest
+	(*SuspendRequest)(nil),                                // 8: reprise.durabletask.v1.SuspendRequest
+	(*ResumeRequest)(nil),                                 // 9: reprise.durabletask.v1.ResumeRequest
+	(*RewindInstanceRequest)(nil),                         // 10: reprise.durabletask.v1.RewindInstanceRequest
+	(*RestartInstanceRequest)(nil),                        // 11: reprise.durabletask.v1.RestartInstanceRequest
+	(*RestartInstanceResponse)(nil),                       // 12: reprise.durabletask.v1.RestartInstanceResponse
+	(*QueryInstancesRequest)(nil),                         // 13: reprise.durabletask.v1.QueryInstancesRequest
+	(*InstanceQuery)(nil),                                 // 14: reprise.durabletask.v1.InstanceQuery
+	(*QueryInstancesResponse)(nil),                        // 15: reprise.durabletask.v1.QueryInstancesResponse
+	(*ListInstanceIdsRequest)(nil),                        // 16: reprise.durabletask.v1.ListInstanceIdsRequest
+	(*ListInstanceIdsResponse)(nil),                       // 17: reprise.durabletask.v1.ListInstanceIdsResponse
+	(*PurgeInstancesRequest)(nil),                         // 18: reprise.durabletask.v1.PurgeInstancesRequest
+	(*PurgeInstanceFilter)(nil),                           // 19: reprise.durabletask.v1.PurgeInstanceFilter
+	(*InstanceBatch)(nil),                                 // 20: reprise.durabletask.v1.InstanceBatch
+	(*PurgeInstancesResponse)(nil),                        // 21: reprise.durabletask.v1.PurgeInstancesResponse
+	(*StreamInstanceHistoryRequest)(nil),                  // 22: reprise.durabletask.v1.StreamInstanceHistoryRequest
+	(*HistoryChunk)(nil),                                  // 23: reprise.durabletask.v1.HistoryChunk
+	(*SignalEntityRequest)(nil),                           // 24: reprise.durabletask.v1.SignalEntityRequest
+	(*GetEntityRequest)(nil),                              // 25: reprise.durabletask.v1.GetEntityRequest
+	(*GetEntityResponse)(nil),                             // 26: reprise.durabletask.v1.GetEntityResponse
+	(*EntityMetadata)(nil),                                // 27: reprise.durabletask.v1.EntityMetadata
+	(*EntityQuery)(nil),                                   // 28: reprise.durabletask.v1.EntityQuery
+	(*QueryEntitiesRequest)(nil),                          // 29: reprise.durabletask.v1.QueryEntitiesRequest
+	(*QueryEntitiesResponse)(nil),                         // 30: reprise.durabletask.v1.QueryEntitiesResponse
+	(*CleanEntityStorageRequest)(nil),                     // 31: reprise.durabletask.v1.CleanEntityStorageRequest
+	(*CleanEntityStorageResponse)(nil),                    // 32: reprise.durabletask.v1.CleanEntityStorageResponse
+	(*CreateTaskHubRequest)(nil),                          // 33: reprise.durabletask.v1.CreateTaskHubRequest
+	(*SkipGracefulOrchestrationTerminationsRequest)(nil),  // 34: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest
+	(*SkipGracefulOrchestrationTerminationsResponse)(nil), // 35: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsResponse
+	nil,                            // 36: reprise.durabletask.v1.CreateInstanceRequest.TagsEntry
+	(*wrapperspb.StringValue)(nil), // 37: google.protobuf.StringValue
+	(*wrapperspb.BytesValue)(nil),  // 38: google.protobuf.BytesValue
+	(*timestamppb.Timestamp)(nil),  // 39: google.protobuf.Timestamp
+	(*TraceContext)(nil),           // 40: reprise.durabletask.v1.TraceContext
+	(*durationpb.Duration)(nil),    // 41: google.protobuf.Duration
+	(OrchestrationStatus)(0),       // 42: reprise.durabletask.v1.OrchestrationStatus
+	(*OrchestrationState)(nil),     // 43: reprise.durabletask.v1.OrchestrationState
+	(*wrapperspb.BoolValue)(nil),   // 44: google.protobuf.BoolValue
+	(*HistoryEvent)(nil),           // 45: reprise.durabletask.v1.HistoryEvent
+	(*wrapperspb.Int32Value)(nil),  // 46: google.protobuf.Int32Value
 }
 var file_reprise_durabletask_v1_management_proto_depIdxs = []int32{
-	34, // 0: reprise.durabletask.v1.CreateInstanceRequest.version:type_name -> google.protobuf.StringValue
-	35, // 1: reprise.durabletask.v1.CreateInstanceRequest.input:type_name -> google.protobuf.BytesValue
-	36, // 2: reprise.durabletask.v1.CreateInstanceRequest.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
+	37, // 0: reprise.durabletask.v1.CreateInstanceRequest.version:type_name -> google.protobuf.StringValue
+	38, // 1: reprise.durabletask.v1.CreateInstanceRequest.input:type_name -> google.protobuf.BytesValue
+	39, // 2: reprise.durabletask.v1.CreateInstanceRequest.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
 	2,  // 3: reprise.durabletask.v1.CreateInstanceRequest.orchestration_id_reuse_policy:type_name -> reprise.durabletask.v1.OrchestrationIdReusePolicy
-	34, // 4: reprise.durabletask.v1.CreateInstanceRequest.execution_id:type_name -> google.protobuf.StringValue
-	33, // 5: reprise.durabletask.v1.CreateInstanceRequest.tags:type_name -> reprise.durabletask.v1.CreateInstanceRequest.TagsEntry
-	37, // 6: reprise.durabletask.v1.CreateInstanceRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	36, // 7: reprise.durabletask.v1.CreateInstanceRequest.request_time:type_name -> google.protobuf.Timestamp
-	38, // 8: reprise.durabletask.v1.CreateInstanceRequest.timeout:type_name -> google.protobuf.Duration
-	39, // 9: reprise.durabletask.v1.OrchestrationIdReusePolicy.replaceable_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	37, // 4: reprise.durabletask.v1.CreateInstanceRequest.execution_id:type_name -> google.protobuf.StringValue
+	36, // 5: reprise.durabletask.v1.CreateInstanceRequest.tags:type_name -> reprise.durabletask.v1.CreateInstanceRequest.TagsEntry
+	40, // 6: reprise.durabletask.v1.CreateInstanceRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	39, // 7: reprise.durabletask.v1.CreateInstanceRequest.request_time:type_name -> google.protobuf.Timestamp
+	41, // 8: reprise.durabletask.v1.CreateInstanceRequest.timeout:type_name -> google.protobuf.Duration
+	42, // 9: reprise.durabletask.v1.OrchestrationIdReusePolicy.replaceable_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
 	0,  // 10: reprise.durabletask.v1.OrchestrationIdReusePolicy.action:type_name -> reprise.durabletask.v1.CreateOrchestrationAction
-	39, // 11: reprise.durabletask.v1.OrchestrationIdReusePolicy.used_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	40, // 12: reprise.durabletask.v1.GetInstanceResponse.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
-	35, // 13: reprise.durabletask.v1.TerminateRequest.output:type_name -> google.protobuf.BytesValue
-	35, // 14: reprise.durabletask.v1.RaiseEventRequest.input:type_name -> google.protobuf.BytesValue
-	37, // 15: reprise.durabletask.v1.RaiseEventRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	34, // 16: reprise.durabletask.v1.SuspendRequest.reason:type_name -> google.protobuf.StringValue
-	34, // 17: reprise.durabletask.v1.ResumeRequest.reason:type_name -> google.protobuf.StringValue
-	34, // 18: reprise.durabletask.v1.RewindInstanceRequest.reason:type_name -> google.protobuf.StringValue
+	42, // 11: reprise.durabletask.v1.OrchestrationIdReusePolicy.used_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	43, // 12: reprise.durabletask.v1.GetInstanceResponse.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
+	38, // 13: reprise.durabletask.v1.TerminateRequest.output:type_name -> google.protobuf.BytesValue
+	38, // 14: reprise.durabletask.v1.RaiseEventRequest.input:type_name -> google.protobuf.BytesValue
+	40, // 15: reprise.durabletask.v1.RaiseEventRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	37, // 16: reprise.durabletask.v1.SuspendRequest.reason:type_name -> google.protobuf.StringValue
+	37, // 17: reprise.durabletask.v1.ResumeRequest.reason:type_name -> google.protobuf.StringValue
+	37, // 18: reprise.durabletask.v1.RewindInstanceRequest.reason:type_name -> google.protobuf.StringValue
 	14, // 19: reprise.durabletask.v1.QueryInstancesRequest.query:type_name -> reprise.durabletask.v1.InstanceQuery
-	39, // 20: reprise.durabletask.v1.InstanceQuery.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	36, // 21: reprise.durabletask.v1.InstanceQuery.created_time_from:type_name -> google.protobuf.Timestamp
-	36, // 22: reprise.durabletask.v1.InstanceQuery.created_time_to:type_name -> google.protobuf.Timestamp
-	34, // 23: reprise.durabletask.v1.InstanceQuery.task_hub_names:type_name -> google.protobuf.StringValue
-	34, // 24: reprise.durabletask.v1.InstanceQuery.continuation_token:type_name -> google.protobuf.StringValue
-	34, // 25: reprise.durabletask.v1.InstanceQuery.instance_id_prefix:type_name -> google.protobuf.StringValue
-	40, // 26: reprise.durabletask.v1.QueryInstancesResponse.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
-	34, // 27: reprise.durabletask.v1.QueryInstancesResponse.continuation_token:type_name -> google.protobuf.StringValue
-	39, // 28: reprise.durabletask.v1.ListInstanceIdsRequest.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	36, // 29: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_from:type_name -> google.protobuf.Timestamp
-	36, // 30: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_to:type_name -> google.protobuf.Timestamp
-	34, // 31: reprise.durabletask.v1.ListInstanceIdsRequest.last_instance_key:type_name -> google.protobuf.StringValue
-	34, // 32: reprise.durabletask.v1.ListInstanceIdsResponse.last_instance_key:type_name -> google.protobuf.StringValue
+	42, // 20: reprise.durabletask.v1.InstanceQuery.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	39, // 21: reprise.durabletask.v1.InstanceQuery.created_time_from:type_name -> google.protobuf.Timestamp
+	39, // 22: reprise.durabletask.v1.InstanceQuery.created_time_to:type_name -> google.protobuf.Timestamp
+	37, // 23: reprise.durabletask.v1.InstanceQuery.task_hub_names:type_name -> google.protobuf.StringValue
+	37, // 24: reprise.durabletask.v1.InstanceQuery.continuation_token:type_name -> google.protobuf.StringValue
+	37, // 25: reprise.durabletask.v1.InstanceQuery.instance_id_prefix:type_name -> google.protobuf.StringValue
+	43, // 26: reprise.durabletask.v1.QueryInstancesResponse.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
+	37, // 27: reprise.durabletask.v1.QueryInstancesResponse.continuation_token:type_name -> google.protobuf.StringValue
+	42, // 28: reprise.durabletask.v1.ListInstanceIdsRequest.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	39, // 29: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_from:type_name -> google.protobuf.Timestamp
+	39, // 30: reprise.durabletask.v1.ListInstanceIdsRequest.completed_time_to:type_name -> google.protobuf.Timestamp
+	37, // 31: reprise.durabletask.v1.ListInstanceIdsRequest.last_instance_key:type_name -> google.protobuf.StringValue
+	37, // 32: reprise.durabletask.v1.ListInstanceIdsResponse.last_instance_key:type_name -> google.protobuf.StringValue
 	19, // 33: reprise.durabletask.v1.PurgeInstancesRequest.purge_instance_filter:type_name -> reprise.durabletask.v1.PurgeInstanceFilter
 	20, // 34: reprise.durabletask.v1.PurgeInstancesRequest.instance_batch:type_name -> reprise.durabletask.v1.InstanceBatch
-	36, // 35: reprise.durabletask.v1.PurgeInstanceFilter.created_time_from:type_name -> google.protobuf.Timestamp
-	36, // 36: reprise.durabletask.v1.PurgeInstanceFilter.created_time_to:type_name -> google.protobuf.Timestamp
-	39, // 37: reprise.durabletask.v1.PurgeInstanceFilter.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	38, // 38: reprise.durabletask.v1.PurgeInstanceFilter.timeout:type_name -> google.protobuf.Duration
-	41, // 39: reprise.durabletask.v1.PurgeInstancesResponse.is_complete:type_name -> google.protobuf.BoolValue
-	34, // 40: reprise.durabletask.v1.StreamInstanceHistoryRequest.execution_id:type_name -> google.protobuf.StringValue
-	42, // 41: reprise.durabletask.v1.HistoryChunk.events:type_name -> reprise.durabletask.v1.HistoryEvent
-	35, // 42: reprise.durabletask.v1.SignalEntityRequest.input:type_name -> google.protobuf.BytesValue
-	36, // 43: reprise.durabletask.v1.SignalEntityRequest.scheduled_time:type_name -> google.protobuf.Timestamp
-	37, // 44: reprise.durabletask.v1.SignalEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	36, // 45: reprise.durabletask.v1.SignalEntityRequest.request_time:type_name -> google.protobuf.Timestamp
+	39, // 35: reprise.durabletask.v1.PurgeInstanceFilter.created_time_from:type_name -> google.protobuf.Timestamp
+	39, // 36: reprise.durabletask.v1.PurgeInstanceFilter.created_time_to:type_name -> google.protobuf.Timestamp
+	42, // 37: reprise.durabletask.v1.PurgeInstanceFilter.runtime_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	41, // 38: reprise.durabletask.v1.PurgeInstanceFilter.timeout:type_name -> google.protobuf.Duration
+	44, // 39: reprise.durabletask.v1.PurgeInstancesResponse.is_complete:type_name -> google.protobuf.BoolValue
+	37, // 40: reprise.durabletask.v1.StreamInstanceHistoryRequest.execution_id:type_name -> google.protobuf.StringValue
+	45, // 41: reprise.durabletask.v1.HistoryChunk.events:type_name -> reprise.durabletask.v1.HistoryEvent
+	38, // 42: reprise.durabletask.v1.SignalEntityRequest.input:type_name -> google.protobuf.BytesValue
+	39, // 43: reprise.durabletask.v1.SignalEntityRequest.scheduled_time:type_name -> google.protobuf.Timestamp
+	40, // 44: reprise.durabletask.v1.SignalEntityRequest.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	39, // 45: reprise.durabletask.v1.SignalEntityRequest.request_time:type_name -> google.protobuf.Timestamp
 	27, // 46: reprise.durabletask.v1.GetEntityResponse.entity:type_name -> reprise.durabletask.v1.EntityMetadata
-	36, // 47: reprise.durabletask.v1.EntityMetadata.last_modified_time:type_name -> google.protobuf.Timestamp
-	34, // 48: reprise.durabletask.v1.EntityMetadata.locked_by:type_name -> google.protobuf.StringValue
-	35, // 49: reprise.durabletask.v1.EntityMetadata.serialized_state:type_name -> google.protobuf.BytesValue
-	34, // 50: reprise.durabletask.v1.EntityQuery.instance_id_starts_with:type_name -> google.protobuf.StringValue
-	36, // 51: reprise.durabletask.v1.EntityQuery.last_modified_from:type_name -> google.protobuf.Timestamp
-	36, // 52: reprise.durabletask.v1.EntityQuery.last_modified_to:type_name -> google.protobuf.Timestamp
-	43, // 53: reprise.durabletask.v1.EntityQuery.page_size:type_name -> google.protobuf.Int32Value
-	34, // 54: reprise.durabletask.v1.EntityQuery.continuation_token:type_name -> google.protobuf.StringValue
+	39, // 47: reprise.durabletask.v1.EntityMetadata.last_modified_time:type_name -> google.protobuf.Timestamp
+	37, // 48: reprise.durabletask.v1.EntityMetadata.locked_by:type_name -> google.protobuf.StringValue
+	38, // 49: reprise.durabletask.v1.EntityMetadata.serialized_state:type_name -> google.protobuf.BytesValue
+	37, // 50: reprise.durabletask.v1.EntityQuery.instance_id_starts_with:type_name -> google.protobuf.StringValue
+	39, // 51: reprise.durabletask.v1.EntityQuery.last_modified_from:type_name -> google.protobuf.Timestamp
+	39, // 52: reprise.durabletask.v1.EntityQuery.last_modified_to:type_name -> google.protobuf.Timestamp
+	46, // 53: reprise.durabletask.v1.EntityQuery.page_size:type_name -> google.protobuf.Int32Value
+	37, // 54: reprise.durabletask.v1.EntityQuery.continuation_token:type_name -> google.protobuf.StringValue
 	28, // 55: reprise.durabletask.v1.QueryEntitiesRequest.query:type_name -> reprise.durabletask.v1.EntityQuery
 	27, // 56: reprise.durabletask.v1.QueryEntitiesResponse.entities:type_name -> reprise.durabletask.v1.EntityMetadata
-	34, // 57: reprise.durabletask.v1.QueryEntitiesResponse.continuation_token:type_name -> google.protobuf.StringValue
-	34, // 58: reprise.durabletask.v1.CleanEntityStorageRequest.continuation_token:type_name -> google.protobuf.StringValue
-	34, // 59: reprise.durabletask.v1.CleanEntityStorageResponse.continuation_token:type_name -> google.protobuf.StringValue
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	37, // 57: reprise.durabletask.v1.QueryEntitiesResponse.continuation_token:type_name -> google.protobuf.StringValue
+	37, // 58: reprise.durabletask.v1.CleanEntityStorageRequest.continuation_token:type_name -> google.protobuf.StringValue
+	37, // 59: reprise.durabletask.v1.CleanEntityStorageResponse.continuation_token:type_name -> google.protobuf.StringValue
+	20, // 60: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest.instance_batch:type_name -> reprise.durabletask.v1.InstanceBatch
+	37, // 61: reprise.durabletask.v1.SkipGracefulOrchestrationTerminationsRequest.reason:type_name -> google.protobuf.StringValue
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_reprise_durabletask_v1_management_proto_init() }
@@ -2477,7 +2632,7 @@ func file_reprise_durabletask_v1_management_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_durabletask_v1_management_proto_rawDesc), len(file_reprise_durabletask_v1_management_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,32 +20,42 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TaskHubSidecarService_Hello_FullMethodName                     = "/TaskHubSidecarService/Hello"
-	TaskHubSidecarService_StartInstance_FullMethodName             = "/TaskHubSidecarService/StartInstance"
-	TaskHubSidecarService_GetInstance_FullMethodName               = "/TaskHubSidecarService/GetInstance"
-	TaskHubSidecarService_WaitForInstanceStart_FullMethodName      = "/TaskHubSidecarService/WaitForInstanceStart"
-	TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName = "/TaskHubSidecarService/WaitForInstanceCompletion"
-	TaskHubSidecarService_RaiseEvent_FullMethodName                = "/TaskHubSidecarService/RaiseEvent"
-	TaskHubSidecarService_TerminateInstance_FullMethodName         = "/TaskHubSidecarService/TerminateInstance"
-	TaskHubSidecarService_SuspendInstance_FullMethodName           = "/TaskHubSidecarService/SuspendInstance"
-	TaskHubSidecarService_ResumeInstance_FullMethodName            = "/TaskHubSidecarService/ResumeInstance"
-	TaskHubSidecarService_RewindInstance_FullMethodName            = "/TaskHubSidecarService/RewindInstance"
-	TaskHubSidecarService_RestartInstance_FullMethodName           = "/TaskHubSidecarService/RestartInstance"
-	TaskHubSidecarService_QueryInstances_FullMethodName            = "/TaskHubSidecarService/QueryInstances"
-	TaskHubSidecarService_ListInstanceIds_FullMethodName           = "/TaskHubSidecarService/ListInstanceIds"
-	TaskHubSidecarService_PurgeInstances_FullMethodName            = "/TaskHubSidecarService/PurgeInstances"
-	TaskHubSidecarService_StreamInstanceHistory_FullMethodName     = "/TaskHubSidecarService/StreamInstanceHistory"
-	TaskHubSidecarService_SignalEntity_FullMethodName              = "/TaskHubSidecarService/SignalEntity"
-	TaskHubSidecarService_GetEntity_FullMethodName                 = "/TaskHubSidecarService/GetEntity"
-	TaskHubSidecarService_QueryEntities_FullMethodName             = "/TaskHubSidecarService/QueryEntities"
-	TaskHubSidecarService_CleanEntityStorage_FullMethodName        = "/TaskHubSidecarService/CleanEntityStorage"
+	TaskHubSidecarService_Hello_FullMethodName                                 = "/TaskHubSidecarService/Hello"
+	TaskHubSidecarService_StartInstance_FullMethodName                         = "/TaskHubSidecarService/StartInstance"
+	TaskHubSidecarService_GetInstance_FullMethodName                           = "/TaskHubSidecarService/GetInstance"
+	TaskHubSidecarService_WaitForInstanceStart_FullMethodName                  = "/TaskHubSidecarService/WaitForInstanceStart"
+	TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName             = "/TaskHubSidecarService/WaitForInstanceCompletion"
+	TaskHubSidecarService_RaiseEvent_FullMethodName                            = "/TaskHubSidecarService/RaiseEvent"
+	TaskHubSidecarService_TerminateInstance_FullMethodName                     = "/TaskHubSidecarService/TerminateInstance"
+	TaskHubSidecarService_SuspendInstance_FullMethodName                       = "/TaskHubSidecarService/SuspendInstance"
+	TaskHubSidecarService_ResumeInstance_FullMethodName                        = "/TaskHubSidecarService/ResumeInstance"
+	TaskHubSidecarService_RewindInstance_FullMethodName                        = "/TaskHubSidecarService/RewindInstance"
+	TaskHubSidecarService_RestartInstance_FullMethodName                       = "/TaskHubSidecarService/RestartInstance"
+	TaskHubSidecarService_QueryInstances_FullMethodName                        = "/TaskHubSidecarService/QueryInstances"
+	TaskHubSidecarService_ListInstanceIds_FullMethodName                       = "/TaskHubSidecarService/ListInstanceIds"
+	TaskHubSidecarService_PurgeInstances_FullMethodName                        = "/TaskHubSidecarService/PurgeInstances"
+	TaskHubSidecarService_StreamInstanceHistory_FullMethodName                 = "/TaskHubSidecarService/StreamInstanceHistory"
+	TaskHubSidecarService_SignalEntity_FullMethodName                          = "/TaskHubSidecarService/SignalEntity"
+	TaskHubSidecarService_GetEntity_FullMethodName                             = "/TaskHubSidecarService/GetEntity"
+	TaskHubSidecarService_QueryEntities_FullMethodName                         = "/TaskHubSidecarService/QueryEntities"
+	TaskHubSidecarService_CleanEntityStorage_FullMethodName                    = "/TaskHubSidecarService/CleanEntityStorage"
+	TaskHubSidecarService_SkipGracefulOrchestrationTerminations_FullMethodName = "/TaskHubSidecarService/SkipGracefulOrchestrationTerminations"
+	TaskHubSidecarService_CreateTaskHub_FullMethodName                         = "/TaskHubSidecarService/CreateTaskHub"
+	TaskHubSidecarService_DeleteTaskHub_FullMethodName                         = "/TaskHubSidecarService/DeleteTaskHub"
+	TaskHubSidecarService_GetWorkItems_FullMethodName                          = "/TaskHubSidecarService/GetWorkItems"
+	TaskHubSidecarService_CompleteOrchestratorTask_FullMethodName              = "/TaskHubSidecarService/CompleteOrchestratorTask"
+	TaskHubSidecarService_CompleteActivityTask_FullMethodName                  = "/TaskHubSidecarService/CompleteActivityTask"
+	TaskHubSidecarService_CompleteEntityTask_FullMethodName                    = "/TaskHubSidecarService/CompleteEntityTask"
+	TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_FullMethodName       = "/TaskHubSidecarService/AbandonTaskOrchestratorWorkItem"
+	TaskHubSidecarService_AbandonTaskActivityWorkItem_FullMethodName           = "/TaskHubSidecarService/AbandonTaskActivityWorkItem"
+	TaskHubSidecarService_AbandonTaskEntityWorkItem_FullMethodName             = "/TaskHubSidecarService/AbandonTaskEntityWorkItem"
 )
 
 // TaskHubSidecarServiceClient is the client API for TaskHubSidecarService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// TaskHubSidecarService is the client side of the Durable Task protocol. Where the protocol
+// TaskHubSidecarService is the service of the Durable Task protocol. Where the protocol
 // has a response without fields, this file has Empty, which is the same on the wire.
 type TaskHubSidecarServiceClient interface {
 	Hello(ctx context.Context, in *emptypb.Empty, opts ...grpc.CallOption) (*emptypb.Empty, error)
@@ -67,6 +77,16 @@ type TaskHubSidecarServiceClient interface {
 	GetEntity(ctx context.Context, in *GetEntityRequest, opts ...grpc.CallOption) (*GetEntityResponse, error)
 	QueryEntities(ctx context.Context, in *QueryEntitiesRequest, opts ...grpc.CallOption) (*QueryEntitiesResponse, error)
 	CleanEntityStorage(ctx context.Context, in *CleanEntityStorageRequest, opts ...grpc.CallOption) (*CleanEntityStorageResponse, error)
+	SkipGracefulOrchestrationTerminations(ctx context.Context, in *SkipGracefulOrchestrationTerminationsRequest, opts ...grpc.CallOption) (*SkipGracefulOrchestrationTerminationsResponse, error)
+	CreateTaskHub(ctx context.Context, in *CreateTaskHubRequest, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	DeleteTaskHub(ctx context.Context, in *emptypb.Empty, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	GetWorkItems(ctx context.Context, in *GetWorkItemsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WorkItem], error)
+	CompleteOrchestratorTask(ctx context.Context, in *OrchestratorResponse, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	CompleteActivityTask(ctx context.Context, in *ActivityResponse, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	CompleteEntityTask(ctx context.Context, in *EntityBatchResult, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	AbandonTaskOrchestratorWorkItem(ctx context.Context, in *AbandonOrchestrationTaskRequest, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	AbandonTaskActivityWorkItem(ctx context.Context, in *AbandonActivityTaskRequest, opts ...grpc.CallOption) (*emptypb.Empty, error)
+	AbandonTaskEntityWorkItem(ctx context.Context, in *AbandonEntityTaskRequest, opts ...grpc.CallOption) (*emptypb.Empty, error)
 }
 
 type taskHubSidecarServiceClient struct {
@@ -276,11 +296,120 @@ func (c *taskHubSidecarServiceClient) CleanEntityStorage(ctx context.Context, in
 	return out, nil
 }
 
+func (c *taskHubSidecarServiceClient) SkipGracefulOrchestrationTerminations(ctx context.Context, in *SkipGracefulOrchestrationTerminationsRequest, opts ...grpc.CallOption) (*SkipGracefulOrchestrationTerminationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SkipGracefulOrchestrationTerminationsResponse)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_SkipGracefulOrchestrationTerminations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) CreateTaskHub(ctx context.Context, in *CreateTaskHubRequest, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_CreateTaskHub_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) DeleteTaskHub(ctx context.Context, in *emptypb.Empty, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_DeleteTaskHub_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) GetWorkItems(ctx context.Context, in *GetWorkItemsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WorkItem], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TaskHubSidecarService_ServiceDesc.Streams[1], TaskHubSidecarService_GetWorkItems_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[GetWorkItemsRequest, WorkItem]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TaskHubSidecarService_GetWorkItemsClient = grpc.ServerStreamingClient[WorkItem]
+
+func (c *taskHubSidecarServiceClient) CompleteOrchestratorTask(ctx context.Context, in *OrchestratorResponse, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_CompleteOrchestratorTask_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) CompleteActivityTask(ctx context.Context, in *ActivityResponse, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_CompleteActivityTask_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) CompleteEntityTask(ctx context.Context, in *EntityBatchResult, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_CompleteEntityTask_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) AbandonTaskOrchestratorWorkItem(ctx context.Context, in *AbandonOrchestrationTaskRequest, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) AbandonTaskActivityWorkItem(ctx context.Context, in *AbandonActivityTaskRequest, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_AbandonTaskActivityWorkItem_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskHubSidecarServiceClient) AbandonTaskEntityWorkItem(ctx context.Context, in *AbandonEntityTaskRequest, opts ...grpc.CallOption) (*emptypb.Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(emptypb.Empty)
+	err := c.cc.Invoke(ctx, TaskHubSidecarService_AbandonTaskEntityWorkItem_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TaskHubSidecarServiceServer is the server API for TaskHubSidecarService service.
 // All implementations must embed UnimplementedTaskHubSidecarServiceServer
 // for forward compatibility.
 //
-// TaskHubSidecarService is the client side of the Durable Task protocol. Where the protocol
+// TaskHubSidecarService is the service of the Durable Task protocol. Where the protocol
 // has a response without fields, this file has Empty, which is the same on the wire.
 type TaskHubSidecarServiceServer interface {
 	Hello(context.Context, *emptypb.Empty) (*emptypb.Empty, error)
@@ -302,6 +431,16 @@ type TaskHubSidecarServiceServer interface {
 	GetEntity(context.Context, *GetEntityRequest) (*GetEntityResponse, error)
 	QueryEntities(context.Context, *QueryEntitiesRequest) (*QueryEntitiesResponse, error)
 	CleanEntityStorage(context.Context, *CleanEntityStorageRequest) (*CleanEntityStorageResponse, error)
+	SkipGracefulOrchestrationTerminations(context.Context, *SkipGracefulOrchestrationTerminationsRequest) (*SkipGracefulOrchestrationTerminationsResponse, error)
+	CreateTaskHub(context.Context, *CreateTaskHubRequest) (*emptypb.Empty, error)
+	DeleteTaskHub(context.Context, *emptypb.Empty) (*emptypb.Empty, error)
+	GetWorkItems(*GetWorkItemsRequest, grpc.ServerStreamingServer[WorkItem]) error
+	CompleteOrchestratorTask(context.Context, *OrchestratorResponse) (*emptypb.Empty, error)
+	CompleteActivityTask(context.Context, *ActivityResponse) (*emptypb.Empty, error)
+	CompleteEntityTask(context.Context, *EntityBatchResult) (*emptypb.Empty, error)
+	AbandonTaskOrchestratorWorkItem(context.Context, *AbandonOrchestrationTaskRequest) (*emptypb.Empty, error)
+	AbandonTaskActivityWorkItem(context.Context, *AbandonActivityTaskRequest) (*emptypb.Empty, error)
+	AbandonTaskEntityWorkItem(context.Context, *AbandonEntityTaskRequest) (*emptypb.Empty, error)
 	mustEmbedUnimplementedTaskHubSidecarServiceServer()
 }
 
@@ -368,6 +507,36 @@ func (UnimplementedTaskHubSidecarServiceServer) QueryEntities(context.Context, *
 }
 func (UnimplementedTaskHubSidecarServiceServer) CleanEntityStorage(context.Context, *CleanEntityStorageRequest) (*CleanEntityStorageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CleanEntityStorage not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) SkipGracefulOrchestrationTerminations(context.Context, *SkipGracefulOrchestrationTerminationsRequest) (*SkipGracefulOrchestrationTerminationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SkipGracefulOrchestrationTerminations not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) CreateTaskHub(context.Context, *CreateTaskHubRequest) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateTaskHub not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) DeleteTaskHub(context.Context, *emptypb.Empty) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTaskHub not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) GetWorkItems(*GetWorkItemsRequest, grpc.ServerStreamingServer[WorkItem]) error {
+	return status.Error(codes.Unimplemented, "method GetWorkItems not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) CompleteOrchestratorTask(context.Context, *OrchestratorResponse) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompleteOrchestratorTask not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) CompleteActivityTask(context.Context, *ActivityResponse) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompleteActivityTask not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) CompleteEntityTask(context.Context, *EntityBatchResult) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompleteEntityTask not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) AbandonTaskOrchestratorWorkItem(context.Context, *AbandonOrchestrationTaskRequest) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method AbandonTaskOrchestratorWorkItem not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) AbandonTaskActivityWorkItem(context.Context, *AbandonActivityTaskRequest) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method AbandonTaskActivityWorkItem not implemented")
+}
+func (UnimplementedTaskHubSidecarServiceServer) AbandonTaskEntityWorkItem(context.Context, *AbandonEntityTaskRequest) (*emptypb.Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method AbandonTaskEntityWorkItem not implemented")
 }
 func (UnimplementedTaskHubSidecarServiceServer) mustEmbedUnimplementedTaskHubSidecarServiceServer() {}
 func (UnimplementedTaskHubSidecarServiceServer) testEmbeddedByValue()                               {}
@@ -725,6 +894,179 @@ func _TaskHubSidecarService_CleanEntityStorage_Handler(srv interface{}, ctx cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TaskHubSidecarService_SkipGracefulOrchestrationTerminations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SkipGracefulOrchestrationTerminationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).SkipGracefulOrchestrationTerminations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_SkipGracefulOrchestrationTerminations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).SkipGracefulOrchestrationTerminations(ctx, req.(*SkipGracefulOrchestrationTerminationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_CreateTaskHub_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateTaskHubRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).CreateTaskHub(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_CreateTaskHub_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).CreateTaskHub(ctx, req.(*CreateTaskHubRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_DeleteTaskHub_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(emptypb.Empty)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).DeleteTaskHub(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_DeleteTaskHub_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).DeleteTaskHub(ctx, req.(*emptypb.Empty))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_GetWorkItems_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(GetWorkItemsRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(TaskHubSidecarServiceServer).GetWorkItems(m, &grpc.GenericServerStream[GetWorkItemsRequest, WorkItem]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TaskHubSidecarService_GetWorkItemsServer = grpc.ServerStreamingServer[WorkItem]
+
+func _TaskHubSidecarService_CompleteOrchestratorTask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OrchestratorResponse)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).CompleteOrchestratorTask(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_CompleteOrchestratorTask_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).CompleteOrchestratorTask(ctx, req.(*OrchestratorResponse))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_CompleteActivityTask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivityResponse)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).CompleteActivityTask(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_CompleteActivityTask_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).CompleteActivityTask(ctx, req.(*ActivityResponse))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_CompleteEntityTask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EntityBatchResult)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).CompleteEntityTask(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_CompleteEntityTask_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).CompleteEntityTask(ctx, req.(*EntityBatchResult))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AbandonOrchestrationTaskRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).AbandonTaskOrchestratorWorkItem(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).AbandonTaskOrchestratorWorkItem(ctx, req.(*AbandonOrchestrationTaskRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_AbandonTaskActivityWorkItem_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AbandonActivityTaskRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).AbandonTaskActivityWorkItem(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_AbandonTaskActivityWorkItem_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).AbandonTaskActivityWorkItem(ctx, req.(*AbandonActivityTaskRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskHubSidecarService_AbandonTaskEntityWorkItem_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AbandonEntityTaskRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskHubSidecarServiceServer).AbandonTaskEntityWorkItem(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskHubSidecarService_AbandonTaskEntityWorkItem_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskHubSidecarServiceServer).AbandonTaskEntityWorkItem(ctx, req.(*AbandonEntityTaskRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TaskHubSidecarService_ServiceDesc is the grpc.ServiceDesc for TaskHubSidecarService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -804,11 +1146,52 @@ var TaskHubSidecarService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "CleanEntityStorage",
 			Handler:    _TaskHubSidecarService_CleanEntityStorage_Handler,
 		},
+		{
+			MethodName: "SkipGracefulOrchestrationTerminations",
+			Handler:    _TaskHubSidecarService_SkipGracefulOrchestrationTerminations_Handler,
+		},
+		{
+			MethodName: "CreateTaskHub",
+			Handler:    _TaskHubSidecarService_CreateTaskHub_Handler,
+		},
+		{
+			MethodName: "DeleteTaskHub",
+			Handler:    _TaskHubSidecarService_DeleteTaskHub_Handler,
+		},
+		{
+			MethodName: "CompleteOrchestratorTask",
+			Handler:    _TaskHubSidecarService_CompleteOrchestratorTask_Handler,
+		},
+		{
+			MethodName: "CompleteActivityTask",
+			Handler:    _TaskHubSidecarService_CompleteActivityTask_Handler,
+		},
+		{
+			MethodName: "CompleteEntityTask",
+			Handler:    _TaskHubSidecarService_CompleteEntityTask_Handler,
+		},
+		{
+			MethodName: "AbandonTaskOrchestratorWorkItem",
+			Handler:    _TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_Handler,
+		},
+		{
+			MethodName: "AbandonTaskActivityWorkItem",
+			Handler:    _TaskHubSidecarService_AbandonTaskActivityWorkItem_Handler,
+		},
+		{
+			MethodName: "AbandonTaskEntityWorkItem",
+			Handler:    _TaskHubSidecarService_AbandonTaskEntityWorkItem_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "StreamInstanceHistory",
 			Handler:       _TaskHubSidecarService_StreamInstanceHistory_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "GetWorkItems",
+			Handler:       _TaskHubSidecarService_GetWorkItems_Handler,
 			ServerStreams: true,
 		},
 	},

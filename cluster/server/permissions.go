@@ -29,7 +29,7 @@ var (
 	readerOfAll = access.Need{Role: access.Read, Where: access.Everywhere}
 	adminOfAll  = access.Need{Role: access.Administer, Where: access.Everywhere}
 
-	beats       = access.Need{Role: access.Work, Follows: true}
+	answers     = access.Need{Role: access.Work, Follows: true}
 	readsBackup = access.Need{Role: access.Administer, Where: access.Everywhere, Follows: true}
 )
 
@@ -60,6 +60,18 @@ var permissions = map[string]access.Need{
 	durabletask.TaskHubSidecarService_QueryEntities_FullMethodName:             reader,
 	durabletask.TaskHubSidecarService_CleanEntityStorage_FullMethodName:        operator,
 
+	durabletask.TaskHubSidecarService_SkipGracefulOrchestrationTerminations_FullMethodName: operator,
+	durabletask.TaskHubSidecarService_CreateTaskHub_FullMethodName:                         admin,
+	durabletask.TaskHubSidecarService_DeleteTaskHub_FullMethodName:                         admin,
+
+	durabletask.TaskHubSidecarService_GetWorkItems_FullMethodName:                    worker,
+	durabletask.TaskHubSidecarService_CompleteOrchestratorTask_FullMethodName:        answers,
+	durabletask.TaskHubSidecarService_CompleteActivityTask_FullMethodName:            answers,
+	durabletask.TaskHubSidecarService_CompleteEntityTask_FullMethodName:              answers,
+	durabletask.TaskHubSidecarService_AbandonTaskOrchestratorWorkItem_FullMethodName: answers,
+	durabletask.TaskHubSidecarService_AbandonTaskActivityWorkItem_FullMethodName:     answers,
+	durabletask.TaskHubSidecarService_AbandonTaskEntityWorkItem_FullMethodName:       answers,
+
 	reprisev1.OrchestrationService_ExecuteInstance_FullMethodName: operator,
 	reprisev1.OrchestrationService_QueryInstance_FullMethodName:   reader,
 	reprisev1.OrchestrationService_UpdateInstance_FullMethodName:  operator,
@@ -78,7 +90,7 @@ var permissions = map[string]access.Need{
 
 	reprisev1.ActivityService_CompleteActivity_FullMethodName:  worker,
 	reprisev1.ActivityService_FailActivity_FullMethodName:      worker,
-	reprisev1.ActivityService_HeartbeatActivity_FullMethodName: beats,
+	reprisev1.ActivityService_HeartbeatActivity_FullMethodName: answers,
 
 	reprisev1.PreviewService_PreviewChange_FullMethodName:  reader,
 	reprisev1.PreviewService_PreviewRetry_FullMethodName:   reader,

@@ -59,6 +59,16 @@ const mayCall = `
 /TaskHubSidecarService/TerminateInstance         operate administer root node
 /TaskHubSidecarService/WaitForInstanceCompletion read operate administer root node
 /TaskHubSidecarService/WaitForInstanceStart      read operate administer root node
+/TaskHubSidecarService/CreateTaskHub             administer root node
+/TaskHubSidecarService/DeleteTaskHub             administer root node
+/TaskHubSidecarService/SkipGracefulOrchestrationTerminations operate administer root node
+/TaskHubSidecarService/GetWorkItems                    work operate administer root node
+/TaskHubSidecarService/CompleteOrchestratorTask        work operate administer root node
+/TaskHubSidecarService/CompleteActivityTask            work operate administer root node
+/TaskHubSidecarService/CompleteEntityTask              work operate administer root node
+/TaskHubSidecarService/AbandonTaskOrchestratorWorkItem work operate administer root node
+/TaskHubSidecarService/AbandonTaskActivityWorkItem     work operate administer root node
+/TaskHubSidecarService/AbandonTaskEntityWorkItem       work operate administer root node
 /grpc.health.v1.Health/Check                     everybody
 /grpc.health.v1.Health/List                      everybody
 /grpc.health.v1.Health/Watch                     everybody
