@@ -43,6 +43,8 @@ type Episode struct {
 	Unrecorded []UnrecordedUpdate
 	// Refused is true if the execution had exceeded a limit, and may now undo its steps.
 	Refused bool
+	// Worker is set if a worker has run the episode.
+	Worker *WorkerState
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,
@@ -87,7 +89,7 @@ func (e Episode) Empty(arrived []Event) bool {
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0)
+	fields := count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil)
 	w := pack.NewWriter(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(&codec{w: w, left: fields}, &decided, &carried)
 	return w.Bytes()
@@ -132,6 +134,7 @@ func (e *Episode) fields(c *codec, decided, carried *[]byte) {
 	list(c, &e.Taken)
 	c.bool(&e.Refused)
 	list(c, &e.Untaken)
+	pointer(c, &e.Worker)
 }
 
 func (u *UnrecordedUpdate) fields(c *codec) {

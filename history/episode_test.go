@@ -21,7 +21,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		Updates:        []string{"raise"},
 		Taken:          []TakenEvent{{7, "approved", time.Unix(1, 0).UTC(), Trace{"00-1", "a=1"}}, {Number: 9}},
 		Unrecorded:     []UnrecordedUpdate{{Index: 2, Failure: &Failure{Message: "no"}}, {Index: 4}},
-		Refused:        true,
+		Refused:        true, Worker: &WorkerState{Span: "00f067aa0ba902b7"},
 	}
 	v := reflect.ValueOf(whole)
 	for i := range v.NumField() {

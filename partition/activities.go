@@ -11,7 +11,8 @@ import (
 type Activity struct {
 	Execution history.ExecutionID
 	Name      string
-	Version   string
+	// Version is what the filters of workers must match: that of the activity, or else that of its orchestration.
+	Version string
 	// Episode is the row of history with the TaskScheduled event.
 	Episode int64
 	// Attempt is the number of the attempt that runs or comes next, from 1.

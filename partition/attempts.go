@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -16,7 +17,7 @@ func scheduleActivity(s Store, a Address, r *Record, taskID int32, b *history.Ta
 // scheduleFrom writes a pending activity that was decided in the given episode.
 func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskScheduled, episode int64, now time.Time, fx *Effects) {
 	activity := &Activity{
-		Execution: r.Execution, Name: b.Name, Version: b.Version,
+		Execution: r.Execution, Name: b.Name, Version: cmp.Or(b.Version, r.Version),
 		Episode: episode, Attempt: 1, First: now, Retry: b.Retry, Options: b.Options,
 	}
 	if fx.again != nil {

@@ -94,6 +94,8 @@ type Record struct {
 	// LockedSince is when an entity was locked, for people. Zero: it is not locked, or an older release has
 	// written the record. It is not in Entity, because older releases refuse more fields there.
 	LockedSince time.Time
+	// Worker is set if workers run the execution. Go programs cannot continue it then.
+	Worker *history.WorkerState
 
 	counted int64 // what the list of the instance counts as its size; not stored, see countedSize
 }
@@ -105,7 +107,7 @@ func (r *Record) Encode() []byte {
 	suspended := !r.Suspended.IsZero()
 	c := newRecord(192+len(r.Name)+len(r.Parked.Reason),
 		count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
-			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero()))
+			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil))
 	r.fields(c)
 	return c.w.Bytes()
 }
@@ -174,6 +176,7 @@ func (r *Record) fields(c *codec) {
 	values(c, &r.Untaken)
 	number(c, &r.Kept)
 	c.time(&r.LockedSince)
+	shared(c, &r.Worker)
 }
 
 // RecordKey is the key of the instance's record.
@@ -262,6 +265,7 @@ func (r *Record) String() string {
 		l.add("suspended=%q", r.SuspendReason)
 	}
 	l.number("kept", r.Kept)
+	l.flag("on-worker", r.Worker != nil)
 	l.flag("ready", r.Ready)
 	if r.StartArmed {
 		l.time("starts", r.ScheduledStart)

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -72,6 +73,7 @@ type Task struct {
 
 // ApplyTurn records a turn whose episode is valid, and changes the record.
 func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
+	r.Worker = cmp.Or(t.Episode.Worker, r.Worker)
 	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
 		return applyContinued(s, a, r, t, end)
 	}

@@ -232,7 +232,8 @@ var (
 )
 
 // Room implements [leader.Dispatcher].
-func (d *Dispatcher) Room(hub history.TaskHub, name string, options *history.TaskOptions) int {
+func (d *Dispatcher) Room(work history.Work, options *history.TaskOptions) int {
+	hub, name := work.Hub, work.Name
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	room := 0
@@ -247,7 +248,8 @@ func (d *Dispatcher) Room(hub history.TaskHub, name string, options *history.Tas
 }
 
 // Obstacle implements [leader.Dispatcher].
-func (d *Dispatcher) Obstacle(hub history.TaskHub, name string, options *history.TaskOptions) error {
+func (d *Dispatcher) Obstacle(work history.Work, options *history.TaskOptions) error {
+	hub, name := work.Hub, work.Name
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	bound, runs := false, false

@@ -34,6 +34,9 @@ const KeptChildLevel = 4
 // filter for top-level orchestrations.
 const ConsoleLevel = 4
 
+// WorkerLevel is the first format level with workers of the Durable Task protocol.
+const WorkerLevel = 4
+
 // firstLevel is the level of the programs that do not name one.
 const firstLevel = 1
 

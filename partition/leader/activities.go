@@ -169,7 +169,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 	}
 	task := ActivityTask{
 		Number: int(scheduled.Earlier) + a.row.Attempt,
-		Name:   scheduled.Name, Version: scheduled.Version, Input: scheduled.Input,
+		Name:   scheduled.Name, Version: scheduled.Version, FilterVersion: a.row.Version, Input: scheduled.Input,
 		Key:     a.idempotencyKey(scheduled),
 		Timeout: scheduled.Timeout,
 		Trace:   scheduled.Trace,

@@ -37,11 +37,12 @@ type queueKey struct {
 }
 
 // queueKind is an activity that needs certain nodes.
-type queueKind struct{ name, labels string }
+type queueKind struct{ name, version, labels string }
 
 // compare orders queues.
 func (k queueKey) compare(other queueKey) int {
-	return cmp.Or(cmp.Compare(k.kind.name, other.kind.name), cmp.Compare(k.kind.labels, other.kind.labels), cmp.Compare(k.hub, other.hub))
+	return cmp.Or(cmp.Compare(k.kind.name, other.kind.name), cmp.Compare(k.kind.version, other.kind.version),
+		cmp.Compare(k.kind.labels, other.kind.labels), cmp.Compare(k.hub, other.hub))
 }
 
 // band holds the attempts of one priority.
@@ -161,7 +162,7 @@ func (ac *activities) queueOf(hub history.TaskHub, row *partition.Activity) *act
 }
 
 func queueKeyOf(hub history.TaskHub, row *partition.Activity) queueKey {
-	key := queueKey{queueKind{name: row.Name}, hub}
+	key := queueKey{queueKind{name: row.Name, version: row.Version}, hub}
 	if row.Options != nil && len(row.Options.Nodes) > 0 {
 		key.kind.labels = history.DescribeLabels(row.Options.Nodes)
 	}

@@ -29,9 +29,9 @@ func (instantExecutor) Episode(_ context.Context, req EpisodeRequest) (history.E
 // instantNodes complete every activity immediately.
 type instantNodes struct{ leader *Leader }
 
-func (n *instantNodes) Room(history.TaskHub, string, *history.TaskOptions) int { return 1 }
+func (n *instantNodes) Room(history.Work, *history.TaskOptions) int { return 1 }
 
-func (n *instantNodes) Obstacle(history.TaskHub, string, *history.TaskOptions) error { return nil }
+func (n *instantNodes) Obstacle(history.Work, *history.TaskOptions) error { return nil }
 
 func (n *instantNodes) Dispatch(task ActivityTask) bool {
 	n.leader.Complete(ActivityResult{Attempt: task.Attempt, Result: history.Payload(`{"some":"result of about a hundred bytes, as the workloads have it"}`)}, func(error) {})
@@ -132,9 +132,9 @@ type smallNodes struct {
 	room chan struct{}
 }
 
-func (n *smallNodes) Room(history.TaskHub, string, *history.TaskOptions) int { return 1 }
+func (n *smallNodes) Room(history.Work, *history.TaskOptions) int { return 1 }
 
-func (n *smallNodes) Obstacle(history.TaskHub, string, *history.TaskOptions) error { return nil }
+func (n *smallNodes) Obstacle(history.Work, *history.TaskOptions) error { return nil }
 
 func (n *smallNodes) Dispatch(task ActivityTask) bool {
 	select {

@@ -171,7 +171,7 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 	if a.NextAttempt.After(rd.cfg.Clock()) {
 		c.State = history.ActivityBacksOff
 	}
-	switch err := rd.cfg.Dispatcher.Obstacle(addr.Hub, a.Name, a.Options); {
+	switch err := rd.cfg.Dispatcher.Obstacle(activityWork(addr.Hub, a), a.Options); {
 	case errors.Is(err, ErrNoNode):
 		c.State, c.Reason = history.ActivityUnbound, err.Error()
 	case err == nil || c.State != "":

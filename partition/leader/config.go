@@ -17,6 +17,8 @@ type Config struct {
 	// Entities runs operations of entities. Nil: no node binds any.
 	Entities   EntityExecutor
 	Dispatcher Dispatcher
+	// Workers may be nil if there never are any.
+	Workers Workers
 	// PartitionOf returns the partition of a slot, or 0 while that is not known. Nil: all slots
 	// belong to this partition.
 	PartitionOf func(history.Slot) uint32

@@ -101,6 +101,19 @@ type EpisodeRequest struct {
 	// TooLarge is set if the episode has run before and was too large to record: it says why.
 	// The code must then panic when it starts something, so that it can undo earlier steps.
 	TooLarge string
+	// Worker is set if workers have run the recorded episodes.
+	Worker *history.WorkerState
+	// Parked is set if the last try has found no code. The executor should not wait long for it then.
+	Parked bool
+}
+
+// Workers knows the workers of the Durable Task protocol that are connected to any node. The loop calls it, so
+// it must not block.
+type Workers interface {
+	// Any reports whether there are any.
+	Any() bool
+	// Wants reports whether one of them asks for some work.
+	Wants(history.Work) bool
 }
 
 // EntityExecutor runs the code of entities. It is safe for concurrent use. The leader never
@@ -135,6 +148,8 @@ type EntityRequest struct {
 	// MayFollow says that all nodes know orchestrations that tell an entity their end, and those that an
 	// entity cancels. If not, operations that want that must fail.
 	MayFollow bool
+	// Parked is as in [EpisodeRequest].
+	Parked bool
 }
 
 // Dispatcher brings attempts of activities to nodes that have the function. It is safe for
@@ -146,11 +161,11 @@ type Dispatcher interface {
 	Dispatch(task ActivityTask) bool
 	// Room returns how many attempts of an activity, with these options, Dispatch would take for a task hub
 	// now. If there is no room, the dispatcher calls [Leader.CapacityFreed] later. It does not block.
-	Room(hub history.TaskHub, name string, options *history.TaskOptions) int
+	Room(activity history.Work, options *history.TaskOptions) int
 	// Obstacle says why attempts of an activity, with these options, wait for a node. Nil: none has
 	// to. The error wraps [ErrNoNode] if no node runs the activity, and [ErrLimited] if its limits or
 	// that of the task hub are reached. Any other error means that all such nodes are busy. It does not block.
-	Obstacle(hub history.TaskHub, name string, options *history.TaskOptions) error
+	Obstacle(activity history.Work, options *history.TaskOptions) error
 	// Overdue returns how many functions of an activity run on after their attempt and count
 	// towards its limits, as far as this node knows. It does not block.
 	Overdue(name string) int
@@ -192,7 +207,9 @@ type ActivityTask struct {
 	Number  int // 1 for the first attempt
 	Name    string
 	Version string
-	Input   history.Payload
+	// FilterVersion is [partition.Activity].Version.
+	FilterVersion string `msgpack:",omitempty"`
+	Input         history.Payload
 	// Key is the idempotency key: the same for all attempts of the activity.
 	Key     string
 	Timeout time.Duration // of this attempt, from when it begins; 0: none
@@ -205,6 +222,8 @@ type ActivityTask struct {
 	// knows it. If the activity is attempted at most once, no other process may begin the
 	// attempt.
 	Process uint64 `msgpack:",omitempty"`
+	// ForWorker is set by the dispatcher if the node is to pass the attempt on to a worker.
+	ForWorker bool `msgpack:",omitempty"`
 }
 
 // ActivityResult is how an attempt ended. Failure is nil if it succeeded.
@@ -213,6 +232,8 @@ type ActivityResult struct {
 	Node    string // which node ran it, for people
 	Result  history.Payload
 	Failure *history.Failure
+	// Lost is set if a worker got the attempt, and will not answer. See [Leader.AttemptsLost].
+	Lost bool `msgpack:",omitempty"`
 	// Pending is set if the function has returned and the attempt will be completed by its
 	// token. Ran is how long the function ran.
 	Pending bool          `msgpack:",omitempty"`

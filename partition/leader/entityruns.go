@@ -22,7 +22,7 @@ func (es *entities) startRun(in *loadedInstance) error {
 	j.request.Key, j.request.Name = es.instances.key(in), in.record.Name
 	j.entity = &EntityRequest{
 		Key: j.request.Key, Name: name, State: state, Now: es.now, NextID: in.record.LastID + 1,
-		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), MayFollow: es.cfg.MayFollow(),
+		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), MayFollow: es.cfg.MayFollow(), Parked: in.record.IsParked(),
 	}
 	for _, m := range j.messages {
 		j.entity.Operations = append(j.entity.Operations, m.Event)

@@ -122,7 +122,7 @@ func (ep *episodes) start(in *loadedInstance) {
 	j.request = EpisodeRequest{
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version,
 		Episodes: in.record.Episodes, History: ep.historyOf(in), Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
-		TooLarge: in.tooLarge,
+		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(),
 	}
 	in.tooLarge = ""
 	ep.launch(in, j)

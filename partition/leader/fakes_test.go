@@ -335,8 +335,8 @@ func (d *fakeDispatcher) Dispatch(task ActivityTask) bool {
 	return true
 }
 
-func (d *fakeDispatcher) Room(hub history.TaskHub, name string, o *history.TaskOptions) int {
-	if d.Obstacle(hub, name, o) != nil {
+func (d *fakeDispatcher) Room(w history.Work, o *history.TaskOptions) int {
+	if d.Obstacle(w, o) != nil {
 		return 0
 	}
 	d.mu.Lock()
@@ -347,7 +347,8 @@ func (d *fakeDispatcher) Room(hub history.TaskHub, name string, o *history.TaskO
 	return d.room
 }
 
-func (d *fakeDispatcher) Obstacle(_ history.TaskHub, name string, o *history.TaskOptions) error {
+func (d *fakeDispatcher) Obstacle(w history.Work, o *history.TaskOptions) error {
+	name := w.Name
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {

@@ -22,6 +22,7 @@ type loop struct {
 	episodes     episodes
 	parking      parking
 	trials       trials
+	workerScan   workerScan
 	activities   activities
 	timers       timers
 	lanes        lanes
@@ -62,8 +63,9 @@ func newLoop(cfg Config) *loop {
 	}
 	l.parking = parking{
 		base: b, instances: &l.instances, episodes: &l.episodes, backpressure: &l.backpressure, trials: &l.trials,
-		oversized: oversizedByInstance(cfg.Oversized),
+		workerScan: &l.workerScan, oversized: oversizedByInstance(cfg.Oversized),
 	}
+	l.workerScan = workerScan{base: b, instances: &l.instances}
 	l.trials = trials{base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, stuck: make(map[string]stuckTrials)}
 	l.activities = activities{
 		base: b, instances: &l.instances, timers: &l.timers, tracer: &l.tracer, readers: &l.readers,
@@ -92,6 +94,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.backpressure.lanesDue, l.backpressure.retryForLanes},
 		{l.backpressure.entitiesDue, l.backpressure.askForRoom},
 		{l.parking.due, l.parking.retryPage},
+		{l.workerScan.due, l.workerScan.retryPage},
 		{l.trials.due, l.trials.step},
 		{l.activities.due, l.activities.recoverPage},
 		{l.state.countsDue, l.state.countPage},
@@ -284,6 +287,7 @@ func (l *loop) recover() error {
 type flags struct {
 	mu       sync.Mutex // protects the fields below
 	bindings bool       // the nodes bind other names, or run other programs
+	workers  bool       // workers may take parked instances
 	capacity bool       // a node may have room for activities
 	hubs     bool       // the settings of task hubs have changed
 }
@@ -299,8 +303,8 @@ func (l *loop) setFlags(set func(*flags)) {
 // handleFlags does what the flags ask for, and clears them.
 func (l *loop) handleFlags() error {
 	l.flags.mu.Lock()
-	bindings, capacity, hubs := l.flags.bindings, l.flags.capacity, l.flags.hubs
-	l.flags.bindings, l.flags.capacity, l.flags.hubs = false, false, false
+	bindings, workers, capacity, hubs := l.flags.bindings, l.flags.workers, l.flags.capacity, l.flags.hubs
+	l.flags.bindings, l.flags.workers, l.flags.capacity, l.flags.hubs = false, false, false, false
 	l.flags.mu.Unlock()
 	if hubs {
 		l.retention.settingsChanged()
@@ -308,6 +312,9 @@ func (l *loop) handleFlags() error {
 	}
 	if capacity || bindings {
 		l.activities.dispatchQueued()
+	}
+	if workers {
+		l.parking.workersChanged()
 	}
 	if bindings {
 		return l.parking.bindingsChanged()

@@ -29,7 +29,7 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 	noNode := func(a *partition.Activity) error {
 		key := queueKeyOf(req.Hub, a)
 		if _, known := obstacles[key]; !known {
-			obstacles[key] = rd.cfg.Dispatcher.Obstacle(req.Hub, a.Name, a.Options)
+			obstacles[key] = rd.cfg.Dispatcher.Obstacle(activityWork(req.Hub, a), a.Options)
 		}
 		if err := obstacles[key]; errors.Is(err, ErrNoNode) {
 			return err

@@ -17,6 +17,7 @@ type parking struct {
 	episodes     *episodes
 	backpressure *backpressure
 	trials       *trials
+	workerScan   *workerScan
 
 	scans           []parkedScan // still to be done, one after the other
 	bindingsChanges uint64       // how often the bindings have changed
@@ -193,6 +194,12 @@ func (pk *parking) bindingsChanged() error {
 	return pk.retryAll()
 }
 
+// workersChanged tries the instances again that wait for a worker.
+func (pk *parking) workersChanged() {
+	pk.bindingsChanges++
+	pk.workerScan.plan()
+}
+
 // retryAll plans to try all parked instances again.
 func (pk *parking) retryAll() error {
 	// The new scans cover all earlier ones, except those for instances that did not run.
@@ -201,6 +208,7 @@ func (pk *parking) retryAll() error {
 		from, to := partition.ParkedRange(pk.cfg.Partition, why)
 		pk.scans = append(pk.scans, parkedScan{from: from, to: to, probe: why == partition.Unbound})
 	}
+	pk.workerScan.plan()
 	return pk.trials.restart()
 }
 

@@ -147,6 +147,7 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 	}
 	ep.launch(in, &job{queries: queries, request: EpisodeRequest{
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, Episodes: in.record.Episodes, History: ep.historyOf(in),
+		Worker: in.record.Worker,
 	}})
 	return true
 }

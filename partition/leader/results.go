@@ -32,6 +32,10 @@ func (r *result) handle(l *loop) error {
 		l.activities.handleStrayResult(r)
 		return nil
 	}
+	if r.Lost {
+		r.recorded(nil) // if the node forgets the attempt, the next leader finds it lost, too
+		return l.activities.replaceLost(r.Node, []AttemptID{id})
+	}
 	a.node, a.began = r.Node, l.now.Add(-r.Ran)
 	if len(r.Result) > history.MaxPayloadBytes {
 		r.Failure = &history.Failure{Type: history.FailureTooLarge, NonRetriable: true,

@@ -55,6 +55,8 @@ type Instance struct {
 	// Suspended is when the instance was suspended, for SuspendReason. Zero: it is not suspended.
 	Suspended     time.Time `msgpack:",omitempty"`
 	SuspendReason string    `msgpack:",omitempty"`
+	// OnWorker is set if workers of the Durable Task protocol run the execution.
+	OnWorker bool `msgpack:",omitempty"`
 
 	begun bool // its code has run; unlike the status, this is known of a suspended instance, too
 }
@@ -150,7 +152,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec.Parked),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason,
-		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, begun: rec.Status != history.Pending,
+		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
 	}
 }
 

@@ -122,7 +122,7 @@ func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) s
 	if ep.Refused {
 		maxPending += undoDecisions
 	}
-	total := s.inline + s.other + int(s.pending)*(2*(len(a.Hub)+len(a.ID))+pendingRowBytes)
+	total := s.inline + s.other + int(s.pending)*(2*(len(a.Hub)+len(a.ID))+len(r.Version)+pendingRowBytes)
 	switch {
 	case s.largest > history.MaxPayloadBytes || s.payloads > episodeBytes:
 		return fmt.Sprintf("one turn decided %d bytes of payload; at most %d in one payload and %d together are allowed; await something in between, or pass references to large data", s.payloads, history.MaxPayloadBytes, episodeBytes)

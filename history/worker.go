@@ -1,0 +1,74 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Worker describes a program that is connected to a node, and runs code by the Durable Task protocol.
+type Worker struct {
+	// ID is unique in the cluster. A program that connects again gets a new one.
+	ID string
+	// Name is what the program calls itself, or else its address. Agent names its SDK.
+	Name, Agent string
+	Node        string
+	Hub         TaskHub
+	Connected   time.Time
+	// Filter says what it runs. Nil: every name that no Go program binds.
+	Filter *WorkFilter
+	// Limits says how many work items of each kind it takes at a time, and Running how many it has.
+	Limits, Running [WorkKinds]int
+}
+
+// WorkKind says which kind of code a work item runs.
+type WorkKind uint8
+
+// The kinds of work, and their number.
+const (
+	OrchestratorWork WorkKind = iota
+	ActivityWork
+	EntityWork
+	WorkKinds
+)
+
+func (k WorkKind) String() string { return [...]string{"orchestrator", "activity", "entity"}[k] }
+
+// Work names the code that a work item needs.
+type Work struct {
+	Hub     TaskHub
+	Kind    WorkKind
+	Name    string
+	Version string
+}
+
+func (w Work) String() string {
+	if w.Version == "" {
+		return fmt.Sprintf("%s %q", w.Kind, w.Name)
+	}
+	return fmt.Sprintf("version %q of %s %q", w.Version, w.Kind, w.Name)
+}
+
+// WorkFilter has, for each kind, the names in lower case with their versions. A name without versions
+// stands for all of them.
+type WorkFilter [WorkKinds]map[string][]string
+
+// Matches reports whether the filter has some work. The case of names does not matter, as in .NET.
+func (f *WorkFilter) Matches(w Work) bool {
+	versions, ok := f[w.Kind][strings.ToLower(w.Name)]
+	return ok && (len(versions) == 0 || slices.Contains(versions, w.Version))
+}
+
+// WorkerState is what an execution keeps between its episodes on workers.
+type WorkerState struct {
+	// Span covers all episodes in the traces of the SDK, from SpanBegan on. Empty: there is none.
+	Span      string
+	SpanBegan time.Time
+}
+
+func (s *WorkerState) fields(c *codec) {
+	c.array(2)
+	text(c, &s.Span)
+	c.time(&s.SpanBegan)
+}

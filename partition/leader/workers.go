@@ -1,0 +1,86 @@
+package leader
+
+import (
+	"bytes"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// WorkersChanged says that workers may take instances now that are parked without code. It does not block.
+func (l *Leader) WorkersChanged() { l.loop.setFlags(func(f *flags) { f.workers = true }) }
+
+// workerScan tries the instances again that are parked without code, if a worker runs their name. A worker
+// serves only one task hub, and may refuse single instances. So the first instance of a name says nothing about
+// the others, as it does for Go programs.
+type workerScan struct {
+	*base
+	instances *instances
+
+	next  []byte // where the next page begins; nil: no scan is under way
+	again bool   // another scan follows, so that frequent changes do not keep this one from its end
+}
+
+// plan plans a scan, if there are workers at all.
+func (ws *workerScan) plan() {
+	if ws.cfg.Workers == nil || !ws.cfg.Workers.Any() {
+		return
+	}
+	if ws.again = ws.next != nil; !ws.again {
+		ws.next, _ = partition.ParkedRange(ws.cfg.Partition, partition.Unbound)
+	}
+}
+
+// due: few instances are tried at a time, so that others need not wait behind them.
+func (ws *workerScan) due() time.Duration {
+	return dueIf(ws.next != nil && ws.instances.retried == 0 && !ws.instances.manyRest())
+}
+
+// retryPage tries the next page of instances.
+func (ws *workerScan) retryPage() error {
+	_, to := partition.ParkedRange(ws.cfg.Partition, partition.Unbound)
+	var refs []InstanceRef
+	next, err := ws.state.page(ws.next, to, func(key, _ []byte) (bool, error) {
+		addr, p, err := partition.ParseParkedKey(bytes.Clone(key))
+		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p)) {
+			refs = append(refs, InstanceRef{addr.Hub, addr.ID})
+		}
+		return len(refs) < ws.cfg.Limits.Episodes, err
+	})
+	if err != nil {
+		return err
+	}
+	for _, ref := range refs {
+		in, err := ws.instances.load(ref)
+		if err != nil {
+			return err
+		}
+		if in.record != nil && in.record.Parked.Cause == partition.Unbound && !in.record.IsSuspended() {
+			ws.instances.retry(in)
+		}
+	}
+	if ws.next = next; next == nil && ws.again {
+		ws.plan()
+	}
+	return nil
+}
+
+// workOf returns the code for which an instance is parked.
+func workOf(a partition.Address, p partition.Parked) history.Work {
+	if a.ID.IsEntity() {
+		return history.Work{Hub: a.Hub, Kind: history.EntityWork, Name: strings.TrimPrefix(p.Name, "@")}
+	}
+	return history.Work{Hub: a.Hub, Kind: history.OrchestratorWork, Name: p.Name, Version: p.Version}
+}
+
+// activityWork returns the code that a pending activity needs.
+func activityWork(hub history.TaskHub, a *partition.Activity) history.Work {
+	return history.Work{Hub: hub, Kind: history.ActivityWork, Name: a.Name, Version: a.Version}
+}
+
+// Work returns the code that the attempt needs.
+func (t *ActivityTask) Work() history.Work {
+	return history.Work{Hub: t.Attempt.Hub, Kind: history.ActivityWork, Name: t.Name, Version: t.FilterVersion}
+}
