@@ -97,6 +97,10 @@ type Config struct {
 	// Activities is how many activities run here at a time; 0 is 64 for each
 	// processor that Go uses.
 	Activities int
+	// WorkerStepTimeout is how long a worker of the Durable Task protocol may take for a step of an
+	// orchestration or an entity; 0 is 30 seconds. WorkerActivityTimeout is the same for an activity; 0 is an
+	// hour. After that, the work is given out again.
+	WorkerStepTimeout, WorkerActivityTimeout time.Duration
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that
 	// others could not continue. Empty: a hash of the executable file.
@@ -180,6 +184,12 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 && c.Members == nil {
 		c.BootstrapExpect = 1
+	}
+	if c.WorkerStepTimeout <= 0 {
+		c.WorkerStepTimeout = 30 * time.Second
+	}
+	if c.WorkerActivityTimeout <= 0 {
+		c.WorkerActivityTimeout = time.Hour
 	}
 	if c.Activities <= 0 {
 		c.Activities = 64 * runtime.GOMAXPROCS(0)

@@ -46,6 +46,8 @@ type nodeRecord struct {
 	Layout *layout.Layout `json:",omitempty"`
 	// Checked is the last program that has passed preflight on this node.
 	Checked string `json:",omitempty"`
+	// Bound are the names that each node has bound when it was last seen; see [goNames].
+	Bound map[peer.NodeID]boundNames `json:",omitempty"`
 }
 
 // dataDir is a node's directory, locked. It is safe for concurrent use.

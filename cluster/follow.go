@@ -30,7 +30,7 @@ func (n *Node) follow(ctx context.Context) {
 			return
 		case errors.Is(err, ErrRemoved):
 			drain, cancel := context.WithTimeout(ctx, drainPatience)
-			n.worker.Drain(drain)
+			n.runner.Drain(drain)
 			cancel()
 			n.fatal(err)
 			return
@@ -81,6 +81,8 @@ func (n *Node) observe() {
 		}
 	}
 	if c.any() {
+		n.directory.NodesChanged()
+		n.goNames.refresh()
 		n.changed.fire()
 	}
 	for _, name := range n.members.toAsk() {
@@ -102,6 +104,12 @@ func (n *Node) learnCode(name peer.NodeID) {
 			Process: info.Process, Activities: info.Activities, Labels: info.Labels, Capacity: info.Capacity,
 		})
 	}
+	n.bindingsChanged()
+	n.goNames.learn(name, info)
+}
+
+// bindingsChanged tells the leaders that the cluster runs other code than before.
+func (n *Node) bindingsChanged() {
 	for _, l := range n.replicas.leaders() {
 		l.BindingsChanged()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -25,7 +26,8 @@ type nodeInfo struct {
 	Entities       []string `json:",omitempty"`
 	Program        string   `json:",omitempty"`
 	// Withheld says which orchestrators have not passed preflight, and why.
-	Withheld []string `json:",omitempty"`
+	Withheld      []string `json:",omitempty"`
+	WithheldNames []string `json:",omitempty"`
 	// Release is the release of the program; empty: 0.0, which does not say it.
 	Release string `json:",omitempty"`
 	// Console is [Node.ConsoleURL].
@@ -56,7 +58,8 @@ func (n *Node) info() nodeInfo {
 	i := nodeInfo{
 		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(), Console: n.ConsoleURL(),
 		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: programOf(n.cfg),
-		Capacity: n.cfg.Activities, Running: n.worker.Load(), Clock: n.clocks.state(), Problems: n.fitness.problems(), Disk: n.space.get(),
+		WithheldNames: slices.Sorted(maps.Keys(n.code.withheld())),
+		Capacity:      n.cfg.Activities, Running: n.runner.Load(), Clock: n.clocks.state(), Problems: n.fitness.problems(), Disk: n.space.get(),
 	}
 	for g, reason := range n.host.Damaged() {
 		if i.Damaged == nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/remotecode"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/schedules"
+	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -63,8 +64,12 @@ type Node struct {
 	disk       *diskSpeed
 	fitness    *fitness
 	dispatcher *activities.Dispatcher
-	worker     *activities.Worker
-	executor   *remotecode.Executor
+	runner     *activities.Runner
+	goCode     *remotecode.Executor
+	goNames    *goNames
+	pool       *workers.Pool
+	directory  *workers.Directory
+	executor   *workers.Executor
 	messages   *messageTransport
 	held       *heldStates
 	diagnosis  *diagnosis
@@ -201,7 +206,8 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
 	n.tasks.Go(func() { n.feed.run(n.ctx) })
 	n.tasks.Go(func() { n.declareSchedules(n.ctx, n.code.registry.Schedules()) })
-	n.worker.Start()
+	n.runner.Start()
+	n.directory.Start()
 	return nil
 }
 
@@ -249,6 +255,7 @@ func (n *Node) connect() {
 	n.layouts.changed = func() {
 		n.expect(n.layouts.current())
 		n.announce()
+		n.goNames.refresh()
 		n.changed.fire()
 		for _, l := range n.replicas.leaders() {
 			l.HubsChanged()
@@ -286,13 +293,15 @@ func (n *Node) connect() {
 		self: n.self, log: n.log, rpc: n.rpc, members: n.members, replicas: n.replicas, relay: n.relay, clocks: n.clocks, disk: n.disk,
 		failed: make(map[uint32]failedLead),
 	}
-	n.dispatcher, n.worker = activities.New(activities.Config{
+	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.members.bindingOrchestration, n.members.bindingEntity)
+	n.connectWorkers()
+	n.dispatcher, n.runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.code, Leaders: n.router,
 		Peers: activityPeers{n.members, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.byName.attemptEnded, Clock: n.clocks.fastest,
+		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity,
 	})
-	n.executor = remotecode.New(n.self, n.code, n.rpc, n.members.bindingOrchestration, n.members.bindingEntity)
 	n.messages = &messageTransport{ctx: n.ctx, net: n.relay, router: n.router}
 	n.held = &heldStates{states: make(map[heldKey]*heldState)}
 	n.diagnosis = &diagnosis{
@@ -328,7 +337,7 @@ func (n *Node) reconcile(ctx context.Context, g uint32, group *raftlog.Group) {
 // newLeader returns the leader of a partition.
 func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
 	cfg := leader.Config{
-		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
+		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Workers: n.directory, Programs: n.programs,
 		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(),
 		KeepChildIDs: n.layouts.keepChildIDs, RecordAttempts: n.layouts.mayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.of(log.Group()) },
@@ -373,7 +382,8 @@ func (n *Node) handle() {
 	r.Handle(methodCompact, n.handleCompact)
 	n.relay.Handle(methodMessages, n.messages.handle)
 	n.dispatcher.Serve()
-	n.executor.Serve()
+	n.goCode.Serve()
+	n.pool.Serve()
 	serveReading(n.router, entitiesReading)
 	serveReading(n.router, instancesReading)
 	serveReading(n.router, countReading)

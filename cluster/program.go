@@ -56,5 +56,8 @@ func (n *Node) programs(name string) (all []string) {
 			all = append(all, p)
 		}
 	}
+	if n.directory.Any() {
+		all = append(all, "workers")
+	}
 	return all
 }

@@ -28,7 +28,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.announce()
 	n.HandOver(ctx)
 	drain, cancel := context.WithTimeout(ctx, drainPatience)
-	n.worker.Drain(drain)
+	n.runner.Drain(drain)
 	cancel()
 	if ctx.Err() == nil {
 		leave, cancel := context.WithTimeout(ctx, leavePatience)

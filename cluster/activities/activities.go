@@ -26,6 +26,11 @@ type Config struct {
 	Peers    Peers
 	RPC      *rpc.Endpoint
 	Log      *slog.Logger
+	// WorkerCapacity returns how many attempts of an activity the workers of a node take at a time.
+	// TakeByWorker reserves a place at a worker of this node, and returns the function that runs the attempt
+	// there; nil if none has room. Neither may block. Nil: there are no workers.
+	WorkerCapacity func(peer.NodeID, history.Work) int
+	TakeByWorker   func(leader.ActivityTask) func(context.Context) leader.ActivityResult
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when
 	// those of users fill all nodes.
 	Own []string
@@ -82,15 +87,15 @@ type Peers interface {
 }
 
 // New returns both sides of a node.
-func New(cfg Config) (*Dispatcher, *Worker) {
-	d, w := newDispatcher(cfg), newWorker(cfg)
-	d.worker, w.dispatcher = w, d
+func New(cfg Config) (*Dispatcher, *Runner) {
+	d, w := newDispatcher(cfg), newRunner(cfg)
+	d.runner, w.dispatcher = w, d
 	return d, w
 }
 
 // Serve answers the calls of other nodes.
 func (d *Dispatcher) Serve() {
-	r, w := d.cfg.RPC, d.worker
+	r, w := d.cfg.RPC, d.runner
 	r.Handle(methodRun, w.handleRun)
 	r.Handle(methodCancel, w.handleCancel)
 	r.Handle(methodSurvey, w.handleSurvey)
@@ -101,8 +106,8 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodRoom, d.handleRoom)
 }
 
-// Start starts what a worker does all the time, until the node stops.
-func (w *Worker) Start() {
+// Start starts what a runner does all the time, until the node stops.
+func (w *Runner) Start() {
 	w.cfg.Tasks.Go(func() { w.tellHeartbeats(w.cfg.Ctx) })
 	w.cfg.Tasks.Go(func() { w.keepShares(w.cfg.Ctx) })
 }

@@ -26,6 +26,8 @@ type surveyAnswer struct {
 	Attempts []leader.AttemptID
 	// Over is true if the node has seen a higher epoch.
 	Over bool
+	// Lent are those of the attempts that workers run.
+	Lent []leader.AttemptID `msgpack:",omitempty"`
 }
 
 // Audit asks a node which attempts it still has; the others are lost. It is for a node whose
@@ -104,14 +106,14 @@ func (d *Dispatcher) askMissing(node peer.NodeID, ids []leader.AttemptID) (gone 
 }
 
 // surveyNode asks one node until it answers, is gone, or ctx is done.
-func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition uint32, epoch uint64) []leader.AttemptID {
+func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition uint32, epoch uint64) surveyAnswer {
 	if node == d.cfg.Self {
-		ids, _ := d.worker.survey(d.cfg.Self, partition, epoch)
-		return ids
+		ids, _ := d.runner.survey(d.cfg.Self, partition, epoch)
+		return surveyAnswer{Attempts: ids, Lent: d.runner.lentAmong(ids)}
 	}
 	body, err := msgpack.Marshal(surveyRequest{partition, epoch})
 	if err != nil {
-		return nil
+		return surveyAnswer{}
 	}
 	for {
 		b, err := d.cfg.RPC.Call(ctx, node, methodSurvey, body)
@@ -119,30 +121,30 @@ func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition
 			d.cfg.Peers.Answered(node)
 			var answer surveyAnswer
 			if err := msgpack.Unmarshal(b, &answer); err == nil {
-				return answer.Attempts
+				return answer
 			}
 		}
 		if d.cfg.Peers.Gone(node) || ctx.Err() != nil {
-			return nil
+			return surveyAnswer{}
 		}
 		select {
 		case <-time.After(workRetry):
 		case <-ctx.Done():
-			return nil
+			return surveyAnswer{}
 		}
 	}
 }
 
-func (w *Worker) handleSurvey(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
+func (w *Runner) handleSurvey(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
 	var req surveyRequest
 	if err := msgpack.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode survey: %w", err)
 	}
 	ids, ok := w.survey(from, req.Partition, req.Epoch)
-	return msgpack.Marshal(surveyAnswer{ids, !ok})
+	return msgpack.Marshal(surveyAnswer{ids, !ok, w.lentAmong(ids)})
 }
 
-func (w *Worker) handleMissing(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (w *Runner) handleMissing(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var ids []leader.AttemptID
 	if err := msgpack.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("decode attempts: %w", err)

@@ -67,7 +67,7 @@ func (d *Dispatcher) sendCancel(to peer.NodeID, id leader.AttemptID, reason stri
 
 // tellRoom tells a refused node that there is room again: for one activity or, if that is
 // empty, for any. If the message is lost, that node tries again by itself.
-func (w *Worker) tellRoom(to peer.NodeID, activity string) {
+func (w *Runner) tellRoom(to peer.NodeID, activity string) {
 	if to == w.cfg.Self {
 		w.dispatcher.roomAt(w.cfg.Self, activity)
 		return
@@ -89,7 +89,7 @@ func (c Config) notify(to peer.NodeID, method peer.Method, v any) {
 	})
 }
 
-func (w *Worker) handleCancel(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (w *Runner) handleCancel(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var stop cancellation
 	if err := msgpack.Unmarshal(body, &stop); err != nil {
 		return nil, fmt.Errorf("decode attempt: %w", err)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -14,7 +15,7 @@ import (
 // node. It implements [leader.Dispatcher]. It is safe for concurrent use.
 type Dispatcher struct {
 	cfg    Config
-	worker *Worker // the other side on this node
+	runner *Runner // the other side on this node
 
 	mu       sync.Mutex // guards all below
 	targets  map[peer.NodeID]*target
@@ -36,6 +37,11 @@ type dispatched struct {
 	// node may have got the cancellation first, so it is told again after it has taken the
 	// attempt.
 	unwanted *string
+	// forWorker is true if a worker of the node runs it. work is not known of an adopted attempt. news is that of
+	// [targetWorkers] when it was dispatched.
+	forWorker bool
+	work      history.Work
+	news      uint64
 }
 
 var _ leader.Dispatcher = (*Dispatcher)(nil)
@@ -58,14 +64,18 @@ func (d *Dispatcher) Dispatch(task leader.ActivityTask) bool {
 func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 	d.mu.Lock()
 	t := d.choose(task.Attempt.Hub, task.Name, task.Options)
+	if task.ForWorker = t == nil && !d.boundInGo(task.Name); task.ForWorker {
+		t = d.chooseWorkers(task.Work(), task.Options)
+	}
 	if t == nil {
 		d.starved = true
 		d.mu.Unlock()
 		return false, false
 	}
-	t.ours++
 	task.Process = t.process
-	d.attempts[task.Attempt] = &dispatched{to: t.name}
+	a := &dispatched{to: t.name, forWorker: task.ForWorker, work: task.Work(), news: t.workers.news}
+	d.attempts[task.Attempt] = a
+	t.count(a, 1)
 	if t.name != d.cfg.Self {
 		t.queue = append(t.queue, task)
 		start := !t.sending
@@ -76,16 +86,16 @@ func (d *Dispatcher) dispatch(task leader.ActivityTask) (taken, again bool) {
 		}
 		return true, false
 	}
-	d.attempts[task.Attempt].taken = true
+	a.taken = true
 	wasLimited := len(t.limited) > 0
 	d.mu.Unlock()
-	if v := d.worker.take(d.cfg.Self, []leader.ActivityTask{task})[0]; v != verdictTaken {
+	if v := d.runner.take(d.cfg.Self, []leader.ActivityTask{task})[0]; v != verdictTaken {
 		d.mu.Lock()
 		d.drop(task.Attempt)
-		t.refused(v, task)
+		t.refused(v, task, a)
 		d.starved = true
 		d.mu.Unlock()
-		return false, v == verdictLimited || v == verdictHubFull
+		return false, v == verdictLimited || v == verdictHubFull || v == verdictNoWorker
 	}
 	if wasLimited {
 		d.mu.Lock()
@@ -107,10 +117,19 @@ func (d *Dispatcher) drop(id leader.AttemptID) {
 
 // free gives the room of an attempt back. Call with mu held.
 func (d *Dispatcher) free(a *dispatched) {
-	if t := d.targets[a.to]; t != nil && !a.ended && t.ours > 0 {
-		t.ours--
+	if t := d.targets[a.to]; t != nil && !a.ended {
+		t.count(a, -1)
 	}
 	a.ended = true
+}
+
+// count adds to the attempts that this node's leaders have on a node.
+func (t *target) count(a *dispatched, n int) {
+	if !a.forWorker {
+		t.ours = max(t.ours+n, 0)
+	} else if t.workers.ours[a.work] += n; t.workers.ours[a.work] <= 0 {
+		delete(t.workers.ours, a.work)
+	}
 }
 
 // finished notes that the result of an attempt has arrived.
@@ -198,7 +217,7 @@ func (d *Dispatcher) Cancel(id leader.AttemptID, reason string) {
 // stop tells a node that an attempt's result is not wanted.
 func (d *Dispatcher) stop(node peer.NodeID, id leader.AttemptID, reason string) {
 	if node == d.cfg.Self {
-		d.worker.cancelAttempt(id, reason)
+		d.runner.cancelAttempt(id, reason)
 		return
 	}
 	d.sendCancel(node, id, reason)
@@ -213,10 +232,11 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 	var wg sync.WaitGroup
 	for node := range d.cfg.Peers.Processes() {
 		wg.Go(func() {
-			ids := d.surveyNode(ctx, node, partition, epoch)
-			d.adopt(node, ids)
+			found := d.surveyNode(ctx, node, partition, epoch)
+			d.adopt(node, found.Lent, true)
+			d.adopt(node, found.Attempts, false)
 			mu.Lock()
-			all = append(all, ids...)
+			all = append(all, found.Attempts...)
 			mu.Unlock()
 		})
 	}
@@ -224,17 +244,17 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 	return all
 }
 
-// adopt notes attempts that a node runs for an earlier leader.
-func (d *Dispatcher) adopt(node peer.NodeID, ids []leader.AttemptID) {
+// adopt notes attempts that a node runs for an earlier leader, unless they are known.
+func (d *Dispatcher) adopt(node peer.NodeID, ids []leader.AttemptID, forWorker bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range ids {
 		if d.attempts[id] != nil {
 			continue
 		}
-		d.attempts[id] = &dispatched{to: node, taken: true}
+		d.attempts[id] = &dispatched{to: node, taken: true, forWorker: forWorker}
 		if t := d.targets[node]; t != nil {
-			t.ours++
+			t.count(d.attempts[id], 1)
 		}
 	}
 }

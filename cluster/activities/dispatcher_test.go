@@ -30,7 +30,7 @@ func (d *Dispatcher) room(node peer.NodeID) (counted, known int) {
 func TestAdoptedAttemptsGiveTheirRoomBack(t *testing.T) {
 	id := attemptOf(1, 4)
 	steps := map[string]func(*Dispatcher){
-		"adopt":    func(d *Dispatcher) { d.adopt("b", []leader.AttemptID{id}) },
+		"adopt":    func(d *Dispatcher) { d.adopt("b", []leader.AttemptID{id}, false) },
 		"finished": func(d *Dispatcher) { d.finished(id) },
 		"recorded": func(d *Dispatcher) { d.recorded(id) },
 	}
@@ -56,7 +56,7 @@ func TestAdoptedAttemptsGiveTheirRoomBack(t *testing.T) {
 func TestUnrecordedResultsAreLostWithTheirNode(t *testing.T) {
 	d := newDispatcher(Config{Self: "a"})
 	d.targets["b"] = &target{name: "b", capacity: 1}
-	d.adopt("b", []leader.AttemptID{attemptOf(1, 4)})
+	d.adopt("b", []leader.AttemptID{attemptOf(1, 4)}, false)
 	d.finished(attemptOf(1, 4))
 	if counted, known := d.room("b"); counted != 0 || known != 1 {
 		t.Errorf("%d counted, %d known", counted, known)

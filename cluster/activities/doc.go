@@ -2,6 +2,6 @@
 //
 // Each node has both sides. The [Dispatcher] serves the leaders on the node: it gives each
 // attempt of an activity to a node with room for it, and notices if that node dies. The
-// [Worker] runs attempts for the leaders of all nodes. It keeps to the limits of activities,
+// [Runner] runs attempts for the leaders of all nodes. It keeps to the limits of activities,
 // and keeps each result until a leader has recorded it.
 package activities

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// A worker sends the heartbeats of its attempts to their leaders. The worker itself notices if
+// A runner sends the heartbeats of its attempts to their leaders. The runner itself notices if
 // an attempt is silent for too long. Leaders save progress, and say which attempts are not
 // wanted any more.
 
@@ -23,7 +23,7 @@ const methodHeartbeats = peer.Method("activity/heartbeats")
 // heartbeatEvery is the shortest time between two heartbeats of an attempt that a leader gets.
 const heartbeatEvery = time.Second
 
-// heart is the newest heartbeat of an attempt. The worker's mu guards it.
+// heart is the newest heartbeat of an attempt. The runner's mu guards it.
 type heart struct {
 	progress history.Payload // the newest progress that the leader may not know; nil: none
 	next     time.Time       // the earliest time of the next heartbeat to the leader
@@ -42,7 +42,7 @@ type heartbeatsAnswer struct {
 }
 
 // beat notes a heartbeat of an attempt.
-func (w *Worker) beat(a *attempt, progress history.Payload) {
+func (w *Runner) beat(a *attempt, progress history.Payload) {
 	w.mu.Lock()
 	if a.result == nil && !w.stopped {
 		if progress != nil {
@@ -55,7 +55,7 @@ func (w *Worker) beat(a *attempt, progress history.Payload) {
 }
 
 // tellHeartbeats sends heartbeats to leaders until ctx ends.
-func (w *Worker) tellHeartbeats(ctx context.Context) {
+func (w *Runner) tellHeartbeats(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -75,7 +75,7 @@ func (w *Worker) tellHeartbeats(ctx context.Context) {
 
 // dueHeartbeats takes the heartbeats that are due, one message for each partition, and returns
 // when there may be more.
-func (w *Worker) dueHeartbeats(now time.Time) (due map[uint32][]leader.Heartbeat, next time.Duration) {
+func (w *Runner) dueHeartbeats(now time.Time) (due map[uint32][]leader.Heartbeat, next time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next = time.Hour
@@ -105,7 +105,7 @@ func (w *Worker) dueHeartbeats(now time.Time) (due map[uint32][]leader.Heartbeat
 
 // sendHeartbeats sends heartbeats to a leader. It keeps progress that the leader did not save,
 // unless there is newer progress.
-func (w *Worker) sendHeartbeats(partition uint32, all []leader.Heartbeat) {
+func (w *Runner) sendHeartbeats(partition uint32, all []leader.Heartbeat) {
 	answer, err := w.askHeartbeats(partition, all)
 	w.mu.Lock()
 	p := w.partitions[partition]
@@ -130,7 +130,7 @@ func (w *Worker) sendHeartbeats(partition uint32, all []leader.Heartbeat) {
 	signal(w.beats)
 }
 
-func (w *Worker) askHeartbeats(partition uint32, all []leader.Heartbeat) (answer heartbeatsAnswer, err error) {
+func (w *Runner) askHeartbeats(partition uint32, all []leader.Heartbeat) (answer heartbeatsAnswer, err error) {
 	ctx, cancel := context.WithTimeout(w.cfg.Ctx, resultPatience)
 	defer cancel()
 	if l, epoch := w.cfg.Leaders.Here(partition); l != nil {

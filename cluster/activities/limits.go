@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A limit holds for a scope: an activity, by its name, or all activities of a task hub.
@@ -21,7 +20,7 @@ func hubOf(scope string) (history.TaskHub, bool) {
 	return history.TaskHub(hub), ok
 }
 
-// allowance is the limits of one scope on this node, and how much of them is used. The worker's mu
+// allowance is the limits of one scope on this node, and how much of them is used. The runner's mu
 // guards it.
 type allowance struct {
 	scope   string
@@ -70,7 +69,7 @@ func (b *bucket) wait(r reprise.Rate, now time.Time) time.Duration {
 }
 
 // allowance returns the limits of a scope. Call with mu held.
-func (w *Worker) allowance(scope string) *allowance {
+func (w *Runner) allowance(scope string) *allowance {
 	g := w.allowances[scope]
 	hub, ofHub := hubOf(scope)
 	if g == nil {
@@ -96,8 +95,8 @@ func (g *allowance) sharedByCluster() bool {
 
 // admit decides whether another attempt may begin, and returns the limits in which it counts from now on.
 // If it must not begin, refusal says why, and the node that asked is told when it may. Call with mu held.
-func (w *Worker) admit(task leader.ActivityTask, from peer.NodeID) (limits [2]*allowance, refusal verdict) {
-	limits = [2]*allowance{w.allowance(task.Name), w.allowance(hubScope(task.Attempt.Hub))}
+func (w *Runner) admit(activity string, hub history.TaskHub, from peer.NodeID) (limits [2]*allowance, refusal verdict) {
+	limits = [2]*allowance{w.allowance(activity), w.allowance(hubScope(hub))}
 	switch {
 	case !w.hasRoom(limits[0], from):
 		return limits, verdictLimited
@@ -114,7 +113,7 @@ func (w *Worker) admit(task leader.ActivityTask, from peer.NodeID) (limits [2]*a
 
 // hasRoom reports whether the limits of a scope allow another attempt. If not, the node that asked is told
 // when they do. Call with mu held.
-func (w *Worker) hasRoom(g *allowance, from peer.NodeID) bool {
+func (w *Runner) hasRoom(g *allowance, from peer.NodeID) bool {
 	l, now := g.limits, time.Now()
 	g.used = now
 	if g.sharedByCluster() {
@@ -144,7 +143,7 @@ func (w *Worker) hasRoom(g *allowance, from peer.NodeID) bool {
 
 // awaitReturn waits for a function that runs on although its attempt is over. Until it returns, it
 // counts towards the limits of its activity and task hub: they protect something that it may still use.
-func (w *Worker) awaitReturn(a *attempt, returned <-chan struct{}) {
+func (w *Runner) awaitReturn(a *attempt, returned <-chan struct{}) {
 	w.mu.Lock()
 	counts := a.limits[0].limited() || a.limits[1].limited()
 	w.mu.Unlock()
@@ -166,7 +165,7 @@ func (w *Worker) awaitReturn(a *attempt, returned <-chan struct{}) {
 }
 
 // overdue returns how many functions of an activity with limits run on after their attempt.
-func (w *Worker) overdue(activity string) int {
+func (w *Runner) overdue(activity string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if g := w.allowances[activity]; g != nil && g.limited() {
@@ -176,7 +175,7 @@ func (w *Worker) overdue(activity string) int {
 }
 
 // wake tells the refused nodes, after a while, that there may be room.
-func (w *Worker) wake(g *allowance, after time.Duration) {
+func (w *Runner) wake(g *allowance, after time.Duration) {
 	select {
 	case <-time.After(after):
 	case <-w.cfg.Ctx.Done():
@@ -189,7 +188,7 @@ func (w *Worker) wake(g *allowance, after time.Duration) {
 }
 
 // tellLimited tells the nodes that were refused because of limits that there may be room.
-func (w *Worker) tellLimited(limits ...*allowance) {
+func (w *Runner) tellLimited(limits ...*allowance) {
 	for _, g := range limits {
 		w.mu.Lock()
 		told := g.refused

@@ -4,11 +4,11 @@ import "github.com/reprise-run/reprise/partition/leader"
 
 // Some activities run at most once for each attempt. The request to run an attempt may come
 // twice: after its result was recorded and forgotten, or to another process of the node. So
-// the worker remembers the newest fence. A leader gives such attempts to a node in the order
+// the runner remembers the newest fence. A leader gives such attempts to a node in the order
 // of their fences, one message at a time.
 
 // unspent reports whether an attempt has certainly not begun here before. Call with the
-// worker's mu held.
+// runner's mu held.
 func (p *workPartition) unspent(task leader.ActivityTask, process uint64) bool {
 	if task.Options == nil || !task.Options.AtMostOnce {
 		return true
@@ -17,7 +17,7 @@ func (p *workPartition) unspent(task leader.ActivityTask, process uint64) bool {
 	return task.Process == process && fence.Compare(p.once) > 0
 }
 
-// spend notes that an attempt begins. Call with the worker's mu held.
+// spend notes that an attempt begins. Call with the runner's mu held.
 func (p *workPartition) spend(task leader.ActivityTask) {
 	if task.Options != nil && task.Options.AtMostOnce {
 		p.once = task.Attempt.Fence

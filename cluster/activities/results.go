@@ -41,7 +41,7 @@ type resultsAnswer struct {
 }
 
 // deliver sends the results of a partition that wait to its leader.
-func (w *Worker) deliver(partition uint32) {
+func (w *Runner) deliver(partition uint32) {
 	for {
 		w.mu.Lock()
 		p := w.partitions[partition]
@@ -85,7 +85,7 @@ func takeBatch(p *workPartition) []*attempt {
 
 // sendResults sends results to the partition's leader. If that is not known, it sends them to
 // the node that asked for them last.
-func (w *Worker) sendResults(partition uint32, owner peer.NodeID, batch []*attempt) (resultsAnswer, error) {
+func (w *Runner) sendResults(partition uint32, owner peer.NodeID, batch []*attempt) (resultsAnswer, error) {
 	to, known := w.cfg.Leaders.Find(partition)
 	if !known || to == w.cfg.Self {
 		to = owner
@@ -117,7 +117,7 @@ func (w *Worker) sendResults(partition uint32, owner peer.NodeID, batch []*attem
 
 // delivered forgets results that were recorded or are not wanted, and keeps the others for
 // another try.
-func (w *Worker) delivered(partition uint32, batch []*attempt, epoch uint64, codes []rpc.Code) {
+func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, codes []rpc.Code) {
 	stale := rpc.CodeOf(leader.ErrStale)
 	again := 0
 	w.mu.Lock()
@@ -126,11 +126,11 @@ func (w *Worker) delivered(partition uint32, batch []*attempt, epoch uint64, cod
 	for i, a := range batch {
 		switch {
 		case len(codes) == len(batch) && codes[i] == rpc.CodeOK:
-			delete(w.attempts, a.task.Attempt)
+			w.forget(a)
 		case len(codes) == len(batch) && codes[i] == stale && epoch >= p.epoch:
 			// Only a leader of the newest epoch may call a result stale: the next leader may
 			// want what an old one refuses.
-			delete(w.attempts, a.task.Attempt)
+			w.forget(a)
 		default:
 			p.waiting = append(p.waiting, a)
 			again++

@@ -95,7 +95,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 		case v == verdictStale:
 			d.drop(task.Attempt)
 		default:
-			t.refused(v, task)
+			t.refused(v, task, a)
 			d.drop(task.Attempt)
 			if heard && v != verdictSpent {
 				refused = append(refused, task.Attempt)
@@ -112,7 +112,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 	d.tellLeaders(refused, (*leader.Leader).AttemptsRefused)
 }
 
-func (w *Worker) handleRun(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
+func (w *Runner) handleRun(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
 	var tasks []leader.ActivityTask
 	if err := msgpack.Unmarshal(body, &tasks); err != nil {
 		return nil, fmt.Errorf("decode attempts: %w", err)

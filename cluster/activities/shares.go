@@ -65,7 +65,7 @@ type sharersView struct {
 //
 // If the limit of a task hub is lower than the number of nodes, they take turns. Otherwise an activity
 // that only nodes without a share bind would never run.
-func (w *Worker) view(g *allowance) sharersView {
+func (w *Runner) view(g *allowance) sharersView {
 	view := w.dispatcher.sharers(g.scope)
 	if _, ofHub := hubOf(g.scope); !ofHub {
 		return view
@@ -133,7 +133,7 @@ func (d *Dispatcher) sees(node peer.NodeID) bool {
 	return d.targets[node] != nil
 }
 
-// entitled returns the share of a node in a view. Call with the worker's mu held.
+// entitled returns the share of a node in a view. Call with the runner's mu held.
 func (g *allowance) entitled(view sharersView, node peer.NodeID) share {
 	place := slices.Index(view.nodes, node)
 	if place < 0 {
@@ -144,7 +144,7 @@ func (g *allowance) entitled(view sharersView, node peer.NodeID) share {
 }
 
 // keepShares updates the shares of this node until ctx ends.
-func (w *Worker) keepShares(ctx context.Context) {
+func (w *Runner) keepShares(ctx context.Context) {
 	w.mu.Lock()
 	for _, activity := range w.cfg.Code.Activities() {
 		w.allowance(activity) // so that its share is there when the first attempt comes
@@ -170,7 +170,7 @@ const hubIdle = time.Minute
 
 // sharedLimits returns the limits that are divided among nodes. It forgets idle task hubs, because there
 // may be many.
-func (w *Worker) sharedLimits() (shared []*allowance) {
+func (w *Runner) sharedLimits() (shared []*allowance) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for scope, g := range w.allowances {
@@ -189,7 +189,7 @@ func (w *Worker) sharedLimits() (shared []*allowance) {
 }
 
 // keepShare lowers the share of a scope's limits, or raises it if all others agree.
-func (w *Worker) keepShare(ctx context.Context, g *allowance) {
+func (w *Runner) keepShare(ctx context.Context, g *allowance) {
 	complete := w.knowsAllPeers() // before the view is taken, which may be newer
 	view, want, views := w.lowerShare(g.scope)
 	if w.uses(g, want) || !complete || !w.agreed(ctx, g.scope, view) {
@@ -207,7 +207,7 @@ func (w *Worker) keepShare(ctx context.Context, g *allowance) {
 
 // knowsAllPeers reports whether this node sees the whole cluster and knows what each of its
 // processes binds.
-func (w *Worker) knowsAllPeers() bool {
+func (w *Runner) knowsAllPeers() bool {
 	if w.cfg.Peers.Isolated() {
 		return false
 	}
@@ -224,7 +224,7 @@ func (w *Worker) knowsAllPeers() bool {
 
 // lowerShare computes the share of a scope's limits from the present view, and lowers the one in use if it
 // is larger. It returns the view, the computed share, and how often the view has changed.
-func (w *Worker) lowerShare(scope string) (view sharersView, want share, views uint64) {
+func (w *Runner) lowerShare(scope string) (view sharersView, want share, views uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g := w.allowance(scope)
@@ -234,13 +234,13 @@ func (w *Worker) lowerShare(scope string) (view sharersView, want share, views u
 }
 
 // uses reports whether the share in use is as large as it may be.
-func (w *Worker) uses(g *allowance, want share) bool {
+func (w *Runner) uses(g *allowance, want share) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return want.within(g.share)
 }
 
-// lower lowers the share to the one in a view, which it returns. Call with the worker's mu
+// lower lowers the share to the one in a view, which it returns. Call with the runner's mu
 // held.
 func (g *allowance) lower(view sharersView, self peer.NodeID) (want share) {
 	if g.view != view.hash {
@@ -253,7 +253,7 @@ func (g *allowance) lower(view sharersView, self peer.NodeID) (want share) {
 }
 
 // agreed asks all others in a view whether they have the same view and keep to their shares.
-func (w *Worker) agreed(ctx context.Context, scope string, view sharersView) bool {
+func (w *Runner) agreed(ctx context.Context, scope string, view sharersView) bool {
 	body, err := msgpack.Marshal(sharesRequest{scope, view.hash})
 	if err != nil {
 		w.cfg.Log.Error("cannot encode a message", "method", methodShares, "error", err)
@@ -283,7 +283,7 @@ func (w *Worker) agreed(ctx context.Context, scope string, view sharersView) boo
 	return against.Load() == 0
 }
 
-func (w *Worker) handleShares(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (w *Runner) handleShares(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var req sharesRequest
 	if err := msgpack.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode question about shares: %w", err)
@@ -293,7 +293,7 @@ func (w *Worker) handleShares(_ context.Context, _ peer.NodeID, body []byte) ([]
 }
 
 // keepsToShare reports whether this node runs no more of a scope than its share in a view.
-func (w *Worker) keepsToShare(scope string, view sharersView) bool {
+func (w *Runner) keepsToShare(scope string, view sharersView) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g := w.allowance(scope)

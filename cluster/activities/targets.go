@@ -27,6 +27,7 @@ type target struct {
 	overdue   map[string]int       // functions that run on after their attempt, as last heard
 	queue     []leader.ActivityTask
 	sending   bool
+	workers   targetWorkers
 }
 
 // fullPause is how long a full node gets no work, unless it says earlier that it has room.
@@ -40,9 +41,10 @@ func (t *target) binds(name string) bool {
 
 // runs reports whether a node has an activity, and the labels that the options demand.
 func (t *target) runs(name string, options *history.TaskOptions) bool {
-	if !t.binds(name) {
-		return false
-	}
+	return t.binds(name) && t.hasLabels(options)
+}
+
+func (t *target) hasLabels(options *history.TaskOptions) bool {
 	if options == nil {
 		return true
 	}
@@ -64,7 +66,10 @@ func (t *target) room(hub, activity string, spare int, now time.Time) int {
 }
 
 // refused notes why a node did not take an attempt.
-func (t *target) refused(v verdict, task leader.ActivityTask) {
+func (t *target) refused(v verdict, task leader.ActivityTask, a *dispatched) {
+	if task.ForWorker && v != verdictHubFull && a.news == t.workers.news {
+		t.workers.fullUntil[a.work] = time.Now().Add(fullPause)
+	}
 	switch v {
 	case verdictFull:
 		t.fullUntil = time.Now().Add(fullPause)
@@ -103,6 +108,7 @@ func (d *Dispatcher) SetTarget(name peer.NodeID, offer Offer) {
 	t := d.targets[name]
 	if t == nil {
 		t = &target{name: name, limited: make(map[string]time.Time), overdue: make(map[string]int)}
+		t.workers = targetWorkers{ours: make(map[history.Work]int), fullUntil: make(map[history.Work]time.Time)}
 		d.targets[name] = t
 	}
 	if t.process != offer.Process {
@@ -161,8 +167,12 @@ func (d *Dispatcher) Avoid(node peer.NodeID) {
 func (d *Dispatcher) roomAt(node peer.NodeID, scope string) {
 	d.mu.Lock()
 	if t := d.targets[node]; t != nil {
-		if scope == "" {
+		switch scope {
+		case "":
 			t.fullUntil = time.Time{}
+		case workersScope:
+			clear(t.workers.fullUntil)
+			t.workers.news++
 		}
 		delete(t.limited, scope)
 		delete(t.overdue, scope)
@@ -238,8 +248,12 @@ func (d *Dispatcher) Room(work history.Work, options *history.TaskOptions) int {
 	defer d.mu.Unlock()
 	room := 0
 	now, scope := time.Now(), hubScope(hub)
+	inGo := d.boundInGo(name)
 	for _, t := range d.targets {
-		if t.runs(name, options) {
+		if !inGo {
+			_, more := d.workerRoom(t, work, options)
+			room += more
+		} else if t.runs(name, options) {
 			room += t.room(scope, name, d.cfg.spare(name), now)
 		}
 	}
@@ -281,7 +295,7 @@ func (d *Dispatcher) Obstacle(work history.Work, options *history.TaskOptions) e
 	case bound:
 		return fmt.Errorf("%w: no node that binds it has the labels %s", leader.ErrNoNode, history.DescribeLabels(options.Nodes))
 	}
-	return fmt.Errorf("%w: no node binds it", leader.ErrNoNode)
+	return d.workersObstacle(work, options)
 }
 
 // Node implements [leader.Dispatcher].
@@ -296,7 +310,7 @@ func (d *Dispatcher) Node(attempt leader.AttemptID) string {
 
 // Overdue implements [leader.Dispatcher].
 func (d *Dispatcher) Overdue(activity string) int {
-	n := d.worker.overdue(activity)
+	n := d.runner.overdue(activity)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, t := range d.targets {

@@ -58,6 +58,7 @@ type Backend interface {
 	HubBackend
 	JobBackend
 	ScheduleBackend
+	WorkBackend
 }
 
 // Started is the part of a [Backend] that starts orchestrations.

@@ -150,7 +150,10 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	if backfill, ok := req.(*reprisev1.BackfillScheduleRequest); ok && backfill.GetCount() {
 		need = reader // it changes nothing
 	}
-	c := access.Call{Method: method, Needs: need, Long: req == nil || waits[method], Credentials: access.Credentials{
+	if stream, ok := req.(*durabletask.StreamInstanceHistoryRequest); ok && stream.GetForWorkItemProcessing() {
+		need = answers
+	}
+	c := access.Call{Method: method, Needs: need, Long: waits[method], Credentials: access.Credentials{
 		Token: access.BearerToken(first(ctx, "authorization")), Local: !s.beyond.Load(),
 	}}
 	if from, ok := peer.FromContext(ctx); ok {

@@ -151,7 +151,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 		describe: func() (cluster.Description, error) { return cluster.Description{}, nil }, remove: func(string, bool) error { return nil },
 		entityFake:    entityFake{entities: func(cluster.EntitiesQuery) (cluster.EntitiesList, error) { return cluster.EntitiesList{}, nil }},
 		BackupBackend: noBackup{}, HubBackend: noHubs{}, PurgeBackend: noPurge{}, CompactBackend: noPurge{},
-		JobBackend: noJobs{}, ScheduleBackend: noSchedules{},
+		JobBackend: noJobs{}, ScheduleBackend: noSchedules{}, WorkBackend: noWork{},
 	})
 	unknown, _ := access.NewToken()
 	callers := map[string]struct {

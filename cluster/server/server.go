@@ -165,6 +165,7 @@ func (s *Server) untilStop(ctx context.Context) (context.Context, func()) {
 
 // waits are the methods that can take long. They end when the server stops.
 var waits = map[string]bool{
+	durabletask.TaskHubSidecarService_GetWorkItems_FullMethodName:              true,
 	reprisev1.NewsService_WatchChanges_FullMethodName:                          true,
 	durabletask.TaskHubSidecarService_WaitForInstanceStart_FullMethodName:      true,
 	durabletask.TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName: true,
@@ -188,8 +189,15 @@ func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 }
 
 func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
-	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-		call := s.callOf(stream.Context(), info.FullMethod, nil)
+	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
+		var req any
+		if info.FullMethod == durabletask.TaskHubSidecarService_StreamInstanceHistory_FullMethodName {
+			if req, stream, err = (doorman{s, log}).peekHistoryRequest(stream); err != nil {
+				return err
+			}
+		}
+		call := s.callOf(stream.Context(), info.FullMethod, req)
+		call.Long = true
 		_, trailer, err := s.do(stream.Context(), log, call, nil, func(ctx context.Context) (any, error) {
 			in := streamWith{stream, ctx, stream.RecvMsg}
 			if permissions[info.FullMethod] == public {

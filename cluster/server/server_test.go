@@ -63,6 +63,7 @@ type fake struct {
 	newsFake
 	JobBackend
 	ScheduleBackend
+	WorkBackend
 	WhyBackend
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -57,6 +58,7 @@ var statuses = []struct {
 	{leader.ErrUnbound, codes.FailedPrecondition, "unbound"},
 	{leader.ErrTooLarge, codes.InvalidArgument, "too-large"},
 	{leader.ErrInvalid, codes.InvalidArgument, "invalid"},
+	{workers.ErrSilent, codes.DeadlineExceeded, ""},
 	{context.Canceled, codes.Canceled, ""},
 	{context.DeadlineExceeded, codes.DeadlineExceeded, ""},
 }

@@ -28,18 +28,22 @@ func streamHistory(b Backend, m *durabletask.StreamInstanceHistoryRequest, out g
 	}
 	req := leader.HistoryRequest{Instance: ref, Run: run(ctx), Execution: history.ExecutionID(m.GetExecutionId().GetValue())}
 	chunk, size := &durabletask.HistoryChunk{}, 0
+	convert := (&wire.SDKHistory{Instance: ref.ID}).Next
+	if ours {
+		convert = func(e history.Event) (*durabletask.HistoryEvent, error) { return wire.FromEvent(e, ref.ID) }
+	}
 	for {
 		page, err := b.History(ctx, req)
 		if err != nil {
 			return fmt.Errorf("read history of %q: %w", ref.ID, err)
 		}
 		for _, e := range page.Events {
-			if !ours && e.Body.Kind() >= history.KindTimerCanceled {
-				continue
-			}
-			w, err := wire.FromEvent(e, ref.ID)
+			w, err := convert(e)
 			if err != nil {
 				return fmt.Errorf("read history of %q: %w", ref.ID, err)
+			}
+			if w == nil {
+				continue
 			}
 			chunk.Events = append(chunk.Events, w)
 			if size += proto.Size(w); size >= chunkBytes || len(chunk.Events) >= chunkEvents {

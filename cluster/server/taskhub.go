@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// taskHubService is the client side of the Durable Task protocol.
+// taskHubService is the service of the Durable Task protocol.
 type taskHubService struct {
 	durabletask.UnimplementedTaskHubSidecarServiceServer
 	backend Backend
@@ -152,6 +152,9 @@ func (s *taskHubService) RaiseEvent(ctx context.Context, m *durabletask.RaiseEve
 // StreamInstanceHistory sends a history without the events that only Reprise has, because other
 // SDKs fail on unknown events.
 func (s *taskHubService) StreamInstanceHistory(m *durabletask.StreamInstanceHistoryRequest, out grpc.ServerStreamingServer[durabletask.HistoryChunk]) error {
+	if m.GetForWorkItemProcessing() {
+		return s.streamForWorkItem(m, out)
+	}
 	return streamHistory(s.backend, m, out, false)
 }
 

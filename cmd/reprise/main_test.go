@@ -50,6 +50,7 @@ type backend struct {
 	server.OverviewBackend // now_test.go uses a real node
 
 	server.TimelineBackend
+	server.WorkBackend
 	server.WhyBackend // why_test.go uses a real node
 	server.JobBackend // the command starts no job here
 }

@@ -51,11 +51,12 @@ var layers = []layer{
 	// nodes and clients
 	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/peer"}},
 	{packages: []string{"cluster/access"}, imports: []string{"history", "internal/certs"}},
-	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/jobs", "cluster/server/...", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer"}},
+	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/jobs", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer"}},
 	{packages: []string{"cluster/layout"}, imports: []string{"history", "internal/peer"}},
 	{packages: []string{"cluster/gossip"}, imports: []string{"cluster/layout", "internal/peer"}},
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader"}},
 	{packages: []string{"cluster/activities"}, imports: []string{".", "cluster/rpc", "history", "internal/peer", "partition/leader"}},
+	{packages: []string{"cluster/workers"}, imports: []string{".", "api/...", "cluster/rpc", "history", "internal/peer", "partition", "partition/leader"}},
 	{packages: []string{"cluster/remotecode"}, imports: []string{"cluster/rpc", "history", "internal/peer", "partition/leader"}},
 	{
 		packages: []string{"cluster/..."},

@@ -32,7 +32,7 @@ func (es *entities) startRun(in *loadedInstance) error {
 	return nil
 }
 
-// runOperations runs the operations of a job. Workers call it.
+// runOperations runs the operations of a job. It runs beside the loop.
 func (es *entities) runOperations(j *job) {
 	if es.cfg.Entities == nil {
 		j.err = ErrUnbound

@@ -27,17 +27,17 @@ type episodes struct {
 	tracer       *tracer
 	readers      *readers
 
-	work      chan *job // to the workers
-	workers   int       // goroutines
-	running   int       // jobs
-	jobs      []*job    // by their begin, without those in slow; ended ones leave when they come first
-	slow      []*job    // have run for longer than [slowEpisode]
-	hanging   int       // of those in slow; they take no place
-	slowNames map[string]*slowJobs
-	requested uint64 // episodes so far
+	work       chan *job // to the goroutines
+	goroutines int
+	running    int    // jobs
+	jobs       []*job // by their begin, without those in slow; ended ones leave when they come first
+	slow       []*job // have run for longer than [slowEpisode]
+	hanging    int    // of those in slow; they take no place
+	slowNames  map[string]*slowJobs
+	requested  uint64 // episodes so far
 }
 
-// job is work for a worker: an episode, the operations of an entity, or queries.
+// job is work beside the loop: an episode, the operations of an entity, or queries.
 type job struct {
 	instance *loadedInstance // its job field says whether it still waits for this one
 	messages []*message      // that the episode or the operations take
@@ -52,7 +52,7 @@ type job struct {
 	entity  *EntityRequest // set for operations; then request has only the key and the name
 	queries []*query       // set for queries
 
-	// The result. The worker writes it before it gives the job back.
+	// The result. Its goroutine writes it before it gives the job back.
 	episode history.Episode
 	batch   history.Batch
 	err     error
@@ -128,22 +128,22 @@ func (ep *episodes) start(in *loadedInstance) {
 	ep.launch(in, j)
 }
 
-// launch gives a job to the workers, and starts another worker if all of them are busy.
+// launch gives a job to the goroutines, and starts another one if all of them are busy.
 func (ep *episodes) launch(in *loadedInstance, j *job) {
 	j.instance, j.began, j.since, j.bindings = in, ep.now, ep.uptime, ep.parking.bindingsChanges
 	in.job = j
 	ep.running++
 	ep.jobs = append(ep.jobs, j)
-	if ep.running > ep.workers {
-		ep.workers++
-		go ep.worker()
+	if ep.running > ep.goroutines {
+		ep.goroutines++
+		go ep.doJobs()
 	}
 	ep.work <- j // does not block: see due
 }
 
-// worker does jobs until the leadership ends. Run does not wait for it, because the code of an
+// doJobs does jobs until the leadership ends. Run does not wait for it, because the code of an
 // orchestrator may never yield. It must not touch what belongs to the loop.
-func (ep *episodes) worker() {
+func (ep *episodes) doJobs() {
 	for j := range ep.work {
 		ep.execute(j)
 		_ = ep.inputs.push(j, internalInputs) // fails if the leadership has ended; then the job is dropped

@@ -34,7 +34,7 @@ func newStepper(t *testing.T) *stepper {
 	})
 	s.loop.elapsed = func() time.Duration { return s.now.Sub(began) }
 	s.loop.ctx = t.Context()
-	s.loop.episodes.workers = math.MaxInt // so that none is started; see episodes
+	s.loop.episodes.goroutines = math.MaxInt // so that none is started; see episodes
 	if err := s.loop.recover(); err != nil {
 		t.Fatal(err)
 	}

@@ -167,7 +167,7 @@ func whyNotQueried(r *partition.Record) error {
 	return nil
 }
 
-// answerQueries answers the queries of a job. Workers call it.
+// answerQueries answers the queries of a job. It runs beside the loop.
 func (j *job) answerQueries(ep *episodes) {
 	for _, q := range j.queries {
 		ctx, cancel := context.WithCancel(q.ctx)

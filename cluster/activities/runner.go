@@ -13,16 +13,17 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Worker runs attempts of activities on this node, for the leaders of all nodes. It keeps a
+// Runner runs attempts of activities on this node, for the leaders of all nodes. It keeps a
 // result until a leader says that it is recorded or not wanted. It is safe for concurrent use.
-type Worker struct {
+type Runner struct {
 	cfg        Config
 	dispatcher *Dispatcher   // the other side on this node
 	idle       chan struct{} // capacity 1: an attempt ended or was forgotten
 
 	mu         sync.Mutex // guards all below
 	attempts   map[leader.AttemptID]*attempt
-	running    int
+	running    int // without those of workers
+	lent       lentAttempts
 	partitions map[uint32]*workPartition
 	refused    map[peer.NodeID]bool          // nodes that were refused, to be told when there is room
 	stale      uint64                        // attempts refused because their epoch was over
@@ -43,7 +44,7 @@ type attempt struct {
 	heart  heart
 }
 
-// workPartition is what the worker knows of a partition.
+// workPartition is what the runner knows of a partition.
 type workPartition struct {
 	epoch   uint64        // the highest seen: work of a lower one is refused
 	owner   peer.NodeID   // the node that leads in that epoch, which gets the results
@@ -54,34 +55,36 @@ type workPartition struct {
 	once    history.Fence // the newest attempt that began and may run at most once
 }
 
-// verdict is a worker's answer to the request to run an attempt.
+// verdict is a runner's answer to the request to run an attempt.
 type verdict uint8
 
 const (
-	verdictTaken   verdict = 1
-	verdictFull    verdict = 2
-	verdictStale   verdict = 3 // of an epoch that is over
-	verdictUnbound verdict = 4
-	verdictSpent   verdict = 5 // it may run at most once, and may have run already
-	verdictLimited verdict = 6 // the activity's limits allow no more attempts now
-	verdictHubFull verdict = 7 // the limit of the task hub allows no more attempts now
+	verdictTaken    verdict = 1
+	verdictFull     verdict = 2
+	verdictStale    verdict = 3 // of an epoch that is over
+	verdictUnbound  verdict = 4
+	verdictSpent    verdict = 5 // it may run at most once, and may have run already
+	verdictLimited  verdict = 6 // the activity's limits allow no more attempts now
+	verdictHubFull  verdict = 7 // the limit of the task hub allows no more attempts now
+	verdictNoWorker verdict = 8 // no worker of the node takes it now
 )
 
 // heldFactor bounds the results that wait to be recorded, as a multiple of the
 // attempts that may run.
 const heldFactor = 4
 
-func newWorker(cfg Config) *Worker {
-	return &Worker{
+func newRunner(cfg Config) *Runner {
+	return &Runner{
 		cfg: cfg, idle: make(chan struct{}, 1), attempts: make(map[leader.AttemptID]*attempt),
 		partitions: make(map[uint32]*workPartition), refused: make(map[peer.NodeID]bool),
 		beating: make(map[leader.AttemptID]*attempt), beats: make(chan struct{}, 1),
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
+		lent: lentAttempts{refused: make(map[peer.NodeID]bool)},
 	}
 }
 
 // take begins to run attempts for a leader on node from.
-func (w *Worker) take(from peer.NodeID, tasks []leader.ActivityTask) []verdict {
+func (w *Runner) take(from peer.NodeID, tasks []leader.ActivityTask) []verdict {
 	verdicts := make([]verdict, len(tasks))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -91,7 +94,7 @@ func (w *Worker) take(from peer.NodeID, tasks []leader.ActivityTask) []verdict {
 	return verdicts
 }
 
-func (w *Worker) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
+func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 	p := w.see(task.Attempt.Partition, task.Attempt.Fence.Epoch, from)
 	switch {
 	case p.epoch > task.Attempt.Fence.Epoch:
@@ -101,26 +104,39 @@ func (w *Worker) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 		return verdictTaken // the request came twice
 	case !p.unspent(task, w.cfg.Process):
 		return verdictSpent
+	case task.ForWorker:
+		return w.lend(from, p, task)
 	case !slices.Contains(w.cfg.Code.Activities(), task.Name):
 		return verdictUnbound
-	case w.stopping || w.running >= w.cfg.Capacity+w.cfg.spare(task.Name) || len(w.attempts) >= heldFactor*w.cfg.Capacity+w.cfg.spare(task.Name):
+	case w.stopping || w.running >= w.cfg.Capacity+w.cfg.spare(task.Name) ||
+		len(w.attempts)-w.lent.running-w.lent.ended >= heldFactor*w.cfg.Capacity+w.cfg.spare(task.Name):
 		w.refused[from] = true
 		return verdictFull
 	}
-	limits, refusal := w.admit(task, from)
+	limits, refusal := w.admit(task.Name, task.Attempt.Hub, from)
 	if refusal != 0 {
 		return refusal
 	}
+	w.running++
+	w.begin(p, task, limits, w.runInGo)
+	return verdictTaken
+}
+
+func (w *Runner) runInGo(ctx context.Context, a *attempt) (leader.ActivityResult, <-chan struct{}) {
+	return w.cfg.Code.Run(ctx, a.task, func(progress history.Payload) { w.beat(a, progress) })
+}
+
+// begin starts an attempt. run returns what [Code].Run returns. Call with mu held.
+func (w *Runner) begin(p *workPartition, task leader.ActivityTask, limits [2]*allowance, run func(context.Context, *attempt) (leader.ActivityResult, <-chan struct{})) {
 	ctx, cancel := context.WithCancelCause(w.cfg.Ctx)
 	a := &attempt{task: task, cancel: cancel, limits: limits}
 	w.attempts[task.Attempt] = a
 	p.spend(task)
-	w.running++
 	w.cfg.Tasks.Go(func() {
 		began := time.Now()
-		result, returned := w.cfg.Code.Run(ctx, task, func(progress history.Payload) { w.beat(a, progress) })
+		result, returned := run(ctx, a)
 		cancel(nil)
-		if w.cfg.Measure != nil && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
+		if w.cfg.Measure != nil && !result.Lost && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
 			w.cfg.Measure(task.Name, result, time.Since(began))
 		}
 		w.ended(a, result, returned != nil)
@@ -128,25 +144,24 @@ func (w *Worker) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 			w.awaitReturn(a, returned)
 		}
 	})
-	return verdictTaken
 }
 
 // StaleWork returns how many attempts were refused because their epoch was over.
-func (w *Worker) StaleWork() uint64 {
+func (w *Runner) StaleWork() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.stale
 }
 
 // Held returns how many results wait to be recorded.
-func (w *Worker) Held() int {
+func (w *Runner) Held() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return max(len(w.attempts)-w.running, 0)
+	return max(len(w.attempts)-w.running-w.lent.running, 0)
 }
 
 // see notes an epoch of a partition and the node that leads in it. Call with mu held.
-func (w *Worker) see(partition uint32, epoch uint64, from peer.NodeID) *workPartition {
+func (w *Runner) see(partition uint32, epoch uint64, from peer.NodeID) *workPartition {
 	p := w.partitions[partition]
 	if p == nil {
 		p = &workPartition{}
@@ -159,9 +174,14 @@ func (w *Worker) see(partition uint32, epoch uint64, from peer.NodeID) *workPart
 }
 
 // ended takes the result of an attempt. overdue says that its function still runs.
-func (w *Worker) ended(a *attempt, result leader.ActivityResult, overdue bool) {
+func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 	w.mu.Lock()
-	w.running--
+	if a.task.ForWorker {
+		w.lent.running--
+		w.lent.ended++
+	} else {
+		w.running--
+	}
 	for _, g := range a.limits {
 		if overdue {
 			g.overdue++
@@ -191,12 +211,20 @@ func (w *Worker) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 	w.tellLimited(a.limits[:]...)
 }
 
+// forget drops an attempt whose result a leader has answered. Call with mu held.
+func (w *Runner) forget(a *attempt) {
+	delete(w.attempts, a.task.Attempt)
+	if a.task.ForWorker {
+		w.lent.ended--
+	}
+}
+
 // notWanted is the reason for a cancellation if none was given.
 const notWanted = "the result of this attempt is not wanted any more"
 
 // cancelAttempt cancels the context of a running attempt whose result is not wanted. The cause
 // of the context says why.
-func (w *Worker) cancelAttempt(id leader.AttemptID, reason string) {
+func (w *Runner) cancelAttempt(id leader.AttemptID, reason string) {
 	w.mu.Lock()
 	a := w.attempts[id]
 	w.mu.Unlock()
@@ -206,9 +234,9 @@ func (w *Worker) cancelAttempt(id leader.AttemptID, reason string) {
 }
 
 // survey returns the attempts of lower epochs of a partition that run here, or whose results
-// are here. From now on the worker refuses work of lower epochs, and sends results to the node
-// that asks. ok is false if the worker has seen a higher epoch.
-func (w *Worker) survey(from peer.NodeID, partition uint32, epoch uint64) (ids []leader.AttemptID, ok bool) {
+// are here. From now on the runner refuses work of lower epochs, and sends results to the node
+// that asks. ok is false if the runner has seen a higher epoch.
+func (w *Runner) survey(from peer.NodeID, partition uint32, epoch uint64) (ids []leader.AttemptID, ok bool) {
 	w.mu.Lock()
 	p := w.see(partition, epoch, from)
 	if p.epoch != epoch {
@@ -226,7 +254,7 @@ func (w *Worker) survey(from peer.NodeID, partition uint32, epoch uint64) (ids [
 }
 
 // missing returns the attempts that are not here.
-func (w *Worker) missing(ids []leader.AttemptID) (gone []leader.AttemptID) {
+func (w *Runner) missing(ids []leader.AttemptID) (gone []leader.AttemptID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {
@@ -238,19 +266,19 @@ func (w *Worker) missing(ids []leader.AttemptID) (gone []leader.AttemptID) {
 }
 
 // Load returns how many attempts run.
-func (w *Worker) Load() int {
+func (w *Runner) Load() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.running
 }
 
 // othersLoad returns how many attempts run here for leaders on other nodes than the given one.
-func (w *Worker) othersLoad(node peer.NodeID) int {
+func (w *Runner) othersLoad(node peer.NodeID) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	count := 0
 	for id, a := range w.attempts {
-		if a.result == nil && w.partitions[id.Partition].owner != node {
+		if a.result == nil && !a.task.ForWorker && w.partitions[id.Partition].owner != node {
 			count++
 		}
 	}
@@ -258,8 +286,8 @@ func (w *Worker) othersLoad(node peer.NodeID) int {
 }
 
 // Drain takes no new work and returns when all results are recorded, or ctx is done. After
-// that the worker sends nothing.
-func (w *Worker) Drain(ctx context.Context) {
+// that the runner sends nothing.
+func (w *Runner) Drain(ctx context.Context) {
 	w.mu.Lock()
 	w.stopping = true
 	w.mu.Unlock()

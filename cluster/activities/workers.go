@@ -1,0 +1,143 @@
+package activities
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// An activity that no Go program binds goes to a node with a worker for it. Workers have room of their own: what
+// they run does not count towards the capacity of their node, so a slow one cannot fill it.
+
+// workersScope stands for all activities that workers run. Names of activities have no control characters.
+const workersScope = "\x01"
+
+// maxLentResults bounds the results of workers that wait to be recorded.
+const maxLentResults = 4096
+
+// targetWorkers is what the dispatcher knows about the workers of a node.
+type targetWorkers struct {
+	ours      map[history.Work]int       // attempts that this node's leaders have there
+	fullUntil map[history.Work]time.Time // as in [target]
+	// news counts how often the node has said that they have room. That message may overtake a refusal.
+	news uint64
+}
+
+// boundInGo reports whether a node binds an activity. Call with mu held.
+func (d *Dispatcher) boundInGo(name string) bool {
+	for _, t := range d.targets {
+		if t.binds(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// workerRoom returns how many attempts of an activity the workers of a node take at a time, and how many more
+// they would take now. Call with mu held.
+func (d *Dispatcher) workerRoom(t *target, work history.Work, options *history.TaskOptions) (capacity, room int) {
+	if d.cfg.WorkerCapacity == nil || t.capacity == 0 || !t.hasLabels(options) {
+		return 0, 0
+	}
+	capacity = d.cfg.WorkerCapacity(t.name, work)
+	if now := time.Now(); now.Before(t.workers.fullUntil[work]) || now.Before(t.limited[hubScope(work.Hub)]) {
+		return capacity, 0
+	}
+	return capacity, max(capacity-t.workers.ours[work], 0)
+}
+
+// chooseWorkers is like choose, for the workers of the nodes. Call with mu held.
+func (d *Dispatcher) chooseWorkers(work history.Work, options *history.TaskOptions) (best *target) {
+	least := 1.0
+	for _, t := range d.targets {
+		capacity, room := d.workerRoom(t, work, options)
+		if room == 0 {
+			continue
+		}
+		ours := t.workers.ours[work]
+		if t.name == d.cfg.Self && ours < runtime.GOMAXPROCS(0) {
+			return t
+		}
+		if used := float64(ours) / float64(capacity); used < least {
+			best, least = t, used
+		}
+	}
+	return best
+}
+
+var errWorkersFull = errors.New("all workers that run it are full")
+
+// workersObstacle is [Dispatcher.Obstacle] for an activity that no node binds. Call with mu held.
+func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOptions) error {
+	err := fmt.Errorf("%w: no node binds it", leader.ErrNoNode)
+	for _, t := range d.targets {
+		capacity, room := d.workerRoom(t, work, options)
+		switch _, limited := t.limited[hubScope(work.Hub)]; {
+		case capacity == 0:
+		case limited:
+			err = leader.ErrHubLimited
+		case room == 0:
+			err = errWorkersFull
+		default:
+			return nil
+		}
+	}
+	return err
+}
+
+// lentAttempts counts the attempts that this node has passed on to its workers.
+type lentAttempts struct {
+	running, ended int
+	refused        map[peer.NodeID]bool // nodes that wait for room
+}
+
+// lend passes an attempt on to a worker. Call with mu held.
+func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTask) verdict {
+	limits, refusal := w.admit(workersScope, task.Attempt.Hub, from)
+	if refusal != 0 {
+		return refusal
+	}
+	var run func(context.Context) leader.ActivityResult
+	if !w.stopping && w.lent.ended < maxLentResults {
+		run = w.cfg.TakeByWorker(task)
+	}
+	if run == nil {
+		for _, g := range limits {
+			g.running--
+		}
+		w.lent.refused[from] = true
+		return verdictNoWorker
+	}
+	w.lent.running++
+	w.begin(p, task, limits, func(ctx context.Context, _ *attempt) (leader.ActivityResult, <-chan struct{}) { return run(ctx), nil })
+	return verdictTaken
+}
+
+// WorkersHaveRoom tells the nodes whose attempts have found no worker here to try again.
+func (w *Runner) WorkersHaveRoom() {
+	w.mu.Lock()
+	told := w.lent.refused
+	w.lent.refused = make(map[peer.NodeID]bool)
+	w.mu.Unlock()
+	for who := range told {
+		w.tellRoom(who, workersScope)
+	}
+}
+
+// lentAmong returns those of the attempts that workers run.
+func (w *Runner) lentAmong(ids []leader.AttemptID) (lent []leader.AttemptID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, id := range ids {
+		if a := w.attempts[id]; a != nil && a.task.ForWorker {
+			lent = append(lent, id)
+		}
+	}
+	return lent
+}

@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// goNames knows which names the Go programs of the cluster bind. A worker without filters must not get them, because
+// it fails what it does not know. That holds while the only node with a name is down, too. So the names are stored.
+// It is safe for concurrent use.
+type goNames struct {
+	log     *slog.Logger
+	data    *dataDir
+	members *members
+	layouts *layouts
+	changed func()
+
+	all atomic.Pointer[boundNames] // nil until each node that is alive has told its names
+
+	mu     sync.Mutex // guards byNode
+	byNode map[peer.NodeID]boundNames
+}
+
+// boundNames has sorted names for each kind of work.
+type boundNames [history.WorkKinds][]string
+
+func (b boundNames) equal(other boundNames) bool {
+	return slices.EqualFunc(b[:], other[:], slices.Equal)
+}
+
+// has reports whether a Go program binds the name of some work, or whether that is not known yet.
+func (g *goNames) has(work history.Work) bool {
+	all := g.all.Load()
+	if all == nil {
+		return true
+	}
+	_, found := slices.BinarySearch(all[work.Kind], work.Name)
+	return found
+}
+
+// learn takes what a node says of itself.
+func (g *goNames) learn(node peer.NodeID, info nodeInfo) {
+	g.mu.Lock()
+	g.byNode[node] = boundNames{
+		history.OrchestratorWork: slices.Sorted(slices.Values(slices.Concat(info.Orchestrations, info.WithheldNames))),
+		history.ActivityWork:     info.Activities,
+		history.EntityWork:       info.Entities,
+	}
+	g.mu.Unlock()
+	g.refresh()
+}
+
+// refresh is called after the names, the members or the layout have changed.
+func (g *goNames) refresh() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	l, before := g.layouts.current(), g.all.Load()
+	unknown := func(node peer.NodeID) bool { _, known := g.byNode[node]; return !known }
+	if l == nil || before == nil && (len(g.byNode) == 0 || slices.ContainsFunc(g.members.names(), unknown)) {
+		return
+	}
+	var all boundNames
+	for kind := range all {
+		for node, names := range g.byNode {
+			if !l.HasRemoved(node) {
+				all[kind] = append(all[kind], names[kind]...)
+			}
+		}
+		slices.Sort(all[kind])
+		all[kind] = slices.Compact(all[kind])
+	}
+	if before == nil || !before.equal(all) {
+		g.all.Store(&all)
+		g.changed()
+	}
+	if maps.EqualFunc(g.byNode, g.data.get().Bound, boundNames.equal) {
+		return
+	}
+	if err := g.data.tryUpdate(func(r *nodeRecord) { r.Bound = maps.Clone(g.byNode) }); err != nil {
+		g.log.Warn("could not store which names the nodes bind", "error", err)
+	}
+}

@@ -1,0 +1,114 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// WorkBackend is the part of a [Backend] that serves workers.
+type WorkBackend interface {
+	// ConnectWorker sends work items until the worker is gone.
+	ConnectWorker(ctx context.Context, hello workers.Hello, send func(*durabletask.WorkItem) error) error
+	// AnswerWorkItem ignores an answer that is not wanted any more.
+	AnswerWorkItem(ctx context.Context, a workers.Answer) error
+	// StreamWorkItemHistory sends the past events that a work item has left out.
+	StreamWorkItemHistory(ctx context.Context, from workers.Caller, id history.InstanceID, send func(*durabletask.HistoryChunk) error) error
+}
+
+// GetWorkItems connects a worker.
+func (s *taskHubService) GetWorkItems(m *durabletask.GetWorkItemsRequest, out grpc.ServerStreamingServer[durabletask.WorkItem]) error {
+	ctx := out.Context()
+	from, err := workerOf(ctx)
+	if err != nil {
+		return err
+	}
+	hello := workers.Hello{Caller: from, Request: m, Name: first(ctx, "workerid"), EntitiesV1: first(ctx, "reprise-entities") == "v1"}
+	if text := first(ctx, "reprise-max-item-bytes"); text != "" {
+		if hello.MaxItemBytes, err = strconv.Atoi(text); err != nil || hello.MaxItemBytes <= 0 {
+			return fmt.Errorf("%w: reprise-max-item-bytes %q is not a number of bytes", leader.ErrInvalid, text)
+		}
+	}
+	return s.backend.ConnectWorker(ctx, hello, out.Send)
+}
+
+// CompleteOrchestratorTask takes the outcome of an episode.
+func (s *taskHubService) CompleteOrchestratorTask(ctx context.Context, m *durabletask.OrchestratorResponse) (*emptypb.Empty, error) {
+	return s.answer(ctx, history.OrchestratorWork, m.GetCompletionToken(), m)
+}
+
+// CompleteActivityTask takes the outcome of an attempt.
+func (s *taskHubService) CompleteActivityTask(ctx context.Context, m *durabletask.ActivityResponse) (*emptypb.Empty, error) {
+	return s.answer(ctx, history.ActivityWork, m.GetCompletionToken(), m)
+}
+
+// CompleteEntityTask takes the outcome of operations.
+func (s *taskHubService) CompleteEntityTask(ctx context.Context, m *durabletask.EntityBatchResult) (*emptypb.Empty, error) {
+	return s.answer(ctx, history.EntityWork, m.GetCompletionToken(), m)
+}
+
+// AbandonTaskOrchestratorWorkItem takes a work item back.
+func (s *taskHubService) AbandonTaskOrchestratorWorkItem(ctx context.Context, m *durabletask.AbandonOrchestrationTaskRequest) (*emptypb.Empty, error) {
+	return s.answer(ctx, history.OrchestratorWork, m.GetCompletionToken(), nil)
+}
+
+// AbandonTaskActivityWorkItem takes a work item back.
+func (s *taskHubService) AbandonTaskActivityWorkItem(ctx context.Context, m *durabletask.AbandonActivityTaskRequest) (*emptypb.Empty, error) {
+	return s.answer(ctx, history.ActivityWork, m.GetCompletionToken(), nil)
+}
+
+// AbandonTaskEntityWorkItem takes a work item back.
+func (s *taskHubService) AbandonTaskEntityWorkItem(ctx context.Context, m *durabletask.AbandonEntityTaskRequest) (*emptypb.Empty, error) {
+	return s.answer(ctx, history.EntityWork, m.GetCompletionToken(), nil)
+}
+
+func (s *taskHubService) answer(ctx context.Context, kind history.WorkKind, token string, m proto.Message) (*emptypb.Empty, error) {
+	from, err := workerOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &emptypb.Empty{}, s.backend.AnswerWorkItem(ctx, workers.Answer{From: from, Kind: kind, Token: token, Message: m})
+}
+
+// streamForWorkItem sends the past events of a work item.
+func (s *taskHubService) streamForWorkItem(m *durabletask.StreamInstanceHistoryRequest, out grpc.ServerStreamingServer[durabletask.HistoryChunk]) error {
+	from, err := workerOf(out.Context())
+	if err != nil {
+		return err
+	}
+	return s.backend.StreamWorkItemHistory(out.Context(), from, history.InstanceID(m.GetInstanceId()), out.Send)
+}
+
+// workerOf says where the call of a worker comes from.
+func workerOf(ctx context.Context) (c workers.Caller, err error) {
+	if from, ok := peer.FromContext(ctx); ok {
+		c.Connection = from.Addr.String()
+	}
+	c.Agent = first(ctx, "user-agent")
+	c.Hub, err = taskHub(ctx)
+	return c, err
+}
+
+// peekHistoryRequest reads the request of StreamInstanceHistory ahead of its handler, because it decides which role
+// the call needs. The handler gets it from the stream that is returned.
+func (d doorman) peekHistoryRequest(stream grpc.ServerStream) (any, grpc.ServerStream, error) {
+	if err := d.meet(stream.Context(), durabletask.TaskHubSidecarService_StreamInstanceHistory_FullMethodName); err != nil {
+		return nil, nil, err
+	}
+	req := &durabletask.StreamInstanceHistoryRequest{}
+	err := stream.RecvMsg(req)
+	return req, streamWith{stream, stream.Context(), func(m any) error {
+		proto.Merge(m.(proto.Message), req)
+		return nil
+	}}, err
+}

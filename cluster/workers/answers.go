@@ -1,0 +1,187 @@
+package workers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Answer is what a worker says about a work item.
+type Answer struct {
+	From  Caller
+	Kind  history.WorkKind
+	Token string
+	// Message is the response for the kind. Nil: the worker abandons the item.
+	Message proto.Message `msgpack:"-"`
+}
+
+// forwardedAnswer is an answer that has come to another node than that of its item.
+type forwardedAnswer struct {
+	Answer   Answer
+	Abandons bool
+	Encoded  []byte
+}
+
+// Answer takes the answer to an item of any node. It does not wait until the outcome is recorded: if that fails,
+// a worker gets the item again. An answer that comes twice or too late is ignored. One that makes no sense is a
+// [leader.ErrInvalid].
+func (p *Pool) Answer(ctx context.Context, a Answer) error {
+	if found, err := p.take(a); found {
+		return err
+	}
+	nodes := p.nodesFor(a)
+	if len(nodes) == 0 {
+		return nil
+	}
+	encoded, err := proto.Marshal(a.Message)
+	if err != nil {
+		return fmt.Errorf("encode the answer: %w", err)
+	}
+	var unreached error
+	for _, node := range nodes {
+		found, err := call[bool](ctx, p.cfg, node, methodAnswer, forwardedAnswer{a, a.Message == nil, encoded}, callPatience)
+		if found || errors.Is(err, leader.ErrInvalid) {
+			return err
+		}
+		if err != nil {
+			unreached = fmt.Errorf("%w: pass the answer on: %w", rpc.ErrUnavailable, err)
+		}
+	}
+	return unreached
+}
+
+// nodesFor returns the other nodes that may have the item of an answer.
+func (p *Pool) nodesFor(a Answer) []peer.NodeID {
+	if a.Token == "" {
+		p.mu.Lock()
+		known := p.hadStream(a.From)
+		p.mu.Unlock()
+		if known {
+			return nil
+		}
+		return p.directory.otherNodes(a.From.Hub)
+	}
+	_, name, _ := strings.Cut(a.Token, "@")
+	if node := peer.NodeID(name); node != p.cfg.Self && p.cfg.Processes()[node] != 0 {
+		return []peer.NodeID{node}
+	}
+	return nil
+}
+
+func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, err error) {
+	if !f.Abandons {
+		if f.Answer.Message, err = decodeAnswer(f.Answer.Kind, f.Encoded); err != nil {
+			return false, err
+		}
+	}
+	return p.take(f.Answer)
+}
+
+// take ends the lease that an answer is for, if this node has it.
+func (p *Pool) take(a Answer) (found bool, err error) {
+	le, err := p.leaseOf(a)
+	if le == nil {
+		return err != nil, err
+	}
+	r, err := p.read(le, a.Message)
+	switch {
+	case errors.Is(err, errPartial), errors.Is(err, errRepeated) && a.Token == "": // the latter answers an earlier item
+		return true, nil
+	case err != nil:
+		p.end(le, le.link.refusal("sent an invalid answer: "+err.Error()))
+		return true, fmt.Errorf("%w: answer for instance %q: %w", leader.ErrInvalid, le.Position.Instance, err)
+	}
+	p.end(le, r)
+	return true, nil
+}
+
+// leaseOf returns the lease that an answer is for; nil if there is none here.
+func (p *Pool) leaseOf(a Answer) (*lease, error) {
+	key := itemKey{Hub: a.From.Hub, Kind: a.Kind}
+	switch m := a.Message.(type) {
+	case *durabletask.OrchestratorResponse:
+		key.Instance = history.InstanceID(m.GetInstanceId())
+	case *durabletask.ActivityResponse:
+		key.Instance, key.TaskID = history.InstanceID(m.GetInstanceId()), m.GetTaskId()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if a.Token == "" {
+		return p.leaseWithoutToken(a.From, key), nil
+	}
+	le := p.byToken[a.Token]
+	if le == nil {
+		return nil, nil
+	}
+	if le.key.Hub != key.Hub || le.key.Kind != key.Kind || key.Instance != "" && le.key != key {
+		return nil, fmt.Errorf("%w: the completion token belongs to another work item or task hub", leader.ErrInvalid)
+	}
+	le.link.sendsTokens = true
+	return le, nil
+}
+
+// leaseWithoutToken returns the only lease with a key that the caller may have. The Go SDK sends no tokens.
+// Call with mu held.
+func (p *Pool) leaseWithoutToken(from Caller, key itemKey) (found *lease) {
+	for _, le := range p.byKey[key] {
+		// Nodes replace old connections. The stream then stays on the old one, and answers come on the new one.
+		if l := le.link; l.caller != from && (l.sendsTokens || !l.caller.resembles(from) || p.hadStream(from)) {
+			continue
+		}
+		if found != nil {
+			return nil
+		}
+		found = le
+	}
+	if found != nil {
+		found.link.omitsTokens = true
+	}
+	return found
+}
+
+// resembles reports whether two connections may come from the same program.
+func (c Caller) resembles(other Caller) bool {
+	host := func(address string) string { return address[:strings.LastIndex(address, ":")+1] }
+	return c.Agent == other.Agent && host(c.Connection) == host(other.Connection)
+}
+
+// hadStream reports whether a connection is or was that of a worker's stream. Call with mu held.
+func (p *Pool) hadStream(c Caller) bool {
+	return slices.Contains(p.former, c.Connection) || slices.ContainsFunc(p.links[c.Hub], func(l *link) bool { return l.caller == c })
+}
+
+// read returns what a message means for its item. It checks the message here, so that the worker hears what is wrong.
+func (p *Pool) read(le *lease, message proto.Message) (_ reply, err error) {
+	switch m := message.(type) {
+	case nil:
+		return le.link.refusal("has abandoned it; it may run another version"), nil
+	case *durabletask.OrchestratorResponse:
+		if m.GetRequiresHistory() {
+			return le.link.refusal("has asked for the history again"), nil
+		}
+		if m, err = p.join(le, m); err == nil {
+			_, err = le.Position.episode(m)
+		}
+		return reply{answer: m}, err
+	case *durabletask.EntityBatchResult:
+		if m.GetRequiresState() {
+			return le.link.refusal("has asked for the state again"), nil
+		}
+		if f := wire.Failure(m.GetFailureDetails()); f != nil {
+			return le.link.refusal("could not run the operations: " + f.Message), nil
+		}
+		_, err = le.batch(m)
+	}
+	return reply{answer: message}, err
+}

@@ -1,0 +1,52 @@
+package workers
+
+import (
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+)
+
+// chunks collects an answer that comes in parts. The .NET SDK divides large ones.
+type chunks struct {
+	joined       *durabletask.OrchestratorResponse
+	count, bytes int
+}
+
+// maxChunkBytes bounds the incomplete answers of one worker.
+const maxChunkBytes = maxItemBytes
+
+// errPartial says that the answer is not complete yet.
+var errPartial = errors.New("more chunks follow")
+
+// join adds a message to the chunks of a lease. After the last one it returns the whole answer.
+func (p *Pool) join(le *lease, m *durabletask.OrchestratorResponse) (*durabletask.OrchestratorResponse, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c, index := &le.chunks, le.chunks.count
+	if m.GetChunkIndex() != nil {
+		index = int(m.GetChunkIndex().GetValue())
+	}
+	switch {
+	case index < c.count || p.byToken[le.token] == nil || c.joined != nil && !c.joined.GetIsPartial():
+		return nil, errPartial // it was sent twice, or too late
+	case index > c.count:
+		return nil, fmt.Errorf("chunk %d came before chunk %d", index, c.count)
+	case index == 0 && !m.GetIsPartial():
+		return m, nil
+	case index == 0:
+		c.joined = &durabletask.OrchestratorResponse{}
+	}
+	size := proto.Size(m)
+	if le.link.chunkBytes+size > maxChunkBytes {
+		return nil, fmt.Errorf("the chunks have more than %d bytes; await something in between", maxChunkBytes)
+	}
+	c.count, c.bytes, le.link.chunkBytes = c.count+1, c.bytes+size, le.link.chunkBytes+size
+	proto.Merge(c.joined, m)
+	if c.joined.IsPartial = m.GetIsPartial(); m.GetIsPartial() {
+		return nil, errPartial
+	}
+	return c.joined, nil
+}

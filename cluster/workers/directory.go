@@ -1,0 +1,204 @@
+package workers
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// Directory knows the workers of all nodes. It is only a hint: the node of a worker has the last word. It is safe
+// for concurrent use.
+type Directory struct {
+	cfg *Config
+	// These have capacity 1.
+	untold    chan struct{} // another node may not know this node's roster
+	postponed chan struct{} // an instance was parked although a worker wants it
+	recovered chan struct{} // a worker has room again
+
+	mu      sync.Mutex // guards the fields below, and the candidates
+	rosters map[peer.NodeID]roster
+	byHub   map[history.TaskHub][]*candidate // of the nodes that are alive
+	choices uint64
+}
+
+// roster lists the workers of one process of a node. Each node tells all others its own.
+type roster struct {
+	Node    peer.NodeID
+	Process uint64
+	Version uint64 // grows with each change; 0: the process has never had a worker
+	Workers []history.Worker
+}
+
+// tellPause is how long a node waits before it sends its roster again to a node that did not take it.
+const tellPause = 200 * time.Millisecond
+
+func newDirectory(cfg *Config) *Directory {
+	return &Directory{
+		cfg: cfg, rosters: make(map[peer.NodeID]roster),
+		untold: make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
+	}
+}
+
+// Start starts what the directory does until the node stops.
+func (d *Directory) Start() {
+	d.cfg.Tasks.Go(d.tellOthers)
+	d.cfg.Tasks.Go(d.retryPostponed)
+}
+
+// Any reports whether the cluster has workers.
+func (d *Directory) Any() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.byHub) > 0
+}
+
+// Wants reports whether a worker asks for some work.
+func (d *Directory) Wants(work history.Work) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.byHub[work.Hub], func(c *candidate) bool { return d.cfg.wants(&c.Worker, work) })
+}
+
+// Capacity returns how many items of some work the workers of a node take at a time.
+func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.byHub[work.Hub] {
+		if c.Node == string(node) && d.cfg.wants(&c.Worker, work) {
+			sum += c.Limits[work.Kind]
+		}
+	}
+	return sum
+}
+
+// Workers returns the workers of a task hub, by node and age. Their field Running is not set.
+func (d *Directory) Workers(hub history.TaskHub) (all []history.Worker) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.byHub[hub] {
+		all = append(all, c.Worker)
+	}
+	return all
+}
+
+// otherNodes returns the other nodes that have workers of a task hub.
+func (d *Directory) otherNodes(hub history.TaskHub) (nodes []peer.NodeID) {
+	for _, w := range d.Workers(hub) {
+		if node := peer.NodeID(w.Node); node != d.cfg.Self {
+			nodes = append(nodes, node)
+		}
+	}
+	return slices.Compact(nodes)
+}
+
+// NodesChanged is called after nodes have come or gone.
+func (d *Directory) NodesChanged() {
+	signal(d.untold)
+	d.refresh()
+}
+
+// handleRoster reports whether it has taken a roster. It refuses one of a process that it does not know, because
+// that may be older than the one that it has.
+func (d *Directory) handleRoster(_ context.Context, r roster) (bool, error) {
+	if d.cfg.Processes()[r.Node] != r.Process {
+		return false, nil
+	}
+	d.learn(r)
+	return true, nil
+}
+
+// learn takes the roster of any node.
+func (d *Directory) learn(r roster) {
+	d.mu.Lock()
+	if old := d.rosters[r.Node]; old.Process != r.Process || old.Version < r.Version {
+		d.rosters[r.Node] = r
+	}
+	d.mu.Unlock()
+	d.NodesChanged()
+}
+
+// refresh makes the candidates from the rosters. The roster of a node that seems dead stays: that node may come
+// back without knowing that it was missed.
+func (d *Directory) refresh() {
+	d.mu.Lock()
+	alive, changed := d.cfg.Processes(), false
+	old := make(map[string]*candidate)
+	for _, candidates := range d.byHub {
+		for _, c := range candidates {
+			old[c.ID] = c
+		}
+	}
+	d.byHub = make(map[history.TaskHub][]*candidate)
+	for _, node := range slices.Sorted(maps.Keys(d.rosters)) {
+		if alive[node] != d.rosters[node].Process {
+			continue
+		}
+		for _, w := range d.rosters[node].Workers {
+			c := old[w.ID]
+			if c == nil {
+				c, changed = newCandidate(w), true
+			}
+			delete(old, w.ID)
+			d.byHub[w.Hub] = append(d.byHub[w.Hub], c)
+		}
+	}
+	for _, c := range old {
+		if _, ok := alive[peer.NodeID(c.Node)]; !ok {
+			c.loseNode()
+		}
+	}
+	d.mu.Unlock()
+	if changed || len(old) > 0 {
+		d.cfg.Changed()
+	}
+}
+
+// tellOthers sends this node's roster to each process that does not have it.
+func (d *Directory) tellOthers() {
+	told := make(map[uint64]uint64) // versions, by process
+	var again <-chan time.Time
+	for {
+		select {
+		case <-d.cfg.Ctx.Done():
+			return
+		case <-d.untold:
+		case <-again:
+		}
+		var all bool
+		if told, all = d.tell(told); !all {
+			again = time.After(tellPause)
+		}
+	}
+}
+
+// tell sends the roster once. It returns the versions that the other processes have now, and whether all have
+// the newest.
+func (d *Directory) tell(before map[uint64]uint64) (after map[uint64]uint64, all bool) {
+	d.mu.Lock()
+	own := d.rosters[d.cfg.Self]
+	d.mu.Unlock()
+	var wg sync.WaitGroup
+	var mu sync.Mutex // guards after
+	after = make(map[uint64]uint64)
+	alive := d.cfg.Processes()
+	for node, process := range alive {
+		wg.Go(func() {
+			if node != d.cfg.Self && before[process] != own.Version {
+				if taken, err := call[bool](d.cfg.Ctx, d.cfg, node, methodRoster, own, callPatience); !taken {
+					d.cfg.Log.Debug("node did not take the list of workers", "peer", node, "error", err)
+					return
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			after[process] = own.Version
+		})
+	}
+	wg.Wait()
+	return after, len(after) == len(alive)
+}

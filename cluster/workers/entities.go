@@ -1,0 +1,162 @@
+package workers
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// batchBytes bounds the state and the inputs of an item with several operations. So an item that is too large for
+// a worker has only one, which fails.
+const batchBytes = 2 << 20
+
+// Operations implements [leader.EntityExecutor].
+func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+	work := history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}
+	if batch, err := e.code.Operations(ctx, req); !e.fallsToWorkers(work, err) {
+		return batch, err
+	}
+	failFirst := func(f *history.Failure) (history.Batch, error) {
+		e.cfg.Log.Warn("failed an operation that no worker can receive", "taskhub", string(work.Hub), "entity", string(req.Key.Instance), "error", f.Message)
+		return history.Batch{State: req.State, Results: []history.OperationResult{{Failure: f}}}, nil
+	}
+	if !utf8.Valid(req.State) {
+		return history.Batch{}, noWorkerError(notText("the state of the entity").Message)
+	}
+	it, err := entityItem(work, req)
+	switch {
+	case err != nil:
+		return history.Batch{}, err
+	case it.Operations == 0:
+		return failFirst(notText("the input of the operation"))
+	}
+	r, err := e.run(ctx, it, req.Parked)
+	switch {
+	case err != nil:
+		return history.Batch{}, err
+	case r.answer == nil:
+		return failFirst(tooLarge("the operation with the state of its entity", it.bytes(), r.Limit, "keep large data outside of entities"))
+	}
+	return it.batch(r.answer.(*durabletask.EntityBatchResult))
+}
+
+// entityItem returns an item with the first operations. It stops before one whose input is not text.
+func entityItem(work history.Work, req leader.EntityRequest) (*item, error) {
+	m := &durabletask.EntityRequest{InstanceId: string(req.Key.Instance), ExecutionId: string(req.Key.Execution), EntityState: wire.FromPayload(req.State)}
+	size := len(req.State)
+	for i, e := range req.Operations {
+		input := history.PayloadOf(e.Body)
+		if size += len(input); !utf8.Valid(input) || i > 0 && size > batchBytes {
+			break
+		}
+		m.OperationRequests = append(m.OperationRequests, operationEvent(e, req.Key.Instance))
+	}
+	request, err := proto.Marshal(m)
+	if err != nil {
+		return nil, fmt.Errorf("encode the work item: %w", err)
+	}
+	return &item{
+		Work: work, Request: request, Operations: len(m.OperationRequests),
+		Position: position{Instance: req.Key.Instance, Execution: req.Key.Execution, LastID: req.NextID - 1},
+	}, nil
+}
+
+// operationEvent returns the wire form of an operation. Results are matched by their order, so the request ID
+// means nothing. But .NET wants a GUID.
+func operationEvent(e history.Event, entity history.InstanceID) *durabletask.HistoryEvent {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	request, target := fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), wire.FromText(string(entity))
+	m := &durabletask.HistoryEvent{EventId: history.NoID, Timestamp: timestamppb.New(e.Time)}
+	switch b := e.Body.(type) {
+	case *history.EntityOperationSignaled:
+		m.EventType = &durabletask.HistoryEvent_EntityOperationSignaled{EntityOperationSignaled: &durabletask.EntityOperationSignaledEvent{
+			RequestId: request, Operation: b.Operation, Input: wire.FromPayload(b.Input), TargetInstanceId: target, ScheduledTime: wire.FromTime(b.ScheduledTime),
+		}}
+	case *history.EntityOperationCalled:
+		call := &durabletask.EntityOperationCalledEvent{RequestId: request, Operation: b.Operation, Input: wire.FromPayload(b.Input), TargetInstanceId: target}
+		if c := b.Caller; c != nil {
+			call.ParentInstanceId, call.ParentExecutionId = wire.FromText(string(c.Instance)), wire.FromText(string(c.Execution))
+		}
+		m.EventType = &durabletask.HistoryEvent_EntityOperationCalled{EntityOperationCalled: call}
+	}
+	return m
+}
+
+// entityRequestV1 returns the older form of an encoded EntityRequest.
+func entityRequestV1(encoded []byte) (*durabletask.EntityBatchRequest, error) {
+	var v2 durabletask.EntityRequest
+	if err := proto.Unmarshal(encoded, &v2); err != nil {
+		return nil, fmt.Errorf("decode the work item: %w", err)
+	}
+	v1 := &durabletask.EntityBatchRequest{InstanceId: v2.GetInstanceId(), EntityState: v2.GetEntityState()}
+	for _, e := range v2.GetOperationRequests() {
+		call := e.GetEntityOperationCalled()
+		op := &durabletask.OperationRequest{Operation: call.GetOperation(), RequestId: call.GetRequestId(), Input: call.GetInput()}
+		if signal := e.GetEntityOperationSignaled(); signal != nil {
+			op = &durabletask.OperationRequest{Operation: signal.GetOperation(), RequestId: signal.GetRequestId(), Input: signal.GetInput()}
+		}
+		v1.Operations = append(v1.Operations, op)
+	}
+	return v1, nil
+}
+
+// batch turns the answer of a worker into results and decisions, or says why it makes no sense.
+func (it *item) batch(m *durabletask.EntityBatchResult) (history.Batch, error) {
+	b := history.Batch{State: wire.Payload(m.GetEntityState())}
+	if !utf8.Valid(b.State) {
+		return b, errors.New("the state is not UTF-8")
+	}
+	for i, r := range m.GetResults() {
+		switch {
+		case r.GetFailure() != nil:
+			b.Results = append(b.Results, history.OperationResult{Failure: failureOf(r.GetFailure().GetFailureDetails())})
+		case r.GetSuccess() != nil:
+			b.Results = append(b.Results, history.OperationResult{Result: wire.Payload(r.GetSuccess().GetResult())})
+		default:
+			return b, fmt.Errorf("result %d is neither a success nor a failure", i)
+		}
+	}
+	for i, a := range m.GetActions() {
+		e := history.Event{ID: it.Position.LastID + 1 + int32(i)}
+		switch {
+		case a.GetSendSignal() != nil:
+			e.Body = sendSignal(a.GetSendSignal())
+		case a.GetStartNewOrchestration() != nil:
+			e.Body = startOrchestration(a.GetStartNewOrchestration(), history.ChildInstance(it.Position.Execution, e.ID))
+		default:
+			return b, fmt.Errorf("action %d is empty, or of an unknown type", a.GetId())
+		}
+		b.Decided = append(b.Decided, e)
+	}
+	return b, partition.ValidateBatch(&partition.Record{LastID: it.Position.LastID, Entity: &partition.Entity{}}, it.Operations, b)
+}
+
+func sendSignal(m *durabletask.SendSignalAction) history.Body {
+	return &history.EntityOperationSignaled{
+		Target: history.InstanceID(m.GetInstanceId()), Operation: m.GetName(), Input: wire.Payload(m.GetInput()),
+		ScheduledTime: timeOf(m.GetScheduledTime()), Trace: wire.Trace(m.GetParentTraceContext()).Clean(),
+	}
+}
+
+// startOrchestration uses id if the worker has chosen none.
+func startOrchestration(m *durabletask.StartNewOrchestrationAction, id history.InstanceID) history.Body {
+	if m.GetInstanceId() != "" {
+		id = history.InstanceID(m.GetInstanceId())
+	}
+	return &history.SubOrchestrationInstanceCreated{
+		Instance: id, Name: m.GetName(), Version: m.GetVersion().GetValue(), Input: wire.Payload(m.GetInput()), Detached: true,
+		Trace: wire.Trace(m.GetParentTraceContext()).Clean(),
+	}
+}

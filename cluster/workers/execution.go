@@ -1,0 +1,140 @@
+package workers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// execution is the history of an execution in the form that workers get. It is not safe for concurrent use.
+type execution struct {
+	key      leader.ExecutionKey
+	episodes int64
+	sdk      wire.SDKHistory
+	past     []byte // see [item].Past; it only grows, so items can share it
+	position position
+
+	children     map[int32]bool      // the decisions whose children have not ended
+	keptChildren []history.KeptChild // of the last rewind, as long as the code has not started them again
+	canceled     *history.ExecutionCancelRequested
+	unreadable   *history.Failure // why no worker can read the history
+}
+
+// position says where an execution stands: all that is needed to turn actions into decisions. Copies share their
+// slices and maps, so these are never changed in place.
+type position struct {
+	Instance  history.InstanceID
+	Execution history.ExecutionID
+	// LastID is the highest ID of a decision, and LastAction that of an action.
+	LastID, LastAction int32
+	// Failed are the actions whose activity or child has failed. Python retries them with the same ID.
+	Failed       []int32           `msgpack:",omitempty"`
+	Section      section           // the newest one
+	Tags         map[string]string `msgpack:",omitempty"`
+	LargestEvent int               // in bytes
+}
+
+// section is a critical section.
+type section struct {
+	ID      int32                `msgpack:",omitempty"` // of its decision
+	Name    string               `msgpack:",omitempty"` // by which the SDK knows it
+	LockSet []history.InstanceID `msgpack:",omitempty"` // empty after it was left
+	Entered bool                 `msgpack:",omitempty"`
+}
+
+func newExecution(key leader.ExecutionKey, episodes int64) *execution {
+	return &execution{
+		key: key, episodes: episodes, sdk: wire.SDKHistory{Instance: key.Instance}, children: make(map[int32]bool),
+		position: position{Instance: key.Instance, Execution: key.Execution, LastID: history.NoID, LastAction: history.NoID},
+	}
+}
+
+// add appends an event, and returns its wire form; nil if workers do not get it.
+func (x *execution) add(e history.Event) (*durabletask.HistoryEvent, error) {
+	m, err := x.sdk.Next(e)
+	if err != nil {
+		return nil, err
+	}
+	x.follow(e, m)
+	if m == nil || m.GetExecutionSuspended() != nil || m.GetExecutionResumed() != nil || m.GetExecutionRewound() != nil {
+		return nil, nil // the server has done what these events ask of a worker
+	}
+	if started := m.GetExecutionStarted(); started != nil {
+		started.OrchestrationInstance.ExecutionId = wire.FromText(string(x.key.Execution)) // a rewind changes it
+	}
+	if !utf8.Valid(history.PayloadOf(e.Body)) {
+		x.unreadable = notText(fmt.Sprintf("the payload of an event of type %v", e.Body.Kind()))
+	}
+	size := proto.Size(m)
+	x.position.LargestEvent = max(x.position.LargestEvent, size)
+	x.past = protowire.AppendVarint(protowire.AppendTag(x.past, pastEventsField, protowire.BytesType), uint64(size))
+	if x.past, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(x.past, m); err != nil {
+		return nil, fmt.Errorf("encode an event of type %v: %w", e.Body.Kind(), err)
+	}
+	return m, nil
+}
+
+// follow notes what an event means for later actions. m is its wire form.
+func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
+	p := &x.position
+	if e.ID != history.NoID {
+		p.advance(e.ID, x.sdk.ActionID(e.ID))
+	}
+	switch b := e.Body.(type) {
+	case *history.ExecutionStarted:
+		p.Tags = b.Tags
+	case *history.ExecutionCancelRequested:
+		x.canceled = b
+	case *history.ExecutionRewound:
+		x.keptChildren = slices.Clone(b.Children)
+	case *history.TaskFailed:
+		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
+	case *history.SubOrchestrationInstanceCreated:
+		x.children[e.ID] = true
+		x.keptChildren = slices.DeleteFunc(x.keptChildren, func(c history.KeptChild) bool { return c.Instance == b.Instance })
+	case *history.SubOrchestrationInstanceCompleted:
+		delete(x.children, b.TaskID)
+	case *history.SubOrchestrationInstanceFailed:
+		delete(x.children, b.TaskID)
+		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
+	case *history.EntityLockRequested:
+		p.Section = section{ID: e.ID, Name: m.GetEntityLockRequested().GetCriticalSectionId(), LockSet: b.LockSet}
+	case *history.EntityLockGranted:
+		p.Section.Entered = true
+	case *history.EntityUnlockSent:
+		p.Section.LockSet = nil
+	}
+}
+
+// advance notes a decision and the action that it records.
+func (p *position) advance(decision, action int32) {
+	if action <= p.LastAction {
+		p.Failed = slices.DeleteFunc(slices.Clone(p.Failed), func(id int32) bool { return id == action })
+	}
+	p.LastID, p.LastAction = decision, max(p.LastAction, action)
+}
+
+// keepChildIDs gives children the IDs that they had before a rewind, so that those which have completed do not run
+// again. The JavaScript SDK derives them from the ID of the execution, which a rewind changes.
+func (x *execution) keepChildIDs(decided []history.Event) {
+	for _, e := range decided {
+		b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
+		if !ok || len(x.keptChildren) == 0 || !strings.HasPrefix(string(b.Instance), string(x.key.Execution)+":") {
+			continue
+		}
+		fingerprint := b.Fingerprint()
+		if i := slices.IndexFunc(x.keptChildren, func(c history.KeptChild) bool { return c.Fingerprint == fingerprint }); i >= 0 {
+			b.Instance = x.keptChildren[i].Instance
+			x.keptChildren = slices.Delete(x.keptChildren, i, i+1)
+		}
+	}
+}

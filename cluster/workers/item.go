@@ -1,0 +1,123 @@
+package workers
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/history"
+)
+
+// item is a work item on its way to a worker. It is encoded once, on the node that makes it.
+type item struct {
+	Work history.Work
+	// Request is the encoded request of the item's kind. Past are the past events of an OrchestratorRequest, as
+	// its fields. Protobuf allows to append them.
+	Request []byte
+	Past    []byte `msgpack:",omitempty"`
+	// Position is what is needed to check the answer.
+	Position position
+	// Epoch is that of the leader.
+	Epoch      uint64
+	TaskID     int32 `msgpack:",omitempty"` // of an activity
+	Operations int   `msgpack:",omitempty"` // of an entity
+}
+
+// reply says what became of an item. At most one of answer, Refusal and Limit is set; none if the item was
+// withdrawn.
+type reply struct {
+	answer proto.Message
+	// Encoded is the answer on its way between nodes.
+	Encoded []byte `msgpack:",omitempty"`
+	// Refusal says why the worker has not done it.
+	Refusal string `msgpack:",omitempty"`
+	// Limit is the size in bytes that the item exceeds.
+	Limit int `msgpack:",omitempty"`
+}
+
+// Numbers of fields in the protocol.
+const (
+	pastEventsField protowire.Number = 3 // of OrchestratorRequest
+	streamingField  protowire.Number = 6 // likewise
+)
+
+// requestFields are the fields of WorkItem.
+var requestFields = [...]protowire.Number{history.OrchestratorWork: 1, history.ActivityWork: 2, history.EntityWork: 5}
+
+const (
+	// streamBytes is the size of an item above which a worker fetches the history, if it can.
+	streamBytes = 2 << 20
+	// envelopeBytes is more than what a WorkItem has besides its request.
+	envelopeBytes = 512
+)
+
+func (it *item) bytes() int { return len(it.Request) + len(it.Past) + envelopeBytes }
+
+// streamedTo reports whether a worker fetches the past events by itself.
+func (it *item) streamedTo(l *link) bool {
+	return l.streams && len(it.Past) > 0 && it.bytes() > min(streamBytes, l.itemBytes)
+}
+
+// fits reports whether a worker can receive the item. A message that is too large would end its stream.
+func (it *item) fits(l *link) bool {
+	if it.streamedTo(l) {
+		return max(len(it.Request), it.Position.LargestEvent)+envelopeBytes <= l.itemBytes
+	}
+	return it.bytes() <= l.itemBytes
+}
+
+// messageFor returns the item as a worker gets it.
+func (it *item) messageFor(l *link, token string) (*durabletask.WorkItem, error) {
+	m := &durabletask.WorkItem{CompletionToken: token}
+	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
+		v1, err := entityRequestV1(it.Request)
+		m.Request = &durabletask.WorkItem_EntityRequest{EntityRequest: v1}
+		return m, err
+	}
+	rest := it.Past
+	if it.streamedTo(l) {
+		rest = protowire.AppendVarint(protowire.AppendTag(nil, streamingField, protowire.VarintType), 1)
+	}
+	head := protowire.AppendTag(nil, requestFields[it.Work.Kind], protowire.BytesType)
+	head = protowire.AppendVarint(head, uint64(len(it.Request)+len(rest)))
+	m.ProtoReflect().SetUnknown(slices.Concat(head, it.Request, rest)) // is written as it is
+	return m, nil
+}
+
+// decodeAnswer decodes what a worker has answered to an item of some kind.
+func decodeAnswer(kind history.WorkKind, data []byte) (m proto.Message, err error) {
+	switch kind {
+	case history.OrchestratorWork:
+		m = &durabletask.OrchestratorResponse{}
+	case history.ActivityWork:
+		m = &durabletask.ActivityResponse{}
+	default:
+		m = &durabletask.EntityBatchResult{}
+	}
+	if err := proto.Unmarshal(data, m); err != nil {
+		return nil, fmt.Errorf("decode the answer of a worker: %w", err)
+	}
+	return m, nil
+}
+
+// tooLarge is the failure for something that no worker can receive. advice says what to do.
+func tooLarge(what string, bytes, limit int, advice string) *history.Failure {
+	if limit < maxItemBytes {
+		advice += "; or raise the worker's gRPC receive limit, and state it in the header reprise-max-item-bytes"
+	}
+	return &history.Failure{
+		Type: history.FailureTooLarge, NonRetriable: true,
+		Message: fmt.Sprintf("%s has %d bytes, but the worker receives at most %d; %s", what, bytes, limit, advice),
+	}
+}
+
+// notText is the failure for a payload that is not UTF-8. It would end the stream of a worker.
+func notText(what string) *history.Failure {
+	return &history.Failure{
+		Type: "not-text", NonRetriable: true,
+		Message: what + " is not UTF-8, and workers take only text; encode it as JSON",
+	}
+}

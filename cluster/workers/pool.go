@@ -1,0 +1,153 @@
+package workers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Pool has the workers that are connected to this node. It is safe for concurrent use.
+type Pool struct {
+	cfg       *Config
+	directory *Directory
+
+	mu      sync.Mutex // guards the fields below, and what changes in links and leases
+	links   map[history.TaskHub][]*link
+	version uint64   // of the roster
+	former  []string // the connections of the last workers that have left
+	byToken map[string]*lease
+	byKey   map[itemKey][]*lease
+	starved bool // an activity has found no room
+}
+
+// Bounds for the workers of one node.
+const (
+	maxWorkers       = 2048
+	maxWorkersOfHub  = 256
+	maxRosterFilters = 16 << 20 // bytes
+)
+
+// pingPause is the time between two health pings. SDKs give a stream up after two silent minutes.
+const pingPause = 30 * time.Second
+
+// ErrSilent ends the stream of a worker that takes work items and does not answer.
+var ErrSilent = errors.New("the worker was disconnected, because it did not answer")
+
+func newPool(cfg *Config, d *Directory) *Pool {
+	return &Pool{
+		cfg: cfg, directory: d,
+		links: make(map[history.TaskHub][]*link), byToken: make(map[string]*lease), byKey: make(map[itemKey][]*lease),
+	}
+}
+
+// Connect sends work items to a worker until ctx is done or the worker has failed, and returns the reason.
+// If the worker does not read, send may still block then. The caller must end the stream, which makes it return.
+func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.WorkItem) error) error {
+	l, err := newLink(p.cfg.Self, hello)
+	if err != nil {
+		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
+	}
+	l.ctx, l.disconnect = context.WithCancelCause(ctx)
+	defer l.disconnect(nil)
+	if err := p.add(l); err != nil {
+		return err
+	}
+	p.publish()
+	p.cfg.Log.Info("worker connected", "worker", l.Name, "taskhub", string(l.Hub), "agent", l.Agent)
+	p.offerRoom()
+	go l.sendItems(send)
+	select {
+	case <-l.ctx.Done():
+	case <-p.cfg.Ctx.Done():
+		l.disconnect(errStopping)
+	}
+	p.remove(l)
+	p.publish()
+	p.cfg.Log.Info("worker disconnected", "worker", l.Name, "taskhub", string(l.Hub), "reason", context.Cause(l.ctx))
+	return context.Cause(l.ctx)
+}
+
+func (p *Pool) add(l *link) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	workers, bytes := 0, l.filterBytes
+	for _, links := range p.links {
+		for _, other := range links {
+			workers, bytes = workers+1, bytes+other.filterBytes
+		}
+	}
+	if workers >= maxWorkers || len(p.links[l.Hub]) >= maxWorkersOfHub || bytes > maxRosterFilters {
+		return fmt.Errorf("%w: a node takes %d workers, %d of one task hub, with %d bytes of filters together; connect to another node",
+			leader.ErrOverloaded, maxWorkers, maxWorkersOfHub, maxRosterFilters)
+	}
+	p.links[l.Hub] = append(p.links[l.Hub], l)
+	return nil
+}
+
+func (p *Pool) remove(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.links[l.Hub] = slices.DeleteFunc(p.links[l.Hub], func(other *link) bool { return other == l })
+	if len(p.links[l.Hub]) == 0 {
+		delete(p.links, l.Hub)
+	}
+	p.former = append(p.former[max(len(p.former)-maxWorkers, 0):], l.caller.Connection)
+}
+
+// publish gives the directory a new roster.
+func (p *Pool) publish() {
+	p.mu.Lock()
+	p.version++
+	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version}
+	for _, links := range p.links {
+		for _, l := range links {
+			r.Workers = append(r.Workers, l.Worker)
+		}
+	}
+	p.mu.Unlock()
+	p.directory.learn(r)
+}
+
+// List returns the workers of a task hub on all nodes, by node and age. Nodes that do not answer are left out.
+func (p *Pool) List(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
+	nodes := p.directory.otherNodes(hub)
+	lists := make([][]history.Worker, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() {
+			var err error
+			if lists[i], err = call[[]history.Worker](ctx, p.cfg, node, methodList, hub, callPatience); err != nil {
+				p.cfg.Log.Debug("node did not list its workers", "peer", node, "error", err)
+			}
+		})
+	}
+	wg.Wait()
+	all := append(slices.Concat(lists...), p.listHere(hub)...)
+	slices.SortStableFunc(all, func(a, b history.Worker) int { return cmp.Compare(a.Node, b.Node) })
+	return all, ctx.Err()
+}
+
+func (p *Pool) handleList(_ context.Context, hub history.TaskHub) ([]history.Worker, error) {
+	return p.listHere(hub), nil
+}
+
+func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range p.links[hub] {
+		w := l.Worker
+		for kind, places := range l.places {
+			w.Running[kind] = len(places)
+		}
+		all = append(all, w)
+	}
+	return all
+}

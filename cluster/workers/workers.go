@@ -1,0 +1,116 @@
+package workers
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// Config is what this package needs of its node. Any goroutine may call the functions; they must not block.
+type Config struct {
+	Self peer.NodeID
+	// Process is the random number of this process of the node.
+	Process uint64
+	// StepTimeout is how long a worker may take for an episode or a run of operations, and ActivityTimeout how
+	// long for an attempt without a timeout of its own.
+	StepTimeout, ActivityTimeout time.Duration
+	// Processes returns the nodes that are alive, including this one, each with the number of its process.
+	Processes func() map[peer.NodeID]uint64
+	// BoundInGo reports whether a Go program binds a name, or may do so. Workers without filters do not get it.
+	BoundInGo func(history.Work) bool
+	// Changed is called after workers have come or gone on any node.
+	Changed func()
+	// Retry is called when instances that no worker took should be tried again.
+	Retry func()
+	// Room is called when a worker on this node may have room, after [Pool.TakeActivity] has found none.
+	Room func()
+	RPC  *rpc.Endpoint
+	Log  *slog.Logger
+	// Ctx ends with the node. Tasks counts the goroutines that run under it.
+	Ctx   context.Context
+	Tasks *sync.WaitGroup
+}
+
+// The calls between nodes.
+const (
+	methodRoster = peer.Method("workers/roster")
+	methodList   = peer.Method("workers/list")
+	methodRun    = peer.Method("workers/run")
+	methodAnswer = peer.Method("workers/answer")
+	methodPast   = peer.Method("workers/past")
+)
+
+// callPatience is how long a call to another node may take if it waits for no worker.
+const callPatience = 2 * time.Second
+
+// New returns the parts of a node. The executor prefers the code of Go programs.
+func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
+	d := newDirectory(&cfg)
+	p := newPool(&cfg, d)
+	return p, d, &Executor{cfg: &cfg, code: code, pool: p, directory: d, kept: newKeptExecutions()}
+}
+
+// Serve answers the calls of other nodes.
+func (p *Pool) Serve() {
+	handle(p.cfg, methodRoster, p.directory.handleRoster)
+	handle(p.cfg, methodList, p.handleList)
+	handle(p.cfg, methodRun, p.handleRun)
+	handle(p.cfg, methodAnswer, p.handleAnswer)
+	handle(p.cfg, methodPast, p.handlePast)
+}
+
+// wants reports whether a worker asks for some work.
+func (c *Config) wants(w *history.Worker, work history.Work) bool {
+	if w.Filter == nil {
+		return !c.BoundInGo(work)
+	}
+	return w.Filter.Matches(work)
+}
+
+// handle serves a call between nodes.
+func handle[Request, Reply any](c *Config, method peer.Method, serve func(context.Context, Request) (Reply, error)) {
+	c.RPC.Handle(method, func(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+		var req Request
+		if err := msgpack.Unmarshal(body, &req); err != nil {
+			return nil, fmt.Errorf("decode request for %s: %w", method, err)
+		}
+		reply, err := serve(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		return msgpack.Marshal(reply)
+	})
+}
+
+// call calls what another node serves with handle. A large request gets more time than patience.
+func call[Reply any](ctx context.Context, c *Config, to peer.NodeID, method peer.Method, req any, patience time.Duration) (reply Reply, err error) {
+	body, err := msgpack.Marshal(req)
+	if err != nil {
+		return reply, fmt.Errorf("encode request for %s: %w", method, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.Patience(patience, len(body)))
+	defer cancel()
+	if body, err = c.RPC.Call(ctx, to, method, body); err != nil {
+		return reply, err
+	}
+	if err := msgpack.Unmarshal(body, &reply); err != nil {
+		return reply, fmt.Errorf("decode reply to %s: %w", method, err)
+	}
+	return reply, nil
+}
+
+// signal wakes the goroutine that reads from a channel of capacity 1.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
