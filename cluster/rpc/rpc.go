@@ -88,6 +88,9 @@ func (r *Endpoint) Handle(method peer.Method, h func(ctx context.Context, from p
 			defer r.wg.Done()
 			defer r.cancel(key)
 			answer, err := h(ctx, from, body[requestHeader:])
+			if r.ctx.Err() != nil && errors.Is(err, context.Canceled) { // the caller has not given up, so it may try elsewhere
+				err = fmt.Errorf("%w: the node stopped during the call", peer.ErrUnreachable)
+			}
 			reply(EncodeAnswer(answer, err), nil)
 		}()
 	})

@@ -33,3 +33,22 @@ func TestCallerGivesUpFirst(t *testing.T) {
 		}
 	})
 }
+
+// A node that stops cancels its handlers. The caller must not take that for an answer.
+func TestCallThatAStopEndsCanBeRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls sync.WaitGroup
+		network := peer.NewMemory(1)
+		node, stop := context.WithCancel(t.Context())
+		defer stop()
+		New(node, network.Node("b"), &calls).Handle("wait", func(ctx context.Context, _ peer.NodeID, _ []byte) ([]byte, error) {
+			stop()
+			return nil, ctx.Err()
+		})
+		_, err := New(t.Context(), network.Node("a"), &calls).Call(t.Context(), "b", "wait", nil)
+		calls.Wait()
+		if !Retryable(err) || NothingDone(err) {
+			t.Errorf("got %v, want an error that allows another try and leaves the outcome open", err)
+		}
+	})
+}
