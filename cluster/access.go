@@ -11,6 +11,9 @@ import (
 // Access returns what decides who may do what on this node, for a server of its calls.
 func (n *Node) Access() *access.Control { return n.access }
 
+// Web returns the guard for HTTP handlers of this node.
+func (n *Node) Web() access.Web { return access.Web{Control: n.access, Local: n.cfg.localHTTP()} }
+
 // openAccess reads the access file and opens the audit log.
 func (n *Node) openAccess() (err error) {
 	n.access, err = access.Open(access.Config{

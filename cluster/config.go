@@ -52,6 +52,9 @@ type Config struct {
 	// Console returns the pages that the node serves there under /console/. Package embedded sets it. It is
 	// called during the start, and may only use the node's methods Access and ClientTLS. Nil: no console.
 	Console func(*Node) (http.Handler, error)
+	// WrapHTTP returns what the node serves at HTTPAddr, given its own pages. It is called during the start.
+	// If it is nil, package embedded sets it to add the HTTP API.
+	WrapHTTP func(n *Node, pages http.Handler) http.Handler
 	// Join holds the gossip addresses of some other nodes. It is needed only for the first
 	// start, because the node remembers the addresses of all others.
 	Join []string

@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/gossip"
 )
 
@@ -22,7 +21,7 @@ func (n *Node) openConsole() error {
 	if err != nil {
 		return fmt.Errorf("make the console: %w", err)
 	}
-	n.console = access.Web{Control: n.access, Local: n.cfg.localHTTP()}.Visit(pages)
+	n.console = n.Web().Visit(pages)
 	return nil
 }
 

@@ -34,6 +34,10 @@ func (b boundNames) equal(other boundNames) bool {
 	return slices.EqualFunc(b[:], other[:], slices.Equal)
 }
 
+// MayBind reports whether a Go program of the cluster binds the name of some work, or that is not known yet.
+// Nodes that are down count.
+func (n *Node) MayBind(work history.Work) bool { return n.goNames.has(work) }
+
 // has reports whether a Go program binds the name of some work, or whether that is not known yet.
 func (g *goNames) has(work history.Work) bool {
 	all := g.all.Load()

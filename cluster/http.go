@@ -23,7 +23,7 @@ const healthPatience = 5 * time.Second
 // /debug/pprof. People sign in at /sign-in. The node serves it at [Config].HTTPAddr. A program with
 // its own HTTP server can add it there, at the root.
 func (n *Node) HTTPHandler() http.Handler {
-	web := access.Web{Control: n.access, Local: n.cfg.localHTTP()}
+	web := n.Web()
 	reader := access.Need{Role: access.Read, Where: access.Somewhere}
 	admin := access.Need{Role: access.Administer, Where: access.Everywhere}
 	mux := http.NewServeMux()
@@ -96,8 +96,12 @@ func (n *Node) serveHTTP() error {
 	if err != nil {
 		return listenError("HTTP address", n.cfg.HTTPAddr, err)
 	}
+	handler := n.withConsole(n.HTTPHandler())
+	if n.cfg.WrapHTTP != nil {
+		handler = n.cfg.WrapHTTP(n, handler)
+	}
 	n.http = &http.Server{
-		Handler: n.withConsole(n.HTTPHandler()), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: handler, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug), // of connections: anyone can cause these errors
 	}
 	n.addrs.http = l.Addr().String()

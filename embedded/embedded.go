@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/cluster/server"
 )
 
@@ -33,6 +35,7 @@ type Node struct {
 	client  *client.Client
 	server  *server.Server
 	console *nodeConsole
+	api     *httpapi.Handler
 	addr    string
 	// served is closed when the server has ended; err is its error.
 	served chan struct{}
@@ -46,7 +49,7 @@ type Node struct {
 // Name and DataDir are required. The default of APIAddr is [client.DefaultAddress]. The
 // defaults of PeerAddr and GossipAddr are the next two ports on the same host. The default of
 // AuditFile is audit.log in DataDir. With TLSCert, TLSKey and TLSCA, clients must use TLS.
-// With HTTPAddr, the node serves the console there.
+// With HTTPAddr, the node serves the console and the HTTP API there.
 //
 // Errors are those of [cluster.Start], for example [cluster.ErrConfig] and
 // [cluster.ErrPortInUse].
@@ -74,6 +77,13 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	if config.Console == nil {
 		config.Console = console.open
 	}
+	var api *httpapi.Handler
+	if config.WrapHTTP == nil {
+		config.WrapHTTP = func(node *cluster.Node, pages http.Handler) http.Handler {
+			api = httpapi.New(node, config.Logger)
+			return api.Before(pages)
+		}
+	}
 	node, err := cluster.Start(ctx, config, registry)
 	if err != nil {
 		return nil, errors.Join(err, console.close(), listener.Close())
@@ -92,8 +102,11 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	if log == nil {
 		log = slog.Default()
 	}
+	if api == nil { // the node does not serve it, but the program can
+		api = httpapi.New(node, log)
+	}
 	n := &Node{
-		Node: node, client: c, console: console, addr: config.APIAddr, served: make(chan struct{}),
+		Node: node, client: c, console: console, api: api, addr: config.APIAddr, served: make(chan struct{}),
 		server: server.New(node, server.Config{TLS: node.ServerTLS(), Logger: log, Ready: node.Serving, Metrics: node.Metrics()}),
 	}
 	go func() {
@@ -141,6 +154,11 @@ func withAddresses(c cluster.Config) (cluster.Config, error) {
 // Client returns a client of the cluster, with the codec of the registry. Stop closes it.
 func (n *Node) Client() *client.Client { return n.client }
 
+// HTTPAPI returns the management API of Durable Functions, for your own HTTP server:
+//
+//	mux.Handle(httpapi.Path+"/", node.HTTPAPI())
+func (n *Node) HTTPAPI() http.Handler { return n.api }
+
 // APIAddr returns the address for clients.
 func (n *Node) APIAddr() string { return n.addr }
 
@@ -154,6 +172,7 @@ func (n *Node) Served() <-chan struct{} { return n.served }
 func (n *Node) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StopPatience)
 	defer cancel()
+	n.api.Stop(ctx)
 	n.server.Stop(ctx)
 	<-n.served
 	err := errors.Join(n.err, n.console.close()) // now, so that open pages do not wait for this node

@@ -51,7 +51,7 @@ overrides the environment, which overrides the file.`,
 	f.StringVar(&s.node.APIAddr, "api-addr", client.DefaultAddress, "`address` for clients, host:port")
 	f.StringVar(&s.node.PeerAddr, "peer-addr", "127.0.0.1:4002", "`address` for other nodes")
 	f.StringVar(&s.node.GossipAddr, "gossip-addr", "127.0.0.1:4003", "`address` for membership, TCP and UDP")
-	f.StringVar(&s.node.HTTPAddr, "http", "", "`address` for the console, /metrics, /healthz, /readyz and /safe-to-stop; beyond loopback with TLS, if there are TLS files (default none)")
+	f.StringVar(&s.node.HTTPAddr, "http", "", "`address` for the console, the HTTP API, /metrics, /healthz, /readyz and /safe-to-stop; beyond loopback with TLS, if there are TLS files (default none)")
 	f.BoolVar(&s.node.Pprof, "pprof", false, "serve Go profiles at the address of --http")
 	f.StringSliceVar(&s.node.Join, "join", nil, "gossip `addresses` of other nodes, comma-separated")
 	f.IntVar(&s.node.BootstrapExpect, "bootstrap-expect", 0, "create a new cluster when this many nodes have met; 0: only join")

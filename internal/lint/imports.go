@@ -52,6 +52,7 @@ var layers = []layer{
 	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/peer"}},
 	{packages: []string{"cluster/access"}, imports: []string{"history", "internal/certs"}},
 	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/jobs", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer"}},
+	{packages: []string{"cluster/httpapi"}, imports: []string{"cluster", "cluster/access", "cluster/jobs", "history", "internal/eventjson", "partition/leader"}, tests: []string{".", "embedded"}},
 	{packages: []string{"cluster/layout"}, imports: []string{"history", "internal/peer"}},
 	{packages: []string{"cluster/gossip"}, imports: []string{"cluster/layout", "internal/peer"}},
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader"}},
@@ -70,7 +71,7 @@ var layers = []layer{
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
-	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/server", "console", "history", "internal/certs"}, tests: []string{"schedule"}},
+	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/httpapi", "cluster/server", "console", "history", "internal/certs"}, tests: []string{"schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/shell", "schedule", "timeline", "why"}, tests: []string{"reprisetest"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 

@@ -1,0 +1,88 @@
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
+)
+
+// answer is the answer to a request.
+type answer struct {
+	status  int
+	headers map[string]string // empty values are left out
+	body    any               // nil: none
+	reason  string            // of an error, for the audit log
+}
+
+var accepted = answer{status: http.StatusAccepted}
+
+func found(body any) answer { return answer{status: http.StatusOK, body: body} }
+
+func page(items any, next string) answer {
+	return answer{status: http.StatusOK, body: items, headers: map[string]string{continuationHeader: next}}
+}
+
+// safeHeaders are in every answer. URLs and bodies can have tokens, and payloads come from strangers.
+var safeHeaders = map[string]string{
+	"Cache-Control":                "no-store",
+	"Content-Security-Policy":      "default-src 'none'; frame-ancestors 'none'",
+	"Cross-Origin-Resource-Policy": "same-origin",
+	"Referrer-Policy":              "no-referrer",
+	"X-Content-Type-Options":       "nosniff",
+}
+
+// send writes an answer completely, so that the server can close right after it.
+func (h *Handler) send(w http.ResponseWriter, a answer) {
+	var body bytes.Buffer
+	if a.body != nil {
+		encoder := json.NewEncoder(&body)
+		encoder.SetEscapeHTML(false) // people copy URLs with &
+		if err := encoder.Encode(a.body); err != nil {
+			h.send(w, failure(fmt.Errorf("encode the answer: %w", err)))
+			return
+		}
+		w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	}
+	for _, headers := range []map[string]string{safeHeaders, a.headers} {
+		for name, value := range headers {
+			if value != "" {
+				w.Header().Set(name, value)
+			}
+		}
+	}
+	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
+	control := http.NewResponseController(w)
+	_ = control.SetWriteDeadline(time.Now().Add(transferPatience)) // not all servers can
+	w.WriteHeader(a.status)
+	_, err := body.WriteTo(w)
+	if err = cmp.Or(err, control.Flush()); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		h.log.Debug("failed to send an HTTP answer", "error", err)
+	}
+}
+
+// valueOf returns a payload for an answer. One that is not JSON becomes a string, or an object with the
+// field base64 if a string would lose bytes.
+func valueOf(p history.Payload) any {
+	if !utf8.Valid(p) {
+		return map[string][]byte{"base64": p}
+	}
+	return eventjson.Payload(p)
+}
+
+// textPayload returns a text as a JSON string. An empty text is no payload.
+func textPayload(text string) history.Payload {
+	if text == "" {
+		return nil
+	}
+	p, _ := json.Marshal(text) // a string always has a JSON form
+	return p
+}

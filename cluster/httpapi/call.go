@@ -1,0 +1,143 @@
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// call is a request to a route. One goroutine uses it.
+type call struct {
+	request *http.Request
+	route   route
+	path    map[string]string // the variables of the route
+	query   *query
+	ref     leader.InstanceRef // without an ID if the path has none
+	about   access.Subject     // for the audit log
+
+	// These are set when the caller is admitted.
+	body     []byte
+	admitted context.Context        // has no time limit
+	identity leader.RequestIdentity // lets the node repeat a change at a new leader
+}
+
+// emptyKey stands in a path for the empty key of an entity.
+const emptyKey = "$"
+
+func newCall(r *http.Request) (_ *call, err error) {
+	c := &call{request: r}
+	rest, _ := belowBase(r.URL.EscapedPath()) // no route has the empty path
+	if c.route, c.path, err = findRoute(r.Method, rest); err != nil {
+		return nil, err
+	}
+	if c.query, err = parseQuery(r.URL.RawQuery); err != nil {
+		return nil, err
+	}
+	c.ref.Hub = cmp.Or(history.TaskHub(c.query.text("taskHub")), history.DefaultTaskHub)
+	switch key := c.path["entityKey"]; key {
+	case "":
+		c.setID(history.InstanceID(c.path["instanceId"]))
+	case emptyKey:
+		c.setID(history.EntityID(c.path["entityName"], ""))
+	default:
+		c.setID(history.EntityID(c.path["entityName"], key))
+	}
+	return c, nil
+}
+
+// setID says which instance the call is about.
+func (c *call) setID(id history.InstanceID) { c.ref.ID, c.about.Instance = id, string(id) }
+
+// validate checks the task hub and the ID.
+func (c *call) validate() error {
+	switch err := history.ValidateTaskHub(c.ref.Hub); {
+	case err != nil:
+		return err
+	case !utf8.ValidString(c.request.URL.Path):
+		return invalid("the path is not UTF-8")
+	case c.ref.Hub == jobs.Hub:
+		return invalid("the task hub %q belongs to the cluster", c.ref.Hub)
+	case strings.Contains(c.path["entityName"], "@"):
+		return invalid("the name of an entity has no @; write /entities/NAME/KEY")
+	case c.path["entityKey"] != "":
+		return history.ValidateEntityID(c.ref.ID)
+	case c.ref.ID != "":
+		return history.ValidateOrchestrationID(c.ref.ID)
+	}
+	return nil
+}
+
+var errLargeBody = fmt.Errorf("%w: a body may have at most %d bytes", leader.ErrTooLarge, history.MaxPayloadBytes)
+
+func (c *call) readBody(w http.ResponseWriter) (err error) {
+	if c.request.ContentLength > history.MaxPayloadBytes {
+		return errLargeBody
+	}
+	c.body, err = io.ReadAll(http.MaxBytesReader(w, c.request.Body, history.MaxPayloadBytes))
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return errLargeBody
+	}
+	if err != nil {
+		return invalid("read the body: %v", err)
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // it would end a wait; not all servers have one
+	if !utf8.Valid(c.body) {
+		return invalid("the body is not UTF-8")
+	}
+	return nil
+}
+
+// saysJSON reports whether the request declares its body as JSON.
+func (c *call) saysJSON() bool {
+	kind, _, err := mime.ParseMediaType(c.request.Header.Get("Content-Type"))
+	return err == nil && (kind == "application/json" || strings.HasSuffix(kind, "+json"))
+}
+
+// jsonBody returns the body, which must be JSON or empty.
+func (c *call) jsonBody() (history.Payload, error) {
+	body := bytes.TrimSpace(bytes.TrimPrefix(c.body, []byte("\ufeff"))) // tools on Windows write this mark
+	if len(body) == 0 {
+		return nil, nil
+	}
+	if err := json.Unmarshal(body, new(json.RawMessage)); err != nil {
+		return nil, invalid("the body is not JSON: %v", err)
+	}
+	return body, nil
+}
+
+func (c *call) trace() history.Trace {
+	return history.Trace{Parent: c.request.Header.Get("traceparent"), State: c.request.Header.Get("tracestate")}.Clean()
+}
+
+// continuationHeader has the position of the next page, in answers and in requests.
+const continuationHeader = "x-ms-continuation-token"
+
+func (c *call) continuation() string {
+	if token := c.request.Header.Get(continuationHeader); token != "null" {
+		return token
+	}
+	return ""
+}
+
+// newID returns 32 random hex digits.
+func newID() string {
+	var b [16]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}

@@ -1,0 +1,76 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// entityStatus is the JSON form of an entity in a list.
+type entityStatus struct {
+	ID struct {
+		Name string `json:"name"`
+		Key  string `json:"key"`
+	} `json:"entityId"`
+	Modified time.Time `json:"lastOperationTime"`
+	State    any       `json:"state,omitempty"`
+}
+
+func (h *Handler) entity(ctx context.Context, c *call) (answer, error) {
+	e, err := h.node.Entity(ctx, leader.EntityStatusRequest{Entity: c.ref, State: true})
+	if err == nil && !e.Exists {
+		err = leader.ErrNotFound
+	}
+	return found(valueOf(e.State)), err
+}
+
+func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
+	q := cluster.EntitiesQuery{
+		Hub: c.ref.Hub, From: c.query.time("lastOperationTimeFrom"), To: c.query.time("lastOperationTimeTo"),
+		State: c.query.flag("fetchState", false), Limit: c.query.count("top"), Token: c.continuation(),
+	}
+	if c.query.err != nil {
+		return answer{}, c.query.err
+	}
+	if name := c.path["entityName"]; name != "" {
+		q.Prefix = history.EntityID(name, "")
+	}
+	list, err := h.node.Entities(ctx, q)
+	if err != nil {
+		return answer{}, fmt.Errorf("list entities: %w", err)
+	}
+	all := []entityStatus{}
+	for _, e := range list.Entities {
+		s := entityStatus{Modified: e.Modified.UTC()}
+		s.ID.Name, s.ID.Key = e.Ref.ID.Entity()
+		if q.State {
+			s.State = valueOf(e.State)
+		}
+		all = append(all, s)
+	}
+	return page(all, list.Token), nil
+}
+
+func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
+	req := leader.SignalRequest{Entity: c.ref, Operation: c.query.text("op"), Trace: c.trace(), Identity: c.identity}
+	switch {
+	case req.Operation == "":
+		err = invalid("a signal needs the parameter op, the name of the operation")
+	case c.saysJSON():
+		req.Input, err = c.jsonBody()
+	default:
+		req.Input = textPayload(string(c.body))
+	}
+	if err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Signal(ctx, req)
+}
+
+func (h *Handler) deleteEntity(ctx context.Context, c *call) (answer, error) {
+	return accepted, h.node.Signal(ctx, leader.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace(), Identity: c.identity})
+}

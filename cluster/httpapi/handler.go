@@ -1,0 +1,165 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// The base paths of the API in current versions of Durable Functions, and in version 1.
+const (
+	Path   = "/runtime/webhooks/durabletask"
+	PathV1 = "/admin/extensions/DurableTaskExtension"
+)
+
+const (
+	// patience limits the work of a request, including the search for a leader. Waits come on top.
+	patience = 30 * time.Second
+	// transferPatience is how long a caller may take to send a body, or to receive one.
+	transferPatience = time.Minute
+)
+
+// Handler serves the API under [Path] and [PathV1]. To serve it below another path, use [http.StripPrefix].
+// It is safe for concurrent use.
+type Handler struct {
+	node *cluster.Node
+	log  *slog.Logger
+	code codeCheck
+
+	mu       sync.Mutex // keeps requests from beginning while stopping is canceled
+	stopping context.Context
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+}
+
+// New returns the API of a node. The logger gets internal errors; nil is [slog.Default].
+func New(node *cluster.Node, log *slog.Logger) *Handler {
+	h := &Handler{node: node, log: cmp.Or(log, slog.Default()), code: codeCheck{node, workerPatience}}
+	h.stopping, h.stop = context.WithCancel(context.Background())
+	return h
+}
+
+// Before returns a handler that serves the API, and gives all other paths to next. Unlike a
+// [http.ServeMux], it accepts the base paths in upper and lower case.
+func (h *Handler) Before(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, ours := belowBase(r.URL.EscapedPath()); ours {
+			h.ServeHTTP(w, r)
+		} else {
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// ServeHTTP implements [http.Handler].
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !h.begin() {
+		h.send(w, failure(errStopping))
+		return
+	}
+	defer h.running.Done()
+	h.send(w, h.serve(w, r))
+}
+
+func (h *Handler) begin() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.stopping.Err() != nil {
+		return false
+	}
+	h.running.Add(1)
+	return true
+}
+
+// serve does a request if its caller may make it, and records it.
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request) answer {
+	if r.ContentLength != 0 { // also for refusals: the server reads the rest of a body before it answers
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferPatience)) // not all servers can
+	}
+	c, err := newCall(r)
+	if err != nil {
+		return failure(err)
+	}
+	method := c.route.method + " " + Path + c.route.pattern // never the URL, which may have a token
+	ctx, admission, err := h.node.Web().AdmitProgram(r, access.Call{
+		Credentials: access.Credentials{Token: c.query.text("code")},
+		Method:      method, Needs: c.route.needs, TaskHub: string(c.ref.Hub), Long: c.query.text("timeout") != "", About: c.about,
+	})
+	var a answer
+	if err == nil {
+		a, err = h.do(ctx, w, c)
+	}
+	if err != nil {
+		if cause := context.Cause(ctx); errors.Is(cause, access.ErrRevoked) {
+			err = cause
+		}
+		if a = failure(err); a.status == http.StatusInternalServerError {
+			h.log.Error("request failed", "method", method, "error", err)
+		}
+	}
+	admission.End(cmp.Or(a.reason, "ok"), c.about)
+	return a
+}
+
+func (h *Handler) do(ctx context.Context, w http.ResponseWriter, c *call) (answer, error) {
+	if err := c.validate(); err != nil {
+		return answer{}, err
+	}
+	if c.route.method == http.MethodPost {
+		if err := c.readBody(w); err != nil {
+			return answer{}, err
+		}
+	}
+	c.admitted, c.identity = ctx, leader.RequestIdentity{ID: newID(), Sent: time.Now()}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	a, err := c.route.serve(h, ctx, c)
+	if err != nil && c.ref.ID != "" {
+		err = fmt.Errorf("%q in task hub %q: %w", c.ref.ID, c.ref.Hub, err)
+	}
+	return a, err
+}
+
+// await waits for the end of an instance, also while its leader changes. It reports false if the time is
+// over, the node stops, or the end cannot be read now. The caller must still learn what it has started.
+func (h *Handler) await(c *call, ref leader.InstanceRef, run leader.Run, limit time.Duration) (_ leader.Instance, ended bool, _ error) {
+	ctx, cancel := context.WithTimeout(c.admitted, limit)
+	defer cancel()
+	defer context.AfterFunc(h.stopping, cancel)()
+	in, err := h.node.Wait(ctx, leader.WaitRequest{Instance: ref, Run: run, Ended: true, Payloads: true})
+	if err != nil && ctx.Err() == nil {
+		h.log.Debug("stopped waiting for an instance", "instance", ref, "error", err)
+	}
+	if cause := context.Cause(c.admitted); errors.Is(cause, access.ErrRevoked) {
+		return in, false, cause
+	}
+	return in, err == nil, nil
+}
+
+// stopPatience is how long a stop waits for requests. A slow caller must not use up the time that the node
+// needs to hand its partitions over.
+const stopPatience = 3 * time.Second
+
+// Stop refuses new requests, lets those that wait answer 202, and gives all of them a moment to end. Call it
+// before the node stops.
+func (h *Handler) Stop(ctx context.Context) {
+	h.mu.Lock()
+	h.stop()
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, stopPatience)
+	defer cancel()
+	go func() { // it ends, because each request has a time limit
+		h.running.Wait()
+		cancel()
+	}()
+	<-ctx.Done()
+}

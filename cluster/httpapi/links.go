@@ -1,0 +1,56 @@
+package httpapi
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// links are the URLs with which a caller manages an instance that it has started.
+type links struct {
+	ID        history.InstanceID `json:"id"`
+	Status    string             `json:"statusQueryGetUri"`
+	SendEvent string             `json:"sendEventPostUri"`
+	Terminate string             `json:"terminatePostUri"`
+	Purge     string             `json:"purgeHistoryDeleteUri"`
+	Restart   string             `json:"restartPostUri"`
+	Suspend   string             `json:"suspendPostUri"`
+	Resume    string             `json:"resumePostUri"`
+}
+
+// links returns the URLs for the instance of a call. They have a token only if the call's own URL has it.
+func (c *call) links(v view) links {
+	common := url.Values{"taskHub": {string(c.ref.Hub)}}
+	for name, value := range map[string]string{"connection": c.query.text("connection"), "code": c.query.text("code")} {
+		if value != "" {
+			common.Set(name, value)
+		}
+	}
+	at, query := c.instanceURL(), common.Encode()
+	withReason := func(operation string) string { return at + "/" + operation + "?reason={text}&" + query }
+	l := links{
+		ID: c.ref.ID, Status: at + "?" + query, Purge: at + "?" + query,
+		SendEvent: at + "/raiseEvent/{eventName}?" + query, Restart: at + "/restart?" + query,
+		Terminate: withReason("terminate"), Suspend: withReason("suspend"), Resume: withReason("resume"),
+	}
+	if v.failureIsError {
+		l.Status += "&returnInternalServerErrorOnFailure=true"
+	}
+	return l
+}
+
+// instanceURL returns the URL of the call's instance, by the way on which the call came.
+func (c *call) instanceURL() string {
+	r := c.request
+	scheme := "http://"
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		scheme = "https://"
+	}
+	path := r.URL.EscapedPath()
+	rest, _ := belowBase(path) // the call has a route
+	if sent, err := url.ParseRequestURI(r.RequestURI); err == nil && strings.HasSuffix(sent.EscapedPath(), rest) {
+		path = sent.EscapedPath() // it still has the path under which the handler is mounted
+	}
+	return scheme + r.Host + strings.TrimSuffix(path, rest) + "/instances/" + url.PathEscape(string(c.ref.ID))
+}

@@ -1,0 +1,275 @@
+openapi: 3.0.3
+info:
+  title: Reprise HTTP API
+  version: "1"
+  description: The management API of Durable Functions. Names of routes and parameters are case-insensitive.
+servers: [{url: .}]
+security: [{bearer: []}, {code: []}, {}]
+
+# The node serves this file as JSON, with the aliases resolved and without this list.
+x-shared:
+  - &functionName {name: functionName, in: path, required: true, schema: {type: string}, description: The name of the orchestrator.}
+  - &instanceId {name: instanceId, in: path, required: true, schema: {type: string}, description: The ID of the instance.}
+  - &eventName {name: eventName, in: path, required: true, schema: {type: string}, description: The name of the event.}
+  - &entityName {name: entityName, in: path, required: true, schema: {type: string}, description: The name of the entity.}
+  - &entityKey {name: entityKey, in: path, required: true, schema: {type: string}, description: The key of the entity; $ is the empty key.}
+  - &taskHub {name: taskHub, in: query, schema: {type: string, default: default}, description: The task hub.}
+  - &connection {name: connection, in: query, schema: {type: string}, description: Has no effect.}
+  - &version {name: version, in: query, schema: {type: string}, description: The version of the orchestrator.}
+  - &timeout {name: timeout, in: query, schema: {type: number, minimum: 0}, description: Seconds to wait for the end; more than 600 count as 600.}
+  - &pollingInterval {name: pollingInterval, in: query, schema: {type: number, minimum: 0}, description: Has no effect.}
+  - &showInput {name: showInput, in: query, schema: {type: boolean, default: true}, description: Show inputs.}
+  - &showHistory {name: showHistory, in: query, schema: {type: boolean, default: false}, description: Show the history.}
+  - &showHistoryOutput {name: showHistoryOutput, in: query, schema: {type: boolean, default: false}, description: Show results in the history.}
+  - &failureIsError {name: returnInternalServerErrorOnFailure, in: query, schema: {type: boolean, default: false}, description: Answer 500 if the instance has failed.}
+  - &runtimeStatus {name: runtimeStatus, in: query, schema: {type: array, items: {$ref: "#/components/schemas/RuntimeStatus"}}, description: Any of these; commas also separate them.}
+  - &createdTimeFrom {name: createdTimeFrom, in: query, schema: {type: string, format: date-time}, description: Created at or after this time.}
+  - &createdTimeTo {name: createdTimeTo, in: query, schema: {type: string, format: date-time}, description: Created before this time.}
+  - &instanceIdPrefix {name: instanceIdPrefix, in: query, schema: {type: string}, description: The beginning of the ID.}
+  - &top {name: top, in: query, schema: {type: integer, minimum: 0, default: 100}, description: The size limit of a page.}
+  - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
+  - &restartWithNewInstanceId {name: restartWithNewInstanceId, in: query, schema: {type: boolean, default: true}, description: Keep the old instance.}
+  - &lastOperationTimeFrom {name: lastOperationTimeFrom, in: query, schema: {type: string, format: date-time}, description: Changed at or after this time.}
+  - &lastOperationTimeTo {name: lastOperationTimeTo, in: query, schema: {type: string, format: date-time}, description: Changed before this time.}
+  - &fetchState {name: fetchState, in: query, schema: {type: boolean, default: false}, description: Show states.}
+  - &op {name: op, in: query, schema: {type: string}, required: true, description: The name of the operation.}
+  - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
+  - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}
+  - &poll {Location: {schema: {type: string}}, Retry-After: {schema: {type: integer}}}
+  - &json {application/json: {schema: {}}}
+  - &problem {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}
+  - &status {application/json: {schema: {$ref: "#/components/schemas/Status"}}}
+  - &links {application/json: {schema: {$ref: "#/components/schemas/Links"}}}
+  - &purged {application/json: {schema: {$ref: "#/components/schemas/Purged"}}}
+  - &errors
+    "400": {description: An argument is wrong., content: *problem}
+    "401": {description: The caller is not known., content: *problem}
+    "403": {description: The caller lacks the role., content: *problem}
+    "413": {description: The body has more than 16 MiB., content: *problem}
+    "429": {description: A limit is reached; see Retry-After., content: *problem}
+    "503": {description: The cluster cannot answer now. A change may have been made., content: *problem}
+    default: {description: Another error., content: *problem}
+  - &missing {description: Nothing was found., content: *problem}
+  - &live {description: The instance with this ID has not ended., content: *problem}
+  - &failed {description: "The status of a failed instance, if the caller asked for that; otherwise an error.", content: *json}
+  - &started
+    <<: *errors
+    "200": {description: "It ended within the timeout: its output if it completed, and otherwise its status.", content: *json}
+    "202": {description: The start is committed., headers: *poll, content: *links}
+    "409": *live
+    "500": *failed
+  - &signaled
+    <<: *errors
+    "202": {description: The request is committed.}
+  - &steered
+    <<: *signaled
+    "404": *missing
+    "410": {description: The instance has ended., content: *problem}
+  - &entities
+    <<: *errors
+    "200": {description: A page., headers: *next, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Entity"}}}}}
+
+paths:
+  /openapi.json:
+    get:
+      operationId: describe
+      summary: Read this description
+      security: []
+      responses: {"200": {description: This description., content: *json}}
+  /orchestrators/{functionName}:
+    post:
+      operationId: start
+      summary: Start an orchestration
+      x-role: operate
+      parameters: [*functionName, *taskHub, *connection, *version, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      requestBody: {content: *json}
+      responses: *started
+  /orchestrators/{functionName}/{instanceId}:
+    post:
+      operationId: startWithId
+      summary: Start an orchestration with an ID
+      x-role: operate
+      parameters: [*functionName, *instanceId, *taskHub, *connection, *version, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      requestBody: {content: *json}
+      responses: *started
+  /instances:
+    get:
+      operationId: listInstances
+      summary: List instances, newest first
+      x-role: read
+      parameters: [*taskHub, *connection, *runtimeStatus, *createdTimeFrom, *createdTimeTo, *instanceIdPrefix, *showInput, *top, *continuation]
+      responses:
+        <<: *errors
+        "200": {description: A page., headers: *next, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Status"}}}}}
+    delete:
+      operationId: purgeInstances
+      summary: Purge the ended instances that match
+      x-role: administer
+      parameters: [*taskHub, *connection, *runtimeStatus, {<<: *createdTimeFrom, required: true}, *createdTimeTo, *instanceIdPrefix]
+      responses:
+        <<: *errors
+        "200": {description: The purge is done., content: *purged}
+        "202": {description: A job goes on with the purge., content: *purged}
+        "404": *missing
+  /instances/{instanceId}:
+    get:
+      operationId: getStatus
+      summary: Read an instance
+      x-role: read
+      parameters: [*instanceId, *taskHub, *connection, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      responses:
+        <<: *errors
+        "200": {description: It has ended., content: *status}
+        "202": {description: It has not ended., headers: *poll, content: *status}
+        "404": *missing
+        "500": *failed
+    delete:
+      operationId: purge
+      summary: Purge an ended instance
+      x-role: administer
+      parameters: [*instanceId, *taskHub, *connection]
+      responses:
+        <<: *errors
+        "200": {description: The purge is done., content: *purged}
+        "404": *missing
+        "409": *live
+  /instances/{instanceId}/raiseEvent/{eventName}:
+    post:
+      operationId: raiseEvent
+      summary: Raise an event
+      x-role: operate
+      parameters: [*instanceId, *eventName, *taskHub, *connection]
+      requestBody: {content: *json}
+      responses: *steered
+  /instances/{instanceId}/terminate:
+    post:
+      operationId: terminate
+      summary: Terminate an instance
+      x-role: operate
+      parameters: [*instanceId, *taskHub, *connection, *reason]
+      responses: *steered
+  /instances/{instanceId}/suspend:
+    post:
+      operationId: suspend
+      summary: Suspend an instance
+      x-role: operate
+      parameters: [*instanceId, *taskHub, *connection, *reason]
+      responses: *steered
+  /instances/{instanceId}/resume:
+    post:
+      operationId: resume
+      summary: Resume an instance
+      x-role: operate
+      parameters: [*instanceId, *taskHub, *connection, *reason]
+      responses: *steered
+  /instances/{instanceId}/rewind:
+    post:
+      operationId: rewind
+      summary: Rewind a failed instance
+      x-role: operate
+      parameters: [*instanceId, *taskHub, *connection, *reason]
+      responses: *steered
+  /instances/{instanceId}/restart:
+    post:
+      operationId: restart
+      summary: Start an instance again with its input
+      x-role: operate
+      parameters: [*instanceId, *taskHub, *connection, *restartWithNewInstanceId, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
+      responses: *started
+  /entities:
+    get:
+      operationId: listEntities
+      summary: List all entities
+      x-role: read
+      parameters: [*taskHub, *connection, *lastOperationTimeFrom, *lastOperationTimeTo, *fetchState, *top, *continuation]
+      responses: *entities
+  /entities/{entityName}:
+    get:
+      operationId: listEntitiesByName
+      summary: List the entities with a name
+      x-role: read
+      parameters: [*entityName, *taskHub, *connection, *lastOperationTimeFrom, *lastOperationTimeTo, *fetchState, *top, *continuation]
+      responses: *entities
+  /entities/{entityName}/{entityKey}:
+    get:
+      operationId: getEntity
+      summary: Read an entity
+      x-role: read
+      parameters: [*entityName, *entityKey, *taskHub, *connection]
+      responses:
+        <<: *errors
+        "200": {description: Its state., content: *json}
+        "404": *missing
+    post:
+      operationId: signalEntity
+      summary: Signal an entity
+      x-role: operate
+      parameters: [*entityName, *entityKey, *taskHub, *connection, *op]
+      requestBody: {content: {<<: *json, text/plain: {schema: {type: string}}}}
+      responses: *signaled
+    delete:
+      operationId: deleteEntity
+      summary: Signal the operation delete
+      x-role: operate
+      parameters: [*entityName, *entityKey, *taskHub, *connection]
+      responses: *signaled
+
+components:
+  securitySchemes:
+    bearer: {type: http, scheme: bearer}
+    code: {type: apiKey, in: query, name: code}
+  schemas:
+    RuntimeStatus: {type: string, enum: [Pending, Running, Suspended, ContinuedAsNew, Completed, Failed, Canceled, Terminated]}
+    Problem:
+      type: object
+      properties:
+        message: {type: string}
+        reason: {type: string}
+    Links:
+      type: object
+      properties:
+        id: {type: string}
+        statusQueryGetUri: {type: string}
+        sendEventPostUri: {type: string}
+        terminatePostUri: {type: string}
+        purgeHistoryDeleteUri: {type: string}
+        restartPostUri: {type: string}
+        suspendPostUri: {type: string}
+        resumePostUri: {type: string}
+    Status:
+      type: object
+      properties:
+        name: {type: string}
+        instanceId: {type: string}
+        runtimeStatus: {$ref: "#/components/schemas/RuntimeStatus"}
+        input: {description: Any JSON value.}
+        customStatus: {description: Any JSON value.}
+        output: {description: Any JSON value.}
+        createdTime: {type: string, format: date-time}
+        lastUpdatedTime: {type: string, format: date-time}
+        historyEvents: {type: array, items: {$ref: "#/components/schemas/Event"}}
+    Event:
+      type: object
+      properties:
+        EventType: {type: string}
+        Timestamp: {type: string, format: date-time}
+        ScheduledTime: {type: string, format: date-time}
+        FireAt: {type: string, format: date-time}
+        FunctionName: {type: string}
+        Name: {type: string}
+        OrchestrationStatus: {$ref: "#/components/schemas/RuntimeStatus"}
+        Input: {description: Any JSON value.}
+        Result: {description: Any JSON value.}
+        Reason: {type: string}
+        Details: {type: string}
+    Purged:
+      type: object
+      properties:
+        instancesDeleted: {type: integer, format: int64}
+        jobId: {type: string}
+    Entity:
+      type: object
+      properties:
+        entityId: {type: object, properties: {name: {type: string}, key: {type: string}}}
+        lastOperationTime: {type: string, format: date-time}
+        state: {description: Any JSON value.}

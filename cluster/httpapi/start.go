@@ -1,0 +1,77 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
+	timeout, v := c.query.timeout(), c.query.view()
+	input, err := c.jsonBody()
+	if err = cmp.Or(c.query.err, err); err != nil {
+		return answer{}, err
+	}
+	work := history.Work{Hub: c.ref.Hub, Kind: history.OrchestratorWork, Name: c.path["functionName"], Version: c.query.text("version")}
+	if err := h.code.check(ctx, work); err != nil {
+		return answer{}, err
+	}
+	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
+	started, err := h.node.StartInstance(ctx, leader.StartRequest{
+		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
+		Trace: c.trace(), Identity: c.identity,
+	})
+	if err != nil {
+		return answer{}, err
+	}
+	return h.started(c, leader.Run(started.Execution), timeout, v)
+}
+
+func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
+	timeout, v, as := c.query.timeout(), c.query.view(), c.ref.ID
+	if c.query.flag("restartWithNewInstanceId", true) {
+		as = history.InstanceID(newID())
+	}
+	if c.query.err != nil {
+		return answer{}, c.query.err
+	}
+	started, err := h.node.Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID()), Identity: c.identity})
+	if errors.Is(err, leader.ErrNotFound) { // Durable Functions answers 400 here
+		err = invalid("there is no such instance to restart")
+	}
+	if err != nil {
+		return answer{}, err
+	}
+	c.setID(as)
+	return h.started(c, leader.Run(started.Execution), timeout, v)
+}
+
+// timeout returns how long a start waits for the end of the instance.
+func (q *query) timeout() time.Duration {
+	q.seconds("pollingInterval") // only checked: the leader reports the end
+	return q.seconds("timeout")
+}
+
+// started answers a call whose start is committed.
+func (h *Handler) started(c *call, run leader.Run, timeout time.Duration, v view) (answer, error) {
+	if timeout > 0 {
+		switch in, ended, err := h.await(c, c.ref, run, timeout); {
+		case err != nil:
+			return answer{}, err
+		case ended && in.Status == history.Completed:
+			return found(valueOf(in.Output)), nil
+		case ended:
+			ctx, cancel := context.WithTimeout(c.admitted, patience)
+			defer cancel()
+			return h.show(ctx, c, in, v)
+		}
+	}
+	l := c.links(v)
+	return answer{status: http.StatusAccepted, body: l, headers: map[string]string{"Location": l.Status, "Retry-After": "10"}}, nil
+}

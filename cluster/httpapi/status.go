@@ -1,0 +1,113 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// view says how a caller wants to see an instance.
+type view struct{ input, history, results, failureIsError bool }
+
+func (q *query) view() view {
+	return view{
+		input: q.flag("showInput", true), history: q.flag("showHistory", false), results: q.flag("showHistoryOutput", false),
+		failureIsError: q.flag("returnInternalServerErrorOnFailure", false),
+	}
+}
+
+// instanceStatus is the JSON form of an instance.
+type instanceStatus struct {
+	Name         string             `json:"name"`
+	ID           history.InstanceID `json:"instanceId"`
+	Status       string             `json:"runtimeStatus"`
+	Input        any                `json:"input"`
+	CustomStatus any                `json:"customStatus"`
+	Output       any                `json:"output"`
+	Created      string             `json:"createdTime"`
+	Updated      string             `json:"lastUpdatedTime"`
+	History      []*event           `json:"historyEvents,omitzero"`
+}
+
+func statusOf(in leader.Instance, showInput bool) instanceStatus {
+	s := instanceStatus{
+		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: valueOf(in.CustomStatus), Output: valueOf(in.Output),
+		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339),
+	}
+	if showInput {
+		s.Input = valueOf(in.Input)
+	}
+	if in.Failure != nil {
+		s.Output = in.Failure.Message
+	}
+	return s
+}
+
+// statusTries is how often a request reads an instance whose history is replaced meanwhile.
+const statusTries = 5
+
+func (h *Handler) status(ctx context.Context, c *call) (answer, error) {
+	v := c.query.view()
+	if c.query.err != nil {
+		return answer{}, c.query.err
+	}
+	for range statusTries {
+		in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref, Payloads: true})
+		if err != nil {
+			return answer{}, err
+		}
+		if a, err := h.show(ctx, c, in, v); !errors.Is(err, leader.ErrNotFound) && !errors.Is(err, leader.ErrReplaced) {
+			return a, err
+		}
+	}
+	return answer{}, fmt.Errorf("%w: the instance continues as new faster than its history can be read", cluster.ErrUnavailable)
+}
+
+// show answers with the status of an instance.
+func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view) (_ answer, err error) {
+	s := statusOf(in, v.input)
+	if v.history {
+		if s.History, err = h.history(ctx, in, v); err != nil {
+			return answer{}, err
+		}
+	}
+	a := found(s)
+	switch {
+	case !in.Status.Ended():
+		again := strings.TrimSuffix(c.instanceURL()+"?"+c.request.URL.RawQuery, "?")
+		a.status, a.headers = http.StatusAccepted, map[string]string{"Location": again, "Retry-After": "5"}
+	case in.Status == history.Failed && v.failureIsError:
+		a.status = http.StatusInternalServerError
+	}
+	return a, nil
+}
+
+func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
+	q := cluster.InstancesQuery{Hub: c.ref.Hub, Filter: c.query.filter(), Payloads: true, Limit: c.query.count("top"), Cursor: c.continuation()}
+	showInput := c.query.flag("showInput", true)
+	if c.query.err != nil {
+		return answer{}, c.query.err
+	}
+	all := []instanceStatus{}
+	if i := slices.Index(q.Filter.Status, history.ContinuedAsNew); i >= 0 { // no instance rests in this status
+		if q.Filter.Status = slices.Delete(q.Filter.Status, i, i+1); len(q.Filter.Status) == 0 {
+			return page(all, ""), nil
+		}
+	}
+	list, err := h.node.Instances(ctx, q)
+	if err != nil {
+		return answer{}, fmt.Errorf("list instances: %w", err)
+	}
+	for _, in := range list.Instances {
+		all = append(all, statusOf(in, showInput))
+	}
+	return page(all, list.Cursor), nil
+}

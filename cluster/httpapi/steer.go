@@ -1,0 +1,63 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
+	if !c.saysJSON() {
+		return answer{}, invalid("an event needs the header Content-Type: application/json")
+	}
+	data, err := c.jsonBody()
+	if err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Raise(ctx, leader.RaiseRequest{
+		Instance: c.ref, Name: c.path["eventName"], Data: data, Trace: c.trace(), Identity: c.identity, RefuseEnded: true,
+	})
+}
+
+func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
+	if err := h.refuseEnded(ctx, c); err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Terminate(ctx, leader.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason()), Identity: c.identity})
+}
+
+func (h *Handler) suspend(ctx context.Context, c *call) (answer, error) {
+	if err := h.refuseEnded(ctx, c); err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Suspend(ctx, leader.SuspendRequest{Instance: c.ref, Reason: c.reason(), Identity: c.identity})
+}
+
+func (h *Handler) resume(ctx context.Context, c *call) (answer, error) {
+	if err := h.refuseEnded(ctx, c); err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason(), Identity: c.identity})
+}
+
+func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
+	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Identity: c.identity})
+}
+
+func (c *call) reason() string { return c.query.text("reason") }
+
+// refuseEnded returns [leader.ErrEnded] if the instance has ended. It may still end before the change
+// arrives; the leader then leaves it as it is.
+func (h *Handler) refuseEnded(ctx context.Context, c *call, except ...history.Status) error {
+	in, err := h.node.Status(ctx, leader.StatusRequest{Instance: c.ref})
+	if err == nil && in.Status.Ended() && !slices.Contains(except, in.Status) {
+		return fmt.Errorf("%w: it is %s", leader.ErrEnded, in.Status)
+	}
+	return err
+}
