@@ -26,6 +26,9 @@ type (
 		// TellEnd is the operation of the deciding entity that gets the [Outcome] of the detached
 		// child. Empty: nobody is told. Only entities decide this.
 		TellEnd string
+		// ScheduledStart and ReplacesEnded are as in [ExecutionStarted]. Only entities decide them.
+		ScheduledStart time.Time
+		ReplacesEnded  bool
 	}
 
 	// SubOrchestrationInstanceCompleted arrives when a child completed.
@@ -60,7 +63,7 @@ func (*SubOrchestrationInstanceFailed) Kind() Kind    { return KindSubOrchestrat
 func (*SubOrchestrationInstanceCanceled) Kind() Kind  { return KindSubOrchestrationInstanceCanceled }
 
 func (b *SubOrchestrationInstanceCreated) fields(c *codec) {
-	c.array(count(8, b.Trace.State != "", b.TellEnd != ""), 7, 8, 9, 10)
+	c.array(count(8, b.Trace.State != "", b.TellEnd != "", !b.ScheduledStart.IsZero(), b.ReplacesEnded), 7, 8, 9, 10, 11, 12)
 	text(c, &b.Instance)
 	text(c, &b.Name)
 	text(c, &b.Version)
@@ -71,6 +74,8 @@ func (b *SubOrchestrationInstanceCreated) fields(c *codec) {
 	number(c, &b.Timeout)
 	text(c, &b.Trace.State)
 	text(c, &b.TellEnd)
+	c.time(&b.ScheduledStart)
+	c.bool(&b.ReplacesEnded)
 }
 
 func (b *SubOrchestrationInstanceCompleted) fields(c *codec) {
@@ -95,7 +100,7 @@ func (b *SubOrchestrationInstanceCanceled) fields(c *codec) {
 
 func (b *SubOrchestrationInstanceCreated) describe(l *line) {
 	l.quoted("", b.Name).quoted("version", b.Version).quoted("instance", string(b.Instance)).payload("input", b.Input)
-	l.flag("detached", b.Detached).quoted("tells", b.TellEnd).duration("timeout", b.Timeout).tags(b.Tags)
+	l.flag("detached", b.Detached).quoted("tells", b.TellEnd).time("scheduled", b.ScheduledStart).duration("timeout", b.Timeout).tags(b.Tags)
 }
 
 func (b *SubOrchestrationInstanceCompleted) describe(l *line) {

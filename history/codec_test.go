@@ -105,6 +105,9 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &ExecutionCompleted{Status: Terminated, Abandoned: []AbandonedTask{
 			{TaskID: 2, Attempts: []Attempt{{Number: 1, End: at, Error: "no"}, {Number: 2, Node: "n1"}}},
 		}}},
+		{ID: 38, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Name: "shop.kid", Detached: true, ScheduledStart: at}},
+		{ID: 39, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Name: "shop.kid", Detached: true, ReplacesEnded: true}},
+		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "shop.kid", ExecutionID: "08ff", ReplacesEnded: true}},
 	}
 }
 

@@ -22,6 +22,9 @@ type (
 		Deadline time.Time
 		// ForkOf is set in the history of a fork: the event was copied from this instance.
 		ForkOf InstanceID
+		// ReplacesEnded lets a start by another instance replace any ended instance with the ID. Code on
+		// workers expects that.
+		ReplacesEnded bool
 	}
 
 	// ExecutionCompleted ends an execution. Normally it is the last decision of the
@@ -62,7 +65,7 @@ func (OrchestratorStarted) fields(c *codec) { c.array(0) }
 func (b *ExecutionStarted) Detached() bool { return b.Parent == nil || b.Parent.Operation != "" }
 
 func (b *ExecutionStarted) fields(c *codec) {
-	c.array(count(9, b.Trace.State != "", b.ForkOf != ""), 8, 9, 10, 11)
+	c.array(count(9, b.Trace.State != "", b.ForkOf != "", b.ReplacesEnded), 8, 9, 10, 11, 12)
 	text(c, &b.Name)
 	text(c, &b.Version)
 	binary(c, &b.Input)
@@ -74,6 +77,7 @@ func (b *ExecutionStarted) fields(c *codec) {
 	c.time(&b.Deadline)
 	text(c, &b.Trace.State)
 	text(c, &b.ForkOf)
+	c.bool(&b.ReplacesEnded)
 }
 
 func (b *ExecutionCompleted) fields(c *codec) {

@@ -96,7 +96,8 @@ func startChildFrom(s Store, a Address, r *Record, taskID int32, b *history.SubO
 func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOrchestrationInstanceCreated, fx *Effects) {
 	started := &history.ExecutionStarted{
 		Name: b.Name, Version: b.Version, Input: b.Input, ExecutionID: child.Execution,
-		Trace: b.Trace, Tags: b.Tags,
+		Trace: b.Trace, Tags: b.Tags, ScheduledStart: b.ScheduledStart,
+		ReplacesEnded: (b.ReplacesEnded || r.Worker != nil) && child.Instance != a.ID,
 	}
 	if b.Timeout > 0 {
 		started.Deadline = r.Updated.Add(b.Timeout)
@@ -287,9 +288,10 @@ func terminatedFailure(a Address, reason history.Payload) *history.Failure {
 
 // MayReplace reports whether a start by another orchestration may replace an instance. It may if
 // both are children of the same parent, and the older one has ended: the parent retries it, or
-// runs again itself. It must not replace any other instance with that ID.
+// runs again itself. Only a start from a worker replaces other instances that have ended.
 func MayReplace(r *Record, started *history.ExecutionStarted) bool {
-	return r.Status.Ended() && !started.Detached() && r.Parent != nil && r.Parent.Instance == started.Parent.Instance
+	sameParent := !started.Detached() && r.Parent != nil && r.Parent.Instance == started.Parent.Instance
+	return r.Status.Ended() && (sameParent || started.ReplacesEnded)
 }
 
 // RefuseStart returns the answer to a parent whose child was not started because an instance has

@@ -25,6 +25,9 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 			return fx, err
 		}
 	}
+	if r.Worker != nil {
+		t.Episode.CustomStatus = nil // as the Durable Task protocol wants it
+	}
 	setCustomStatus(s, a, r, t.Episode.CustomStatus)
 	setTags(r, t.Episode.Tags)
 	err = continueAsNew(s, a, r, t, end, &fx)

@@ -35,11 +35,11 @@ func Validate(r *Record, ep history.Episode) error {
 }
 
 // onlyForEntities reports whether only an entity may decide this: to start an orchestration that tells it
-// its end, or to cancel any orchestration.
+// its end, begins later or replaces another one, or to cancel any orchestration.
 func onlyForEntities(body history.Body) bool {
 	switch b := body.(type) {
 	case *history.SubOrchestrationInstanceCreated:
-		return b.TellEnd != ""
+		return b.TellEnd != "" || !b.ScheduledStart.IsZero() || b.ReplacesEnded
 	case *history.SubOrchestrationInstanceCanceled:
 		return b.Instance != ""
 	}

@@ -19,6 +19,7 @@ func TestValidate(t *testing.T) {
 		"no decision":    {"TaskCompleted", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.TaskCompleted{}}}}},
 		"not at end":     {"a decision after the completion", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.ExecutionCompleted{Status: history.Failed}}, {ID: 5, Body: &history.TimerCreated{}}}}},
 		"no end at all":  {"completion with status Suspended", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.ExecutionCompleted{Status: history.Suspended}}}}},
+		"starts later":   {"what only entities may", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.SubOrchestrationInstanceCreated{Instance: "i", Name: "n", ScheduledStart: at(9)}}}}},
 		"tells its end":  {"what only entities may", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.SubOrchestrationInstanceCreated{Instance: "i", Name: "n", Detached: true, TellEnd: "o"}}}}},
 		"cancels others": {"what only entities may", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.SubOrchestrationInstanceCanceled{Request: true, Instance: "i"}}}}},
 		"long patch":     {"the patch's name has 257 bytes", history.Episode{Decided: []history.Event{{ID: 4, Body: &history.PatchApplied{Patch: strings.Repeat("p", history.MaxPatchNameBytes+1)}}}}},

@@ -62,8 +62,8 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	return fmt.Errorf("deliver a message to %s: %s is not a message", in.addr, history.Describe(sent.Event))
 }
 
-// deliverStart starts an orchestration, or tells its parent that the ID is in use. It replaces only
-// an earlier child of the same parent: then the parent's code has started both.
+// deliverStart starts an orchestration, or tells its parent that the ID is in use. See
+// [partition.MayReplace].
 func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionStarted, m *message) error {
 	if in.record != nil && in.record.IsExecution(started.ExecutionID) {
 		dl.discard(m) // the same start, sent again
@@ -84,6 +84,9 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		return dl.discardRecorded(m)
 	}
 	dl.instances.create(in, started)
+	if started.ScheduledStart.After(dl.now) {
+		return dl.episodes.scheduleStart(in, m)
+	}
 	return dl.instances.post(in, m)
 }
 

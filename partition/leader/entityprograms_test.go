@@ -134,6 +134,10 @@ func (r *entityRun) operate(text string) history.OperationResult {
 		started := child(arg)
 		started.Detached = true
 		r.decide(started)
+	case "plan": // ID/NAME, an hour after the story began
+		started := child(arg)
+		started.Detached, started.ReplacesEnded, started.ScheduledStart = true, true, time.Date(2000, 1, 1, 1, 0, 0, 0, time.UTC)
+		r.decide(started)
 	case "follow": // ID/NAME
 		started := child(arg)
 		started.Detached, started.TellEnd = true, "add:1"

@@ -116,7 +116,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 	l.instances.create(in, started)
 	m := l.answers.newMessage(q, started)
 	if r.ScheduledStart.After(l.now) {
-		return l.scheduleStart(in, m)
+		return l.episodes.scheduleStart(in, m)
 	}
 	if err := l.instances.post(in, m); err != nil {
 		return err
@@ -146,19 +146,19 @@ func (is *instances) create(in *loadedInstance, started *history.ExecutionStarte
 }
 
 // scheduleStart stores the message that starts an instance until its timer fires.
-func (l *loop) scheduleStart(in *loadedInstance, start *message) error {
-	if err := l.instances.removeReplaced(in); err != nil {
+func (ep *episodes) scheduleStart(in *loadedInstance, start *message) error {
+	if err := ep.instances.removeReplaced(in); err != nil {
 		return err
 	}
-	timer, err := partition.ScheduleStart(&l.state, in.addr, in.record, &start.InboxMessage)
+	timer, err := partition.ScheduleStart(&ep.state, in.addr, in.record, &start.InboxMessage)
 	if err != nil {
 		return err
 	}
-	if err := l.instances.markWritten(in, []*message{start}); err != nil {
+	if err := ep.instances.markWritten(in, []*message{start}); err != nil {
 		return err
 	}
 	in.messages, in.inboxLoaded = nil, false
-	l.timers.add(timer)
+	ep.timers.add(timer)
 	return nil
 }
 
