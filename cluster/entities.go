@@ -39,8 +39,6 @@ type EntitiesList struct {
 const (
 	entitiesPage    = 100
 	maxEntitiesPage = 1000
-	// entitiesBytes bounds the states in a page: it ends after the entity that exceeds it.
-	entitiesBytes = 8 << 20
 )
 
 // Entities lists entities, one partition after the other. An entity that changes meanwhile
@@ -71,18 +69,18 @@ func (n *Node) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, err
 			req.After = at.after
 		}
 		for {
-			if len(list.Entities) >= limit || size >= entitiesBytes {
-				list.Token = token{p.ID, req.After}.String()
-				return list, nil
-			}
-			req.Limit = limit - len(list.Entities)
+			req.Limit = limit - len(list.Entities) + 1 // one more tells whether another page follows
 			page, err := readFrom(ctx, n.router, entitiesReading, req)
 			if err != nil {
 				return EntitiesList{}, fmt.Errorf("list entities of partition %d: %w", p.ID, err)
 			}
-			list.Entities = append(list.Entities, page.Entities...)
 			for _, e := range page.Entities {
-				size += len(e.State)
+				size += len(e.State) + listItemBytes
+				if len(list.Entities) == limit || len(list.Entities) > 0 && size > listBytes {
+					list.Token = token{p.ID, req.After}.String()
+					return list, nil
+				}
+				list.Entities, req.After = append(list.Entities, e), e.Ref.ID
 			}
 			if page.Next == "" {
 				break

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
@@ -20,16 +21,39 @@ import (
 type request[Q, A any] struct {
 	method peer.Method
 	// feature is what invoke refuses below [layout.ManagementLevel]. Empty: it refuses nothing.
-	feature    string
-	instance   func(Q) leader.InstanceRef
+	feature  string
+	instance func(Q) leader.InstanceRef
+	// A kind has one of these two. With identity, a request that has none gets one, and so can always be repeated.
+	identity   func(*Q) *leader.RequestIdentity
 	repeatable func(Q) bool
 	call       func(*leader.Leader, context.Context, Q) (A, error)
 	encode     func(A) ([]byte, error)
 	decode     func([]byte) (A, error)
 }
 
-// invoke brings a request to the leader.
+// maxRedated is how often a request gets a new time because the partition finds it too old.
+const maxRedated = 5
+
+// invoke brings a request to the leader. The Durable Task SDKs send no identities, and most of them repeat no
+// call. With an identity from this node, their requests take effect once when the leader changes.
 func invoke[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A, error) {
+	if kind.identity == nil || kind.identity(&q).ID != "" {
+		return invokeAsIs(ctx, r, kind, q)
+	}
+	who := kind.identity(&q)
+	*who = leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
+	for redated := 0; ; redated++ {
+		answer, err := invokeAsIs(ctx, r, kind, q)
+		var expired *leader.ExpiredError
+		if !errors.As(err, &expired) || redated == maxRedated {
+			return answer, err
+		}
+		who.Sent = expired.Clock
+	}
+}
+
+// invokeAsIs brings a request to the leader unchanged.
+func invokeAsIs[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A, error) {
 	var answer A
 	if kind.feature != "" {
 		if err := r.layouts.needsLevel(layout.ManagementLevel, kind.feature); err != nil {
@@ -38,7 +62,7 @@ func invoke[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (
 	}
 	ref := kind.instance(q)
 	var body []byte
-	err := r.route(ctx, func() (uint32, bool) { return r.partitionOf(ref) }, kind.repeatable(q),
+	err := r.route(ctx, func() (uint32, bool) { return r.partitionOf(ref) }, kind.identity != nil || kind.repeatable(q),
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			answer, err = kind.call(l, ctx, q)
 			return err

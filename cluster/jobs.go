@@ -114,7 +114,7 @@ func (r *jobRunner) Page(ctx context.Context, j jobs.Job, after string, limit in
 	return ids, list.Cursor, err
 }
 
-// change does to one instance what a job does to many.
+// change does to one instance what a job does to many, except for a purge.
 func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceRef, who leader.RequestIdentity) (err error) {
 	switch c.Action {
 	case history.Cancel:
@@ -141,19 +141,23 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 		}
 		_, err = n.Restart(ctx, RestartRequest{Instance: of, As: as, Execution: execution, Identity: who})
 		return err
-	case history.Purge:
-		_, err = n.Purge(ctx, leader.PurgeRequest{Instance: of, Identity: who}, c.Recursive)
-		return err
 	case history.Raise:
 		return n.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: c.Data, Identity: who})
 	}
 	return fmt.Errorf("%w: %w", leader.ErrInvalid, c.Validate()) // a job of a newer release
 }
 
-func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) error {
+func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	err := r.node.change(ctx, c, instance, identity)
+	if c.Action == history.Purge {
+		purged, err := r.node.Purge(ctx, leader.PurgeRequest{Instance: instance, Identity: identity}, c.Recursive)
+		if err != nil {
+			return purged, jobError(ctx, err)
+		}
+		return purged - 1, nil
+	}
+	err = r.node.change(ctx, c, instance, identity)
 	for limit := (*leader.LimitError)(nil); errors.As(err, &limit) && ctx.Err() == nil; {
 		select {
 		case <-time.After(limit.RetryAfter):
@@ -161,6 +165,11 @@ func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader
 		case <-ctx.Done():
 		}
 	}
+	return 0, jobError(ctx, err)
+}
+
+// jobError says what the error of a change means for a job.
+func jobError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)

@@ -57,8 +57,8 @@ func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesL
 		},
 		place: func(in leader.Instance) place { return place{in.Created, in.Ref.ID} },
 		full: func(in leader.Instance) bool {
-			size += in.Bytes()
-			return size >= listBytes
+			size += in.Bytes() + listItemBytes
+			return size > listBytes
 		},
 		read: func(part uint32, after place, limit int) ([]leader.Instance, place, bool, error) {
 			page, err := readFrom(ctx, n.router, instancesReading, leader.InstancesRequest{
@@ -237,8 +237,10 @@ func (l listing[T]) parseCursor(text string) (p place, err error) {
 const (
 	listPage    = 100
 	maxListPage = 1000
-	// listBytes bounds the payloads in a page: it ends after the item that exceeds it.
-	listBytes = 8 << 20
+	// listBytes bounds a page with more than one item. Most gRPC clients take no message above 4 MiB.
+	listBytes = 3 << 20
+	// listItemBytes is about the most that the IDs, names and times of an item take.
+	listItemBytes = 1200
 )
 
 // pageLength returns how long a page may be, if the caller wants limit items.

@@ -9,7 +9,7 @@ type merged[T, P any] struct {
 	// read reads a page of a part after a position, and returns the position after which the next page
 	// begins; nil: there is none. It may return fewer items than it should, or none at all.
 	read func(part int, after P, limit int) (items []T, next *P, err error)
-	// full reports whether a page is full, apart from the number of its items.
+	// full reports whether a page has no room for the next item. A page always takes its first one.
 	full func(T) bool
 }
 
@@ -52,9 +52,13 @@ func (m merged[T, P]) page(after P, limit int) (items []T, next *P, err error) {
 				break
 			}
 			item := first.items[0]
+			if m.full(item) && len(items) > 0 {
+				at := m.place(items[len(items)-1])
+				return items, &at, nil
+			}
 			first.items = first.items[1:]
 			items = append(items, item)
-			if m.full(item) || len(items) == limit {
+			if len(items) == limit {
 				if first, _ := m.first(parts); first == nil {
 					return items, nil, nil
 				}

@@ -391,6 +391,7 @@ func (n *Node) handle() {
 	serveReading(n.router, codeReading)
 	serveReading(n.router, endedReading)
 	serveReading(n.router, hubCountsReading)
+	serveReading(n.router, emptyStep)
 	serve(n.router, startRequest)
 	serve(n.router, executeRequest)
 	serve(n.router, terminateRequest)

@@ -175,7 +175,8 @@ func (w *rehearsal) preview(id string, c history.Change, texts ...string) histor
 }
 
 func (w *rehearsal) do(id string, action history.Action) error {
-	return w.nodes["a"].change(w.within(time.Minute), history.Change{Action: action}, refOf(id), requestNow(action, id))
+	_, err := (&jobRunner{w.nodes["a"]}).Apply(w.within(time.Minute), history.Change{Action: action}, refOf(id), requestNow(action, id))
+	return err
 }
 
 func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
@@ -286,7 +287,7 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 			if err != nil || refusals[c.Action] != p.Refusal || (p.Refusal == "") == (p.Consequences == nil) || status(id) != before {
 				t.Errorf("%s: preview %+v, refusals %v, %v", id, p, refusals, err)
 			}
-			err = n.change(w.within(time.Minute), c, refOf(id), requestNow(id))
+			_, err = (&jobRunner{n}).Apply(w.within(time.Minute), c, refOf(id), requestNow(id))
 			time.Sleep(100 * time.Millisecond)
 			if after := status(id); (after == before) != (p.Refusal != "") {
 				t.Errorf("%s: refusal %q, but it went from %s to %s: %v", id, p.Refusal, before, after, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -51,7 +52,11 @@ func (t *treePurge) run(ctx context.Context, req leader.PurgeRequest) (int64, er
 	if ctx.Err() != nil {
 		return 0, context.Cause(ctx)
 	}
-	return t.purge(ctx, req)
+	purged, err := t.purge(ctx, req)
+	if errors.Is(err, leader.ErrNotFound) { // another request was faster, but has not counted these
+		purged = req.Below
+	}
+	return purged, err
 }
 
 // purgeBelow returns how many instances it has purged. After an error, it calls fail, which ends ctx.
@@ -100,6 +105,9 @@ func (t *treePurge) purgeChild(ctx context.Context, req leader.PurgeRequest, fai
 // childFinder finds the children in one tree.
 type childFinder struct {
 	node *Node
+	// root is where the tree begins. It is nobody's child here: with IDs that are used again, parents can
+	// form a circle.
+	root history.InstanceID
 	// copying says that the root is a fork, and that the events read so far are copies. copied has their
 	// decisions that start children. Only the root can be a fork, and only one goroutine reads its history.
 	copying bool
@@ -117,6 +125,9 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 		return nil, 0, unlessGone(err)
 	}
 	root := of.Parent == ""
+	if root && from == 0 {
+		f.root = of.Instance.ID
+	}
 	var rewound *history.ExecutionRewound // the last one; it also lists what is left of earlier ones
 	for _, e := range page.Events {
 		switch b := e.Body.(type) {
@@ -145,6 +156,7 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 	if rewound != nil {
 		some = withKeptChildren(some, of, rewound)
 	}
+	some = slices.DeleteFunc(some, func(child leader.PurgeRequest) bool { return child.Instance.ID == f.root })
 	return some, page.NextEpisode, nil
 }
 
@@ -195,9 +207,9 @@ func purgeOfChild(of leader.PurgeRequest, taskID int32, id history.InstanceID) l
 }
 
 var purgeRequest = request[leader.PurgeRequest, int64]{
-	method:     "instance/purge",
-	feature:    "a purge",
-	instance:   func(q leader.PurgeRequest) leader.InstanceRef { return q.Instance },
-	repeatable: func(q leader.PurgeRequest) bool { return q.Identity.ID != "" },
-	call:       (*leader.Leader).Purge,
+	method:   "instance/purge",
+	feature:  "a purge",
+	instance: func(q leader.PurgeRequest) leader.InstanceRef { return q.Instance },
+	identity: func(q *leader.PurgeRequest) *leader.RequestIdentity { return &q.Identity },
+	call:     (*leader.Leader).Purge,
 }

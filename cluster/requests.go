@@ -9,7 +9,7 @@ import (
 
 // Requests about one instance or entity go to the leader of its partition, wherever that is.
 // Their errors are those of the [leader.Leader]'s method, [ErrUnavailable], and the context's.
-// They are repeated until ctx is done; one that changes something only if it has an identity.
+// They are repeated until ctx is done; one that changes something only if it has or gets an identity.
 
 // StartInstance starts an orchestration. It returns when the start is committed.
 func (n *Node) StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error) {
@@ -69,12 +69,6 @@ func (n *Node) Cancel(ctx context.Context, req leader.CancelRequest) error {
 	return err
 }
 
-// Terminate ends an instance without running its code.
-func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error {
-	_, err := invoke(ctx, n.router, terminateRequest, req)
-	return err
-}
-
 // CompleteActivity completes an activity from outside. It returns when that is committed.
 // Error: [leader.ErrStale] if the result is not wanted any more.
 func (n *Node) CompleteActivity(ctx context.Context, req leader.CompleteRequest) error {
@@ -102,29 +96,29 @@ func (n *Node) Entity(ctx context.Context, req leader.EntityStatusRequest) (lead
 
 var (
 	startRequest = request[leader.StartRequest, leader.StartAnswer]{
-		method:     "instance/start",
-		instance:   func(q leader.StartRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(q leader.StartRequest) bool { return q.Identity.ID != "" },
-		call:       (*leader.Leader).Start,
+		method:   "instance/start",
+		instance: func(q leader.StartRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.StartRequest) *leader.RequestIdentity { return &q.Identity },
+		call:     (*leader.Leader).Start,
 	}
 	executeRequest = request[leader.StartRequest, leader.Instance]{
-		method:     "instance/execute",
-		instance:   startRequest.instance,
-		repeatable: startRequest.repeatable,
-		call:       (*leader.Leader).Execute,
+		method:   "instance/execute",
+		instance: startRequest.instance,
+		identity: startRequest.identity,
+		call:     (*leader.Leader).Execute,
 	}
 	terminateRequest = request[leader.TerminateRequest, struct{}]{
-		method:     "instance/terminate",
-		instance:   func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(q leader.TerminateRequest) bool { return q.Identity.ID != "" },
+		method:   "instance/terminate",
+		instance: func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.TerminateRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.TerminateRequest) (struct{}, error) {
 			return struct{}{}, l.Terminate(ctx, q)
 		},
 	}
 	raiseRequest = request[leader.RaiseRequest, struct{}]{
-		method:     "instance/raise",
-		instance:   func(q leader.RaiseRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(q leader.RaiseRequest) bool { return q.Identity.ID != "" },
+		method:   "instance/raise",
+		instance: func(q leader.RaiseRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.RaiseRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.RaiseRequest) (struct{}, error) {
 			return struct{}{}, l.Raise(ctx, q)
 		},
@@ -150,9 +144,9 @@ var (
 		decode:     decodeHistoryPage,
 	}
 	cancelRequest = request[leader.CancelRequest, struct{}]{
-		method:     "instance/cancel",
-		instance:   func(q leader.CancelRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(q leader.CancelRequest) bool { return q.Identity.ID != "" },
+		method:   "instance/cancel",
+		instance: func(q leader.CancelRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.CancelRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.CancelRequest) (struct{}, error) {
 			return struct{}{}, l.Cancel(ctx, q)
 		},
@@ -176,9 +170,9 @@ var (
 		call:       (*leader.Leader).Query,
 	}
 	signalRequest = request[leader.SignalRequest, struct{}]{
-		method:     "entity/signal",
-		instance:   func(q leader.SignalRequest) leader.InstanceRef { return q.Entity },
-		repeatable: func(q leader.SignalRequest) bool { return q.Identity.ID != "" },
+		method:   "entity/signal",
+		instance: func(q leader.SignalRequest) leader.InstanceRef { return q.Entity },
+		identity: func(q *leader.SignalRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.SignalRequest) (struct{}, error) {
 			return struct{}{}, l.Signal(ctx, q)
 		},

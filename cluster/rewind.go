@@ -14,10 +14,10 @@ func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) error {
 }
 
 var rewindRequest = request[leader.RewindRequest, struct{}]{
-	method:     "instance/rewind",
-	feature:    "a rewind",
-	instance:   func(q leader.RewindRequest) leader.InstanceRef { return q.Instance },
-	repeatable: func(q leader.RewindRequest) bool { return q.Identity.ID != "" },
+	method:   "instance/rewind",
+	feature:  "a rewind",
+	instance: func(q leader.RewindRequest) leader.InstanceRef { return q.Instance },
+	identity: func(q *leader.RewindRequest) *leader.RequestIdentity { return &q.Identity },
 	call: func(l *leader.Leader, ctx context.Context, q leader.RewindRequest) (struct{}, error) {
 		return struct{}{}, l.Rewind(ctx, q)
 	},

@@ -64,19 +64,19 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 
 var (
 	suspendRequest = request[leader.SuspendRequest, struct{}]{
-		method:     "instance/suspend",
-		feature:    "a suspended instance",
-		instance:   func(q leader.SuspendRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(q leader.SuspendRequest) bool { return q.Identity.ID != "" },
+		method:   "instance/suspend",
+		feature:  "a suspended instance",
+		instance: func(q leader.SuspendRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.SuspendRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.SuspendRequest) (struct{}, error) {
 			return struct{}{}, l.Suspend(ctx, q)
 		},
 	}
 	resumeRequest = request[leader.ResumeRequest, struct{}]{
-		method:     "instance/resume",
-		feature:    "a suspended instance",
-		instance:   func(q leader.ResumeRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(q leader.ResumeRequest) bool { return q.Identity.ID != "" },
+		method:   "instance/resume",
+		feature:  "a suspended instance",
+		instance: func(q leader.ResumeRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.ResumeRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.ResumeRequest) (struct{}, error) {
 			return struct{}{}, l.Resume(ctx, q)
 		},

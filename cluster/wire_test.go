@@ -59,6 +59,7 @@ func TestWireNames(t *testing.T) {
 		"retry request":      leader.RetryNowRequest{},
 		"resolve request":    leader.ResolveRequest{},
 		"hub counts request": leader.HubCountsRequest{},
+		"empty request":      leader.EmptyRequest{},
 		"hub count":          leader.HubCount{},
 		"limit error":        leader.LimitError{},
 		"update request":     leader.UpdateRequest{},

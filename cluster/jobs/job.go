@@ -34,6 +34,8 @@ type Progress struct {
 	// Done counts the instances that were changed. Skipped ones did not match any more, or the change does
 	// not fit their status. Failed ones could not be changed.
 	Done, Skipped, Failed int64
+	// Below counts the children that were purged with their parents.
+	Below int64 `json:",omitempty"`
 	// Failures are the first ones, for people.
 	Failures []string `json:",omitempty"`
 }
@@ -44,6 +46,7 @@ const maxFailures = 10
 func (p *Progress) add(q Progress) {
 	p.Done += q.Done
 	p.Skipped += q.Skipped
+	p.Below += q.Below
 	p.Failed += q.Failed
 	p.Failures = append(p.Failures, q.Failures...)
 	p.Failures = p.Failures[:min(len(p.Failures), maxFailures)]
@@ -55,8 +58,8 @@ type Cluster interface {
 	// there is none.
 	Page(ctx context.Context, j Job, after string, limit int) (ids []history.InstanceID, next string, err error)
 	// Apply changes an instance, once for each identity. It returns [ErrSkipped] if the change does not
-	// fit the instance as it is now, and an [ErrAgain] if the call must be repeated.
-	Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) error
+	// fit the instance as it is now, and an [ErrAgain] if the call must be repeated. For below, see [Progress].
+	Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error)
 }
 
 // ErrSkipped: the instance is gone, or the change does not fit its status.
@@ -190,9 +193,10 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 		// The answer to a purge is remembered without its instance. So each instance has a request of its
 		// own, and its ID does not contain that of the instance. It is the same in all attempts.
 		request := history.ChildExecution(attempt.Execution+"/"+history.ExecutionID(id), attempt.TaskID)
-		err := c.Apply(ctx, in.Change, leader.InstanceRef{Hub: in.Hub, ID: id}, leader.RequestIdentity{ID: string(request), Sent: in.Sent})
+		below, err := c.Apply(ctx, in.Change, leader.InstanceRef{Hub: in.Hub, ID: id}, leader.RequestIdentity{ID: string(request), Sent: in.Sent})
 		mu.Lock()
 		defer mu.Unlock()
+		out.Progress.Below += below
 		switch {
 		case err == nil:
 			out.Progress.Done++

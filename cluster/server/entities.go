@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
@@ -42,10 +44,28 @@ func (s *taskHubService) SignalEntity(ctx context.Context, m *durabletask.Signal
 	if t := m.GetScheduledTime(); t != nil && t.AsTime().After(time.Unix(0, 0)) {
 		req.ScheduledTime = t.AsTime()
 	}
-	if err := s.backend.Signal(ctx, req); err != nil {
+	if who.ID == "" {
+		req.Identity = signalIdentity(m)
+	}
+	err = s.backend.Signal(ctx, req)
+	if expired := (*leader.ExpiredError)(nil); who.ID == "" && errors.As(err, &expired) {
+		req.Identity = who // the SDK cannot set its clock by that of the partition
+		err = s.backend.Signal(ctx, req)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("signal %q to %q: %w", req.Operation, ref.ID, err)
 	}
 	return &emptypb.Empty{}, nil
+}
+
+// signalIdentity returns the identity that other SDKs put into the message, so that a signal that gRPC
+// sends again counts once. There is none if the client's clock is far ahead.
+func signalIdentity(m *durabletask.SignalEntityRequest) leader.RequestIdentity {
+	who := leader.RequestIdentity{ID: m.GetRequestId(), Sent: wire.Time(m.GetRequestTime())}
+	if len(who.ID) > maxRequestIDBytes || who.Sent.IsZero() || time.Until(who.Sent) > time.Minute {
+		return leader.RequestIdentity{}
+	}
+	return who
 }
 
 // GetEntity returns an entity. An entity without a state does not exist, but may have a
@@ -81,6 +101,7 @@ func (s *taskHubService) QueryEntities(ctx context.Context, m *durabletask.Query
 	answer := &durabletask.QueryEntitiesResponse{ContinuationToken: wire.FromText(list.Token)}
 	for _, e := range list.Entities {
 		one := entityToWire(e)
+		one.LastModifiedTime = timestamppb.New(e.Modified) // .NET needs one, also if the entity has never run
 		one.Transient = q.GetIncludeTransient() && !e.Exists
 		answer.Entities = append(answer.Entities, one)
 	}

@@ -2,7 +2,11 @@ package server
 
 import (
 	"context"
+	"fmt"
 
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster"
@@ -19,6 +23,8 @@ type HubBackend interface {
 	SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error
 	// DeleteTaskHub begins to delete everything in a task hub.
 	DeleteTaskHub(ctx context.Context, name history.TaskHub) error
+	// EmptyTaskHub returns when everything in a task hub is deleted. Its settings stay.
+	EmptyTaskHub(ctx context.Context, name history.TaskHub) error
 }
 
 // hubService shows and changes the settings of task hubs.
@@ -70,6 +76,29 @@ func (s *hubService) SetTaskHub(ctx context.Context, m *reprisev1.SetTaskHubRequ
 // DeleteTaskHub begins to delete everything in a task hub.
 func (s *hubService) DeleteTaskHub(ctx context.Context, m *reprisev1.DeleteTaskHubRequest) (*reprisev1.DeleteTaskHubResponse, error) {
 	return &reprisev1.DeleteTaskHubResponse{}, s.backend.DeleteTaskHub(ctx, history.TaskHub(m.GetName()))
+}
+
+// CreateTaskHub empties the task hub of the call if the client wants a new one. Otherwise there is nothing to
+// do: every task hub can be used.
+func (s *taskHubService) CreateTaskHub(ctx context.Context, m *durabletask.CreateTaskHubRequest) (*emptypb.Empty, error) {
+	if m.GetRecreateIfExists() {
+		return s.DeleteTaskHub(ctx, nil)
+	}
+	_, err := taskHub(ctx)
+	return &emptypb.Empty{}, err
+}
+
+// DeleteTaskHub empties the task hub of the call. Its settings stay, because an administrator of one task
+// hub must not lift its limits.
+func (s *taskHubService) DeleteTaskHub(ctx context.Context, _ *emptypb.Empty) (*emptypb.Empty, error) {
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.backend.EmptyTaskHub(ctx, hub); err != nil {
+		return nil, fmt.Errorf("empty task hub %q: %w", hub, err)
+	}
+	return &emptypb.Empty{}, nil
 }
 
 func hubToWire(h cluster.TaskHub) *reprisev1.TaskHub {

@@ -27,6 +27,7 @@ func (noHubs) TaskHubs(context.Context) ([]cluster.TaskHub, error) { return nil,
 func (noHubs) SetTaskHub(context.Context, history.TaskHub, *history.HubSettings, ...history.HubField) error {
 	return nil
 }
+func (noHubs) EmptyTaskHub(context.Context, history.TaskHub) error  { return nil }
 func (noHubs) DeleteTaskHub(context.Context, history.TaskHub) error { return nil }
 
 // A client learns when it can try again.

@@ -84,6 +84,9 @@ func withSearchLimit(ctx context.Context) context.Context {
 	return ctx
 }
 
+// isOwnClient reports whether a call comes from package client, which always sends this limit.
+func isOwnClient(ctx context.Context) bool { return first(ctx, "reprise-leader-timeout") != "" }
+
 // run returns which run of the instance a call is for; empty: any. Clients send it to reach only
 // the instance that they have started.
 func run(ctx context.Context) leader.Run { return leader.Run(first(ctx, "reprise-execution")) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,8 +25,8 @@ type PurgeBackend interface {
 	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
 }
 
-// maxPurgeBatch is how many instances a request can name.
-const maxPurgeBatch = 500
+// maxBatch is how many instances a request can name.
+const maxBatch = 500
 
 // PurgeInstances deletes ended instances. One that is not there, or has not ended, does not count, unless
 // the client wants an error then.
@@ -36,8 +37,8 @@ func (s *taskHubService) PurgeInstances(ctx context.Context, m *durabletask.Purg
 		return s.purgeMatching(ctx, m)
 	case m.GetInstanceBatch() == nil:
 		ids = []string{m.GetInstanceId()}
-	case len(ids) > maxPurgeBatch:
-		return nil, fmt.Errorf("%w: purge %d instances: at most %d are allowed in one request", leader.ErrInvalid, len(ids), maxPurgeBatch)
+	case len(ids) > maxBatch:
+		return nil, fmt.Errorf("%w: purge %d instances: at most %d are allowed in one request", leader.ErrInvalid, len(ids), maxBatch)
 	}
 	who, err := identity(ctx)
 	if err != nil {
@@ -88,6 +89,9 @@ func (s *taskHubService) purgeMatching(ctx context.Context, m *durabletask.Purge
 	if len(filter.Status) == 0 {
 		filter.Status = []history.Status{history.Completed, history.Failed, history.Canceled, history.Terminated}
 	}
+	if !slices.ContainsFunc(filter.Status, history.Status.Ended) {
+		return &durabletask.PurgeInstancesResponse{IsComplete: wrapperspb.Bool(true)}, nil
+	}
 	id := history.InstanceID(who.ID)
 	_, err = s.backend.StartJob(ctx, cluster.JobRequest{
 		ID: id, Execution: history.ExecutionID(newID()), Hub: hub, Filter: filter,
@@ -111,6 +115,6 @@ func (s *taskHubService) purgeMatching(ctx context.Context, m *durabletask.Purge
 		return nil, fmt.Errorf("purge instances: %w", err)
 	}
 	return &durabletask.PurgeInstancesResponse{
-		DeletedInstanceCount: int32(job.Progress.Done), IsComplete: wrapperspb.Bool(job.Status.Ended()),
+		DeletedInstanceCount: int32(job.Progress.Done + job.Progress.Below), IsComplete: wrapperspb.Bool(job.Status.Ended()),
 	}, nil
 }

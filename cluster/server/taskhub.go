@@ -86,6 +86,9 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 // GetInstance returns an instance. An unknown one is not an error.
 func (s *taskHubService) GetInstance(ctx context.Context, m *durabletask.GetInstanceRequest) (*durabletask.GetInstanceResponse, error) {
 	ref, err := instanceRef(ctx, m.GetInstanceId())
+	if err != nil && ref.ID != "" { // no orchestration can have this ID
+		return &durabletask.GetInstanceResponse{}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +96,8 @@ func (s *taskHubService) GetInstance(ctx context.Context, m *durabletask.GetInst
 	return instanceResponse(in, m.GetGetInputsAndOutputs(), err)
 }
 
-// WaitForInstanceStart waits until an instance is not Pending.
+// WaitForInstanceStart waits until an instance is not Pending. Our own client waits on if it is suspended
+// before it has begun.
 func (s *taskHubService) WaitForInstanceStart(ctx context.Context, m *durabletask.GetInstanceRequest) (*durabletask.GetInstanceResponse, error) {
 	return s.wait(ctx, m, false)
 }
@@ -108,7 +112,10 @@ func (s *taskHubService) wait(ctx context.Context, m *durabletask.GetInstanceReq
 	if err != nil {
 		return nil, err
 	}
-	in, err := s.backend.Wait(ctx, leader.WaitRequest{Instance: ref, Run: run(ctx), Ended: ended, Payloads: m.GetGetInputsAndOutputs()})
+	in, err := s.backend.Wait(ctx, leader.WaitRequest{
+		Instance: ref, Run: run(ctx), Ended: ended, Payloads: m.GetGetInputsAndOutputs(),
+		OrSuspended: !ended && !isOwnClient(ctx),
+	})
 	return instanceResponse(in, m.GetGetInputsAndOutputs(), err)
 }
 

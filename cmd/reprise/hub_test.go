@@ -7,12 +7,15 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // hubBackend has the settings of the task hubs that a test sets.
 type hubBackend struct {
+	server.HubBackend // for calls that no command makes
+
 	mu     sync.Mutex // guards the fields below
 	own    map[history.TaskHub]history.HubSettings
 	others history.HubSettings

@@ -62,7 +62,7 @@ type resultNotice struct {
 	err error
 }
 
-// notice tells waiters that an instance has begun or ended.
+// notice tells waiters that an instance has begun or ended, or was suspended before it began.
 type notice struct {
 	instance InstanceRef
 	// state is what the record says, with the output and the failure.

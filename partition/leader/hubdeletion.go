@@ -47,13 +47,9 @@ func (d *hubDeletion) step() error {
 		return nil
 	}
 	began := d.elapsed()
-	hub, done := d.hubs[0], 0
-	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities} {
-		n, err := some(hub)
-		if err != nil {
-			return err
-		}
-		done += n
+	done, err := d.deleteSome(d.hubs[0])
+	if err != nil {
+		return err
 	}
 	d.lookAt = d.uptime + purgeRest + 10*(d.elapsed()-began)
 	if done > 0 {
@@ -64,6 +60,18 @@ func (d *hubDeletion) step() error {
 		d.lookAt = d.uptime + deletionPause
 	}
 	return nil
+}
+
+// deleteSome ends or deletes some instances, and returns how many.
+func (d *hubDeletion) deleteSome(hub history.TaskHub) (done int, err error) {
+	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities} {
+		n, err := some(hub)
+		if err != nil {
+			return done, err
+		}
+		done += n
+	}
+	return done, nil
 }
 
 // endSome terminates orchestrations that have not ended, and returns how many.

@@ -94,6 +94,10 @@ func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 	}
 	ep.addTail(in, row)
 	ep.activities.hold(in)
+	if in.record.Status == history.Pending {
+		e := ep.state.open
+		e.notices = append(e.notices, notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs()})
+	}
 	return ep.instances.markWritten(in, in.messages)
 }
 

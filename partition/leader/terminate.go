@@ -16,6 +16,9 @@ type TerminateRequest struct {
 	Reason   history.Payload
 	Recurse  bool // end its children, too
 	Identity RequestIdentity
+	// Strict fails with [ErrEnded] if the instance has ended. It also leaves an instance alone that is in a
+	// critical section, and fails with [ErrNotEnded].
+	Strict bool `msgpack:",omitempty"`
 }
 
 // Terminate ends an instance. It returns when the end is committed.
@@ -31,16 +34,20 @@ func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) error {
 }
 
 func (r *TerminateRequest) do(l *loop, q *request, in *loadedInstance) error {
-	if in.record == nil {
-		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
-		return nil
-	}
-	if !in.record.Status.Ended() {
+	var refusal error
+	switch {
+	case in.record == nil:
+		refusal = ErrNotFound
+	case r.Strict && in.record.Status.Ended():
+		refusal = ErrEnded
+	case r.Strict && in.record.Sections > 0:
+		refusal = ErrNotEnded
+	case !in.record.Status.Ended():
 		if err := l.episodes.terminate(in, l.episodes.newTermination(r.Reason, r.Recurse)); err != nil {
 			return err
 		}
 	}
-	l.answers.conclude(q, StartAnswer{}, nil)
+	l.answers.conclude(q, StartAnswer{}, refusal)
 	return nil
 }
 

@@ -15,13 +15,15 @@ type WaitRequest struct {
 	Run      Run
 	Ended    bool // false: until it is no longer Pending
 	Payloads bool
+	// OrSuspended also ends a wait for the start if the instance is suspended before it has begun.
+	OrSuspended bool `msgpack:",omitempty"`
 }
 
 // Wait returns when the instance has the status that the request waits for. The entry that
 // changes the status wakes the waiter; there is no polling.
 func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
 	rd := &l.loop.readers
-	w := &waiter{untilEnd: req.Ended, run: req.Run, told: make(chan notice, 1)}
+	w := &waiter{untilEnd: req.Ended, orSuspended: req.OrSuspended, run: req.Run, told: make(chan notice, 1)}
 	if err := rd.waiters.add(req.Instance, w); err != nil {
 		return Instance{}, err
 	}
@@ -112,7 +114,7 @@ func (q *tellQuestion) fail() { q.answer <- false }
 func (q *tellQuestion) handle(l *loop) error {
 	in := l.instances.loaded[q.ref]
 	live := in != nil && in.record != nil && in.entity == nil && !in.record.Status.Ended() &&
-		(q.w.untilEnd || in.record.Status == history.Pending) && q.w.matches(in.record.StartedAs())
+		(q.w.untilEnd || in.record.ShownStatus() == history.Pending) && q.w.matches(in.record.StartedAs())
 	q.answer <- live || l.willTell(q.ref, q.w)
 	return nil
 }
@@ -138,9 +140,10 @@ type waiters struct {
 
 // waiter waits until an instance is no longer Pending, or has ended.
 type waiter struct {
-	untilEnd bool
-	run      Run         // only this one counts; empty: any
-	told     chan notice // capacity 1
+	untilEnd    bool
+	orSuspended bool
+	run         Run         // only this one counts; empty: any
+	told        chan notice // capacity 1
 }
 
 // matches reports whether w waits for the instance that was started as the given execution.
@@ -149,7 +152,7 @@ func (w *waiter) matches(started history.ExecutionID) bool {
 }
 
 func (w *waiter) satisfied(in Instance) bool {
-	return in.Status.Ended() || !w.untilEnd && in.begun
+	return in.Status.Ended() || !w.untilEnd && (in.begun || w.orSuspended && in.Status == history.Suspended)
 }
 
 // add adds a waiter. The caller must then check the present status: the waiter is told only of

@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+const (
+	// emptyPatience is how long a node tries to empty a task hub.
+	emptyPatience = time.Minute
+	// emptyRest lets the leaders do other work between two steps.
+	emptyRest = 10 * time.Millisecond
+	// emptyPause is how long a task hub must stay empty, because a message may be on its way from one
+	// partition to another.
+	emptyPause = 200 * time.Millisecond
+)
+
+// EmptyTaskHub ends and deletes everything in a task hub, and returns when nothing is left. Unlike
+// [Node.DeleteTaskHub], it leaves the settings alone. So every node accepts new instances at once, and
+// nothing more is deleted after the call. Errors: [ErrNeedsUpgrade], [ErrUnavailable], and the context's.
+func (n *Node) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
+	if err := n.layouts.needsLevel(layout.WorkerLevel, "emptying a task hub"); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, emptyPatience)
+	defer cancel()
+	for wasEmpty := false; ; {
+		done, err := n.emptySome(ctx, hub)
+		if err != nil {
+			return err
+		}
+		empty := done == 0 && n.isEmpty(ctx, hub)
+		if empty && wasEmpty {
+			return nil
+		}
+		wasEmpty = empty
+		pause := emptyRest
+		if done == 0 {
+			pause = emptyPause
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("%w: instances are left; stop the clients and try again, or use \"reprise hub delete\"", ctx.Err())
+		}
+	}
+}
+
+// emptySome ends or deletes some instances in each partition, and returns how many.
+func (n *Node) emptySome(ctx context.Context, hub history.TaskHub) (int64, error) {
+	parts, err := n.listedPartitions()
+	if err != nil {
+		return 0, err
+	}
+	var all atomic.Int64
+	err = atOnce(len(parts), func(i int) error {
+		done, err := readFrom(ctx, n.router, emptyStep, leader.EmptyRequest{Partition: parts[i].ID, Hub: hub})
+		if err != nil {
+			return fmt.Errorf("delete instances of partition %d: %w", parts[i].ID, err)
+		}
+		all.Add(done)
+		return nil
+	})
+	return all.Load(), err
+}
+
+// emptyStep changes a partition, but may be repeated like a read.
+var emptyStep = reading[leader.EmptyRequest, int64]{
+	method:    "hub/empty",
+	partition: func(q leader.EmptyRequest) uint32 { return q.Partition },
+	call:      (*leader.Leader).EmptySome,
+}

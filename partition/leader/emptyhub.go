@@ -1,0 +1,45 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// EmptyRequest ends or deletes some instances of a task hub in one partition.
+type EmptyRequest struct {
+	Partition uint32
+	Hub       history.TaskHub
+}
+
+// EmptySome takes one step towards an empty task hub. It returns when that is committed, with the number of
+// instances that it has ended or deleted. It passes over those that are in use, so 0 does not prove that none
+// is left.
+func (l *Leader) EmptySome(ctx context.Context, req EmptyRequest) (int64, error) {
+	if err := history.ValidateTaskHub(req.Hub); err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	q := &request{instance: InstanceRef{Hub: req.Hub}, done: make(chan outcome, 1)}
+	if err := l.loop.inputs.push(emptying{q}, requestInputs); err != nil {
+		return 0, err
+	}
+	o, err := receive(ctx, q.done, l.loop.readers.ended)
+	if err != nil {
+		return 0, err
+	}
+	return o.purged, o.err
+}
+
+// emptying is an [EmptyRequest] on its way through the loop.
+type emptying struct{ *request }
+
+func (q emptying) handle(l *loop) error {
+	d := hubDeletion{base: l.instances.base, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention}
+	done, err := d.deleteSome(q.instance.Hub)
+	if err != nil {
+		return err
+	}
+	l.answerPurge(q.request, int64(done), nil)
+	return nil
+}
