@@ -157,6 +157,6 @@ func startOrchestration(m *durabletask.StartNewOrchestrationAction, id history.I
 	}
 	return &history.SubOrchestrationInstanceCreated{
 		Instance: id, Name: m.GetName(), Version: m.GetVersion().GetValue(), Input: wire.Payload(m.GetInput()), Detached: true,
-		Trace: wire.Trace(m.GetParentTraceContext()).Clean(),
+		ScheduledStart: timeOf(m.GetScheduledTime()), ReplacesEnded: true, Trace: wire.Trace(m.GetParentTraceContext()).Clean(),
 	}
 }
