@@ -1,7 +1,7 @@
 // Package api has the public gRPC services of a node. The proto files are in api/proto;
 // scripts/generate.sh generates the Go code.
 //
-//   - api/durabletask has the messages of the client side of the Durable Task protocol, and
+//   - api/durabletask has the messages of the Durable Task protocol, and
 //     its service, TaskHubSidecarService.
 //   - api/reprisev1 has the services that this protocol lacks.
 //   - api/wire converts between these messages and package history.

@@ -1,5 +1,5 @@
 // Package server is the gRPC server of a node. TaskHubSidecarService is compatible with the
-// client side of the Durable Task protocol; the services of package reprisev1 offer the rest.
+// service of the Durable Task protocol; the services of package reprisev1 offer the rest.
 //
 // The package only translates between wire messages and the requests of partition/leader.
 // [Backend], which *cluster.Node implements, does the work. Package api/wire translates events
