@@ -7,9 +7,10 @@ import (
 )
 
 // A small heap is collected less often than usual, because garbage may use up to
-// spareBytes. A large heap is collected as often as usual.
+// spareBytes. A large heap is collected as often as usual. Requests are slow during a
+// collection, and the heap of a node that has just started has only 5 MB.
 const (
-	mostPercent  = 300
+	mostPercent  = 1000
 	leastPercent = 100
 	spareBytes   = 80 << 20
 )
