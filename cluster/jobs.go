@@ -86,7 +86,7 @@ func (n *Node) Jobs(ctx context.Context, hub history.TaskHub, cursor string) (al
 		return nil, "", err
 	}
 	for _, in := range list.Instances {
-		v, err := jobs.Describe(in)
+		v, err := jobs.Describe(*in)
 		if err != nil {
 			return nil, "", err
 		}

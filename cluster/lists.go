@@ -33,7 +33,7 @@ type InstancesQuery struct {
 
 // InstancesList is a page of the answer, newest first.
 type InstancesList struct {
-	Instances []leader.Instance
+	Instances []*leader.Instance
 	// Cursor asks for the next page; empty on the last page. A page may be short, or even empty, and
 	// have a cursor.
 	Cursor string
@@ -50,17 +50,17 @@ func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesL
 		return list, err
 	}
 	size := 0
-	list.Instances, list.Cursor, list.Incomplete, err = listing[leader.Instance]{
+	list.Instances, list.Cursor, list.Incomplete, err = listing[*leader.Instance]{
 		hash: filterHash(q.Hub, q.Filter),
 		compare: func(a, b place) int {
 			return partition.Position{Created: a.at, ID: a.id}.Compare(partition.Position{Created: b.at, ID: b.id})
 		},
-		place: func(in leader.Instance) place { return place{in.Created, in.Ref.ID} },
-		full: func(in leader.Instance) bool {
+		place: func(in *leader.Instance) place { return place{in.Created, in.Ref.ID} },
+		full: func(in *leader.Instance) bool {
 			size += in.Bytes() + listItemBytes
 			return size > listBytes
 		},
-		read: func(part uint32, after place, limit int) ([]leader.Instance, place, bool, error) {
+		read: func(part uint32, after place, limit int) ([]*leader.Instance, place, bool, error) {
 			page, err := readFrom(ctx, n.router, instancesReading, leader.InstancesRequest{
 				Partition: part, Hub: q.Hub, Filter: q.Filter, After: partition.Position{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads,
 			})

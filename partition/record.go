@@ -114,16 +114,25 @@ func (r *Record) Encode() []byte {
 
 // DecodeRecord reads the stored form.
 func DecodeRecord(value []byte) (*Record, error) {
-	r := &Record{LastID: history.NoID}
+	r := new(Record)
+	if err := r.decode(value); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// decode replaces the record by a stored one. What the old fields point to stays as it is.
+func (r *Record) decode(value []byte) error {
+	*r = Record{LastID: history.NoID}
 	c := openRecord(value)
 	r.fields(c)
 	if err := c.close(); err != nil {
-		return nil, fmt.Errorf("decode record of an instance: %w", err)
+		return fmt.Errorf("decode record of an instance: %w", err)
 	}
 	if r.Listing != NotListed {
 		r.counted = r.countedSize()
 	}
-	return r, nil
+	return nil
 }
 
 func (r *Record) fields(c *codec) {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"container/heap"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -25,7 +26,8 @@ type Search struct {
 }
 
 // Find calls fn with each orchestration that fits, until fn does not take one. It returns After for the
-// next search; the zero value if nothing is left. fn must take the first one.
+// next search; the zero value if nothing is left. fn must take the first one. It may keep the fields of
+// the record, but not the record.
 func (q Search) Find(r Reader, fn func(Address, *Record) (taken bool, err error)) (next Position, err error) {
 	return q.find(&meter{Reader: r, most: maxSearchBytes}, fn)
 }
@@ -147,6 +149,7 @@ func (q Search) add(r Reader, all *sources, s *source) error {
 func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address, *Record) (bool, error)) (next Position, err error) {
 	heap.Init(&all)
 	last := q.After
+	rec := new(Record) // one for all, because it is large
 	for looked := 0; len(all) > 0; looked++ {
 		first := all[0]
 		p := first.rows[0]
@@ -157,11 +160,11 @@ func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address,
 			return last, nil
 		}
 		addr := NewAddress(q.Partition, q.Hub, p.ID)
-		rec, err := q.match(r, addr, wait, first.moves)
+		fits, err := q.match(r, addr, rec, wait, first.moves)
 		if err != nil {
 			return next, err
 		}
-		if rec != nil {
+		if fits {
 			if taken, err := fn(addr, rec); err != nil || !taken {
 				return last, err
 			}
@@ -181,29 +184,35 @@ func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address,
 	return Position{}, nil
 }
 
-// match returns the record of an orchestration if it fits. An orchestration that moves has no rows for
-// what it waits for.
-func (q Search) match(r Reader, a Address, wait history.Wait, moves bool) (*Record, error) {
+// match reads the record of an orchestration into rec, and reports whether it fits. An orchestration that
+// moves has no rows for what it waits for.
+func (q Search) match(r Reader, a Address, rec *Record, wait history.Wait, moves bool) (bool, error) {
 	if !strings.HasPrefix(string(a.ID), string(q.Filter.IDPrefix)) {
-		return nil, nil
+		return false, nil
 	}
-	rec, err := ReadRecord(r, a)
-	if err != nil || rec == nil || !rec.fits(&q.Filter) {
-		return nil, err
+	value, err := r.Get(a.RecordKey())
+	if err == nil && value != nil {
+		err = rec.decode(value)
+	}
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", a, err)
+	}
+	if value == nil || !rec.fits(&q.Filter) {
+		return false, nil
 	}
 	if wait != (history.Wait{}) && moves {
 		waits, err := ReadWaits(r, a, rec)
 		if err != nil || !slices.Contains(waits, wait) {
-			return nil, err
+			return false, err
 		}
 	}
 	if q.Filter.Failure != "" {
 		failure, err := ReadFailure(r, a, rec)
 		if err != nil || !failure.Mentions(q.Filter.Failure) {
-			return nil, err
+			return false, err
 		}
 	}
-	return rec, nil
+	return true, nil
 }
 
 // ReadFailure returns why an orchestration has failed; nil if it has not.

@@ -90,3 +90,26 @@ func TestSearchReadsInParts(t *testing.T) {
 		t.Errorf("counted %d of %d", counted, all)
 	}
 }
+
+// TestSearchKeepsRecordsApart: a search decodes all records in one place. No field of one may show up in the
+// next, and what the caller keeps must not change.
+func TestSearchKeepsRecordsApart(t *testing.T) {
+	s := newMapStore()
+	want := []map[string]string{{"shop": "north"}, nil, {"shop": "south"}}
+	for i, tags := range want {
+		a := NewAddress(7, "default", history.InstanceID(fmt.Sprint("i", i)))
+		r := NewRecord(&history.ExecutionStarted{Name: "order", ExecutionID: "x"}, at(0))
+		r.Status, r.Listing, r.Tags = history.Completed, ListingOf(history.Completed, false), tags
+		s.Set(a.RecordKey(), r.Encode())
+		s.Set(a.listKey(r, r.Listing), nil)
+		s.Set(TallyKey(a.listKey(r, r.Listing)), Tally{Rows: int64(len(want))}.Encode())
+	}
+	var got []map[string]string
+	_, err := Search{Partition: 7, Hub: "default", MaxRows: 10}.Find(s, func(_ Address, r *Record) (bool, error) {
+		got = append(got, r.Tags)
+		return true, nil
+	})
+	if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("tags %v, error %v; want %v", got, err, want)
+	}
+}

@@ -42,7 +42,7 @@ func (s *listService) ListInstances(ctx context.Context, m *reprisev1.ListInstan
 	answer := &reprisev1.ListInstancesResponse{Cursor: list.Cursor, Incomplete: list.Incomplete}
 	for _, in := range list.Instances {
 		// The list has payloads only if the request asked for them. It always has failures.
-		answer.Instances = append(answer.Instances, detailToWire(in, true))
+		answer.Instances = append(answer.Instances, detailToWire(*in, true))
 	}
 	return answer, nil
 }
@@ -86,7 +86,7 @@ func (s *taskHubService) QueryInstances(ctx context.Context, m *durabletask.Quer
 	}
 	answer := &durabletask.QueryInstancesResponse{ContinuationToken: wire.FromText(list.Cursor)}
 	for _, in := range list.Instances {
-		answer.OrchestrationState = append(answer.OrchestrationState, stateToWire(in, q.GetFetchInputsAndOutputs()))
+		answer.OrchestrationState = append(answer.OrchestrationState, stateToWire(*in, q.GetFetchInputsAndOutputs()))
 	}
 	return answer, nil
 }

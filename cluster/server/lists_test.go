@@ -25,7 +25,7 @@ type listFake struct {
 func (f *listFake) Instances(_ context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error) {
 	f.list = q
 	in := leader.Instance{Ref: leader.InstanceRef{ID: "a"}, Input: history.Payload("1"), Status: history.Failed}
-	return cluster.InstancesList{Instances: []leader.Instance{in}, Cursor: "next"}, nil
+	return cluster.InstancesList{Instances: []*leader.Instance{&in}, Cursor: "next"}, nil
 }
 
 func (f *listFake) CountInstances(context.Context, cluster.CountQuery) (cluster.InstanceCounts, error) {

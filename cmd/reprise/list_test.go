@@ -31,7 +31,7 @@ func (lists) Instances(_ context.Context, q cluster.InstancesQuery) (list cluste
 	} else {
 		in.Ref.ID = "b"
 	}
-	list.Instances = []leader.Instance{in}
+	list.Instances = []*leader.Instance{&in}
 	return list, nil
 }
 

@@ -158,7 +158,7 @@ func (c *client) listAll(q cluster.InstancesQuery) (found map[history.InstanceID
 			if _, twice := found[in.Ref.ID]; twice {
 				c.complain("G10a: the list of %+v in %s has %s twice", q.Filter, q.Hub, in.Ref.ID)
 			}
-			found[in.Ref.ID] = in
+			found[in.Ref.ID] = *in
 		}
 		if q.Cursor = page.Cursor; q.Cursor == "" {
 			return found, complete

@@ -22,7 +22,9 @@ type InstancesRequest struct {
 
 // InstancesPage is a page of a list of orchestrations.
 type InstancesPage struct {
-	Instances []Instance
+	// Instances are large, and msgpack allocates a slice twice. Pointers make less garbage, and the slowest
+	// pages are those that meet a garbage collection.
+	Instances []*Instance
 	Next      partition.Position // After of the next request; zero at the end
 	// Incomplete is set while the partition still lists the orchestrations of an older release.
 	Incomplete bool
@@ -84,9 +86,6 @@ func (l *Leader) Instances(ctx context.Context, req InstancesRequest) (page Inst
 			in, err := l.loop.readers.listed(s, addr, rec, req.Payloads)
 			if err != nil {
 				return false, err
-			}
-			if page.Instances == nil { // instances are large, and the slowest pages are those that wait for a garbage collection
-				page.Instances = make([]Instance, 0, min(req.Limit, 64))
 			}
 			page.Instances = append(page.Instances, in)
 			bytes += in.Bytes()
@@ -192,7 +191,7 @@ func validateFilter(hub history.TaskHub, f history.Filter) error {
 }
 
 // listed describes an instance for a list, as [Leader.Status] does.
-func (rd *readers) listed(s partition.Reader, addr partition.Address, rec *partition.Record, payloads bool) (Instance, error) {
+func (rd *readers) listed(s partition.Reader, addr partition.Address, rec *partition.Record, payloads bool) (*Instance, error) {
 	return rd.withDetails(s, addr, InstanceRef{addr.Hub, addr.ID}, rec,
 		func(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
 			return addPayloads(s, addr, rec, payloads, in)

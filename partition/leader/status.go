@@ -129,20 +129,23 @@ func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref In
 	if rec.Entity != nil {
 		return Instance{}, ErrNotFound
 	}
-	return rd.withDetails(s, addr, ref, rec, add)
+	in, err := rd.withDetails(s, addr, ref, rec, add)
+	if err != nil {
+		return Instance{}, err
+	}
+	return *in, nil
 }
 
 // withDetails describes an instance that has a record.
-func (rd *readers) withDetails(s partition.Reader, addr partition.Address, ref InstanceRef, rec *partition.Record, add addDetails) (Instance, error) {
+func (rd *readers) withDetails(s partition.Reader, addr partition.Address, ref InstanceRef, rec *partition.Record, add addDetails) (*Instance, error) {
 	in := describe(ref, rec)
 	if err := rd.addCauses(s, addr, rec, &in); err != nil {
-		return Instance{}, err
+		return nil, err
 	}
 	if err := addUntaken(s, addr, rec, &in); err != nil {
-		return Instance{}, err
+		return nil, err
 	}
-	err := add(s, addr, rec, &in)
-	return in, err
+	return &in, add(s, addr, rec, &in)
 }
 
 // describe returns what the record alone tells.
