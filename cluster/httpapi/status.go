@@ -107,7 +107,7 @@ func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
 		return answer{}, fmt.Errorf("list instances: %w", err)
 	}
 	for _, in := range list.Instances {
-		all = append(all, statusOf(in, showInput))
+		all = append(all, statusOf(*in, showInput))
 	}
 	return page(all, list.Cursor), nil
 }
