@@ -1,0 +1,20 @@
+package workers
+
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretest"
+)
+
+func TestWireNames(t *testing.T) {
+	wiretest.CheckNames(t, map[string]any{
+		"roster":           roster{},
+		"workers":          []history.Worker{},
+		"run request":      runRequest{},
+		"reply":            reply{},
+		"forwarded answer": forwardedAnswer{},
+		"item key":         itemKey{},
+		"past":             past{},
+	}, nil)
+}
