@@ -50,6 +50,9 @@ type Line struct {
 
 // Pager makes a page of [Lines]. It is not safe for concurrent use.
 type Pager struct {
+	// released is the section that was left last. A worker releases each of its entities with an event of its own.
+	released topic
+
 	query    LineQuery
 	page     Lines
 	position int
@@ -123,8 +126,14 @@ func (p *Pager) follow(e history.Event) topic {
 	if !ends {
 		task, ends = canceledBy(e.Body)
 	}
-	t := p.open[task]
+	t, open := p.open[task]
 	t.task = task
+	if e.Body.Kind() == history.KindEntityUnlockSent {
+		if !open && p.released.task == task {
+			return p.released
+		}
+		p.released = t
+	}
 	if ends && e.Body.Kind() != history.KindEntityLockGranted { // the release follows
 		delete(p.open, task)
 	}

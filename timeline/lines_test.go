@@ -83,3 +83,20 @@ func TestLinesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// An SDK counts from 1, and releases each entity of a section by itself.
+func TestSectionOfAWorker(t *testing.T) {
+	p := started()
+	p.next = 1
+	p.decide(&history.EntityLockRequested{LockSet: []history.InstanceID{"@a@1", "@a@2"}}).arrive(2, &history.EntityLockGranted{TaskID: 1})
+	p.decide(&history.EntityUnlockSent{TaskID: 1}, &history.EntityUnlockSent{TaskID: 1})
+	lines := p.lines(LineQuery{}).Lines
+	for _, l := range lines[len(lines)-2:] {
+		if want := "lock on @a@1 and @a@2 (task 1) released"; l.Text != want {
+			t.Errorf("got %q, want %q", l.Text, want)
+		}
+	}
+	if rows := p.timeline(Query{}).Rows; len(rows) != 1 || rows[0].State != Done {
+		t.Errorf("want one section that was entered, got %+v", rows)
+	}
+}
