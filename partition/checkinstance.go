@@ -198,7 +198,8 @@ func (in *foundRows) checkWaits(inbox []*InboxMessage) {
 			waits++
 		}
 	}
-	if !in.ready && waits == 0 && rec.Entity == nil && !rec.IsSuspended() {
+	// Workers do not tell for which events they wait.
+	if !in.ready && waits == 0 && rec.Entity == nil && rec.Worker == nil && !rec.IsSuspended() {
 		in.bad("has not ended and waits for nothing")
 	}
 	if rec.Status == history.Pending && (len(inbox) == 0 || rec.Episodes != 0) {
