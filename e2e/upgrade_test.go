@@ -13,6 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
@@ -78,6 +85,7 @@ var newForms = []struct {
 		return err
 	}},
 	{"an entity that follows an orchestration", 4, useFollower},
+	{"a worker", 4, useWorker},
 	{"a schedule", 4, func(ctx context.Context, api *client.Client) error {
 		spec := schedule.Spec{Name: "upgrade", Cron: "@yearly", Target: schedule.Target{Orchestration: "nobody-binds-this"}}
 		if err := api.Schedules().Create(ctx, spec); err != nil {
@@ -93,6 +101,38 @@ var newForms = []struct {
 			}
 		}
 	}},
+}
+
+// useWorker connects a worker to the first node, which is the first to be upgraded, and waits for a work item.
+func useWorker(ctx context.Context, api *client.Client) (err error) {
+	d, err := api.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	conn, err := grpc.NewClient(d.Nodes[0].APIAddress, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	id, err := api.Start(ctx, "on-a-worker", nil)
+	if err != nil {
+		return err
+	}
+	only := &durabletask.WorkItemFilters{Orchestrations: []*durabletask.OrchestrationFilter{{Name: "on-a-worker"}}}
+	inHub := metadata.AppendToOutgoingContext(ctx, "taskhub", string(api.TaskHubName()))
+	items, err := durabletask.NewTaskHubSidecarServiceClient(conn).GetWorkItems(inHub, &durabletask.GetWorkItemsRequest{WorkItemFilters: only})
+	var item *durabletask.WorkItem
+	for err == nil && item.GetOrchestratorRequest() == nil {
+		item, err = items.Recv()
+	}
+	switch status.Code(err) {
+	case codes.OK:
+		answer := &durabletask.OrchestratorResponse{InstanceId: string(id), CompletionToken: item.GetCompletionToken()}
+		_, err = durabletask.NewTaskHubSidecarServiceClient(conn).CompleteOrchestratorTask(inHub, answer)
+	case codes.FailedPrecondition, codes.Unimplemented:
+		err = errors.Join(client.ErrRefused, err)
+	}
+	return errors.Join(err, api.Terminate(ctx, id, nil))
 }
 
 // TestUpgrade changes a cluster from the previous release to this one, back, and forward again. It
