@@ -56,6 +56,10 @@ type Instance struct {
 	// Suspended is when the instance was suspended, for SuspendReason; zero if it is not suspended.
 	Suspended     time.Time
 	SuspendReason string
+	// OnWorker is set if workers of the Durable Task protocol run the execution. Until it ends, Workers names up to
+	// 10 connected ones that can continue it.
+	OnWorker bool
+	Workers  []string
 }
 
 func instanceFromWire(m *durabletask.OrchestrationState) Instance {
@@ -82,6 +86,7 @@ func detailFromWire(m *reprisev1.GetInstanceDetailResponse) Instance {
 	in := instanceFromWire(m.GetState())
 	in.HistoryEvents, in.Waiting, in.Parked = m.GetHistoryEvents(), m.GetWaiting(), m.GetParked()
 	in.Causes, in.Untaken = wire.Causes(m.GetCauses()), wire.Untaken(m.GetUntaken())
+	in.OnWorker, in.Workers = m.GetOnWorker(), m.GetWorkers()
 	in.Deadline = wire.Time(m.GetDeadline())
 	in.CancelRequested, in.CancelReason = wire.Time(m.GetCancelRequest().GetRequested()), m.GetCancelRequest().GetReason()
 	in.Suspended, in.SuspendReason = wire.Time(m.GetSuspension().GetSince()), m.GetSuspension().GetReason()

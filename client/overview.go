@@ -26,3 +26,12 @@ func (c *Client) CodeInUse(ctx context.Context) ([]history.CodeUse, error) {
 	m, err := ask(ctx, c, what, reprisev1.NewOverviewServiceClient, reprisev1.OverviewServiceClient.GetCodeInUse, &reprisev1.GetCodeInUseRequest{})
 	return wire.CodeInUse(m), err
 }
+
+// Workers returns the workers of the task hub that are connected, by node. Those of a node that does not answer
+// are missing.
+func (c *Client) Workers(ctx context.Context) ([]history.Worker, error) {
+	what := c.general("workers", "list the workers")
+	what.long = true
+	m, err := ask(ctx, c, what, reprisev1.NewOverviewServiceClient, reprisev1.OverviewServiceClient.ListWorkers, &reprisev1.ListWorkersRequest{})
+	return wire.Workers(m), err
+}

@@ -51,6 +51,12 @@ func (n *Node) past(ctx context.Context, req ForkRequest) (episodes [][]byte, ev
 	if req.Event < 1 {
 		return nil, 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
 	}
+	switch in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run}); {
+	case err != nil:
+		return nil, 0, err
+	case in.OnWorker:
+		return nil, 0, fmt.Errorf("%w: it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead", leader.ErrNotForkable)
+	}
 	size, seen := 0, int64(0)
 	next := leader.HistoryRequest{Instance: req.Instance, Run: req.Run}
 	for {

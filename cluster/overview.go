@@ -33,6 +33,9 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 		sum.Add(found)
 	}
 	o := sum.Overview()
+	for i := range o.Troubles {
+		n.troubleWithWorkers(hub, &o.Troubles[i])
+	}
 	err = atOnce(len(o.Troubles), func(i int) error { return n.addHolder(ctx, hub, &o.Troubles[i]) })
 	partition.SortTroubles(o.Troubles)
 	return o, err
@@ -69,7 +72,11 @@ func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.Co
 		}
 		parts = append(parts, a.Uses...)
 	}
-	return sumCodeUses(parts, append(n.members.versions(), n.code.Versions()...)), nil
+	uses := sumCodeUses(parts, append(n.members.versions(), n.code.Versions()...))
+	for i, u := range uses {
+		uses[i].Workers = len(n.directory.Fitting(history.WorkOf(hub, u.Name, u.Version)))
+	}
+	return uses, nil
 }
 
 // sumCodeUses adds up the rows of all partitions. An instance that was not read can have any version. So

@@ -164,7 +164,7 @@ func (s allHubs) List(ctx context.Context, f history.Filter) iter.Seq2[replay.In
 				}
 				for _, in := range page.Instances {
 					id := engine.Identity{Hub: hub.Name, Instance: in.Ref.ID, Execution: in.Execution}
-					if !yield(replay.Instance{Identity: id, Name: in.Name, Version: in.Version, Causes: in.Causes}, nil) {
+					if !yield(replay.Instance{Identity: id, Name: in.Name, Version: in.Version, Causes: in.Causes, OnWorker: in.OnWorker}, nil) {
 						return
 					}
 				}

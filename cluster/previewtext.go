@@ -110,6 +110,8 @@ func (s *consequences) ofRaise(f leader.Forecast, c history.Change) {
 	switch {
 	case c.Event == "":
 		s.add("The event is kept until the code waits for its name.")
+	case f.Instance.OnWorker:
+		s.add("Its worker gets the event %q. Workers do not tell which events they await, so check the name.", c.Event)
 	case f.Awaited:
 		s.add("Its code waits for the event %q, and gets it.", c.Event)
 	default:

@@ -26,7 +26,8 @@ func (n *Node) Execute(ctx context.Context, req leader.StartRequest) (leader.Ins
 
 // Status reads an instance. It is linearizable.
 func (n *Node) Status(ctx context.Context, req leader.StatusRequest) (leader.Instance, error) {
-	return invoke(ctx, n.router, statusRequest, req)
+	in, err := invoke(ctx, n.router, statusRequest, req)
+	return n.withWorkers(in), err
 }
 
 // Wait returns when the instance is as the request wants it.
@@ -38,7 +39,9 @@ func (n *Node) Wait(ctx context.Context, req leader.WaitRequest) (leader.Instanc
 // caller passes what it saw last, and so never sees an older state after a newer one, even if
 // the leader changes.
 func (n *Node) Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error) {
-	return await(ctx, n.router, watchRequest, req)
+	a, err := await(ctx, n.router, watchRequest, req)
+	a.Instance = n.withWorkers(a.Instance)
+	return a, err
 }
 
 // History reads a page of an execution's history. It is linearizable.

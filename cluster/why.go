@@ -57,7 +57,7 @@ func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (
 	if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.More == 0 }) && !in.Status.Ended() {
 		in.Causes = []history.Cause{{Kind: history.WaitsForCancel, Since: in.Updated, Until: in.Deadline}}
 	}
-	return why.Facts{Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections}, nil
+	return why.Facts{Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections, Workers: in.Workers}, nil
 }
 
 func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
@@ -65,7 +65,7 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 	if err != nil {
 		return why.Facts{}, err
 	}
-	causes := e.Causes
+	causes, workers := n.entityWithWorkers(ref, e.Causes)
 	if e.LockedBy != "" {
 		locked := history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy)}
 		if n.layouts.current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
@@ -76,7 +76,7 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 	if e.Backlog > 0 {
 		causes = append(causes, history.Cause{Kind: history.WaitsForTurn, Reason: fmt.Sprintf("a backlog of %d", e.Backlog)})
 	}
-	return why.Facts{Causes: causes}, nil
+	return why.Facts{Causes: causes, Workers: workers}, nil
 }
 
 // leaderless is the cause of all instances in a partition whose leader does not answer.

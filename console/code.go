@@ -16,6 +16,7 @@ import (
 type code struct {
 	now                  // with the troubles of code only
 	Nodes                []client.Node
+	Workers              []history.Worker
 	Orchestrators        []binding
 	Activities, Entities []binding
 }
@@ -37,7 +38,12 @@ func loadCode(ctx context.Context, v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	workers, err := v.client.Workers(ctx)
+	if err != nil {
+		return nil, err
+	}
 	c := code{
+		Workers:       workers,
 		Nodes:         cluster.Nodes,
 		Orchestrators: bindings(cluster.Nodes, uses, func(n client.Node) []string { return n.Orchestrations }),
 		Activities:    bindings(cluster.Nodes, nil, func(n client.Node) []string { return n.Activities }),

@@ -99,6 +99,8 @@ func awaited(c history.Cause) string {
 	switch words, linked := beforeInstance(c); {
 	case linked:
 		return words + c.Target
+	case c.Kind == history.WaitsForEvent && c.OnWorker:
+		return "an event, probably"
 	case c.Kind == history.WaitsForEvent, c.Kind == history.WaitsForUpdate, c.Kind == history.WaitsForActivity:
 		return fmt.Sprintf("%v “%s”", c.Kind, c.Target)
 	case c.Kind == history.WaitsForTimer:
@@ -127,7 +129,7 @@ func (e *explanation) addDetails(c history.Cause) {
 	}
 	switch c.State {
 	case history.ActivityRunning:
-		e.say(" on node %s", c.Node)
+		e.say(" on %s", c.Place())
 	case history.ActivityBacksOff:
 		e.sayTime(" at ", c.Until)
 	case history.ActivityByToken:
@@ -157,6 +159,10 @@ func remedy(v *visit, l why.Link) *link {
 		return &link{text + "…", v.To("act", append(more, "action", action, "id", l.Instance)...)}
 	}
 	switch c := l.Cause; {
+	case c.Kind == history.WaitsForEvent && c.OnWorker:
+		return on("Raise an event", history.Raise)
+	case c.OnWorker && (c.Kind == history.WaitsForCode || c.State == history.ActivityUnbound):
+		return &link{"See the workers", v.To("code")}
 	case c.Kind == history.WaitsForEvent:
 		return on("Raise “"+c.Target+"”", history.Raise, "event", c.Target)
 	case c.Kind == history.WaitsForResume:

@@ -36,6 +36,9 @@ type Cause struct {
 
 	// State refines Kind; it may be empty.
 	State CauseState `json:"state,omitempty"`
+	// OnWorker is set if workers run the activity or, for other kinds, the instance. They do not tell for which
+	// events their code waits. So an event has no Target then, and is only a guess.
+	OnWorker bool `json:"onWorker,omitempty" msgpack:"-"`
 
 	// The next fields are those of activities.
 
@@ -116,6 +119,12 @@ func (c Cause) String() string {
 	switch {
 	case c.More > 0:
 		return fmt.Sprintf("%d more %s", c.More, plurals[c.Kind])
+	case c.Kind == WaitsForEvent && c.OnWorker:
+		return "an event, probably: nothing else is pending, and workers do not tell which events they await"
+	case c.Kind == WaitsForCode && c.OnWorker && c.Name != "":
+		return fmt.Sprintf("a worker that runs %v", WorkOf("", c.Name, c.Version))
+	case c.Kind == WaitsForCode && c.OnWorker:
+		return "a worker that can continue it: " + c.Reason
 	case c.Kind == WaitsForEvent || c.Kind == WaitsForUpdate:
 		return fmt.Sprintf("%v %q", c.Kind, c.Target)
 	case c.Kind == WaitsForActivity:
@@ -159,6 +168,14 @@ func (c Cause) String() string {
 	}
 }
 
+// Place says where the attempt of an activity runs.
+func (c Cause) Place() string {
+	if c.OnWorker {
+		return "a worker of node " + c.Node
+	}
+	return "node " + c.Node
+}
+
 func (c Cause) task() string {
 	if c.Task == nil {
 		return ""
@@ -180,7 +197,7 @@ func (c Cause) activity() string {
 	if c.State == ActivityRunning {
 		text.WriteString(", runs")
 		if c.Node != "" {
-			text.WriteString(" on node " + c.Node)
+			text.WriteString(" on " + c.Place())
 		}
 		if !c.Began.IsZero() {
 			text.WriteString(" since " + shortTime(c.Began))

@@ -24,7 +24,7 @@ type WaitCount struct {
 // The kinds of a [Trouble], the worst first.
 const (
 	TroubleMismatch  = "mismatch"  // the code does not fit the history
-	TroubleUnbound   = "unbound"   // no node binds the code, or its local activity
+	TroubleUnbound   = "unbound"   // no node or worker runs the code, or its local activity
 	TroubleStuck     = "stuck"     // the code does not return, or its decisions cannot be recorded
 	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity or between partitions
 	TroubleActivity  = "activity"  // an activity keeps failing, or no node runs it
@@ -75,4 +75,6 @@ type CodeUse struct {
 	// AtLeast is set in all rows of a name if not all its instances were read. Then there may be more of
 	// any version, even of one without a row.
 	AtLeast bool `json:"atLeast"`
+	// Workers counts the connected workers that run it.
+	Workers int `json:"workers,omitempty" msgpack:"-"`
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,29 @@ type Worker struct {
 	Filter *WorkFilter
 	// Limits says how many work items of each kind it takes at a time, and Running how many it has.
 	Limits, Running [WorkKinds]int
+}
+
+// Runs says for people which code the worker asks for.
+func (w Worker) Runs() string {
+	if w.Filter == nil {
+		return "all that no node binds"
+	}
+	var kinds []string
+	for kind, label := range []string{"orchestrators: ", "activities: ", "entities: "} {
+		names := slices.Sorted(maps.Keys(w.Filter[kind]))
+		for i, name := range names {
+			if versions := w.Filter[kind][name]; len(versions) > 0 {
+				names[i] += "@" + strings.Join(versions, "|")
+			}
+		}
+		if len(names) > 0 {
+			kinds = append(kinds, label+strings.Join(names, ", "))
+		}
+	}
+	if kinds == nil {
+		return "nothing"
+	}
+	return strings.Join(kinds, "; ")
 }
 
 // WorkKind says which kind of code a work item runs.
@@ -41,6 +65,14 @@ type Work struct {
 	Kind    WorkKind
 	Name    string
 	Version string
+}
+
+// WorkOf returns the code of an instance. The name of an entity begins with "@".
+func WorkOf(hub TaskHub, name, version string) Work {
+	if entity, ok := strings.CutPrefix(name, "@"); ok {
+		return Work{Hub: hub, Kind: EntityWork, Name: entity}
+	}
+	return Work{Hub: hub, Kind: OrchestratorWork, Name: name, Version: version}
 }
 
 func (w Work) String() string {

@@ -68,7 +68,7 @@ func (s source) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Ins
 	return func(yield func(replay.Instance, error) bool) {
 		for in, err := range s.client.List(ctx, f, client.WithPageSize(1000)) {
 			id := engine.Identity{Hub: s.client.TaskHubName(), Instance: in.ID, Execution: in.Execution}
-			if !yield(replay.Instance{Identity: id, Name: in.Name, Version: in.Version, Causes: in.Causes}, err) {
+			if !yield(replay.Instance{Identity: id, Name: in.Name, Version: in.Version, Causes: in.Causes, OnWorker: in.OnWorker}, err) {
 				return
 			}
 		}

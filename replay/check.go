@@ -31,6 +31,8 @@ type Instance struct {
 	engine.Identity
 	Name, Version string
 	Causes        []history.Cause
+	// OnWorker is set if workers run it. No Go program ever gets it, so [Check] leaves it out.
+	OnWorker bool
 }
 
 // Open returns the filter for the orchestrations of a name that have not ended. An empty name is any.
@@ -79,7 +81,9 @@ func (c *check) checkName(ctx context.Context, name string) error {
 			group.Go(func() error { return err }) // an earlier error counts instead
 			break
 		}
-		group.Go(func() error { return c.checkInstance(ctx, in) })
+		if !in.OnWorker {
+			group.Go(func() error { return c.checkInstance(ctx, in) })
+		}
 	}
 	return group.Wait()
 }

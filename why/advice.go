@@ -13,6 +13,9 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 	last := t.last()
 	if !t.cycle {
 		a := advisor{hub, last.Instance}
+		if all := a.onWorker(last.Cause, facts); all != nil {
+			return all
+		}
 		all := a.on(last.Cause)
 		for _, c := range facts.Causes { // a timer may be the time limit of an update
 			if last.Cause.Kind == history.WaitsForTimer && c.Kind == history.WaitsForUpdate && c.More == 0 {
@@ -89,6 +92,12 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case history.ActivityHubLimited:
 		first = Advice{"Wait until other activities return, or raise the limit of the task hub", a.command("hub set", nil, "--concurrent-activities", "N")}
 	}
+	switch {
+	case c.OnWorker && c.State == history.ActivityUnbound:
+		first = a.seeWorkers(fmt.Sprintf("Start a worker that runs activity %q, or deploy a node that binds it", c.Target))
+	case c.OnWorker && c.State == history.ActivityQueued:
+		first = a.seeWorkers("Wait until other activities return, or start more workers, or let each one run more")
+	}
 	return []Advice{first, {"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}}
 }
 
@@ -97,7 +106,7 @@ func (a advisor) onCode(c history.Cause) []Advice {
 	case c.Withheld():
 		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
 	case c.Name != "": // it is unbound; older leaders send no state
-		return []Advice{{"Deploy " + c.String() + ". See what the nodes bind", append(showCluster(), "-o", "json")}}
+		return []Advice{{"Deploy " + c.String() + ". See what the nodes bind", append(showCluster(), "-o", "json")}, a.seeWorkers("If its code is not in Go, start a worker")}
 	case c.State == history.CodeMismatch:
 		return []Advice{
 			{Text: "Run the release that started it on at least one node. It continues there at once"},

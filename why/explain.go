@@ -17,6 +17,8 @@ type Facts struct {
 	Untaken []history.Untaken
 	// Sections are the decisions that began the critical sections which the orchestration has not left.
 	Sections []int32
+	// Workers names connected workers that can continue it, if it runs on workers.
+	Workers []string
 }
 
 // Look returns the present facts about an instance.

@@ -111,7 +111,7 @@ func details(c history.Cause, f Facts) (all []string) {
 			all = append(all, fmt.Sprintf("Functions that ignore the end of their context take %d of its places.", c.Overdue))
 		}
 	}
-	return all
+	return append(all, aboutWorkers(c, f)...)
 }
 
 // failed says how an orchestration has failed, and names the first activity that caused it.
@@ -129,7 +129,7 @@ func failed(id history.InstanceID, failure *history.Failure) []string {
 func attempt(c history.Cause) string {
 	switch {
 	case c.State == history.ActivityRunning && c.Node != "":
-		return "has been running on node " + c.Node + since(c.Began)
+		return "has been running on " + c.Place() + since(c.Began)
 	case c.State == history.ActivityRunning:
 		return "has been running" + since(c.Began)
 	case c.State == history.ActivityBacksOff:

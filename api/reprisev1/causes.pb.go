@@ -242,7 +242,9 @@ type Cause struct {
 	// kind are not listed.
 	More int64 `protobuf:"varint,16,opt,name=more,proto3" json:"more,omitempty"`
 	// lost is set if nobody knows how an earlier attempt of the activity ended.
-	Lost          bool `protobuf:"varint,17,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost bool `protobuf:"varint,17,opt,name=lost,proto3" json:"lost,omitempty"`
+	// on_worker is set if workers run the activity or, for other kinds, the instance. An event has no target then.
+	OnWorker      bool `protobuf:"varint,18,opt,name=on_worker,json=onWorker,proto3" json:"on_worker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +398,13 @@ func (x *Cause) GetLost() bool {
 	return false
 }
 
+func (x *Cause) GetOnWorker() bool {
+	if x != nil {
+		return x.OnWorker
+	}
+	return false
+}
+
 var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_causes_proto_rawDesc = "" +
@@ -407,7 +416,7 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x06update\x18\x02 \x01(\bR\x06update\x124\n" +
 	"\aarrived\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aarrived\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\x03R\x04more\"\x86\x04\n" +
+	"\x04more\x18\x05 \x01(\x03R\x04more\"\xa3\x04\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -426,7 +435,8 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x05token\x18\x0e \x01(\tR\x05token\x12\x18\n" +
 	"\aoverdue\x18\x0f \x01(\x05R\aoverdue\x12\x12\n" +
 	"\x04more\x18\x10 \x01(\x03R\x04more\x12\x12\n" +
-	"\x04lost\x18\x11 \x01(\bR\x04lostB\a\n" +
+	"\x04lost\x18\x11 \x01(\bR\x04lost\x12\x1b\n" +
+	"\ton_worker\x18\x12 \x01(\bR\bonWorkerB\a\n" +
 	"\x05_task*\xeb\x02\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +

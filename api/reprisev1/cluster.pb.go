@@ -1123,7 +1123,11 @@ type GetInstanceDetailResponse struct {
 	// untaken are the oldest events and updates that have arrived and that the code has not taken.
 	Untaken []*Untaken `protobuf:"bytes,9,rep,name=untaken,proto3" json:"untaken,omitempty"`
 	// suspension is set while the instance is suspended.
-	Suspension    *Suspension `protobuf:"bytes,10,opt,name=suspension,proto3" json:"suspension,omitempty"`
+	Suspension *Suspension `protobuf:"bytes,10,opt,name=suspension,proto3" json:"suspension,omitempty"`
+	// on_worker is set if workers run the execution.
+	OnWorker bool `protobuf:"varint,11,opt,name=on_worker,json=onWorker,proto3" json:"on_worker,omitempty"`
+	// workers names up to 10 connected workers that can continue it.
+	Workers       []string `protobuf:"bytes,12,rep,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1224,6 +1228,20 @@ func (x *GetInstanceDetailResponse) GetUntaken() []*Untaken {
 func (x *GetInstanceDetailResponse) GetSuspension() *Suspension {
 	if x != nil {
 		return x.Suspension
+	}
+	return nil
+}
+
+func (x *GetInstanceDetailResponse) GetOnWorker() bool {
+	if x != nil {
+		return x.OnWorker
+	}
+	return false
+}
+
+func (x *GetInstanceDetailResponse) GetWorkers() []string {
+	if x != nil {
+		return x.Workers
 	}
 	return nil
 }
@@ -1429,7 +1447,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x18GetInstanceDetailRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1a\n" +
-	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xda\x03\n" +
+	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\x91\x04\n" +
 	"\x19GetInstanceDetailResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12@\n" +
 	"\x05state\x18\x02 \x01(\v2*.reprise.durabletask.v1.OrchestrationStateR\x05state\x12%\n" +
@@ -1443,7 +1461,9 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"suspension\x18\n" +
 	" \x01(\v2\x16.reprise.v1.SuspensionR\n" +
-	"suspension\"V\n" +
+	"suspension\x12\x1b\n" +
+	"\ton_worker\x18\v \x01(\bR\bonWorker\x12\x18\n" +
+	"\aworkers\x18\f \x03(\tR\aworkers\"V\n" +
 	"\n" +
 	"Suspension\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +

@@ -433,7 +433,9 @@ type CodeUse struct {
 	// parked counts the open ones that wait for code.
 	Parked int64 `protobuf:"varint,4,opt,name=parked,proto3" json:"parked,omitempty"`
 	// at_least is set if the name may have more instances of any version, even of one without a row.
-	AtLeast       bool `protobuf:"varint,5,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	AtLeast bool `protobuf:"varint,5,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	// workers counts the connected workers that run it.
+	Workers       int32 `protobuf:"varint,6,opt,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,6 +505,321 @@ func (x *CodeUse) GetAtLeast() bool {
 	return false
 }
 
+func (x *CodeUse) GetWorkers() int32 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+type ListWorkersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersRequest) Reset() {
+	*x = ListWorkersRequest{}
+	mi := &file_reprise_v1_overview_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersRequest) ProtoMessage() {}
+
+func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_overview_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
+func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_overview_proto_rawDescGZIP(), []int{7}
+}
+
+type ListWorkersResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workers       []*Worker              `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersResponse) Reset() {
+	*x = ListWorkersResponse{}
+	mi := &file_reprise_v1_overview_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersResponse) ProtoMessage() {}
+
+func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_overview_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
+func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_overview_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListWorkersResponse) GetWorkers() []*Worker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+// Worker is a program that runs code by the Durable Task protocol.
+type Worker struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is unique in the cluster, and new for each connection.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// name is what the program calls itself, or else its address. agent names its SDK.
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Agent     string                 `protobuf:"bytes,3,opt,name=agent,proto3" json:"agent,omitempty"`
+	Node      string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	TaskHub   string                 `protobuf:"bytes,5,opt,name=task_hub,json=taskHub,proto3" json:"task_hub,omitempty"`
+	Connected *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=connected,proto3" json:"connected,omitempty"`
+	// filtered is set if it runs only the listed names. Otherwise it runs each name that no node binds.
+	Filtered      bool         `protobuf:"varint,7,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	Orchestrators *Worker_Work `protobuf:"bytes,8,opt,name=orchestrators,proto3" json:"orchestrators,omitempty"`
+	Activities    *Worker_Work `protobuf:"bytes,9,opt,name=activities,proto3" json:"activities,omitempty"`
+	Entities      *Worker_Work `protobuf:"bytes,10,opt,name=entities,proto3" json:"entities,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Worker) Reset() {
+	*x = Worker{}
+	mi := &file_reprise_v1_overview_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Worker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Worker) ProtoMessage() {}
+
+func (x *Worker) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_overview_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Worker.ProtoReflect.Descriptor instead.
+func (*Worker) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_overview_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Worker) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Worker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Worker) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *Worker) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Worker) GetTaskHub() string {
+	if x != nil {
+		return x.TaskHub
+	}
+	return ""
+}
+
+func (x *Worker) GetConnected() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Connected
+	}
+	return nil
+}
+
+func (x *Worker) GetFiltered() bool {
+	if x != nil {
+		return x.Filtered
+	}
+	return false
+}
+
+func (x *Worker) GetOrchestrators() *Worker_Work {
+	if x != nil {
+		return x.Orchestrators
+	}
+	return nil
+}
+
+func (x *Worker) GetActivities() *Worker_Work {
+	if x != nil {
+		return x.Activities
+	}
+	return nil
+}
+
+func (x *Worker) GetEntities() *Worker_Work {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
+// Work describes one kind of work.
+type Worker_Work struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// limit is how many items the worker takes at a time, and running how many it has.
+	Limit   int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	Running int32 `protobuf:"varint,2,opt,name=running,proto3" json:"running,omitempty"`
+	// names are those of its filter, in lower case.
+	Names         map[string]*Worker_Versions `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Worker_Work) Reset() {
+	*x = Worker_Work{}
+	mi := &file_reprise_v1_overview_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Worker_Work) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Worker_Work) ProtoMessage() {}
+
+func (x *Worker_Work) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_overview_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Worker_Work.ProtoReflect.Descriptor instead.
+func (*Worker_Work) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_overview_proto_rawDescGZIP(), []int{9, 0}
+}
+
+func (x *Worker_Work) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *Worker_Work) GetRunning() int32 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
+func (x *Worker_Work) GetNames() map[string]*Worker_Versions {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+// Versions is empty if the worker runs all of them.
+type Worker_Versions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Versions      []string               `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Worker_Versions) Reset() {
+	*x = Worker_Versions{}
+	mi := &file_reprise_v1_overview_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Worker_Versions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Worker_Versions) ProtoMessage() {}
+
+func (x *Worker_Versions) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_overview_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Worker_Versions.ProtoReflect.Descriptor instead.
+func (*Worker_Versions) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_overview_proto_rawDescGZIP(), []int{9, 1}
+}
+
+func (x *Worker_Versions) GetVersions() []string {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
 var File_reprise_v1_overview_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_overview_proto_rawDesc = "" +
@@ -540,16 +857,45 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\"\x15\n" +
 	"\x13GetCodeInUseRequest\"?\n" +
 	"\x14GetCodeInUseResponse\x12'\n" +
-	"\x04uses\x18\x01 \x03(\v2\x13.reprise.v1.CodeUseR\x04uses\"~\n" +
+	"\x04uses\x18\x01 \x03(\v2\x13.reprise.v1.CodeUseR\x04uses\"\x98\x01\n" +
 	"\aCodeUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x12\n" +
 	"\x04open\x18\x03 \x01(\x03R\x04open\x12\x16\n" +
 	"\x06parked\x18\x04 \x01(\x03R\x06parked\x12\x19\n" +
-	"\bat_least\x18\x05 \x01(\bR\aatLeast2\xb4\x01\n" +
+	"\bat_least\x18\x05 \x01(\bR\aatLeast\x12\x18\n" +
+	"\aworkers\x18\x06 \x01(\x05R\aworkers\"\x14\n" +
+	"\x12ListWorkersRequest\"C\n" +
+	"\x13ListWorkersResponse\x12,\n" +
+	"\aworkers\x18\x01 \x03(\v2\x12.reprise.v1.WorkerR\aworkers\"\xe6\x04\n" +
+	"\x06Worker\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05agent\x18\x03 \x01(\tR\x05agent\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x19\n" +
+	"\btask_hub\x18\x05 \x01(\tR\ataskHub\x128\n" +
+	"\tconnected\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tconnected\x12\x1a\n" +
+	"\bfiltered\x18\a \x01(\bR\bfiltered\x12=\n" +
+	"\rorchestrators\x18\b \x01(\v2\x17.reprise.v1.Worker.WorkR\rorchestrators\x127\n" +
+	"\n" +
+	"activities\x18\t \x01(\v2\x17.reprise.v1.Worker.WorkR\n" +
+	"activities\x123\n" +
+	"\bentities\x18\n" +
+	" \x01(\v2\x17.reprise.v1.Worker.WorkR\bentities\x1a\xc7\x01\n" +
+	"\x04Work\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12\x18\n" +
+	"\arunning\x18\x02 \x01(\x05R\arunning\x128\n" +
+	"\x05names\x18\x03 \x03(\v2\".reprise.v1.Worker.Work.NamesEntryR\x05names\x1aU\n" +
+	"\n" +
+	"NamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.reprise.v1.Worker.VersionsR\x05value:\x028\x01\x1a&\n" +
+	"\bVersions\x12\x1a\n" +
+	"\bversions\x18\x01 \x03(\tR\bversions2\x84\x02\n" +
 	"\x0fOverviewService\x12N\n" +
 	"\vGetOverview\x12\x1e.reprise.v1.GetOverviewRequest\x1a\x1f.reprise.v1.GetOverviewResponse\x12Q\n" +
-	"\fGetCodeInUse\x12\x1f.reprise.v1.GetCodeInUseRequest\x1a .reprise.v1.GetCodeInUseResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"\fGetCodeInUse\x12\x1f.reprise.v1.GetCodeInUseRequest\x1a .reprise.v1.GetCodeInUseResponse\x12N\n" +
+	"\vListWorkers\x12\x1e.reprise.v1.ListWorkersRequest\x1a\x1f.reprise.v1.ListWorkersResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_overview_proto_rawDescOnce sync.Once
@@ -563,7 +909,7 @@ func file_reprise_v1_overview_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_overview_proto_rawDescData
 }
 
-var file_reprise_v1_overview_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_reprise_v1_overview_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_reprise_v1_overview_proto_goTypes = []any{
 	(*GetOverviewRequest)(nil),    // 0: reprise.v1.GetOverviewRequest
 	(*GetOverviewResponse)(nil),   // 1: reprise.v1.GetOverviewResponse
@@ -572,26 +918,41 @@ var file_reprise_v1_overview_proto_goTypes = []any{
 	(*GetCodeInUseRequest)(nil),   // 4: reprise.v1.GetCodeInUseRequest
 	(*GetCodeInUseResponse)(nil),  // 5: reprise.v1.GetCodeInUseResponse
 	(*CodeUse)(nil),               // 6: reprise.v1.CodeUse
-	nil,                           // 7: reprise.v1.GetOverviewResponse.ByStatusEntry
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
-	(*InstanceFilter)(nil),        // 9: reprise.v1.InstanceFilter
+	(*ListWorkersRequest)(nil),    // 7: reprise.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),   // 8: reprise.v1.ListWorkersResponse
+	(*Worker)(nil),                // 9: reprise.v1.Worker
+	nil,                           // 10: reprise.v1.GetOverviewResponse.ByStatusEntry
+	(*Worker_Work)(nil),           // 11: reprise.v1.Worker.Work
+	(*Worker_Versions)(nil),       // 12: reprise.v1.Worker.Versions
+	nil,                           // 13: reprise.v1.Worker.Work.NamesEntry
+	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(*InstanceFilter)(nil),        // 15: reprise.v1.InstanceFilter
 }
 var file_reprise_v1_overview_proto_depIdxs = []int32{
-	7, // 0: reprise.v1.GetOverviewResponse.by_status:type_name -> reprise.v1.GetOverviewResponse.ByStatusEntry
-	2, // 1: reprise.v1.GetOverviewResponse.troubles:type_name -> reprise.v1.Trouble
-	3, // 2: reprise.v1.GetOverviewResponse.waits:type_name -> reprise.v1.WaitCount
-	8, // 3: reprise.v1.Trouble.oldest:type_name -> google.protobuf.Timestamp
-	9, // 4: reprise.v1.Trouble.filter:type_name -> reprise.v1.InstanceFilter
-	6, // 5: reprise.v1.GetCodeInUseResponse.uses:type_name -> reprise.v1.CodeUse
-	0, // 6: reprise.v1.OverviewService.GetOverview:input_type -> reprise.v1.GetOverviewRequest
-	4, // 7: reprise.v1.OverviewService.GetCodeInUse:input_type -> reprise.v1.GetCodeInUseRequest
-	1, // 8: reprise.v1.OverviewService.GetOverview:output_type -> reprise.v1.GetOverviewResponse
-	5, // 9: reprise.v1.OverviewService.GetCodeInUse:output_type -> reprise.v1.GetCodeInUseResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	10, // 0: reprise.v1.GetOverviewResponse.by_status:type_name -> reprise.v1.GetOverviewResponse.ByStatusEntry
+	2,  // 1: reprise.v1.GetOverviewResponse.troubles:type_name -> reprise.v1.Trouble
+	3,  // 2: reprise.v1.GetOverviewResponse.waits:type_name -> reprise.v1.WaitCount
+	14, // 3: reprise.v1.Trouble.oldest:type_name -> google.protobuf.Timestamp
+	15, // 4: reprise.v1.Trouble.filter:type_name -> reprise.v1.InstanceFilter
+	6,  // 5: reprise.v1.GetCodeInUseResponse.uses:type_name -> reprise.v1.CodeUse
+	9,  // 6: reprise.v1.ListWorkersResponse.workers:type_name -> reprise.v1.Worker
+	14, // 7: reprise.v1.Worker.connected:type_name -> google.protobuf.Timestamp
+	11, // 8: reprise.v1.Worker.orchestrators:type_name -> reprise.v1.Worker.Work
+	11, // 9: reprise.v1.Worker.activities:type_name -> reprise.v1.Worker.Work
+	11, // 10: reprise.v1.Worker.entities:type_name -> reprise.v1.Worker.Work
+	13, // 11: reprise.v1.Worker.Work.names:type_name -> reprise.v1.Worker.Work.NamesEntry
+	12, // 12: reprise.v1.Worker.Work.NamesEntry.value:type_name -> reprise.v1.Worker.Versions
+	0,  // 13: reprise.v1.OverviewService.GetOverview:input_type -> reprise.v1.GetOverviewRequest
+	4,  // 14: reprise.v1.OverviewService.GetCodeInUse:input_type -> reprise.v1.GetCodeInUseRequest
+	7,  // 15: reprise.v1.OverviewService.ListWorkers:input_type -> reprise.v1.ListWorkersRequest
+	1,  // 16: reprise.v1.OverviewService.GetOverview:output_type -> reprise.v1.GetOverviewResponse
+	5,  // 17: reprise.v1.OverviewService.GetCodeInUse:output_type -> reprise.v1.GetCodeInUseResponse
+	8,  // 18: reprise.v1.OverviewService.ListWorkers:output_type -> reprise.v1.ListWorkersResponse
+	16, // [16:19] is the sub-list for method output_type
+	13, // [13:16] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_overview_proto_init() }
@@ -606,7 +967,7 @@ func file_reprise_v1_overview_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_overview_proto_rawDesc), len(file_reprise_v1_overview_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	OverviewService_GetOverview_FullMethodName  = "/reprise.v1.OverviewService/GetOverview"
 	OverviewService_GetCodeInUse_FullMethodName = "/reprise.v1.OverviewService/GetCodeInUse"
+	OverviewService_ListWorkers_FullMethodName  = "/reprise.v1.OverviewService/ListWorkers"
 )
 
 // OverviewServiceClient is the client API for OverviewService service.
@@ -37,6 +38,8 @@ type OverviewServiceClient interface {
 	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error)
 	// GetCodeInUse counts the orchestrations that have not ended, by name and version.
 	GetCodeInUse(ctx context.Context, in *GetCodeInUseRequest, opts ...grpc.CallOption) (*GetCodeInUseResponse, error)
+	// ListWorkers returns the workers that are connected to any node. It works at each format level.
+	ListWorkers(ctx context.Context, in *ListWorkersRequest, opts ...grpc.CallOption) (*ListWorkersResponse, error)
 }
 
 type overviewServiceClient struct {
@@ -67,6 +70,16 @@ func (c *overviewServiceClient) GetCodeInUse(ctx context.Context, in *GetCodeInU
 	return out, nil
 }
 
+func (c *overviewServiceClient) ListWorkers(ctx context.Context, in *ListWorkersRequest, opts ...grpc.CallOption) (*ListWorkersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListWorkersResponse)
+	err := c.cc.Invoke(ctx, OverviewService_ListWorkers_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OverviewServiceServer is the server API for OverviewService service.
 // All implementations must embed UnimplementedOverviewServiceServer
 // for forward compatibility.
@@ -79,6 +92,8 @@ type OverviewServiceServer interface {
 	GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error)
 	// GetCodeInUse counts the orchestrations that have not ended, by name and version.
 	GetCodeInUse(context.Context, *GetCodeInUseRequest) (*GetCodeInUseResponse, error)
+	// ListWorkers returns the workers that are connected to any node. It works at each format level.
+	ListWorkers(context.Context, *ListWorkersRequest) (*ListWorkersResponse, error)
 	mustEmbedUnimplementedOverviewServiceServer()
 }
 
@@ -94,6 +109,9 @@ func (UnimplementedOverviewServiceServer) GetOverview(context.Context, *GetOverv
 }
 func (UnimplementedOverviewServiceServer) GetCodeInUse(context.Context, *GetCodeInUseRequest) (*GetCodeInUseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetCodeInUse not implemented")
+}
+func (UnimplementedOverviewServiceServer) ListWorkers(context.Context, *ListWorkersRequest) (*ListWorkersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListWorkers not implemented")
 }
 func (UnimplementedOverviewServiceServer) mustEmbedUnimplementedOverviewServiceServer() {}
 func (UnimplementedOverviewServiceServer) testEmbeddedByValue()                         {}
@@ -152,6 +170,24 @@ func _OverviewService_GetCodeInUse_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OverviewService_ListWorkers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListWorkersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OverviewServiceServer).ListWorkers(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OverviewService_ListWorkers_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OverviewServiceServer).ListWorkers(ctx, req.(*ListWorkersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // OverviewService_ServiceDesc is the grpc.ServiceDesc for OverviewService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -166,6 +202,10 @@ var OverviewService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetCodeInUse",
 			Handler:    _OverviewService_GetCodeInUse_Handler,
+		},
+		{
+			MethodName: "ListWorkers",
+			Handler:    _OverviewService_ListWorkers_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

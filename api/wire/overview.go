@@ -42,7 +42,7 @@ func FromOverview(o history.Overview) *reprisev1.GetOverviewResponse {
 // CodeInUse reads which code is in use.
 func CodeInUse(m *reprisev1.GetCodeInUseResponse) (uses []history.CodeUse) {
 	for _, u := range m.GetUses() {
-		uses = append(uses, history.CodeUse{Name: u.GetName(), Version: u.GetVersion(), Open: u.GetOpen(), Parked: u.GetParked(), AtLeast: u.GetAtLeast()})
+		uses = append(uses, history.CodeUse{Name: u.GetName(), Version: u.GetVersion(), Open: u.GetOpen(), Parked: u.GetParked(), AtLeast: u.GetAtLeast(), Workers: int(u.GetWorkers())})
 	}
 	return uses
 }
@@ -51,7 +51,7 @@ func CodeInUse(m *reprisev1.GetCodeInUseResponse) (uses []history.CodeUse) {
 func FromCodeInUse(uses []history.CodeUse) *reprisev1.GetCodeInUseResponse {
 	m := &reprisev1.GetCodeInUseResponse{}
 	for _, u := range uses {
-		m.Uses = append(m.Uses, &reprisev1.CodeUse{Name: u.Name, Version: u.Version, Open: u.Open, Parked: u.Parked, AtLeast: u.AtLeast})
+		m.Uses = append(m.Uses, &reprisev1.CodeUse{Name: u.Name, Version: u.Version, Open: u.Open, Parked: u.Parked, AtLeast: u.AtLeast, Workers: int32(u.Workers)})
 	}
 	return m
 }

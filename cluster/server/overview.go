@@ -12,6 +12,7 @@ import (
 type OverviewBackend interface {
 	Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error)
 	CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error)
+	Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error)
 }
 
 type overviewService struct {
@@ -43,4 +44,17 @@ func (s *overviewService) GetCodeInUse(ctx context.Context, _ *reprisev1.GetCode
 		return nil, err
 	}
 	return wire.FromCodeInUse(uses), nil
+}
+
+// ListWorkers returns the connected workers.
+func (s *overviewService) ListWorkers(ctx context.Context, _ *reprisev1.ListWorkersRequest) (*reprisev1.ListWorkersResponse, error) {
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, err := s.backend.Workers(ctx, hub)
+	if err != nil {
+		return nil, err
+	}
+	return wire.FromWorkers(all), nil
 }

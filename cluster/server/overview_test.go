@@ -12,4 +12,6 @@ func (*fake) Overview(context.Context, history.TaskHub) (history.Overview, error
 	return history.Overview{}, nil
 }
 
+func (*fake) Workers(context.Context, history.TaskHub) ([]history.Worker, error) { return nil, nil }
+
 func (*fake) CodeInUse(context.Context, history.TaskHub) ([]history.CodeUse, error) { return nil, nil }

@@ -87,6 +87,7 @@ var permissions = map[string]access.Need{
 
 	reprisev1.OverviewService_GetOverview_FullMethodName:  reader,
 	reprisev1.OverviewService_GetCodeInUse_FullMethodName: reader,
+	reprisev1.OverviewService_ListWorkers_FullMethodName:  reader,
 
 	reprisev1.ActivityService_CompleteActivity_FullMethodName:  worker,
 	reprisev1.ActivityService_FailActivity_FullMethodName:      worker,

@@ -39,7 +39,7 @@ func detailToWire(in leader.Instance, payloads bool) *reprisev1.GetInstanceDetai
 	m := &reprisev1.GetInstanceDetailResponse{
 		Exists: true, State: stateToWire(in, payloads), HistoryEvents: in.HistoryEvents,
 		Waiting: in.Waiting, Causes: wire.FromCauses(in.Causes), Untaken: wire.FromUntaken(in.Untaken),
-		Parked: in.Parked, Deadline: wire.FromTime(in.Deadline),
+		Parked: in.Parked, Deadline: wire.FromTime(in.Deadline), OnWorker: in.OnWorker, Workers: in.Workers,
 	}
 	if !in.CancelRequested.IsZero() {
 		m.CancelRequest = &reprisev1.CancelRequest{Requested: wire.FromTime(in.CancelRequested), Reason: in.CancelReason}

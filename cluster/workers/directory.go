@@ -64,6 +64,32 @@ func (d *Directory) Wants(work history.Work) bool {
 	return slices.ContainsFunc(d.byHub[work.Hub], func(c *candidate) bool { return d.cfg.wants(&c.Worker, work) })
 }
 
+// Fitting returns the names of the workers that ask for some work.
+func (d *Directory) Fitting(work history.Work) (names []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.byHub[work.Hub] {
+		if d.cfg.wants(&c.Worker, work) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// AnyIn reports whether a task hub has workers.
+func (d *Directory) AnyIn(hub history.TaskHub) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.byHub[hub]) > 0
+}
+
+// CountHere returns how many workers are connected to this node.
+func (d *Directory) CountHere() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.rosters[d.cfg.Self].Workers)
+}
+
 // Capacity returns how many items of some work the workers of a node take at a time.
 func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 	d.mu.Lock()

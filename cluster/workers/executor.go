@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -40,6 +41,11 @@ type noWorkerError string
 
 func (e noWorkerError) Error() string { return string(e) }
 func (e noWorkerError) Unwrap() error { return leader.ErrUnbound }
+
+// IsReason reports whether the reason of a parked instance is the text of a [noWorkerError].
+func IsReason(reason string) bool {
+	return strings.HasPrefix(reason, "worker ") || strings.HasPrefix(reason, "its worker") || strings.HasPrefix(reason, "no worker ")
+}
 
 // Query implements [leader.Executor].
 func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {

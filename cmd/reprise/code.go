@@ -19,7 +19,8 @@ func (p *program) codeCommand() *cobra.Command {
 		Use:   "code",
 		Short: "Show which orchestrators and versions are still in use",
 		Long: `Count the orchestrations of the task hub that have not ended, by name and version.
-PARKED counts those of them that wait for code.
+PARKED counts those of them that wait for code. WORKERS counts the connected workers
+that run them, if there are any.
 
 If a name has too many instances to read each, its counts begin with "at least". Then
 it may also have versions that are not shown.`,
@@ -49,9 +50,17 @@ func (p *program) printCodeUses(uses []history.CodeUse) error {
 		p.note("not all instances were read, so versions may be missing; before you remove one, run: reprise count --status pending,running,suspended --name NAME --version VERSION")
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tVERSION\tOPEN\tPARKED")
+	header, withWorkers := "NAME\tVERSION\tOPEN\tPARKED", slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Workers > 0 })
+	if withWorkers {
+		header += "\tWORKERS"
+	}
+	fmt.Fprintln(w, header)
 	for _, u := range uses {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
+		if withWorkers {
+			fmt.Fprintf(w, "\t%d", u.Workers)
+		}
+		fmt.Fprintln(w)
 	}
 	return w.Flush()
 }

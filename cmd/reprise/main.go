@@ -93,7 +93,7 @@ func (p *program) command() *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Try it on this machine:", []*cobra.Command{p.upCommand(), p.demoCommand()}},
-		{"A task hub at a glance:", []*cobra.Command{p.nowCommand(), p.codeCommand()}},
+		{"A task hub at a glance:", []*cobra.Command{p.nowCommand(), p.codeCommand(), p.workersCommand()}},
 		{"Orchestrations:", []*cobra.Command{
 			p.startCommand(), p.waitCommand(), p.watchCommand(), p.statusCommand(), p.whyCommand(), p.historyCommand(), p.timelineCommand(), p.reproCommand(),
 			p.listCommand(), p.countCommand(), p.jobCommand(), p.scheduleCommand(),

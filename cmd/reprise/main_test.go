@@ -146,6 +146,10 @@ func (b *backend) History(_ context.Context, r leader.HistoryRequest) (leader.Hi
 	}}, nil
 }
 
+func (b *backend) Workers(context.Context, history.TaskHub) ([]history.Worker, error) {
+	return nil, nil
+}
+
 func (b *backend) Describe(context.Context) (cluster.Description, error) {
 	return cluster.Description{
 		ClusterID: "c", Self: "n1", Nodes: []cluster.NodeDescription{{Name: "n1", State: cluster.NodeAlive, ClockAhead: -90 * time.Second, ClockWrong: true, Orchestrations: []string{"o", "o@2.0"}, Activities: strings.Split(strings.Repeat("a ", 13)+"a", " "), Entities: []string{"account"}}},

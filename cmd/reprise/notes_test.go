@@ -11,8 +11,8 @@ import (
 func TestNotes(t *testing.T) {
 	serve(t)
 	for _, c := range []struct{ args, stdout, stderr string }{
-		{"start unknown --id i", "i\n", `reprise: no node has code for orchestration "unknown"; the instance waits for such a node ("reprise cluster" lists what nodes can run)` + "\n"},
-		{"start unknown --id i --wait", "{\"a\": [1]}\n", `reprise: no node has code for orchestration "unknown"; the instance waits for such a node ("reprise cluster" lists what nodes can run)` + "\n"},
+		{"start unknown --id i", "i\n", `reprise: no node has code for orchestration "unknown"; the instance waits for such a node or a worker ("reprise cluster" lists what nodes can run)` + "\n"},
+		{"start unknown --id i --wait", "{\"a\": [1]}\n", `reprise: no node has code for orchestration "unknown"; the instance waits for such a node or a worker ("reprise cluster" lists what nodes can run)` + "\n"},
 		{"history new", "", `reprise: "new" has no events yet; "reprise status" shows what it waits for` + "\n"},
 		{"history new -o json", "[]\n", ""},
 		{"cancel i", "", "reprise: \"i\" had ended already: Completed; it stays as it is\n"},
@@ -31,7 +31,7 @@ func TestNotes(t *testing.T) {
 func TestNoteNamesPreflight(t *testing.T) {
 	nodes := []client.Node{{}, {Withheld: []string{`"order.place" has not passed preflight: it would park 3 of its open instances`}}}
 	for name, want := range map[string]string{"order.place": "has not passed preflight", "order": "no node has code"} {
-		if got := unboundNote(nodes, name, "it waits"); !strings.Contains(got, want) {
+		if got := unboundNote(nodes, nil, name, "it waits"); !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

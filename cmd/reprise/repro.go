@@ -37,6 +37,9 @@ The history goes to testdata/repro, with all inputs and results.`,
 		if err != nil {
 			return err
 		}
+		if in.OnWorker {
+			return fmt.Errorf("%w: %q runs on a worker, so a Go test cannot replay it; \"reprise history\" shows its steps", client.ErrRefused, in.ID)
+		}
 		test, err := newReproTest(in, dir, registry)
 		if err != nil {
 			return usage("%w", err)

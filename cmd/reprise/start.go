@@ -45,7 +45,7 @@ of an instance is the --id-prefix and the number of its line. So a command that 
 interrupted can be repeated: it starts only what is missing. Without --id-prefix, the prefix
 depends on the content of the file.
 
-If no node has the code for NAME, the start succeeds with a note on standard error. The
+If no node or worker runs NAME, the start succeeds with a note on standard error. The
 instance waits until a node with the code joins.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -131,7 +131,7 @@ instance waits until a node with the code joins.`,
 	return cmd
 }
 
-// noteUnbound writes a note if no node binds an orchestration, and who waits then. That may be intended, or
+// noteUnbound writes a note if no node or worker runs an orchestration, and who waits then. That may be intended, or
 // a typing error.
 func (p *program) noteUnbound(ctx context.Context, c *client.Client, name, waits string) {
 	d, err := c.Cluster(ctx)
@@ -146,11 +146,17 @@ func (p *program) noteUnbound(ctx context.Context, c *client.Client, name, waits
 			return
 		}
 	}
-	p.note("%s", unboundNote(d.Nodes, name, waits))
+	workers, err := c.Workers(ctx)
+	if err != nil && !errors.Is(err, client.ErrNotSupported) { // older nodes have no workers
+		return
+	}
+	if note := unboundNote(d.Nodes, workers, name, waits); note != "" {
+		p.note("%s", note)
+	}
 }
 
-// unboundNote says why none of the nodes runs an orchestration.
-func unboundNote(nodes []client.Node, name, waits string) string {
+// unboundNote says why none of the nodes runs an orchestration. It is empty if a worker runs it.
+func unboundNote(nodes []client.Node, workers []history.Worker, name, waits string) string {
 	for _, n := range nodes {
 		for _, reason := range n.Withheld {
 			if strings.HasPrefix(reason, fmt.Sprintf("%q ", name)) {
@@ -158,7 +164,15 @@ func unboundNote(nodes []client.Node, name, waits string) string {
 			}
 		}
 	}
-	return fmt.Sprintf("no node has code for orchestration %q; %s for such a node (\"reprise cluster\" lists what nodes can run)", name, waits)
+	for _, w := range workers {
+		if w.Filter == nil {
+			return ""
+		}
+		if _, listed := w.Filter[history.OrchestratorWork][strings.ToLower(name)]; listed {
+			return ""
+		}
+	}
+	return fmt.Sprintf("no node has code for orchestration %q; %s for such a node or a worker (\"reprise cluster\" lists what nodes can run)", name, waits)
 }
 
 // printOutcome waits for the end and prints the output. It returns an error if the

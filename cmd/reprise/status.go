@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -65,6 +66,8 @@ type instanceJSON struct {
 	Deadline           time.Time         `json:"deadline,omitzero"`
 	CancelRequest      *cancelJSON       `json:"cancelRequest,omitempty"`
 	Suspension         *suspensionJSON   `json:"suspension,omitempty"`
+	OnWorker           bool              `json:"onWorker,omitempty"`
+	Workers            []string          `json:"workers,omitempty"`
 }
 
 // cancelJSON is a request to cancel an orchestration that has not ended yet.
@@ -88,7 +91,7 @@ func statusJSON(in client.Instance) instanceJSON {
 		CreatedTime: in.Created, LastUpdatedTime: in.Updated,
 		CompletedTime: in.Completed, ScheduledStartTime: in.ScheduledStart,
 		Tags: in.Tags, ParentInstanceID: string(in.Parent), HistoryEvents: in.HistoryEvents, Waiting: in.Waiting, Causes: in.Causes, Untaken: in.Untaken, Parked: in.Parked,
-		Deadline: in.Deadline,
+		Deadline: in.Deadline, OnWorker: in.OnWorker, Workers: in.Workers,
 	}
 	if !in.CancelRequested.IsZero() {
 		out.CancelRequest = &cancelJSON{in.CancelRequested, in.CancelReason}
@@ -143,6 +146,12 @@ func (p *program) printStatus(in client.Instance) error {
 		row("Parent", "%s", in.Parent)
 	}
 	row("Status", "%v", in.Status)
+	switch {
+	case in.OnWorker && in.Status.Ended():
+		row("Ran on", "a worker")
+	case in.OnWorker:
+		row("Runs on", "a worker; connected: %s", withoutControls(cmp.Or(strings.Join(in.Workers, ", "), "none that fits")))
+	}
 	row("Execution", "%s", in.Execution)
 	row("Created", "%s", shownTime(in.Created))
 	row("Updated", "%s", shownTime(in.Updated))

@@ -57,6 +57,8 @@ type Instance struct {
 	SuspendReason string    `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
+	// Workers names connected workers that can continue it. The node that answers the client adds them.
+	Workers []string `msgpack:"-"`
 
 	begun bool // its code has run; unlike the status, this is known of a suspended instance, too
 }

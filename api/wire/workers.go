@@ -1,0 +1,47 @@
+package wire
+
+import (
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/history"
+)
+
+// FromWorkers writes a list of workers.
+func FromWorkers(all []history.Worker) *reprisev1.ListWorkersResponse {
+	m := &reprisev1.ListWorkersResponse{}
+	for _, w := range all {
+		m.Workers = append(m.Workers, &reprisev1.Worker{
+			Id: w.ID, Name: text(w.Name), Agent: text(w.Agent), Node: w.Node, TaskHub: string(w.Hub), Connected: FromTime(w.Connected), Filtered: w.Filter != nil,
+			Orchestrators: fromWork(w, history.OrchestratorWork), Activities: fromWork(w, history.ActivityWork), Entities: fromWork(w, history.EntityWork),
+		})
+	}
+	return m
+}
+
+func fromWork(w history.Worker, kind history.WorkKind) *reprisev1.Worker_Work {
+	m := &reprisev1.Worker_Work{Limit: int32(w.Limits[kind]), Running: int32(w.Running[kind]), Names: map[string]*reprisev1.Worker_Versions{}}
+	if w.Filter != nil {
+		for name, versions := range w.Filter[kind] {
+			m.Names[name] = &reprisev1.Worker_Versions{Versions: versions}
+		}
+	}
+	return m
+}
+
+// Workers is the inverse of [FromWorkers].
+func Workers(list *reprisev1.ListWorkersResponse) (all []history.Worker) {
+	for _, m := range list.GetWorkers() {
+		w := history.Worker{ID: m.GetId(), Name: m.GetName(), Agent: m.GetAgent(), Node: m.GetNode(), Hub: history.TaskHub(m.GetTaskHub()), Connected: Time(m.GetConnected())}
+		var filter history.WorkFilter
+		for kind, work := range []*reprisev1.Worker_Work{m.GetOrchestrators(), m.GetActivities(), m.GetEntities()} {
+			w.Limits[kind], w.Running[kind], filter[kind] = int(work.GetLimit()), int(work.GetRunning()), map[string][]string{}
+			for name, versions := range work.GetNames() {
+				filter[kind][name] = versions.GetVersions()
+			}
+		}
+		if m.GetFiltered() {
+			w.Filter = &filter
+		}
+		all = append(all, w)
+	}
+	return all
+}

@@ -1,0 +1,42 @@
+package why
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// aboutWorkers says what workers have to do with the last cause of a trail.
+func aboutWorkers(c history.Cause, f Facts) (all []string) {
+	if !c.OnWorker || c.Kind == history.WaitsForActivity {
+		return nil
+	}
+	if c.Kind == history.WaitsForTimer && c.Task != nil {
+		all = append(all, "It may also wait for an event: workers do not tell.")
+	}
+	if len(f.Workers) == 0 {
+		return append(all, "It runs on a worker. No connected worker fits.")
+	}
+	return append(all, fmt.Sprintf("It runs on a worker. Connected workers that fit: %s.", strings.Join(f.Workers, ", ")))
+}
+
+// onWorker returns the advice for an instance on a worker; nil if it is the same as for Go code.
+func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
+	switch {
+	case !c.OnWorker:
+	case c.Kind == history.WaitsForEvent:
+		return []Advice{{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}}
+	case c.Kind == history.WaitsForCode && len(f.Workers) == 0:
+		return []Advice{a.seeWorkers("Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters")}
+	case c.Kind == history.WaitsForCode:
+		return []Advice{a.seeWorkers("Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself")}
+	case c.Kind == history.WaitsForTurn && !c.Began.IsZero():
+		return []Advice{a.seeWorkers("Wait until its worker answers; after --worker-step-timeout another one is asked. Move slow work into an activity")}
+	}
+	return nil
+}
+
+func (a advisor) seeWorkers(text string) Advice {
+	return Advice{text + ". See which workers are connected", a.command("workers", nil)}
+}
