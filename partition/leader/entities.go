@@ -72,7 +72,7 @@ func (es *entities) createIfMissing(in *loadedInstance) {
 
 // startNext handles the next messages of an entity. Locks need no code. Operations start a run of
 // the entity's code.
-func (es *entities) startNext(in *loadedInstance) error {
+func (es *entities) startNext(in *loadedInstance, line *workerLine) error {
 	for in.record != nil && in.entity.ready(in.record) {
 		q := in.entity.activeQueue(in.record)
 		var err error
@@ -82,7 +82,7 @@ func (es *entities) startNext(in *loadedInstance) error {
 		case *history.EntityUnlockSent: // an earlier version stored it
 			err = es.unlock(in, in.entity.take(q))
 		default:
-			return es.startRun(in)
+			return es.startRun(in, line)
 		}
 		if err != nil {
 			return err

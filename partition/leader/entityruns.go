@@ -8,7 +8,10 @@ import (
 )
 
 // startRun starts a run of the entity's next operations.
-func (es *entities) startRun(in *loadedInstance) error {
+func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
+	if lines := es.episodes.workerLines; line != nil && !lines.hasPlace(line) {
+		return lines.wait(line, in)
+	}
 	if !es.episodes.mayRun(in.record.Name) {
 		es.instances.checkIdle(in)
 		return es.episodes.parkBehind(in)
@@ -17,7 +20,7 @@ func (es *entities) startRun(in *loadedInstance) error {
 	if err != nil {
 		return err
 	}
-	j := &job{messages: in.entity.takeOperations(in.record, in.limitMessages(min(maxRunOperations, in.entity.waiting)))}
+	j := &job{line: line, messages: in.entity.takeOperations(in.record, in.limitMessages(min(maxRunOperations, in.entity.waiting)))}
 	name, _ := in.ref.ID.Entity()
 	j.request.Key, j.request.Name = es.instances.key(in), in.record.Name
 	j.entity = &EntityRequest{

@@ -26,6 +26,7 @@ type episodes struct {
 	answers      *answers
 	tracer       *tracer
 	readers      *readers
+	workerLines  *workerLines
 
 	work       chan *job // to the goroutines
 	goroutines int
@@ -40,6 +41,7 @@ type episodes struct {
 // job is work beside the loop: an episode, the operations of an entity, or queries.
 type job struct {
 	instance *loadedInstance // its job field says whether it still waits for this one
+	line     *workerLine     // whose place it takes; nil: a common one
 	messages []*message      // that the episode or the operations take
 	began    time.Time       // the partition's clock, which the code sees
 	since    time.Duration   // the loop's uptime
@@ -71,15 +73,15 @@ func (ep *episodes) startReady() error {
 		if ep.startQueries(in) {
 			continue
 		}
-		if err := ep.startTurn(in); err != nil {
+		if err := ep.startTurn(in, ep.workerLines.lineFor(in)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// startTurn starts the next turn of an instance, if it has one.
-func (ep *episodes) startTurn(in *loadedInstance) error {
+// startTurn starts the next turn of an instance, if it has one. line is nil unless a worker would run it.
+func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 	wanted := in.wantsTurn
 	in.wantsTurn = false
 	if !wanted || ep.instances.loaded[in.ref] != in || in.record == nil || in.record.Status.Ended() || in.record.IsSuspended() || in.job != nil {
@@ -96,22 +98,24 @@ func (ep *episodes) startTurn(in *loadedInstance) error {
 	case parked:
 		ep.instances.checkIdle(in)
 	case in.entity != nil:
-		return ep.entities.startNext(in)
+		return ep.entities.startNext(in, line)
 	case len(in.messages) == 0:
 		ep.afterQueries(in)
+	case line != nil && !ep.workerLines.hasPlace(line):
+		return ep.workerLines.wait(line, in)
 	case !ep.mayRun(in.record.Name):
 		ep.instances.checkIdle(in)
 		return ep.parkBehind(in)
 	default:
-		ep.start(in)
+		ep.start(in, line)
 	}
 	return nil
 }
 
 // start starts an episode with the messages of an instance.
-func (ep *episodes) start(in *loadedInstance) {
+func (ep *episodes) start(in *loadedInstance, line *workerLine) {
 	n := in.limitMessages(portion(in.messages))
-	j := &job{messages: in.messages[:n:n]}
+	j := &job{line: line, messages: in.messages[:n:n]}
 	in.messages = in.messages[n:]
 	arrived := make([]history.Event, 0, 1+len(j.messages))
 	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}})
@@ -132,8 +136,13 @@ func (ep *episodes) start(in *loadedInstance) {
 func (ep *episodes) launch(in *loadedInstance, j *job) {
 	j.instance, j.began, j.since, j.bindings = in, ep.now, ep.uptime, ep.parking.bindingsChanges
 	in.job = j
-	ep.running++
 	ep.jobs = append(ep.jobs, j)
+	if j.line != nil {
+		j.line.running++
+		go ep.execute(j)
+		return
+	}
+	ep.running++
 	if ep.running > ep.goroutines {
 		ep.goroutines++
 		go ep.doJobs()
@@ -146,11 +155,10 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 func (ep *episodes) doJobs() {
 	for j := range ep.work {
 		ep.execute(j)
-		_ = ep.inputs.push(j, internalInputs) // fails if the leadership has ended; then the job is dropped
 	}
 }
 
-// execute runs the code that a job is for.
+// execute runs the code that a job is for, and gives the job back to the loop.
 func (ep *episodes) execute(j *job) {
 	switch {
 	case j.entity != nil:
@@ -160,6 +168,7 @@ func (ep *episodes) execute(j *job) {
 	default:
 		j.episode, j.err = ep.cfg.Executor.Episode(ep.ctx, j.request)
 	}
+	_ = ep.inputs.push(j, internalInputs) // fails if the leadership has ended; then the job is dropped
 }
 
 // historyOf returns a function that loads the history of an instance as it is now. It reads the
@@ -234,10 +243,16 @@ func (j *job) fail() {}
 // ended makes room for another job.
 func (ep *episodes) ended(j *job) {
 	j.done = true
+	if j.slow {
+		ep.readers.slowRuns.Delete(InstanceRef{j.request.Key.Hub, j.request.Key.Instance})
+	}
+	if j.line != nil {
+		ep.workerLines.ended(j)
+		return
+	}
 	ep.running--
 	if j.slow {
 		ep.slow = slices.DeleteFunc(ep.slow, func(other *job) bool { return other == j })
-		ep.readers.slowRuns.Delete(InstanceRef{j.request.Key.Hub, j.request.Key.Instance})
 		ep.yielded(j)
 	}
 }

@@ -58,7 +58,8 @@ type loadedInstance struct {
 	messages    []*message
 	inboxLoaded bool
 	job         *job // the episode or the queries that run; nil: none
-	queued      bool // stands in runnable
+	queued      bool // stands in runnable, or in a [workerLine]
+	inLine      bool // the latter
 	wantsTurn   bool // is to get a turn when it comes first in runnable
 	// queries wait for an answer. If queriesFirst is set, they get it before the next turn.
 	queries      []*query

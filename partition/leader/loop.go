@@ -23,6 +23,7 @@ type loop struct {
 	parking      parking
 	trials       trials
 	workerScan   workerScan
+	workerLines  workerLines
 	activities   activities
 	timers       timers
 	lanes        lanes
@@ -58,14 +59,15 @@ func newLoop(cfg Config) *loop {
 	l.episodes = episodes{
 		base: b, instances: &l.instances, entities: &l.entities, parking: &l.parking, activities: &l.activities,
 		timers: &l.timers, lanes: &l.lanes, delivery: &l.delivery, answers: &l.answers, tracer: &l.tracer,
-		readers: &l.readers, backpressure: &l.backpressure,
+		readers: &l.readers, backpressure: &l.backpressure, workerLines: &l.workerLines,
 		work: make(chan *job, 16*cfg.Limits.Episodes), slowNames: make(map[string]*slowJobs),
 	}
 	l.parking = parking{
 		base: b, instances: &l.instances, episodes: &l.episodes, backpressure: &l.backpressure, trials: &l.trials,
 		workerScan: &l.workerScan, oversized: oversizedByInstance(cfg.Oversized),
 	}
-	l.workerScan = workerScan{base: b, instances: &l.instances}
+	l.workerScan = workerScan{base: b, instances: &l.instances, lines: &l.workerLines}
+	l.workerLines = workerLines{base: b, instances: &l.instances, episodes: &l.episodes}
 	l.trials = trials{base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, stuck: make(map[string]stuckTrials)}
 	l.activities = activities{
 		base: b, instances: &l.instances, timers: &l.timers, tracer: &l.tracer, readers: &l.readers,
@@ -107,6 +109,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.hubDeletion.due, l.hubDeletion.step},
 		{l.answers.due, l.answers.deleteOld},
 		{l.instances.restedDue, l.instances.retryRested},
+		{l.whileSpace(l.workerLines.due), l.workerLines.advance},
 		{l.whileSpace(l.episodes.due), l.episodes.startReady},
 	}
 }

@@ -20,7 +20,7 @@ func (is *instances) requestTurn(in *loadedInstance) {
 // retry requests a turn for a parked instance, and counts it until the turn begins.
 func (is *instances) retry(in *loadedInstance) {
 	is.requestTurn(in)
-	if in.queued && !in.retried {
+	if in.queued && !in.inLine && !in.retried {
 		in.retried = true
 		is.retried++
 	}

@@ -95,6 +95,7 @@ func TestStories(t *testing.T) {
 var largeStories = []string{"entity-large-results.txt", "large-payloads.txt", "too-many-activities.txt", "updates-large.txt"}
 
 type story struct {
+	workers   Workers
 	t         *testing.T
 	db        *pebble.DB
 	log       *fakeLog
@@ -209,7 +210,7 @@ func (s *story) lead() {
 	s.log = newFakeLog(s.db, s.epoch)
 	s.log.proposing, s.log.applying = s.proposing, s.applying
 	s.leader = New(Config{
-		Partition: 7, Log: s.log, Executor: s.executor, Entities: s.entities, Dispatcher: s.nodes, Transport: s.transport,
+		Partition: 7, Log: s.log, Workers: s.workers, Executor: s.executor, Entities: s.entities, Dispatcher: s.nodes, Transport: s.transport,
 		Programs: func(string) []string { return []string{*s.program.Load()} },
 		PartitionOf: func(slot history.Slot) uint32 {
 			if s.far[slot] {

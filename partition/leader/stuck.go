@@ -139,8 +139,12 @@ func (ep *episodes) handleSlow() error {
 
 func (ep *episodes) noteSlow(j *job) {
 	j.slow = true
-	ep.slow = append(ep.slow, j)
 	ep.readers.slowRuns.Store(InstanceRef{j.request.Key.Hub, j.request.Key.Instance}, j.began)
+	if j.line != nil { // the executor limits the time of workers
+		j.line.slow++
+		return
+	}
+	ep.slow = append(ep.slow, j)
 	text := "episode did not yield within a second"
 	if j.queries != nil {
 		text = "query got no answer within a second"

@@ -18,6 +18,8 @@ func (l *Leader) WorkersChanged() { l.loop.setFlags(func(f *flags) { f.workers =
 type workerScan struct {
 	*base
 	instances *instances
+	lines     *workerLines
+	hub       history.TaskHub // empty: all
 
 	next  []byte // where the next page begins; nil: no scan is under way
 	again bool   // another scan follows, so that frequent changes do not keep this one from its end
@@ -44,7 +46,7 @@ func (ws *workerScan) retryPage() error {
 	var refs []InstanceRef
 	next, err := ws.state.page(ws.next, to, func(key, _ []byte) (bool, error) {
 		addr, p, err := partition.ParseParkedKey(bytes.Clone(key))
-		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p)) {
+		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr.Hub)) {
 			refs = append(refs, InstanceRef{addr.Hub, addr.ID})
 		}
 		return len(refs) < ws.cfg.Limits.Episodes, err
