@@ -154,6 +154,21 @@ func entityAction(id int32, m *dt.SendEntityMessageAction) *dt.OrchestratorActio
 	return &dt.OrchestratorAction{Id: id, OrchestratorActionType: &dt.OrchestratorAction_SendEntityMessage{SendEntityMessage: m}}
 }
 
+func signalAction(id int32, entity string) *dt.OrchestratorAction {
+	return entityAction(id, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityOperationSignaled{
+		EntityOperationSignaled: &dt.EntityOperationSignaledEvent{Operation: "change", Input: wrapperspb.Bytes(nil), TargetInstanceId: wrapperspb.String(entity)}}})
+}
+
+func lockAction(id int32, entities ...string) *dt.OrchestratorAction {
+	return entityAction(id, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityLockRequested{
+		EntityLockRequested: &dt.EntityLockRequestedEvent{CriticalSectionId: "section", LockSet: entities}}})
+}
+
+func unlockAction(id int32, entity string) *dt.OrchestratorAction {
+	return entityAction(id, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityUnlockSent{
+		EntityUnlockSent: &dt.EntityUnlockSentEvent{CriticalSectionId: "section", TargetInstanceId: wrapperspb.String(entity)}}})
+}
+
 func endAction(status history.Status, result string) *dt.OrchestratorAction {
 	return &dt.OrchestratorAction{Id: -1, OrchestratorActionType: &dt.OrchestratorAction_CompleteOrchestration{
 		CompleteOrchestration: &dt.CompleteOrchestrationAction{OrchestrationStatus: dt.OrchestrationStatus(status), Result: wrapperspb.Bytes([]byte(result))}}}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/schedule"
 )
 
 // maxActionID leaves room for the decisions that the server adds.
@@ -35,6 +36,9 @@ func (p position) episode(m *durabletask.OrchestratorResponse) (history.Episode,
 	}
 	failed := end.GetCompleteOrchestration().GetOrchestrationStatus() == durabletask.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
 	for _, a := range actions {
+		if end != nil && a.GetId() == end.GetId() && a.GetSendEntityMessage().GetEntityUnlockSent() != nil {
+			continue // .NET adds one for each entity that is still locked; the end releases them anyway
+		}
 		e, err := p.decide(a)
 		if errors.Is(err, errRepeated) && failed {
 			continue // the code has failed during replay, before the SDK saw that this action is recorded
@@ -166,7 +170,27 @@ func (p *position) entityMessage(m *durabletask.SendEntityMessageAction, note *d
 	if size := len(note.RequestId) + len(note.Target); size > maxNoteBytes {
 		err = fmt.Errorf("its IDs have %d bytes; at most %d are allowed", size, maxNoteBytes)
 	}
-	return body, err
+	return body, cmp.Or(err, refuseSchedules(body))
+}
+
+// refuseSchedules refuses a message to a schedule. Schedules are entities, but the role of a worker does not
+// allow to change them.
+func refuseSchedules(decision history.Body) error {
+	var targets []history.InstanceID
+	switch b := decision.(type) {
+	case *history.EntityOperationSignaled:
+		targets = append(targets, b.Target)
+	case *history.EntityOperationCalled:
+		targets = append(targets, b.Target)
+	case *history.EntityLockRequested:
+		targets = b.LockSet
+	}
+	for _, id := range targets {
+		if name, _ := id.Entity(); name == schedule.EntityName {
+			return fmt.Errorf("%.128q is a schedule; only clients may change it", id)
+		}
+	}
+	return nil
 }
 
 func (p *position) callEntity(m *durabletask.EntityOperationCalledEvent) history.Body {
@@ -198,6 +222,9 @@ func (p *position) unlock(name string) (history.Body, error) {
 	if name == "" || name != p.Section.Name {
 		return nil, fmt.Errorf("it leaves the critical section %.64q, which it has not entered", name)
 	}
+	if p.Section.unlocks++; p.Section.unlocks > history.MaxLockSet {
+		return nil, errors.New("it leaves a critical section more often than that can have entities")
+	}
 	p.Section.LockSet = nil
 	return &history.EntityUnlockSent{TaskID: p.Section.ID}, nil
 }
@@ -224,6 +251,9 @@ func (p *position) complete(episode *history.Episode, a *durabletask.Orchestrato
 			raised := e.GetEventRaised()
 			if err := history.ValidateEventName(raised.GetName()); err != nil {
 				return fmt.Errorf("carry an event over: %w", err)
+			}
+			if size := len(raised.GetInput().GetValue()); size > history.MaxPayloadBytes {
+				return fmt.Errorf("carry an event over: it has %d bytes; at most %d are allowed", size, history.MaxPayloadBytes)
 			}
 			episode.Carried = append(episode.Carried, &history.EventRaised{Name: raised.GetName(), Input: wire.Payload(raised.GetInput())})
 		}

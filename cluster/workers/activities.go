@@ -98,7 +98,7 @@ func (p *Pool) runActivity(ctx context.Context, l *link, task leader.ActivityTas
 func activityItem(task leader.ActivityTask) (*item, *history.Failure) {
 	id := task.Attempt
 	request, err := proto.Marshal(&durabletask.ActivityRequest{
-		Name: task.Name, Version: wire.FromText(task.Version), Input: wire.FromPayload(task.Input), TaskId: id.TaskID,
+		Name: task.Name, Version: wire.FromText(task.Version), Input: unlessEmpty(task.Input), TaskId: id.TaskID,
 		OrchestrationInstance: &durabletask.OrchestrationInstance{InstanceId: string(id.Instance), ExecutionId: wire.FromText(string(id.Execution))},
 		ParentTraceContext:    wire.FromTrace(task.Trace), Tags: task.Tags,
 	})

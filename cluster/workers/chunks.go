@@ -18,6 +18,9 @@ type chunks struct {
 // maxChunkBytes bounds the incomplete answers of one worker.
 const maxChunkBytes = maxItemBytes
 
+// actionBytes is about what an action takes in memory, besides its texts.
+const actionBytes = 256
+
 // errPartial says that the answer is not complete yet.
 var errPartial = errors.New("more chunks follow")
 
@@ -39,7 +42,7 @@ func (p *Pool) join(le *lease, m *durabletask.OrchestratorResponse) (*durabletas
 	case index == 0:
 		c.joined = &durabletask.OrchestratorResponse{}
 	}
-	size := proto.Size(m)
+	size := proto.Size(m) + actionBytes*len(m.GetActions())
 	if le.link.chunkBytes+size > maxChunkBytes {
 		return nil, fmt.Errorf("the chunks have more than %d bytes; await something in between", maxChunkBytes)
 	}

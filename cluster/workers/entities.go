@@ -82,10 +82,10 @@ func operationEvent(e history.Event, entity history.InstanceID) *durabletask.His
 	switch b := e.Body.(type) {
 	case *history.EntityOperationSignaled:
 		m.EventType = &durabletask.HistoryEvent_EntityOperationSignaled{EntityOperationSignaled: &durabletask.EntityOperationSignaledEvent{
-			RequestId: request, Operation: b.Operation, Input: wire.FromPayload(b.Input), TargetInstanceId: target, ScheduledTime: wire.FromTime(b.ScheduledTime),
+			RequestId: request, Operation: b.Operation, Input: unlessEmpty(b.Input), TargetInstanceId: target, ScheduledTime: wire.FromTime(b.ScheduledTime),
 		}}
 	case *history.EntityOperationCalled:
-		call := &durabletask.EntityOperationCalledEvent{RequestId: request, Operation: b.Operation, Input: wire.FromPayload(b.Input), TargetInstanceId: target}
+		call := &durabletask.EntityOperationCalledEvent{RequestId: request, Operation: b.Operation, Input: unlessEmpty(b.Input), TargetInstanceId: target}
 		if c := b.Caller; c != nil {
 			call.ParentInstanceId, call.ParentExecutionId = wire.FromText(string(c.Instance)), wire.FromText(string(c.Execution))
 		}
@@ -137,6 +137,9 @@ func (it *item) batch(m *durabletask.EntityBatchResult) (history.Batch, error) {
 			e.Body = startOrchestration(a.GetStartNewOrchestration(), history.ChildInstance(it.Position.Execution, e.ID))
 		default:
 			return b, fmt.Errorf("action %d is empty, or of an unknown type", a.GetId())
+		}
+		if err := refuseSchedules(e.Body); err != nil {
+			return b, fmt.Errorf("action %d: %w", a.GetId(), err)
 		}
 		b.Decided = append(b.Decided, e)
 	}

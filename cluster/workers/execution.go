@@ -48,6 +48,7 @@ type section struct {
 	ID      int32                `msgpack:",omitempty"` // of its decision
 	Name    string               `msgpack:",omitempty"` // by which the SDK knows it
 	LockSet []history.InstanceID `msgpack:",omitempty"` // empty after it was left
+	unlocks int                  // in the answer that is being read
 	Entered bool                 `msgpack:",omitempty"`
 }
 
@@ -74,6 +75,7 @@ func (x *execution) add(e history.Event) (*durabletask.HistoryEvent, error) {
 	if !utf8.Valid(history.PayloadOf(e.Body)) {
 		x.unreadable = notText(fmt.Sprintf("the payload of an event of type %v", e.Body.Kind()))
 	}
+	dropEmptyPayload(m)
 	size := proto.Size(m)
 	x.position.LargestEvent = max(x.position.LargestEvent, size)
 	x.past = protowire.AppendVarint(protowire.AppendTag(x.past, pastEventsField, protowire.BytesType), uint64(size))

@@ -33,6 +33,7 @@ const (
 	maxWorkers       = 2048
 	maxWorkersOfHub  = 256
 	maxRosterFilters = 16 << 20 // bytes
+	maxFiltersOfHub  = 2 << 20
 )
 
 // pingPause is the time between two health pings. SDKs give a stream up after two silent minutes.
@@ -80,16 +81,25 @@ func (p *Pool) add(l *link) error {
 	defer p.mu.Unlock()
 	workers, bytes := 0, l.filterBytes
 	for _, links := range p.links {
-		for _, other := range links {
-			workers, bytes = workers+1, bytes+other.filterBytes
-		}
+		workers, bytes = workers+len(links), bytes+filterBytes(links)
 	}
 	if workers >= maxWorkers || len(p.links[l.Hub]) >= maxWorkersOfHub || bytes > maxRosterFilters {
 		return fmt.Errorf("%w: a node takes %d workers, %d of one task hub, with %d bytes of filters together; connect to another node",
 			leader.ErrOverloaded, maxWorkers, maxWorkersOfHub, maxRosterFilters)
 	}
+	if filterBytes(p.links[l.Hub])+l.filterBytes > maxFiltersOfHub {
+		return fmt.Errorf("%w: a node takes %d bytes of filters from the workers of one task hub; connect to another node, or without filters",
+			leader.ErrOverloaded, maxFiltersOfHub)
+	}
 	p.links[l.Hub] = append(p.links[l.Hub], l)
 	return nil
+}
+
+func filterBytes(links []*link) (sum int) {
+	for _, l := range links {
+		sum += l.filterBytes
+	}
+	return sum
 }
 
 func (p *Pool) remove(l *link) {
