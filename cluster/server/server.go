@@ -84,6 +84,7 @@ func New(b Backend, c Config) *Server {
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(MaxMessageBytes),
+		grpc.ForceServerCodecV2(newBoundedCodec()),
 		grpc.MaxSendMsgSize(MaxMessageBytes),
 		// These do not grow, so that requests which nobody reads take little memory. A large request
 		// gets more when the node reads it.

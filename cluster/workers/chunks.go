@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
 )
 
 // chunks collects an answer that comes in parts. The .NET SDK divides large ones.
@@ -17,9 +18,6 @@ type chunks struct {
 
 // maxChunkBytes bounds the incomplete answers of one worker.
 const maxChunkBytes = maxItemBytes
-
-// actionBytes is about what an action takes in memory, besides its texts.
-const actionBytes = 256
 
 // errPartial says that the answer is not complete yet.
 var errPartial = errors.New("more chunks follow")
@@ -42,7 +40,11 @@ func (p *Pool) join(le *lease, m *durabletask.OrchestratorResponse) (*durabletas
 	case index == 0:
 		c.joined = &durabletask.OrchestratorResponse{}
 	}
-	size := proto.Size(m) + actionBytes*len(m.GetActions())
+	encoded, err := proto.Marshal(m)
+	if err != nil {
+		return nil, fmt.Errorf("measure the chunk: %w", err)
+	}
+	size := len(encoded) + wire.PartBytes*wire.CountParts(encoded, m.ProtoReflect().Descriptor())
 	if le.link.chunkBytes+size > maxChunkBytes {
 		return nil, fmt.Errorf("the chunks have more than %d bytes; await something in between", maxChunkBytes)
 	}
