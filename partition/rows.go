@@ -100,7 +100,7 @@ func (r *rowReader) add(key, value []byte) (row, data []byte, pieces int, err er
 	if n == 0 {
 		r.row = append(r.row[:0], row...)
 		r.pieces = int(binary.BigEndian.Uint16(value[2:]))
-		r.data = append([]byte(nil), value[rowHeader:]...)
+		r.data = append([]byte{}, value[rowHeader:]...) // an empty row is not a missing one
 		r.next = 1
 	} else {
 		if n != r.next || string(row) != string(r.row) {
