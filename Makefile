@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race sim planted e2e e2e-long bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight console journeys backup demo proto
+.PHONY: help check fmt test race sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight console journeys backup demo proto
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -36,6 +36,10 @@ e2e: ## test real processes, with a minute of kill -9
 
 e2e-long: ## the same for 20 minutes and 300 kills
 	$(GO) test -count=1 -v -timeout 60m ./e2e -storm=20m -kills=300
+
+javascript: ## test with the JavaScript SDK, and kill its workers and nodes for ten minutes (needs npm)
+	scripts/javascript.sh
+	$(GO) test -count=1 -v -timeout 60m ./e2e/javascript -slow -storm=10m
 
 bench: ## measure all workloads on three node processes; about 5 minutes
 	$(BENCH) -bench . $(ON)

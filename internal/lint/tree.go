@@ -67,7 +67,7 @@ func Load(fsys fs.FS) (*Tree, error) {
 		}
 		base := d.Name()
 		if d.IsDir() {
-			if p != "." && (strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_") || base == "testdata") {
+			if p != "." && (strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_") || base == "testdata" || base == "node_modules") {
 				return fs.SkipDir
 			}
 			return nil

@@ -1,0 +1,57 @@
+package javascript
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/internal/testcluster"
+)
+
+// TestCases runs the cases in the folder cases on three nodes.
+func TestCases(t *testing.T) {
+	p := project(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	c := startCluster(ctx, t)
+	control := httptest.NewServer(controls(c))
+	defer control.Close()
+
+	files, err := filepath.Glob("cases/*.js")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := p.Command(ctx, append([]string{"--test-reporter=spec", "--test-force-exit", "suite.js"}, files...)...)
+	cmd.Env = append(environment(c), "CONTROL="+control.URL, "CASES="+*casesFlag, fmt.Sprint("SLOW=", *slowFlag))
+	report, err := cmd.CombinedOutput()
+	t.Logf("\n%s", report)
+	if err != nil {
+		t.Fatalf("run the cases: %v", err)
+	}
+	if !regexp.MustCompile(` pass [1-9]`).Match(report) {
+		t.Error("no case has run")
+	}
+}
+
+// controls lets the cases kill and start nodes, by their API address, and wait for leaders.
+func controls(c *testcluster.Cluster) http.Handler {
+	mux := http.NewServeMux()
+	handle := func(path string, do func(context.Context) error) {
+		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
+			if err := do(r.Context()); err != nil {
+				http.Error(w, err.Error(), http.StatusInternalServerError)
+			}
+		})
+	}
+	handle("/ready", c.Ready)
+	for _, n := range c.Nodes {
+		handle("/kill/"+n.APIAddr(), func(context.Context) error { return n.Kill() })
+		handle("/start/"+n.APIAddr(), n.Start)
+	}
+	return mux
+}

@@ -1,0 +1,57 @@
+package javascript
+
+import (
+	"context"
+	"flag"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/internal/heavy"
+	"github.com/reprise-run/reprise/internal/testcluster"
+)
+
+var (
+	casesFlag = flag.String("cases", "", "TestCases runs only the cases whose name matches this pattern")
+	slowFlag  = flag.Bool("slow", false, "TestCases also runs the cases that wait for half a minute")
+	stormFlag = flag.Duration("storm", 12*time.Second, "how long TestStorm goes on at least")
+	seedFlag  = flag.Uint64("seed", 0, "seed of the storm; 0: a new one")
+)
+
+func TestMain(m *testing.M) {
+	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind) }})
+	os.Exit(heavy.Run(m))
+}
+
+func project(t *testing.T) Project {
+	t.Helper()
+	return Open(t, "../..", "e2e/javascript")
+}
+
+// startCluster starts three node processes.
+func startCluster(ctx context.Context, t *testing.T) *testcluster.Cluster {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts three nodes")
+	}
+	c, err := testcluster.Start(ctx, testcluster.Config{Dir: t.ArtifactDir(), Nodes: 3, Role: "node"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Died(); err != nil {
+			t.Error(err)
+		}
+		c.Close()
+	})
+	if err := c.Balanced(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// environment tells a JavaScript program the addresses of the nodes.
+func environment(c *testcluster.Cluster) []string {
+	return append(os.Environ(), "NODES="+strings.Join(c.APIAddrs(), ","))
+}

@@ -1,0 +1,60 @@
+package javascript
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Project is a folder with JavaScript programs whose packages are installed.
+type Project struct{ dir, nodeJS string }
+
+// Open returns the project in the folder dir of the repository at root. If the project cannot run,
+// Open skips the test, or fails it in CI.
+func Open(t testing.TB, root, dir string) Project {
+	t.Helper()
+	p, err := open(root, filepath.Join(root, dir))
+	if err != nil && os.Getenv("CI") != "" {
+		t.Fatalf("CI must run this test: %v", err)
+	}
+	if err != nil {
+		t.Skipf("NOT TESTED: %v\nscripts/javascript.sh installs Node.js and the SDK", err)
+	}
+	return p
+}
+
+// Command returns a command that runs Node.js in the project's folder.
+func (p Project) Command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, p.nodeJS, args...)
+	cmd.Dir = p.dir
+	return cmd
+}
+
+func open(root, dir string) (Project, error) {
+	// The go command repeats a cached test if a file changes in a folder that the test has read.
+	if _, err := os.ReadDir(dir); err != nil {
+		return Project{}, err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "node_modules/@microsoft/durabletask-js")); err != nil {
+		return Project{}, fmt.Errorf("find the SDK: %w", err)
+	}
+	nodeJS, err := filepath.Abs(filepath.Join(root, "e2e/javascript/node_modules/.bin/node"))
+	if err != nil {
+		return Project{}, err
+	}
+	if _, err := os.Stat(nodeJS); err != nil {
+		nodeJS = "node"
+	}
+	version, err := exec.Command(nodeJS, "--version").Output()
+	if err != nil {
+		return Project{}, fmt.Errorf("find Node.js: %w", err)
+	}
+	var major int
+	if _, err := fmt.Sscanf(string(version), "v%d.", &major); err != nil || major < 22 {
+		return Project{}, fmt.Errorf("the SDK needs Node.js 22 or newer, not %q", version)
+	}
+	return Project{dir, nodeJS}, nil
+}
