@@ -71,9 +71,11 @@ func TestStorm(t *testing.T) {
 	group.Go(func() error {
 		defer over.Store(true)
 		for end := time.Now().Add(*stormFlag); rounds < 2 || time.Now().Before(end); rounds++ {
+			began := time.Now()
 			if err := s.round(running); err != nil {
 				return err
 			}
+			t.Logf("round %d took %.1f s; %d orchestrations have started", rounds+1, time.Since(began).Seconds(), started.Load())
 		}
 		return nil
 	})
