@@ -1,0 +1,40 @@
+package workers
+
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func TestChildrenKeepTheirIDsAfterARewind(t *testing.T) {
+	child := func(id history.InstanceID, input string) *history.SubOrchestrationInstanceCreated {
+		return &history.SubOrchestrationInstanceCreated{Instance: id, Name: "ship", Input: history.Payload(input)}
+	}
+	rewound := &history.ExecutionRewound{}
+	for _, id := range []history.InstanceID{"old:1", "old:2", "old:3"} {
+		rewound.Children = append(rewound.Children, history.KeptChild{Instance: id, Fingerprint: child(id, "1").Fingerprint()})
+	}
+	x := newExecution(leader.ExecutionKey{Instance: "order", Execution: "new"}, 0)
+	for _, e := range []history.Event{{ID: history.NoID, Body: rewound}, {ID: 1, Body: child("old:1", "1")}} {
+		if _, err := x.add(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct {
+		why   string
+		child *history.SubOrchestrationInstanceCreated
+		want  history.InstanceID
+	}{
+		{"the code has chosen the ID", child("parcel", "1"), "parcel"},
+		{"the input differs", child("new:2", "2"), "new:2"},
+		{"an earlier episode has taken the first ID", child("new:3", "1"), "old:2"},
+		{"each ID is used once", child("new:4", "1"), "old:3"},
+		{"no ID is left", child("new:5", "1"), "new:5"},
+	} {
+		x.keepChildIDs([]history.Event{{Body: &history.TimerCreated{}}, {Body: step.child}})
+		if step.child.Instance != step.want {
+			t.Errorf("the child is %q, want %q, because %s", step.child.Instance, step.want, step.why)
+		}
+	}
+}
