@@ -130,22 +130,7 @@ const mayCall = `
 // and right.
 func TestWhoMayCallWhat(t *testing.T) {
 	ours, others := newAuthority(t), newAuthority(t)
-	file := filepath.Join(t.TempDir(), "access.yaml")
-	tokens, text := map[string]string{}, "callers:\n- {name: root, certificate: root, roles: {\"*\": administer}}\n"
-	for name, roles := range map[string]string{
-		"read": "orders: read", "work": "orders: work", "operate": "orders: operate", "administer": "orders: administer", "elsewhere": "bills: administer",
-	} {
-		token, hash := access.NewToken()
-		tokens[name] = token
-		text += fmt.Sprintf("- {name: %s, token: %q, roles: {%s}}\n", name, hash, roles)
-	}
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	control, err := access.Open(access.Config{File: file, Node: "n1", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	control, tokens := controlWithRoles(t)
 	stale := func() error { return leader.ErrStale }
 	s, dial := secured(t, ours, control, &fake{
 		complete: func(leader.CompleteRequest) error { return stale() }, beat: func(leader.HeartbeatRequest) error { return stale() },
@@ -209,6 +194,28 @@ func TestWhoMayCallWhat(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("there is no such method: %v", want)
 	}
+}
+
+// controlWithRoles returns an access control with the callers of [mayCall], and their tokens by name.
+func controlWithRoles(t *testing.T) (*access.Control, map[string]string) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "access.yaml")
+	tokens, text := map[string]string{}, "callers:\n- {name: root, certificate: root, roles: {\"*\": administer}}\n"
+	for name, roles := range map[string]string{
+		"read": "orders: read", "work": "orders: work", "operate": "orders: operate", "administer": "orders: administer", "elsewhere": "bills: administer",
+	} {
+		token, hash := access.NewToken()
+		tokens[name] = token
+		text += fmt.Sprintf("- {name: %s, token: %q, roles: {%s}}\n", name, hash, roles)
+	}
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	control, err := access.Open(access.Config{File: file, Node: "n1", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return control, tokens
 }
 
 // noBackup has nothing to back up.
