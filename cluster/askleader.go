@@ -21,7 +21,7 @@ type reading[Q, A any] struct {
 // readFrom brings a request to the leader.
 func readFrom[Q, A any](ctx context.Context, r *router, kind reading[Q, A], q Q) (answer A, err error) {
 	p := kind.partition(q)
-	err = r.route(ctx, func() (uint32, bool) { return p, true }, true,
+	err = r.route(ctx, func() (uint32, bool) { return p, true },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			answer, err = kind.call(l, ctx, q)
 			return err

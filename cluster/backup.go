@@ -137,7 +137,7 @@ func (n *Node) cutAll(ctx context.Context, l *layout.Layout, number uint64) (new
 }
 
 func (n *Node) cutOne(ctx context.Context, req cutRequest) (answer cutAnswer, err error) {
-	err = n.router.route(ctx, func() (uint32, bool) { return req.Partition, true }, true,
+	err = n.router.route(ctx, func() (uint32, bool) { return req.Partition, true },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			answer, err = n.cutHere(ctx, l, req)
 			return err

@@ -66,7 +66,7 @@ func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) 
 // barrier writes an entry without data to the log of a partition, and returns its index. Nodes that have
 // applied it have everything that was deleted before.
 func (n *Node) barrier(ctx context.Context, partition uint32) (index uint64, err error) {
-	err = n.router.route(ctx, func() (uint32, bool) { return partition, true }, true,
+	err = n.router.route(ctx, func() (uint32, bool) { return partition, true },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			index, err = n.barrierHere(ctx, l, partition)
 			return err

@@ -20,8 +20,7 @@ func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (hist
 }
 
 var entityDetailRequest = request[leader.InstanceRef, history.EntityDetail]{
-	method:     "entity/detail",
-	instance:   func(ref leader.InstanceRef) leader.InstanceRef { return ref },
-	repeatable: func(leader.InstanceRef) bool { return true },
-	call:       (*leader.Leader).DescribeEntity,
+	method:   "entity/detail",
+	instance: func(ref leader.InstanceRef) leader.InstanceRef { return ref },
+	call:     (*leader.Leader).DescribeEntity,
 }

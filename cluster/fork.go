@@ -106,8 +106,8 @@ func byEpisode(events []history.Event) [][]history.Event {
 }
 
 var forkRequest = request[leader.ForkRequest, leader.StartAnswer]{
-	method:     "instance/fork",
-	instance:   func(q leader.ForkRequest) leader.InstanceRef { return q.Instance },
-	repeatable: func(q leader.ForkRequest) bool { return q.Identity.ID != "" },
-	call:       (*leader.Leader).Fork,
+	method:   "instance/fork",
+	instance: func(q leader.ForkRequest) leader.InstanceRef { return q.Instance },
+	identity: func(q *leader.ForkRequest) *leader.RequestIdentity { return &q.Identity },
+	call:     (*leader.Leader).Fork,
 }

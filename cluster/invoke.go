@@ -23,12 +23,12 @@ type request[Q, A any] struct {
 	// feature is what invoke refuses below [layout.ManagementLevel]. Empty: it refuses nothing.
 	feature  string
 	instance func(Q) leader.InstanceRef
-	// A kind has one of these two. With identity, a request that has none gets one, and so can always be repeated.
-	identity   func(*Q) *leader.RequestIdentity
-	repeatable func(Q) bool
-	call       func(*leader.Leader, context.Context, Q) (A, error)
-	encode     func(A) ([]byte, error)
-	decode     func([]byte) (A, error)
+	// identity lets invoke give an identity to a request that has none. Every request may be repeated, so
+	// this is nil only if a second copy changes nothing.
+	identity func(*Q) *leader.RequestIdentity
+	call     func(*leader.Leader, context.Context, Q) (A, error)
+	encode   func(A) ([]byte, error)
+	decode   func([]byte) (A, error)
 }
 
 // maxRedated is how often a request gets a new time because the partition finds it too old.
@@ -62,7 +62,7 @@ func invokeAsIs[Q, A any](ctx context.Context, r *router, kind request[Q, A], q 
 	}
 	ref := kind.instance(q)
 	var body []byte
-	err := r.route(ctx, func() (uint32, bool) { return r.partitionOf(ref) }, kind.identity != nil || kind.repeatable(q),
+	err := r.route(ctx, func() (uint32, bool) { return r.partitionOf(ref) },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			answer, err = kind.call(l, ctx, q)
 			return err

@@ -146,8 +146,7 @@ var featureOfAction = map[history.Action]string{
 }
 
 var forecastRequest = request[leader.ForecastRequest, leader.Forecast]{
-	method:     "instance/forecast",
-	instance:   func(q leader.ForecastRequest) leader.InstanceRef { return q.Instance },
-	repeatable: func(leader.ForecastRequest) bool { return true },
-	call:       (*leader.Leader).Forecast,
+	method:   "instance/forecast",
+	instance: func(q leader.ForecastRequest) leader.InstanceRef { return q.Instance },
+	call:     (*leader.Leader).Forecast,
 }

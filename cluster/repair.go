@@ -22,19 +22,19 @@ func (n *Node) Resolve(ctx context.Context, req leader.ResolveRequest) error {
 
 var (
 	retryNowRequest = request[leader.RetryNowRequest, struct{}]{
-		method:     "activity/retry",
-		feature:    "a retry by hand",
-		instance:   func(q leader.RetryNowRequest) leader.InstanceRef { return q.Activity.Instance },
-		repeatable: func(q leader.RetryNowRequest) bool { return q.Identity.ID != "" },
+		method:   "activity/retry",
+		feature:  "a retry by hand",
+		instance: func(q leader.RetryNowRequest) leader.InstanceRef { return q.Activity.Instance },
+		identity: func(q *leader.RetryNowRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.RetryNowRequest) (struct{}, error) {
 			return struct{}{}, l.RetryNow(ctx, q)
 		},
 	}
 	resolveRequest = request[leader.ResolveRequest, struct{}]{
-		method:     "activity/resolve",
-		feature:    "a result by hand",
-		instance:   func(q leader.ResolveRequest) leader.InstanceRef { return q.Activity.Instance },
-		repeatable: func(q leader.ResolveRequest) bool { return q.Identity.ID != "" },
+		method:   "activity/resolve",
+		feature:  "a result by hand",
+		instance: func(q leader.ResolveRequest) leader.InstanceRef { return q.Activity.Instance },
+		identity: func(q *leader.ResolveRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.ResolveRequest) (struct{}, error) {
 			return struct{}{}, l.Resolve(ctx, q)
 		},

@@ -9,7 +9,7 @@ import (
 
 // Requests about one instance or entity go to the leader of its partition, wherever that is.
 // Their errors are those of the [leader.Leader]'s method, [ErrUnavailable], and the context's.
-// They are repeated until ctx is done; one that changes something only if it has or gets an identity.
+// They are repeated until ctx is done. One that changes something has or gets an identity, and takes effect once.
 
 // StartInstance starts an orchestration. It returns when the start is committed.
 func (n *Node) StartInstance(ctx context.Context, req leader.StartRequest) (leader.StartAnswer, error) {
@@ -127,24 +127,21 @@ var (
 		},
 	}
 	statusRequest = request[leader.StatusRequest, leader.Instance]{
-		method:     "instance/status",
-		instance:   func(q leader.StatusRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.StatusRequest) bool { return true },
-		call:       (*leader.Leader).Status,
+		method:   "instance/status",
+		instance: func(q leader.StatusRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).Status,
 	}
 	waitRequest = request[leader.WaitRequest, leader.Instance]{
-		method:     "instance/wait",
-		instance:   func(q leader.WaitRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.WaitRequest) bool { return true },
-		call:       (*leader.Leader).Wait,
+		method:   "instance/wait",
+		instance: func(q leader.WaitRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).Wait,
 	}
 	historyRequest = request[leader.HistoryRequest, leader.HistoryPage]{
-		method:     "instance/history",
-		instance:   func(q leader.HistoryRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.HistoryRequest) bool { return true },
-		call:       (*leader.Leader).History,
-		encode:     encodeHistoryPage,
-		decode:     decodeHistoryPage,
+		method:   "instance/history",
+		instance: func(q leader.HistoryRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).History,
+		encode:   encodeHistoryPage,
+		decode:   decodeHistoryPage,
 	}
 	cancelRequest = request[leader.CancelRequest, struct{}]{
 		method:   "instance/cancel",
@@ -155,22 +152,19 @@ var (
 		},
 	}
 	watchRequest = request[leader.WatchRequest, leader.WatchAnswer]{
-		method:     "instance/watch",
-		instance:   func(q leader.WatchRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.WatchRequest) bool { return true },
-		call:       (*leader.Leader).Watch,
+		method:   "instance/watch",
+		instance: func(q leader.WatchRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).Watch,
 	}
 	updateRequest = request[leader.UpdateRequest, leader.UpdateReply]{
-		method:     "instance/update",
-		instance:   func(q leader.UpdateRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.UpdateRequest) bool { return true },
-		call:       (*leader.Leader).Update,
+		method:   "instance/update",
+		instance: func(q leader.UpdateRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).Update,
 	}
 	queryRequest = request[leader.QueryRequest, leader.QueryAnswer]{
-		method:     "instance/query",
-		instance:   func(q leader.QueryRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.QueryRequest) bool { return true },
-		call:       (*leader.Leader).Query,
+		method:   "instance/query",
+		instance: func(q leader.QueryRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).Query,
 	}
 	signalRequest = request[leader.SignalRequest, struct{}]{
 		method:   "entity/signal",
@@ -181,23 +175,21 @@ var (
 		},
 	}
 	entityRequest = request[leader.EntityStatusRequest, leader.Entity]{
-		method:     "entity/status",
-		instance:   func(q leader.EntityStatusRequest) leader.InstanceRef { return q.Entity },
-		repeatable: func(leader.EntityStatusRequest) bool { return true },
-		call:       (*leader.Leader).Entity,
+		method:   "entity/status",
+		instance: func(q leader.EntityStatusRequest) leader.InstanceRef { return q.Entity },
+		call:     (*leader.Leader).Entity,
 	}
 	completeRequest = request[leader.CompleteRequest, struct{}]{
-		method:     "activity/complete",
-		instance:   func(q leader.CompleteRequest) leader.InstanceRef { return tokenRef(q.Token) },
-		repeatable: func(q leader.CompleteRequest) bool { return q.Identity.ID != "" },
+		method:   "activity/complete",
+		instance: func(q leader.CompleteRequest) leader.InstanceRef { return tokenRef(q.Token) },
+		identity: func(q *leader.CompleteRequest) *leader.RequestIdentity { return &q.Identity },
 		call: func(l *leader.Leader, ctx context.Context, q leader.CompleteRequest) (struct{}, error) {
 			return struct{}{}, l.CompleteByToken(ctx, q)
 		},
 	}
 	heartbeatRequest = request[leader.HeartbeatRequest, struct{}]{
-		method:     "activity/heartbeat",
-		instance:   func(q leader.HeartbeatRequest) leader.InstanceRef { return tokenRef(q.Token) },
-		repeatable: func(leader.HeartbeatRequest) bool { return true },
+		method:   "activity/heartbeat",
+		instance: func(q leader.HeartbeatRequest) leader.InstanceRef { return tokenRef(q.Token) },
 		call: func(l *leader.Leader, ctx context.Context, q leader.HeartbeatRequest) (struct{}, error) {
 			return struct{}{}, l.HeartbeatByToken(ctx, q)
 		},

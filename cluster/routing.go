@@ -128,11 +128,10 @@ func (r *router) NotHere(p uint32) error {
 }
 
 // route brings a request for a partition to its leader. It calls here if the leader is on
-// this node, and there with the node to forward to otherwise. It repeats a try that had no
-// effect until ctx is done, and one whose outcome is unknown only if the request is
-// repeatable. [leader.ErrRequestExpired] carries the partition's clock only if certainly no
-// try was executed.
-func (r *router) route(ctx context.Context, find func() (uint32, bool), repeatable bool,
+// this node, and there with the node to forward to otherwise. It tries until ctx is done, also
+// after a try whose outcome is unknown, so the request must be safe to repeat.
+// [leader.ErrRequestExpired] carries the partition's clock only if certainly no try was executed.
+func (r *router) route(ctx context.Context, find func() (uint32, bool),
 	here func(context.Context, *leader.Leader) error, there func(context.Context, peer.NodeID) error) error {
 	wait := firstRetry
 	unsure := false // whether a try may have been executed
@@ -152,8 +151,6 @@ func (r *router) route(ctx context.Context, find func() (uint32, bool), repeatab
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		case !rpc.Retryable(err):
 			return err
-		case !rpc.NothingDone(err) && !repeatable:
-			return fmt.Errorf("%w, and it is not known whether the request was executed: %w", ErrUnavailable, err)
 		}
 		if time.Since(began) >= reached {
 			since = time.Now()

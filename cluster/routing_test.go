@@ -35,7 +35,7 @@ func TestRefusalAsTooOld(t *testing.T) {
 			r := testRouter(t, map[uint32]peer.NodeID{})
 			tries := c.tries
 			ctx, cancel := context.WithCancel(t.Context())
-			err := r.route(ctx, func() (uint32, bool) { r.hints[1] = "b"; return 1, true }, true, nil, func(context.Context, peer.NodeID) error {
+			err := r.route(ctx, func() (uint32, bool) { r.hints[1] = "b"; return 1, true }, nil, func(context.Context, peer.NodeID) error {
 				err := tries[0]
 				if tries = tries[1:]; len(tries) == 0 {
 					cancel() // the caller leaves just now, and must get the same answer
@@ -50,7 +50,7 @@ func TestRefusalAsTooOld(t *testing.T) {
 	// An answer that took long may follow another one that was lost.
 	synctest.Test(t, func(t *testing.T) {
 		r := testRouter(t, map[uint32]peer.NodeID{1: "b"})
-		err := r.route(t.Context(), func() (uint32, bool) { return 1, true }, true, nil, func(context.Context, peer.NodeID) error {
+		err := r.route(t.Context(), func() (uint32, bool) { return 1, true }, nil, func(context.Context, peer.NodeID) error {
 			time.Sleep(leader.AnswerGrace + 1)
 			return expired
 		})

@@ -82,10 +82,9 @@ var (
 		},
 	}
 	originRequest = request[leader.OriginRequest, leader.StartRequest]{
-		method:     "instance/origin",
-		feature:    "a restart",
-		instance:   func(q leader.OriginRequest) leader.InstanceRef { return q.Instance },
-		repeatable: func(leader.OriginRequest) bool { return true },
-		call:       (*leader.Leader).Origin,
+		method:   "instance/origin",
+		feature:  "a restart",
+		instance: func(q leader.OriginRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).Origin,
 	}
 )

@@ -57,15 +57,13 @@ func (n *Node) eachEvent(ctx context.Context, ref leader.InstanceRef, fn func(hi
 }
 
 var timelineRequest = request[leader.TimelineRequest, timeline.Timeline]{
-	method:     "instance/timeline",
-	instance:   func(q leader.TimelineRequest) leader.InstanceRef { return q.Instance },
-	repeatable: func(leader.TimelineRequest) bool { return true },
-	call:       (*leader.Leader).Timeline,
+	method:   "instance/timeline",
+	instance: func(q leader.TimelineRequest) leader.InstanceRef { return q.Instance },
+	call:     (*leader.Leader).Timeline,
 }
 
 var linesRequest = request[leader.LinesRequest, timeline.Lines]{
-	method:     "instance/lines",
-	instance:   func(q leader.LinesRequest) leader.InstanceRef { return q.Instance },
-	repeatable: func(leader.LinesRequest) bool { return true },
-	call:       (*leader.Leader).HistoryLines,
+	method:   "instance/lines",
+	instance: func(q leader.LinesRequest) leader.InstanceRef { return q.Instance },
+	call:     (*leader.Leader).HistoryLines,
 }
