@@ -33,8 +33,7 @@ type call struct {
 
 	// These are set when the caller is admitted.
 	body     []byte
-	admitted context.Context        // has no time limit
-	identity leader.RequestIdentity // lets the node repeat a change at a new leader
+	admitted context.Context // has no time limit
 }
 
 // emptyKey stands in a path for the empty key of an entity.

@@ -56,7 +56,7 @@ func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
 }
 
 func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
-	req := leader.SignalRequest{Entity: c.ref, Operation: c.query.text("op"), Trace: c.trace(), Identity: c.identity}
+	req := leader.SignalRequest{Entity: c.ref, Operation: c.query.text("op"), Trace: c.trace()}
 	switch {
 	case req.Operation == "":
 		err = invalid("a signal needs the parameter op, the name of the operation")
@@ -72,5 +72,5 @@ func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
 }
 
 func (h *Handler) deleteEntity(ctx context.Context, c *call) (answer, error) {
-	return accepted, h.node.Signal(ctx, leader.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace(), Identity: c.identity})
+	return accepted, h.node.Signal(ctx, leader.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace()})
 }

@@ -119,7 +119,7 @@ func (h *Handler) do(ctx context.Context, w http.ResponseWriter, c *call) (answe
 			return answer{}, err
 		}
 	}
-	c.admitted, c.identity = ctx, leader.RequestIdentity{ID: newID(), Sent: time.Now()}
+	c.admitted = ctx
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	a, err := c.route.serve(h, ctx, c)

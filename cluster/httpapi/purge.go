@@ -26,7 +26,7 @@ type purged struct {
 }
 
 func (h *Handler) purge(ctx context.Context, c *call) (answer, error) {
-	n, err := h.node.Purge(ctx, leader.PurgeRequest{Instance: c.ref, Identity: c.identity}, false)
+	n, err := h.node.Purge(ctx, leader.PurgeRequest{Instance: c.ref}, false)
 	return found(purged{Deleted: n}), err
 }
 
@@ -36,10 +36,10 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	id := history.InstanceID(c.identity.ID)
+	id := history.InstanceID(newID())
 	matched, err := h.node.StartJob(ctx, cluster.JobRequest{
 		ID: id, Execution: history.ExecutionID(newID()), Hub: c.ref.Hub, Filter: filter, Change: history.Change{Action: history.Purge},
-		Caller: access.CallerOf(ctx).Name, Confirmed: true, Identity: c.identity,
+		Caller: access.CallerOf(ctx).Name, Confirmed: true, Identity: leader.RequestIdentity{ID: string(id), Sent: time.Now()},
 	})
 	if err != nil {
 		return answer{}, fmt.Errorf("purge instances: %w", err)

@@ -25,7 +25,7 @@ func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
 	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
 	started, err := h.node.StartInstance(ctx, leader.StartRequest{
 		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
-		Trace: c.trace(), Identity: c.identity,
+		Trace: c.trace(),
 	})
 	if err != nil {
 		return answer{}, err
@@ -41,7 +41,7 @@ func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	started, err := h.node.Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID()), Identity: c.identity})
+	started, err := h.node.Restart(ctx, cluster.RestartRequest{Instance: c.ref, As: as, Execution: history.ExecutionID(newID())})
 	if errors.Is(err, leader.ErrNotFound) { // Durable Functions answers 400 here
 		err = invalid("there is no such instance to restart")
 	}

@@ -18,7 +18,7 @@ func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
 		return answer{}, err
 	}
 	return accepted, h.node.Raise(ctx, leader.RaiseRequest{
-		Instance: c.ref, Name: c.path["eventName"], Data: data, Trace: c.trace(), Identity: c.identity, RefuseEnded: true,
+		Instance: c.ref, Name: c.path["eventName"], Data: data, Trace: c.trace(), RefuseEnded: true,
 	})
 }
 
@@ -26,28 +26,28 @@ func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Terminate(ctx, leader.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason()), Identity: c.identity})
+	return accepted, h.node.Terminate(ctx, leader.TerminateRequest{Instance: c.ref, Reason: textPayload(c.reason())})
 }
 
 func (h *Handler) suspend(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Suspend(ctx, leader.SuspendRequest{Instance: c.ref, Reason: c.reason(), Identity: c.identity})
+	return accepted, h.node.Suspend(ctx, leader.SuspendRequest{Instance: c.ref, Reason: c.reason()})
 }
 
 func (h *Handler) resume(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason(), Identity: c.identity})
+	return accepted, h.node.Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason()})
 }
 
 func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Identity: c.identity})
+	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason()})
 }
 
 func (c *call) reason() string { return c.query.text("reason") }
