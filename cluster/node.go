@@ -294,7 +294,7 @@ func (n *Node) connect() {
 		failed: make(map[uint32]failedLead),
 	}
 	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.members.bindingOrchestration, n.members.bindingEntity)
-	n.connectWorkers()
+	n.prepareWorkers()
 	n.dispatcher, n.runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.code, Leaders: n.router,
 		Peers: activityPeers{n.members, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,

@@ -42,8 +42,8 @@ func (n *Node) Workers(ctx context.Context, hub history.TaskHub) ([]history.Work
 // KnownWorkers returns the workers of a task hub without asking, and without what they are running.
 func (n *Node) KnownWorkers(hub history.TaskHub) []history.Worker { return n.directory.Workers(hub) }
 
-// connectWorkers makes the parts that run code on workers.
-func (n *Node) connectWorkers() {
+// prepareWorkers makes the parts that run code on workers.
+func (n *Node) prepareWorkers() {
 	n.goNames = &goNames{log: n.log, data: n.data, members: n.members, layouts: n.layouts, changed: n.bindingsChanged, byNode: make(map[peer.NodeID]boundNames)}
 	maps.Copy(n.goNames.byNode, n.data.get().Bound)
 	n.pool, n.directory, n.executor = workers.New(workers.Config{

@@ -136,7 +136,7 @@ var permissions = map[string]access.Need{
 	reprisev1.BackupService_EndBackup_FullMethodName:   adminOfAll,
 }
 
-// callOf describes a call for the access control. The request is nil for streams.
+// callOf describes a call for the access control. The request is nil if it has not been read yet.
 func (s *Server) callOf(ctx context.Context, method string, req any) access.Call {
 	if s.access == nil {
 		return access.Call{Method: method}
