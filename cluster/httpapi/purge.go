@@ -62,10 +62,7 @@ func (q *query) purgeFilter() (history.Filter, error) {
 		return f, q.err
 	case f.Created.From.IsZero():
 		return f, invalid("a purge of many instances needs the parameter createdTimeFrom")
-	case len(f.Status) == 0:
-		f.Status = []history.Status{history.Completed, history.Failed, history.Canceled, history.Terminated}
-	}
-	if f.Status = slices.DeleteFunc(f.Status, func(s history.Status) bool { return !s.Ended() }); len(f.Status) == 0 {
+	case len(f.Status) > 0 && !slices.ContainsFunc(f.Status, history.Status.Ended):
 		return f, errNoneMatched
 	}
 	return f, nil

@@ -86,10 +86,7 @@ func (s *taskHubService) purgeMatching(ctx context.Context, m *durabletask.Purge
 	filter := history.Filter{
 		Status: statusesOf(f.GetRuntimeStatus()), Created: history.Period{From: wire.Time(f.GetCreatedTimeFrom()), To: wire.Time(f.GetCreatedTimeTo())},
 	}
-	if len(filter.Status) == 0 {
-		filter.Status = []history.Status{history.Completed, history.Failed, history.Canceled, history.Terminated}
-	}
-	if !slices.ContainsFunc(filter.Status, history.Status.Ended) {
+	if len(filter.Status) > 0 && !slices.ContainsFunc(filter.Status, history.Status.Ended) {
 		return &durabletask.PurgeInstancesResponse{IsComplete: wrapperspb.Bool(true)}, nil
 	}
 	id := history.InstanceID(who.ID)

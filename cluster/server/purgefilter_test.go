@@ -49,6 +49,9 @@ func TestPurgeByFilter(t *testing.T) {
 		t.Errorf("%v, %v", answer, err)
 	}
 	r := b.started
+	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil { // as the node does
+		t.Fatal(err)
+	}
 	if r.Change.Action != history.Purge || !r.Change.Recursive || !r.Confirmed || !r.Filter.Created.From.Equal(from.AsTime()) || len(r.Filter.Status) != 4 || slices.Contains(r.Filter.Status, history.Running) {
 		t.Errorf("started %+v", r)
 	}
