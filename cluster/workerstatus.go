@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
@@ -38,7 +37,7 @@ func (n *Node) withWorkers(in leader.Instance) leader.Instance {
 
 // entityWithWorkers returns the causes of an entity, and the workers that can continue it.
 func (n *Node) entityWithWorkers(ref leader.InstanceRef, causes []history.Cause) ([]history.Cause, []string) {
-	name, _, _ := strings.Cut(string(ref.ID[1:]), "@")
+	name, _ := ref.ID.Entity()
 	work := history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}
 	if !n.leftToWorkers(work) && !slices.ContainsFunc(causes, func(c history.Cause) bool { return workers.IsReason(c.Reason) }) {
 		return causes, nil
@@ -86,9 +85,5 @@ func (n *Node) leftToWorkers(work history.Work) bool {
 
 func (n *Node) namedWorkers(work history.Work) []string {
 	names := n.directory.Fitting(work)
-	names = names[:min(len(names), maxNamedWorkers)]
-	for i, name := range names {
-		names[i] = strings.ToValidUTF8(name, "?") // it comes from a header
-	}
-	return names
+	return names[:min(len(names), maxNamedWorkers)]
 }
