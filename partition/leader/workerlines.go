@@ -32,7 +32,7 @@ func (wl *workerLines) lineFor(in *loadedInstance) *workerLine {
 		return nil
 	}
 	begunInGo := in.entity == nil && r.Worker == nil && r.Episodes > 0
-	if begunInGo || !wl.cfg.Workers.Wants(workOf(in.addr, partition.Parked{Name: r.Name, Version: r.Version})) {
+	if begunInGo || !wl.cfg.Workers.Wants(workOf(in.addr, r.Name, r.Version)) {
 		return nil
 	}
 	line := wl.find(in.ref.Hub)

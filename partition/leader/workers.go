@@ -46,7 +46,7 @@ func (ws *workerScan) retryPage() error {
 	var refs []InstanceRef
 	next, err := ws.state.page(ws.next, to, func(key, _ []byte) (bool, error) {
 		addr, p, err := partition.ParseParkedKey(bytes.Clone(key))
-		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr.Hub)) {
+		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p.Name, p.Version)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr.Hub)) {
 			refs = append(refs, InstanceRef{addr.Hub, addr.ID})
 		}
 		return len(refs) < ws.cfg.Limits.Episodes, err
@@ -69,12 +69,12 @@ func (ws *workerScan) retryPage() error {
 	return nil
 }
 
-// workOf returns the code for which an instance is parked.
-func workOf(a partition.Address, p partition.Parked) history.Work {
+// workOf returns the code that an instance needs.
+func workOf(a partition.Address, name, version string) history.Work {
 	if a.ID.IsEntity() {
-		return history.Work{Hub: a.Hub, Kind: history.EntityWork, Name: strings.TrimPrefix(p.Name, "@")}
+		return history.Work{Hub: a.Hub, Kind: history.EntityWork, Name: strings.TrimPrefix(name, "@")}
 	}
-	return history.Work{Hub: a.Hub, Kind: history.OrchestratorWork, Name: p.Name, Version: p.Version}
+	return history.Work{Hub: a.Hub, Kind: history.OrchestratorWork, Name: name, Version: version}
 }
 
 // activityWork returns the code that a pending activity needs.
