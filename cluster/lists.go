@@ -67,8 +67,8 @@ func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesL
 			return page.Instances, place{page.Next.Created, page.Next.ID}, page.Incomplete, err
 		},
 	}.page(n, q.Cursor, q.Limit)
-	for i, in := range list.Instances {
-		list.Instances[i] = n.withWorkers(in)
+	for _, in := range list.Instances {
+		*in = n.withWorkers(*in)
 	}
 	return list, err
 }
