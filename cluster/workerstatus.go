@@ -22,7 +22,7 @@ func (n *Node) withWorkers(in leader.Instance) leader.Instance {
 	work := history.WorkOf(in.Ref.Hub, in.Name, in.Version)
 	in.OnWorker = in.OnWorker || workers.IsReason(in.Parked) || in.HistoryEvents == 0 && n.leftToWorkers(work)
 	if in.OnWorker {
-		in.Workers, in.Parked = n.namedWorkers(work), leader.ReasonOnWorker(in.Parked)
+		in.Workers = n.namedWorkers(work)
 	}
 	in.Causes, in.Waiting = n.causesWithWorkers(work.Hub, in.Causes, in.OnWorker), nil
 	pending := func(c history.Cause) bool { return c.Kind != history.WaitsForTimer || !c.Until.Equal(in.Deadline) }
@@ -55,8 +55,6 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			if c.OnWorker && c.State == history.ActivityUnbound {
 				c.Reason = "no connected worker runs it, and no node binds it"
 			}
-		case c.Kind == history.WaitsForCode && onWorker:
-			c.OnWorker, c.Reason = true, leader.ReasonOnWorker(c.Reason)
 		default:
 			c.OnWorker = onWorker
 		}
@@ -68,8 +66,6 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 // troubleWithWorkers corrects the texts of a group of parked instances, if workers run them.
 func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
 	switch work := history.WorkOf(hub, t.Name, t.Version); {
-	case t.Kind == history.TroubleStuck && n.leftToWorkers(work):
-		t.Detail = leader.ReasonOnWorker(t.Detail)
 	case t.Kind != history.TroubleUnbound || !workers.IsReason(t.Detail):
 	case n.directory.Wants(work):
 		t.Title = fmt.Sprintf("the workers do not continue %v", work)

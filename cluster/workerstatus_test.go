@@ -100,7 +100,7 @@ func TestWhyWithSilentWorkers(t *testing.T) {
 		for range 3 {
 			w.puppet("n2", workers.Hello{})
 		}
-		w.tells(70*time.Second, w.submit(startOf("script", "a", 0)), "its workers are slow, or do not answer", "Read the log of the worker")
+		w.tells(70*time.Second, w.submit(startOf("script", "a", 0)), "is busy", "Wait until its worker answers")
 	})
 }
 

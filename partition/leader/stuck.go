@@ -3,7 +3,6 @@ package leader
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/partition"
@@ -21,18 +20,6 @@ const slowEpisode = time.Second
 // didNotYield stands in the row of an instance whose code did not yield, in place of the program. So
 // each leader tries it again; see [trials].
 const didNotYield = "did not yield"
-
-// ReasonOnWorker returns why an instance is parked, given that workers run it. They leave no stack in the log of a
-// node. The leader cannot know that: before the first answer, only the executor knows where the code runs.
-func ReasonOnWorker(reason string) string {
-	if strings.Contains(reason, stackHint) {
-		return "its workers are slow, or do not answer"
-	}
-	return reason
-}
-
-// stackHint is part of the reason of each instance that is parked because code does not yield.
-const stackHint = "; the log of the node that "
 
 // slowJobs are the slow jobs of one orchestrator or entity, including those that hang.
 type slowJobs struct {
@@ -61,7 +48,7 @@ func (ep *episodes) mayRun(name string) bool {
 func (ep *episodes) parkBehind(in *loadedInstance) error {
 	p := partition.Parked{Cause: partition.Stuck, Name: in.record.Name, Version: in.record.Version}
 	ep.waitBehind(p)
-	p.Reason = fmt.Sprintf("it did not run, because too many other episodes of %q do not yield; it continues when they do, or with other code"+stackHint+"runs them has the stacks", p.Name)
+	p.Reason = fmt.Sprintf("it did not run, because too many other episodes of %q do not yield; it continues when they do, or with other code; the log of the node that runs them has the stacks", p.Name)
 	return ep.parking.parkAs(in, p, nil)
 }
 
@@ -165,7 +152,7 @@ func (ep *episodes) noteHanging(j *job) error {
 	if in.job != j {
 		return nil
 	}
-	reason := fmt.Sprintf("an episode did not yield within %s; the code loops, or waits for something outside Reprise"+stackHint+"ran it has the stack", ep.cfg.Limits.Stuck)
+	reason := fmt.Sprintf("an episode did not yield within %s; the code loops, or waits for something outside Reprise; the log of the node that ran it has the stack", ep.cfg.Limits.Stuck)
 	if err := ep.parking.park(in, partition.Stuck, reason, []string{didNotYield}); err != nil {
 		return err
 	}
