@@ -4,8 +4,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Fields returns the JSON fields of an event; nil for events that are shown without
-// fields.
+// Fields returns the JSON fields of an event; nil for OrchestratorStarted, which has none.
 func Fields(body history.Body) map[string]any {
 	switch b := body.(type) {
 	case *history.ExecutionStarted:
@@ -41,6 +40,16 @@ func Fields(body history.Body) map[string]any {
 		return map[string]any{"taskId": b.TaskID, "failure": FailureOf(b.Failure)}
 	case *history.TaskCanceled:
 		return map[string]any{"taskId": b.TaskID}
+	case *history.LocalTaskRun:
+		return withFailure(map[string]any{"name": b.Name, "attempt": b.Attempt, "result": Payload(b.Result)}, b.Failure)
+	case *history.SubOrchestrationInstanceCreated:
+		return map[string]any{"instanceId": b.Instance, "name": b.Name, "input": Payload(b.Input)}
+	case *history.SubOrchestrationInstanceCompleted:
+		return map[string]any{"taskId": b.TaskID, "result": Payload(b.Result)}
+	case *history.SubOrchestrationInstanceFailed:
+		return map[string]any{"taskId": b.TaskID, "failure": FailureOf(b.Failure)}
+	case *history.SubOrchestrationInstanceCanceled:
+		return map[string]any{"taskId": b.TaskID, "reason": b.Reason}
 	case *history.TimerCreated:
 		return map[string]any{"fireAt": b.FireAt}
 	case *history.TimerFired:
@@ -57,6 +66,33 @@ func Fields(body history.Body) map[string]any {
 		return map[string]any{"name": b.Name, "requestId": b.Request, "sent": b.Sent, "input": Payload(b.Input)}
 	case *history.UpdateCompleted:
 		return withFailure(map[string]any{"name": b.Name, "requestId": b.Request, "sent": b.Sent, "result": Payload(b.Result)}, b.Failure)
+	}
+	return entityFields(body)
+}
+
+// entityFields is [Fields] for the events with which an orchestration uses entities.
+func entityFields(body history.Body) map[string]any {
+	switch b := body.(type) {
+	case *history.EntityOperationSignaled:
+		fields := map[string]any{"entityId": b.Target, "operation": b.Operation, "input": Payload(b.Input)}
+		if !b.ScheduledTime.IsZero() {
+			fields["scheduledTime"] = b.ScheduledTime
+		}
+		return fields
+	case *history.EntityOperationCalled:
+		return map[string]any{"entityId": b.Target, "operation": b.Operation, "input": Payload(b.Input)}
+	case *history.EntityOperationCompleted:
+		return map[string]any{"taskId": b.TaskID, "result": Payload(b.Result)}
+	case *history.EntityOperationFailed:
+		return map[string]any{"taskId": b.TaskID, "failure": FailureOf(b.Failure)}
+	case *history.EntityOperationCanceled:
+		return map[string]any{"taskId": b.TaskID}
+	case *history.EntityLockRequested:
+		return map[string]any{"lockSet": b.LockSet}
+	case *history.EntityLockGranted:
+		return map[string]any{"taskId": b.TaskID}
+	case *history.EntityUnlockSent:
+		return map[string]any{"taskId": b.TaskID}
 	}
 	return nil
 }
