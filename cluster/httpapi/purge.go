@@ -56,6 +56,8 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 }
 
 func (q *query) purgeFilter() (history.Filter, error) {
+	// If a misspelled filter were ignored, the purge would delete too much.
+	q.only("createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "taskHub", "connection", "code")
 	f := q.filter()
 	switch {
 	case q.err != nil:

@@ -45,6 +45,16 @@ func (q *query) refuse(name, want string) {
 	q.err = cmp.Or(q.err, invalid("%s is %q; want %s", name, strings.Join(q.list(name), ","), want))
 }
 
+// only refuses all other parameters. The error does not name them, because one may be a part of a token.
+func (q *query) only(names ...string) {
+	for given := range q.values {
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.ToLower(name) == given }) {
+			q.err = cmp.Or(q.err, invalid("a parameter is unknown; want only %s", strings.Join(names, ", ")))
+			return
+		}
+	}
+}
+
 func (q *query) flag(name string, otherwise bool) bool {
 	set, err := strconv.ParseBool(cmp.Or(q.text(name), strconv.FormatBool(otherwise)))
 	if err != nil {

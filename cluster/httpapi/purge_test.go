@@ -1,0 +1,19 @@
+package httpapi
+
+import "testing"
+
+func TestPurgeRefusesUnknownParameters(t *testing.T) {
+	for more, refused := range map[string]bool{
+		"status=Failed": true,
+		"hub=staging":   true,
+		"RUNTIMESTATUS=Failed&createdTimeTo=2026-02-01&instanceIdPrefix=a&taskHub=b&connection=c&code=d": false,
+	} {
+		q, err := parseQuery("createdTimeFrom=2026-01-01&" + more)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := q.purgeFilter(); (err != nil) != refused {
+			t.Errorf("%s: error %v, want one: %v", more, err, refused)
+		}
+	}
+}
