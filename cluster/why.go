@@ -57,7 +57,7 @@ func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (
 	if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.More == 0 }) && !in.Status.Ended() {
 		in.Causes = []history.Cause{{Kind: history.WaitsForCancel, Since: in.Updated, Until: in.Deadline}}
 	}
-	return why.Facts{Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections, Workers: in.Workers}, nil
+	return why.Facts{Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections, OnWorker: in.OnWorker, Workers: in.Workers}, nil
 }
 
 func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {

@@ -17,6 +17,8 @@ type Facts struct {
 	Untaken []history.Untaken
 	// Sections are the decisions that began the critical sections which the orchestration has not left.
 	Sections []int32
+	// OnWorker is set if the orchestration runs or ran on workers.
+	OnWorker bool
 	// Workers names connected workers that can continue it, if it runs on workers.
 	Workers []string
 }

@@ -52,6 +52,16 @@ func TestFailureNamesItsActivity(t *testing.T) {
 	}
 }
 
+func TestReproIsAdvisedOnlyForGoCode(t *testing.T) {
+	for _, onWorker := range []bool{false, true} {
+		w := world{"a": {Status: history.Failed, Failure: &history.Failure{Message: "no stock"}, OnWorker: onWorker}}
+		a, err := Explain("default", "a", w.look)
+		if err != nil || strings.Contains(fmt.Sprint(a.Advice), "repro") == onWorker {
+			t.Errorf("on a worker: %v: advice %v, %v", onWorker, a.Advice, err)
+		}
+	}
+}
+
 func TestChains(t *testing.T) {
 	for _, c := range []struct {
 		name  string

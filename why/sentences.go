@@ -15,10 +15,14 @@ func atRest(a advisor, f Facts) Answer {
 	case a.id.IsEntity():
 		return Answer{Sentences: []string{fmt.Sprintf("%s has nothing to do, and is not locked.", a.id)}}
 	case f.Status == history.Failed && f.Failure != nil:
+		examine := Advice{"Write a test that fails in the same place", a.about("repro")}
+		if f.OnWorker { // repro needs Go code
+			examine = Advice{"See which steps led to the failure", a.about("history")}
+		}
 		return Answer{
 			Sentences: failed(a.id, f.Failure),
 			Advice: []Advice{
-				{"Write a test that fails in the same place", a.about("repro")},
+				examine,
 				{"When the cause is repaired, run the failed steps again, unless a saga has undone earlier ones", a.about("rewind")},
 			},
 		}
