@@ -48,7 +48,21 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	case r.answer == nil:
 		return failFirst(tooLarge("the operation with the state of its entity", it.bytes(), r.Limit, "keep large data outside of entities"))
 	}
-	return it.batch(r.answer.(*durabletask.EntityBatchResult))
+	batch, err := it.batch(r.answer.(*durabletask.EntityBatchResult))
+	if err == nil {
+		e.logFailedSignals(req, batch.Results)
+	}
+	return batch, err
+}
+
+// logFailedSignals logs the failures that no caller gets. The worker's SDK may not log them.
+func (e *Executor) logFailedSignals(req leader.EntityRequest, results []history.OperationResult) {
+	for i, r := range results {
+		if signal, ok := req.Operations[i].Body.(*history.EntityOperationSignaled); ok && r.Failure != nil {
+			e.cfg.Log.Warn("a signaled operation failed", "taskhub", string(req.Key.Hub),
+				"entity", string(req.Key.Instance), "operation", signal.Operation, "error", r.Failure.Message, "stack", r.Failure.Stack)
+		}
+	}
 }
 
 // entityItem returns an item with the first operations. It stops before one whose input is not text.
