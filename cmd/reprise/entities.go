@@ -27,7 +27,7 @@ operation runs exactly once after that. The ID of an entity is @NAME@KEY. Its fi
 operation creates the entity, and the operation "delete" deletes it.
 
 If the operation fails or does not exist, only the log of the node that ran it says so.
-If no node has code for the entity, the call waits.`,
+If no node or worker has code for the entity, the call waits.`,
 		Args: idAndName(oneEntity, "the ID of an entity (@NAME@KEY) and the name of an operation"),
 	}
 	t.flags(cmd)
@@ -179,7 +179,7 @@ func entityWaits(e history.EntityDetail) string {
 	if e.QueueLength > 0 {
 		all = append(all, fmt.Sprintf("%d waiting operations", e.QueueLength))
 		if e.LockedBy == "" {
-			all = append(all, "perhaps because no node has code for the entity")
+			all = append(all, "perhaps because no node or worker has code for the entity")
 		}
 	}
 	if all == nil {
