@@ -87,6 +87,7 @@ var layers = []layer{
 	// programs, benchmarks and tests of the whole
 	{packages: []string{"internal/samples/..."}, imports: []string{".", "internal/samples/..."}},
 	{packages: []string{"internal/testcluster"}, imports: []string{".", "cluster", "cluster/server", "embedded", "internal/freeaddr", "internal/nodeproc"}},
+	{packages: []string{"internal/testworker"}, imports: []string{"api/durabletask"}},
 	{packages: []string{"internal/sim/..."}, imports: []string{"...", "!bench/...", "!e2e/...", "!cmd/..."}},
 	{packages: []string{"bench/..."}, imports: []string{"...", "!internal/sim/...", "!e2e/...", "!cmd/..."}},
 	{packages: []string{"e2e/..."}, imports: []string{"...", "!internal/sim/...", "!bench/...", "!cmd/..."}},
@@ -100,8 +101,8 @@ var foreign = []struct {
 	packages []string
 	why      string
 }{
-	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/..."}, "only the network API uses protobuf"},
-	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/..."}, "only the network API uses gRPC"},
+	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/testworker"}, "only the network API uses protobuf"},
+	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/sim/...", "internal/testworker"}, "only the network API uses gRPC"},
 	{"github.com/hashicorp/raft", []string{"raftlog/...", "internal/sim/..."}, "only raftlog may depend on the Raft library"},
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},
 	{"go.opentelemetry.io", []string{"otelreprise", "cluster"}, "programs that do not use OpenTelemetry must not depend on it (cluster: only tests)"},

@@ -1,0 +1,157 @@
+package testworker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+)
+
+// reconnectPause is the time between the end of a stream and the next try.
+const reconnectPause = time.Second
+
+// Worker has code by name. [JSON] makes such functions. Do not change a worker while it runs.
+type Worker struct {
+	Orchestrators map[string]Func[*Orchestration]
+	Activities    map[string]Func[context.Context]
+	// An entity has one operation, which may replace the state. The state of a new entity is nil.
+	Entities map[string]Func[*[]byte]
+	// Failed gets the error of each call that failed, from any goroutine. The worker continues.
+	Failed func(error)
+}
+
+// Func is code with an encoded input and output.
+type Func[C any] func(c C, input []byte) ([]byte, error)
+
+// JSON returns a function that decodes the input of f and encodes its output.
+func JSON[C, In, Out any](f func(C, In) (Out, error)) Func[C] {
+	return func(c C, input []byte) ([]byte, error) {
+		var in In
+		if err := json.Unmarshal(input, &in); err != nil {
+			return nil, fmt.Errorf("decode the input: %w", err)
+		}
+		out, err := f(c, in)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(out)
+	}
+}
+
+// Run runs work items until ctx ends. The outgoing metadata of ctx names the task hub. The worker states
+// neither filters nor limits, so the node bounds the number of items.
+func (w *Worker) Run(ctx context.Context, conn grpc.ClientConnInterface) {
+	node := durabletask.NewTaskHubSidecarServiceClient(conn)
+	report := func(doing string, err error) {
+		if err != nil && ctx.Err() == nil {
+			w.Failed(fmt.Errorf("%s: %w", doing, err))
+		}
+	}
+	var items sync.WaitGroup
+	defer items.Wait()
+	for {
+		report("get work items", receive(ctx, node, func(item *durabletask.WorkItem) {
+			items.Go(func() { report("answer a work item", w.answer(ctx, node, item)) })
+		}))
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(reconnectPause):
+		}
+	}
+}
+
+// receive reads one stream to its end.
+func receive(ctx context.Context, node durabletask.TaskHubSidecarServiceClient, take func(*durabletask.WorkItem)) error {
+	if _, err := node.Hello(ctx, &emptypb.Empty{}); err != nil {
+		return err
+	}
+	stream, err := node.GetWorkItems(ctx, &durabletask.GetWorkItemsRequest{})
+	if err != nil {
+		return err
+	}
+	for {
+		item, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		take(item)
+	}
+}
+
+func (w *Worker) answer(ctx context.Context, node durabletask.TaskHubSidecarServiceClient, item *durabletask.WorkItem) (err error) {
+	switch r := item.Request.(type) {
+	case *durabletask.WorkItem_OrchestratorRequest:
+		_, err = node.CompleteOrchestratorTask(ctx, &durabletask.OrchestratorResponse{
+			InstanceId: r.OrchestratorRequest.InstanceId, Actions: w.replay(r.OrchestratorRequest), CompletionToken: item.CompletionToken,
+		})
+	case *durabletask.WorkItem_ActivityRequest:
+		_, err = node.CompleteActivityTask(ctx, w.runActivity(ctx, r.ActivityRequest, item.CompletionToken))
+	case *durabletask.WorkItem_EntityRequestV2:
+		_, err = node.CompleteEntityTask(ctx, w.runEntity(r.EntityRequestV2, item.CompletionToken))
+	case *durabletask.WorkItem_HealthPing:
+	default:
+		err = fmt.Errorf("unexpected request %T", r)
+	}
+	return err
+}
+
+func (w *Worker) runActivity(ctx context.Context, r *durabletask.ActivityRequest, token string) *durabletask.ActivityResponse {
+	output, err := run(w.Activities, r.Name, ctx, r.Input)
+	return &durabletask.ActivityResponse{
+		InstanceId: r.OrchestrationInstance.GetInstanceId(), TaskId: r.TaskId,
+		Result: output, FailureDetails: failureOf(err), CompletionToken: token,
+	}
+}
+
+// runEntity runs a batch of calls. An error fails the whole batch.
+func (w *Worker) runEntity(r *durabletask.EntityRequest, token string) *durabletask.EntityBatchResult {
+	name, _, _ := strings.Cut(strings.TrimPrefix(r.InstanceId, "@"), "@")
+	state := r.EntityState.GetValue()
+	batch := &durabletask.EntityBatchResult{CompletionToken: token}
+	for _, e := range r.OperationRequests {
+		call := e.GetEntityOperationCalled()
+		output, err := run(w.Entities, name, &state, call.GetInput())
+		if err != nil {
+			return &durabletask.EntityBatchResult{CompletionToken: token, FailureDetails: failureOf(err)}
+		}
+		batch.Results = append(batch.Results, &durabletask.OperationResult{
+			ResultType: &durabletask.OperationResult_Success{Success: &durabletask.OperationResultSuccess{Result: output}},
+		})
+		batch.OperationInfos = append(batch.OperationInfos, &durabletask.OperationInfo{
+			RequestId:           call.GetRequestId(),
+			ResponseDestination: &durabletask.OrchestrationInstance{InstanceId: call.GetParentInstanceId().GetValue(), ExecutionId: call.GetParentExecutionId()},
+		})
+	}
+	if state != nil {
+		batch.EntityState = wrapperspb.Bytes(state)
+	}
+	return batch
+}
+
+func run[C any](code map[string]Func[C], name string, c C, input *wrapperspb.BytesValue) (*wrapperspb.BytesValue, error) {
+	f, ok := code[name]
+	if !ok {
+		return nil, fmt.Errorf("the worker has no code for %q", name)
+	}
+	output, err := f(c, input.GetValue())
+	if err != nil {
+		return nil, err
+	}
+	return wrapperspb.Bytes(output), nil
+}
+
+func failureOf(err error) *durabletask.TaskFailureDetails {
+	if err == nil {
+		return nil
+	}
+	return &durabletask.TaskFailureDetails{ErrorType: "Error", ErrorMessage: err.Error()}
+}
