@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight console journeys backup demo proto
+.PHONY: help check fmt test race sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -73,6 +73,9 @@ schedules: ## measure 10,000 schedules that fire every minute
 
 preflight: ## measure the replay of 10,000 open orchestrations
 	$(BENCH) -bench Preflight $(ON) -w0=false -open=10000
+
+workers: ## compare workers of the Durable Task protocol with embedded Go
+	$(BENCH) -bench Workers $(ON) -w0=false -workers
 
 console: ## measure what ten open pages of the console cost
 	$(BENCH) -bench Console $(ON) -w0=false -console=3

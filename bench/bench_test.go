@@ -336,6 +336,14 @@ func stepTimes(b *testing.B, api *client.Client, steps int) (first, last time.Du
 	if err := long.run(b.Context(), api, client.WithID(id)); err != nil {
 		b.Fatal(err)
 	}
+	completed := completions(b, api, id, steps)
+	tenth := steps / 10
+	over := func(from, to int) time.Duration { return completed[to].Sub(completed[from]) / time.Duration(tenth) }
+	return over(0, tenth), over(steps-1-tenth, steps-1)
+}
+
+// completions returns when the activities of an orchestration completed, and checks their number.
+func completions(b *testing.B, api *client.Client, id history.InstanceID, steps int) []time.Time {
 	var completed []time.Time
 	for e, err := range api.History(b.Context(), id, "") {
 		if err != nil {
@@ -348,9 +356,7 @@ func stepTimes(b *testing.B, api *client.Client, steps int) (first, last time.Du
 	if len(completed) != steps {
 		b.Fatalf("%d steps are recorded of %d", len(completed), steps)
 	}
-	tenth := steps / 10
-	over := func(from, to int) time.Duration { return completed[to].Sub(completed[from]) / time.Duration(tenth) }
-	return over(0, tenth), over(steps-1-tenth, steps-1)
+	return completed
 }
 
 func BenchmarkW11(b *testing.B) {

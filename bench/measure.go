@@ -65,7 +65,8 @@ type result struct {
 	p50, p99       time.Duration
 	// before and after are nil if a process was killed meanwhile, because its usage is unknown.
 	before, after *reading
-	note          string // other results
+	embeddedRate  float64 // for a run on workers: orchestrations a second in embedded Go
+	note          string  // other results
 }
 
 func (r result) perSecond(n uint64) float64 { return float64(n) / r.elapsed.Seconds() }
@@ -78,6 +79,9 @@ func (r result) metrics(limit *limits) []metric {
 		{"steps/s", r.perSecond(uint64(r.steps))},
 		{"p50-ms", milliseconds(r.p50)},
 		{"p99-ms", milliseconds(r.p99)},
+	}
+	if r.embeddedRate > 0 {
+		all = append(all, metric{"of-Go", r.perSecond(uint64(r.orchestrations)) / r.embeddedRate})
 	}
 	if limit != nil {
 		all = append(all, metric{"p50/W0-commit", r.p50.Seconds() / limit.commit.Seconds()})
