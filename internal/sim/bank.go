@@ -187,13 +187,18 @@ func (c *client) visit(ctx context.Context) {
 
 // startBanking starts an orchestration. ok is false if it may not have been started.
 func (c *client) startBanking(prefix, name string, input any) (ref leader.InstanceRef, ok bool) {
+	return c.startIn("sim", prefix, name, input)
+}
+
+// startIn starts an orchestration in a task hub, and reports whether that was acknowledged.
+func (c *client) startIn(hub history.TaskHub, prefix, name string, input any) (ref leader.InstanceRef, ok bool) {
 	data, err := json.Marshal(input)
 	if err != nil {
 		panic(err)
 	}
 	identity := c.identity()
 	req := leader.StartRequest{
-		Instance:  leader.InstanceRef{Hub: "sim", ID: history.InstanceID(prefix + identity.ID)},
+		Instance:  leader.InstanceRef{Hub: hub, ID: history.InstanceID(prefix + identity.ID)},
 		Execution: c.newExecution(), Name: name, Input: data, Identity: identity,
 	}
 	err, _ = c.ask(&req.Identity, func(ctx context.Context, node caller) error {

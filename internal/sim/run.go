@@ -42,6 +42,7 @@ type Report struct {
 	Books       int // orchestrations that were sent updates, and closed
 	Rewound     int // rewinds that were acknowledged
 	Freed       int // orchestrations that got a retry and a result by hand
+	OnWorkers   int // acknowledged starts of orchestrations on workers
 	OnTime      int // scheduled times that ran
 	Lists       int // lists that were compared with what they must have, while faults happened
 	Explained   int // answers to why an open orchestration does not move
@@ -66,6 +67,7 @@ const (
 	minBooks     = 50
 	minRewound   = 50
 	minFreed     = 25
+	minOnWorkers = 100
 	minOnTime    = 100
 	minLists     = 100
 	minExplained = 500
@@ -97,6 +99,9 @@ func (r Report) Void() string {
 	if r.Freed < minFreed {
 		void = append(void, fmt.Sprintf("%d orchestrations freed by hand, at least %d are needed", r.Freed, minFreed))
 	}
+	if r.OnWorkers < minOnWorkers {
+		void = append(void, fmt.Sprintf("%d orchestrations on workers, at least %d are needed", r.OnWorkers, minOnWorkers))
+	}
 	if r.OnTime < minOnTime {
 		void = append(void, fmt.Sprintf("%d scheduled times that ran, at least %d are needed", r.OnTime, minOnTime))
 	}
@@ -121,8 +126,8 @@ func (r Report) Void() string {
 // String summarizes the run in a few lines.
 func (r Report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d freed by hand, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities\n",
-		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Freed, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects)
+	fmt.Fprintf(&b, "seed %d: %d nodes with faults for %v: %d acknowledged starts, %d unknown, %d that collected events, %d payments and audits, %d canceled, %d that were updated, %d rewinds, %d freed by hand, %d on workers, %d scheduled times, %d lists, %d explanations, %d watched to their end, %d requests with a new time, %d restored from a backup, %d leaderships, %d stale entries refused, %d effects of activities\n",
+		r.Options.Seed, r.Options.Nodes, r.Options.Life, r.Acked, r.Unknown, r.Listed, r.Banked, r.Canceled, r.Books, r.Rewound, r.Freed, r.OnWorkers, r.OnTime, r.Lists, r.Explained, r.Followed, r.Restamped, r.Restored, r.Leaderships, r.Stale, r.Effects)
 	b.WriteString("faults:")
 	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
 		fmt.Fprintf(&b, " %s %d", name, r.Faults[name])
@@ -153,7 +158,7 @@ func Run(o Options) Report {
 	hurt := &nemesis{World: world, probe: load.probe, done: map[string]int{}, only: o.Faults}
 	report := func() Report {
 		r := Report{
-			Options: o, Acked: len(load.acked), Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Freed: len(load.freed), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
+			Options: o, Acked: len(load.acked), Unknown: load.unknown, Listed: len(load.collected), Banked: len(load.banked), Canceled: len(load.canceled), Books: len(load.books), Rewound: int(load.rewound.Load()), Freed: len(load.freed), OnWorkers: len(load.errands), OnTime: load.onTime, Lists: int(load.listed.Load()), Explained: int(load.explained.Load()), Followed: int(load.followed.Load()), Restamped: int(load.restamped.Load()), Leaderships: world.leaderships.count(),
 			Stale: world.staleRejected(), Faults: hurt.done, Problems: load.problems,
 		}
 		for _, e := range book.effects {
@@ -168,6 +173,8 @@ func Run(o Options) Report {
 
 	ctx, cancel := context.WithTimeout(context.Background(), o.Life)
 	defer cancel()
+	stopWorkers := load.startWorkers(o.Seed)
+	defer stopWorkers()
 	var clients sync.WaitGroup
 	for i := range o.Clients {
 		clients.Go(func() { load.client(i+1, o.Seed).run(ctx) })
@@ -179,6 +186,7 @@ func Run(o Options) Report {
 	clients.Go(func() { load.client(600, o.Seed).takeStock(ctx) })
 	clients.Go(func() { load.client(700, o.Seed).keepSchedules(ctx) })
 	clients.Go(func() { load.client(800, o.Seed).keepAsking(ctx) })
+	clients.Go(func() { load.client(900, o.Seed).startErrands(ctx) })
 	clients.Go(func() { load.raiseLevel(ctx) })
 	clients.Go(func() { load.endEarly(ctx, cancel) })
 	var saved *backup
@@ -210,6 +218,7 @@ func Run(o Options) Report {
 		{"books", load.checkBooks},
 		{"repaired", load.checkRepaired},
 		{"freed", load.checkFreed},
+		{"errands", func() { load.checkErrands(); stopWorkers() }},
 		{"histories", func() { load.checkHistories(book) }},
 		{"registers", load.checkRegisters},
 		{"lists", load.checkLists},
@@ -223,6 +232,7 @@ func Run(o Options) Report {
 		check.run()
 		o.Logger.Info("checked", "what", check.what, "problems", len(load.problems))
 	}
+	stopWorkers()
 	for _, end := range world.fatal {
 		load.complain("a node ended itself: %s", end)
 	}

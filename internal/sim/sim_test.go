@@ -52,6 +52,7 @@ func TestSimulation(t *testing.T) {
 		sum.Books += r.Books
 		sum.Rewound += r.Rewound
 		sum.Freed += r.Freed
+		sum.OnWorkers += r.OnWorkers
 		sum.OnTime += r.OnTime
 		sum.Lists += r.Lists
 		sum.Explained += r.Explained

@@ -63,6 +63,7 @@ type workload struct {
 	stocks    []*stock
 	repaired  []repairing
 	freed     []*freeing
+	errands   []startedErrand
 	schedules []*scheduled
 	onTime    int // scheduled times that ran
 	problems  []string

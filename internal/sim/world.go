@@ -28,6 +28,7 @@ type World struct {
 	bug         Bug
 	refusals    atomic.Uint64 // a proposal is refused with the probability refusals / 2^32
 	offers      atomic.Uint64 // a leader offers a snapshot with a heartbeat with the probability offers / 2^32
+	connections atomic.Int64  // that ports have accepted
 	leaderships leaderships
 
 	// Until upgrade, nodes that start have this release or the one before it.
@@ -41,7 +42,7 @@ type World struct {
 	nodes   []*node
 	ended   sync.WaitGroup // waits for the end of crashed processes
 
-	mu     sync.Mutex // guards fatal and the processes of nodes
+	mu     sync.Mutex // guards fatal and the processes and ports of nodes
 	fatal  []string   // why nodes ended themselves
 	stales uint64     // refused entries of processes that have ended
 }
@@ -79,7 +80,8 @@ type node struct {
 	backup  *vfs.MemFS // from the first crash
 	clock   wallClock
 	process *cluster.Node
-	level   int // the newest format level that the process knows
+	port    *port // nil until a worker connects to the process
+	level   int   // the newest format level that the process knows
 	paused  bool
 	failing atomic.Bool // it cannot write what it decides as a leader
 }
@@ -206,6 +208,7 @@ func (w *World) crash(n *node) {
 	}
 	w.network.Crash(n.name)
 	w.gossip.crashed(n.name)
+	w.closePort(n)
 	n.paused = false
 	crashed := n.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 * w.rng.IntN(2), RNG: w.rng})
 	if w.bug.Crashed != nil {
@@ -246,6 +249,7 @@ func (w *World) stop(n *node) error {
 	process := n.process
 	n.process = nil
 	w.mu.Unlock()
+	w.closePort(n)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	err := process.Stop(ctx)
@@ -314,6 +318,7 @@ func (w *World) close() {
 	for i, n := range w.nodes {
 		if p := w.running(i); p != nil {
 			w.network.Crash(n.name)
+			w.closePort(n)
 			w.putAway(p)
 		}
 	}
