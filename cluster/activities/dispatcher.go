@@ -17,11 +17,12 @@ type Dispatcher struct {
 	cfg    Config
 	runner *Runner // the other side on this node
 
-	mu       sync.Mutex // guards all below
-	targets  map[peer.NodeID]*target
-	attempts map[leader.AttemptID]*dispatched
-	starved  bool                 // a leader was told that there is no room
-	audits   map[peer.NodeID]bool // audits that run; true: another one must follow
+	mu        sync.Mutex // guards all below
+	targets   map[peer.NodeID]*target
+	attempts  map[leader.AttemptID]*dispatched
+	durations durations
+	starved   bool                 // a leader was told that there is no room
+	audits    map[peer.NodeID]bool // audits that run; true: another one must follow
 }
 
 // dispatched is an attempt that was given to a node.
@@ -47,7 +48,10 @@ type dispatched struct {
 var _ leader.Dispatcher = (*Dispatcher)(nil)
 
 func newDispatcher(cfg Config) *Dispatcher {
-	return &Dispatcher{cfg: cfg, targets: make(map[peer.NodeID]*target), attempts: make(map[leader.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool)}
+	return &Dispatcher{
+		cfg: cfg, durations: make(durations),
+		targets: make(map[peer.NodeID]*target), attempts: make(map[leader.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool),
+	}
 }
 
 // Dispatch implements [leader.Dispatcher].
@@ -133,9 +137,10 @@ func (t *target) count(a *dispatched, n int) {
 }
 
 // finished notes that the result of an attempt has arrived.
-func (d *Dispatcher) finished(id leader.AttemptID) {
+func (d *Dispatcher) finished(id leader.AttemptID, took time.Duration) {
 	d.mu.Lock()
 	if a := d.attempts[id]; a != nil {
+		d.durations.note(a.work.Name, took)
 		d.free(a)
 		if t := d.targets[a.to]; t != nil {
 			t.fullUntil = time.Time{}

@@ -31,7 +31,7 @@ func TestAdoptedAttemptsGiveTheirRoomBack(t *testing.T) {
 	id := attemptOf(1, 4)
 	steps := map[string]func(*Dispatcher){
 		"adopt":    func(d *Dispatcher) { d.adopt("b", []leader.AttemptID{id}, false) },
-		"finished": func(d *Dispatcher) { d.finished(id) },
+		"finished": func(d *Dispatcher) { d.finished(id, 0) },
 		"recorded": func(d *Dispatcher) { d.recorded(id) },
 	}
 	// A leader records the results of earlier leaderships only after the survey.
@@ -57,7 +57,7 @@ func TestUnrecordedResultsAreLostWithTheirNode(t *testing.T) {
 	d := newDispatcher(Config{Self: "a"})
 	d.targets["b"] = &target{name: "b", capacity: 1}
 	d.adopt("b", []leader.AttemptID{attemptOf(1, 4)}, false)
-	d.finished(attemptOf(1, 4))
+	d.finished(attemptOf(1, 4), 0)
 	if counted, known := d.room("b"); counted != 0 || known != 1 {
 		t.Errorf("%d counted, %d known", counted, known)
 	}

@@ -175,7 +175,7 @@ func (d *Dispatcher) complete(l *leader.Leader, results []leader.ActivityResult,
 	var mu sync.Mutex
 	codes, left := make([]rpc.Code, len(results)), len(results)
 	for i, r := range results {
-		d.finished(r.Attempt)
+		d.finished(r.Attempt, r.Ran)
 		l.Complete(r, func(err error) {
 			if err == nil || errors.Is(err, leader.ErrStale) {
 				d.recorded(r.Attempt)

@@ -86,11 +86,10 @@ func (t *target) took(task leader.ActivityTask) {
 	delete(t.limited, hubScope(task.Attempt.Hub))
 }
 
-// idle reports whether a node runs fewer attempts than this node has processors, and less than
-// half of its capacity.
-func (t *target) idle() bool {
+// keeps reports whether this node runs an attempt of its own leaders, however little the others have to do.
+func (t *target) keeps(short bool) bool {
 	load := t.ours + t.others
-	return load < runtime.GOMAXPROCS(0) && 2*load < t.capacity
+	return 2*load < t.capacity && (short || load < runtime.GOMAXPROCS(0))
 }
 
 // Offer is what the process of a node says about the activities that it runs.
@@ -202,7 +201,7 @@ func (d *Dispatcher) Nudge() {
 }
 
 // choose returns the node that gets the next attempt; nil if no node has room. It is this node
-// while it is nearly idle, because a short activity costs less than a message to another node.
+// while it is nearly idle, or for a short activity while it is less than half full.
 // After that it is the node that uses the smallest part of its capacity, so that a fan-out
 // uses all nodes. Among equals, this node comes first. Call with mu held.
 func (d *Dispatcher) choose(hub history.TaskHub, name string, options *history.TaskOptions) *target {
@@ -211,6 +210,9 @@ func (d *Dispatcher) choose(hub history.TaskHub, name string, options *history.T
 	for _, t := range d.targets {
 		if t.room(scope, name, d.cfg.spare(name), now) == 0 || !t.runs(name, options) {
 			continue
+		}
+		if t.name == d.cfg.Self && t.keeps(d.durations.below(name, shortInGo)) {
+			return t
 		}
 		if best == nil || d.better(t, best) {
 			best = t
@@ -221,9 +223,6 @@ func (d *Dispatcher) choose(hub history.TaskHub, name string, options *history.T
 
 // better reports whether choose prefers a to b.
 func (d *Dispatcher) better(a, b *target) bool {
-	if a.name == d.cfg.Self && a.idle() || b.name == d.cfg.Self && b.idle() {
-		return a.name == d.cfg.Self
-	}
 	// a.load/a.capacity < b.load/b.capacity, without fractions.
 	x, y := (a.ours+a.others)*b.capacity, (b.ours+b.others)*a.capacity
 	switch {

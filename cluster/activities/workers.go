@@ -61,7 +61,7 @@ func (d *Dispatcher) chooseWorkers(work history.Work, options *history.TaskOptio
 			continue
 		}
 		ours := t.workers.ours[work]
-		if t.name == d.cfg.Self && ours < runtime.GOMAXPROCS(0) {
+		if t.name == d.cfg.Self && (ours < runtime.GOMAXPROCS(0) || ours < nearAttempts && d.durations.below(work.Name, shortOnWorker)) {
 			return t
 		}
 		if used := float64(ours) / float64(capacity); used < least {
