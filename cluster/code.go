@@ -54,9 +54,15 @@ func (c *code) Entities() []string   { return c.entities.Names() }
 // Limits returns the limits of an activity.
 func (c *code) Limits(activity string) reprise.ActivityLimits { return c.registry.Limits(activity) }
 
-// Run runs an attempt of an activity.
-func (c *code) Run(ctx context.Context, task leader.ActivityTask, beat func(history.Payload)) (leader.ActivityResult, <-chan struct{}) {
-	return c.activities.Run(ctx, task, beat)
+// Binds reports whether an activity is bound.
+func (c *code) Binds(activity string) bool {
+	_, ok := c.registry.Activity(activity)
+	return ok
+}
+
+// Start starts an attempt of an activity.
+func (c *code) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(leader.ActivityResult, <-chan struct{})) {
+	c.activities.Start(ctx, task, beat, ended)
 }
 
 // Abandoned returns how many functions of activities run on after their attempt.

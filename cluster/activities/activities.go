@@ -52,10 +52,12 @@ type Code interface {
 	Activities() []string
 	// Limits returns the limits of an activity.
 	Limits(activity string) reprise.ActivityLimits
-	// Run runs an attempt. It returns when the function has returned, or sooner if ctx is
-	// done. Then returned is closed when the function has returned; otherwise it is nil. Run calls
-	// beat with each heartbeat, from any goroutine.
-	Run(ctx context.Context, task leader.ActivityTask, beat func(progress history.Payload)) (result leader.ActivityResult, returned <-chan struct{})
+	// Binds reports whether an activity is among them.
+	Binds(activity string) bool
+	// Start starts an attempt, and does not block. It calls ended when the function has returned, or sooner if
+	// ctx is done. Then returned is closed when the function has returned; otherwise it is nil. It calls beat
+	// with each heartbeat. Both are called from other goroutines.
+	Start(ctx context.Context, task leader.ActivityTask, beat func(progress history.Payload), ended func(_ leader.ActivityResult, returned <-chan struct{}))
 }
 
 // Leaders finds the leaders of partitions.

@@ -3,9 +3,7 @@ package activities
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
-	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
@@ -106,7 +104,7 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 		return verdictSpent
 	case task.ForWorker:
 		return w.lend(from, p, task)
-	case !slices.Contains(w.cfg.Code.Activities(), task.Name):
+	case !w.cfg.Code.Binds(task.Name):
 		return verdictUnbound
 	case w.stopping || w.running >= w.cfg.Capacity+w.cfg.spare(task.Name) ||
 		len(w.attempts)-w.lent.running-w.lent.ended >= heldFactor*w.cfg.Capacity+w.cfg.spare(task.Name):
@@ -118,32 +116,33 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 		return refusal
 	}
 	w.running++
-	w.begin(p, task, limits, w.runInGo)
+	ctx, a := w.begin(p, task, limits)
+	w.cfg.Code.Start(ctx, task, func(progress history.Payload) { w.beat(a, progress) },
+		func(result leader.ActivityResult, returned <-chan struct{}) { w.finish(a, result, returned) })
 	return verdictTaken
 }
 
-func (w *Runner) runInGo(ctx context.Context, a *attempt) (leader.ActivityResult, <-chan struct{}) {
-	return w.cfg.Code.Run(ctx, a.task, func(progress history.Payload) { w.beat(a, progress) })
-}
-
-// begin starts an attempt. run returns what [Code].Run returns. Call with mu held.
-func (w *Runner) begin(p *workPartition, task leader.ActivityTask, limits [2]*allowance, run func(context.Context, *attempt) (leader.ActivityResult, <-chan struct{})) {
+// begin adds an attempt. The caller starts it, and calls finish at its end. Call with mu held.
+func (w *Runner) begin(p *workPartition, task leader.ActivityTask, limits [2]*allowance) (context.Context, *attempt) {
 	ctx, cancel := context.WithCancelCause(w.cfg.Ctx)
 	a := &attempt{task: task, cancel: cancel, limits: limits}
 	w.attempts[task.Attempt] = a
 	p.spend(task)
-	w.cfg.Tasks.Go(func() {
-		began := time.Now()
-		result, returned := run(ctx, a)
-		cancel(nil)
-		if w.cfg.Measure != nil && !result.Lost && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
-			w.cfg.Measure(task.Name, result, time.Since(began))
-		}
-		w.ended(a, result, returned != nil)
-		if returned != nil {
-			w.awaitReturn(a, returned)
-		}
-	})
+	w.cfg.Tasks.Add(1)
+	return ctx, a
+}
+
+// finish takes the outcome of an attempt, as [Code].Start reports it.
+func (w *Runner) finish(a *attempt, result leader.ActivityResult, returned <-chan struct{}) {
+	defer w.cfg.Tasks.Done()
+	a.cancel(nil)
+	if w.cfg.Measure != nil && !result.Lost && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
+		w.cfg.Measure(a.task.Name, result, result.Ran)
+	}
+	w.ended(a, result, returned != nil)
+	if returned != nil {
+		w.awaitReturn(a, returned)
+	}
 }
 
 // StaleWork returns how many attempts were refused because their epoch was over.

@@ -115,7 +115,8 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 		return verdictNoWorker
 	}
 	w.lent.running++
-	w.begin(p, task, limits, func(ctx context.Context, _ *attempt) (leader.ActivityResult, <-chan struct{}) { return run(ctx), nil })
+	ctx, a := w.begin(p, task, limits)
+	go func() { w.finish(a, run(ctx), nil) }()
 	return verdictTaken
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -23,6 +24,7 @@ type Activities struct {
 	options   Options
 	panics    panicLog
 	abandoned atomic.Int64
+	batch     batch.Runner
 }
 
 // NewActivities returns an executor for the activities of a registry.
@@ -38,20 +40,33 @@ func (a *Activities) Names() []string { return a.registry.Activities() }
 // functions ignore their context.
 func (a *Activities) Abandoned() int { return int(a.abandoned.Load()) }
 
-// Run runs one attempt and returns its outcome. It calls beat for each heartbeat of the
-// function, from any goroutine; nil means a heartbeat without progress.
+// Start starts one attempt, and does not block. It calls beat for each heartbeat of the function; nil means a
+// heartbeat without progress. It calls ended once, with the outcome. Both are called from other goroutines.
 //
 // The failure has type [history.FailurePanic] after a panic, [history.FailureTimeout] after
 // the timeout of the attempt, and [history.FailureCanceled] if ctx is done. In the last two
-// cases Run does not wait for the function, which should return because its context has
+// cases the attempt does not wait for the function, which should return because its context has
 // ended. Then returned is closed when it has; otherwise it is nil.
+func (a *Activities) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(_ leader.ActivityResult, returned <-chan struct{})) {
+	a.batch.Go(func() { a.attempt(ctx, task, beat, ended) })
+}
+
+// Run is like Start, but waits for the outcome. The function gets a goroutine of its own, with the caller's labels.
 func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat func(history.Payload)) (result leader.ActivityResult, returned <-chan struct{}) {
-	result = leader.ActivityResult{Attempt: task.Attempt, Node: a.options.Node}
-	fn, ok := a.registry.Activity(task.Name)
-	if !ok {
-		result.Failure = &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this node has no code for activity %q", task.Name)}
-		return result, nil
-	}
+	done := make(chan struct{})
+	go func() {
+		batch.GrowStack()
+		a.attempt(ctx, task, beat, func(r leader.ActivityResult, late <-chan struct{}) {
+			result, returned = r, late
+			close(done)
+		})
+	}()
+	<-done
+	return result, returned
+}
+
+// attempt runs the function on the calling goroutine.
+func (a *Activities) attempt(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(leader.ActivityResult, <-chan struct{})) {
 	ctx = reprise.ContextWithAttempt(ctx, reprise.AttemptInfo{
 		Key:    task.Key,
 		Fence:  task.Attempt.Fence,
@@ -61,36 +76,36 @@ func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat fun
 	})
 	began := time.Now()
 	ctx, pulse := a.feel(ctx, task, beat)
-	defer pulse.end()
 	ctx, cancel := limited(ctx, task.Timeout)
-	defer cancel()
-	ended := make(chan activityOutcome, 1)
-	go call(ctx, fn, task.Input, ended)
-	select {
-	case o := <-ended:
-		result.Result, result.Failure = o.result, o.failure
-		a.panics.add(task, o.failure)
-		if o.failure != nil && ctx.Err() != nil {
-			result.Failure = endedEarly(ctx, task) // the end of its context is the reason
-		} else if o.failure != nil && o.failure.Type == history.FailurePending {
+	end := func(o activityOutcome, returned <-chan struct{}) {
+		result := leader.ActivityResult{Attempt: task.Attempt, Node: a.options.Node, Result: o.result, Failure: o.failure, Ran: time.Since(began)}
+		if progress := pulse.progress(); o.failure != nil {
+			result.Progress = progress
+		}
+		if o.failure != nil && o.failure.Type == history.FailurePending {
 			result.Failure, result.Pending = nil, true
 		}
-	case <-ctx.Done():
-		result.Failure = endedEarly(ctx, task)
+		cancel()
+		ended(result, returned)
+	}
+	returned := make(chan struct{})
+	inTime := context.AfterFunc(ctx, func() {
 		a.abandoned.Add(1)
-		late := make(chan struct{})
-		returned = late
-		go func() {
-			<-ended
-			a.abandoned.Add(-1)
-			close(late)
-		}()
-	}
-	result.Ran = time.Since(began)
-	if result.Failure != nil || result.Pending {
-		result.Progress = pulse.progress()
-	}
-	return result, returned
+		end(activityOutcome{failure: endedEarly(ctx, task)}, returned)
+		<-returned
+		a.abandoned.Add(-1)
+	})
+	a.call(ctx, task, func(o activityOutcome) {
+		if !inTime() {
+			close(returned)
+			return
+		}
+		a.panics.add(task, o.failure)
+		if o.failure != nil && ctx.Err() != nil {
+			o.failure = endedEarly(ctx, task) // the end of its context is the reason
+		}
+		end(o, nil)
+	})
 }
 
 func limited(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
@@ -107,19 +122,23 @@ type activityOutcome struct {
 	failure *history.Failure
 }
 
-// call runs the function and sends exactly one outcome, even if the function panics or calls
+// call runs the function and reports exactly one outcome, even if the function panics or calls
 // runtime.Goexit.
-func call(ctx context.Context, fn reprise.ActivityFunc, input history.Payload, ended chan<- activityOutcome) {
+func (a *Activities) call(ctx context.Context, task leader.ActivityTask, ended func(activityOutcome)) {
+	fn, ok := a.registry.Activity(task.Name)
+	if !ok {
+		ended(activityOutcome{failure: &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this node has no code for activity %q", task.Name)}})
+		return
+	}
 	o := activityOutcome{failure: &history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}}
 	defer func() {
 		if v := recover(); v != nil {
 			f := &history.Failure{Type: history.FailurePanic, Message: fmt.Sprint(v), Stack: engine.PanicStack()}
 			o = activityOutcome{failure: f.Bounded()}
 		}
-		ended <- o
+		ended(o)
 	}()
-	growStack()
-	result, failure := fn(ctx, input)
+	result, failure := fn(ctx, task.Input)
 	o = activityOutcome{result, failure}
 }
 

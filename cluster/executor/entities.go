@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -73,14 +74,13 @@ func (e *Entities) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	if err := ctx.Err(); err != nil {
 		return history.Batch{}, err
 	}
-	batch := run.Batch()
-	for i, r := range batch.Results {
+	for i, r := range run.Batch().Results {
 		if r.Failure != nil && calls[i].signal {
 			e.options.Logger.Warn("a signaled operation failed", "taskhub", string(req.Key.Hub),
 				"entity", string(req.Key.Instance), "operation", calls[i].name, "error", r.Failure.Message, "stack", r.Failure.Stack)
 		}
 	}
-	return batch, nil
+	return run.Batch(), nil
 }
 
 // operate runs operations on a new goroutine until all are done, or the run is full. It also
@@ -89,6 +89,7 @@ func operate(ctx context.Context, label string, run *reprise.EntityRun, calls []
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
+		batch.GrowStack()
 		labelled(label, func() {
 			for n := len(run.Batch().Results); n < len(calls) && !run.Full() && ctx.Err() == nil; n++ {
 				run.Do(calls[n].name, calls[n].trace, calls[n].input)

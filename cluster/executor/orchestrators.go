@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -166,7 +167,7 @@ func run(kept *keptExecution, req leader.EpisodeRequest) (history.Episode, error
 // load creates an execution.
 func (e *Orchestrators) load(t *turn, program engine.Program) *keptExecution {
 	grown := func(h *engine.Handle) (history.Payload, *history.Failure) {
-		growStack()
+		batch.GrowStack()
 		return program(h)
 	}
 	code := engine.New(grown, engine.Identity{Hub: t.key.Hub, Instance: t.key.Instance, Execution: t.key.Execution})

@@ -26,7 +26,7 @@ var anyTest = []string{"internal/certtest", "internal/freeaddr", "internal/heavy
 // internal/sim, bench or e2e.
 var layers = []layer{
 	// data types, and packages without imports from this module
-	{packages: []string{"internal/pack"}},
+	{packages: []string{"internal/batch", "internal/pack"}},
 	{packages: []string{"history"}, imports: []string{"internal/pack"}},
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
@@ -46,10 +46,10 @@ var layers = []layer{
 	{packages: []string{"internal/peer/..."}, imports: []string{"internal/peer/..."}},
 	{packages: []string{"replay"}, imports: []string{".", "engine", "history"}},
 	{packages: []string{"raftlog/..."}, imports: []string{"raftlog/...", "internal/peer/..."}},
-	{packages: []string{"partition/leader/..."}, imports: []string{"partition/leader/...", "partition", "history", "timeline"}},
+	{packages: []string{"partition/leader/..."}, imports: []string{"partition/leader/...", "partition", "history", "timeline", "internal/batch"}},
 
 	// nodes and clients
-	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/peer"}},
+	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/batch", "internal/peer"}},
 	{packages: []string{"cluster/access"}, imports: []string{"history", "internal/certs"}},
 	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/jobs", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer"}},
 	{packages: []string{"cluster/httpapi"}, imports: []string{"cluster", "cluster/access", "cluster/jobs", "history", "internal/eventjson", "partition/leader"}, tests: []string{".", "embedded"}},

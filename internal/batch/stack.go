@@ -1,11 +1,11 @@
-package executor
+package batch
 
-// growStack enlarges the stack of a new goroutine. User code with a JSON decoder needs more
+// GrowStack enlarges the stack of a new goroutine. User code with a JSON decoder needs more
 // than the initial 2 KiB. Growing the stack later, with many frames to copy, took 5 % of
 // the processor time of a node.
 //
 //go:noinline
-func growStack() byte {
+func GrowStack() byte {
 	var room [4 << 10]byte
 	return room[zero&(len(room)-1)]
 }

@@ -1,0 +1,2 @@
+// Package batch runs many short functions on few goroutines.
+package batch
