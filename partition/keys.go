@@ -118,6 +118,9 @@ func prefixEnd(prefix []byte) []byte {
 	return nil
 }
 
+// TableOf returns the table of a key.
+func TableOf(key string) Table { return Table(key[tableHeader-1]) }
+
 // TableRange returns the bounds of a table: from ≤ key < to.
 func TableRange(partition uint32, t Table) (from, to []byte) {
 	from = tableKey(partition, t, 0)

@@ -29,7 +29,7 @@ type base struct {
 	restored  time.Time // from a backup; zero: it was not
 	listed    bool      // all orchestrations are in the lists
 	// beforeProposal adds to the open entry how far the lanes are.
-	beforeProposal func()
+	beforeProposal func() error
 
 	// The time, as the current step sees it.
 	clock   partition.Clock

@@ -81,7 +81,8 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 				return err
 			}
 		}
-		return dl.discardRecorded(m)
+		dl.discardRecorded(m)
+		return nil
 	}
 	dl.instances.create(in, started)
 	if started.ScheduledStart.After(dl.now) {
@@ -168,18 +169,16 @@ func (dl *delivery) replyWith(answer partition.OutboxMessage, m *message) error 
 	if err := dl.lanes.send([]partition.OutboxMessage{answer}); err != nil {
 		return err
 	}
-	return dl.discardRecorded(m)
+	dl.discardRecorded(m)
+	return nil
 }
 
 // discardRecorded drops a message whose effects are in the open entry.
-func (dl *delivery) discardRecorded(m *message) error {
+func (dl *delivery) discardRecorded(m *message) {
 	if m.lane != nil {
-		if err := dl.lanes.recordThrough(m); err != nil {
-			return err
-		}
+		m.lane.record(m)
 	}
 	dl.discard(m)
-	return nil
 }
 
 // discard drops a message that has no effects. It writes no row, so the messages before it in

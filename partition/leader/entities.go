@@ -98,9 +98,7 @@ func (es *entities) lock(in *loadedInstance, m *message) error {
 	if err != nil {
 		return err
 	}
-	if err := es.markRecorded(in, m); err != nil {
-		return err
-	}
+	es.markRecorded(in, m)
 	return es.lanes.send([]partition.OutboxMessage{granted})
 }
 
@@ -111,9 +109,7 @@ func (es *entities) unlock(in *loadedInstance, m *message) error {
 	if err := partition.UnlockEntity(&es.state, in.addr, in.record, &m.InboxMessage, es.now); err != nil {
 		return err
 	}
-	if err := es.markRecorded(in, m); err != nil {
-		return err
-	}
+	es.markRecorded(in, m)
 	es.forgetIfGone(in)
 	if in.record != nil && !in.record.IsParked() && (!in.inboxLoaded || in.entity.ready(in.record)) {
 		es.instances.requestTurn(in)
@@ -162,7 +158,8 @@ func (es *entities) scheduleSignal(in *loadedInstance, m *message) error {
 	es.timers.add(timer)
 	es.backpressure.markIfFull(in)
 	es.instances.checkIdle(in)
-	return es.markRecorded(in, m)
+	es.markRecorded(in, m)
+	return nil
 }
 
 // fireSignal gives a scheduled operation to its entity.
@@ -182,21 +179,18 @@ func (es *entities) fireSignal(in *loadedInstance, t partition.Timer) error {
 
 // markRecorded is called when the open entry records messages of an entity. It attaches the
 // answers to them to the entry.
-func (es *entities) markRecorded(in *loadedInstance, all ...*message) error {
+func (es *entities) markRecorded(in *loadedInstance, all ...*message) {
 	for _, m := range all {
 		m.done = true
 	}
 	es.state.open.needed = true
 	in.fresh, in.unstoredBytes = false, 0
-	if err := es.instances.confirm(in, all); err != nil {
-		return err
-	}
+	es.instances.confirm(in, all)
 	if in.entity.hasUnstored() {
 		es.instances.storeLater(in)
 	} else {
 		in.hasUnstored = false
 	}
-	return nil
 }
 
 // forgetIfGone forgets an entity that has no rows any more. If it still has messages in memory,
@@ -252,5 +246,6 @@ func (es *entities) store(in *loadedInstance) error {
 	es.stats.Stored += uint64(len(all))
 	es.instances.checkIdle(in)
 	in.entity.markStored(in)
-	return es.instances.markWritten(in, all)
+	es.instances.markWritten(in, all)
+	return nil
 }

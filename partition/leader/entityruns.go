@@ -87,9 +87,7 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	}
 	es.countTurn()
 	es.tracer.operationSpans(in, execution, j)
-	if err := es.markRecorded(in, taken...); err != nil {
-		return err
-	}
+	es.markRecorded(in, taken...)
 	if err := es.lanes.send(fx.Sent); err != nil {
 		return err
 	}

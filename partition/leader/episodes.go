@@ -28,14 +28,14 @@ type episodes struct {
 	readers      *readers
 	workerLines  *workerLines
 
-	work       chan *job // to the goroutines
-	goroutines int
-	running    int    // jobs
-	jobs       []*job // by their begin, without those in slow; ended ones leave when they come first
-	slow       []*job // have run for longer than [slowEpisode]
-	hanging    int    // of those in slow; they take no place
-	slowNames  map[string]*slowJobs
-	requested  uint64 // episodes so far
+	// spawn runs a function beside the loop.
+	spawn     func(func())
+	running   int    // jobs
+	jobs      []*job // by their begin, without those in slow; ended ones leave when they come first
+	slow      []*job // have run for longer than [slowEpisode]
+	hanging   int    // of those in slow; they take no place
+	slowNames map[string]*slowJobs
+	requested uint64 // episodes so far
 }
 
 // job is work beside the loop: an episode, the operations of an entity, or queries.
@@ -63,8 +63,11 @@ type job struct {
 // due: an episode starts as soon as there is room. Slow ones take none, up to a limit, and those
 // that hang never do.
 func (ep *episodes) due() time.Duration {
-	return dueIf(len(ep.instances.runnable) > 0 && ep.running-len(ep.slow) < ep.cfg.Limits.Episodes && ep.running-ep.hanging < cap(ep.work))
+	return dueIf(len(ep.instances.runnable) > 0 && ep.running-len(ep.slow) < ep.cfg.Limits.Episodes && ep.running-ep.hanging < ep.maxJobs())
 }
+
+// maxJobs bounds the jobs, including slow ones.
+func (ep *episodes) maxJobs() int { return 16 * ep.cfg.Limits.Episodes }
 
 // startReady starts jobs for runnable instances while there is room.
 func (ep *episodes) startReady() error {
@@ -132,33 +135,21 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) {
 	ep.launch(in, j)
 }
 
-// launch gives a job to the goroutines, and starts another one if all of them are busy.
+// launch starts a job. Run does not wait for it, because the code of an orchestrator may never yield.
 func (ep *episodes) launch(in *loadedInstance, j *job) {
 	j.instance, j.began, j.since, j.bindings = in, ep.now, ep.uptime, ep.parking.bindingsChanges
 	in.job = j
 	ep.jobs = append(ep.jobs, j)
 	if j.line != nil {
 		j.line.running++
-		go ep.execute(j)
-		return
+	} else {
+		ep.running++
 	}
-	ep.running++
-	if ep.running > ep.goroutines {
-		ep.goroutines++
-		go ep.doJobs()
-	}
-	ep.work <- j // does not block: see due
+	ep.spawn(func() { ep.execute(j) })
 }
 
-// doJobs does jobs until the leadership ends. Run does not wait for it, because the code of an
-// orchestrator may never yield. It must not touch what belongs to the loop.
-func (ep *episodes) doJobs() {
-	for j := range ep.work {
-		ep.execute(j)
-	}
-}
-
-// execute runs the code that a job is for, and gives the job back to the loop.
+// execute runs the code that a job is for, and gives the job back to the loop. It must not touch what belongs
+// to the loop.
 func (ep *episodes) execute(j *job) {
 	switch {
 	case j.entity != nil:

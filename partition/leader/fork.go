@@ -63,9 +63,7 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	}
 	ep.addTail(in, r.fork.Rows...)
 	in.messages, in.inboxLoaded = nil, false
-	if err := ep.instances.markWritten(in, nil); err != nil {
-		return err
-	}
+	ep.instances.markWritten(in, nil)
 	e := ep.state.open
 	e.notices = append(e.notices, notice{instance: in.ref, state: describe(in.ref, in.record), started: r.Execution, began: true, ran: true})
 	return ep.runOn(in, fx)

@@ -12,7 +12,7 @@ type gathering struct {
 }
 
 // longestGathering bounds what a slow disk adds to a turn.
-const longestGathering = 5 * time.Millisecond
+const longestGathering = 1500 * time.Microsecond
 
 // committed notes how many turns an applied entry had, and how long its commit took.
 func (g *gathering) committed(turns int, took, now time.Duration) {

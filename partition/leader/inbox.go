@@ -128,7 +128,8 @@ func (is *instances) store(in *loadedInstance) error {
 	if err := partition.StoreMessages(&is.state, in.addr, in.record, rows); err != nil {
 		return err
 	}
-	return is.markWritten(in, all)
+	is.markWritten(in, all)
+	return nil
 }
 
 // removeReplaced deletes the ended execution that a fresh one replaces, in the entry that writes
@@ -146,14 +147,14 @@ func (is *instances) removeReplaced(in *loadedInstance) error {
 
 // markWritten is called when the open entry writes the record of an instance and the given
 // messages. If other messages are still only in memory, the caller must plan to store them.
-func (is *instances) markWritten(in *loadedInstance, all []*message) error {
+func (is *instances) markWritten(in *loadedInstance, all []*message) {
 	in.fresh, in.hasUnstored, in.unstoredBytes = false, false, 0
-	return is.confirm(in, all)
+	is.confirm(in, all)
 }
 
 // confirm attaches to the open entry what waits for the messages that it writes: answers to
 // callers and nodes, the spans of activities that have ended, and how far the lanes are.
-func (is *instances) confirm(in *loadedInstance, all []*message) error {
+func (is *instances) confirm(in *loadedInstance, all []*message) {
 	e := is.state.open
 	for _, m := range all {
 		if m.request != nil {
@@ -173,12 +174,9 @@ func (is *instances) confirm(in *loadedInstance, all []*message) error {
 			m.attempt = nil
 		}
 		if m.lane != nil {
-			if err := is.lanes.recordThrough(m); err != nil {
-				return err
-			}
+			m.lane.record(m)
 		}
 	}
-	return nil
 }
 
 // bytesOf returns the size of what a message carries: a payload or a failure, and attempts.

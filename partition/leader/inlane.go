@@ -14,7 +14,8 @@ import (
 type inLane struct {
 	from      uint32
 	received  uint64     // the number of the last message that was received
-	waiting   []*message // received messages that are not recorded yet, in order
+	waiting   []*message // received messages that no proposed entry records, in order
+	newest    uint64     // the highest number that an entry records, perhaps the open one
 	written   uint64     // recorded up to here when all entries are applied
 	committed uint64     // recorded up to here by applied entries
 	calls     []laneCall
@@ -139,22 +140,30 @@ func (d *laneDelivery) deliver(l *loop, lane *inLane, call *laneCall) error {
 	return nil
 }
 
-// recordThrough is called when the open entry records a message. It makes the entry record all
-// messages before it in the lane, too.
-func (ls *lanes) recordThrough(m *message) error {
-	lane := m.lane
-	m.lane = nil
-	for len(lane.waiting) > 0 && lane.waiting[0].number <= m.number {
-		earlier := lane.waiting[0]
-		lane.waiting[0] = nil
-		lane.waiting = lane.waiting[1:]
-		if earlier != m && earlier.lane != nil {
-			if err := ls.instances.store(earlier.to); err != nil {
-				return err
-			}
+// record is called when the open entry records a message.
+func (lane *inLane) record(m *message) {
+	m.lane, lane.newest = nil, max(lane.newest, m.number)
+}
+
+// finishEntry closes the gaps in the open entry: it stores the messages that came before one that the entry records.
+// That waits until now, because turns end in any order, and most of these messages get theirs in time.
+func (ls *lanes) finishEntry() error {
+	for {
+		i := slices.IndexFunc(ls.inLanes, func(lane *inLane) bool { return lane.recordedThrough() < lane.newest })
+		if i < 0 {
+			ls.writeCursors()
+			return nil
+		}
+		lane := ls.inLanes[i]
+		m := lane.waiting[0]
+		lane.waiting[0], lane.waiting = nil, lane.waiting[1:]
+		if m.lane == nil {
+			continue
+		}
+		if err := ls.instances.store(m.to); err != nil { // this may record messages of other lanes, too
+			return err
 		}
 	}
-	return nil
 }
 
 // drop forgets a message that will not be recorded.
@@ -165,8 +174,7 @@ func (lane *inLane) drop(m *message) {
 	}
 }
 
-// recordedThrough returns the number up to which all messages are recorded by entries that
-// were proposed or by the open one.
+// recordedThrough returns the number up to which no message waits.
 func (lane *inLane) recordedThrough() uint64 {
 	if len(lane.waiting) > 0 {
 		return lane.waiting[0].number - 1

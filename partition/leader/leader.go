@@ -46,7 +46,6 @@ func (l *Leader) Run(ctx context.Context) error {
 	}()
 	err := l.loop.run()
 	cancel()
-	close(l.loop.episodes.work)
 	close(l.loop.readers.ended)
 	for _, input := range append(l.loop.taken, l.loop.inputs.close()...) {
 		input.fail()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -60,7 +61,7 @@ func newLoop(cfg Config) *loop {
 		base: b, instances: &l.instances, entities: &l.entities, parking: &l.parking, activities: &l.activities,
 		timers: &l.timers, lanes: &l.lanes, delivery: &l.delivery, answers: &l.answers, tracer: &l.tracer,
 		readers: &l.readers, backpressure: &l.backpressure, workerLines: &l.workerLines,
-		work: make(chan *job, 16*cfg.Limits.Episodes), slowNames: make(map[string]*slowJobs),
+		spawn: new(batch.Runner).Go, slowNames: make(map[string]*slowJobs),
 	}
 	l.parking = parking{
 		base: b, instances: &l.instances, episodes: &l.episodes, backpressure: &l.backpressure, trials: &l.trials,
@@ -83,7 +84,7 @@ func newLoop(cfg Config) *loop {
 	l.lister = lister{base: b, instances: &l.instances}
 	l.retention = retention{base: b, instances: &l.instances, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
 	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, known: true}
-	b.beforeProposal = l.lanes.writeCursors
+	b.beforeProposal = l.lanes.finishEntry
 	l.chores = l.choresInOrder()
 	return l
 }

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"log/slog"
-	"math"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 // stepper drives the loop by hand: inputs and the time go in; entries, effects and the next
 // wake-up come out. No goroutine runs beside it.
 type stepper struct {
+	jobs []func()
 	t    *testing.T
 	loop *loop
 	log  *fakeLog
@@ -34,7 +34,7 @@ func newStepper(t *testing.T) *stepper {
 	})
 	s.loop.elapsed = func() time.Duration { return s.now.Sub(began) }
 	s.loop.ctx = t.Context()
-	s.loop.episodes.goroutines = math.MaxInt // so that none is started; see episodes
+	s.loop.episodes.spawn = func(job func()) { s.jobs = append(s.jobs, job) }
 	if err := s.loop.recover(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,25 +51,24 @@ func (s *stepper) step(inputs ...input) time.Duration {
 		s.t.Fatal(err)
 	}
 	// If the loop may wait, it has done everything: the same moment again changes nothing.
-	before, jobs := s.log.proposed, len(s.loop.episodes.work)
+	before, jobs := s.log.proposed, len(s.jobs)
 	again, err := s.loop.step()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if wait > 0 && (again != wait || s.log.proposed != before || len(s.loop.episodes.work) != jobs) {
+	if wait > 0 && (again != wait || s.log.proposed != before || len(s.jobs) != jobs) {
 		s.t.Errorf("the loop said that it may wait for %v, and did more at once", wait)
 	}
 	return again
 }
 
 // episodes runs the episodes that the loop has started, and returns them as inputs.
-func (s *stepper) episodes() (ran []input) {
-	for len(s.loop.episodes.work) > 0 {
-		r := <-s.loop.episodes.work
-		s.loop.episodes.execute(r)
-		ran = append(ran, r)
+func (s *stepper) episodes() []input {
+	for _, job := range s.jobs {
+		job()
 	}
-	return ran
+	s.jobs = nil
+	return s.loop.inputs.take(nil)
 }
 
 func (s *stepper) start(id, name string) *request {

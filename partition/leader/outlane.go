@@ -109,7 +109,7 @@ func (ls *lanes) forward(lane *outLane) error {
 	for !lane.failed && lane.runs < maxRunsInFlight && lane.sent < lane.committed && ls.uptime >= lane.resendAt {
 		run := LaneRun{From: ls.cfg.Partition, To: lane.to, First: lane.sent + 1, Cut: ls.cut}
 		for size := 0; lane.sent < lane.committed && len(run.Messages) < maxRunMessages && size < maxRunBytes; lane.sent++ {
-			m, err := partition.ReadOutboxMessage(ls.state.applied, ls.cfg.Partition, lane.to, lane.sent+1)
+			m, err := partition.ReadOutboxMessage(&ls.state, ls.cfg.Partition, lane.to, lane.sent+1)
 			if err != nil {
 				return err
 			}

@@ -153,9 +153,7 @@ func (pk *parking) parkAs(in *loadedInstance, p partition.Parked, programs []str
 		return err
 	}
 	in.entity.markStored(in)
-	if err := pk.instances.markWritten(in, all); err != nil {
-		return err
-	}
+	pk.instances.markWritten(in, all)
 	pk.tell(in, p, before, stays)
 	return nil
 }

@@ -37,13 +37,15 @@ func (b *base) proposeIfFull() error {
 
 // propose gives the open entry to the log and opens the next one.
 func (b *base) propose() error {
+	if err := b.beforeProposal(); err != nil {
+		return err
+	}
 	if err := b.proposeAhead(); err != nil {
 		return err
 	}
 	if err := b.state.writeTallies(); err != nil {
 		return err
 	}
-	b.beforeProposal()
 	e := b.state.open
 	b.state.open = &entry{}
 	meta := partition.Meta{Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.counts.recorded(), Listed: b.listed}.Encode()

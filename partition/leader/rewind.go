@@ -94,13 +94,15 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 		return err
 	}
 	if !in.record.Status.Ended() {
-		return dl.discardRecorded(m)
+		dl.discardRecorded(m)
+		return nil
 	}
 	var problem error
 	if RewoundWithParent(in.record.Status) {
 		problem = dl.episodes.rewind(in, rewound.Reason)
 		if problem == nil {
-			return dl.discardRecorded(m)
+			dl.discardRecorded(m)
+			return nil
 		}
 		if !errors.Is(problem, ErrNotRewindable) {
 			return problem
@@ -113,5 +115,6 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	if err := dl.lanes.send(answer); err != nil {
 		return err
 	}
-	return dl.discardRecorded(m)
+	dl.discardRecorded(m)
+	return nil
 }

@@ -154,9 +154,7 @@ func (ep *episodes) scheduleStart(in *loadedInstance, start *message) error {
 	if err != nil {
 		return err
 	}
-	if err := ep.instances.markWritten(in, []*message{start}); err != nil {
-		return err
-	}
+	ep.instances.markWritten(in, []*message{start})
 	in.messages, in.inboxLoaded = nil, false
 	ep.timers.add(timer)
 	return nil

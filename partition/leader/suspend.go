@@ -98,7 +98,8 @@ func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 		e := ep.state.open
 		e.notices = append(e.notices, notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs()})
 	}
-	return ep.instances.markWritten(in, in.messages)
+	ep.instances.markWritten(in, in.messages)
+	return nil
 }
 
 // resume resumes an instance. If it is parked, it is tried again: the reason may be gone by now.

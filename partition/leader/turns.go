@@ -55,8 +55,6 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	e := ep.state.open
 	e.spans = append(e.spans, spans...)
 	ep.addTail(in, fx.Row)
-	// Discard the dropped messages before markWritten: that stores what came earlier by
-	// the same lanes, and an instance that has ended must store nothing.
 	if waiting := in.messages; len(fx.Dropped) > 0 {
 		for _, i := range fx.Dropped {
 			if waiting[i] != nil {
@@ -66,9 +64,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		}
 		in.messages = slices.DeleteFunc(waiting, func(m *message) bool { return m == nil })
 	}
-	if err := ep.instances.markWritten(in, taken); err != nil {
-		return fx, err
-	}
+	ep.instances.markWritten(in, taken)
 	for _, m := range fx.Returned {
 		in.messages = append(in.messages, &message{InboxMessage: *m})
 	}
@@ -112,23 +108,20 @@ func (ep *episodes) addEffects(in *loadedInstance, key ExecutionKey, fx partitio
 		in.inboxLoaded = true
 	}
 	if fx.Continued != nil {
-		return ep.continueAsNew(in, key, fx.Continued)
+		ep.continueAsNew(in, key, fx.Continued)
 	}
 	return nil
 }
 
 // continueAsNew begins the next execution of an instance with the messages in first. The turn has
 // stored all other messages of the instance.
-func (ep *episodes) continueAsNew(in *loadedInstance, old ExecutionKey, first []*partition.InboxMessage) error {
+func (ep *episodes) continueAsNew(in *loadedInstance, old ExecutionKey, first []*partition.InboxMessage) {
 	ep.cfg.Executor.Forget(old)
-	if err := ep.instances.markWritten(in, in.messages); err != nil {
-		return err
-	}
+	ep.instances.markWritten(in, in.messages)
 	in.tail = nil
 	messages := make([]*message, 0, len(first)+len(in.messages))
 	for _, m := range first {
 		messages = append(messages, &message{InboxMessage: *m})
 	}
 	in.messages = append(messages, in.messages...)
-	return nil
 }

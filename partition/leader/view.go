@@ -58,7 +58,8 @@ func scan(it *pebble.Iterator, fn func(key, value []byte) bool) error {
 type view struct {
 	applied applied
 	// rows are the rows of all entries that are not applied yet, by key.
-	rows map[string]unapplied
+	rows   map[string]unapplied
+	recent recentRows // has no row that these entries change
 	// deletedRanges are the ranges that these entries delete, oldest first.
 	deletedRanges []keyRange
 	open          *entry // collects writes
@@ -89,6 +90,9 @@ func (v *view) Get(key []byte) ([]byte, error) {
 	}
 	if v.deletedInRange(key) {
 		return nil, nil
+	}
+	if value, ok := v.recent.rows[string(key)]; ok {
+		return value, nil
 	}
 	return v.applied.Get(key)
 }
@@ -196,6 +200,7 @@ func (v *view) Delete(key []byte) {
 
 func (v *view) note(e *entry, key string, value []byte) {
 	v.rows[key] = unapplied{value, e}
+	v.recent.drop(key)
 	e.keys = append(e.keys, key)
 }
 
@@ -207,6 +212,7 @@ func (v *view) DeleteRange(from, to []byte) {
 			v.note(v.open, k, nil)
 		}
 	}
+	v.recent.dropRange(from, to)
 	v.deletedRanges = append(v.deletedRanges, keyRange{string(from), string(to), v.open})
 }
 
@@ -229,7 +235,8 @@ func (v *view) WriteAhead(key, value []byte) {
 // forget drops what an entry has written, because the applied state has it now.
 func (v *view) forget(e *entry) {
 	for _, k := range e.keys {
-		if v.rows[k].by == e {
+		if row := v.rows[k]; row.by == e {
+			v.recent.keep(k, row.value)
 			delete(v.rows, k)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/partition"
 )
 
 // TestViewAgainstMap writes random rows through a view and compares every read with a plain
@@ -24,7 +26,8 @@ func TestViewAgainstMap(t *testing.T) {
 	}()
 	v := &view{applied: applied{db}, rows: map[string]unapplied{}, open: &entry{}, maxAhead: 1 << 30}
 	want := map[string]string{}
-	key := func() string { return fmt.Sprintf("k%02d", rng.IntN(40)) }
+	table, _ := partition.TableRange(1, partition.TableActivities) // whose rows stay in memory
+	key := func() string { return fmt.Sprintf("%s%02d", table, rng.IntN(40)) }
 	var flight []*entry
 	for step := range 4000 {
 		switch rng.IntN(10) {

@@ -51,7 +51,7 @@ func (wl *workerLines) find(hub history.TaskHub) *workerLine {
 }
 
 func (wl *workerLines) hasPlace(line *workerLine) bool {
-	return line.running-line.slow < wl.cfg.Limits.Episodes && line.running < cap(wl.episodes.work)
+	return line.running-line.slow < wl.cfg.Limits.Episodes && line.running < wl.episodes.maxJobs()
 }
 
 // wait lets an instance wait for a place: in memory, or parked if too many do. Those that are parked already

@@ -1,0 +1,49 @@
+package leader
+
+import (
+	"github.com/reprise-run/reprise/partition"
+)
+
+// recentRows are applied rows that this leader has written and will soon read again. A read from the store costs
+// about as much as a write. Only the leader changes its partition, so they never become stale.
+type recentRows struct {
+	rows  map[string][]byte
+	bytes int
+}
+
+const (
+	maxRecentRowBytes = 4 << 10
+	maxRecentBytes    = 1 << 20 // then all are dropped
+)
+
+// keep takes a row that was applied, if the next turn is likely to read it. The key must not be there.
+func (r *recentRows) keep(key string, value []byte) {
+	if value == nil || cap(value) > maxRecentRowBytes || !readAgain[partition.TableOf(key)] {
+		return
+	}
+	if r.rows == nil || r.bytes > maxRecentBytes {
+		*r = recentRows{rows: make(map[string][]byte)}
+	}
+	r.rows[key] = value
+	r.bytes += len(key) + cap(value)
+}
+
+var readAgain = [256]bool{
+	partition.TableActivities: true, partition.TableChildren: true, partition.TableCalls: true, partition.TableSections: true,
+	partition.TableEntityStates: true, partition.TableOutbox: true,
+}
+
+func (r *recentRows) drop(key string) {
+	if value, ok := r.rows[key]; ok {
+		delete(r.rows, key)
+		r.bytes -= len(key) + cap(value)
+	}
+}
+
+func (r *recentRows) dropRange(from, to []byte) {
+	for key := range r.rows {
+		if key >= string(from) && key < string(to) {
+			r.drop(key)
+		}
+	}
+}
