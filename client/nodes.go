@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,9 @@ import (
 const (
 	// routesAge is the age at which routes are refreshed.
 	routesAge = 10 * time.Second
+	// newRoutesAge is that age after routes have changed, because leaders often move one after the other. It doubles
+	// while they stay.
+	newRoutesAge = 500 * time.Millisecond
 	// routesTimeout limits a request for routes.
 	routesTimeout = 2 * time.Second
 	// maxLearned limits how many addresses are kept besides those from the caller.
@@ -44,13 +48,14 @@ type nodes struct {
 	learned    []string
 	leaders    map[history.Slot]string
 	asked      time.Time // when the routes were requested last
-	stale      bool      // a call failed since then
+	maxAge     time.Duration
+	stale      bool // a call failed since then
 	refreshing bool
 	turn       int // spreads first attempts over the nodes
 }
 
 func newNodes(addresses []string, dial []grpc.DialOption) *nodes {
-	n := &nodes{dial: dial, given: slices.Compact(slices.Clone(addresses)), conns: map[string]*grpc.ClientConn{}}
+	n := &nodes{maxAge: routesAge, dial: dial, given: slices.Compact(slices.Clone(addresses)), conns: map[string]*grpc.ClientConn{}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -135,7 +140,7 @@ func (n *nodes) failed(address string, slot history.Slot) {
 // failed.
 func (n *nodes) refreshLocked() {
 	age := time.Since(n.asked)
-	if n.closed || n.refreshing || age < routesAge && !(n.stale && age > routesAge/100) {
+	if n.closed || n.refreshing || age < n.maxAge && !(n.stale && age > routesAge/100) {
 		return
 	}
 	n.refreshing, n.stale, n.asked = true, false, time.Now()
@@ -181,6 +186,9 @@ func (n *nodes) learn(m *reprisev1.GetRoutesResponse) {
 	n.refreshing = false
 	if n.closed {
 		return
+	}
+	if n.maxAge = min(2*n.maxAge, routesAge); !maps.Equal(n.leaders, leaders) {
+		n.maxAge = newRoutesAge
 	}
 	n.leaders = leaders
 	n.learned = m.GetAddresses()
