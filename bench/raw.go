@@ -12,7 +12,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testcluster"
 	"github.com/reprise-run/reprise/raftlog"
@@ -50,8 +49,8 @@ type rawAnswer struct {
 	Fsyncs    uint64
 }
 
-// rawGroups is the number of groups in W0: the default number of partitions.
-const rawGroups = cluster.DefaultPartitions
+// rawGroups is the number of groups in W0: the default number of partitions on a small machine.
+const rawGroups = 6
 
 // rawNode is the state of a raw node.
 type rawNode struct {

@@ -21,9 +21,17 @@ import (
 	"github.com/reprise-run/reprise/raftlog"
 )
 
-// DefaultPartitions is how many partitions a new cluster has by default. Three nodes reach
-// nearly their highest throughput with it.
-const DefaultPartitions = 12
+// DefaultPartitions returns how many partitions a new cluster of so many nodes gets by default, if they are like this
+// machine. docs/scaling.md has the reasons.
+func DefaultPartitions(nodes int) int {
+	return partitionsFor(nodes, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)))
+}
+
+func partitionsFor(nodes, cores int) int {
+	// The loop of a leader does a quarter of the work, so it can keep three cores busy with room to spare. With two
+	// leaders on a node, two others share its load when it dies. A single node may become one of three.
+	return min(max(nodes, 3)*min(max(cores/3, 2), 8), MaxPartitions)
+}
 
 // MaxPartitions bounds [Config].Partitions: the heartbeats of more Raft groups cost more than
 // the groups gain.
@@ -183,7 +191,7 @@ func (c Config) withDefaults() (Config, error) {
 		return invalid("%v", err)
 	}
 	if c.Partitions == 0 {
-		c.Partitions = DefaultPartitions
+		c.Partitions = DefaultPartitions(c.BootstrapExpect)
 	}
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 && c.Members == nil {
 		c.BootstrapExpect = 1
