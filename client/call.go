@@ -203,18 +203,19 @@ func (r *repetition) rest(ctx context.Context, pause time.Duration, address stri
 // that is also a request ID and the time when the call was first sent.
 func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Time) context.Context {
 	search := max(min(leaderTimeout, c.config.patience), time.Millisecond)
-	md := metadata.Pairs("taskhub", string(c.config.hub), "reprise-leader-timeout", search.String())
+	md := append(make([]string, 0, 10), "taskhub", string(c.config.hub), "reprise-leader-timeout", search.String())
 	if isDispensable(ctx) {
-		md.Set("reprise-dispensable", "true")
+		md = append(md, "reprise-dispensable", "true")
 	}
 	if c.run != "" {
-		md.Set("reprise-execution", string(c.run))
+		md = append(md, "reprise-execution", string(c.run))
 	}
 	if what.identity {
-		md.Set("reprise-request-id", id)
-		md.Set("reprise-request-time", strconv.FormatInt(sent.UnixNano(), 10))
+		md = append(md, "reprise-request-id", id)
+		md = append(md, "reprise-request-time", strconv.FormatInt(sent.UnixNano(), 10))
 	}
-	return metadata.NewOutgoingContext(ctx, md)
+	ctx = metadata.NewOutgoingContext(ctx, nil) // the metadata of the caller is not for the cluster
+	return context.WithValue(metadata.AppendToOutgoingContext(ctx, md...), stampKey{}, md)
 }
 
 // ending is how an attempt ended.

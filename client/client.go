@@ -84,7 +84,9 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 			MinConnectTimeout: 2 * time.Second,
 		}),
 	}, c.dial...)
-	return &Client{config: c, nodes: newNodes(addresses, dial)}, nil
+	n := newNodes(addresses, dial)
+	n.streams, n.token = !c.unary && c.tokenFrom == nil, c.token
+	return &Client{config: c, nodes: n}, nil
 }
 
 // maxMessageBytes is the largest message that nodes send and receive.

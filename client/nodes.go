@@ -33,8 +33,11 @@ type nodes struct {
 	dial []grpc.DialOption
 	// given are the addresses from the caller. They are never dropped.
 	given []string
+	// streams is set if small calls may share a stream, which then shows the token.
+	streams bool
+	token   *token
 
-	// ctx ends with close, and with it every refresh.
+	// ctx ends with close, and with it every refresh and stream.
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
@@ -116,12 +119,25 @@ func (n *nodes) connLocked(address string) (*grpc.ClientConn, error) {
 	if conn, ok := n.conns[address]; ok {
 		return conn, nil
 	}
-	conn, err := grpc.NewClient("passthrough:///"+address, n.dial...)
+	dial := n.dial
+	if n.streams {
+		dial = append(slices.Clip(dial), grpc.WithUnaryInterceptor((&streamer{nodes: n}).intercept))
+	}
+	conn, err := grpc.NewClient("passthrough:///"+address, dial...)
 	if err != nil {
 		return nil, err
 	}
 	n.conns[address] = conn
 	return conn, nil
+}
+
+// background runs f in a goroutine that close waits for. After close it does nothing.
+func (n *nodes) background(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.closed {
+		n.work.Go(f)
+	}
 }
 
 // failed is called when a node could not answer for a slot. It drops the route and requests

@@ -26,6 +26,7 @@ type config struct {
 	patience  time.Duration
 	now       func() time.Time
 	dial      []grpc.DialOption
+	unary     bool          // dial may have options that must see each call
 	around    []Interceptor // outermost first
 }
 
@@ -44,12 +45,13 @@ func WithPatience(d time.Duration) Option { return func(c *config) { c.patience 
 
 // WithDialer sets the function that connects to an address (host:port).
 func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
-	return WithDialOptions(grpc.WithContextDialer(dial))
+	return func(c *config) { c.dial = append(c.dial, grpc.WithContextDialer(dial)) }
 }
 
-// WithDialOptions adds gRPC options.
+// WithDialOptions adds gRPC options. The client then makes a gRPC call for each request, so that
+// interceptors and credentials see them all. That takes more processor time than the usual shared stream.
 func WithDialOptions(opts ...grpc.DialOption) Option {
-	return func(c *config) { c.dial = append(c.dial, opts...) }
+	return func(c *config) { c.dial, c.unary = append(c.dial, opts...), true }
 }
 
 // StartOption configures the start of an orchestration.

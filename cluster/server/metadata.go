@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
@@ -78,6 +79,9 @@ func changedInstance(ctx context.Context, id string) (ref leader.InstanceRef, wh
 // does not want to wait until a partition has a leader again.
 func withSearchLimit(ctx context.Context) context.Context {
 	text := first(ctx, "reprise-leader-timeout")
+	if text == "" {
+		return ctx
+	}
 	if d, err := time.ParseDuration(text); err == nil && d > 0 {
 		return cluster.LimitSearch(ctx, d)
 	}
@@ -91,7 +95,16 @@ func isOwnClient(ctx context.Context) bool { return first(ctx, "reprise-leader-t
 // the instance that they have started.
 func run(ctx context.Context) leader.Run { return leader.Run(first(ctx, "reprise-execution")) }
 
+// first returns a value from the metadata of a call. A call on a stream has the token of the stream.
 func first(ctx context.Context, key string) string {
+	if call, ok := ctx.Value(streamedKey{}).(*reprisev1.StreamedCall); ok && key != "authorization" {
+		for pairs := call.GetMetadata(); len(pairs) >= 2; pairs = pairs[2:] {
+			if pairs[0] == key {
+				return pairs[1]
+			}
+		}
+		return ""
+	}
 	if v := metadata.ValueFromIncomingContext(ctx, key); len(v) > 0 {
 		return v[0]
 	}

@@ -102,6 +102,8 @@ var permissions = map[string]access.Need{
 	reprisev1.RepairService_ResolveActivity_FullMethodName: operator,
 	reprisev1.ForkService_ForkInstance_FullMethodName:      operator,
 
+	reprisev1.CallService_StreamCalls_FullMethodName: anyCaller, // each call on it is checked, too
+
 	reprisev1.RepriseService_GetRoutes_FullMethodName:         anyCaller,
 	reprisev1.RepriseService_GetInstanceDetail_FullMethodName: reader,
 	reprisev1.RepriseService_StreamHistory_FullMethodName:     reader,
@@ -139,7 +141,7 @@ var permissions = map[string]access.Need{
 // callOf describes a call for the access control. The request is nil if it has not been read yet.
 func (s *Server) callOf(ctx context.Context, method string, req any) access.Call {
 	if s.access == nil {
-		return access.Call{Method: method}
+		return access.Call{Method: method, Long: waits[method]}
 	}
 	need, ok := permissions[method]
 	if !ok {

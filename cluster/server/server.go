@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,8 +62,10 @@ type Server struct {
 	metrics *metrics
 	access  *access.Control
 	shedder shedder
-	beyond  atomic.Bool   // programs on other machines can reach the port
-	public  chan struct{} // has an item while a request is read that needs no identity
+	beyond  atomic.Bool            // programs on other machines can reach the port
+	public  chan struct{}          // has an item while a request is read that needs no identity
+	methods map[string]unaryMethod // by full name; fixed after New
+	readers sync.WaitGroup         // of streams of calls
 	// stopping is canceled when the server stops. Then long waits end, and their clients
 	// try another node.
 	stopping context.Context
@@ -101,14 +104,16 @@ func New(b Backend, c Config) *Server {
 		// Reused goroutines already have large stacks. Calls beyond this number get new
 		// goroutines and do not wait.
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.ChainUnaryInterceptor(s.metrics.unary, s.unary(c.Logger)),
+		grpc.UnaryInterceptor(s.unary(c.Logger)),
 		grpc.ChainStreamInterceptor(s.metrics.stream, s.stream(c.Logger)),
 	}
 	if c.TLS != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(c.TLS)))
 	}
 	s.grpc = grpc.NewServer(options...)
+	s.methods = map[string]unaryMethod{}
 	services := doorman{s, c.Logger}
+	reprisev1.RegisterCallServiceServer(services, &callService{server: s, log: c.Logger})
 	durabletask.RegisterTaskHubSidecarServiceServer(services, &taskHubService{backend: b})
 	reprisev1.RegisterRepriseServiceServer(services, &repriseService{backend: b})
 	reprisev1.RegisterNewsServiceServer(services, &newsService{backend: b})
@@ -153,6 +158,7 @@ func (s *Server) Stop(ctx context.Context) {
 	cut := context.AfterFunc(ctx, s.grpc.Stop)
 	defer cut()
 	s.grpc.GracefulStop()
+	s.readers.Wait()
 }
 
 var errStopping = errors.New("the node is stopping; try another one")
@@ -166,6 +172,7 @@ func (s *Server) untilStop(ctx context.Context) (context.Context, func()) {
 
 // waits are the methods that can take long. They end when the server stops.
 var waits = map[string]bool{
+	reprisev1.CallService_StreamCalls_FullMethodName:                           true,
 	durabletask.TaskHubSidecarService_GetWorkItems_FullMethodName:              true,
 	reprisev1.NewsService_WatchChanges_FullMethodName:                          true,
 	durabletask.TaskHubSidecarService_WaitForInstanceStart_FullMethodName:      true,
@@ -178,15 +185,23 @@ var waits = map[string]bool{
 
 func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-		call := s.callOf(ctx, info.FullMethod, req)
-		answer, trailer, err := s.do(ctx, log, call, req, func(ctx context.Context) (any, error) {
-			return s.shedder.do(ctx, info.FullMethod, func(ctx context.Context) (any, error) { return handler(ctx, req) })
-		})
+		answer, trailer, err := s.doUnary(ctx, log, info.FullMethod, req, handler)
 		if trailer != nil {
 			_ = grpc.SetTrailer(ctx, trailer) // fails only if the call has ended
 		}
 		return answer, err
 	}
+}
+
+// doUnary does a call of a unary method, whether it came alone or on a stream of calls.
+func (s *Server) doUnary(ctx context.Context, log *slog.Logger, method string, req any, handler grpc.UnaryHandler) (answer any, trailer metadata.MD, err error) {
+	s.metrics.around(method, func() error {
+		answer, trailer, err = s.do(ctx, log, s.callOf(ctx, method, req), req, func(ctx context.Context) (any, error) {
+			return s.shedder.do(ctx, method, func(ctx context.Context) (any, error) { return handler(ctx, req) })
+		})
+		return err
+	})
+	return answer, trailer, err
 }
 
 func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
@@ -216,7 +231,7 @@ func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 // do does a call, if its caller may make it. The request is nil for streams.
 func (s *Server) do(ctx context.Context, log *slog.Logger, call access.Call, req any, handle func(context.Context) (any, error)) (answer any, trailer metadata.MD, err error) {
 	ctx = withSearchLimit(ctx)
-	if waits[call.Method] {
+	if waits[call.Method] && call.Long {
 		var end func()
 		ctx, end = s.untilStop(ctx)
 		defer end()

@@ -42,6 +42,7 @@ func (d doorman) RegisterService(desc *grpc.ServiceDesc, service any) {
 	guarded.Methods = nil
 	for _, m := range desc.Methods {
 		method, handle := "/"+desc.ServiceName+"/"+m.MethodName, m.Handler
+		d.methods[method] = unaryMethod{service, handle}
 		m.Handler = func(service any, ctx context.Context, read func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
 			if err := d.meet(ctx, method); err != nil {
 				return nil, err

@@ -1,0 +1,154 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// streaming is a client with an open stream. The test answers its calls of Execute.
+type streaming struct {
+	*client.Client
+	t       *testing.T
+	server  *Server
+	arrived chan heldCall
+}
+
+type heldCall struct {
+	ctx    context.Context
+	req    leader.StartRequest
+	answer chan error
+}
+
+func withStream(t *testing.T, test func(*testing.T, streaming)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := streaming{t: t, arrived: make(chan heldCall)}
+		l := bufconn.Listen(1 << 20)
+		s.server, _ = dialAt(t, &fake{
+			describe: func() (cluster.Description, error) { return cluster.Description{}, nil },
+			raise:    func(leader.RaiseRequest) error { return nil },
+			execute: func(ctx context.Context, req leader.StartRequest) (leader.Instance, error) {
+				call := heldCall{ctx, req, make(chan error)}
+				s.arrived <- call
+				select {
+				case err := <-call.answer:
+					return leader.Instance{}, err
+				case <-ctx.Done():
+					return leader.Instance{}, ctx.Err()
+				}
+			},
+		}, Config{Logger: slog.New(slog.DiscardHandler)}, l, l)
+		c, err := client.Dial([]string{"memory"}, client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		s.Client = c.InTaskHub("shop")
+		s.raise(20)
+		test(t, s)
+	})
+}
+
+func (s streaming) raise(events int) {
+	var all sync.WaitGroup
+	for range events {
+		all.Go(func() {
+			if err := s.RaiseEvent(s.t.Context(), "a", "paid", nil); err != nil {
+				s.t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	synctest.Wait()
+}
+
+func (s streaming) execute(ctx context.Context, input history.Payload, wantStreamed bool) (heldCall, chan error) {
+	s.t.Helper()
+	done := make(chan error, 1)
+	go func() {
+		_, err := s.Execute(ctx, "order", input)
+		done <- err
+	}()
+	call := <-s.arrived
+	if got := call.ctx.Value(streamedKey{}) != nil; got != wantStreamed {
+		s.t.Errorf("streamed: %v, want %v", got, wantStreamed)
+	}
+	return call, done
+}
+
+func TestStreamedCallKeepsIdentityAndLargeError(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		call, done := s.execute(t.Context(), nil, true)
+		call.answer <- leader.ErrNotLeading
+		again := <-s.arrived
+		if r := again.req; r.Identity.ID != call.req.Identity.ID || r.Instance.Hub != "shop" {
+			t.Errorf("repeated %+v as %+v", call.req, r)
+		}
+		text := strings.Repeat("abcdefg", wire.MaxStreamedBytes)
+		again.answer <- errors.Join(leader.ErrTooLarge, errors.New(text))
+		if err := <-done; !errors.Is(err, client.ErrTooLarge) || !strings.Contains(err.Error(), text) {
+			t.Errorf("got %.200v", err)
+		}
+	})
+}
+
+func TestStreamedCallIsCanceled(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		ctx, cancel := context.WithCancel(t.Context())
+		call, done := s.execute(ctx, nil, true)
+		cancel()
+		synctest.Wait()
+		if err := <-done; !errors.Is(err, context.Canceled) || call.ctx.Err() == nil {
+			t.Errorf("client: %v; node: %v", err, call.ctx.Err())
+		}
+	})
+}
+
+func TestCallsBeyondTheLimitsOfAStreamAreUnary(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		s.execute(t.Context(), history.Payload(strings.Repeat("1", wire.MaxStreamedBytes)), false)
+		s.raise(300)
+		for i := range wire.MaxStreamedCalls + 1 {
+			s.execute(t.Context(), nil, i < wire.MaxStreamedCalls)
+		}
+	})
+}
+
+func TestOldStreamAnswersItsCallsAndIsReplaced(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		time.Sleep(callStreamAge - time.Second)
+		call, done := s.execute(t.Context(), nil, true)
+		time.Sleep(2 * time.Second)
+		s.execute(t.Context(), nil, false)
+		s.raise(20)
+		s.execute(t.Context(), nil, true)
+		call.answer <- nil
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestStopEndsStreamedWaits(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		call, done := s.execute(t.Context(), nil, true)
+		s.server.Stop(t.Context())
+		if err := <-done; !errors.Is(err, client.ErrUnavailable) || !errors.Is(context.Cause(call.ctx), errStopping) {
+			t.Errorf("client: %v; node: %v", err, context.Cause(call.ctx))
+		}
+	})
+}
