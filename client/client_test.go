@@ -148,7 +148,7 @@ func connect(t *testing.T, nodes []*fakeNode, opts ...Option) *Client {
 		}
 		return nil, errors.New("connection refused")
 	}
-	c, err := Dial(addresses, append([]Option{WithDialOptions(grpc.WithContextDialer(dialer))}, opts...)...)
+	c, err := Dial(addresses, append([]Option{WithDialer(dialer)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -23,9 +26,12 @@ import (
 // streaming is a client with an open stream. The test answers its calls of Execute.
 type streaming struct {
 	*client.Client
-	t       *testing.T
-	server  *Server
-	arrived chan heldCall
+	t         *testing.T
+	server    *Server
+	arrived   chan heldCall
+	tokens    map[string]string
+	tokenFile string
+	conns     chan net.Conn
 }
 
 type heldCall struct {
@@ -36,7 +42,9 @@ type heldCall struct {
 
 func withStream(t *testing.T, test func(*testing.T, streaming)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := streaming{t: t, arrived: make(chan heldCall)}
+		control, tokens := controlWithRoles(t)
+		s := streaming{t: t, arrived: make(chan heldCall), conns: make(chan net.Conn, 2), tokens: tokens, tokenFile: filepath.Join(t.TempDir(), "token")}
+		s.become("operate")
 		l := bufconn.Listen(1 << 20)
 		s.server, _ = dialAt(t, &fake{
 			describe: func() (cluster.Description, error) { return cluster.Description{}, nil },
@@ -51,16 +59,29 @@ func withStream(t *testing.T, test func(*testing.T, streaming)) {
 					return leader.Instance{}, ctx.Err()
 				}
 			},
-		}, Config{Logger: slog.New(slog.DiscardHandler)}, l, l)
-		c, err := client.Dial([]string{"memory"}, client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
+		}, Config{Access: control, Logger: slog.New(slog.DiscardHandler)}, l, l)
+		c, err := client.Dial([]string{"memory"}, client.WithTokenFile(s.tokenFile),
+			client.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+				conn, err := l.DialContext(ctx)
+				if err == nil {
+					s.conns <- conn
+				}
+				return conn, err
+			}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		s.Client = c.InTaskHub("shop")
+		s.Client = c.InTaskHub("orders")
 		s.raise(20)
 		test(t, s)
 	})
+}
+
+func (s streaming) become(caller string) {
+	if err := os.WriteFile(s.tokenFile, []byte(s.tokens[caller]), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 func (s streaming) raise(events int) {
@@ -95,13 +116,44 @@ func TestStreamedCallKeepsIdentityAndLargeError(t *testing.T) {
 		call, done := s.execute(t.Context(), nil, true)
 		call.answer <- leader.ErrNotLeading
 		again := <-s.arrived
-		if r := again.req; r.Identity.ID != call.req.Identity.ID || r.Instance.Hub != "shop" {
+		if r := again.req; r.Identity.ID != call.req.Identity.ID || r.Instance.Hub != "orders" {
 			t.Errorf("repeated %+v as %+v", call.req, r)
 		}
 		text := strings.Repeat("abcdefg", wire.MaxStreamedBytes)
 		again.answer <- errors.Join(leader.ErrTooLarge, errors.New(text))
 		if err := <-done; !errors.Is(err, client.ErrTooLarge) || !strings.Contains(err.Error(), text) {
 			t.Errorf("got %.200v", err)
+		}
+	})
+}
+
+func TestStreamedCallsNeedRolesAndFollowTheToken(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		if err := s.InTaskHub("bills").RaiseEvent(t.Context(), "a", "paid", nil); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("in another task hub: %v", err)
+		}
+		for _, caller := range []string{"operate", "administer"} {
+			s.become(caller)
+			time.Sleep(15 * time.Second)
+			s.raise(20)
+			call, _ := s.execute(t.Context(), nil, true)
+			if got := access.CallerOf(call.ctx).Name; got != caller {
+				t.Errorf("the caller is %q, want %q", got, caller)
+			}
+		}
+	})
+}
+
+func TestCallOnBrokenStreamIsRepeated(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		call, _ := s.execute(t.Context(), nil, true)
+		if err := (<-s.conns).Close(); err != nil {
+			t.Fatal(err)
+		}
+		again := <-s.arrived
+		synctest.Wait()
+		if again.req.Identity.ID != call.req.Identity.ID || call.ctx.Err() == nil {
+			t.Errorf("repeated %+v as %+v; the first ended with %v", call.req, again.req, call.ctx.Err())
 		}
 	})
 }

@@ -78,6 +78,7 @@ const mayCall = `
 /reprise.v1.BackupService/BeginBackup            root node
 /reprise.v1.BackupService/EndBackup              root node
 /reprise.v1.BackupService/ReadBackup             root node
+/reprise.v1.CallService/StreamCalls              read work operate administer elsewhere root node
 /reprise.v1.CancelService/CancelInstance         operate administer root node
 /reprise.v1.ListService/CountInstances           read operate administer root node
 /reprise.v1.WhyService/Why                       read operate administer root node
