@@ -50,7 +50,7 @@ func TestConcurrentActivities(t *testing.T) {
 				w.three()
 				w.limitHub(history.HubLimits{ConcurrentActivities: limit})
 				w.runJobs("a", 3, 10*limit, func() {
-					time.Sleep(time.Second) // of simulated time, as long as the attempt takes
+					time.Sleep(1100 * time.Millisecond) // of simulated time; at multiples of 200 ms, attempts end and make room
 					free := startOf("jobs", "free", 20)
 					free.Instance.Hub = "other"
 					began := time.Now()

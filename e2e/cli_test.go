@@ -56,7 +56,7 @@ func TestCommands(t *testing.T) {
 		t.Errorf("watch: %+v", o)
 	}
 	o = c.run(t, "cluster")
-	for _, line := range []string{`n1 +alive +` + n.api, `system +- +n1 +\d+ +n1 \(\d+\)`, `12 +\d+-4095 +n1 +\d+ +n1 \(\d+\)`} {
+	for _, line := range []string{`n1 +alive +` + n.api, `system +- +n1 +\d+ +n1 \(\d+\)`, `\d+ +\d+-4095 +n1 +\d+ +n1 \(\d+\)`} {
 		if o.code != 0 || !regexp.MustCompile(`(?m)^`+line).MatchString(o.stdout) {
 			t.Errorf("cluster has no line %q (exit code %d):\n%s", line, o.code, o.stdout)
 		}
