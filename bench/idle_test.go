@@ -71,9 +71,11 @@ func BenchmarkWaiting(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+	began := time.Now()
 	if err := victim.Start(b.Context()); err != nil {
 		b.Fatal(err)
 	}
+	b.ReportMetric(milliseconds(time.Since(began)), "start-ms")
 	for i := 0; i < *waitingFlag; i += max(*waitingFlag/100, 1) { // check that they wait
 		if err := wake(b.Context(), api, history.InstanceID(fmt.Sprintf("waiting-%d", i))); err != nil {
 			b.Fatal(err)
