@@ -219,6 +219,7 @@ func (ac *activities) refill(q *activityQueue) {
 // for the order of the queues.
 func (ac *activities) dispatchQueued() {
 	var waiting waitingQueues
+	planned := len(ac.refilling)
 	for _, q := range ac.queues {
 		q.blocked = false
 		switch {
@@ -230,6 +231,7 @@ func (ac *activities) dispatchQueued() {
 			ac.refill(q)
 		}
 	}
+	slices.SortFunc(ac.refilling[planned:], func(a, b *activityQueue) int { return a.key.compare(b.key) }) // not in map order
 	heap.Init(&waiting)
 	for len(waiting) > 0 {
 		q := waiting[0]

@@ -1,6 +1,11 @@
 package leader
 
-import "github.com/reprise-run/reprise/partition"
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprise-run/reprise/partition"
+)
 
 // While an instance is suspended, no attempt of its activities begins. Those that wait for a node, or whose
 // back-off ends, are only in the state. Attempts that run go on.
@@ -32,8 +37,8 @@ func (ac *activities) release(in *loadedInstance) error {
 		if err != nil {
 			return err
 		}
-		for id, row := range limited {
-			ac.timers.addAll(partition.RecordRequeued(&ac.state, in.addr, id, row, ac.now))
+		for _, id := range slices.Sorted(maps.Keys(limited)) {
+			ac.timers.addAll(partition.RecordRequeued(&ac.state, in.addr, id, limited[id], ac.now))
 		}
 	}
 	if ac.surveyed { // otherwise they are found after the survey

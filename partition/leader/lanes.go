@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/partition"
@@ -24,8 +26,8 @@ func (ls *lanes) recover() error {
 	if err != nil {
 		return err
 	}
-	for to, l := range lanes {
-		lane := ls.outLane(to)
+	for _, to := range slices.Sorted(maps.Keys(lanes)) {
+		l, lane := lanes[to], ls.outLane(to)
 		lane.next = l.Next
 		done := l.Next - 1 // the number before the first message that is still in the outbox
 		err := partition.ReadOutbox(&ls.state, ls.cfg.Partition, to, 0, func(number uint64, _ []byte, _ int) bool {

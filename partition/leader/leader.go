@@ -46,6 +46,13 @@ func (l *Leader) Run(ctx context.Context) error {
 	}()
 	err := l.loop.run()
 	cancel()
+	l.end()
+	<-survey
+	return errors.Join(err, l.loop.cuts.end())
+}
+
+// end tells all that wait for the loop that it has ended.
+func (l *Leader) end() {
 	close(l.loop.readers.ended)
 	for _, input := range append(l.loop.taken, l.loop.inputs.close()...) {
 		input.fail()
@@ -53,8 +60,6 @@ func (l *Leader) Run(ctx context.Context) error {
 	l.loop.failWaiting()
 	l.loop.readers.state.end()
 	l.loop.cfg.Executor.ForgetEpoch(l.loop.cfg.Partition, l.loop.epoch)
-	<-survey
-	return errors.Join(err, l.loop.cuts.end())
 }
 
 // Complete takes the result of an attempt. It does not block. It calls recorded exactly once,

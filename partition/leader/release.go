@@ -1,5 +1,11 @@
 package leader
 
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
 // advance releases the effects of the entries that were applied.
 func (l *loop) advance() error {
 	applied := l.cfg.Log.Applied()
@@ -69,10 +75,16 @@ func (l *loop) release(e *entry) error {
 	for _, fn := range e.after {
 		fn()
 	}
-	for lane, n := range e.received {
-		lane.answerRecorded(n, l.cut)
+	for _, lane := range l.lanes.inLanes {
+		if n, ok := e.received[lane]; ok {
+			lane.answerRecorded(n, l.cut)
+		}
 	}
-	for lane, n := range e.written {
+	for _, lane := range l.lanes.outLanes {
+		n, ok := e.written[lane]
+		if !ok {
+			continue
+		}
 		if err := l.lanes.sendThrough(lane, n); err != nil {
 			return err
 		}
@@ -95,7 +107,10 @@ func (l *loop) failWaiting() {
 			}
 		}
 	}
-	for _, in := range l.instances.loaded {
+	byName := func(a, b *loadedInstance) int {
+		return cmp.Or(cmp.Compare(a.ref.Hub, b.ref.Hub), cmp.Compare(a.ref.ID, b.ref.ID))
+	}
+	for _, in := range slices.SortedFunc(maps.Values(l.instances.loaded), byName) {
 		fail(in.messages)
 		if in.job != nil {
 			fail(in.job.messages)
