@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto
+.PHONY: help check fmt test race exact sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -22,6 +22,9 @@ test: ## run all tests
 
 race: ## test concurrent packages with the race detector
 	bash .ci/run race
+
+exact: ## simulate leaders with 20,000 seeds; each run repeats exactly
+	$(GO) test -count=1 -timeout 120m -run TestExact -v ./partition/leader -exact.runs=20000
 
 # Many short lives are better than a long one. Ended instances are never purged, so a long
 # life would mostly copy and compact their state.

@@ -1,0 +1,94 @@
+package leader
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// exactNodes runs the activities of the exact simulation. An attempt returns its input and its fence.
+type exactNodes struct {
+	*fakeDispatcher // for what only describes attempts
+	w               *world
+	held            []AttemptID                 // they run, or their results wait for an answer
+	epochs          [exactPartitions + 1]uint64 // of the newest surveys
+	full            bool                        // a leader waits for room
+}
+
+func (n *exactNodes) Dispatch(task ActivityTask) bool {
+	w, id := n.w, task.Attempt
+	if len(n.held) >= w.room {
+		w.note("no room", "%s", describeAttempt(id))
+		n.full = true
+		return false
+	}
+	w.note("dispatch", "%s %s", describeAttempt(id), task.Key)
+	w.checkDispatched(task)
+	if id.Fence.Epoch < n.epochs[id.Partition] {
+		return true
+	}
+	n.held = append(n.held, id)
+	r := ActivityResult{Attempt: id, Result: fmt.Appendf(nil, "%s<%d.%d>", task.Input, id.Fence.Epoch, id.Fence.N)}
+	if task.Name == "flaky" && task.Number == 1 || task.Name == "broken" && id.Execution == firstExecution(string(id.Instance)) {
+		r.Result, r.Failure = nil, &history.Failure{Message: "it is " + task.Name}
+	}
+	w.after(5*w.delay(task.Key), func() { n.report(task, r) })
+	return true
+}
+
+// report sends a result until a leader has recorded or refused it.
+func (n *exactNodes) report(task ActivityTask, r ActivityResult) {
+	w, id := n.w, task.Attempt
+	if !slices.Contains(n.held, id) {
+		return
+	}
+	w.after(exactTimeout, func() { n.report(task, r) })
+	tm := w.current[id.Partition]
+	w.transmit(task.Key, func() {
+		tm.Complete(r, func(err error) {
+			w.note("result", "%s to %s: %v", tm.name, describeAttempt(id), err)
+			if err == nil && r.Failure == nil {
+				w.checkRecorded(task, r)
+			}
+			w.transmit(task.Key, func() {
+				if (err == nil || errors.Is(err, ErrStale)) && tm.log.epoch >= n.epochs[id.Partition] {
+					n.forget(id)
+				}
+			})
+		})
+	})
+}
+
+// Cancel is only a hint: the attempt goes on, and its result must be refused.
+func (n *exactNodes) Cancel(id AttemptID, reason string) {
+	n.w.note("cancel", "%s %s", describeAttempt(id), reason)
+}
+
+func (n *exactNodes) forget(id AttemptID) {
+	n.held = slices.DeleteFunc(n.held, func(other AttemptID) bool { return other == id })
+	if n.full {
+		n.full = false
+		for _, tm := range n.w.terms {
+			tm.CapacityFreed()
+		}
+	}
+}
+
+func (n *exactNodes) surveyFor(tm *term) {
+	if tm.log.deposed() {
+		return
+	}
+	n.epochs[tm.partition] = tm.log.epoch
+	found := slices.DeleteFunc(slices.Clone(n.held), func(id AttemptID) bool { return id.Partition != tm.partition })
+	n.w.must(tm.loop.inputs.push(surveyResult(found), internalInputs))
+}
+
+func (n *exactNodes) crash() {
+	for _, id := range slices.Clone(n.held) {
+		n.w.note("attempt lost", "%s", describeAttempt(id))
+		n.forget(id)
+		n.w.current[id.Partition].AttemptsLost("n1", []AttemptID{id})
+	}
+}
