@@ -60,7 +60,8 @@ func startWorkers(b *testing.B, c *testcluster.Cluster) {
 	var workers sync.WaitGroup
 	b.Cleanup(func() { cancel(); workers.Wait() })
 	for _, address := range addresses {
-		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithStaticStreamWindowSize(4<<20), grpc.WithStaticConnWindowSize(4<<20)) // or gRPC sends pings to measure the link
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -142,6 +142,7 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 	ep.jobs = append(ep.jobs, j)
 	if j.line != nil {
 		j.line.running++
+		ep.gathering.onWorkers++
 	} else {
 		ep.running++
 	}
@@ -242,6 +243,7 @@ func (ep *episodes) ended(j *job) {
 		return
 	}
 	ep.running--
+	ep.gathering.untilWorkers = 0 // Go code does not wait for workers
 	if j.slow {
 		ep.slow = slices.DeleteFunc(ep.slow, func(other *job) bool { return other == j })
 		ep.yielded(j)

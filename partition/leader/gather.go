@@ -9,16 +9,34 @@ import "time"
 // orchestration that runs alone never waits.
 type gathering struct {
 	until time.Duration // by the loop's uptime
+	// Workers answer one by one. So the entry waits longer, until untilWorkers, while they have jobs that are not slow.
+	onWorkers    int
+	untilWorkers time.Duration
 }
 
 // longestGathering bounds what a slow disk adds to a turn.
 const longestGathering = 1500 * time.Microsecond
 
+// With workers, an entry collects turns for workerGathering commit times, within a bound.
+const (
+	workerGathering        = 6
+	longestWorkerGathering = 25 * time.Millisecond
+)
+
 // committed notes how many turns an applied entry had, and how long its commit took.
 func (g *gathering) committed(turns int, took, now time.Duration) {
 	if turns > 1 {
+		g.untilWorkers = now + min(workerGathering*took, longestWorkerGathering)
 		g.until = now + min(took, longestGathering)
 	}
+}
+
+// end returns the uptime at which the open entry may leave.
+func (g *gathering) end() time.Duration {
+	if g.onWorkers > 0 {
+		return max(g.until, g.untilWorkers)
+	}
+	return g.until
 }
 
 // logHasRoom reports whether the log would take the open entry now.
@@ -27,10 +45,10 @@ func (b *base) logHasRoom() bool {
 }
 
 // mayPropose reports whether the open entry may leave.
-func (b *base) mayPropose() bool { return b.logHasRoom() && b.uptime >= b.gathering.until }
+func (b *base) mayPropose() bool { return b.logHasRoom() && b.uptime >= b.gathering.end() }
 
 // untilGathered returns how long the open entry still collects turns, and false if something
 // else keeps it.
 func (b *base) untilGathered() (time.Duration, bool) {
-	return b.gathering.until - b.uptime, b.logHasRoom()
+	return b.gathering.end() - b.uptime, b.logHasRoom()
 }

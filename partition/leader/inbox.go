@@ -83,12 +83,20 @@ func (is *instances) isUnstored(w waitingInstance) bool {
 	return in.hasUnstored && in.unstoredSince == w.since && is.loaded[in.ref] == in
 }
 
+// workerStoreFactor is how many times longer messages wait for an episode that a worker runs.
+const workerStoreFactor = 3
+
 // storeOverdue stores messages that have been only in memory for too long.
 func (is *instances) storeOverdue() error {
 	for is.unstoredDue() <= is.uptime && !is.logBusy() {
 		in := is.unstored[0].instance
 		is.unstored[0] = waitingInstance{}
 		is.unstored = is.unstored[1:]
+		if j := in.job; j != nil && j.line != nil && is.uptime-j.since < workerStoreFactor*is.cfg.Limits.StoreAfter && in.entity == nil {
+			in.hasUnstored = false
+			is.storeLater(in)
+			continue
+		}
 		if in.entity != nil && !is.entities.overdue(in) {
 			continue
 		}

@@ -131,6 +131,8 @@ func (wl *workerLines) ended(j *job) {
 	j.line.running--
 	if j.slow {
 		j.line.slow--
+	} else {
+		wl.gathering.onWorkers--
 	}
 	wl.dropIdle()
 }
