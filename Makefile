@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race exact sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto
+.PHONY: help check fmt test race exact sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -49,6 +49,9 @@ bench: ## measure all workloads on three node processes; about 5 minutes
 
 bench-short: ## the same in about a minute, to find large regressions
 	$(BENCH) -bench . -short $(ON)
+
+compare: ## compare the working tree with OLD=<commit>; ARGS has more flags
+	$(GO) run ./bench/compare -old=$(OLD) $(value ARGS)
 
 failover: ## kill leaders 100 times, and measure how long their partitions are down
 	$(BENCH) -bench Failover $(ON) -takeovers=100

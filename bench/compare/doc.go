@@ -1,0 +1,7 @@
+// Compare runs the benchmarks of two builds in turns, and says which figures moved beyond noise.
+//
+//	go run ./bench/compare -old=HEAD~3 -bench='W1$' -- -concurrency=64 -duration=3s
+//
+// A build is a commit, or a test binary of package bench. Without -new, the new build is the
+// working tree. Both builds get the flags after "--". Run it in the root of the repository.
+package main

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+var (
+	oldBuild = flag.String("old", "", "commit or test binary to compare with")
+	newBuild = flag.String("new", "", "commit or test binary; default: the working tree")
+	oldFlags = flag.String("oldflags", "", "flags for the old build only, separated by spaces")
+	newFlags = flag.String("newflags", "", "flags for the new build only, separated by spaces")
+	pattern  = flag.String("bench", "W1$", "benchmarks to run, as for go test")
+	rounds   = flag.Int("pairs", 6, "runs of each build; a verdict needs at least 5")
+	units    = flag.String("figures", "orch/s,p50-ms,p99-ms,cpu-s/1000,rss-MB,%-of-a-core", "figures to show, or all")
+	timeout  = flag.Duration("timeout", 15*time.Minute, "limit for one run or compilation")
+)
+
+func main() {
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	err := compare(ctx)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "compare:", err)
+		os.Exit(1)
+	}
+}
+
+func compare(ctx context.Context) (err error) {
+	if *oldBuild == "" || *rounds < 1 {
+		return errors.New("need a commit or a test binary in -old, and at least one pair")
+	}
+	dir, err := os.MkdirTemp("", "compare-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	var commands [2][]string
+	for i, side := range []struct{ name, build, flags string }{{"old", *oldBuild, *oldFlags}, {"new", *newBuild, *newFlags}} {
+		binary, err := build(ctx, side.build, filepath.Join(dir, side.name))
+		if err != nil {
+			return fmt.Errorf("prepare the %s build: %w", side.name, err)
+		}
+		commands[i] = slices.Concat([]string{binary, "-test.run=^$", "-test.bench=" + *pattern, "-w0=false"}, flag.Args(), strings.Fields(side.flags))
+	}
+	pairs, err := alternate(*rounds, func(side int) (string, error) {
+		fmt.Fprintln(os.Stderr, strings.Join(commands[side], " "))
+		return execute(ctx, "bench", commands[side]...)
+	})
+	if len(pairs) > 0 { // also after a failure, because they took long
+		fmt.Print(table(pairs, strings.Split(*units, ",")))
+	}
+	return err
+}
+
+// alternate runs the old build (0) and the new one (1) n times each. They take turns at being
+// first, so that a machine that slows down favours neither.
+func alternate(n int, run func(side int) (string, error)) ([]pair, error) {
+	var pairs []pair
+	for i := range n {
+		var p pair
+		for _, side := range []int{i % 2, 1 - i%2} {
+			output, err := run(side)
+			if err != nil {
+				return pairs, fmt.Errorf("run pair %d: %w", i+1, err)
+			}
+			if p[side] = parse(output); len(p[side]) == 0 {
+				return pairs, fmt.Errorf("found no figures in pair %d; check -bench\n%s", i+1, output)
+			}
+		}
+		pairs = append(pairs, p)
+	}
+	return pairs, nil
+}
+
+// build returns the test binary for a file, a commit or, for "", the working tree.
+func build(ctx context.Context, what, dir string) (string, error) {
+	if info, err := os.Stat(what); err == nil && info.Mode().IsRegular() {
+		return filepath.Abs(what)
+	}
+	source, binary := ".", dir+".test"
+	if what != "" {
+		source = dir
+		if _, err := execute(ctx, ".", "git", "archive", "--prefix="+filepath.Base(dir)+"/", "--output="+dir+".tar", what); err != nil {
+			return "", err
+		}
+		if _, err := execute(ctx, filepath.Dir(dir), "tar", "-xf", dir+".tar"); err != nil {
+			return "", err
+		}
+	}
+	_, err := execute(ctx, source, "go", "test", "-c", "-vet=off", "-o", binary, "./bench")
+	return binary, err
+}
+
+// execute runs a command in a directory and returns its standard output.
+func execute(ctx context.Context, dir string, command ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, *timeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, os.Stderr, 5*time.Second
+	output, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", cmd, errors.Join(err, ctx.Err()), output)
+	}
+	return string(output), nil
+}
