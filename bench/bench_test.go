@@ -22,6 +22,7 @@ var (
 	durationFlag    = flag.Duration("duration", 10*time.Second, "length of each run; with -short 2s")
 	concurrencyFlag = flag.String("concurrency", "", "orchestrations at a time, comma-separated, instead of each workload's own")
 	nodesFlag       = flag.Int("nodes", 3, "node processes")
+	partitionsFlag  = flag.Int("partitions", 0, "partitions of the cluster; 0: the default")
 	dirFlag         = flag.String("dir", "", "where data goes, a real disk; default: the temporary directory, or .reprise in the repository if that one is in memory")
 	w0Flag          = flag.Bool("w0", true, "measure W0 beside the other workloads; without it there is no ratio to it")
 	turnBytesFlag   = flag.Int("turnbytes", 700, "bytes of one turn in W0; what a workload writes is told as bytes/turn")
@@ -121,7 +122,7 @@ func dataDir(b *testing.B) string {
 func startCluster(b *testing.B, tune ...func(*testcluster.Config)) (*testcluster.Cluster, *client.Client) {
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
-	config := testcluster.Config{Dir: dataDir(b), Nodes: *nodesFlag, Role: roleNode}
+	config := testcluster.Config{Dir: dataDir(b), Nodes: *nodesFlag, Partitions: *partitionsFlag, Role: roleNode}
 	for _, change := range tune {
 		change(&config)
 	}

@@ -30,6 +30,8 @@ type Spec struct {
 	Peers []Peer
 	// Extra is [Config].Extra.
 	Extra string
+	// Partitions is the number of partitions for [RunNode]. 0: the default.
+	Partitions int
 }
 
 // Peer is the name and the addresses of a node.

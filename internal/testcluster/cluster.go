@@ -16,6 +16,8 @@ type Config struct {
 	Dir string
 	// Nodes is the number of processes.
 	Nodes int
+	// Partitions is the number of partitions for [RunNode]. 0: the default.
+	Partitions int
 	// Role selects the function that the processes run; see [Main].
 	Role string
 	// Extra is passed to the role.
@@ -42,7 +44,7 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	c := &Cluster{}
 	var peers []Peer
 	for i := range cfg.Nodes {
-		n := &Node{env: cfg.Env, program: cfg.Program, spec: Spec{Role: cfg.Role, Name: fmt.Sprintf("n%d", i+1), Extra: cfg.Extra}}
+		n := &Node{env: cfg.Env, program: cfg.Program, spec: Spec{Role: cfg.Role, Name: fmt.Sprintf("n%d", i+1), Extra: cfg.Extra, Partitions: cfg.Partitions}}
 		n.spec.Dir = filepath.Join(cfg.Dir, n.spec.Name)
 		if err := os.MkdirAll(n.spec.Dir, 0o755); err != nil {
 			return nil, fmt.Errorf("make the directory of node %s: %w", n.spec.Name, err)

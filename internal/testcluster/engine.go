@@ -39,7 +39,7 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 	cfg := cluster.Config{
 		Name: spec.Name, DataDir: spec.Dir,
 		APIAddr: spec.APIAddr, PeerAddr: spec.PeerAddr, GossipAddr: spec.GossipAddr, HTTPAddr: spec.HTTPAddr,
-		BootstrapExpect: len(spec.Peers),
+		BootstrapExpect: len(spec.Peers), Partitions: spec.Partitions,
 	}
 	if len(spec.Peers) > 1 {
 		for _, p := range spec.Peers {
