@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -129,8 +130,7 @@ func (p *pipeline) answered(f *appendFuture) {
 		for range p.sent[0].tokens {
 			<-p.window
 		}
-		p.sent[0] = nil
-		p.sent = p.sent[1:]
+		p.sent = slices.Delete(p.sent, 0, 1) // keeps the array
 	}
 }
 

@@ -21,16 +21,13 @@ type transport struct {
 	run      *raftRun
 	network  peer.Network
 	consumer chan raft.RPC
-	waiting  chan asked
+	// Raft's main loop answers each request once, in order. So the first of responses belongs
+	// to the first of waiting, and answer wakes up only once for a request.
+	responses chan raft.RPCResponse
+	waiting   chan func(raft.RPCResponse)
 
 	mu     sync.Mutex // guards closed; nothing is added to waiting after it is set
 	closed bool
-}
-
-// asked is a request that Raft's main loop has not answered yet.
-type asked struct {
-	response chan raft.RPCResponse
-	reply    func(raft.RPCResponse)
 }
 
 const (
@@ -55,11 +52,11 @@ func classOf(body []byte) peer.Class {
 
 func newTransport(run *raftRun) *transport {
 	return &transport{
-		run:     run,
-		network: run.group.host.cfg.Network,
-		// One more, for the request that answer has taken out of waiting.
-		consumer: make(chan raft.RPC, maxWaitingRequests+1),
-		waiting:  make(chan asked, maxWaitingRequests),
+		run:       run,
+		network:   run.group.host.cfg.Network,
+		consumer:  make(chan raft.RPC, maxWaitingRequests),
+		responses: make(chan raft.RPCResponse, maxWaitingRequests),
+		waiting:   make(chan func(raft.RPCResponse), maxWaitingRequests),
 	}
 }
 
@@ -229,42 +226,37 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 
 // take gives a request of another replica to Raft's main loop. It does not block.
 func (t *transport) take(command any, reply func(raft.RPCResponse)) {
-	w := asked{response: make(chan raft.RPCResponse, 1), reply: reply}
-	if err := t.enqueue(command, w); err != nil {
+	if err := t.enqueue(command, reply); err != nil {
 		reply(raft.RPCResponse{Error: err})
 	}
 }
 
-func (t *transport) enqueue(command any, w asked) error {
+func (t *transport) enqueue(command any, reply func(raft.RPCResponse)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
 		return errFrameRefused
 	}
 	select {
-	case t.waiting <- w:
-		// This cannot block: all requests in consumer except one are in waiting too.
-		t.consumer <- raft.RPC{Command: command, RespChan: w.response}
+	case t.waiting <- reply:
+		// This cannot block: all requests in consumer or responses are in waiting too.
+		t.consumer <- raft.RPC{Command: command, RespChan: t.responses}
 		return nil
 	default:
 		return fmt.Errorf("group %d: %w", t.run.group.id, peer.ErrBusy)
 	}
 }
 
-// answer sends Raft's answers. Raft answers requests in order.
+// answer sends Raft's answers.
 func (t *transport) answer() {
 	for {
 		select {
 		case <-t.run.stopped:
 			t.refuseRest()
 			return
-		case w := <-t.waiting:
-			select {
-			case r := <-w.response:
-				w.reply(r)
-			case <-t.run.stopped:
-				w.reply(raft.RPCResponse{Error: errFrameRefused})
-			}
+		case r := <-t.responses:
+			reply := <-t.waiting
+			reply(r)
 		}
 	}
 }
@@ -275,8 +267,8 @@ func (t *transport) refuseRest() {
 	t.mu.Unlock()
 	for {
 		select {
-		case w := <-t.waiting:
-			w.reply(raft.RPCResponse{Error: errFrameRefused})
+		case reply := <-t.waiting:
+			reply(raft.RPCResponse{Error: errFrameRefused})
 		default:
 			return
 		}

@@ -83,8 +83,9 @@ func (q *outQueue) removeFirst() {
 	q.offset = 0
 	q.bytes -= len(q.messages[0].body)
 	q.messages[0] = nil
-	q.messages = q.messages[1:]
-	if len(q.messages) == 0 {
-		q.messages = nil
+	if len(q.messages) == 1 {
+		q.messages = q.messages[:0] // the next message needs no allocation
+		return
 	}
+	q.messages = q.messages[1:]
 }
