@@ -51,3 +51,20 @@ func (h *heartbeats) wait(ctx context.Context) bool {
 		return false
 	}
 }
+
+// skipHeartbeatPauses makes Raft hand over its next heartbeats as soon as the last ones are
+// answered. They still wait for the next moment. Otherwise Raft pauses for a random time, and
+// each group and follower wakes the process with a timer of its own.
+//
+// VerifyLeader ends that pause. Only one call is under way, so Raft's queue cannot fill up.
+func (run *raftRun) skipHeartbeatPauses() {
+	for {
+		select {
+		case <-run.ctx.Done():
+			return
+		case <-run.beat:
+			// An error says that this replica no longer leads, which watchLeadership handles.
+			_ = releaseOn(run.raft.VerifyLeader(), run.stopped).Error()
+		}
+	}
+}

@@ -20,6 +20,7 @@ type raftRun struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	stopped   chan struct{} // closed when Raft has shut down
+	beat      chan struct{} // capacity 1: gets a value when a heartbeat is sent
 	// electionTimeout is how long Raft waits for votes now (a time.Duration).
 	electionTimeout atomic.Int64
 
@@ -31,7 +32,7 @@ type raftRun struct {
 // startRaft starts Raft for a replica.
 func startRaft(g *Group) (run *raftRun, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	run = &raftRun{group: g, ctx: ctx, cancel: cancel, stopped: make(chan struct{})}
+	run = &raftRun{group: g, ctx: ctx, cancel: cancel, stopped: make(chan struct{}), beat: make(chan struct{}, 1)}
 	run.electionTimeout.Store(int64(g.host.cfg.ElectionTimeout))
 	run.transport = newTransport(run)
 	// Raft panics if an entry is missing.
@@ -49,6 +50,7 @@ func startRaft(g *Group) (run *raftRun, err error) {
 	run.spawn(run.transport.answer)
 	run.spawn(run.watchLeadership)
 	run.spawn(run.adaptTimeouts)
+	run.spawn(run.skipHeartbeatPauses)
 	return run, nil
 }
 

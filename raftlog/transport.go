@@ -123,6 +123,13 @@ func (t *transport) sendHeartbeat(id raft.ServerID, args *raft.AppendEntriesRequ
 	if !t.run.group.host.heartbeats.wait(t.run.ctx) {
 		return nil, ErrClosed
 	}
+	if t.run.raft.State() != raft.Leader {
+		return nil, raft.ErrNotLeader // a late heartbeat would delay the election
+	}
+	select {
+	case t.run.beat <- struct{}{}:
+	default:
+	}
 	if offer := cfg.Faults.OfferSnapshot; offer != nil && offer(t.run.group.id) {
 		t.run.spawn(func() { t.offerUnasked(id, args.Term) })
 	}
