@@ -1,4 +1,4 @@
-// Compare runs the benchmarks of two builds in turns, and says which figures moved beyond noise.
+// Command compare runs the benchmarks of two builds in turns, and says which figures moved beyond noise.
 //
 //	go run ./bench/compare -old=HEAD~3 -bench='W1$' -- -concurrency=64 -duration=3s
 //
