@@ -87,6 +87,14 @@ type Faults struct {
 	WipeOnInstall bool
 	// TrustOldDisks lets replicas vote although their disk is an old copy.
 	TrustOldDisks bool
+	// ApplyUnsynced lets a leader apply entries before its own fsync has ended.
+	ApplyUnsynced bool
+	// CommitUnsynced lets a leader tell followers that such entries are committed.
+	CommitUnsynced bool
+	// MarkUnsynced lets a leader raise its mark to such entries.
+	MarkUnsynced bool
+	// FollowUnsynced lets a deposed leader confirm entries before their fsync has ended.
+	FollowUnsynced bool
 	// RefuseProposal returns whether to drop this proposal, as an enqueue timeout of Raft
 	// does. The next one is accepted. This can happen in production, so it is harmless
 	// unless a check is switched off.

@@ -120,6 +120,11 @@ type writeApplied struct {
 }
 
 func (m *machine) apply(logs []*raft.Log) error {
+	if !m.group.host.cfg.Faults.ApplyUnsynced {
+		if err := m.group.log.awaitSynced(logs[len(logs)-1].Index); err != nil {
+			return err
+		}
+	}
 	a := applying{rec: m.record(), batch: m.db.NewBatch()}
 	defer a.batch.Close()
 	before := a.rec.applied

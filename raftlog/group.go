@@ -43,6 +43,7 @@ func newGroup(h *Host, id GroupID, lead func(context.Context, *Leadership)) (*Gr
 	if err != nil {
 		return nil, err
 	}
+	log.faults = h.cfg.Faults
 	g := &Group{id: id, host: h, log: log, leadFunc: lead, lifecycle: make(chan struct{}, 1)}
 	g.divergence = newDivergence(g)
 	if g.machine, err = newMachine(g); err != nil {
@@ -146,6 +147,7 @@ func (g *Group) configurationApplied(c raft.Configuration) {
 	}
 	g.host.marks.forget(g.id, func(id ServerID) bool { return !contains(c, id) })
 	alone := self && voters == 1
+	g.log.unsynced.onlyVoter.Store(alone)
 	if k, _ := g.host.marks.get(g.id); k.onlyVoter == alone {
 		return
 	}

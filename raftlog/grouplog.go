@@ -23,6 +23,8 @@ type groupLog struct {
 	cacheMax int64
 	failed   func() bool // the host is mute
 	unborn   bool        // there is nothing of the replica except a blank mark
+	faults   *Faults
+	unsynced unsynced
 
 	mu        sync.RWMutex // guards the fields below
 	first     uint64       // 0: the log is empty
@@ -60,7 +62,8 @@ func (e logEnd) compare(other logEnd) int {
 
 // openGroupLog reads the rows of a group from the log store.
 func openGroupLog(s *logStore, g GroupID, cacheMax int64, failed func() bool) (*groupLog, error) {
-	l := &groupLog{store: s, group: g, cacheMax: cacheMax, failed: failed}
+	l := &groupLog{store: s, group: g, cacheMax: cacheMax, failed: failed, faults: &noFaults}
+	l.unsynced.waiting = make(chan struct{}, 1)
 	if err := l.load(); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", g, err)
 	}
@@ -225,7 +228,8 @@ func (l *groupLog) GetLog(index uint64, log *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (l *groupLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore. The entries are on disk when it returns.
+// StoreLogs implements raft.LogStore. The entries are on disk when it returns, except on a
+// leader: see [unsynced].
 func (l *groupLog) StoreLogs(logs []*raft.Log) error {
 	if l.failed() {
 		return ErrClosed
@@ -233,20 +237,7 @@ func (l *groupLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	b := l.store.db.NewBatch()
-	defer b.Close()
-	for _, log := range logs {
-		if len(log.Extensions) > 0 {
-			return fmt.Errorf("entry %d of group %d has extensions, which are not supported", log.Index, l.group)
-		}
-		op := b.SetDeferred(entryKeyBytes, entryValueHeader+len(log.Data))
-		putEntryKey(op.Key, l.group, log.Index)
-		putEntryValue(op.Value, log)
-		if err := op.Finish(); err != nil {
-			return err
-		}
-	}
-	if err := l.store.commit(b); err != nil {
+	if err := l.writeEntries(logs); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -259,9 +250,43 @@ func (l *groupLog) StoreLogs(logs []*raft.Log) error {
 		l.first = logs[0].Index
 	}
 	l.last = logs[len(logs)-1].Index
-	last := l.held()
 	l.mu.Unlock()
+	return nil
+}
+
+// writeEntries writes entries to the log store. The mark rises when they are on disk.
+func (l *groupLog) writeEntries(logs []*raft.Log) error {
+	if err := l.awaitAllSynced(); err != nil {
+		return err
+	}
+	b := l.store.db.NewBatch()
+	if err := l.putEntries(b, logs); err != nil {
+		return errors.Join(err, b.Close())
+	}
+	last := logs[len(logs)-1].Index
+	if l.maySyncLater(logs) {
+		return l.beginSync(b, logs[0].Index, last)
+	}
+	defer b.Close()
+	if err := l.store.commit(b); err != nil {
+		return err
+	}
 	l.store.marks.raise(l.group, last)
+	return nil
+}
+
+func (l *groupLog) putEntries(b *pebble.Batch, logs []*raft.Log) error {
+	for _, log := range logs {
+		if len(log.Extensions) > 0 {
+			return fmt.Errorf("entry %d of group %d has extensions, which are not supported", log.Index, l.group)
+		}
+		op := b.SetDeferred(entryKeyBytes, entryValueHeader+len(log.Data))
+		putEntryKey(op.Key, l.group, log.Index)
+		putEntryValue(op.Value, log)
+		if err := op.Finish(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -310,6 +335,10 @@ func (l *groupLog) truncate(index uint64) error {
 	l.mu.RUnlock()
 	if l.failed() || first == 0 || index < first || index >= last {
 		return nil
+	}
+	// The entry that stays must survive a crash.
+	if err := l.awaitSynced(index + 1); err != nil {
+		return err
 	}
 	if err := l.store.discard(entryKey(l.group, 0), entryKey(l.group, index+1)); err != nil {
 		return err
@@ -393,7 +422,8 @@ func (l *groupLog) setTerm(term uint64) error {
 	b := l.store.db.NewBatch()
 	defer b.Close()
 	row := binary.BigEndian.AppendUint64([]byte{rowVersion}, term)
-	err := b.Set(rowKey(l.group, rowTerm), row, nil)
+	// A deposed leader votes, confirms entries and deletes them only in a later term, so after this.
+	err := errors.Join(l.awaitAllSynced(), b.Set(rowKey(l.group, rowTerm), row, nil))
 	if err == nil {
 		err = l.store.commit(b)
 	}

@@ -90,7 +90,7 @@ func (l *groupLog) judge(o offer, anyway bool) verdict {
 	l.mu.RLock()
 	v := verdict{term: l.term}
 	covered := l.snapshot != nil && l.snapshot.Index >= o.index
-	held := l.held()
+	held := l.syncedUpTo(l.held()) // a deposed leader may not know yet that it is deposed
 	l.mu.RUnlock()
 	if o.term < v.term {
 		return v

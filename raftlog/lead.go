@@ -62,6 +62,7 @@ func (run *raftRun) openEpoch() bool {
 // result is that of openEpoch.
 func (run *raftRun) lead(o opening) bool {
 	g := run.group
+	g.log.unsynced.ledTerm.Store(o.term)
 	l := newLeadership(g, o)
 	g.machine.setLeadership(l)
 	g.host.cfg.Logger.Debug("became leader", "group", g.id, "epoch", l.epoch, "term", l.term)

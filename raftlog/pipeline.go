@@ -73,6 +73,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	t := p.transport
 	f := &appendFuture{started: time.Now(), request: args, response: resp, tokens: 1}
 	limitEntries(args)
+	t.run.group.log.limitCommit(args)
 	body := encodeAppend(t.frame(p.target), args)
 	class := classOf(body)
 	if class == peer.Bulk {

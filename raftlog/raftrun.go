@@ -92,11 +92,12 @@ func (run *raftRun) spawn(f func()) bool {
 	return !run.ended
 }
 
-// stop shuts Raft down and waits for all goroutines of the run.
+// stop shuts Raft down and waits for all goroutines of the run. Then the whole log is on disk.
 func (run *raftRun) stop() {
 	run.cancel()
 	// Error waits for Raft's goroutines, and never fails.
 	_ = run.raft.Shutdown().Error()
+	_ = run.group.log.awaitAllSynced() // an error has ended the host
 	close(run.stopped)
 	run.mu.Lock()
 	run.ended = true

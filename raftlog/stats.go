@@ -77,7 +77,7 @@ func (g *Group) Stats() Stats {
 	}
 	_, leader := run.raft.LeaderWithID()
 	s.Leader = ServerID(leader)
-	s.Commit = run.raft.CommitIndex()
+	s.Commit = g.log.syncedUpTo(run.raft.CommitIndex())
 	s.Servers = serversOf(run.raft.GetConfiguration().Configuration())
 	return s
 }

@@ -138,6 +138,7 @@ func (t *transport) sendHeartbeat(id raft.ServerID, args *raft.AppendEntriesRequ
 
 func (t *transport) sendEntries(id raft.ServerID, args *raft.AppendEntriesRequest) ([]byte, error) {
 	limitEntries(args)
+	t.run.group.log.limitCommit(args)
 	body := encodeAppend(t.frame(id), args)
 	for {
 		if err := t.awaitReachable(ServerID(id), args.Term); err != nil {
