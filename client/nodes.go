@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// routesAge is the age at which routes are refreshed.
+	// routesAge is the highest age at which routes are refreshed.
 	routesAge = 10 * time.Second
 	// newRoutesAge is that age after routes have changed, because leaders often move one after the other. It doubles
 	// while they stay.
@@ -50,9 +50,9 @@ type nodes struct {
 	conns      map[string]*grpc.ClientConn
 	learned    []string
 	leaders    map[history.Slot]string
-	asked      time.Time // when the routes were requested last
-	maxAge     time.Duration
-	stale      bool // a call failed since then
+	asked      time.Time     // when the routes were requested last
+	maxAge     time.Duration // of the routes
+	stale      bool          // a call failed since they were requested
 	refreshing bool
 	turn       int // spreads first attempts over the nodes
 }

@@ -32,6 +32,8 @@
 // are deleted from the log only after a flush has made their effects durable in the state
 // store. docs/storage.md has the formats and the rules.
 //
+// A leader sends entries while its own fsync still runs: see unsynced.go.
+//
 // # Damage
 //
 // A replica whose disk has lost something, or is an old copy, may have forgotten votes. It does

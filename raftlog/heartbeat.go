@@ -11,7 +11,7 @@ import (
 // heartbeats of each group and follower at random times, which was most of the work of an
 // idle cluster (bench/README.md).
 //
-// Raft waits 1/10 to 1/5 of the heartbeat timeout after each answer. Our moments are 1/4
+// Raft waits at most 1/5 of the heartbeat timeout after each answer. Our moments are 1/4
 // of the timeout apart, so a heartbeat that was answered in time misses none, and a
 // follower hears from its leader four times before it would start an election.
 type heartbeats struct {

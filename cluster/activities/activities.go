@@ -41,7 +41,7 @@ type Config struct {
 	Clock func() time.Time
 	// Measure gets each attempt that has ended here, and how long it took. It may be nil.
 	Measure func(activity string, result leader.ActivityResult, took time.Duration)
-	// Ctx ends with the node. Tasks counts the goroutines that run under it.
+	// Ctx ends with the node. Tasks counts the goroutines and attempts that run under it.
 	Ctx   context.Context
 	Tasks *sync.WaitGroup
 }
@@ -50,10 +50,10 @@ type Config struct {
 type Code interface {
 	// Activities returns their names, sorted.
 	Activities() []string
-	// Limits returns the limits of an activity.
-	Limits(activity string) reprise.ActivityLimits
 	// Binds reports whether an activity is among them.
 	Binds(activity string) bool
+	// Limits returns the limits of an activity.
+	Limits(activity string) reprise.ActivityLimits
 	// Start starts an attempt, and does not block. It calls ended when the function has returned, or sooner if
 	// ctx is done. Then returned is closed when the function has returned; otherwise it is nil. It calls beat
 	// with each heartbeat. Both are called from other goroutines.

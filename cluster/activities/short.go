@@ -7,6 +7,7 @@ import "time"
 type durations map[string]time.Duration
 
 const (
+	// shortInGo is the duration below which an activity in Go is short.
 	shortInGo = time.Millisecond
 	// shortOnWorker includes the way to the worker and back. nearAttempts of these stay on a node; more would only wait
 	// there.
@@ -26,7 +27,7 @@ func (ds durations) note(activity string, took time.Duration) {
 	if known {
 		took = min(max(took, typical-typical/4), typical+typical/3)
 	}
-	ds[activity] = max(took, shortInGo/10)
+	ds[activity] = max(took, shortInGo/10) // from near zero, it would take too many steps to become long
 }
 
 // below reports whether an activity is known to take less than a limit.

@@ -5,7 +5,7 @@
 // for number and size. If an execution is missing there, or is not as old as the request
 // says, it is rebuilt from its history.
 //
-// Each episode has its own goroutine. Go cannot stop a goroutine, so an orchestrator that
+// An episode blocks its caller. Go cannot stop a goroutine, so an orchestrator that
 // loops or blocks keeps running. It is logged with its stack, its execution does not run a
 // second time meanwhile, and all others continue.
 package executor

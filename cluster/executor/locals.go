@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// locals returns the function that runs the local activities of an episode. Like other
-// activities, each has its own goroutine, so that a panic or a timeout becomes an outcome.
+// locals returns the function that runs the local activities of an episode. Each has its
+// own goroutine, so that a panic or a timeout becomes an outcome.
 func (e *Orchestrators) locals(ctx context.Context, req leader.EpisodeRequest) engine.LocalRunner {
 	return func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
 		if _, ok := e.registry.Activity(task.Name); !ok {

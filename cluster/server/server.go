@@ -231,7 +231,7 @@ func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 // do does a call, if its caller may make it. The request is nil for streams.
 func (s *Server) do(ctx context.Context, log *slog.Logger, call access.Call, req any, handle func(context.Context) (any, error)) (answer any, trailer metadata.MD, err error) {
 	ctx = withSearchLimit(ctx)
-	if waits[call.Method] && call.Long {
+	if waits[call.Method] && call.Long { // not for [doorman.meet], which only checks the caller
 		var end func()
 		ctx, end = s.untilStop(ctx)
 		defer end()

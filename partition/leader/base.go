@@ -28,7 +28,7 @@ type base struct {
 	nextCut   uint64    // the one in which it is about to take part; 0: none
 	restored  time.Time // from a backup; zero: it was not
 	listed    bool      // all orchestrations are in the lists
-	// beforeProposal adds to the open entry how far the lanes are.
+	// beforeProposal completes the open entry; see [lanes.finishEntry].
 	beforeProposal func() error
 
 	// The time, as the current step sees it.

@@ -9,8 +9,8 @@ import (
 )
 
 // inLane receives the messages of another partition. A message is recorded when a turn takes
-// it or when it is stored in an inbox. Each entry records messages without gaps: if it records
-// one, then also all messages before that. So one number says how far the lane is recorded.
+// it or when it is stored in an inbox. A proposed entry has no gaps: if it records one
+// message, then also all earlier ones. So one number says how far the lane is recorded.
 type inLane struct {
 	from      uint32
 	received  uint64     // the number of the last message that was received
