@@ -79,7 +79,7 @@ func (a *Activities) attempt(ctx context.Context, task leader.ActivityTask, beat
 	ctx, cancel := limited(ctx, task.Timeout)
 	end := func(o activityOutcome, returned <-chan struct{}) {
 		result := leader.ActivityResult{Attempt: task.Attempt, Node: a.options.Node, Result: o.result, Failure: o.failure, Ran: time.Since(began)}
-		if progress := pulse.progress(); o.failure != nil {
+		if progress := pulse.end(); o.failure != nil {
 			result.Progress = progress
 		}
 		if o.failure != nil && o.failure.Type == history.FailurePending {

@@ -59,15 +59,8 @@ func (p *pulse) take(progress history.Payload) bool {
 	return true
 }
 
-// progress ends the heartbeats and returns the newest progress.
-func (p *pulse) progress() history.Payload {
-	p.end()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.newest
-}
-
-func (p *pulse) end() {
+// end ends the heartbeats and returns the newest progress.
+func (p *pulse) end() history.Payload {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ended = true
@@ -75,4 +68,5 @@ func (p *pulse) end() {
 		p.silent.Stop()
 		p.cancel(nil)
 	}
+	return p.newest
 }
