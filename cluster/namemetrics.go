@@ -3,7 +3,6 @@ package cluster
 import (
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -53,7 +52,7 @@ func (m *nameMetrics) orchestrationEnded(e leader.Ended) {
 }
 
 // attemptEnded counts an attempt of an activity.
-func (m *nameMetrics) attemptEnded(name string, r leader.ActivityResult, took time.Duration) {
+func (m *nameMetrics) attemptEnded(name string, r leader.ActivityResult) {
 	outcome := "completed"
 	switch {
 	case r.Pending:
@@ -66,7 +65,7 @@ func (m *nameMetrics) attemptEnded(name string, r leader.ActivityResult, took ti
 	default:
 		outcome = "failed"
 	}
-	m.attempts.WithLabelValues(m.activities.label(name, true), outcome).Observe(took.Seconds())
+	m.attempts.WithLabelValues(m.activities.label(name, true), outcome).Observe(r.Ran.Seconds())
 }
 
 // names are those that have metrics of their own: the first maxNames that a node sees. They are safe

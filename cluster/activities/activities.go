@@ -39,8 +39,8 @@ type Config struct {
 	HubLimit func(history.TaskHub) int
 	// Clock returns a time that is about the same on all nodes, even if some of their clocks are wrong.
 	Clock func() time.Time
-	// Measure gets each attempt that has ended here, and how long it took. It may be nil.
-	Measure func(activity string, result leader.ActivityResult, took time.Duration)
+	// Measure gets each attempt that has ended here. It may be nil.
+	Measure func(activity string, result leader.ActivityResult)
 	// Ctx ends with the node. Tasks counts the goroutines and attempts that run under it.
 	Ctx   context.Context
 	Tasks *sync.WaitGroup

@@ -137,7 +137,7 @@ func (w *Runner) finish(a *attempt, result leader.ActivityResult, returned <-cha
 	defer w.cfg.Tasks.Done()
 	a.cancel(nil)
 	if w.cfg.Measure != nil && !result.Lost && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
-		w.cfg.Measure(a.task.Name, result, result.Ran)
+		w.cfg.Measure(a.task.Name, result)
 	}
 	w.ended(a, result, returned != nil)
 	if returned != nil {
