@@ -84,9 +84,7 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 			MinConnectTimeout: 2 * time.Second,
 		}),
 	}, c.dial...)
-	n := newNodes(addresses, dial)
-	n.streams, n.token = !c.unary && c.tokenFrom == nil, c.token
-	return &Client{config: c, nodes: n}, nil
+	return &Client{config: c, nodes: newNodes(addresses, dial, c)}, nil
 }
 
 // maxMessageBytes is the largest message that nodes send and receive.

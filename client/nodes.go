@@ -57,8 +57,11 @@ type nodes struct {
 	turn       int // spreads first attempts over the nodes
 }
 
-func newNodes(addresses []string, dial []grpc.DialOption) *nodes {
-	n := &nodes{maxAge: routesAge, dial: dial, given: slices.Compact(slices.Clone(addresses)), conns: map[string]*grpc.ClientConn{}}
+func newNodes(addresses []string, dial []grpc.DialOption, c config) *nodes {
+	n := &nodes{
+		dial: dial, given: slices.Compact(slices.Clone(addresses)), conns: map[string]*grpc.ClientConn{},
+		streams: !c.unary && c.tokenFrom == nil, token: c.token, maxAge: routesAge,
+	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -203,7 +206,9 @@ func (n *nodes) learn(m *reprisev1.GetRoutesResponse) {
 	if n.closed {
 		return
 	}
-	if n.maxAge = min(2*n.maxAge, routesAge); !maps.Equal(n.leaders, leaders) {
+	if maps.Equal(n.leaders, leaders) {
+		n.maxAge = min(2*n.maxAge, routesAge)
+	} else {
 		n.maxAge = newRoutesAge
 	}
 	n.leaders = leaders

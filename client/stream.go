@@ -108,7 +108,8 @@ func (s *streamer) streamLocked(conn *grpc.ClientConn, token string) *callStream
 		if old.token == token {
 			return old
 		}
-		if s.current = nil; len(old.open) == 0 {
+		s.current = nil
+		if len(old.open) == 0 {
 			old.end()
 		}
 	}
