@@ -30,7 +30,7 @@ func exactAddress(id history.InstanceID) partition.Address {
 	return partition.NewAddress(exactPartitionOf(history.SlotOf(history.DefaultTaskHub, id)), history.DefaultTaskHub, id)
 }
 
-func tableOfKey(key []byte) partition.Table { return partition.Table(key[4]) }
+func tableOfKey(key []byte) partition.Table { return partition.TableOf(string(key)) }
 
 // namesAny reports whether a key belongs to one of the instances.
 func namesAny(key []byte, ids []string) bool {

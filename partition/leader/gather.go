@@ -17,16 +17,16 @@ type gathering struct {
 // longestGathering bounds what a slow disk adds to a turn.
 const longestGathering = 1500 * time.Microsecond
 
-// With workers, an entry collects turns for workerGathering commit times, within a bound.
+// With workers, an entry collects turns for workerGatheringFactor commit times, within a bound.
 const (
-	workerGathering        = 6
+	workerGatheringFactor  = 6
 	longestWorkerGathering = 25 * time.Millisecond
 )
 
 // committed notes how many turns an applied entry had, and how long its commit took.
 func (g *gathering) committed(turns int, took, now time.Duration) {
 	if turns > 1 {
-		g.untilWorkers = now + min(workerGathering*took, longestWorkerGathering)
+		g.untilWorkers = now + min(workerGatheringFactor*took, longestWorkerGathering)
 		g.until = now + min(took, longestGathering)
 	}
 }

@@ -86,13 +86,19 @@ func (is *instances) isUnstored(w waitingInstance) bool {
 // workerStoreFactor is how many times longer messages wait for an episode that a worker runs.
 const workerStoreFactor = 3
 
+// awaitsWorker reports whether the messages of an orchestration may still wait for its episode on a worker.
+func (is *instances) awaitsWorker(in *loadedInstance) bool {
+	j := in.job
+	return in.entity == nil && j != nil && j.line != nil && is.uptime-j.since < workerStoreFactor*is.cfg.Limits.StoreAfter
+}
+
 // storeOverdue stores messages that have been only in memory for too long.
 func (is *instances) storeOverdue() error {
 	for is.unstoredDue() <= is.uptime && !is.logBusy() {
 		in := is.unstored[0].instance
 		is.unstored[0] = waitingInstance{}
 		is.unstored = is.unstored[1:]
-		if j := in.job; j != nil && j.line != nil && is.uptime-j.since < workerStoreFactor*is.cfg.Limits.StoreAfter && in.entity == nil {
+		if is.awaitsWorker(in) {
 			in.hasUnstored = false
 			is.storeLater(in)
 			continue

@@ -1,8 +1,6 @@
 package leader
 
-import (
-	"github.com/reprise-run/reprise/partition"
-)
+import "github.com/reprise-run/reprise/partition"
 
 // recentRows are applied rows that this leader has written and will soon read again. A read from the store costs
 // about as much as a write. Only the leader changes its partition, so they never become stale.
@@ -28,6 +26,7 @@ func (r *recentRows) keep(key string, value []byte) {
 	r.bytes += len(key) + cap(value)
 }
 
+// readAgain has the tables whose rows a leader reads soon after it has written them.
 var readAgain = [256]bool{
 	partition.TableActivities: true, partition.TableChildren: true, partition.TableCalls: true, partition.TableSections: true,
 	partition.TableEntityStates: true, partition.TableOutbox: true,
