@@ -63,7 +63,7 @@ func (e logEnd) compare(other logEnd) int {
 // openGroupLog reads the rows of a group from the log store.
 func openGroupLog(s *logStore, g GroupID, cacheMax int64, failed func() bool) (*groupLog, error) {
 	l := &groupLog{store: s, group: g, cacheMax: cacheMax, failed: failed, faults: &noFaults}
-	l.unsynced.waiting = make(chan struct{}, 1)
+	l.unsynced.lock = make(chan struct{}, 1)
 	if err := l.load(); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", g, err)
 	}

@@ -24,10 +24,12 @@ type unsynced struct {
 	// first is the first index of the write, or 0 if there is none. It stays after a failure.
 	first atomic.Uint64
 
-	waiting chan struct{} // capacity 1: held while waiting for the fsync; guards the fields below
-	batch   *pebble.Batch
-	last    uint64
-	err     error
+	// lock guards the fields below, and is held during the wait for the fsync. It is a channel of
+	// capacity 1, because simulated time stands still while a goroutine waits for a mutex.
+	lock  chan struct{}
+	batch *pebble.Batch
+	last  uint64
+	err   error
 }
 
 // maySyncLater reports whether StoreLogs may return before these entries are on disk.
@@ -53,10 +55,10 @@ func (l *groupLog) beginSync(b *pebble.Batch, first, last uint64) error {
 		return err
 	}
 	u := &l.unsynced
-	u.waiting <- struct{}{}
+	u.lock <- struct{}{}
 	u.batch, u.last = b, last
 	u.first.Store(first)
-	<-u.waiting
+	<-u.lock
 	if l.faults.MarkUnsynced {
 		l.store.marks.raise(l.group, last)
 	}
@@ -78,8 +80,8 @@ func (l *groupLog) awaitSynced(index uint64) error {
 		return nil
 	}
 	u := &l.unsynced
-	u.waiting <- struct{}{}
-	defer func() { <-u.waiting }()
+	u.lock <- struct{}{}
+	defer func() { <-u.lock }()
 	if u.err != nil || l.syncedUpTo(index) == index {
 		return u.err
 	}
