@@ -30,6 +30,8 @@ type base struct {
 	listed    bool      // all orchestrations are in the lists
 	// beforeProposal completes the open entry; see [lanes.finishEntry].
 	beforeProposal func() error
+	// beforeSizeCheck adds what is too large to wait for beforeProposal.
+	beforeSizeCheck func() error
 
 	// The time, as the current step sees it.
 	clock   partition.Clock

@@ -15,9 +15,10 @@ type message struct {
 	attempt  *attempt    // the attempt whose end it reports; it stays in memory until then
 	// lane is the lane from which the message comes, number its place there, and to the
 	// instance that gets it. They are set until the message is recorded.
-	lane   *inLane
-	number uint64
-	to     *loadedInstance
+	lane      *inLane
+	number    uint64
+	to        *loadedInstance
+	sentBytes int // its size in the lane
 	// done is set once a turn has recorded the message of an entity, or the message was
 	// withdrawn. since is when it came, by the loop's uptime.
 	done  bool

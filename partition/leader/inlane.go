@@ -15,6 +15,7 @@ type inLane struct {
 	from      uint32
 	received  uint64     // the number of the last message that was received
 	waiting   []*message // received messages that no proposed entry records, in order
+	bytes     int        // of those in waiting
 	newest    uint64     // the highest number that an entry records, perhaps the open one
 	written   uint64     // recorded up to here when all entries are applied
 	committed uint64     // recorded up to here by applied entries
@@ -121,9 +122,10 @@ func (d *laneDelivery) deliver(l *loop, lane *inLane, call *laneCall) error {
 		if err != nil {
 			return fmt.Errorf("receive message %d from partition %d: %w", n, d.From, err)
 		}
-		m := &message{lane: lane, number: n}
+		m := &message{lane: lane, number: n, sentBytes: len(data)}
 		lane.received = n
 		lane.waiting = append(lane.waiting, m)
+		lane.bytes += m.sentBytes
 		l.stats.Delivered++
 		if err := l.delivery.deliver(sent, m); err != nil {
 			return err
@@ -145,18 +147,42 @@ func (lane *inLane) record(m *message) {
 	m.lane, lane.newest = nil, max(lane.newest, m.number)
 }
 
-// finishEntry closes the gaps in the open entry: it stores the messages that came before one that the entry records.
-// That waits until now, because turns end in any order, and most of these messages get theirs in time.
+// finishEntry adds to the open entry how far the lanes are. Its gaps stay open until now, because turns end in any
+// order, and most messages get theirs in time.
 func (ls *lanes) finishEntry() error {
+	if err := ls.closeGaps(); err != nil {
+		return err
+	}
+	ls.writeCursors()
+	return nil
+}
+
+// maxGapBytes is how much may wait in all lanes while gaps stay open.
+const maxGapBytes = 1 << 20
+
+// closeLargeGaps closes the gaps early if much waits. Otherwise an entry that looks small could outgrow the log's limit.
+func (ls *lanes) closeLargeGaps() error {
+	bytes := 0
+	for _, lane := range ls.inLanes {
+		bytes += lane.bytes
+	}
+	if bytes <= maxGapBytes {
+		return nil
+	}
+	return ls.closeGaps()
+}
+
+// closeGaps stores the messages that came before one that the open entry records.
+func (ls *lanes) closeGaps() error {
 	for {
 		i := slices.IndexFunc(ls.inLanes, func(lane *inLane) bool { return lane.recordedThrough() < lane.newest })
 		if i < 0 {
-			ls.writeCursors()
 			return nil
 		}
 		lane := ls.inLanes[i]
 		m := lane.waiting[0]
 		lane.waiting[0], lane.waiting = nil, lane.waiting[1:]
+		lane.bytes -= m.sentBytes
 		if m.lane == nil {
 			continue
 		}
@@ -171,6 +197,7 @@ func (lane *inLane) drop(m *message) {
 	m.lane = nil
 	if i := slices.Index(lane.waiting, m); i >= 0 {
 		lane.waiting = slices.Delete(lane.waiting, i, i+1)
+		lane.bytes -= m.sentBytes
 	}
 }
 

@@ -84,7 +84,7 @@ func newLoop(cfg Config) *loop {
 	l.lister = lister{base: b, instances: &l.instances}
 	l.retention = retention{base: b, instances: &l.instances, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
 	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, known: true}
-	b.beforeProposal = l.lanes.finishEntry
+	b.beforeProposal, b.beforeSizeCheck = l.lanes.finishEntry, l.lanes.closeLargeGaps
 	l.chores = l.choresInOrder()
 	return l
 }

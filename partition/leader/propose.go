@@ -29,6 +29,9 @@ func (b *base) proposeIfFull() error {
 	if b.state.open.full {
 		return b.propose()
 	}
+	if err := b.beforeSizeCheck(); err != nil {
+		return err
+	}
 	if b.state.open.size() < b.cfg.Limits.EntryBytes || len(b.inFlight) >= b.cfg.Limits.InFlight {
 		return nil
 	}

@@ -1,0 +1,43 @@
+package leader
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// In each lane, large starts wait for their turns, and a scheduled start behind them is recorded at once.
+func TestGapsOfManyLanesDoNotOverfillAnEntry(t *testing.T) {
+	const lanes, waiting = 16, 16
+	s := newStepper(t)
+	s.loop.cfg.MaxEntryBytes = 48 << 20
+	large := history.Payload(bytes.Repeat([]byte("1"), 200<<10))
+	var deliveries []input
+	recorded := 0
+	for from := range uint32(lanes) {
+		run := LaneRun{From: 8 + from, To: 7, First: 1}
+		for i := range waiting + 1 {
+			start := &history.ExecutionStarted{Name: "sleep:1h", ExecutionID: "x", Input: large}
+			if i == waiting {
+				start.Input, start.ScheduledStart = nil, s.now.Add(time.Hour)
+			}
+			m := partition.OutboxMessage{
+				Hub: history.DefaultTaskHub, From: "sender", FromExecution: "x", To: history.InstanceID(fmt.Sprint(from, "-", i)),
+				Event: history.Event{ID: history.NoID, Body: start},
+			}
+			run.Messages = append(run.Messages, m.Encode())
+		}
+		deliveries = append(deliveries, &laneDelivery{run, func(a LaneAnswer, err error) {
+			s.expect("error of a delivery", err, nil)
+			recorded += int(a.Received)
+		}})
+	}
+	for s.step(deliveries...); len(s.loop.inFlight) > 0; s.step() {
+		s.log.commit(1)
+	}
+	s.expect("recorded messages", recorded, lanes*(waiting+1))
+}
