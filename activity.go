@@ -15,6 +15,9 @@ import (
 // Activity declares an activity: its durable name, its input and output types, and its
 // default options. An activity is a Go function that may do anything, such as I/O. It runs
 // at least once, and its outcome is recorded exactly once.
+//
+// Attempts may run one after the other on the same goroutine. So the function must undo
+// runtime.LockOSThread before it returns. To change a thread for good, start a goroutine.
 type Activity[In, Out any] struct {
 	name    string
 	options activityOptions
