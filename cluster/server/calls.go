@@ -108,7 +108,7 @@ func (s *callStream) take(call *reprisev1.StreamedCall) bool {
 	s.cancels[call.GetId()] = cancel
 	work := func() {
 		defer cancel()
-		s.reply(s.invoke(ctx, call))
+		s.reply(ctx, s.invoke(ctx, call))
 	}
 	select {
 	case s.idle <- work:
@@ -131,18 +131,24 @@ func (s *callStream) contextOf(call *reprisev1.StreamedCall) (context.Context, f
 	return context.WithCancel(ctx)
 }
 
-// reply sends an answer. A large one goes in pieces, so that others can pass between them.
-func (s *callStream) reply(a *reprisev1.StreamedAnswer) {
+// reply sends an answer. A large one goes in pieces, so that others can pass between them. It ends
+// early if the caller gives up.
+func (s *callStream) reply(ctx context.Context, a *reprisev1.StreamedAnswer) {
+	for len(a.Body) > wire.MaxStreamedBytes {
+		if err := ctx.Err(); err != nil {
+			a = &reprisev1.StreamedAnswer{Id: a.Id, Code: uint32(status.FromContextError(err).Code())}
+			break
+		}
+		s.out.Send(&reprisev1.StreamedAnswer{Id: a.Id, Body: a.Body[:wire.MaxStreamedBytes], More: true})
+		a.Body = a.Body[wire.MaxStreamedBytes:]
+	}
 	s.mu.Lock()
 	delete(s.cancels, a.Id)
 	alone := len(s.cancels) == 0
 	s.mu.Unlock()
-	if !alone && len(a.Body) <= wire.MaxStreamedBytes {
+	if !alone {
 		s.out.Queue(a)
 		return
-	}
-	for ; len(a.Body) > wire.MaxStreamedBytes; a.Body = a.Body[wire.MaxStreamedBytes:] {
-		s.out.Send(&reprisev1.StreamedAnswer{Id: a.Id, Body: a.Body[:wire.MaxStreamedBytes], More: true})
 	}
 	s.out.Send(a)
 }

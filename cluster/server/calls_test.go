@@ -13,8 +13,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
@@ -26,12 +33,14 @@ import (
 // streaming is a client with an open stream. The test answers its calls of Execute.
 type streaming struct {
 	*client.Client
-	t         *testing.T
-	server    *Server
-	arrived   chan heldCall
-	tokens    map[string]string
-	tokenFile string
-	conns     chan net.Conn
+	t                     *testing.T
+	server                *Server
+	arrived               chan heldCall
+	tokens                map[string]string
+	tokenFile             string
+	accessFile, auditFile string
+	listener              *bufconn.Listener
+	conns                 chan net.Conn
 }
 
 type heldCall struct {
@@ -42,10 +51,13 @@ type heldCall struct {
 
 func withStream(t *testing.T, test func(*testing.T, streaming)) {
 	synctest.Test(t, func(t *testing.T) {
-		control, tokens := controlWithRoles(t)
+		accessFile, auditFile := filepath.Join(t.TempDir(), "access.yaml"), filepath.Join(t.TempDir(), "audit")
+		control, tokens := controlWithFiles(t, accessFile, auditFile)
+		go control.Run(t.Context())
 		s := streaming{t: t, arrived: make(chan heldCall), conns: make(chan net.Conn, 2), tokens: tokens, tokenFile: filepath.Join(t.TempDir(), "token")}
 		s.become("operate")
 		l := bufconn.Listen(1 << 20)
+		s.accessFile, s.auditFile, s.listener = accessFile, auditFile, l
 		s.server, _ = dialAt(t, &fake{
 			describe: func() (cluster.Description, error) { return cluster.Description{}, nil },
 			raise:    func(leader.RaiseRequest) error { return nil },
@@ -191,6 +203,95 @@ func TestOldStreamAnswersItsCallsAndIsReplaced(t *testing.T) {
 		call.answer <- nil
 		if err := <-done; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestRevokedCallerLosesItsStream(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		call, done := s.execute(t.Context(), nil, true)
+		if err := os.WriteFile(s.accessFile, []byte(`callers: [{name: root, certificate: root, roles: {"*": administer}}]`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(callStreamAge / 2)
+		if cause := context.Cause(call.ctx); !errors.Is(cause, access.ErrRevoked) {
+			t.Fatalf("the wait on the node: %v", cause)
+		}
+		if err := <-done; !errors.Is(err, client.ErrExpired) {
+			t.Errorf("the wait, whose outcome is unknown: %v", err)
+		}
+		if err := s.RaiseEvent(t.Context(), "a", "paid", nil); !errors.Is(err, client.ErrUnauthenticated) {
+			t.Errorf("the next call: %v", err)
+		}
+	})
+}
+
+func TestStreamedCallIsAudited(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		call, _ := s.execute(t.Context(), nil, true)
+		call.answer <- nil
+		time.Sleep(callStreamAge)
+		records, err := os.ReadFile(s.auditFile)
+		if err != nil || strings.Count(string(records), "ExecuteInstance") != 2 {
+			t.Errorf("want a record of the begin and one of the end, got %v:\n%s", err, records)
+		}
+	})
+}
+
+// slowStream opens a stream on which the node can send little more than the test has read.
+func (s streaming) slowStream() reprisev1.CallService_StreamCallsClient {
+	conn, err := grpc.NewClient("passthrough:///memory", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(windowBytes),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.listener.DialContext(ctx) }))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() {
+		if err := conn.Close(); err != nil {
+			s.t.Error(err)
+		}
+	})
+	ctx := metadata.AppendToOutgoingContext(s.t.Context(), "authorization", "Bearer "+s.tokens["operate"])
+	stream, err := reprisev1.NewCallServiceClient(conn).StreamCalls(ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return stream
+}
+
+// On a slow link, the rest would take the bandwidth that the next attempt needs.
+func TestCancelEndsALargeAnswer(t *testing.T) {
+	withStream(t, func(t *testing.T, s streaming) {
+		const size = 4 << 20
+		stream := s.slowStream()
+		send := func(call *reprisev1.StreamedCall) {
+			if err := stream.Send(&reprisev1.StreamCallsRequest{Calls: []*reprisev1.StreamedCall{call}}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		request, err := proto.Marshal(&reprisev1.ExecuteInstanceRequest{Start: &durabletask.CreateInstanceRequest{InstanceId: "a", Name: "order"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		send(&reprisev1.StreamedCall{
+			Id: 1, Method: reprisev1.OrchestrationService_ExecuteInstance_FullMethodName, Metadata: []string{"taskhub", "orders"}, Request: request,
+		})
+		(<-s.arrived).answer <- errors.New(strings.Repeat("x", size))
+		synctest.Wait()
+		send(&reprisev1.StreamedCall{Id: 1, Cancel: true})
+		got, last := 0, &reprisev1.StreamedAnswer{More: true}
+		for last.More {
+			m, err := stream.Recv()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, last = range m.Answers {
+				got += len(last.Body)
+			}
+		}
+		if code := codes.Code(last.Code); got > size/4 || code != codes.Canceled {
+			t.Errorf("got %d of %d bytes, and the code %v", got, size, code)
 		}
 	})
 }

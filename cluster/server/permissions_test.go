@@ -200,7 +200,11 @@ func TestWhoMayCallWhat(t *testing.T) {
 // controlWithRoles returns an access control with the callers of [mayCall], and their tokens by name.
 func controlWithRoles(t *testing.T) (*access.Control, map[string]string) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "access.yaml")
+	return controlWithFiles(t, filepath.Join(t.TempDir(), "access.yaml"), "")
+}
+
+func controlWithFiles(t *testing.T, file, audit string) (*access.Control, map[string]string) {
+	t.Helper()
 	tokens, text := map[string]string{}, "callers:\n- {name: root, certificate: root, roles: {\"*\": administer}}\n"
 	for name, roles := range map[string]string{
 		"read": "orders: read", "work": "orders: work", "operate": "orders: operate", "administer": "orders: administer", "elsewhere": "bills: administer",
@@ -212,10 +216,15 @@ func controlWithRoles(t *testing.T) (*access.Control, map[string]string) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	control, err := access.Open(access.Config{File: file, Node: "n1", Logger: slog.New(slog.DiscardHandler)})
+	control, err := access.Open(access.Config{File: file, Audit: audit, Node: "n1", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() {
+		if err := control.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	return control, tokens
 }
 
