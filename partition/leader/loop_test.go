@@ -129,3 +129,31 @@ func TestStepGathersBehindTheLog(t *testing.T) {
 	s.expect("entries after its commit", s.log.proposed, uint64(2))
 	s.expect("turns", s.loop.stats.Turns, uint64(3))
 }
+
+// A busy partition waits a little for the answers of workers, unless Go code has had a turn.
+func TestStepGathersAnswersOfWorkers(t *testing.T) {
+	s := newStepper(t)
+	s.loop.cfg.Workers = workersOf("echo")
+	s.step(s.start("a", "echo"), s.start("b", "echo"))
+	s.step(s.episodes()...)
+	s.now = s.now.Add(time.Millisecond)
+	s.log.commit(1)
+	s.step(s.start("c", "echo"), s.start("d", "echo"))
+	answers := s.episodes()
+
+	s.now = s.now.Add(2 * time.Millisecond)
+	s.step(answers[0])
+	s.expect("entries while a worker has a job", s.log.proposed, uint64(1))
+	s.step(s.start("e", "sleep:1h"))
+	s.step(s.episodes()...)
+	s.expect("entries after a turn in Go", s.log.proposed, uint64(2))
+
+	s.now = s.now.Add(s.loop.cfg.Limits.StoreAfter)
+	s.step()
+	s.expect("stored messages while the worker may answer soon", s.loop.stats.Stored, uint64(0))
+	s.now = s.now.Add(slowEpisode)
+	s.step()
+	s.expect("stored messages when it is slow", s.loop.stats.Stored, uint64(1))
+	s.step(answers[1])
+	s.expect("jobs for which entries wait", s.loop.gathering.onWorkers, 0)
+}
