@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -26,6 +27,7 @@ func BenchmarkWorkers(b *testing.B) {
 	if !*workersFlag {
 		b.Skip("-workers is false")
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // as in the nodes, which run the embedded code
 	limit(b)
 	c, api := startCluster(b)
 	startWorkers(b, c)

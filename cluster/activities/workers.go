@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -116,7 +117,10 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 	}
 	w.lent.running++
 	ctx, a := w.begin(p, task, limits)
-	go func() { w.finish(a, run(ctx), nil) }()
+	go func() {
+		batch.GrowStack()
+		w.finish(a, run(ctx), nil)
+	}()
 	return verdictTaken
 }
 

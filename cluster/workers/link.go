@@ -48,7 +48,9 @@ const (
 	// maxItemBytes bounds an item with its history, so that it fits into a message between nodes.
 	maxItemBytes   = 48 << 20
 	maxFilterBytes = 64 << 10
-	maxNameBytes   = 128
+	// queuedItems may wait for the stream, so that they leave in one write.
+	queuedItems  = 8
+	maxNameBytes = 128
 )
 
 var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one", rpc.ErrUnavailable)
@@ -82,7 +84,7 @@ func newLink(node peer.NodeID, h Hello) (*link, error) {
 		},
 		caller: h.Caller, filterBytes: proto.Size(req.GetWorkItemFilters()), itemBytes: defaultItemBytes, entitiesV1: h.EntitiesV1,
 		streams:    slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
-		out:        make(chan *durabletask.WorkItem),
+		out:        make(chan *durabletask.WorkItem, queuedItems),
 		activities: activityLoad{paused: make(map[history.Work]bool)},
 	}
 	if l.filterBytes > maxFilterBytes {

@@ -57,9 +57,20 @@ func (w *Worker) Run(ctx context.Context, conn grpc.ClientConnInterface) {
 	}
 	var items sync.WaitGroup
 	defer items.Wait()
+	idle := make(chan *durabletask.WorkItem) // goroutines are used again, like the threads of an SDK
+	defer close(idle)
+	work := func(item *durabletask.WorkItem) {
+		for ; item != nil; item = <-idle {
+			report("answer a work item", w.answer(ctx, node, item))
+		}
+	}
 	for {
 		report("get work items", receive(ctx, node, func(item *durabletask.WorkItem) {
-			items.Go(func() { report("answer a work item", w.answer(ctx, node, item)) })
+			select {
+			case idle <- item:
+			default:
+				items.Go(func() { work(item) })
+			}
 		}))
 		select {
 		case <-ctx.Done():
