@@ -195,6 +195,8 @@ export const cases = {
     assert.deepEqual(item.operationsList.map((o) => [o.operation, o.input.value]), [["first", "5"]]);
     const start = message("OperationAction", { startNewOrchestration: message("StartNewOrchestrationAction", { name: "main" }) });
     await hub.call("completeEntityTask", { completionToken: item.token, results: [success], actions: [start] });
-    assert.equal((await hub.state((await stream.next()).instanceid)).name, "main");
+    const { instanceid } = await stream.next();
+    await hub.reaches(instanceid, "PENDING"); // the first work item may come before the start is committed
+    assert.equal((await hub.state(instanceid)).name, "main");
   },
 };
