@@ -158,7 +158,7 @@ func TestPurgingJobCountsChildrenOnce(t *testing.T) {
 		w.ready()
 		for _, prefix := range []history.InstanceID{"root", ""} { // without and with the children
 			w.run(a, a, startOf("tree", "root-"+string(prefix), branch{Width: 2, Depth: 2}))
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // of simulated time, so that what follows begins later
 			id := "job-" + prefix
 			_, err := a.StartJob(t.Context(), JobRequest{
 				ID: id, Execution: history.ExecutionID(id), Hub: "default", Filter: history.Filter{IDPrefix: prefix},
@@ -186,7 +186,7 @@ func TestWaitForStartEndsWithSuspension(t *testing.T) {
 		}
 		var before sync.WaitGroup
 		before.Go(wait)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // of simulated time, until the wait has begun
 		if err := a.Suspend(t.Context(), leader.SuspendRequest{Instance: refOf("i")}); err != nil {
 			t.Error(err)
 		}

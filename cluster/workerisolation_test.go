@@ -28,7 +28,7 @@ func TestSlowWorkerHoldsUpNoOtherTaskHub(t *testing.T) {
 			children = append(children, childAction(i, ""))
 		}
 		slow.decide(slow.next(), children...)
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // of simulated time, until the jobs of the children count as slow
 		ref := w.submit(startOf("child", "same name", 0))
 		honest.decide(honest.next(), endAction(history.Completed, "1"))
 		w.endsAs(ref, history.Completed, "1")

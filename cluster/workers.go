@@ -52,7 +52,7 @@ func (n *Node) prepareWorkers() {
 		Changed: n.bindingsChanged, Room: func() { n.runner.WorkersHaveRoom() },
 		Retry: func() {
 			for _, l := range n.replicas.leaders() {
-				l.WorkersChanged()
+				l.RetryOnWorkers()
 			}
 		},
 	}, n.goCode)

@@ -18,7 +18,7 @@ import (
 // tells lets some of the bubble's time pass. Then it checks what why, the list and the overview say together.
 func (w *testCluster) tells(after time.Duration, ref leader.InstanceRef, want ...string) {
 	w.t.Helper()
-	time.Sleep(after)
+	time.Sleep(after) // of simulated time, in which the instance stands still
 	n, ctx := w.nodes["n1"], w.within(time.Minute)
 	answer, whyErr := n.Why(ctx, ref)
 	list, listErr := n.Instances(ctx, InstancesQuery{Hub: ref.Hub, Limit: 1})

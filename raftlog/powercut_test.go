@@ -133,7 +133,7 @@ func (l *powerCutLife) round() error {
 		if err := l.step(ctx); err != nil {
 			return err
 		}
-		time.Sleep(time.Millisecond << l.random.IntN(10))
+		time.Sleep(time.Millisecond << l.random.IntN(10)) // of simulated time, so that faults hit different moments
 		l.noteApplied()
 	}
 	if err := l.cutPower(l.order...); err != nil {

@@ -44,7 +44,7 @@ func (w heldWrite) propose() {
 	if _, err := w.leadership.Propose(testBatch(1, "key", "new")); err != nil {
 		w.t.Fatal(err)
 	}
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // of simulated time, until all that needs no fsync has happened
 }
 
 func (w heldWrite) wantUncommitted() {
@@ -63,10 +63,10 @@ func TestUnsyncedEntryIsSentButNotCommitted(t *testing.T) {
 		if err := w.cutPower(w.follows.id); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // of simulated time, until the leader misses the follower
 		w.follows.start(1)
-		time.Sleep(time.Second)
-		w.propose() // waits for the first write
+		time.Sleep(time.Second) // of simulated time, until the follower is back
+		w.propose()             // waits for the first write
 		w.wantUncommitted()
 		w.disks[w.leads.id].release()
 		w.eventually("the follower applies the entry", func() bool { return w.follows.read(1, "key") == "new" })
@@ -88,7 +88,7 @@ func TestUnsyncedEntryIsNotConfirmed(t *testing.T) {
 		w.net.Isolate([]nodeID{w.leads.id}, others)
 		next := w.put(1, "key", "newer").group[1]
 		w.net.Heal()
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // of simulated time, in which the old leader must confirm nothing
 		if m := next.progress.get(old.Server()); m.index >= w.index || old.log.currentTerm() != term {
 			t.Errorf("the deposed leader confirmed entry %d and is in term %d", m.index, old.log.currentTerm())
 		}
@@ -105,7 +105,7 @@ func TestUnsyncedEntryFails(t *testing.T) {
 		if err := <-w.leads.fatal; !errors.Is(err, errorfs.ErrInjected) {
 			t.Errorf("the node ended with %v", err)
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // of simulated time, until the fsync has failed
 		err := w.leads.group[1].log.awaitAllSynced()
 		if value := w.leads.read(1, "key"); err == nil || value != "old" || disk.failures.Load() != 1 {
 			t.Errorf("after %d failed fsyncs: value %q, error %v", disk.failures.Load(), value, err)

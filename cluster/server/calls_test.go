@@ -146,7 +146,7 @@ func TestStreamedCallsNeedRolesAndFollowTheToken(t *testing.T) {
 		}
 		for _, caller := range []string{"operate", "administer"} {
 			s.become(caller)
-			time.Sleep(15 * time.Second)
+			time.Sleep(15 * time.Second) // of simulated time, until the client may open another stream
 			s.raise(20)
 			call, _ := s.execute(t.Context(), nil, true)
 			if got := access.CallerOf(call.ctx).Name; got != caller {
@@ -194,9 +194,9 @@ func TestCallsBeyondTheLimitsOfAStreamAreUnary(t *testing.T) {
 
 func TestOldStreamAnswersItsCallsAndIsReplaced(t *testing.T) {
 	withStream(t, func(t *testing.T, s streaming) {
-		time.Sleep(callStreamAge - time.Second)
+		time.Sleep(callStreamAge - time.Second) // of simulated time, until the stream is nearly too old
 		call, done := s.execute(t.Context(), nil, true)
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // of simulated time, until it is too old
 		s.execute(t.Context(), nil, false)
 		s.raise(20)
 		s.execute(t.Context(), nil, true)
@@ -213,7 +213,7 @@ func TestRevokedCallerLosesItsStream(t *testing.T) {
 		if err := os.WriteFile(s.accessFile, []byte(`callers: [{name: root, certificate: root, roles: {"*": administer}}]`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(callStreamAge / 2)
+		time.Sleep(callStreamAge / 2) // of simulated time, until the node has read the access file again
 		if cause := context.Cause(call.ctx); !errors.Is(cause, access.ErrRevoked) {
 			t.Fatalf("the wait on the node: %v", cause)
 		}
@@ -230,7 +230,7 @@ func TestStreamedCallIsAudited(t *testing.T) {
 	withStream(t, func(t *testing.T, s streaming) {
 		call, _ := s.execute(t.Context(), nil, true)
 		call.answer <- nil
-		time.Sleep(callStreamAge)
+		time.Sleep(callStreamAge) // of simulated time, until the stream has ended
 		records, err := os.ReadFile(s.auditFile)
 		if err != nil || strings.Count(string(records), "ExecuteInstance") != 2 {
 			t.Errorf("want a record of the begin and one of the end, got %v:\n%s", err, records)

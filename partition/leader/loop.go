@@ -318,7 +318,7 @@ func (l *loop) handleFlags() error {
 		l.activities.dispatchQueued()
 	}
 	if workers {
-		l.parking.workersChanged()
+		l.parking.retryOnWorkers()
 	}
 	if bindings {
 		return l.parking.bindingsChanged()

@@ -192,8 +192,8 @@ func (pk *parking) bindingsChanged() error {
 	return pk.retryAll()
 }
 
-// workersChanged tries the instances again that wait for a worker.
-func (pk *parking) workersChanged() {
+// retryOnWorkers tries the instances again that wait for a worker.
+func (pk *parking) retryOnWorkers() {
 	pk.bindingsChanges++
 	pk.workerScan.plan()
 }

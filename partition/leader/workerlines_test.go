@@ -35,14 +35,14 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 				}
 			}
 			s.endsSoon("first", "echo")
-			time.Sleep(2 * time.Minute)
+			time.Sleep(2 * time.Minute) // of simulated time, longer than Go code may hang
 			s.endsSoon("second", "echo")
 			if s.parkedNow() == 0 {
 				t.Error("the whole backlog is in memory")
 			}
 			s.executor.release("seq")
 			close(answer)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // of simulated time, until the backlog has run
 			if n := s.parkedNow(); n != 0 {
 				t.Errorf("%d instances are parked after the workers have answered", n)
 			}

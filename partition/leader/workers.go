@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// WorkersChanged says that workers may take instances now that are parked without code. It does not block.
-func (l *Leader) WorkersChanged() { l.loop.setFlags(func(f *flags) { f.workers = true }) }
+// RetryOnWorkers offers the instances that are parked without code to workers again. It does not block.
+func (l *Leader) RetryOnWorkers() { l.loop.setFlags(func(f *flags) { f.workers = true }) }
 
 // workerScan tries the instances again that are parked without code, if a worker runs their name. A worker
 // serves only one task hub, and may refuse single instances. So the first instance of a name says nothing about
