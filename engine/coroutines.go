@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goroutine"
 )
 
 // coroutine is code of an orchestrator with its own stack. Only one coroutine runs at a
@@ -15,7 +16,7 @@ type coroutine struct {
 	next      func() (struct{}, bool)
 	stop      func()
 	yield     func(struct{}) bool
-	goroutine goroutine
+	goroutine goroutine.ID
 	// ready reports whether the coroutine can continue; nil until it has waited.
 	ready func() bool
 	ended bool
@@ -109,7 +110,7 @@ func (h *Handle) endLoop() {
 // runCoroutine is the body of a coroutine that the program created.
 func (x *Execution) runCoroutine(c *coroutine, yield func(struct{}) bool, fn func()) {
 	c.yield = yield
-	c.goroutine.setCurrent()
+	c.goroutine = goroutine.Current()
 	defer func() {
 		if v := recover(); v != nil && !x.unwinding && x.err == nil {
 			x.panicked = &CoroutinePanic{Value: fmt.Sprint(v), Stack: PanicStack()}

@@ -1,12 +1,10 @@
 package engine
 
 import (
-	"bytes"
 	"runtime"
-	"strconv"
-	"unsafe"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goroutine"
 )
 
 // foreignUse is a use of the handle on a goroutine that user code made with the go
@@ -59,7 +57,7 @@ func (x *Execution) failIfForeign() {
 	if x.unwinding || x.foreign.first == nil && len(x.foreign.uses) == 0 {
 		return
 	}
-	if !x.current.goroutine.isCurrent() {
+	if !x.onOwnGoroutine() {
 		x.refuseForeign(foreignAgain)
 	}
 	panic(x.firstForeignUse())
@@ -81,41 +79,6 @@ func (x *Execution) firstForeignUse() *foreignUse {
 	return x.foreign.first
 }
 
-// goroutine identifies the goroutine of a coroutine. It serves only to detect the use of a
-// handle on a wrong goroutine; no decision depends on it.
-type goroutine struct {
-	id uint64
-	// frame is the address that a local variable of isCurrent had on this goroutine's
-	// stack. While the stack lives, no other goroutine can have a variable there. An
-	// orchestrator mostly waits at the same depth, so comparing it is the fast path.
-	frame uintptr
-}
-
-// setCurrent makes g the calling goroutine.
-func (g *goroutine) setCurrent() { *g = goroutine{id: goroutineID()} }
-
-// isCurrent reports whether g is the calling goroutine. Reading a goroutine's number takes
-// microseconds, so it is read only if the frame differs.
-//
-//go:noinline
-func (g *goroutine) isCurrent() bool {
-	var local byte
-	frame := uintptr(unsafe.Pointer(&local))
-	if frame == g.frame {
-		return true
-	}
-	if goroutineID() != g.id {
-		return false
-	}
-	g.frame = uintptr(unsafe.Pointer(&local)) // the stack may have moved
-	return true
-}
-
-// goroutineID returns the number of the calling goroutine.
-func goroutineID() uint64 {
-	var buf [40]byte
-	text := bytes.TrimPrefix(buf[:runtime.Stack(buf[:], false)], []byte("goroutine "))
-	digits, _, _ := bytes.Cut(text, []byte(" "))
-	id, _ := strconv.ParseUint(string(digits), 10, 64)
-	return id
-}
+// onOwnGoroutine reports whether the caller is the coroutine that runs. It serves only to detect a foreign use; no
+// decision depends on it.
+func (x *Execution) onOwnGoroutine() bool { return x.current.goroutine == goroutine.Current() }

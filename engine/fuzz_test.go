@@ -340,12 +340,6 @@ func TestWork(t *testing.T) {
 	}
 }
 
-func BenchmarkGoroutineID(b *testing.B) {
-	for b.Loop() {
-		goroutineID()
-	}
-}
-
 // benchmarkSequence runs 100 activities in sequence.
 func benchmarkSequence(b *testing.B, kept bool) {
 	program := func(h *Handle) (history.Payload, *history.Failure) {

@@ -195,7 +195,7 @@ func (h *Handle) Wait(ready func() bool) {
 		if ready() {
 			return
 		}
-		if !x.current.goroutine.isCurrent() {
+		if !x.onOwnGoroutine() {
 			x.refuseForeign("reprise: an orchestrator waited on a goroutine made with the go statement; use Orchestration.Go instead")
 		}
 		if x.current != &x.main {

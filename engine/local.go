@@ -39,7 +39,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	if x.unwinding {
 		runtime.Goexit()
 	}
-	if !x.current.goroutine.isCurrent() {
+	if !x.onOwnGoroutine() {
 		x.refuseForeign("reprise: an orchestrator ran a local activity on a goroutine made with the go statement; use Orchestration.Go instead")
 	}
 	h.keepDenial(&task.LocalTaskRun)

@@ -4,13 +4,14 @@ import (
 	"runtime"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goroutine"
 )
 
 // runProgram is the body of the main coroutine: it runs the program and decides how the
 // execution ends. It yields whenever the code waits; the values mean nothing.
 func (x *Execution) runProgram(yield func(struct{}) bool) {
 	x.main.yield = yield
-	x.main.goroutine.setCurrent()
+	x.main.goroutine = goroutine.Current()
 	x.current = &x.main
 	defer x.unwindCoroutines()
 	returned := false

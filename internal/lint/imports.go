@@ -26,7 +26,7 @@ var anyTest = []string{"internal/certtest", "internal/freeaddr", "internal/heavy
 // internal/sim, bench or e2e.
 var layers = []layer{
 	// data types, and packages without imports from this module
-	{packages: []string{"internal/batch", "internal/pack"}},
+	{packages: []string{"internal/batch", "internal/goroutine", "internal/pack"}},
 	{packages: []string{"history"}, imports: []string{"internal/pack"}},
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
@@ -36,7 +36,7 @@ var layers = []layer{
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 
 	// pure logic: no clock, no goroutine, no network, no disk
-	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history"}},
+	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history", "internal/goroutine"}},
 	{packages: []string{"partition"}, imports: []string{"history", "internal/pack"}},
 
 	// the authoring API
