@@ -39,7 +39,7 @@ func (o *Orchestration) endCoroutines(err error) error {
 		o.returned = true
 		o.root.cancel(errReturned)
 	}, func(p *engine.CoroutinePanic) {
-		o.log.Error("coroutine panicked after the orchestrator had returned", "panic", p.Value, "stack", p.Stack)
+		o.Log().Error("coroutine panicked after the orchestrator had returned", "panic", p.Value, "stack", p.Stack)
 	})
 	if o.root.err == errReturned {
 		o.root.err = nil // the orchestration itself was not canceled

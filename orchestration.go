@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -31,11 +32,12 @@ type Orchestration struct {
 
 // running is what all scopes of an orchestration share.
 type running struct {
-	h     *engine.Handle
-	codec Codec
-	log   *slog.Logger
-	ids   uint64
-	rand  *rand.Rand
+	h      *engine.Handle
+	codec  Codec
+	logger *slog.Logger // of the registry; nil: the default
+	log    *slog.Logger // nil until it is needed
+	ids    uint64
+	rand   *rand.Rand
 	// root is the scope of the whole orchestration.
 	root *scope
 	// settled counts the futures that are done, to know their order.
@@ -58,7 +60,7 @@ type running struct {
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	started := h.Started()
 	root := newScope(nil)
-	o := &Orchestration{&running{h: h, codec: r.codec, root: root}, root}
+	o := &Orchestration{&running{h: h, codec: r.codec, logger: r.logger, root: root}, root}
 	cancel := func(err *CanceledError) {
 		if root.err == errReturned {
 			root.err = err // its coroutines are canceled already
@@ -71,12 +73,6 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 		})
 	}
 	h.OnCancel(func(reason string) { cancel(&CanceledError{Reason: reason}) })
-	logger := r.logger
-	if logger == nil {
-		logger = slog.Default()
-	}
-	o.log = slog.New(&replayHandler{h, logger.Handler()}).With(
-		"orchestration", started.Name, "instance", string(h.Identity().Instance), "execution", string(h.Identity().Execution))
 	return o
 }
 
@@ -239,7 +235,14 @@ func uuid(id []byte, version byte) string {
 
 // Log returns a logger that adds the instance to each line and is silent during replay. A
 // line can appear again after a crash.
-func (o *Orchestration) Log() *slog.Logger { return o.log }
+func (o *Orchestration) Log() *slog.Logger {
+	if o.log == nil {
+		self := o.h.Identity()
+		o.log = slog.New(&replayHandler{o.h, cmp.Or(o.logger, slog.Default()).Handler()}).With(
+			"orchestration", o.h.Started().Name, "instance", string(self.Instance), "execution", string(self.Execution))
+	}
+	return o.log
+}
 
 // replayHandler drops log records while the orchestration is replayed or unloaded.
 type replayHandler struct {
