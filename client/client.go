@@ -77,6 +77,9 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 	dial := append([]grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
+		// With windows that grow, gRPC sends a ping after almost each answer, to measure the link.
+		grpc.WithStaticStreamWindowSize(4 << 20),
+		grpc.WithStaticConnWindowSize(16 << 20),
 		// This detects a dead node also during a wait of minutes.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
 		grpc.WithConnectParams(grpc.ConnectParams{
