@@ -119,7 +119,7 @@ func prefixEnd(prefix []byte) []byte {
 }
 
 // TableOf returns the table of a key.
-func TableOf(key string) Table { return Table(key[tableHeader-1]) }
+func TableOf[Key string | []byte](key Key) Table { return Table(key[tableHeader-1]) }
 
 // TableRange returns the bounds of a table: from ≤ key < to.
 func TableRange(partition uint32, t Table) (from, to []byte) {

@@ -68,6 +68,10 @@ func newBase(cfg Config) *base {
 	}
 	b.state = view{
 		applied: applied{cfg.Log.State()}, rows: make(map[string]unapplied), open: &entry{}, maxAhead: 4 * cfg.Limits.EntryBytes,
+		filters: map[partition.Table]*keyFilter{
+			partition.TableInstances: newKeyFilter(cfg.Partition, partition.TableInstances),
+			partition.TableAnswers:   newKeyFilter(cfg.Partition, partition.TableAnswers),
+		},
 		aheadFull: func() {
 			if err := b.proposeAhead(); err != nil {
 				b.broken = err

@@ -58,8 +58,9 @@ func scan(it *pebble.Iterator, fn func(key, value []byte) bool) error {
 type view struct {
 	applied applied
 	// rows are the rows of all entries that are not applied yet, by key.
-	rows   map[string]unapplied
-	recent recentRows // has no row that these entries change
+	rows    map[string]unapplied
+	recent  recentRows // has no row that these entries change
+	filters map[partition.Table]*keyFilter
 	// deletedRanges are the ranges that these entries delete, oldest first.
 	deletedRanges []keyRange
 	open          *entry // collects writes
@@ -93,6 +94,9 @@ func (v *view) Get(key []byte) ([]byte, error) {
 	}
 	if value, ok := v.recent.rows[string(key)]; ok {
 		return value, nil
+	}
+	if f := v.filters[partition.TableOf(key)]; f != nil {
+		return f.get(&v.applied, key)
 	}
 	return v.applied.Get(key)
 }
@@ -237,6 +241,9 @@ func (v *view) forget(e *entry) {
 	for _, k := range e.keys {
 		if row := v.rows[k]; row.by == e {
 			v.recent.keep(k, row.value)
+			if f := v.filters[partition.TableOf(k)]; f != nil && row.value != nil {
+				f.applied([]byte(k))
+			}
 			delete(v.rows, k)
 		}
 	}

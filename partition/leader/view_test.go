@@ -15,6 +15,11 @@ import (
 // TestViewAgainstMap writes random rows through a view and compares every read with a plain
 // map. The entries are applied some time later.
 func TestViewAgainstMap(t *testing.T) {
+	t.Run("rows that stay in memory", func(t *testing.T) { viewAgainstMap(t, partition.TableActivities) })
+	t.Run("rows behind a filter", func(t *testing.T) { viewAgainstMap(t, partition.TableInstances) })
+}
+
+func viewAgainstMap(t *testing.T, of partition.Table) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -25,8 +30,9 @@ func TestViewAgainstMap(t *testing.T) {
 		}
 	}()
 	v := &view{applied: applied{db}, rows: map[string]unapplied{}, open: &entry{}, maxAhead: 1 << 30}
+	v.filters = map[partition.Table]*keyFilter{partition.TableInstances: newKeyFilter(1, partition.TableInstances)}
 	want := map[string]string{}
-	table, _ := partition.TableRange(1, partition.TableActivities) // whose rows stay in memory
+	table, _ := partition.TableRange(1, of)
 	key := func() string { return fmt.Sprintf("%s%02d", table, rng.IntN(40)) }
 	var flight []*entry
 	for step := range 4000 {
