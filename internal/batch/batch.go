@@ -40,7 +40,7 @@ func (r *Runner) run() {
 		f := r.waiting[0]
 		r.waiting[0], r.waiting = nil, r.waiting[1:]
 		r.unlockAndStart()
-		GrowStack()
+		growRunnerStack()
 		f()
 		r.mu.Lock()
 	}

@@ -10,5 +10,14 @@ func GrowStack() byte {
 	return room[zero&(len(room)-1)]
 }
 
+// growRunnerStack is GrowStack with twice the room, which the way to an episode needs. Runners do not last, whereas
+// each waiting orchestration keeps its stack.
+//
+//go:noinline
+func growRunnerStack() byte {
+	var room [8 << 10]byte
+	return room[zero&(len(room)-1)]
+}
+
 // zero is a variable so that the compiler cannot remove the array.
 var zero int

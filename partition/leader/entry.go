@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -34,13 +35,20 @@ type entry struct {
 	recorded      []resultNotice
 	dispatch      []*attempt
 	cancel        []cancellation
-	notices       []notice
+	notices       []*notice
 	spans         []history.Span
 	after         []func()
 	// written and received say how far the lanes are after the entry: up to which number it
 	// writes messages to other partitions, and records messages from them.
 	written  map[*outLane]uint64
 	received map[*inLane]uint64
+}
+
+// next returns an empty entry with room for a little more than e has. Growing takes several times as much memory.
+func (e *entry) next() *entry {
+	next := &entry{keys: make([]string, 0, min(len(e.keys)*5/4, 1024))}
+	_ = next.batch.SetRepr(make([]byte, batchrepr.HeaderLen, min(e.size()*5/4+256, 64<<10))) // an empty batch; cannot fail
+	return next
 }
 
 // answer answers the caller of a request.

@@ -65,6 +65,6 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	in.messages, in.inboxLoaded = nil, false
 	ep.instances.markWritten(in, nil)
 	e := ep.state.open
-	e.notices = append(e.notices, notice{instance: in.ref, state: describe(in.ref, in.record), started: r.Execution, began: true, ran: true})
+	e.notices = append(e.notices, &notice{instance: in.ref, state: describe(in.ref, in.record), started: r.Execution, began: true, ran: true})
 	return ep.runOn(in, fx)
 }

@@ -50,7 +50,7 @@ func (b *base) propose() error {
 		return err
 	}
 	e := b.state.open
-	b.state.open = &entry{}
+	b.state.open = e.next()
 	meta := partition.Meta{Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.counts.recorded(), Listed: b.listed}.Encode()
 	_ = e.batch.Set(partition.MetaKey(b.cfg.Partition), meta, nil) // into memory; cannot fail
 	return b.send(e)

@@ -96,7 +96,7 @@ func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 	ep.activities.hold(in)
 	if in.record.Status == history.Pending {
 		e := ep.state.open
-		e.notices = append(e.notices, notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs()})
+		e.notices = append(e.notices, &notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs()})
 	}
 	ep.instances.markWritten(in, in.messages)
 	return nil

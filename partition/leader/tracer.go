@@ -95,9 +95,10 @@ func (tr *tracer) canceledSpans(in *loadedInstance, t partition.Turn) error {
 	if !tr.traced(in.record) || in.record.Activities == int64(len(in.attempts)) {
 		return nil
 	}
+	at := t.Began // keeps t off the heap
 	add := func(id int32, row *partition.Activity) bool {
 		if in.attempts[id] == nil {
-			tr.activitySpan(tr.activities.newAttempt(in, id, row), t.Began, history.Canceled, nil)
+			tr.activitySpan(tr.activities.newAttempt(in, id, row), at, history.Canceled, nil)
 		}
 		return true
 	}

@@ -23,7 +23,7 @@ type WaitRequest struct {
 // changes the status wakes the waiter; there is no polling.
 func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
 	rd := &l.loop.readers
-	w := &waiter{untilEnd: req.Ended, orSuspended: req.OrSuspended, run: req.Run, told: make(chan notice, 1)}
+	w := &waiter{untilEnd: req.Ended, orSuspended: req.OrSuspended, run: req.Run, told: make(chan *notice, 1)}
 	if err := rd.waiters.add(req.Instance, w); err != nil {
 		return Instance{}, err
 	}
@@ -50,7 +50,7 @@ func (l *Leader) Wait(ctx context.Context, req WaitRequest) (Instance, error) {
 // A request with an identity can be repeated, also while it waits.
 func (l *Leader) Execute(ctx context.Context, req StartRequest) (Instance, error) {
 	rd := &l.loop.readers
-	w := &waiter{untilEnd: true, run: Run(req.Execution), told: make(chan notice, 1)}
+	w := &waiter{untilEnd: true, run: Run(req.Execution), told: make(chan *notice, 1)}
 	if err := rd.waiters.add(req.Instance, w); err != nil {
 		return Instance{}, err
 	}
@@ -72,12 +72,13 @@ func (l *Leader) Execute(ctx context.Context, req StartRequest) (Instance, error
 	if n.custom || n.state.Execution != req.Execution {
 		return rd.describeTold(StatusRequest{Instance: req.Instance, Payloads: true}, n)
 	}
-	n.state.Input = req.Input
-	return n.state, nil
+	in := n.state // other waiters share the notice
+	in.Input = req.Input
+	return in, nil
 }
 
 // describeTold reads the instance that a waiter was told about.
-func (rd *readers) describeTold(status StatusRequest, n notice) (Instance, error) {
+func (rd *readers) describeTold(status StatusRequest, n *notice) (Instance, error) {
 	in, err := rd.status(status)
 	if err == nil && in.Execution == n.state.Execution || errors.Is(err, ErrNotLeading) {
 		return in, err
@@ -121,7 +122,7 @@ func (q *tellQuestion) handle(l *loop) error {
 
 // willTell reports whether an entry that is not applied yet tells a waiter.
 func (l *loop) willTell(ref InstanceRef, w *waiter) bool {
-	tells := func(n notice) bool { return n.instance == ref && w.matches(n.started) && w.satisfied(n.state) }
+	tells := func(n *notice) bool { return n.instance == ref && w.matches(n.started) && w.satisfied(n.state) }
 	for _, e := range l.inFlight {
 		if slices.ContainsFunc(e.notices, tells) {
 			return true
@@ -142,8 +143,8 @@ type waiters struct {
 type waiter struct {
 	untilEnd    bool
 	orSuspended bool
-	run         Run         // only this one counts; empty: any
-	told        chan notice // capacity 1
+	run         Run          // only this one counts; empty: any
+	told        chan *notice // capacity 1
 }
 
 // matches reports whether w waits for the instance that was started as the given execution.
@@ -191,7 +192,7 @@ func (ws *waiters) removeAt(ref InstanceRef, i int) {
 }
 
 // tell tells the waiters of an instance, and removes them.
-func (ws *waiters) tell(n notice) {
+func (ws *waiters) tell(n *notice) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for i := len(ws.by[n.instance]) - 1; i >= 0; i-- {
