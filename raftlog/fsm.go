@@ -14,8 +14,9 @@ import (
 // raft.BatchingFSM. Only Raft's apply goroutine calls ApplyBatch. Any goroutine may call
 // the other methods.
 type machine struct {
-	group *Group
-	db    *pebble.DB
+	group  *Group
+	db     *pebble.DB
+	merger merger // belongs to ApplyBatch
 
 	mu      sync.Mutex // guards the fields below
 	rec     record
@@ -178,15 +179,7 @@ func (m *machine) applyCommand(a *applying, l *raft.Log) error {
 	if !accepted {
 		return nil
 	}
-	var writes pebble.Batch
-	if err := writes.SetRepr(e.batch); err != nil {
-		return fmt.Errorf("read batch: %w", err)
-	}
-	if writes.Empty() {
-		a.rec.sequence = e.sequence
-		return nil
-	}
-	if err := a.batch.Apply(&writes, nil); err != nil {
+	if err := m.merger.add(a.batch, e.batch); err != nil {
 		return fmt.Errorf("apply batch: %w", err)
 	}
 	a.rec.sequence = e.sequence
@@ -201,6 +194,9 @@ func (m *machine) accepts(rec record, e entry) bool {
 }
 
 func (m *machine) commit(a *applying) error {
+	if err := m.merger.flush(a.batch); err != nil {
+		return err
+	}
 	if err := a.batch.Set(recordKey(m.group.id), a.rec.encode(), nil); err != nil {
 		return err
 	}

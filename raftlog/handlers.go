@@ -90,9 +90,12 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 		committed uint64 // by the leader
 	)
 	h.toRaft(from, body, answer,
-		func(run *raftRun, f frame, d decoder) (request any, err error) {
-			group = run.group
-			request, committed, err = decodeAppend(f, d)
+		func(run *raftRun, f frame, d decoder) (any, error) {
+			request, index, err := decodeAppend(f, d)
+			group, committed = run.group, index
+			if err == nil && run.applyPause.holds(request.Entries) {
+				request.LeaderCommitIndex = 0
+			}
 			return request, err
 		},
 		func(r any) []byte {

@@ -14,13 +14,14 @@ import (
 // raftRun is one run of hashicorp/raft for a replica. A group has at most one at a time. To
 // install a snapshot, the group stops its run and starts a new one.
 type raftRun struct {
-	group     *Group
-	raft      *raft.Raft
-	transport *transport
-	ctx       context.Context
-	cancel    context.CancelFunc
-	stopped   chan struct{} // closed when Raft has shut down
-	beat      chan struct{} // capacity 1: gets a value when a heartbeat is sent
+	group      *Group
+	raft       *raft.Raft
+	transport  *transport
+	ctx        context.Context
+	cancel     context.CancelFunc
+	stopped    chan struct{} // closed when Raft has shut down
+	beat       chan struct{} // capacity 1: gets a value when a heartbeat is sent
+	applyPause applyPause
 	// electionTimeout is how long Raft waits for votes now (a time.Duration).
 	electionTimeout atomic.Int64
 
@@ -79,6 +80,16 @@ func raftConfig(g *Group) *raft.Config {
 // apply proposes a command. It blocks only while Raft's queue is full.
 func (run *raftRun) apply(command []byte) raft.ApplyFuture {
 	return releaseOn(run.raft.Apply(command, 0), run.stopped)
+}
+
+// sleep waits for a time. It returns false if the run ends first.
+func (run *raftRun) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-run.ctx.Done():
+		return false
+	}
 }
 
 // spawn runs f on a new goroutine. stop waits for it. After stop has begun to wait, spawn

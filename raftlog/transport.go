@@ -148,7 +148,7 @@ func (t *transport) sendEntries(id raft.ServerID, args *raft.AppendEntriesReques
 		if !errors.Is(err, peer.ErrBusy) {
 			return answer, err
 		}
-		if !t.pause() {
+		if !t.run.sleep(unreachablePoll) {
 			return nil, ErrClosed
 		}
 	}
@@ -165,21 +165,11 @@ func (t *transport) awaitReachable(id ServerID, term uint64) error {
 		if t.run.group.log.currentTerm() != term || r.State() != raft.Leader || !contains(r.GetConfiguration().Configuration(), id) {
 			return peer.ErrUnreachable
 		}
-		if !t.pause() {
+		if !t.run.sleep(unreachablePoll) {
 			return ErrClosed
 		}
 	}
 	return nil
-}
-
-// pause waits for unreachablePoll. It returns false if the run ends.
-func (t *transport) pause() bool {
-	select {
-	case <-time.After(unreachablePoll):
-		return true
-	case <-t.run.ctx.Done():
-		return false
-	}
 }
 
 // limitEntries removes entries from a request that is too large for a message. Raft expects

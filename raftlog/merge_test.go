@@ -1,0 +1,85 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/hashicorp/raft"
+)
+
+func TestMergedBatchesHaveTheSameEffect(t *testing.T) {
+	for seed := range uint64(40) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		key := func() []byte { return fmt.Appendf(nil, "%d", random.IntN(200)) }
+		var m merger
+		var plain, merged pebble.Batch
+		var errs []error
+		for range 16 {
+			var b pebble.Batch
+			for range random.IntN(maxMergedRows / 4) {
+				switch n := random.IntN(1000); {
+				case n < 2 && seed%2 == 0:
+					errs = append(errs, b.DeleteRange(key(), key(), nil))
+				case n < 300:
+					errs = append(errs, b.Delete(key(), nil))
+				default:
+					errs = append(errs, b.Set(key(), key(), nil))
+				}
+			}
+			errs = append(errs, m.add(&merged, b.Repr()), plain.Apply(&b, nil))
+		}
+		if err := errors.Join(append(errs, m.flush(&merged))...); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := rowsAfter(t, &merged), rowsAfter(t, &plain); !maps.Equal(got, want) || merged.Count() >= plain.Count() {
+			t.Fatalf("seed %d: %d writes leave %v; want fewer than %d that leave %v", seed, merged.Count(), got, plain.Count(), want)
+		}
+	}
+}
+
+// rowsAfter applies a batch to an empty map.
+func rowsAfter(t *testing.T, b *pebble.Batch) map[string]string {
+	rows := make(map[string]string)
+	for r := b.Reader(); ; {
+		kind, key, value, ok, err := r.Next()
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case !ok:
+			return rows
+		case kind == pebble.InternalKeyKindSet:
+			rows[string(key)] = string(value)
+		case kind == pebble.InternalKeyKindDelete:
+			delete(rows, string(key))
+		default:
+			maps.DeleteFunc(rows, func(k, _ string) bool { return k >= string(key) && k < string(value) })
+		}
+	}
+}
+
+func TestApplyPauseIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p applyPause
+		small, half := []*raft.Log{{}}, []*raft.Log{{Data: make([]byte, maxApplyPauseBytes/2)}}
+		for i, request := range []struct {
+			after   time.Duration
+			entries []*raft.Log
+			held    bool
+		}{
+			{0, small, false}, {0, small, true}, {0, nil, false},
+			{0, half, true}, {0, half, false},
+			{longestApplyPause / 2, small, true}, {longestApplyPause / 2, small, false},
+		} {
+			time.Sleep(request.after) // of simulated time, in which the pause runs out
+			if got := p.holds(request.entries); got != request.held {
+				t.Errorf("request %d: held is %v", i, got)
+			}
+		}
+	})
+}
