@@ -48,13 +48,8 @@ func (h *crashHint) follow(g *Group, n peer.NodeID) {
 	term := g.log.currentTerm()
 	run.spawn(func() {
 		defer h.end()
-		rank, ok := run.askLost(n, ServerID(leader), term, ids)
-		if !ok {
-			return
-		}
-		select {
-		case <-time.After(time.Duration(rank) * hintStagger):
-		case <-run.ctx.Done():
+		rank, ok := run.awaitLost(ServerID(leader), term, ids)
+		if !ok || !run.sleep(time.Duration(rank)*hintStagger) {
 			return
 		}
 		_, now := run.raft.LeaderWithID()
@@ -96,10 +91,21 @@ type lostAnswer struct {
 	lastTerm, lastIndex uint64 // of its log
 }
 
+// awaitLost repeats askLost for a moment, until a majority agrees. A dying process closes its connections one by
+// one, so the first voter that notices it usually asks too early.
+func (run *raftRun) awaitLost(leader ServerID, term uint64, ids []ServerID) (rank int, ok bool) {
+	for pause := time.Millisecond; ; pause *= 2 {
+		rank, ok = run.askLost(leader, term, ids)
+		if ok || pause > hintStagger || !run.sleep(pause) || run.group.log.currentTerm() != term {
+			return rank, ok
+		}
+	}
+}
+
 // askLost asks the other voters whether they have lost the leader's process too, and know no
 // newer leader. ok means that a majority agrees, including this replica. rank is how many of
 // them should start an election first, because they have a longer log.
-func (run *raftRun) askLost(n peer.NodeID, leader ServerID, term uint64, ids []ServerID) (rank int, ok bool) {
+func (run *raftRun) askLost(leader ServerID, term uint64, ids []ServerID) (rank int, ok bool) {
 	g := run.group
 	ctx, cancel := context.WithTimeout(run.ctx, g.host.cfg.ElectionTimeout/2)
 	defer cancel()
@@ -110,7 +116,7 @@ func (run *raftRun) askLost(n peer.NodeID, leader ServerID, term uint64, ids []S
 	answers := make(chan answer, len(ids))
 	waiting := 0
 	for _, id := range ids {
-		if id == g.log.server || id.Node() == n {
+		if id == g.log.server || id.Node() == leader.Node() {
 			continue
 		}
 		waiting++

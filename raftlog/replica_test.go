@@ -196,6 +196,30 @@ func TestCrashHint(t *testing.T) {
 	})
 }
 
+// Both followers get the hint while the other one still has a connection to the leader. No second hint comes.
+func TestEarlyHintStartsAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a", "b", "c")
+		c.bootstrap(1)
+		leader := c.put(1, "k", "v")
+		time.Sleep(time.Second) // until both followers know the leader
+		_, term := leader.group[1].Leader()
+		var followers []nodeID
+		for _, id := range c.order {
+			if id != leader.id {
+				followers = append(followers, id)
+				c.nodes[id].host.NodeLost(leader.id)
+			}
+		}
+		time.Sleep(5 * time.Millisecond) // until each has heard that the other one disagrees
+		c.net.Isolate([]nodeID{leader.id}, followers)
+		time.Sleep(hintStagger / 2) // too short for Raft's timers
+		if _, now := c.nodes[followers[0]].group[1].Leader(); now != term+1 {
+			t.Fatalf("term %d became %d, want one election", term, now)
+		}
+	})
+}
+
 // TestHintNeedsAMajority gives one follower a wrong hint. The leader is alive and connected to
 // the other follower, so there must be no election.
 func TestHintNeedsAMajority(t *testing.T) {
