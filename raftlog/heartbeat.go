@@ -26,7 +26,9 @@ type heartbeats struct {
 const heartbeatsPerTimeout = 4
 
 func newHeartbeats(heartbeatTimeout time.Duration) *heartbeats {
-	return &heartbeats{every: heartbeatTimeout / heartbeatsPerTimeout, began: time.Now()}
+	every, now := heartbeatTimeout/heartbeatsPerTimeout, time.Now()
+	// Nodes whose clocks agree get the same moments, and wake up once to send and to answer.
+	return &heartbeats{every: every, began: now.Add(-now.Sub(now.Truncate(every)))}
 }
 
 // wait returns true at the next moment, or false when ctx ends.
