@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A node needs space to start: the log store writes up to a few memtables (32 MiB each) before it
+// A node needs space to start: the log store writes up to a few memtables (16 MiB each) before it
 // deletes anything. So the data directory has a file that only takes up space. A node that finds
 // its disk full deletes the file first.
 const reserveFile = "reserve"

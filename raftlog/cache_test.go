@@ -19,7 +19,7 @@ func testBlocksStayCached(t *testing.T) {
 	h := c.nodes["n1"].host
 	value := make([]byte, 4096)
 	for _, db := range []*pebble.DB{h.log.db, h.state} {
-		for i := range 4 * h.logMemTableBytes() / int64(len(value)) {
+		for i := range 8 * h.cfg.MemTableBytes / int64(len(value)) {
 			if err := db.Set(fmt.Appendf(nil, "key-%06d", i), value, pebble.NoSync); err != nil {
 				t.Fatal(err)
 			}

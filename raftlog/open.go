@@ -111,12 +111,8 @@ func (h *Host) lockDir() (err error) {
 // the one that it writes, and the one before. So the cache gets that much more. Otherwise nothing would be
 // left for blocks on a busy node, and each read would go to the disk.
 func (h *Host) newCache() *pebble.Cache {
-	memtables := 2 * (h.stateMemTableBytes() + h.logMemTableBytes())
-	return pebble.NewCache(h.cfg.CacheBytes + memtables)
+	return pebble.NewCache(h.cfg.CacheBytes + 4*h.cfg.MemTableBytes)
 }
-
-func (h *Host) stateMemTableBytes() int64 { return h.cfg.MemTableBytes }
-func (h *Host) logMemTableBytes() int64   { return 2 * h.cfg.MemTableBytes }
 
 func (h *Host) storeOptions() *pebble.Options {
 	o := &pebble.Options{
@@ -124,7 +120,7 @@ func (h *Host) storeOptions() *pebble.Options {
 		Cache:                       h.cache,
 		FormatMajorVersion:          storeFormat,
 		Logger:                      pebbleLogger{h},
-		MemTableSize:                uint64(h.stateMemTableBytes()),
+		MemTableSize:                uint64(h.cfg.MemTableBytes),
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       4,
 		MaxOpenFiles:                512,
@@ -159,10 +155,9 @@ func (h *Host) storeOptions() *pebble.Options {
 func (h *Host) logStoreOptions() *pebble.Options {
 	o := h.storeOptions()
 	o.WALBytesPerSync = 0
-	o.MemTableSize = uint64(h.logMemTableBytes())
-	o.L0CompactionThreshold = 48
+	o.L0CompactionThreshold = 96
 	o.L0CompactionFileThreshold = 1000
-	o.L0StopWritesThreshold = 144
+	o.L0StopWritesThreshold = 288
 	o.LBaseMaxBytes = 512 << 20
 	for i := range o.Levels {
 		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }

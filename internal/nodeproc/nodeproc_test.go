@@ -17,7 +17,7 @@ func TestPrepare(t *testing.T) {
 }
 
 func TestGCPercent(t *testing.T) {
-	for live, want := range map[uint64]int{0: 1000, 5 << 20: 1000, 10 << 20: 800, 40 << 20: 200, 80 << 20: 100, 8 << 30: 100} {
+	for live, want := range map[uint64]int{0: 1000, 5 << 20: 1000, 8 << 20: 800, 32 << 20: 200, 64 << 20: 100, 8 << 30: 100} {
 		if got := gcPercent(live); got != want {
 			t.Errorf("%d bytes alive: %d %%, want %d", live, got, want)
 		}

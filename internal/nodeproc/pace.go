@@ -12,7 +12,7 @@ import (
 const (
 	mostPercent  = 1000
 	leastPercent = 100
-	spareBytes   = 80 << 20
+	spareBytes   = 64 << 20
 )
 
 // gcPercent returns the value for debug.SetGCPercent if the heap has this many live bytes.
