@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -62,7 +63,7 @@ func writeFile(fs vfs.FS, path string, content []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// cutFile removes bytes from the end of a file.
+// cutFile removes bytes from the end of a file. The zeros after the last record of a log do not count.
 func cutFile(t *testing.T, fs vfs.FS, path string, count int) {
 	t.Helper()
 	f, err := fs.Open(path)
@@ -71,6 +72,7 @@ func cutFile(t *testing.T, fs vfs.FS, path string, count int) {
 	}
 	content, err := io.ReadAll(f)
 	if err == nil {
+		content = bytes.TrimRight(content, "\x00")
 		err = errors.Join(f.Close(), fs.Remove(path), writeFile(fs, path, content[:max(len(content)-count, 0)]))
 	}
 	if err != nil {

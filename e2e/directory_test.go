@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -120,7 +121,7 @@ func match(t *testing.T, dir, pattern string) string {
 	return files[0]
 }
 
-// flip inverts four bytes of a file.
+// flip inverts four bytes of a file. The zeros after the last record of a log do not count.
 func flip(t *testing.T, dir, pattern string, part int) {
 	t.Helper()
 	file := match(t, dir, pattern)
@@ -128,8 +129,9 @@ func flip(t *testing.T, dir, pattern string, part int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	at := len(bytes.TrimRight(b, "\x00")) / part
 	for i := range 4 {
-		b[len(b)/part+i] ^= 0xff
+		b[at+i] ^= 0xff
 	}
 	write(t, file, string(b))
 }
