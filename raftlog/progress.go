@@ -126,5 +126,6 @@ func (g *Group) UpToDate() bool {
 	applied := g.machine.record().applied
 	g.heard.mu.Lock()
 	defer g.heard.mu.Unlock()
-	return time.Since(g.heard.with(applied)) < g.recent()
+	// After a pause, it takes two messages of an idle leader: one to apply the entries, and one to note that.
+	return time.Since(g.heard.with(applied)) < g.recent()+longestApplyPause
 }

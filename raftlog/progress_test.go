@@ -54,3 +54,25 @@ func TestCaughtUp(t *testing.T) {
 		c.eventually("it notices that it hears nothing", func() bool { return !caughtUp() && !fresh.group[1].UpToDate() })
 	})
 }
+
+// A group becomes idle at the end of a pause of its followers. Raft's timers are random, so it does that often.
+func TestFollowerThatPausesIsUpToDate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a", "b", "c")
+		c.bootstrap(1)
+		for round := range 60 {
+			for _, wait := range []time.Duration{0, time.Millisecond, longestApplyPause * 9 / 10} {
+				time.Sleep(wait) // of simulated time, within one pause
+				c.put(1, "k", "v")
+			}
+			for range 100 {
+				time.Sleep(25 * time.Millisecond) // of simulated time, between two health checks
+				for _, n := range c.nodes {
+					if round > 0 && !n.group[1].UpToDate() {
+						t.Fatalf("round %d: %s counts as behind", round, n.id)
+					}
+				}
+			}
+		}
+	})
+}
