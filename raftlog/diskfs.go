@@ -85,7 +85,7 @@ func (fs *diskFS) wrap(f vfs.File, name string, err error) (vfs.File, error) {
 func (fs *diskFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(name, category)
 	if err == nil && category == walCategory {
-		f = &newWAL{File: f}
+		f = &freshWAL{File: f}
 	}
 	return fs.wrap(f, name, err)
 }

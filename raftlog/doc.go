@@ -32,7 +32,8 @@
 // are deleted from the log only after a flush has made their effects durable in the state
 // store. docs/storage.md has the formats and the rules.
 //
-// A leader sends entries while its own fsync still runs: see unsynced.go.
+// A leader sends entries while its own fsync still runs: see unsynced.go. A busy follower
+// applies entries late, and many together: see applypause.go.
 //
 // # Damage
 //

@@ -15,8 +15,8 @@ import (
 // of the timeout apart, so a heartbeat that was answered in time misses none, and a
 // follower hears from its leader four times before it would start an election.
 type heartbeats struct {
-	every time.Duration
-	began time.Time
+	every  time.Duration
+	origin time.Time // one of the moments
 
 	mu   sync.Mutex    // guards next
 	next chan struct{} // closed at the next moment; nil while no heartbeat waits
@@ -28,7 +28,8 @@ const heartbeatsPerTimeout = 4
 func newHeartbeats(heartbeatTimeout time.Duration) *heartbeats {
 	every, now := heartbeatTimeout/heartbeatsPerTimeout, time.Now()
 	// Nodes whose clocks agree get the same moments, and wake up once to send and to answer.
-	return &heartbeats{every: every, began: now.Add(-now.Sub(now.Truncate(every)))}
+	// Truncate alone would drop the monotonic clock.
+	return &heartbeats{every: every, origin: now.Add(-now.Sub(now.Truncate(every)))}
 }
 
 // wait returns true at the next moment, or false when ctx ends.
@@ -37,7 +38,7 @@ func (h *heartbeats) wait(ctx context.Context) bool {
 	if h.next == nil {
 		next := make(chan struct{})
 		h.next = next
-		time.AfterFunc(h.every-time.Since(h.began)%h.every, func() {
+		time.AfterFunc(h.every-time.Since(h.origin)%h.every, func() {
 			h.mu.Lock()
 			h.next = nil
 			h.mu.Unlock()
