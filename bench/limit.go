@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/testcluster"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -55,11 +56,13 @@ func measureLimits(ctx context.Context, dir string, nodes, turnBytes int, d time
 	return l, nil
 }
 
-// startRaw creates the groups and spreads their leaders over the nodes.
+// startRaw creates as many groups as a cluster has partitions by default, and spreads their leaders over the nodes.
 func startRaw(ctx context.Context, c *testcluster.Cluster) error {
+	groups := cluster.DefaultPartitions(len(c.Nodes))
+	fewest, most := groups/len(c.Nodes), (groups+len(c.Nodes)-1)/len(c.Nodes) // leaders on a node
 	servers := map[raftlog.GroupID][]raftlog.ServerID{}
 	for _, n := range c.Nodes {
-		ids, err := ask[map[raftlog.GroupID]raftlog.ServerID](ctx, n, rawCreate, struct{}{})
+		ids, err := ask[map[raftlog.GroupID]raftlog.ServerID](ctx, n, rawCreate, groups)
 		if err != nil {
 			return err
 		}
@@ -83,14 +86,14 @@ func startRaw(ctx context.Context, c *testcluster.Cluster) error {
 				return err
 			}
 			led += len(r.Groups)
-			even = even && len(r.Groups) == rawGroups/len(c.Nodes)
+			even = even && fewest <= len(r.Groups) && len(r.Groups) <= most
 		}
-		if led == rawGroups && even {
+		if led == groups && even {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("spread the leaders of %d raw groups: %w (%v)", rawGroups, ctx.Err(), last)
+			return fmt.Errorf("spread the leaders of %d raw groups: %w (%v)", groups, ctx.Err(), last)
 		case <-ticker.C:
 		}
 		for _, n := range c.Nodes {

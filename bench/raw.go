@@ -25,7 +25,7 @@ const (
 
 // Paths of the control port of a raw node.
 const (
-	rawCreate = "/create" // nothing → map of group to server ID
+	rawCreate = "/create" // number of groups → map of group to server ID
 	rawStart  = "/start"  // map of group to server IDs → nothing
 	rawLoad   = "/load"   // rawRequest → rawAnswer
 	rawSpread = "/spread" // nothing → nothing; moves leaders to the right nodes
@@ -48,9 +48,6 @@ type rawAnswer struct {
 	Latencies latencies // of entries, from proposal to apply
 	Fsyncs    uint64
 }
-
-// rawGroups is the number of groups in W0: the default number of partitions on a small machine.
-const rawGroups = 6
 
 // rawNode is the state of a raw node.
 type rawNode struct {
@@ -119,9 +116,9 @@ func (n *rawNode) report(*http.Request) (any, error) {
 	return a, nil
 }
 
-func (n *rawNode) create(context.Context, struct{}) (map[raftlog.GroupID]raftlog.ServerID, error) {
+func (n *rawNode) create(_ context.Context, groups int) (map[raftlog.GroupID]raftlog.ServerID, error) {
 	ids := map[raftlog.GroupID]raftlog.ServerID{}
-	for g := raftlog.GroupID(1); g <= rawGroups; g++ {
+	for g := raftlog.GroupID(1); g <= raftlog.GroupID(groups); g++ {
 		id, err := n.host.Create(g)
 		if err != nil {
 			return nil, err
