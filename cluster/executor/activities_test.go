@@ -79,6 +79,32 @@ func TestActivities(t *testing.T) {
 	}
 }
 
+// Attempts may share a goroutine. One that blocks or ends this goroutine must not hold up the next.
+func TestStartedAttemptsEndIndependently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, names := activities(), []string{"heeds", "goexit", "panic", "echo"}
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan string, len(names))
+		for _, name := range names {
+			a.Start(ctx, task(name), unheard, func(leader.ActivityResult, <-chan struct{}) { ended <- name })
+		}
+		expect := func(want ...string) {
+			t.Helper()
+			synctest.Wait()
+			var got []string
+			for len(ended) > 0 {
+				got = append(got, <-ended)
+			}
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Errorf("%v ended, want %v", got, want)
+			}
+		}
+		expect("echo", "goexit", "panic")
+		cancel()
+		expect("heeds")
+	})
+}
+
 func TestLongPanicIsCut(t *testing.T) {
 	got, _ := activities().Run(t.Context(), task("shout"), unheard)
 	if n := got.Failure.Bytes(); n > history.MaxFailureTextBytes || !strings.HasPrefix(got.Failure.Message, "xxx") {
