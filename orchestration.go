@@ -32,12 +32,12 @@ type Orchestration struct {
 
 // running is what all scopes of an orchestration share.
 type running struct {
-	h      *engine.Handle
-	codec  Codec
-	logger *slog.Logger // of the registry; nil: the default
-	log    *slog.Logger // nil until it is needed
-	ids    uint64
-	rand   *rand.Rand
+	h       *engine.Handle
+	codec   Codec
+	baseLog *slog.Logger // of the registry; nil: the default
+	log     *slog.Logger // nil until the first call of Log
+	ids     uint64
+	rand    *rand.Rand
 	// root is the scope of the whole orchestration.
 	root *scope
 	// settled counts the futures that are done, to know their order.
@@ -60,7 +60,7 @@ type running struct {
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	started := h.Started()
 	root := newScope(nil)
-	o := &Orchestration{&running{h: h, codec: r.codec, logger: r.logger, root: root}, root}
+	o := &Orchestration{&running{h: h, codec: r.codec, baseLog: r.logger, root: root}, root}
 	cancel := func(err *CanceledError) {
 		if root.err == errReturned {
 			root.err = err // its coroutines are canceled already
@@ -238,7 +238,7 @@ func uuid(id []byte, version byte) string {
 func (o *Orchestration) Log() *slog.Logger {
 	if o.log == nil {
 		self := o.h.Identity()
-		o.log = slog.New(&replayHandler{o.h, cmp.Or(o.logger, slog.Default()).Handler()}).With(
+		o.log = slog.New(&replayHandler{o.h, cmp.Or(o.baseLog, slog.Default()).Handler()}).With(
 			"orchestration", o.h.Started().Name, "instance", string(self.Instance), "execution", string(self.Execution))
 	}
 	return o.log

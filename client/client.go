@@ -77,7 +77,7 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 	dial := append([]grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
-		// With windows that grow, gRPC sends a ping after almost each answer, to measure the link.
+		// With windows that grow, gRPC sends a ping after almost every answer, to measure the link.
 		grpc.WithStaticStreamWindowSize(4 << 20),
 		grpc.WithStaticConnWindowSize(16 << 20),
 		// This detects a dead node also during a wait of minutes.

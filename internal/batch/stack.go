@@ -10,8 +10,8 @@ func GrowStack() byte {
 	return room[zero&(len(room)-1)]
 }
 
-// growRunnerStack is GrowStack with twice the room, which the way to an episode needs. Runners do not last, whereas
-// each waiting orchestration keeps its stack.
+// growRunnerStack is GrowStack with twice the room, which the calls that lead to an episode need. GrowStack stays
+// small because each waiting orchestration keeps its stack, whereas the goroutines of a Runner end soon.
 //
 //go:noinline
 func growRunnerStack() byte {

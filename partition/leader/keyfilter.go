@@ -7,11 +7,12 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// keyFilter knows of most keys that a table does not have. Each start looks for an instance and for an answer that
-// are not there, and in a large store that means to read the disk.
+// keyFilter saves most reads of keys that a table lacks. Each start looks for an instance and for an answer that
+// are not there, and in a large store that means reading the disk.
 //
 // It is a Bloom filter. Useless reads pay for filling it: after a few of them, it takes the next page of the table's
 // keys. So a takeover costs nothing. If the table is too large, the filter knows only its beginning.
+// It is not safe for concurrent use.
 type keyFilter struct {
 	from, to []byte // of the table
 	unread   []byte // the filter has all applied keys below this one
@@ -22,8 +23,8 @@ type keyFilter struct {
 }
 
 const (
-	leastFilterWords = 32
-	mostFilterWords  = 1 << 17 // 1 MiB
+	minFilterWords = 32
+	maxFilterWords = 1 << 17 // 1 MiB
 	// keysPerWord is how many keys the filter takes from the table. With twice as many, it begins again.
 	keysPerWord = 4
 	// missesPerPage is how many useless reads cost about as much as a page.
@@ -32,7 +33,7 @@ const (
 
 func newKeyFilter(p uint32, t partition.Table) *keyFilter {
 	from, to := partition.TableRange(p, t)
-	return &keyFilter{from: from, to: to, unread: from, seed: maphash.MakeSeed(), words: make([]uint64, leastFilterWords)}
+	return &keyFilter{from: from, to: to, unread: from, seed: maphash.MakeSeed(), words: make([]uint64, minFilterWords)}
 }
 
 // get reads a row of the table, unless the filter knows that there is none.
@@ -53,8 +54,8 @@ func (f *keyFilter) get(r partition.Reader, key []byte) ([]byte, error) {
 	return nil, f.readPage(r)
 }
 
-// applied must be called for each row that the table gets, before get is asked for it.
-func (f *keyFilter) applied(key []byte) {
+// noteApplied must be called for each row that the table gets, before get is asked for it.
+func (f *keyFilter) noteApplied(key []byte) {
 	if f.add(key); f.keys > 2*keysPerWord*len(f.words) {
 		f.beginAgain()
 	}
@@ -62,7 +63,7 @@ func (f *keyFilter) applied(key []byte) {
 
 func (f *keyFilter) readPage(r partition.Reader) error {
 	if f.keys > keysPerWord*len(f.words) {
-		if len(f.words) == mostFilterWords {
+		if len(f.words) == maxFilterWords {
 			return nil
 		}
 		f.beginAgain()
@@ -84,7 +85,7 @@ func (f *keyFilter) readPage(r partition.Reader) error {
 
 // beginAgain empties the filter, and makes it larger if it may. That also drops the keys of deleted rows.
 func (f *keyFilter) beginAgain() {
-	f.words, f.keys, f.unread = make([]uint64, min(8*len(f.words), mostFilterWords)), 0, f.from
+	f.words, f.keys, f.unread = make([]uint64, min(8*len(f.words), maxFilterWords)), 0, f.from
 }
 
 func (f *keyFilter) add(key []byte) {

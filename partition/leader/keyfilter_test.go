@@ -38,7 +38,7 @@ func TestKeyFilterHidesNoRow(t *testing.T) {
 			t.Fatalf("new row %q has %q; error: %v", key, value, err)
 		}
 		write(key)
-		f.applied(key)
+		f.noteApplied(key)
 	}
 	if store.misses > starts/10 {
 		t.Errorf("%d of %d missing rows were read from the store", store.misses, starts)

@@ -242,7 +242,7 @@ func (v *view) forget(e *entry) {
 		if row := v.rows[k]; row.by == e {
 			v.recent.keep(k, row.value)
 			if f := v.filters[partition.TableOf(k)]; f != nil && row.value != nil {
-				f.applied([]byte(k))
+				f.noteApplied([]byte(k))
 			}
 			delete(v.rows, k)
 		}
