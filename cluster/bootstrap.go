@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -146,7 +147,7 @@ func (b *bootstrap) propose(ctx context.Context) (bool, error) {
 	}
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
-	first := layout.New(hex.EncodeToString(id[:]), nodes, b.partitions)
+	first := layout.New(hex.EncodeToString(id[:]), nodes, cmp.Or(b.partitions, DefaultPartitions(b.expect)))
 	first.FormatLevel = level
 	if level >= layout.ManagementLevel { // a cluster that is upgraded to it keeps everything
 		first.OtherHubs = history.DefaultHubSettings()

@@ -174,9 +174,6 @@ func (c Config) withDefaults() (Config, error) {
 	if err := history.ValidateTaskHub(c.TaskHub); err != nil {
 		return invalid("%v", err)
 	}
-	if c.Partitions == 0 {
-		c.Partitions = DefaultPartitions(c.BootstrapExpect)
-	}
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 && c.Members == nil {
 		c.BootstrapExpect = 1
 	}

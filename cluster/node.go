@@ -252,7 +252,9 @@ func (n *Node) connect() {
 		byGroup: make(map[uint32]*replica), retired: make(map[uint32]leader.Stats),
 	}
 	n.space = &diskSpace{self: n.self, log: n.log, data: n.data, members: n.members, announce: n.announce, release: func() { n.held.dropAll() }}
+	checkPartitions := sync.OnceFunc(n.checkPartitions)
 	n.layouts.changed = func() {
+		checkPartitions()
 		n.expect(n.layouts.current())
 		n.announce()
 		n.goNames.refresh()

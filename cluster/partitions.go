@@ -17,3 +17,11 @@ func partitionsFor(nodes, cores int) int {
 	// leaders on a node, two others share its load when it dies. A single node may become one of three.
 	return min(max(nodes, 3)*min(max(cores/3, 2), 8), MaxPartitions)
 }
+
+// checkPartitions warns if [Config].Partitions has had no effect. The layout must be known.
+func (n *Node) checkPartitions() {
+	if have := len(n.layouts.current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
+		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
+			"configured", n.cfg.Partitions, "partitions", have)
+	}
+}

@@ -55,7 +55,7 @@ overrides the environment, which overrides the file.`,
 	f.BoolVar(&s.node.Pprof, "pprof", false, "serve Go profiles at the address of --http")
 	f.StringSliceVar(&s.node.Join, "join", nil, "gossip `addresses` of other nodes, comma-separated")
 	f.IntVar(&s.node.BootstrapExpect, "bootstrap-expect", 0, "create a new cluster when this many nodes have met; 0: only join")
-	f.IntVar(&s.node.Partitions, "partitions", 0, "number of partitions of a new cluster; 0: at least 6, and more with more nodes and cores")
+	f.IntVar(&s.node.Partitions, "partitions", 0, "number of partitions of a new cluster, which cannot change later; 0: at least 6, and more with more nodes and cores")
 	f.IntVar(&s.node.Activities, "activities", 0, "how many activities run here at the same time; 0: 64 for each processor")
 	f.DurationVar(&s.node.WorkerStepTimeout, "worker-step-timeout", 0, "how long a worker may take for a step of an orchestration or entity; 0: 30s")
 	f.DurationVar(&s.node.WorkerActivityTimeout, "worker-activity-timeout", 0, "how long a worker may take for an activity; 0: 1h")
