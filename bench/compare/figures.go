@@ -45,12 +45,15 @@ func parse(output string) []figure {
 	return append(inTable, slices.DeleteFunc(inLines, func(f figure) bool { return slices.Contains(header, f.unit) })...)
 }
 
-// table compares the figures with the given units, as Markdown.
+// table compares the figures with the given units, as Markdown. If there are none, it compares all,
+// so that the runs were not in vain.
 func table(pairs []pair, units []string) string {
+	chosen := func(f figure) bool { return slices.Contains(units, f.unit) }
+	all := slices.Contains(units, "all") || !slices.ContainsFunc(pairs[0][0], chosen)
 	var b strings.Builder
 	b.WriteString("| workload | figure | old | new | new/old | range | pairs | verdict |\n|---|---|---|---|---|---|---|---|\n")
 	for _, f := range pairs[0][0] {
-		if !slices.Contains(units, f.unit) && !slices.Contains(units, "all") {
+		if !all && !chosen(f) {
 			continue
 		}
 		same := func(g figure) bool { return g.workload == f.workload && g.unit == f.unit }

@@ -43,3 +43,10 @@ func TestPairsAlternate(t *testing.T) {
 		t.Errorf("wrong table:\n%s", got)
 	}
 }
+
+func TestTableShowsAllFiguresIfNoneIsChosen(t *testing.T) {
+	run := parse("BenchmarkX 1 10 a")
+	if got := table([]pair{{run, run}}, []string{"typo"}); !strings.Contains(got, "| X | a |") {
+		t.Errorf("wrong table:\n%s", got)
+	}
+}

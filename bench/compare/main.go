@@ -26,6 +26,10 @@ var (
 )
 
 func main() {
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "Usage: compare -old=COMMIT [flags] [-- flags of the benchmarks, such as -duration=3s]")
+		flag.PrintDefaults()
+	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := compare(ctx)
@@ -37,8 +41,11 @@ func main() {
 }
 
 func compare(ctx context.Context) (err error) {
-	if *oldBuild == "" || *rounds < 1 {
-		return errors.New("need a commit or a test binary in -old, and at least one pair")
+	if *oldBuild == "" {
+		return errors.New("need a commit or a test binary to compare with\nSet -old=HEAD~1, or run: make compare OLD=HEAD~1")
+	}
+	if *rounds < 1 {
+		return fmt.Errorf("-pairs is %d; a run needs at least 1, and a verdict 5", *rounds)
 	}
 	dir, err := os.MkdirTemp("", "compare-")
 	if err != nil {
@@ -53,8 +60,10 @@ func compare(ctx context.Context) (err error) {
 		}
 		commands[i] = slices.Concat([]string{binary, "-test.run=^$", "-test.bench=" + *pattern, "-w0=false"}, flag.Args(), strings.Fields(side.flags))
 	}
+	runs := 0
 	pairs, err := alternate(*rounds, func(side int) (string, error) {
-		fmt.Fprintln(os.Stderr, strings.Join(commands[side], " "))
+		runs++
+		fmt.Fprintf(os.Stderr, "run %d of %d: %s\n", runs, *rounds*2, strings.Join(commands[side], " "))
 		return execute(ctx, "bench", commands[side]...)
 	})
 	if len(pairs) > 0 { // also after a failure, because they took long
@@ -92,7 +101,7 @@ func build(ctx context.Context, what, dir string) (string, error) {
 	if what != "" {
 		source = dir
 		if _, err := execute(ctx, ".", "git", "archive", "--prefix="+filepath.Base(dir)+"/", "--output="+dir+".tar", what); err != nil {
-			return "", err
+			return "", fmt.Errorf("%q is not a file, and git cannot export it as a commit: %w", what, err)
 		}
 		if _, err := execute(ctx, filepath.Dir(dir), "tar", "-xf", dir+".tar"); err != nil {
 			return "", err
