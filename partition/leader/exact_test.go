@@ -31,7 +31,7 @@ func TestExactRuns(t *testing.T) {
 		s.traced = *exactTrace
 		w := s.run(t)
 		if w.failure != nil {
-			t.Fatalf("%s\nrepeat it with -exact.seed=%d -exact.runs=1 -exact.trace", shortest(w).report(), s.seed)
+			t.Fatalf("%s\nTo repeat it: go test -run TestExactRuns ./partition/leader -exact.seed=%d -exact.runs=1 -exact.trace", shortest(w).report(), s.seed)
 		}
 		if s.traced {
 			t.Log(w.report())
