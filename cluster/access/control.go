@@ -145,9 +145,10 @@ func (c *Control) identify(cr Credentials) (*Caller, error) {
 }
 
 // almighty returns a caller who may do everything.
-func almighty(name string) *Caller {
-	return &Caller{Name: name, Roles: map[string]Role{everyHub: Administer}}
-}
+func almighty(name string) *Caller { return &Caller{Name: name, Roles: allRoles} }
+
+// allRoles is shared, and never changes.
+var allRoles = map[string]Role{everyHub: Administer}
 
 // Call is a call that somebody makes.
 type Call struct {
