@@ -13,8 +13,8 @@ func DefaultPartitions(nodes int) int {
 }
 
 func partitionsFor(nodes, cores int) int {
-	// The loop of a leader does a quarter of the work, so it can keep three cores busy with room to spare. With two
-	// leaders on a node, two others share its load when it dies. A single node may become one of three.
+	// The loop of a leader does a fifth of the work, so it can keep three cores busy with room to spare. With two
+	// leaders on a node, two others can share its load when it dies. A single node may become one of three.
 	return min(max(nodes, 3)*min(max(cores/3, 2), 8), MaxPartitions)
 }
 
