@@ -11,8 +11,8 @@ import (
 // are not there, and in a large store that means reading the disk.
 //
 // It is a Bloom filter. Useless reads pay for filling it: after a few of them, it takes the next page of the table's
-// keys. So a takeover costs nothing. If the table is too large, the filter knows only its beginning.
-// It is not safe for concurrent use.
+// keys. So a takeover does not wait for it. But a page is slow if it must step over many deleted rows.
+// If the table is too large, the filter knows only its beginning. It is not safe for concurrent use.
 type keyFilter struct {
 	from, to []byte // of the table
 	unread   []byte // the filter has all applied keys below this one
