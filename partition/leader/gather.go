@@ -9,13 +9,20 @@ import "time"
 // orchestration that runs alone never waits.
 type gathering struct {
 	until time.Duration // by the loop's uptime
+	// Callers that the last entry has answered tend to call again, but their way is long. So the entry waits until
+	// untilCallers while it has fewer turns than there were callers.
+	callers      int
+	untilCallers time.Duration
 	// Workers answer one by one. So the entry waits longer, until untilWorkers, while they have jobs that are not slow.
 	onWorkers    int
 	untilWorkers time.Duration
 }
 
-// longestGathering bounds what a slow disk adds to a turn.
-const longestGathering = 1500 * time.Microsecond
+// These bound what a slow disk adds to a turn.
+const (
+	longestGathering       = 1500 * time.Microsecond
+	longestCallerGathering = 3 * time.Millisecond
+)
 
 // With workers, an entry collects turns for workerGatheringFactor commit times, within a bound.
 const (
@@ -23,20 +30,25 @@ const (
 	longestWorkerGathering = 25 * time.Millisecond
 )
 
-// committed notes how many turns an applied entry had, and how long its commit took.
-func (g *gathering) committed(turns int, took, now time.Duration) {
-	if turns > 1 {
+// committed notes an applied entry, and how long its commit took.
+func (g *gathering) committed(e *entry, took, now time.Duration) {
+	if e.turns > 1 {
+		g.callers, g.untilCallers = len(e.answers), now+min(took, longestCallerGathering)
 		g.untilWorkers = now + min(workerGatheringFactor*took, longestWorkerGathering)
 		g.until = now + min(took, longestGathering)
 	}
 }
 
 // end returns the uptime at which the open entry may leave.
-func (g *gathering) end() time.Duration {
-	if g.onWorkers > 0 {
-		return max(g.until, g.untilWorkers)
+func (g *gathering) end(open *entry) time.Duration {
+	end := g.until
+	if open.turns < g.callers {
+		end = g.untilCallers
 	}
-	return g.until
+	if g.onWorkers > 0 {
+		end = max(end, g.untilWorkers)
+	}
+	return end
 }
 
 // logHasRoom reports whether the log would take the open entry now.
@@ -45,10 +57,10 @@ func (b *base) logHasRoom() bool {
 }
 
 // mayPropose reports whether the open entry may leave.
-func (b *base) mayPropose() bool { return b.logHasRoom() && b.uptime >= b.gathering.end() }
+func (b *base) mayPropose() bool { return b.logHasRoom() && b.uptime >= b.gathering.end(b.state.open) }
 
 // untilGathered returns how long the open entry still collects turns, and false if something
 // else keeps it.
 func (b *base) untilGathered() (time.Duration, bool) {
-	return b.gathering.end() - b.uptime, b.logHasRoom()
+	return b.gathering.end(b.state.open) - b.uptime, b.logHasRoom()
 }

@@ -130,6 +130,29 @@ func TestStepGathersBehindTheLog(t *testing.T) {
 	s.expect("turns", s.loop.stats.Turns, uint64(3))
 }
 
+// A busy partition waits a little for the callers that it has just answered.
+func TestStepGathersCallers(t *testing.T) {
+	for name, next := range map[string]func(*stepper){
+		"they call again": func(s *stepper) { s.step(s.start("d", "echo")) },
+		"one stays away":  func(s *stepper) { s.now = s.now.Add(longestCallerGathering - longestGathering) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStepper(t)
+			s.step(s.start("a", "echo"), s.start("b", "echo"))
+			s.step(s.episodes()...)
+			s.now = s.now.Add(2 * longestCallerGathering)
+			s.log.commit(1)
+			s.step(s.start("c", "echo"))
+			s.now = s.now.Add(longestGathering)
+			s.step(s.episodes()...)
+			s.expect("entries while a caller is missing", s.log.proposed, uint64(1))
+			next(s)
+			s.step(s.episodes()...)
+			s.expect("entries", s.log.proposed, uint64(2))
+		})
+	}
+}
+
 // A busy partition waits a little for the answers of workers, unless Go code has had a turn.
 func TestStepGathersAnswersOfWorkers(t *testing.T) {
 	s := newStepper(t)

@@ -16,7 +16,7 @@ func (l *loop) advance() error {
 		l.state.forget(e)
 		l.readers.watchers.tell(e.keys)
 		took := max(l.uptime-e.proposedAt, 0)
-		l.gathering.committed(e.turns, took, l.uptime)
+		l.gathering.committed(e, took, l.uptime)
 		if m := l.cfg.Meter; m != nil {
 			m.Committed(took, e.proposedBytes)
 		}
