@@ -202,7 +202,7 @@ func commitLayout(ctx context.Context, log *raftlog.Leadership, l *layout.Layout
 	if err := batch.Set(layoutKey, l.Encode(), nil); err != nil {
 		return fmt.Errorf("write layout: %w", err)
 	}
-	sequence, err := log.Propose(slices.Clone(batch.Repr()))
+	sequence, err := log.Propose(batch.Repr())
 	if err != nil {
 		return fmt.Errorf("write layout: %w", err)
 	}

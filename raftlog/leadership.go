@@ -64,8 +64,8 @@ func (l *Leadership) Epoch() uint64 { return l.epoch }
 func (l *Leadership) Group() *Group { return l.group }
 
 // Propose proposes the Repr of a Pebble batch and returns its sequence number. Every key
-// must begin with the group's ID and have a table byte other than 0. Propose does not
-// wait. Only one goroutine may call it. An error ends the leadership.
+// must begin with the group's ID and have a table byte other than 0. Propose copies the bytes,
+// and does not wait. Only one goroutine may call it. An error ends the leadership.
 func (l *Leadership) Propose(batch []byte) (uint64, error) {
 	if err := checkBatch(l.group.id, batch); err != nil {
 		l.end(err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -59,7 +60,7 @@ func (l *dirtyLog) Propose(batch []byte) (uint64, error) {
 	for len(l.proposed) > 0 && l.proposed[0].sequence <= l.Log.Applied() {
 		l.proposed = l.proposed[1:]
 	}
-	l.proposed = append(l.proposed, proposal{sequence, batch})
+	l.proposed = append(l.proposed, proposal{sequence, slices.Clone(batch)})
 	// A new batch, because others may read the old one.
 	l.state = l.Log.State().(*pebble.DB).NewIndexedBatch()
 	for _, p := range l.proposed {

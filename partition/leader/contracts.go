@@ -20,7 +20,7 @@ type Log interface {
 	Epoch() uint64
 	// Propose hands over a Pebble batch (its Repr) and returns its sequence number: 1, 2,
 	// 3, … within the leadership. Every key must be in the partition's range. The log
-	// keeps the slice. Propose does not wait, and only the leader's loop calls it. An
+	// copies the bytes. Propose does not wait, and only the leader's loop calls it. An
 	// error ends the leadership.
 	Propose(batch []byte) (sequence uint64, err error)
 	// Applied returns the sequence number of the newest entry of this leadership that this

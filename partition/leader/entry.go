@@ -44,11 +44,15 @@ type entry struct {
 	received map[*inLane]uint64
 }
 
-// next returns an empty entry with room for a little more than e has. Growing takes several times as much memory.
-func (e *entry) next() *entry {
-	next := &entry{keys: make([]string, 0, min(len(e.keys)*5/4, 1024))}
-	_ = next.batch.SetRepr(make([]byte, batchrepr.HeaderLen, min(e.size()*5/4+256, 64<<10))) // an empty batch; cannot fail
-	return next
+// maxReusedBytes bounds the buffer that passes from one entry to the next.
+const maxReusedBytes = 256 << 10
+
+// reuse gives an empty entry the buffer of one that was proposed. Growing a new one takes several times its size.
+func (e *entry) reuse(buffer []byte) {
+	if cap(buffer) <= maxReusedBytes {
+		clear(buffer[:batchrepr.HeaderLen])
+		_ = e.batch.SetRepr(buffer[:batchrepr.HeaderLen]) // an empty batch; cannot fail
+	}
 }
 
 // answer answers the caller of a request.

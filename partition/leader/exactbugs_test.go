@@ -3,6 +3,7 @@ package leader
 import (
 	"errors"
 	"hash/crc32"
+	"slices"
 	"testing"
 	"time"
 
@@ -90,7 +91,7 @@ func (l *uncommittedLog) State() pebble.Reader { return l.state }
 func (l *uncommittedLog) Propose(batch []byte) (_ uint64, err error) {
 	var b pebble.Batch
 	l.newest, err = l.Log.Propose(batch)
-	return l.newest, errors.Join(err, b.SetRepr(batch), l.state.Apply(&b, nil))
+	return l.newest, errors.Join(err, b.SetRepr(slices.Clone(batch)), l.state.Apply(&b, nil))
 }
 
 func (l *uncommittedLog) Applied() uint64 {

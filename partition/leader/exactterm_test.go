@@ -191,7 +191,7 @@ func (l *idealLog) Confirm(context.Context) error {
 func (l *idealLog) Propose(batch []byte) (uint64, error) {
 	w := l.w
 	l.proposed++
-	l.entries = append(l.entries, batch)
+	l.entries = append(l.entries, slices.Clone(batch))
 	w.note("propose", "%s, entry %d, hash %x", l.term.name, l.proposed, xxhash.Sum64(batch))
 	l.busyUntil = max(l.busyUntil, w.now+w.delay(l.term.name+" log"))
 	w.after(l.busyUntil-w.now, func() {

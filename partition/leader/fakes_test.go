@@ -86,6 +86,7 @@ func (l *fakeLog) Propose(batch []byte) (uint64, error) {
 		return 0, errors.New("the leadership is over")
 	}
 	l.proposed++
+	batch = slices.Clone(batch)
 	l.entries = append(l.entries, batch)
 	if l.proposing != nil {
 		l.proposing(l.epoch, l.proposed, batch)

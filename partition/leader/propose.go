@@ -50,10 +50,15 @@ func (b *base) propose() error {
 		return err
 	}
 	e := b.state.open
-	b.state.open = e.next()
+	b.state.open = &entry{keys: make([]string, 0, min(len(e.keys)*5/4, 1024))}
 	meta := partition.Meta{Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.counts.recorded(), Listed: b.listed}.Encode()
 	_ = e.batch.Set(partition.MetaKey(b.cfg.Partition), meta, nil) // into memory; cannot fail
-	return b.send(e)
+	buffer := e.batch.Repr()
+	if err := b.send(e); err != nil {
+		return err
+	}
+	b.state.open.reuse(buffer)
+	return nil
 }
 
 // proposeAhead gives the pieces of large rows to the log that must arrive before the open
@@ -79,7 +84,7 @@ func (b *base) send(e *entry) error {
 		return fmt.Errorf("propose to partition %d: %w", b.cfg.Partition, err)
 	}
 	e.sequence = sequence
-	e.batch = pebble.Batch{} // the log has it now
+	e.batch = pebble.Batch{} // the log has a copy
 	e.proposedBytes, e.proposedAt = len(repr), b.elapsed()
 	b.stats.Entries++
 	b.stats.EntryBytes += uint64(len(repr))
