@@ -87,7 +87,11 @@ func (fs *diskFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	if err == nil && category == walCategory {
 		f = &freshWAL{File: f}
 	}
-	return fs.wrap(f, name, err)
+	f, err = fs.wrap(f, name, err)
+	if err == nil && (category == flushCategory || category == compactionCategory) {
+		f = newTableFile(f)
+	}
+	return f, err
 }
 
 // OpenReadWrite implements [vfs.FS].
