@@ -14,9 +14,12 @@ import (
 // raft.BatchingFSM. Only Raft's apply goroutine calls ApplyBatch. Any goroutine may call
 // the other methods.
 type machine struct {
-	group  *Group
-	db     *pebble.DB
-	merger merger // belongs to ApplyBatch
+	group *Group
+	db    *pebble.DB
+
+	// These belong to ApplyBatch. Batches from Pebble's pool are mostly too small, and would have to grow.
+	merger merger
+	batch  *pebble.Batch
 
 	mu      sync.Mutex // guards the fields below
 	rec     record
@@ -41,7 +44,8 @@ func newMachine(g *Group) (*machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &machine{group: g, db: g.host.state, rec: rec}, nil
+	batch := g.host.state.NewBatch(pebble.WithMaxRetainedSizeBytes(2 * maxApplyPauseBytes))
+	return &machine{group: g, db: g.host.state, batch: batch, rec: rec}, nil
 }
 
 // record returns the record of what was applied.
@@ -126,8 +130,8 @@ func (m *machine) apply(logs []*raft.Log) error {
 			return err
 		}
 	}
-	a := applying{rec: m.record(), batch: m.db.NewBatch()}
-	defer a.batch.Close()
+	a := applying{rec: m.record(), batch: m.batch}
+	defer a.batch.Reset()
 	before := a.rec.applied
 	for _, l := range logs {
 		if l.Index <= a.rec.applied {

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -12,12 +13,26 @@ import (
 
 // merger copies batches into one, with only the last write of each key. It sorts the keys, which makes their
 // insertion faster. One goroutine uses it.
-type merger struct{ rows []mergedRow }
+type merger struct {
+	rows  []mergedRow // as they have arrived
+	order []rowPlace
+}
 
 type mergedRow struct {
 	key, value []byte
 	deleted    bool
-	order      int32 // of arrival
+}
+
+// rowPlace stands for a row while rows are sorted. It is cheaper to compare and to move.
+type rowPlace struct {
+	head uint64 // the first bytes of the key behind the group
+	row  int
+}
+
+func headOf(key []byte) uint64 {
+	var b [12]byte
+	copy(b[:], key)
+	return binary.BigEndian.Uint64(b[4:])
 }
 
 // maxMergedRows bounds the memory of a merger.
@@ -40,7 +55,8 @@ func (m *merger) add(to *pebble.Batch, repr []byte) error {
 		}
 		switch kind {
 		case pebble.InternalKeyKindSet, pebble.InternalKeyKindDelete, pebble.InternalKeyKindSingleDelete, pebble.InternalKeyKindDeleteSized:
-			m.rows = append(m.rows, mergedRow{key, value, kind != pebble.InternalKeyKindSet, int32(len(m.rows))})
+			m.order = append(m.order, rowPlace{headOf(key), len(m.rows)})
+			m.rows = append(m.rows, mergedRow{key, value, kind != pebble.InternalKeyKindSet})
 		case pebble.InternalKeyKindRangeDelete:
 			if err := to.DeleteRange(key, value, nil); err != nil {
 				return err
@@ -53,8 +69,15 @@ func (m *merger) add(to *pebble.Batch, repr []byte) error {
 
 // flush writes the last row of each key, and empties the merger.
 func (m *merger) flush(to *pebble.Batch) (err error) {
-	slices.SortFunc(m.rows, func(a, b mergedRow) int { return cmp.Or(bytes.Compare(a.key, b.key), int(b.order-a.order)) })
-	for _, row := range slices.CompactFunc(m.rows, func(a, b mergedRow) bool { return bytes.Equal(a.key, b.key) }) {
+	slices.SortFunc(m.order, func(a, b rowPlace) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return cmp.Or(bytes.Compare(m.rows[a.row].key, m.rows[b.row].key), b.row-a.row)
+	})
+	sameKey := func(a, b rowPlace) bool { return a.head == b.head && bytes.Equal(m.rows[a.row].key, m.rows[b.row].key) }
+	for _, place := range slices.CompactFunc(m.order, sameKey) {
+		row := m.rows[place.row]
 		if row.deleted {
 			err = to.Delete(row.key, nil)
 		} else {
@@ -65,6 +88,6 @@ func (m *merger) flush(to *pebble.Batch) (err error) {
 		}
 	}
 	clear(m.rows)
-	m.rows = m.rows[:0]
+	m.rows, m.order = m.rows[:0], m.order[:0]
 	return nil
 }
