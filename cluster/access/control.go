@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -127,7 +128,7 @@ func (c *Control) identify(cr Credentials) (*Caller, error) {
 	case cr.Token != "" && digestOf(cr.Token) == c.ownDigest:
 		return almighty(nodeNamePrefix + c.cfg.Node), nil
 	case r == nil && (cr.Local || c.cfg.Insecure):
-		return almighty(anonymous), nil
+		return anybody, nil
 	case r == nil:
 		return nil, fmt.Errorf("%w: this call needs a client certificate; the node has no access file, so it knows no tokens", ErrUnauthenticated)
 	case cr.Token != "":
@@ -147,6 +148,9 @@ func (c *Control) identify(cr Credentials) (*Caller, error) {
 // almighty returns a caller who may do everything.
 func almighty(name string) *Caller { return &Caller{Name: name, Roles: allRoles} }
 
+// anybody is the caller of a node that asks for no identity.
+var anybody = almighty(anonymous)
+
 // allRoles is shared, and never changes.
 var allRoles = map[string]Role{everyHub: Administer}
 
@@ -159,6 +163,8 @@ type Call struct {
 	// Long is set for calls that can take long. They end when their caller loses the right. If such a
 	// call is recorded, its first record comes when it begins, in case the node stops meanwhile.
 	Long bool
+	// Cancel ends the context of a long call. If it is nil, [Control.Admit] makes a context that it can end.
+	Cancel context.CancelCauseFunc
 	// About is what the call is about, as far as that is known when it begins.
 	About Subject
 }
@@ -188,7 +194,9 @@ func (c *Control) Admit(ctx context.Context, call Call) (context.Context, *Admis
 	}
 	a := &Admission{control: c, call: call, began: time.Now()}
 	if call.Long {
-		ctx, a.revoke = context.WithCancelCause(ctx)
+		if a.revoke = call.Cancel; a.revoke == nil {
+			ctx, a.revoke = context.WithCancelCause(ctx)
+		}
 		c.mu.Lock()
 		c.long[a] = struct{}{} // before the check, so that no change of the rules is missed
 		c.mu.Unlock()
@@ -203,10 +211,23 @@ func (c *Control) Admit(ctx context.Context, call Call) (context.Context, *Admis
 	if a.refusal != nil {
 		return ctx, a, a.refusal
 	}
-	if call.Long && call.Needs.recorded() {
+	if call.Long && c.audit != nil && call.Needs.recorded() {
 		c.audit.add(a.record("began", call.About))
 	}
 	return context.WithValue(ctx, callerKey{}, a.Caller), a, nil
+}
+
+// Knows reports whether [Control.Admit] is certain to admit a call that needs no role. It is much cheaper. It neither
+// records nor slows down a refusal, so ask Admit if it returns false.
+func (c *Control) Knows(cr Credentials) bool {
+	if c == nil {
+		return true
+	}
+	if _, err := c.check(Call{Credentials: cr, Needs: Need{Where: Somewhere}}); err != nil || strings.HasPrefix(cr.Token, visitPrefix) {
+		return false
+	}
+	c.connections.know(cr.Address)
+	return true
 }
 
 type callerKey struct{}
@@ -250,9 +271,11 @@ func (a *Admission) End(result string, about Subject) {
 		c.mu.Lock()
 		delete(c.long, a)
 		c.mu.Unlock()
-		a.revoke(nil)
+		if a.call.Cancel == nil {
+			a.revoke(nil)
+		}
 	}
-	if a.refusal == nil && !a.call.Needs.recorded() {
+	if a.refusal == nil && (c.audit == nil || !a.call.Needs.recorded()) {
 		return
 	}
 	r := a.record(result, about)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -25,8 +26,14 @@ type unaryMethod struct {
 	handle  grpc.MethodHandler
 }
 
-// streamedKey is the context key for the *reprisev1.StreamedCall of a call that came on a stream.
+// streamedKey is the context key for a *[streamed].
 type streamedKey struct{}
+
+// streamed is a call that came on a stream.
+type streamed struct {
+	*reprisev1.StreamedCall
+	cancel context.CancelCauseFunc // is set for all [waits]
+}
 
 // callService serves unary methods on a stream.
 type callService struct {
@@ -43,9 +50,11 @@ func (c *callService) StreamCalls(stream reprisev1.CallService_StreamCallsServer
 	}
 	open, shut := context.WithTimeout(stream.Context(), callStreamAge)
 	defer shut()
-	alive, fail := context.WithCancel(context.WithoutCancel(stream.Context()))
+	alive, fail := context.WithCancel(withCredentials(context.WithoutCancel(stream.Context())))
 	defer fail()
-	s := &callStream{callService: c, open: open, alive: alive, idle: make(chan func()), cancels: map[uint64]func(){}}
+	serving, end := c.server.untilStop(alive)
+	defer end(nil)
+	s := &callStream{callService: c, open: open, alive: alive, serving: serving, idle: make(chan func()), cancels: map[uint64]func(){}}
 	s.out = wire.NewBatcher(func(answers []*reprisev1.StreamedAnswer) {
 		if err := stream.Send(&reprisev1.StreamCallsResponse{Answers: answers}); err != nil {
 			fail() // gRPC has ended the stream with the error
@@ -79,6 +88,7 @@ type callStream struct {
 	*callService
 	open    context.Context // ends when the stream takes no more calls
 	alive   context.Context // ends when the client has gone
+	serving context.Context // also ends when the server stops
 	out     *wire.Batcher[*reprisev1.StreamedAnswer]
 	workers sync.WaitGroup
 
@@ -123,19 +133,29 @@ func (s *callStream) take(call *reprisev1.StreamedCall) bool {
 	return true
 }
 
+// contextOf returns the context of a call. A wait needs no further ones to end when the server stops or its caller
+// loses the right. Nested contexts were the largest cost of a call.
 func (s *callStream) contextOf(call *reprisev1.StreamedCall) (context.Context, func()) {
-	ctx := context.WithValue(s.alive, streamedKey{}, call)
-	if d := call.GetTimeoutNanos(); d != 0 {
-		return context.WithTimeout(ctx, time.Duration(d))
+	ctx, st, stopTimer := s.alive, &streamed{StreamedCall: call}, func() {}
+	long := waits[call.GetMethod()]
+	if long {
+		ctx = s.serving
 	}
-	return context.WithCancel(ctx)
+	ctx = context.WithValue(ctx, streamedKey{}, st)
+	if d := call.GetTimeoutNanos(); d != 0 {
+		if ctx, stopTimer = context.WithTimeout(ctx, time.Duration(d)); !long {
+			return ctx, stopTimer
+		}
+	}
+	ctx, st.cancel = context.WithCancelCause(ctx)
+	return ctx, func() { st.cancel(nil); stopTimer() }
 }
 
 // reply sends an answer. A large one goes in pieces, so that others can pass between them. It ends
 // early if the caller gives up.
 func (s *callStream) reply(ctx context.Context, a *reprisev1.StreamedAnswer) {
 	for len(a.Body) > wire.MaxStreamedBytes {
-		if err := ctx.Err(); err != nil {
+		if err := context.Cause(ctx); errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 			a = &reprisev1.StreamedAnswer{Id: a.Id, Code: uint32(status.FromContextError(err).Code())}
 			break
 		}

@@ -47,7 +47,7 @@ func (h *healthService) List(ctx context.Context, _ *healthgrpc.HealthListReques
 // server stops.
 func (h *healthService) Watch(m *healthgrpc.HealthCheckRequest, out grpc.ServerStreamingServer[healthgrpc.HealthCheckResponse]) error {
 	ctx, end := h.server.untilStop(out.Context())
-	defer end()
+	defer end(nil)
 	defer h.watches.Add(-1)
 	if h.watches.Add(1) > maxHealthWatches {
 		return status.Errorf(codes.ResourceExhausted, "watch the health: this node has %d watchers; call Check instead", maxHealthWatches)

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
@@ -97,7 +96,7 @@ func run(ctx context.Context) leader.Run { return leader.Run(first(ctx, "reprise
 
 // first returns a value from the metadata of a call. A call on a stream has the token of the stream.
 func first(ctx context.Context, key string) string {
-	if call, ok := ctx.Value(streamedKey{}).(*reprisev1.StreamedCall); ok && key != "authorization" {
+	if call, ok := ctx.Value(streamedKey{}).(*streamed); ok && key != "authorization" {
 		for pairs := call.GetMetadata(); len(pairs) >= 2; pairs = pairs[2:] {
 			if pairs[0] == key {
 				return pairs[1]

@@ -156,16 +156,8 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	if stream, ok := req.(*durabletask.StreamInstanceHistoryRequest); ok && stream.GetForWorkItemProcessing() {
 		need = answers
 	}
-	c := access.Call{Method: method, Needs: need, Long: waits[method], Credentials: access.Credentials{
-		Token: access.BearerToken(first(ctx, "authorization")), Local: !s.beyond.Load(),
-	}}
-	if from, ok := peer.FromContext(ctx); ok {
-		c.Address = from.Addr.String()
-		if t, ok := from.AuthInfo.(credentials.TLSInfo); ok && len(t.State.VerifiedChains) > 0 {
-			c.Certificate = t.State.VerifiedChains[0][0]
-		}
-	}
-	if waits[method] {
+	c := access.Call{Method: method, Needs: need, Long: waits[method], Credentials: s.credentialsOf(ctx)}
+	if c.Long {
 		c.About = subjectOf(req, nil)
 	}
 	if c.Needs.Where != access.InHub {
@@ -182,6 +174,36 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 		c.Needs.Where = access.Somewhere
 	}
 	c.TaskHub = string(hub)
+	return c
+}
+
+type credentialsKey struct{}
+
+// withCredentials returns a context that remembers what the caller shows, because that is needed several times.
+func withCredentials(ctx context.Context) context.Context {
+	return context.WithValue(ctx, credentialsKey{}, shownBy(ctx))
+}
+
+// shownBy returns what the caller shows.
+func shownBy(ctx context.Context) access.Credentials {
+	c, ok := ctx.Value(credentialsKey{}).(access.Credentials)
+	if ok {
+		return c
+	}
+	c.Token = access.BearerToken(first(ctx, "authorization"))
+	if from, ok := peer.FromContext(ctx); ok {
+		c.Address = from.Addr.String()
+		if t, ok := from.AuthInfo.(credentials.TLSInfo); ok && len(t.State.VerifiedChains) > 0 {
+			c.Certificate = t.State.VerifiedChains[0][0]
+		}
+	}
+	return c
+}
+
+// credentialsOf is [shownBy] with what the server knows about its port.
+func (s *Server) credentialsOf(ctx context.Context) access.Credentials {
+	c := shownBy(ctx)
+	c.Local = !s.beyond.Load()
 	return c
 }
 

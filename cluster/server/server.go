@@ -164,10 +164,10 @@ func (s *Server) Stop(ctx context.Context) {
 var errStopping = errors.New("the node is stopping; try another one")
 
 // untilStop returns a context that also ends when the server stops.
-func (s *Server) untilStop(ctx context.Context) (context.Context, func()) {
+func (s *Server) untilStop(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	unhook := context.AfterFunc(s.stopping, func() { cancel(errStopping) })
-	return ctx, func() { unhook(); cancel(nil) }
+	return ctx, func(cause error) { unhook(); cancel(cause) }
 }
 
 // waits are the methods that can take long. They end when the server stops.
@@ -231,10 +231,11 @@ func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 // do does a call, if its caller may make it. The request is nil for streams.
 func (s *Server) do(ctx context.Context, log *slog.Logger, call access.Call, req any, handle func(context.Context) (any, error)) (answer any, trailer metadata.MD, err error) {
 	ctx = withSearchLimit(ctx)
-	if waits[call.Method] && call.Long { // not for [doorman.meet], which only checks the caller
-		var end func()
-		ctx, end = s.untilStop(ctx)
-		defer end()
+	if st, ok := ctx.Value(streamedKey{}).(*streamed); ok {
+		call.Cancel = st.cancel
+	} else if call.Long && waits[call.Method] { // not for [doorman.meet], which only checks the caller
+		ctx, call.Cancel = s.untilStop(ctx)
+		defer call.Cancel(nil)
 	}
 	ctx, admission, err := s.access.Admit(ctx, call)
 	if err == nil {

@@ -9,8 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/reprise-run/reprise/cluster/access"
 )
 
 const (
@@ -44,6 +42,7 @@ func (d doorman) RegisterService(desc *grpc.ServiceDesc, service any) {
 		method, handle := "/"+desc.ServiceName+"/"+m.MethodName, m.Handler
 		d.methods[method] = unaryMethod{service, handle}
 		m.Handler = func(service any, ctx context.Context, read func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
+			ctx = withCredentials(ctx)
 			if err := d.meet(ctx, method); err != nil {
 				return nil, err
 			}
@@ -59,10 +58,10 @@ func (d doorman) RegisterService(desc *grpc.ServiceDesc, service any) {
 
 // meet refuses a call if nobody knows its caller.
 func (d doorman) meet(ctx context.Context, method string) error {
-	call := d.callOf(ctx, method, nil)
-	if d.access == nil || call.Needs.Where == access.Public {
+	if permissions[method] == public || d.access.Knows(d.credentialsOf(ctx)) {
 		return nil
 	}
+	call := d.callOf(ctx, method, nil)
 	call.Needs, call.Long = anyCaller, false // the interceptor checks the rest, when it has the request
 	_, trailer, err := d.do(ctx, d.log, call, nil, func(context.Context) (any, error) { return nil, nil })
 	if err != nil {

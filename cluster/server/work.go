@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -91,10 +90,7 @@ func (s *taskHubService) streamForWorkItem(m *durabletask.StreamInstanceHistoryR
 
 // workerOf says where the call of a worker comes from.
 func workerOf(ctx context.Context) (c workers.Caller, err error) {
-	if from, ok := peer.FromContext(ctx); ok {
-		c.Connection = from.Addr.String()
-	}
-	c.Agent = first(ctx, "user-agent")
+	c.Connection, c.Agent = shownBy(ctx).Address, first(ctx, "user-agent")
 	c.Hub, err = taskHub(ctx)
 	return c, err
 }
