@@ -48,64 +48,94 @@ func (a *Activities) Abandoned() int { return int(a.abandoned.Load()) }
 // cases the attempt does not wait for the function, which should return because its context has
 // ended. Then returned is closed when it has; otherwise it is nil.
 func (a *Activities) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(_ leader.ActivityResult, returned <-chan struct{})) {
-	a.batch.Go(func() { a.attempt(ctx, task, beat, ended) })
+	t := &attempt{of: a, task: task}
+	a.batch.Go(func() {
+		t.begin(ctx, beat)
+		inTime := context.AfterFunc(t.ctx, func() { ended(t.abandon(), t.returned) })
+		t.call(func() {
+			if inTime() {
+				ended(t.finish(), nil)
+			}
+		})
+	})
 }
 
 // Run is like Start, but waits for the outcome. The function gets a goroutine of its own, with the caller's labels.
-func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat func(history.Payload)) (result leader.ActivityResult, returned <-chan struct{}) {
-	done := make(chan struct{})
+func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat func(history.Payload)) (_ leader.ActivityResult, returned <-chan struct{}) {
+	t := &attempt{of: a, task: task}
+	t.begin(ctx, beat)
 	go func() {
 		batch.GrowStack()
-		a.attempt(ctx, task, beat, func(r leader.ActivityResult, late <-chan struct{}) {
-			result, returned = r, late
-			close(done)
-		})
+		t.call(func() {})
 	}()
-	<-done
-	return result, returned
+	select {
+	case <-t.returned:
+		if !t.late {
+			return t.finish(), nil
+		}
+	case <-t.ctx.Done():
+	}
+	return t.abandon(), t.returned
 }
 
-// attempt runs the function on the calling goroutine.
-func (a *Activities) attempt(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(leader.ActivityResult, <-chan struct{})) {
+// attempt is one call of an activity's function. It ends with either finish or abandon.
+type attempt struct {
+	of     *Activities
+	task   leader.ActivityTask
+	began  time.Time
+	ctx    context.Context
+	cancel context.CancelFunc
+	pulse  *pulse
+
+	returned chan struct{} // closed when the function has returned, and the fields below are set
+	outcome  activityOutcome
+	late     bool // ctx had ended by then
+}
+
+func (t *attempt) begin(ctx context.Context, beat func(history.Payload)) {
+	task := &t.task
 	ctx = reprise.ContextWithAttempt(ctx, reprise.AttemptInfo{
 		Key:    task.Key,
 		Fence:  task.Attempt.Fence,
 		Number: task.Number, TaskHub: task.Attempt.Hub, Instance: task.Attempt.Instance, Execution: task.Attempt.Execution,
-		Name: task.Name, Node: a.options.Node, Trace: task.Trace, Tags: task.Tags,
+		Name: task.Name, Node: t.of.options.Node, Trace: task.Trace, Tags: task.Tags,
 		TaskID: task.Attempt.TaskID,
 	})
-	began := time.Now()
-	ctx, pulse := a.feel(ctx, task, beat)
-	ctx, cancel := limited(ctx, task.Timeout)
-	end := func(o activityOutcome, returned <-chan struct{}) {
-		result := leader.ActivityResult{Attempt: task.Attempt, Node: a.options.Node, Result: o.result, Failure: o.failure, Ran: time.Since(began)}
-		if progress := pulse.end(); o.failure != nil {
-			result.Progress = progress
-		}
-		if o.failure != nil && o.failure.Type == history.FailurePending {
-			result.Failure, result.Pending = nil, true
-		}
-		cancel()
-		ended(result, returned)
+	t.began, t.returned = time.Now(), make(chan struct{})
+	ctx, t.pulse = t.of.feel(ctx, t.task, beat)
+	t.ctx, t.cancel = limited(ctx, task.Timeout)
+}
+
+// finish ends the attempt with the outcome of its function.
+func (t *attempt) finish() leader.ActivityResult {
+	o := t.outcome
+	t.of.panics.add(t.task, o.failure)
+	if o.failure != nil && t.late {
+		o.failure = endedEarly(t.ctx, t.task) // the end of its context is the reason
 	}
-	returned := make(chan struct{})
-	inTime := context.AfterFunc(ctx, func() {
-		a.abandoned.Add(1)
-		end(activityOutcome{failure: endedEarly(ctx, task)}, returned)
-		<-returned
-		a.abandoned.Add(-1)
-	})
-	a.call(ctx, task, func(o activityOutcome) {
-		if !inTime() {
-			close(returned)
-			return
-		}
-		a.panics.add(task, o.failure)
-		if o.failure != nil && ctx.Err() != nil {
-			o.failure = endedEarly(ctx, task) // the end of its context is the reason
-		}
-		end(o, nil)
-	})
+	return t.end(o)
+}
+
+// abandon ends the attempt because its context has ended. The function may still run.
+func (t *attempt) abandon() leader.ActivityResult {
+	t.of.abandoned.Add(1)
+	go func() {
+		<-t.returned
+		t.of.abandoned.Add(-1)
+	}()
+	return t.end(activityOutcome{failure: endedEarly(t.ctx, t.task)})
+}
+
+func (t *attempt) end(o activityOutcome) leader.ActivityResult {
+	result := leader.ActivityResult{Attempt: t.task.Attempt, Node: t.of.options.Node, Result: o.result, Failure: o.failure, Ran: time.Since(t.began)}
+	if progress := t.pulse.end(); o.failure != nil {
+		result.Progress = progress
+	}
+	if o.failure != nil && o.failure.Type == history.FailurePending {
+		result.Failure, result.Pending = nil, true
+	}
+	t.cancel()
+	return result
 }
 
 func limited(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
@@ -122,24 +152,26 @@ type activityOutcome struct {
 	failure *history.Failure
 }
 
-// call runs the function and reports exactly one outcome, even if the function panics or calls
-// runtime.Goexit.
-func (a *Activities) call(ctx context.Context, task leader.ActivityTask, ended func(activityOutcome)) {
-	fn, ok := a.registry.Activity(task.Name)
-	if !ok {
-		ended(activityOutcome{failure: &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this node has no code for activity %q", task.Name)}})
-		return
-	}
-	o := activityOutcome{failure: &history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}}
+// call runs the function and then calls after, even if the function panics or calls runtime.Goexit.
+func (t *attempt) call(after func()) {
+	exited := true
 	defer func() {
 		if v := recover(); v != nil {
 			f := &history.Failure{Type: history.FailurePanic, Message: fmt.Sprint(v), Stack: engine.PanicStack()}
-			o = activityOutcome{failure: f.Bounded()}
+			t.outcome.failure = f.Bounded()
+		} else if exited {
+			t.outcome.failure = &history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}
 		}
-		ended(o)
+		t.late = t.ctx.Err() != nil
+		close(t.returned)
+		after()
 	}()
-	result, failure := fn(ctx, task.Input)
-	o = activityOutcome{result, failure}
+	if fn, ok := t.of.registry.Activity(t.task.Name); ok {
+		t.outcome.result, t.outcome.failure = fn(t.ctx, t.task.Input)
+	} else {
+		t.outcome.failure = &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this node has no code for activity %q", t.task.Name)}
+	}
+	exited = false
 }
 
 // endedEarly returns the failure of an attempt whose context ended.
