@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -96,6 +97,9 @@ func (e *Executor) step(ctx context.Context, work history.Work, x *execution, re
 	return episode, err
 }
 
+// usualRequestBytes is room for a request with a small result of an activity.
+const usualRequestBytes = 384
+
 // nextItem adds the new events, and returns the work item for them.
 func (x *execution) nextItem(work history.Work, req leader.EpisodeRequest) (*item, error) {
 	m := &durabletask.OrchestratorRequest{
@@ -106,6 +110,10 @@ func (x *execution) nextItem(work history.Work, req leader.EpisodeRequest) (*ite
 	if w := req.Worker; w != nil && w.Span != "" {
 		m.OrchestrationTraceContext = &durabletask.OrchestrationTraceContext{SpanId: wire.FromText(w.Span), SpanStartTime: wire.FromTime(w.SpanBegan)}
 	}
+	request, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 0, usualRequestBytes), m)
+	if err != nil {
+		return nil, fmt.Errorf("encode the work item: %w", err)
+	}
 	past := x.past
 	for _, e := range req.Arrived {
 		event, err := x.add(e)
@@ -113,12 +121,8 @@ func (x *execution) nextItem(work history.Work, req leader.EpisodeRequest) (*ite
 			return nil, err
 		}
 		if event != nil {
-			m.NewEvents = append(m.NewEvents, event)
+			request = protowire.AppendBytes(protowire.AppendTag(request, newEventsField, protowire.BytesType), event)
 		}
-	}
-	request, err := proto.Marshal(m)
-	if err != nil {
-		return nil, fmt.Errorf("encode the work item: %w", err)
 	}
 	return &item{Work: work, Request: request, Past: past, Position: x.position, Epoch: req.Key.Epoch}, nil
 }

@@ -59,8 +59,8 @@ func newExecution(key leader.ExecutionKey, episodes int64) *execution {
 	}
 }
 
-// add appends an event, and returns its wire form; nil if workers do not get it.
-func (x *execution) add(e history.Event) (*durabletask.HistoryEvent, error) {
+// add appends an event, and returns its encoded wire form; nil if workers do not get it.
+func (x *execution) add(e history.Event) ([]byte, error) {
 	m, err := x.sdk.Next(e)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (x *execution) add(e history.Event) (*durabletask.HistoryEvent, error) {
 	if x.past, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(x.past, m); err != nil {
 		return nil, fmt.Errorf("encode an event of type %v: %w", e.Body.Kind(), err)
 	}
-	return m, nil
+	return x.past[len(x.past)-size:], nil
 }
 
 // follow notes what an event means for later actions. m is its wire form.

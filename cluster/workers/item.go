@@ -41,6 +41,7 @@ type reply struct {
 // Numbers of fields in the protocol.
 const (
 	pastEventsField protowire.Number = 3 // of OrchestratorRequest
+	newEventsField  protowire.Number = 4 // likewise
 	streamingField  protowire.Number = 6 // likewise
 )
 

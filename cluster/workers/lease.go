@@ -65,8 +65,14 @@ func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	if l == nil {
 		return reply{Refusal: "its worker has disconnected"}
 	}
+	places := l.places[req.Item.Work.Kind]
+	select { // the usual case needs no timer
+	case places <- struct{}{}:
+		return p.lend(ctx, l, req.Item, p.cfg.StepTimeout)
+	default:
+	}
 	select {
-	case l.places[req.Item.Work.Kind] <- struct{}{}:
+	case places <- struct{}{}:
 		return p.lend(ctx, l, req.Item, p.cfg.StepTimeout)
 	case <-time.After(placePatience):
 		return l.refusal("is busy")
