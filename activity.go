@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,13 +21,14 @@ import (
 // runtime.LockOSThread before it returns. To change a thread for good, start a goroutine.
 type Activity[In, Out any] struct {
 	name    string
+	what    string // names it in errors
 	options activityOptions
 }
 
 // NewActivity declares an activity. The options apply to every call; options of a call
 // override them.
 func NewActivity[In, Out any](name string, opts ...ActivityOption) Activity[In, Out] {
-	a := Activity[In, Out]{name: name}
+	a := Activity[In, Out]{name: name, what: fmt.Sprintf("activity %q", name)}
 	a.options.apply(opts)
 	return a
 }
@@ -39,7 +41,7 @@ func (a Activity[In, Out]) Name() string { return a.name }
 func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption) Future[Out] {
 	options := a.options
 	options.apply(opts)
-	f := o.promise(fmt.Sprintf("activity %q", a.name))
+	f := o.promise(cmp.Or(a.what, `activity ""`))
 	if f.done {
 		return Future[Out]{f}
 	}

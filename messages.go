@@ -10,10 +10,13 @@ import (
 
 // Event declares an external event: its name and the type of its data. The name is
 // case-insensitive.
-type Event[T any] struct{ name string }
+type Event[T any] struct {
+	name string
+	what string // names it in errors
+}
 
 // NewEvent declares an event.
-func NewEvent[T any](name string) Event[T] { return Event[T]{name} }
+func NewEvent[T any](name string) Event[T] { return Event[T]{name, fmt.Sprintf("event %q", name)} }
 
 // Name returns the name.
 func (e Event[T]) Name() string { return e.name }
@@ -22,7 +25,7 @@ func (e Event[T]) Name() string { return e.name }
 // are received, in the order in which they arrived. If several futures wait, the oldest
 // gets the next event. A canceled future gets none.
 func (e Event[T]) Receive(o *Orchestration) Future[T] {
-	f := o.promise(fmt.Sprintf("event %q", e.name))
+	f := o.promise(e.what)
 	f.data = true
 	if err := history.ValidateEventName(e.name); err != nil {
 		f.settle(nil, fmt.Errorf("wait for an event: %w", err))

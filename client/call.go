@@ -36,7 +36,7 @@ type attempt func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallO
 
 // call describes a call to [Client.do].
 type call struct {
-	what string // for errors: `start "order-42"`
+	what phrase // for errors: `start "order-42"`
 	slot history.Slot
 	// identity is set for calls that change something: they carry a request ID.
 	identity bool
@@ -46,15 +46,31 @@ type call struct {
 	info *Call
 }
 
+// phrase is a text that is formatted only when an error needs it.
+type phrase struct {
+	format string
+	args   []any
+}
+
+func (p phrase) String() string { return fmt.Sprintf(p.format, p.args...) }
+
+// named gives a *[reprise.PayloadError] the name of its value. Calls that succeed need not format that.
+func named(err error, format string, args ...any) error {
+	if bad, ok := errors.AsType[*reprise.PayloadError](err); ok {
+		bad.What = fmt.Sprintf(format, args...)
+	}
+	return err
+}
+
 // general returns a call that concerns no single instance. The text is for errors.
 func (c *Client) general(operation, text string, args ...any) call {
-	return call{what: fmt.Sprintf(text, args...), info: &Call{Operation: operation, TaskHub: c.config.hub}}
+	return call{what: phrase{text, args}, info: &Call{Operation: operation, TaskHub: c.config.hub}}
 }
 
 // reads returns a call that changes nothing of an instance. The text is for errors.
 func (c *Client) reads(id history.InstanceID, operation, text string, args ...any) call {
 	return call{
-		what: fmt.Sprintf(text, args...), slot: history.SlotOf(c.config.hub, id),
+		what: phrase{text, args}, slot: history.SlotOf(c.config.hub, id),
 		info: &Call{Operation: operation, TaskHub: c.config.hub, Instance: id},
 	}
 }
@@ -78,18 +94,18 @@ func ask[Service, Request, Answer any](
 	return answer, err
 }
 
-// encode encodes a value of the caller. The text what names it in errors.
-func (c *Client) encode(what string, v any) (history.Payload, error) {
-	payload, err := reprise.EncodePayload(c.config.codec, what, v)
+// encode encodes a value of the caller. The text names it in errors.
+func (c *Client) encode(v any, text string, args ...any) (history.Payload, error) {
+	payload, err := reprise.EncodePayload(c.config.codec, "", v)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, named(err, text, args...))
 	}
 	return payload, nil
 }
 
 // failed adds what the call does to an error, unless the node's text begins with that.
 func (c call) failed(err error) error {
-	if strings.HasPrefix(err.Error(), c.what+": ") {
+	if strings.HasPrefix(err.Error(), c.what.String()+": ") {
 		return err
 	}
 	return fmt.Errorf("%s: %w", c.what, err)

@@ -22,7 +22,7 @@ import (
 // the call is committed. The operation runs after that, exactly once. See
 // [Client.SignalEntity] for the errors.
 func Signal[State, In, Out any](ctx context.Context, c *Client, e reprise.EntityRef[State], p reprise.Operation[State, In, Out], input In, opts ...SignalOption) error {
-	payload, err := c.encode(fmt.Sprintf("input of operation %q", p.Name()), input)
+	payload, err := c.encode(input, "input of operation %q", p.Name())
 	if err != nil {
 		return err
 	}

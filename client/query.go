@@ -19,7 +19,7 @@ import (
 func Query[In, Out any](ctx context.Context, c *Client, id history.InstanceID, q reprise.Query[In, Out], in In) (Out, error) {
 	var none Out
 	what := fmt.Sprintf("query %q of %q", q.Name(), id)
-	payload, err := c.encode("input of "+what, in)
+	payload, err := c.encode(in, "input of %s", what)
 	if err != nil {
 		return none, err
 	}

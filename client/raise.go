@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc"
 
@@ -16,7 +15,7 @@ import (
 // The event arrives exactly once, and is kept until the orchestration waits for it or ends.
 // If it has ended already, the error is [ErrEnded]. See [Client.RaiseEvent] for the others.
 func Raise[T any](ctx context.Context, c *Client, id history.InstanceID, e reprise.Event[T], data T, opts ...RaiseOption) error {
-	payload, err := c.encode(fmt.Sprintf("data of event %q", e.Name()), data)
+	payload, err := c.encode(data, "data of event %q", e.Name())
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (c *Client) RetryNow(ctx context.Context, id history.InstanceID, task int32
 // attempt runs, its context is canceled and its result is ignored. The error is [ErrStale] if the
 // activity is not pending.
 func Resolve[T any](ctx context.Context, c *Client, id history.InstanceID, task int32, result T) error {
-	payload, err := c.encode("result of an activity", result)
+	payload, err := c.encode(result, "result of an activity")
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"math"
 	"time"
@@ -26,13 +25,13 @@ func (c *Client) Schedules() *Schedules { return &Schedules{c} }
 //	target, err := client.ScheduledStart(c, Report, ReportInput{Region: "eu"})
 //	err = c.Schedules().Create(ctx, schedule.Spec{Name: "nightly", Cron: "0 2 * * *", Target: target})
 func ScheduledStart[In, Out any](c *Client, d reprise.Orchestrator[In, Out], input In) (schedule.Target, error) {
-	payload, err := c.encode(fmt.Sprintf("input of orchestration %q", d.Name()), input)
+	payload, err := c.encode(input, "input of orchestration %q", d.Name())
 	return schedule.Target{Orchestration: d.Name(), Version: d.VersionName(), Input: payload}, err
 }
 
 // ScheduledSignal makes a schedule signal an entity.
 func ScheduledSignal[State, In, Out any](c *Client, e reprise.EntityRef[State], p reprise.Operation[State, In, Out], input In) (schedule.Target, error) {
-	payload, err := c.encode(fmt.Sprintf("input of operation %q", p.Name()), input)
+	payload, err := c.encode(input, "input of operation %q", p.Name())
 	return schedule.Target{Entity: e.ID(), Operation: p.Name(), Input: payload}, err
 }
 

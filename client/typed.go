@@ -43,7 +43,7 @@ func Execute[In, Out any](ctx context.Context, c *Client, d reprise.Orchestrator
 
 // prepare encodes the input of an orchestration and adds the options of its descriptor.
 func prepare[In, Out any](c *Client, d reprise.Orchestrator[In, Out], input In, opts []StartOption) (history.Payload, []StartOption, error) {
-	payload, err := c.encode(fmt.Sprintf("input of orchestration %q", d.Name()), input)
+	payload, err := c.encode(input, "input of orchestration %q", d.Name())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,7 +59,11 @@ func output[Out any](c *Client, in Instance) (Out, error) {
 		var none Out
 		return none, err
 	}
-	return reprise.DecodePayload[Out](c.config.codec, fmt.Sprintf("output of %q", in.ID), in.Output)
+	out, err := reprise.DecodePayload[Out](c.config.codec, "", in.Output)
+	if err != nil {
+		return out, named(err, "output of %q", in.ID)
+	}
+	return out, nil
 }
 
 // Attach returns a handle for the instance that has the ID at the time of each call. It does
@@ -116,7 +120,7 @@ func (h Handle[Out]) History(ctx context.Context) iter.Seq2[history.Event, error
 
 // Terminate ends the instance without running its code; see [Client.Terminate].
 func (h Handle[Out]) Terminate(ctx context.Context, reason string) error {
-	payload, err := h.client.encode(fmt.Sprintf("reason to terminate %q", h.id), reason)
+	payload, err := h.client.encode(reason, "reason to terminate %q", h.id)
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func validateID(what, id string, limit int) error {
 		if unicode.IsControl(r) {
 			return &InvalidIDError{what, id, fmt.Sprintf("has the control character %U", r)}
 		}
-		if strings.ContainsRune(`/\#?`, r) {
+		if r == '/' || r == '\\' || r == '#' || r == '?' {
 			return &InvalidIDError{what, id, fmt.Sprintf("has the character %q; none of / \\ # ? is allowed", r)}
 		}
 	}
