@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/partition"
 )
 
 // resting is the resource usage of an idle cluster.
@@ -59,6 +60,10 @@ func BenchmarkWaiting(b *testing.B) {
 	c, api := startCluster(b)
 	before := rest(b, c)
 	if _, err := startAll(b.Context(), api, listener, newValue(1), *waitingFlag, 128, "waiting"); err != nil {
+		b.Fatal(err)
+	}
+	// Leaders list each instance by what it waits for, when it has stood still for a while.
+	if err := wait(b.Context(), 2*partition.SettledAfter); err != nil {
 		b.Fatal(err)
 	}
 	after := rest(b, c)
