@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -81,17 +82,34 @@ func (fs *diskFS) wrap(f vfs.File, name string, err error) (vfs.File, error) {
 	return &diskFile{File: f, fs: fs, name: name}, nil
 }
 
+// How Pebble marks the files that it creates.
+const (
+	walCategory        vfs.DiskWriteCategory = "pebble-wal"
+	flushCategory      vfs.DiskWriteCategory = "pebble-memtable-flush"
+	compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
+	manifestCategory   vfs.DiskWriteCategory = "pebble-manifest"
+)
+
 // Create implements [vfs.FS].
 func (fs *diskFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(name, category)
-	if err == nil && category == walCategory {
-		f = &freshWAL{File: f}
+	if err != nil {
+		return nil, err
 	}
-	f, err = fs.wrap(f, name, err)
-	if err == nil && (category == flushCategory || category == compactionCategory) {
-		f = newTableFile(f)
+	watched := &diskFile{File: f, fs: fs, name: name}
+	switch category {
+	case walCategory:
+		watched.File = &freshWAL{File: f}
+	case flushCategory, compactionCategory:
+		return newTableFile(watched), nil
+	case manifestCategory:
+		// Pebble creates a file that points to the new manifest, and only then syncs the directory. If a power
+		// cut kept only that file, the store could not be opened.
+		if err := syncDir(fs, fs.PathDir(name)); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
 	}
-	return f, err
+	return watched, nil
 }
 
 // OpenReadWrite implements [vfs.FS].

@@ -2,9 +2,6 @@ package raftlog
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// walCategory is how Pebble marks the files of its write-ahead log.
-const walCategory vfs.DiskWriteCategory = "pebble-wal"
-
 // freshWAL is a file of the write-ahead log that is used for the first time. It writes zeros ahead of small records.
 // Then most fsyncs need not record that the file has grown, which takes a third of their time. A busy node soon
 // reuses old files, with the same effect; a quiet one may need days for that.

@@ -7,12 +7,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// How Pebble marks the tables that it writes.
-const (
-	flushCategory      vfs.DiskWriteCategory = "pebble-memtable-flush"
-	compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
-)
-
 const tableBufferBytes = 128 << 10
 
 // tableFile collects the writes of a new table, because Pebble makes a system call for every 4 KiB. Pebble only
