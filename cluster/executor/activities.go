@@ -48,44 +48,38 @@ func (a *Activities) Abandoned() int { return int(a.abandoned.Load()) }
 // cases the attempt does not wait for the function, which should return because its context has
 // ended. Then returned is closed when it has; otherwise it is nil.
 func (a *Activities) Start(ctx context.Context, task leader.ActivityTask, beat func(history.Payload), ended func(_ leader.ActivityResult, returned <-chan struct{})) {
-	t := &attempt{of: a, task: task}
+	t := &attempt{activities: a, task: task}
 	a.batch.Go(func() {
 		t.begin(ctx, beat)
 		inTime := context.AfterFunc(t.ctx, func() { ended(t.abandon(), t.returned) })
-		t.call(func() {
+		defer func() { // also after runtime.Goexit
 			if inTime() {
 				ended(t.finish(), nil)
 			}
-		})
+		}()
+		t.call()
 	})
 }
 
 // Run is like Start, but waits for the outcome. The function gets a goroutine of its own, with the caller's labels.
 func (a *Activities) Run(ctx context.Context, task leader.ActivityTask, beat func(history.Payload)) (_ leader.ActivityResult, returned <-chan struct{}) {
-	t := &attempt{of: a, task: task}
+	t := &attempt{activities: a, task: task}
 	t.begin(ctx, beat)
 	go func() {
 		batch.GrowStack()
-		t.call(func() {})
+		t.call()
 	}()
-	select {
-	case <-t.returned:
-		if !t.late {
-			return t.finish(), nil
-		}
-	case <-t.ctx.Done():
-	}
-	return t.abandon(), t.returned
+	return t.await()
 }
 
 // attempt is one call of an activity's function. It ends with either finish or abandon.
 type attempt struct {
-	of     *Activities
-	task   leader.ActivityTask
-	began  time.Time
-	ctx    context.Context
-	cancel context.CancelFunc
-	pulse  *pulse
+	activities *Activities
+	task       leader.ActivityTask
+	began      time.Time
+	ctx        context.Context
+	cancel     context.CancelFunc
+	pulse      *pulse
 
 	returned chan struct{} // closed when the function has returned, and the fields below are set
 	outcome  activityOutcome
@@ -98,18 +92,34 @@ func (t *attempt) begin(ctx context.Context, beat func(history.Payload)) {
 		Key:    task.Key,
 		Fence:  task.Attempt.Fence,
 		Number: task.Number, TaskHub: task.Attempt.Hub, Instance: task.Attempt.Instance, Execution: task.Attempt.Execution,
-		Name: task.Name, Node: t.of.options.Node, Trace: task.Trace, Tags: task.Tags,
+		Name: task.Name, Node: t.activities.options.Node, Trace: task.Trace, Tags: task.Tags,
 		TaskID: task.Attempt.TaskID,
 	})
 	t.began, t.returned = time.Now(), make(chan struct{})
-	ctx, t.pulse = t.of.feel(ctx, t.task, beat)
+	ctx, t.pulse = t.activities.feel(ctx, t.task, beat)
 	t.ctx, t.cancel = limited(ctx, task.Timeout)
+}
+
+// await ends the attempt when its function has returned or its context has ended, whichever was first.
+func (t *attempt) await() (_ leader.ActivityResult, returned <-chan struct{}) {
+	select {
+	case <-t.returned:
+	case <-t.ctx.Done():
+	}
+	select { // both may have happened by now
+	case <-t.returned:
+		if !t.late {
+			return t.finish(), nil
+		}
+	default:
+	}
+	return t.abandon(), t.returned
 }
 
 // finish ends the attempt with the outcome of its function.
 func (t *attempt) finish() leader.ActivityResult {
 	o := t.outcome
-	t.of.panics.add(t.task, o.failure)
+	t.activities.panics.add(t.task, o.failure)
 	if o.failure != nil && t.late {
 		o.failure = endedEarly(t.ctx, t.task) // the end of its context is the reason
 	}
@@ -118,16 +128,16 @@ func (t *attempt) finish() leader.ActivityResult {
 
 // abandon ends the attempt because its context has ended. The function may still run.
 func (t *attempt) abandon() leader.ActivityResult {
-	t.of.abandoned.Add(1)
+	t.activities.abandoned.Add(1)
 	go func() {
 		<-t.returned
-		t.of.abandoned.Add(-1)
+		t.activities.abandoned.Add(-1)
 	}()
 	return t.end(activityOutcome{failure: endedEarly(t.ctx, t.task)})
 }
 
 func (t *attempt) end(o activityOutcome) leader.ActivityResult {
-	result := leader.ActivityResult{Attempt: t.task.Attempt, Node: t.of.options.Node, Result: o.result, Failure: o.failure, Ran: time.Since(t.began)}
+	result := leader.ActivityResult{Attempt: t.task.Attempt, Node: t.activities.options.Node, Result: o.result, Failure: o.failure, Ran: time.Since(t.began)}
 	if progress := t.pulse.end(); o.failure != nil {
 		result.Progress = progress
 	}
@@ -152,26 +162,25 @@ type activityOutcome struct {
 	failure *history.Failure
 }
 
-// call runs the function and then calls after, even if the function panics or calls runtime.Goexit.
-func (t *attempt) call(after func()) {
-	exited := true
+// call runs the function and sets the outcome, even if the function panics or calls runtime.Goexit.
+func (t *attempt) call() {
+	normal := false
 	defer func() {
 		if v := recover(); v != nil {
 			f := &history.Failure{Type: history.FailurePanic, Message: fmt.Sprint(v), Stack: engine.PanicStack()}
 			t.outcome.failure = f.Bounded()
-		} else if exited {
+		} else if !normal {
 			t.outcome.failure = &history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}
 		}
 		t.late = t.ctx.Err() != nil
 		close(t.returned)
-		after()
 	}()
-	if fn, ok := t.of.registry.Activity(t.task.Name); ok {
+	if fn, ok := t.activities.registry.Activity(t.task.Name); ok {
 		t.outcome.result, t.outcome.failure = fn(t.ctx, t.task.Input)
 	} else {
 		t.outcome.failure = &history.Failure{Type: failureUnbound, Message: fmt.Sprintf("this node has no code for activity %q", t.task.Name)}
 	}
-	exited = false
+	normal = true
 }
 
 // endedEarly returns the failure of an attempt whose context ended.

@@ -203,3 +203,17 @@ func TestActivityHeartbeats(t *testing.T) {
 		t.Error("a heartbeat without an activity")
 	}
 }
+
+// On a busy node, the context may end before anybody has looked at the outcome.
+func TestOutcomeInTimeCounts(t *testing.T) {
+	for range 64 { // a select chooses at random
+		ctx, cancel := context.WithCancel(t.Context())
+		a := &attempt{activities: activities(), task: task("nobody binds this")}
+		a.begin(ctx, unheard)
+		a.call()
+		cancel()
+		if got, _ := a.await(); got.Failure.Type != failureUnbound {
+			t.Fatalf("got %+v, want the outcome of the call", got.Failure)
+		}
+	}
+}
