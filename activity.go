@@ -1,7 +1,6 @@
 package reprise
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +40,7 @@ func (a Activity[In, Out]) Name() string { return a.name }
 func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption) Future[Out] {
 	options := a.options
 	options.apply(opts)
-	f := o.promise(cmp.Or(a.what, `activity ""`))
+	f := o.promise(a.what)
 	if f.done {
 		return Future[Out]{f}
 	}

@@ -54,8 +54,8 @@ type phrase struct {
 
 func (p phrase) String() string { return fmt.Sprintf(p.format, p.args...) }
 
-// named gives a *[reprise.PayloadError] the name of its value. Calls that succeed need not format that.
-func named(err error, format string, args ...any) error {
+// withPayloadName gives a *[reprise.PayloadError] the name of its value. Calls that succeed need not format that.
+func withPayloadName(err error, format string, args ...any) error {
 	if bad, ok := errors.AsType[*reprise.PayloadError](err); ok {
 		bad.What = fmt.Sprintf(format, args...)
 	}
@@ -98,7 +98,7 @@ func ask[Service, Request, Answer any](
 func (c *Client) encode(v any, text string, args ...any) (history.Payload, error) {
 	payload, err := reprise.EncodePayload(c.config.codec, "", v)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, named(err, text, args...))
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, withPayloadName(err, text, args...))
 	}
 	return payload, nil
 }

@@ -61,7 +61,7 @@ func output[Out any](c *Client, in Instance) (Out, error) {
 	}
 	out, err := reprise.DecodePayload[Out](c.config.codec, "", in.Output)
 	if err != nil {
-		return out, named(err, "output of %q", in.ID)
+		return out, withPayloadName(err, "output of %q", in.ID)
 	}
 	return out, nil
 }

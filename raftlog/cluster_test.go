@@ -216,7 +216,9 @@ func (c *testCluster) put(g GroupID, keysAndValues ...string) *testNode {
 	c.t.Helper()
 	for range 1000 {
 		n, r := c.leader(g)
-		seq, err := r.Propose(testBatch(g, keysAndValues...))
+		batch := testBatch(g, keysAndValues...)
+		seq, err := r.Propose(batch)
+		clear(batch) // leaders use their buffer again
 		if err == nil && waitApplied(r, seq) {
 			return n
 		}

@@ -25,14 +25,15 @@ type mergedRow struct {
 
 // rowPlace stands for a row while rows are sorted. It is cheaper to compare and to move.
 type rowPlace struct {
-	head uint64 // the first bytes of the key behind the group
+	head uint64 // the first bytes of the key after the group ID
 	row  int
 }
 
 func headOf(key []byte) uint64 {
-	var b [12]byte
+	const groupIDBytes = 4
+	var b [groupIDBytes + 8]byte
 	copy(b[:], key)
-	return binary.BigEndian.Uint64(b[4:])
+	return binary.BigEndian.Uint64(b[groupIDBytes:])
 }
 
 // maxMergedRows bounds the memory of a merger.

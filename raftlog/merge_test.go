@@ -13,7 +13,7 @@ import (
 func TestMergedBatchesHaveTheSameEffect(t *testing.T) {
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		key := func() []byte { return fmt.Appendf(nil, "%d", random.IntN(200)) }
+		key := func() []byte { return fmt.Appendf(nil, "grp1%0*d", 1+random.IntN(10), random.IntN(200)) }
 		var m merger
 		var plain, merged pebble.Batch
 		var errs []error

@@ -128,7 +128,7 @@ func (c *Control) identify(cr Credentials) (*Caller, error) {
 	case cr.Token != "" && digestOf(cr.Token) == c.ownDigest:
 		return almighty(nodeNamePrefix + c.cfg.Node), nil
 	case r == nil && (cr.Local || c.cfg.Insecure):
-		return anybody, nil
+		return anonymousCaller, nil
 	case r == nil:
 		return nil, fmt.Errorf("%w: this call needs a client certificate; the node has no access file, so it knows no tokens", ErrUnauthenticated)
 	case cr.Token != "":
@@ -148,8 +148,8 @@ func (c *Control) identify(cr Credentials) (*Caller, error) {
 // almighty returns a caller who may do everything.
 func almighty(name string) *Caller { return &Caller{Name: name, Roles: allRoles} }
 
-// anybody is the caller of a node that asks for no identity.
-var anybody = almighty(anonymous)
+// anonymousCaller is shared, and never changes.
+var anonymousCaller = almighty(anonymous)
 
 // allRoles is shared, and never changes.
 var allRoles = map[string]Role{everyHub: Administer}
@@ -164,6 +164,7 @@ type Call struct {
 	// call is recorded, its first record comes when it begins, in case the node stops meanwhile.
 	Long bool
 	// Cancel ends the context of a long call. If it is nil, [Control.Admit] makes a context that it can end.
+	// [Admission.End] does not call it.
 	Cancel context.CancelCauseFunc
 	// About is what the call is about, as far as that is known when it begins.
 	About Subject
@@ -211,14 +212,15 @@ func (c *Control) Admit(ctx context.Context, call Call) (context.Context, *Admis
 	if a.refusal != nil {
 		return ctx, a, a.refusal
 	}
-	if call.Long && c.audit != nil && call.Needs.recorded() {
+	if call.Long && c.records(call.Needs) {
 		c.audit.add(a.record("began", call.About))
 	}
 	return context.WithValue(ctx, callerKey{}, a.Caller), a, nil
 }
 
-// Knows reports whether [Control.Admit] is certain to admit a call that needs no role. It is much cheaper. It neither
-// records nor slows down a refusal, so ask Admit if it returns false.
+// Knows reports whether [Control.Admit] is certain to admit a call that needs no role. If so, it marks the
+// connection as known. It is cheaper than Admit, but neither records nor slows down a refusal.
+// So ask Admit if it returns false.
 func (c *Control) Knows(cr Credentials) bool {
 	if c == nil {
 		return true
@@ -275,7 +277,7 @@ func (a *Admission) End(result string, about Subject) {
 			a.revoke(nil)
 		}
 	}
-	if a.refusal == nil && (c.audit == nil || !a.call.Needs.recorded()) {
+	if a.refusal == nil && !c.records(a.call.Needs) {
 		return
 	}
 	r := a.record(result, about)
@@ -297,6 +299,9 @@ func (a *Admission) End(result string, about Subject) {
 	}
 	c.audit.add(r)
 }
+
+// records reports whether an admitted call goes into the audit log.
+func (c *Control) records(need Need) bool { return c.audit != nil && need.recorded() }
 
 func (a *Admission) record(result string, about Subject) Record {
 	r := Record{

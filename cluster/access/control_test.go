@@ -87,6 +87,9 @@ func TestIdentities(t *testing.T) {
 		{"a wrong token of a node", Credentials{Token: "rpt_", Certificate: named("n2", "reprise://node/n2")}, "", "node n2", "node n2", ""},
 	} {
 		for name, want := range map[string]string{"file": c.file, "none": c.none, "insecure": c.insecure, "insecure with file": c.both} {
+			if got := controls[name].Knows(c.shown); got != (want != "") {
+				t.Errorf("%s, %s: Knows returned %v", name, c.what, got)
+			}
 			caller, err := controls[name].identify(c.shown)
 			if want == "" {
 				if !errors.Is(err, ErrUnauthenticated) {
@@ -98,6 +101,9 @@ func TestIdentities(t *testing.T) {
 		}
 	}
 	for name, c := range controls {
+		if c.Knows(Credentials{Token: visitPrefix + "ended", Local: true}) {
+			t.Errorf("%s: knows a visit that has ended", name)
+		}
 		if who, err := c.identify(Credentials{Token: c.OwnToken()}); err != nil || who.Check(Need{Role: Administer, Where: Everywhere}, "") != nil {
 			t.Errorf("%s: its own token: %+v, %v", name, who, err)
 		}

@@ -134,7 +134,7 @@ func (s *callStream) take(call *reprisev1.StreamedCall) bool {
 }
 
 // contextOf returns the context of a call. A wait needs no further ones to end when the server stops or its caller
-// loses the right. Nested contexts were the largest cost of a call.
+// loses the right.
 func (s *callStream) contextOf(call *reprisev1.StreamedCall) (context.Context, func()) {
 	ctx, st, stopTimer := s.alive, &streamed{StreamedCall: call}, func() {}
 	long := waits[call.GetMethod()]
@@ -143,7 +143,8 @@ func (s *callStream) contextOf(call *reprisev1.StreamedCall) (context.Context, f
 	}
 	ctx = context.WithValue(ctx, streamedKey{}, st)
 	if d := call.GetTimeoutNanos(); d != 0 {
-		if ctx, stopTimer = context.WithTimeout(ctx, time.Duration(d)); !long {
+		ctx, stopTimer = context.WithTimeout(ctx, time.Duration(d))
+		if !long {
 			return ctx, stopTimer
 		}
 	}
@@ -152,7 +153,7 @@ func (s *callStream) contextOf(call *reprisev1.StreamedCall) (context.Context, f
 }
 
 // reply sends an answer. A large one goes in pieces, so that others can pass between them. It ends
-// early if the caller gives up.
+// early if the caller gives up, unless a stop or a revocation has ended ctx before.
 func (s *callStream) reply(ctx context.Context, a *reprisev1.StreamedAnswer) {
 	for len(a.Body) > wire.MaxStreamedBytes {
 		if err := context.Cause(ctx); errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {

@@ -305,3 +305,18 @@ func TestStopEndsStreamedWaits(t *testing.T) {
 		}
 	})
 }
+
+func TestStopDoesNotCutALargeAnswer(t *testing.T) {
+	var got []byte
+	s := &callStream{out: wire.NewBatcher(func(answers []*reprisev1.StreamedAnswer) {
+		for _, a := range answers {
+			got = append(got, a.Body...)
+		}
+	})}
+	ctx, stop := context.WithCancelCause(t.Context())
+	stop(errStopping)
+	s.reply(ctx, &reprisev1.StreamedAnswer{Body: make([]byte, 3*wire.MaxStreamedBytes)})
+	if len(got) != 3*wire.MaxStreamedBytes {
+		t.Errorf("got %d of %d bytes", len(got), 3*wire.MaxStreamedBytes)
+	}
+}

@@ -181,11 +181,11 @@ type credentialsKey struct{}
 
 // withCredentials returns a context that remembers what the caller shows, because that is needed several times.
 func withCredentials(ctx context.Context) context.Context {
-	return context.WithValue(ctx, credentialsKey{}, shownBy(ctx))
+	return context.WithValue(ctx, credentialsKey{}, callerCredentials(ctx))
 }
 
-// shownBy returns what the caller shows.
-func shownBy(ctx context.Context) access.Credentials {
+// callerCredentials returns what the caller shows.
+func callerCredentials(ctx context.Context) access.Credentials {
 	c, ok := ctx.Value(credentialsKey{}).(access.Credentials)
 	if ok {
 		return c
@@ -200,9 +200,9 @@ func shownBy(ctx context.Context) access.Credentials {
 	return c
 }
 
-// credentialsOf is [shownBy] with what the server knows about its port.
+// credentialsOf is [callerCredentials] with what the server knows about its port.
 func (s *Server) credentialsOf(ctx context.Context) access.Credentials {
-	c := shownBy(ctx)
+	c := callerCredentials(ctx)
 	c.Local = !s.beyond.Load()
 	return c
 }

@@ -90,7 +90,7 @@ func (s *taskHubService) streamForWorkItem(m *durabletask.StreamInstanceHistoryR
 
 // workerOf says where the call of a worker comes from.
 func workerOf(ctx context.Context) (c workers.Caller, err error) {
-	c.Connection, c.Agent = shownBy(ctx).Address, first(ctx, "user-agent")
+	c.Connection, c.Agent = callerCredentials(ctx).Address, first(ctx, "user-agent")
 	c.Hub, err = taskHub(ctx)
 	return c, err
 }

@@ -60,6 +60,7 @@ func newExecution(key leader.ExecutionKey, episodes int64) *execution {
 }
 
 // add appends an event, and returns its encoded wire form; nil if workers do not get it.
+// The result shares memory with x.past.
 func (x *execution) add(e history.Event) ([]byte, error) {
 	m, err := x.sdk.Next(e)
 	if err != nil {

@@ -9,9 +9,9 @@ import "time"
 // orchestration that runs alone never waits.
 type gathering struct {
 	until time.Duration // by the loop's uptime
-	// Callers that the last entry has answered tend to call again, but their way is long. So the entry waits until
-	// untilCallers while it has fewer turns than there were callers.
-	callers      int
+	// Callers that the last entry has answered tend to call again, but that takes a round trip. So the entry waits
+	// until untilCallers while it has fewer turns than the last one had answers.
+	answers      int
 	untilCallers time.Duration
 	// Workers answer one by one. So the entry waits longer, until untilWorkers, while they have jobs that are not slow.
 	onWorkers    int
@@ -33,7 +33,7 @@ const (
 // committed notes an applied entry, and how long its commit took.
 func (g *gathering) committed(e *entry, took, now time.Duration) {
 	if e.turns > 1 {
-		g.callers, g.untilCallers = len(e.answers), now+min(took, longestCallerGathering)
+		g.answers, g.untilCallers = len(e.answers), now+min(took, longestCallerGathering)
 		g.untilWorkers = now + min(workerGatheringFactor*took, longestWorkerGathering)
 		g.until = now + min(took, longestGathering)
 	}
@@ -42,7 +42,7 @@ func (g *gathering) committed(e *entry, took, now time.Duration) {
 // end returns the uptime at which the open entry may leave.
 func (g *gathering) end(open *entry) time.Duration {
 	end := g.until
-	if open.turns < g.callers {
+	if open.turns < g.answers {
 		end = g.untilCallers
 	}
 	if g.onWorkers > 0 {
