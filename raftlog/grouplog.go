@@ -42,6 +42,7 @@ type groupLog struct {
 	ingested uint64
 	diverged string // why the replica was quarantined, or empty
 	cache    logCache
+	ahead    *readAhead // nil: none
 	sizes    logSizes
 }
 
@@ -208,13 +209,13 @@ func (l *groupLog) GetLog(index uint64, log *raft.Log) error {
 		l.mu.RUnlock()
 		return raft.ErrLogNotFound
 	}
-	if cached := l.cache.get(index); cached != nil {
+	if cached := cmp.Or(l.cache.get(index), l.ahead.get(index)); cached != nil {
 		*log = *cached
 		l.mu.RUnlock()
 		return nil
 	}
 	l.mu.RUnlock()
-	err := l.store.readEntry(l.group, index, log)
+	err := l.readFromDisk(index, log)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return raft.ErrLogNotFound // truncated meanwhile
 	}
@@ -241,6 +242,9 @@ func (l *groupLog) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	l.mu.Lock()
+	if l.ahead != nil && logs[0].Index <= l.ahead.last {
+		l.ahead = nil
+	}
 	for _, log := range logs {
 		size := entryKeyBytes + entryValueHeader + len(log.Data)
 		l.sizes.add(log.Index, int64(size))

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -68,18 +69,36 @@ func (s *logStore) discard(start, end []byte) error {
 	return err
 }
 
-// readEntry reads an entry of a log. Unlike the other methods, it may be called after close.
-func (s *logStore) readEntry(g GroupID, index uint64, log *raft.Log) error {
+// readEntries reads the entries from first to last. It stops at a gap, or before it has more than [maxAheadBytes],
+// but the first entry may be larger. Unlike the other methods, it may be called after close.
+func (s *logStore) readEntries(g GroupID, first, last uint64) (entries []raft.Log, err error) {
 	s.closing.RLock()
 	defer s.closing.RUnlock()
 	if s.closed {
-		return ErrClosed
+		return nil, ErrClosed
 	}
-	value, closer, err := s.db.Get(entryKey(g, index))
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: entryKey(g, first), UpperBound: entryKey(g, last+1)})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return errors.Join(decodeEntryValue(index, value, log), closer.Close())
+	defer func() { err = errors.Join(err, it.Close()) }() // Close returns the errors of the iterator
+	size := 0
+	for index, ok := first, it.First(); ok && bytes.Equal(it.Key(), entryKey(g, index)); index++ {
+		value, err := it.ValueAndErr()
+		if err != nil {
+			return nil, err
+		}
+		if size += len(value); size > maxAheadBytes && index > first {
+			break
+		}
+		var e raft.Log
+		if err := decodeEntryValue(index, value, &e); err != nil {
+			return nil, err
+		}
+		entries = append(entries, e)
+		ok = size < maxAheadBytes && it.Next()
+	}
+	return entries, nil
 }
 
 // get returns the value of a row, or nil.

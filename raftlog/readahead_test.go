@@ -1,0 +1,68 @@
+package raftlog
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+)
+
+// withLog gives a test an empty log whose cache holds next to nothing.
+func withLog(t *testing.T, test func(*testing.T, *groupLog)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestCluster(t, nil, "a").nodes["a"]
+		n.create(1)
+		l, err := openGroupLog(n.host.log, 1, 1, n.host.failed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		test(t, l)
+	})
+}
+
+func storeTerm(t *testing.T, l *groupLog, first, last, term uint64) {
+	var logs []*raft.Log
+	for i := first; i <= last; i++ {
+		logs = append(logs, &raft.Log{Index: i, Term: term, Data: make([]byte, 100)})
+	}
+	if err := l.StoreLogs(logs); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectTerm(t *testing.T, l *groupLog, first, last, term uint64) {
+	t.Helper()
+	for i := first; i <= last; i++ {
+		var got raft.Log
+		if err := l.GetLog(i, &got); err != nil || got.Index != i || got.Term != term {
+			t.Fatalf("entry %d: index %d, term %d, error %v; want term %d", i, got.Index, got.Term, err, term)
+		}
+	}
+}
+
+// A node that was killed often took a minute to start.
+func TestReadingALogNeedsFewBlocks(t *testing.T) {
+	withLog(t, func(t *testing.T, l *groupLog) {
+		const entries = 2000
+		storeTerm(t, l, 1, entries, 1)
+		if err := l.store.db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		expectTerm(t, l, 1, entries, 1)
+		if c := l.store.db.Metrics().BlockCache; c.Hits+c.Misses > entries/4 {
+			t.Errorf("%d entries took %d reads of blocks", entries, c.Hits+c.Misses)
+		}
+	})
+}
+
+func TestReplacedEntriesAreReadAgain(t *testing.T) {
+	withLog(t, func(t *testing.T, l *groupLog) {
+		storeTerm(t, l, 1, 50, 1)
+		expectTerm(t, l, 1, 10, 1)
+		if err := l.DeleteRange(20, 50); err != nil {
+			t.Fatal(err)
+		}
+		storeTerm(t, l, 20, 60, 2)
+		expectTerm(t, l, 20, 60, 2)
+	})
+}
