@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,11 +19,14 @@ import (
 
 // listFake remembers what it was asked.
 type listFake struct {
-	list  cluster.InstancesQuery
-	ended cluster.EndedQuery
+	asking sync.Mutex // for tests that make calls in parallel
+	list   cluster.InstancesQuery
+	ended  cluster.EndedQuery
 }
 
 func (f *listFake) Instances(_ context.Context, q cluster.InstancesQuery) (cluster.InstancesList, error) {
+	f.asking.Lock()
+	defer f.asking.Unlock()
 	f.list = q
 	in := leader.Instance{Ref: leader.InstanceRef{ID: "a"}, Input: history.Payload("1"), Status: history.Failed}
 	return cluster.InstancesList{Instances: []*leader.Instance{&in}, Cursor: "next"}, nil
@@ -33,6 +37,8 @@ func (f *listFake) CountInstances(context.Context, cluster.CountQuery) (cluster.
 }
 
 func (f *listFake) EndedInstances(_ context.Context, q cluster.EndedQuery) (cluster.EndedList, error) {
+	f.asking.Lock()
+	defer f.asking.Unlock()
 	f.ended = q
 	return cluster.EndedList{Instances: []leader.EndedInstance{{ID: "a"}, {ID: "b"}}, Cursor: "next"}, nil
 }
