@@ -215,15 +215,7 @@ func (l *groupLog) GetLog(index uint64, log *raft.Log) error {
 		return nil
 	}
 	l.mu.RUnlock()
-	err := l.readFromDisk(index, log)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return raft.ErrLogNotFound // truncated meanwhile
-	}
-	if err != nil && !errors.Is(err, ErrClosed) {
-		err = fmt.Errorf("read entry %d of group %d: %w", index, l.group, err)
-		l.store.fatal(err)
-	}
-	return err
+	return l.readFromDisk(index, log)
 }
 
 // StoreLog implements raft.LogStore.

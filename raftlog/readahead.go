@@ -1,11 +1,13 @@
 package raftlog
 
 import (
-	"github.com/cockroachdb/pebble/v2"
+	"errors"
+	"fmt"
+
 	"github.com/hashicorp/raft"
 )
 
-// After a start, Raft reads the log behind the snapshot twice, entry by entry. To find an entry, Pebble may have to
+// After a start, Raft reads the log after the snapshot twice, entry by entry. To find an entry, Pebble may have to
 // look into one table for each earlier start. Stepping to the next entry costs next to nothing.
 
 // These bound what is read ahead.
@@ -14,10 +16,12 @@ const (
 	maxAheadBytes   = 128 << 10
 )
 
-// readAhead has the entries behind the one that was read from disk last. The mutex of its log guards it.
+// readAhead has the entries after one that was read from disk. It may keep deleted entries: the bounds of the log
+// hide them, until StoreLogs replaces them and drops it. The mutex of its log guards it.
 type readAhead struct {
 	last    uint64     // the highest index that it may get
 	entries []raft.Log // without gaps; empty while they are read
+	misses  int        // reads at other places of the log
 }
 
 // get returns an entry, or nil. The receiver may be nil.
@@ -28,21 +32,33 @@ func (a *readAhead) get(index uint64) *raft.Log {
 	return &a.entries[index-a.entries[0].Index]
 }
 
-// readFromDisk reads an entry, and keeps the next ones. The error is [pebble.ErrNotFound] if the entry is missing.
-func (l *groupLog) readFromDisk(index uint64, log *raft.Log) error {
+// planRead returns how far a read from disk goes, and where it leaves the further entries.
+func (l *groupLog) planRead(index uint64) *readAhead {
 	l.mu.Lock()
-	ahead := &readAhead{last: min(index+maxAheadEntries, l.last)}
-	l.ahead = ahead // before the read, so that StoreLogs drops it if it replaces these entries meanwhile
-	l.mu.Unlock()
-	if ahead.last < index {
-		return pebble.ErrNotFound
+	defer l.mu.Unlock()
+	// Readers at different places must not replace each other's entries all the time.
+	if a := l.ahead; a != nil && a.get(index-1) == nil && a.misses < maxAheadEntries {
+		a.misses++
+		return &readAhead{last: index}
 	}
+	// It is set before the read, so that StoreLogs drops it if it replaces these entries meanwhile.
+	l.ahead = &readAhead{last: max(index, min(index+maxAheadEntries, l.last))}
+	return l.ahead
+}
+
+// readFromDisk reads an entry, and may keep the next ones.
+func (l *groupLog) readFromDisk(index uint64, log *raft.Log) error {
+	ahead := l.planRead(index)
 	entries, err := l.store.readEntries(l.group, index, ahead.last)
-	if err != nil {
+	switch {
+	case errors.Is(err, ErrClosed):
 		return err
-	}
-	if len(entries) == 0 {
-		return pebble.ErrNotFound
+	case err != nil:
+		err = fmt.Errorf("read entries %d to %d of group %d: %w", index, ahead.last, l.group, err)
+		l.store.fatal(err)
+		return err
+	case len(entries) == 0:
+		return raft.ErrLogNotFound // truncated meanwhile
 	}
 	*log, entries[0] = entries[0], raft.Log{} // it may be large
 	l.mu.Lock()

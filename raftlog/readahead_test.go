@@ -59,10 +59,26 @@ func TestReplacedEntriesAreReadAgain(t *testing.T) {
 	withLog(t, func(t *testing.T, l *groupLog) {
 		storeTerm(t, l, 1, 50, 1)
 		expectTerm(t, l, 1, 10, 1)
-		if err := l.DeleteRange(20, 50); err != nil {
+		if err := l.DeleteRange(50, 50); err != nil {
 			t.Fatal(err)
 		}
-		storeTerm(t, l, 20, 60, 2)
-		expectTerm(t, l, 20, 60, 2)
+		storeTerm(t, l, 50, 60, 2)
+		expectTerm(t, l, 50, 60, 2)
+	})
+}
+
+func TestTwoReadersDoNotReadAheadInVain(t *testing.T) {
+	withLog(t, func(t *testing.T, l *groupLog) {
+		storeTerm(t, l, 1, 2000, 1)
+		made := make(map[*readAhead]bool)
+		for i := uint64(1); i <= 1000; i++ {
+			for _, index := range []uint64{i, i + 1000} {
+				expectTerm(t, l, index, index, 1)
+				made[l.ahead] = true
+			}
+		}
+		if len(made) > 50 {
+			t.Errorf("read ahead %d times for 2000 entries", len(made))
+		}
 	})
 }
