@@ -248,6 +248,7 @@ func TestReplaceCrashAtEveryWrite(t *testing.T) {
 				counted, source := &countingFS{FS: kept}, kept
 				n.fs = counted
 				n.open()
+				synctest.Wait() // Pebble deletes old files in the background
 				first := counted.ops.Load()
 				counted.at = func(op int64) {
 					if op == first+at {
