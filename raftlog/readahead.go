@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// After a start, Raft reads the log after the snapshot twice, entry by entry. To find an entry, Pebble may have to
-// look into one table for each earlier start. Stepping to the next entry costs next to nothing.
+// At a start, Raft reads each entry since the snapshot twice. To find an entry, Pebble may have to
+// look into one table for each earlier start. Stepping to the next entry is cheap.
 
 // These bound what is read ahead.
 const (
@@ -16,8 +16,9 @@ const (
 	maxAheadBytes   = 128 << 10
 )
 
-// readAhead has the entries after one that was read from disk. It may keep deleted entries: the bounds of the log
-// hide them, until StoreLogs replaces them and drops it. The mutex of its log guards it.
+// readAhead has the entries after one that was read from disk. The mutex of its log guards it.
+// Deleted entries may stay in it, because GetLog checks the bounds of the log first. StoreLogs drops the
+// readAhead when it replaces one of its entries.
 type readAhead struct {
 	last    uint64     // the highest index that it may get
 	entries []raft.Log // without gaps; empty while they are read

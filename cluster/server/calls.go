@@ -133,8 +133,8 @@ func (s *callStream) take(call *reprisev1.StreamedCall) bool {
 	return true
 }
 
-// contextOf returns the context of a call. A wait needs no further ones to end when the server stops or its caller
-// loses the right.
+// contextOf returns the context of a call. For one of the [waits], it also ends when the server stops, and
+// the access control can cancel it.
 func (s *callStream) contextOf(call *reprisev1.StreamedCall) (context.Context, func()) {
 	ctx, st, stopTimer := s.alive, &streamed{StreamedCall: call}, func() {}
 	long := waits[call.GetMethod()]
