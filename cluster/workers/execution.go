@@ -76,7 +76,7 @@ func (x *execution) add(e history.Event) ([]byte, error) {
 	if !utf8.Valid(history.PayloadOf(e.Body)) {
 		x.unreadable = notText(fmt.Sprintf("the payload of an event of type %v", e.Body.Kind()))
 	}
-	dropEmptyPayload(m)
+	trimPayload(m)
 	size := proto.Size(m)
 	x.position.LargestEvent = max(x.position.LargestEvent, size)
 	x.past = protowire.AppendVarint(protowire.AppendTag(x.past, pastEventsField, protowire.BytesType), uint64(size))

@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -36,5 +37,19 @@ func TestChildrenKeepTheirIDsAfterARewind(t *testing.T) {
 		if step.child.Instance != step.want {
 			t.Errorf("the child is %q, want %q, because %s", step.child.Instance, step.want, step.why)
 		}
+	}
+}
+
+func TestWorkersGetNoInputsOfPastActivities(t *testing.T) {
+	x := newExecution(leader.ExecutionKey{Instance: "order"}, 0)
+	scheduled := &history.TaskScheduled{Name: "ship", Input: history.Payload(`"parcel"`)}
+	if _, err := x.add(history.Event{ID: 1, Body: scheduled}); err != nil {
+		t.Fatal(err)
+	}
+	if past := string(x.past); !strings.Contains(past, "ship") || strings.Contains(past, "parcel") {
+		t.Errorf("workers get %q, want the name without the input", past)
+	}
+	if scheduled.Input == nil {
+		t.Error("the recorded event has lost its input")
 	}
 }

@@ -15,10 +15,16 @@ func unlessEmpty(payload []byte) *wrapperspb.BytesValue {
 	return wrapperspb.Bytes(payload)
 }
 
-// dropEmptyPayload does the same to the events whose payload the code reads.
-func dropEmptyPayload(m *durabletask.HistoryEvent) {
-	drop := func(payload **wrapperspb.BytesValue) { *payload = unlessEmpty((*payload).GetValue()) }
+// trimPayload removes the payload of an event if it is empty, or if a replay does not need it.
+func trimPayload(m *durabletask.HistoryEvent) {
+	drop := func(payload **wrapperspb.BytesValue) {
+		if len((*payload).GetValue()) == 0 {
+			*payload = nil
+		}
+	}
 	switch t := m.GetEventType().(type) {
+	case *durabletask.HistoryEvent_TaskScheduled:
+		t.TaskScheduled.Input = nil // the code computes it again, and no SDK compares it
 	case *durabletask.HistoryEvent_ExecutionStarted:
 		drop(&t.ExecutionStarted.Input)
 	case *durabletask.HistoryEvent_EventRaised:
