@@ -83,7 +83,11 @@ func (s *logStore) readEntries(g GroupID, first, last uint64) (entries []raft.Lo
 	}
 	defer func() { err = errors.Join(err, it.Close()) }() // Close returns the errors of the iterator
 	size := 0
-	for index, ok := first, it.First(); ok && bytes.Equal(it.Key(), entryKey(g, index)); index++ {
+	for it.First(); it.Valid(); it.Next() {
+		index := first + uint64(len(entries))
+		if !bytes.Equal(it.Key(), entryKey(g, index)) {
+			break
+		}
 		value, err := it.ValueAndErr()
 		if err != nil {
 			return nil, err
@@ -96,7 +100,9 @@ func (s *logStore) readEntries(g GroupID, first, last uint64) (entries []raft.Lo
 			return nil, err
 		}
 		entries = append(entries, e)
-		ok = size < maxAheadBytes && it.Next()
+		if size >= maxAheadBytes {
+			break // Next would load a block in vain
+		}
 	}
 	return entries, nil
 }

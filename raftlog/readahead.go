@@ -16,12 +16,16 @@ const (
 	maxAheadBytes   = 128 << 10
 )
 
+// maxAheadMisses is how many reads at other places it takes to replace a [readAhead], whose reader may have gone.
+const maxAheadMisses = 128
+
 // readAhead has the entries after one that was read from disk. The mutex of its log guards it.
 // Deleted entries may stay in it, because GetLog checks the bounds of the log first. StoreLogs drops the
 // readAhead when it replaces one of its entries.
 type readAhead struct {
 	last    uint64     // the highest index that it may get
-	entries []raft.Log // without gaps; empty while they are read
+	entries []raft.Log // without gaps; may be empty
+	next    uint64     // where its reader continues; 0 while it reads
 	misses  int        // reads at other places of the log
 }
 
@@ -33,12 +37,13 @@ func (a *readAhead) get(index uint64) *raft.Log {
 	return &a.entries[index-a.entries[0].Index]
 }
 
-// planRead returns how far a read from disk goes, and where it leaves the further entries.
-func (l *groupLog) planRead(index uint64) *readAhead {
+// claimReadAhead returns the readAhead that a read from disk fills. If another reader uses that of the log, the
+// result covers only index and is not kept.
+func (l *groupLog) claimReadAhead(index uint64) *readAhead {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Readers at different places must not replace each other's entries all the time.
-	if a := l.ahead; a != nil && a.get(index-1) == nil && a.misses < maxAheadEntries {
+	if a := l.ahead; a != nil && index != a.next && a.misses < maxAheadMisses {
 		a.misses++
 		return &readAhead{last: index}
 	}
@@ -49,7 +54,7 @@ func (l *groupLog) planRead(index uint64) *readAhead {
 
 // readFromDisk reads an entry, and may keep the next ones.
 func (l *groupLog) readFromDisk(index uint64, log *raft.Log) error {
-	ahead := l.planRead(index)
+	ahead := l.claimReadAhead(index)
 	entries, err := l.store.readEntries(l.group, index, ahead.last)
 	switch {
 	case errors.Is(err, ErrClosed):
@@ -63,7 +68,7 @@ func (l *groupLog) readFromDisk(index uint64, log *raft.Log) error {
 	}
 	*log, entries[0] = entries[0], raft.Log{} // it may be large
 	l.mu.Lock()
-	ahead.entries = entries[1:]
+	ahead.entries, ahead.next = entries[1:], index+uint64(len(entries))
 	l.mu.Unlock()
 	return nil
 }

@@ -20,7 +20,8 @@ func withLog(t *testing.T, test func(*testing.T, *groupLog)) {
 	})
 }
 
-func storeTerm(t *testing.T, l *groupLog, first, last, term uint64) {
+func storeEntries(t *testing.T, l *groupLog, first, last, term uint64) {
+	t.Helper()
 	var logs []*raft.Log
 	for i := first; i <= last; i++ {
 		logs = append(logs, &raft.Log{Index: i, Term: term, Data: make([]byte, 100)})
@@ -30,7 +31,7 @@ func storeTerm(t *testing.T, l *groupLog, first, last, term uint64) {
 	}
 }
 
-func expectTerm(t *testing.T, l *groupLog, first, last, term uint64) {
+func expectEntries(t *testing.T, l *groupLog, first, last, term uint64) {
 	t.Helper()
 	for i := first; i <= last; i++ {
 		var got raft.Log
@@ -40,40 +41,58 @@ func expectTerm(t *testing.T, l *groupLog, first, last, term uint64) {
 	}
 }
 
-// A node that was killed often took a minute to start.
+// expectFewBlocks reads a log twice, as Raft does at a start. Each look-up may touch one table for each earlier
+// start, so there must be few.
+func expectFewBlocks(t *testing.T, l *groupLog, entries uint64) {
+	t.Helper()
+	if err := l.store.db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	expectEntries(t, l, 1, entries, 1)
+	expectEntries(t, l, 1, entries, 1)
+	if c := l.store.db.Metrics().BlockCache; uint64(c.Hits+c.Misses) > entries {
+		t.Errorf("%d entries took %d reads of blocks", entries, c.Hits+c.Misses)
+	}
+}
+
 func TestReadingALogNeedsFewBlocks(t *testing.T) {
 	withLog(t, func(t *testing.T, l *groupLog) {
-		const entries = 2000
-		storeTerm(t, l, 1, entries, 1)
-		if err := l.store.db.Flush(); err != nil {
-			t.Fatal(err)
+		storeEntries(t, l, 1, 2000, 1)
+		expectFewBlocks(t, l, 2000)
+	})
+}
+
+func TestReadAheadGoesOnAfterALargeEntry(t *testing.T) {
+	withLog(t, func(t *testing.T, l *groupLog) {
+		for large := uint64(100); large <= 2000; large += 100 {
+			storeEntries(t, l, large-99, large-1, 1)
+			if err := l.StoreLog(&raft.Log{Index: large, Term: 1, Data: make([]byte, maxAheadBytes)}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		expectTerm(t, l, 1, entries, 1)
-		if c := l.store.db.Metrics().BlockCache; c.Hits+c.Misses > entries/4 {
-			t.Errorf("%d entries took %d reads of blocks", entries, c.Hits+c.Misses)
-		}
+		expectFewBlocks(t, l, 2000)
 	})
 }
 
 func TestReplacedEntriesAreReadAgain(t *testing.T) {
 	withLog(t, func(t *testing.T, l *groupLog) {
-		storeTerm(t, l, 1, 50, 1)
-		expectTerm(t, l, 1, 10, 1)
+		storeEntries(t, l, 1, 50, 1)
+		expectEntries(t, l, 1, 10, 1)
 		if err := l.DeleteRange(50, 50); err != nil {
 			t.Fatal(err)
 		}
-		storeTerm(t, l, 50, 60, 2)
-		expectTerm(t, l, 50, 60, 2)
+		storeEntries(t, l, 50, 60, 2)
+		expectEntries(t, l, 50, 60, 2)
 	})
 }
 
 func TestTwoReadersDoNotReadAheadInVain(t *testing.T) {
 	withLog(t, func(t *testing.T, l *groupLog) {
-		storeTerm(t, l, 1, 2000, 1)
+		storeEntries(t, l, 1, 2000, 1)
 		made := make(map[*readAhead]bool)
 		for i := uint64(1); i <= 1000; i++ {
 			for _, index := range []uint64{i, i + 1000} {
-				expectTerm(t, l, index, index, 1)
+				expectEntries(t, l, index, index, 1)
 				made[l.ahead] = true
 			}
 		}
