@@ -73,7 +73,7 @@ func (x *execution) add(e history.Event) ([]byte, error) {
 	if started := m.GetExecutionStarted(); started != nil {
 		started.OrchestrationInstance.ExecutionId = wire.FromText(string(x.key.Execution)) // a rewind changes it
 	}
-	if !utf8.Valid(history.PayloadOf(e.Body)) {
+	if m.GetTaskScheduled() == nil && !utf8.Valid(history.PayloadOf(e.Body)) { // see [trimPayload]
 		x.unreadable = notText(fmt.Sprintf("the payload of an event of type %v", e.Body.Kind()))
 	}
 	trimPayload(m)

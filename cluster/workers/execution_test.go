@@ -42,12 +42,15 @@ func TestChildrenKeepTheirIDsAfterARewind(t *testing.T) {
 
 func TestWorkersGetNoInputsOfPastActivities(t *testing.T) {
 	x := newExecution(leader.ExecutionKey{Instance: "order"}, 0)
-	scheduled := &history.TaskScheduled{Name: "ship", Input: history.Payload(`"parcel"`)}
+	scheduled := &history.TaskScheduled{Name: "ship", Input: history.Payload("parcel\xff")}
 	if _, err := x.add(history.Event{ID: 1, Body: scheduled}); err != nil {
 		t.Fatal(err)
 	}
 	if past := string(x.past); !strings.Contains(past, "ship") || strings.Contains(past, "parcel") {
 		t.Errorf("workers get %q, want the name without the input", past)
+	}
+	if x.unreadable != nil {
+		t.Errorf("an input that is not sent fails the execution: %v", x.unreadable.Message)
 	}
 	if scheduled.Input == nil {
 		t.Error("the recorded event has lost its input")

@@ -15,25 +15,25 @@ func unlessEmpty(payload []byte) *wrapperspb.BytesValue {
 	return wrapperspb.Bytes(payload)
 }
 
-// trimPayload removes the payload of an event if it is empty, or if a replay does not need it.
+// trimPayload removes the payload of an event if it is empty (see [unlessEmpty]), or if a replay does not need it.
 func trimPayload(m *durabletask.HistoryEvent) {
-	drop := func(payload **wrapperspb.BytesValue) {
+	dropIfEmpty := func(payload **wrapperspb.BytesValue) {
 		if len((*payload).GetValue()) == 0 {
 			*payload = nil
 		}
 	}
 	switch t := m.GetEventType().(type) {
 	case *durabletask.HistoryEvent_TaskScheduled:
-		t.TaskScheduled.Input = nil // the code computes it again, and no SDK compares it
+		t.TaskScheduled.Input = nil // the code computes it again; SDKs compare only the ID and the name
 	case *durabletask.HistoryEvent_ExecutionStarted:
-		drop(&t.ExecutionStarted.Input)
+		dropIfEmpty(&t.ExecutionStarted.Input)
 	case *durabletask.HistoryEvent_EventRaised:
-		drop(&t.EventRaised.Input)
+		dropIfEmpty(&t.EventRaised.Input)
 	case *durabletask.HistoryEvent_TaskCompleted:
-		drop(&t.TaskCompleted.Result)
+		dropIfEmpty(&t.TaskCompleted.Result)
 	case *durabletask.HistoryEvent_SubOrchestrationInstanceCompleted:
-		drop(&t.SubOrchestrationInstanceCompleted.Result)
+		dropIfEmpty(&t.SubOrchestrationInstanceCompleted.Result)
 	case *durabletask.HistoryEvent_EntityOperationCompleted:
-		drop(&t.EntityOperationCompleted.Output)
+		dropIfEmpty(&t.EntityOperationCompleted.Output)
 	}
 }
