@@ -86,6 +86,7 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 		return err
 	}
 	es.countTurn()
+	es.state.open.ranEntity = true
 	es.tracer.operationSpans(in, execution, j)
 	es.markRecorded(in, taken...)
 	if err := es.lanes.send(fx.Sent); err != nil {

@@ -23,7 +23,8 @@ type entry struct {
 	proposedBytes int
 	proposedAt    time.Duration // by the loop's uptime
 	turns         int
-	largest       int // how many bytes the largest turn has added
+	ranEntity     bool // one of the turns is an entity's
+	largest       int  // how many bytes the largest turn has added
 	largestOf     InstanceRef
 	// instances have turns in the entry: each instance stands here once for each row of its
 	// history, and an entity also once when it is deleted.

@@ -6,22 +6,29 @@ import "time"
 // turns in it, so it pays to put several turns into one. If the last entry had more than one
 // turn, the next one collects turns for as long as that one took to commit. A busy machine
 // commits more slowly and collects longer, until entries are as large as the load needs. An
-// orchestration that runs alone never waits.
+// entry with one turn causes no wait.
 type gathering struct {
 	until time.Duration // by the loop's uptime
-	// Callers that the last entry has answered tend to call again, but that takes a round trip. So the entry waits
-	// until untilCallers while it has fewer turns than the last one had answers.
-	answers      int
-	untilCallers time.Duration
+	// Callers that the last entry has answered tend to call again, but that takes a round trip.
+	callers expectation
+	// So do orchestrations that call entities, but only after their own partitions have committed.
+	entityCallers expectation
 	// Workers answer one by one. So the entry waits longer, until untilWorkers, while they have jobs that are not slow.
 	onWorkers    int
 	untilWorkers time.Duration
+}
+
+// expectation holds the open entry until it has some turns, or until a deadline.
+type expectation struct {
+	turns int
+	until time.Duration
 }
 
 // These bound what a slow disk adds to a turn.
 const (
 	longestGathering       = 1500 * time.Microsecond
 	longestCallerGathering = 3 * time.Millisecond
+	longestEntityGathering = 6 * time.Millisecond
 )
 
 // With workers, an entry collects turns for workerGatheringFactor commit times, within a bound.
@@ -32,23 +39,33 @@ const (
 
 // committed notes an applied entry, and how long its commit took.
 func (g *gathering) committed(e *entry, took, now time.Duration) {
-	if e.turns > 1 {
-		g.answers, g.untilCallers = len(e.answers), now+min(took, longestCallerGathering)
-		g.untilWorkers = now + min(workerGatheringFactor*took, longestWorkerGathering)
-		g.until = now + min(took, longestGathering)
+	g.entityCallers = expectation{}
+	if e.turns <= 1 {
+		return
+	}
+	g.until = now + min(took, longestGathering)
+	g.untilWorkers = now + min(workerGatheringFactor*took, longestWorkerGathering)
+	g.callers = expectation{len(e.answers), now + min(took, longestCallerGathering)}
+	if e.ranEntity && len(e.received) > 0 && len(e.written) > 0 {
+		const commits = 2 // the caller's partition ends the entry that it has, and then commits the call
+		g.entityCallers = expectation{e.turns, now + min(commits*took, longestEntityGathering)}
 	}
 }
 
 // end returns the uptime at which the open entry may leave.
 func (g *gathering) end(open *entry) time.Duration {
-	end := g.until
-	if open.turns < g.answers {
-		end = g.untilCallers
-	}
+	end := max(g.until, g.callers.end(open), g.entityCallers.end(open))
 	if g.onWorkers > 0 {
 		end = max(end, g.untilWorkers)
 	}
 	return end
+}
+
+func (x expectation) end(open *entry) time.Duration {
+	if open.turns >= x.turns {
+		return 0
+	}
+	return x.until
 }
 
 // logHasRoom reports whether the log would take the open entry now.
