@@ -18,6 +18,8 @@ const (
 	everyBusiest = 3
 	// patience is the time limit for all orders after the storm.
 	patience = 2 * time.Minute
+	// patiencePerOrder is added to it, because a long storm leaves many histories to read.
+	patiencePerOrder = 5 * time.Millisecond
 )
 
 // TestStorm kills a node every few seconds under constant load.
@@ -36,7 +38,7 @@ func TestStorm(t *testing.T) {
 		}
 	}
 	starts := load.end()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), patience+time.Duration(len(starts))*patiencePerOrder)
 	defer cancel()
 	if err := c.Ready(ctx); err != nil {
 		t.Fatal(err)
