@@ -19,7 +19,7 @@ const (
 	// resultBatch and resultBatchBytes bound one message with results.
 	resultBatch      = 256
 	resultBatchBytes = 1 << 20
-	// resultMessages is how many messages with results for one partition may be under way.
+	// resultMessages is how many messages with results for one partition may be on their way to another node.
 	resultMessages = 8
 	// resultPatience is how long a leader may take to record a message's results.
 	resultPatience = 10 * time.Second
@@ -55,6 +55,8 @@ func (w *Runner) deliver(partition uint32) {
 		w.mu.Unlock()
 		if l, epoch := w.cfg.Leaders.Here(partition); l != nil {
 			w.dispatcher.complete(l, resultsOf(batch), func(codes []rpc.Code) { w.delivered(partition, batch, epoch, codes) })
+			// The leader answers after its commit. Results that waited for that would miss the entry.
+			w.sent(p)
 			continue
 		}
 		w.cfg.Tasks.Go(func() {
@@ -62,9 +64,17 @@ func (w *Runner) deliver(partition uint32) {
 			if err != nil {
 				answer = resultsAnswer{}
 			}
+			w.sent(p)
 			w.delivered(partition, batch, answer.Epoch, answer.Codes)
 		})
 	}
+}
+
+// sent makes room for another message with results.
+func (w *Runner) sent(p *workPartition) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p.sending--
 }
 
 // takeBatch takes waiting results for one message.
@@ -122,7 +132,6 @@ func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, cod
 	again := 0
 	w.mu.Lock()
 	p := w.partitions[partition]
-	p.sending--
 	for i, a := range batch {
 		switch {
 		case len(codes) == len(batch) && codes[i] == rpc.CodeOK:

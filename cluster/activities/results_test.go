@@ -3,6 +3,7 @@ package activities
 import (
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
@@ -34,5 +35,30 @@ func TestResultsFitIntoAMessage(t *testing.T) {
 		if allowed := resultBatchBytes + history.MaxPayloadBytes + 1<<20; total > allowed || total > peer.MaxMessageBytes {
 			t.Errorf("%s: a message of %d results has %d bytes", name, len(batch), total)
 		}
+	}
+}
+
+// stalledLeaders has a leader that answers nothing, like one whose entry is not committed yet.
+type stalledLeaders struct {
+	Leaders
+	here *leader.Leader
+}
+
+func (s stalledLeaders) Here(uint32) (*leader.Leader, uint64) { return s.here, 4 }
+
+type idleLog struct{ leader.Log }
+
+func (idleLog) Epoch() uint64        { return 4 }
+func (idleLog) State() pebble.Reader { return nil }
+
+func TestResultsDoNotWaitForEachOtherOnTheNodeOfTheLeader(t *testing.T) {
+	stalled := leader.New(leader.Config{Partition: 1, Log: idleLog{}})
+	_, w := New(Config{Self: "a", Ctx: t.Context(), Leaders: stalledLeaders{here: stalled}})
+	p := w.see(1, 4, "a")
+	for i := range int32(2 * resultMessages) {
+		w.ended(&attempt{task: leader.ActivityTask{Attempt: attemptOf(i, 4)}, limits: [2]*allowance{{}, {}}}, leader.ActivityResult{}, false)
+	}
+	if len(p.waiting) > 0 {
+		t.Errorf("%d results wait until the leader has committed earlier ones", len(p.waiting))
 	}
 }
