@@ -80,7 +80,7 @@ func TestSurveyTellsEarlierReigns(t *testing.T) {
 // An attempt that is canceled while it is on its way to a node is told so there, also if
 // the cancellation comes before it.
 func TestCancelOnTheWay(t *testing.T) {
-	d, w := New(Config{Self: "a"})
+	d, w := New(Config{Self: "a", Ctx: t.Context()})
 	to := &target{name: "a", capacity: 1}
 	d.targets["a"] = to
 	id := attemptOf(1, 4)

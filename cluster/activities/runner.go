@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -77,7 +78,7 @@ func newRunner(cfg Config) *Runner {
 		partitions: make(map[uint32]*workPartition), refused: make(map[peer.NodeID]bool),
 		beating: make(map[leader.AttemptID]*attempt), beats: make(chan struct{}, 1),
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
-		lent: lentAttempts{refused: make(map[peer.NodeID]bool)},
+		lent: lentAttempts{refused: make(map[peer.NodeID]bool), goroutines: batch.NewPool(cfg.Ctx)},
 	}
 }
 

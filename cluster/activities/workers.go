@@ -92,10 +92,11 @@ func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOpt
 	return err
 }
 
-// lentAttempts counts the attempts that this node has passed on to its workers.
+// lentAttempts are the attempts that this node has passed on to its workers.
 type lentAttempts struct {
 	running, ended int
 	refused        map[peer.NodeID]bool // nodes that wait for room
+	goroutines     *batch.Pool          // one waits for each attempt
 }
 
 // lend passes an attempt on to a worker. Call with mu held.
@@ -117,10 +118,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 	}
 	w.lent.running++
 	ctx, a := w.begin(p, task, limits)
-	go func() {
-		batch.GrowStack()
-		w.finish(a, run(ctx), nil)
-	}()
+	w.lent.goroutines.Go(func() { w.finish(a, run(ctx), nil) })
 	return verdictTaken
 }
 
