@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -28,8 +29,8 @@ type episodes struct {
 	readers      *readers
 	workerLines  *workerLines
 
-	// spawn runs a function beside the loop.
-	spawn     func(func())
+	// spawn executes a job beside the loop.
+	spawn     func(*job)
 	running   int    // jobs
 	jobs      []*job // by their begin, without those in slow; ended ones leave when they come first
 	slow      []*job // have run for longer than [slowEpisode]
@@ -142,11 +143,23 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 	ep.jobs = append(ep.jobs, j)
 	if j.line != nil {
 		j.line.running++
-		ep.gathering.onWorkers++
+		ep.gathering.workers.jobs++
 	} else {
 		ep.running++
 	}
-	ep.spawn(func() { ep.execute(j) })
+	ep.spawn(j)
+}
+
+// useGoroutines lets jobs run on goroutines. Those of workers mostly wait, so each needs its own.
+func (ep *episodes) useGoroutines() {
+	forGo, forWorkers := new(batch.Runner), batch.NewPool(ep.ctx)
+	ep.spawn = func(j *job) {
+		if execute := func() { ep.execute(j) }; j.line == nil {
+			forGo.Go(execute)
+		} else {
+			forWorkers.Go(execute)
+		}
+	}
 }
 
 // execute runs the code that a job is for, and gives the job back to the loop. It must not touch what belongs
@@ -243,7 +256,7 @@ func (ep *episodes) ended(j *job) {
 		return
 	}
 	ep.running--
-	ep.gathering.untilWorkers = 0 // Go code does not wait for workers
+	ep.gathering.workers.giveUp() // Go code does not wait for workers
 	if j.slow {
 		ep.slow = slices.DeleteFunc(ep.slow, func(other *job) bool { return other == j })
 		ep.yielded(j)

@@ -50,7 +50,7 @@ func (w *world) elect(p uint32, epoch uint64, skew time.Duration) {
 	l.ctx = context.Background()
 	l.readers.begin(l.ctx)
 	l.elapsed = func() time.Duration { return w.now - began }
-	l.episodes.spawn = func(job func()) { w.after(w.delay(tm.name+" job"), job) }
+	l.episodes.spawn = func(j *job) { w.after(w.delay(tm.name+" job"), func() { l.episodes.execute(j) }) }
 	w.current[p], w.terms = tm, append(w.terms, tm)
 	w.must(l.recover())
 	tm.wake(0)

@@ -13,9 +13,7 @@ type gathering struct {
 	callers expectation
 	// So do orchestrations that call entities, but only after their own partitions have committed.
 	entityCallers expectation
-	// Workers answer one by one. So the entry waits longer, until untilWorkers, while they have jobs that are not slow.
-	onWorkers    int
-	untilWorkers time.Duration
+	workers       workerGathering
 }
 
 // expectation holds the open entry until it has some turns, or until a deadline.
@@ -31,20 +29,15 @@ const (
 	longestEntityGathering = 6 * time.Millisecond
 )
 
-// With workers, an entry collects turns for workerGatheringFactor commit times, within a bound.
-const (
-	workerGatheringFactor  = 6
-	longestWorkerGathering = 25 * time.Millisecond
-)
-
 // committed notes an applied entry, and how long its commit took.
 func (g *gathering) committed(e *entry, took, now time.Duration) {
 	g.entityCallers = expectation{}
+	g.workers.giveUp()
 	if e.turns <= 1 {
 		return
 	}
 	g.until = now + min(took, longestGathering)
-	g.untilWorkers = now + min(workerGatheringFactor*took, longestWorkerGathering)
+	g.workers.begin(e.workerActivities, took, now)
 	g.callers = expectation{len(e.answers), now + min(took, longestCallerGathering)}
 	if e.ranEntity && len(e.received) > 0 && len(e.written) > 0 {
 		const commits = 2 // the caller's partition ends the entry that it has, and then commits the call
@@ -54,11 +47,7 @@ func (g *gathering) committed(e *entry, took, now time.Duration) {
 
 // end returns the uptime at which the open entry may leave.
 func (g *gathering) end(open *entry) time.Duration {
-	end := max(g.until, g.callers.end(open), g.entityCallers.end(open))
-	if g.onWorkers > 0 {
-		end = max(end, g.untilWorkers)
-	}
-	return end
+	return max(g.until, g.callers.end(open), g.entityCallers.end(open), g.workers.end())
 }
 
 func (x expectation) end(open *entry) time.Duration {

@@ -36,6 +36,7 @@ func (l *Leader) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	l.loop.ctx = ctx
 	l.loop.readers.begin(ctx)
+	l.loop.episodes.useGoroutines()
 	survey := make(chan struct{})
 	go func() {
 		defer close(survey)

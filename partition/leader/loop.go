@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -61,7 +60,7 @@ func newLoop(cfg Config) *loop {
 		base: b, instances: &l.instances, entities: &l.entities, parking: &l.parking, activities: &l.activities,
 		timers: &l.timers, lanes: &l.lanes, delivery: &l.delivery, answers: &l.answers, tracer: &l.tracer,
 		readers: &l.readers, backpressure: &l.backpressure, workerLines: &l.workerLines,
-		spawn: new(batch.Runner).Go, slowNames: make(map[string]*slowJobs),
+		slowNames: make(map[string]*slowJobs),
 	}
 	l.parking = parking{
 		base: b, instances: &l.instances, episodes: &l.episodes, backpressure: &l.backpressure, trials: &l.trials,

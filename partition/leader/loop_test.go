@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -34,7 +35,7 @@ func newStepper(t *testing.T) *stepper {
 	})
 	s.loop.elapsed = func() time.Duration { return s.now.Sub(began) }
 	s.loop.ctx = t.Context()
-	s.loop.episodes.spawn = func(job func()) { s.jobs = append(s.jobs, job) }
+	s.loop.episodes.spawn = func(j *job) { s.jobs = append(s.jobs, func() { s.loop.episodes.execute(j) }) }
 	if err := s.loop.recover(); err != nil {
 		t.Fatal(err)
 	}
@@ -178,5 +179,34 @@ func TestStepGathersAnswersOfWorkers(t *testing.T) {
 	s.step()
 	s.expect("stored messages when it is slow", s.loop.stats.Stored, uint64(1))
 	s.step(answers[1])
-	s.expect("jobs for which entries wait", s.loop.gathering.onWorkers, 0)
+	s.expect("jobs for which entries wait", s.loop.gathering.workers.jobs, 0)
+}
+
+// workerExecutor marks its episodes as those of a worker.
+type workerExecutor struct{ Executor }
+
+func (x workerExecutor) Episode(ctx context.Context, req EpisodeRequest) (history.Episode, error) {
+	episode, err := x.Executor.Episode(ctx, req)
+	episode.Worker = &history.WorkerState{}
+	return episode, err
+}
+
+// Orchestrations on workers that were in one entry take their next step together, too.
+func TestStepGathersActivitiesOfWorkers(t *testing.T) {
+	s := newStepper(t)
+	nodes := newFakeDispatcher()
+	s.loop.cfg.Workers, s.loop.cfg.Executor, s.loop.cfg.Dispatcher = workersOf("seq"), workerExecutor{s.loop.cfg.Executor}, nodes
+	s.step(s.start("a", "seq:1"), s.start("b", "seq:1"))
+	s.step(s.episodes()...)
+	s.now = s.now.Add(time.Millisecond)
+	s.log.commit(1)
+	s.step()
+	s.expect("activities", len(nodes.given), 2)
+	for _, task := range nodes.given {
+		s.expect("entries while an activity runs", s.log.proposed, uint64(1))
+		s.now = s.now.Add((workerPauseCommits - 1) * time.Millisecond)
+		s.step(&result{ActivityResult{Attempt: task.Attempt}, func(error) {}})
+		s.step(s.episodes()...)
+	}
+	s.expect("entries", s.log.proposed, uint64(2))
 }

@@ -37,6 +37,9 @@ func (r *result) handle(l *loop) error {
 		return l.activities.replaceLost(r.Node, []AttemptID{id})
 	}
 	a.node, a.began = r.Node, l.now.Add(-r.Ran)
+	if in.record.Worker != nil {
+		l.gathering.workers.activityEnded(r.Ran, l.uptime)
+	}
 	if len(r.Result) > history.MaxPayloadBytes {
 		r.Failure = &history.Failure{Type: history.FailureTooLarge, NonRetriable: true,
 			Message: fmt.Sprintf("the activity returned %d bytes; at most %d are allowed", len(r.Result), history.MaxPayloadBytes)}

@@ -132,7 +132,7 @@ func (wl *workerLines) ended(j *job) {
 	if j.slow {
 		j.line.slow--
 	} else {
-		wl.gathering.onWorkers--
+		wl.gathering.workers.jobEnded(wl.uptime)
 	}
 	wl.dropIdle()
 }
