@@ -7,7 +7,9 @@ import (
 	grpcproto "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 )
 
@@ -18,6 +20,19 @@ const maxParts = 1 << 20
 type boundedCodec struct{ encoding.CodecV2 }
 
 func newBoundedCodec() boundedCodec { return boundedCodec{encoding.GetCodecV2(grpcproto.Name)} }
+
+// Marshal takes a short cut for what a node sends most often to workers.
+func (c boundedCodec) Marshal(v any) (mem.BufferSlice, error) {
+	switch m := v.(type) {
+	case *emptypb.Empty:
+		return nil, nil
+	case *durabletask.WorkItem:
+		if m.GetRequest() == nil && m.GetCompletionToken() == "" { // package workers has encoded all of it
+			return mem.BufferSlice{mem.SliceBuffer(m.ProtoReflect().GetUnknown())}, nil
+		}
+	}
+	return c.CodecV2.Marshal(v)
+}
 
 func (c boundedCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, ok := v.(proto.Message)

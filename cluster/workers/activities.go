@@ -97,15 +97,17 @@ func (p *Pool) runActivity(ctx context.Context, l *link, task leader.ActivityTas
 
 func activityItem(task leader.ActivityTask) (*item, *history.Failure) {
 	id := task.Attempt
-	request, err := proto.Marshal(&durabletask.ActivityRequest{
-		Name: task.Name, Version: wire.FromText(task.Version), Input: unlessEmpty(task.Input), TaskId: id.TaskID,
-		OrchestrationInstance: &durabletask.OrchestrationInstance{InstanceId: string(id.Instance), ExecutionId: wire.FromText(string(id.Execution))},
-		ParentTraceContext:    wire.FromTrace(task.Trace), Tags: task.Tags,
-	})
+	request := encoder{make([]byte, 0, usualRequestBytes)}
+	request.activityRequest(&task)
+	var err error
+	if len(task.Tags) > 0 || task.Trace.Parent != "" {
+		rest := &durabletask.ActivityRequest{ParentTraceContext: wire.FromTrace(task.Trace), Tags: task.Tags}
+		request.data, err = proto.MarshalOptions{}.MarshalAppend(request.data, rest)
+	}
 	if err != nil || !utf8.Valid(task.Input) { // Marshal fails only for such texts
 		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name))
 	}
-	return &item{Work: task.Work(), Request: request, Position: position{Instance: id.Instance}, TaskID: id.TaskID}, nil
+	return &item{Work: task.Work(), Request: request.data, Position: position{Instance: id.Instance}, TaskID: id.TaskID}, nil
 }
 
 func (p *Pool) activityEnded(l *link, task leader.ActivityTask, lost bool) {

@@ -170,10 +170,11 @@ func (p *Pool) read(le *lease, message proto.Message) (_ reply, err error) {
 		if m.GetRequiresHistory() {
 			return le.link.refusal("has asked for the history again"), nil
 		}
-		if m, err = p.join(le, m); err == nil {
-			_, err = le.Position.episode(m)
+		if m, err = p.join(le, m); err != nil {
+			return reply{}, err
 		}
-		return reply{answer: m}, err
+		episode, err := le.Position.episode(m)
+		return reply{answer: m, episode: episode}, err
 	case *durabletask.EntityBatchResult:
 		if m.GetRequiresState() {
 			return le.link.refusal("has asked for the state again"), nil

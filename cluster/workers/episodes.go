@@ -3,16 +3,11 @@ package workers
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -92,29 +87,18 @@ func (e *Executor) step(ctx context.Context, work history.Work, x *execution, re
 		const advice = "use continue-as-new or sub-orchestrations to keep it short, and pass references to large data"
 		return x.fail(tooLarge("the history", it.bytes(), r.Limit, advice)), nil
 	}
-	episode, err := x.position.episode(r.answer.(*durabletask.OrchestratorResponse))
-	x.keepChildIDs(episode.Decided)
-	return episode, err
+	x.keepChildIDs(r.episode.Decided)
+	return r.episode, nil
 }
 
-// usualRequestBytes is room for a request with a small result of an activity.
+// usualRequestBytes is room for a request with a small payload.
 const usualRequestBytes = 384
 
 // nextItem adds the new events, and returns the work item for them.
 func (x *execution) nextItem(work history.Work, req leader.EpisodeRequest) (*item, error) {
-	m := &durabletask.OrchestratorRequest{
-		InstanceId: string(req.Key.Instance), ExecutionId: wire.FromText(string(req.Key.Execution)),
-		// Messages to entities arrive in order.
-		EntityParameters: &durabletask.OrchestratorEntityParameters{EntityMessageReorderWindow: &durationpb.Duration{}},
-	}
-	if w := req.Worker; w != nil && w.Span != "" {
-		m.OrchestrationTraceContext = &durabletask.OrchestrationTraceContext{SpanId: wire.FromText(w.Span), SpanStartTime: wire.FromTime(w.SpanBegan)}
-	}
-	request, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 0, usualRequestBytes), m)
-	if err != nil {
-		return nil, fmt.Errorf("encode the work item: %w", err)
-	}
-	past := x.past
+	head := encoder{make([]byte, 0, usualRequestBytes)}
+	head.orchestratorRequest(req.Key, req.Worker)
+	request, past := head.data, x.past
 	for _, e := range req.Arrived {
 		event, err := x.add(e)
 		if err != nil {

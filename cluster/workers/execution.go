@@ -61,7 +61,31 @@ func newExecution(key leader.ExecutionKey, episodes int64) *execution {
 
 // add appends an event, and returns its encoded wire form; nil if workers do not get it.
 // The result shares memory with x.past.
-func (x *execution) add(e history.Event) ([]byte, error) {
+func (x *execution) add(e history.Event) (encoded []byte, err error) {
+	past := encoder{x.past}
+	if isUsual(e) {
+		x.follow(e, nil)
+		past.message(pastEventsField, func() { past.usualEvent(e, x.sdk.ActionID) })
+	} else {
+		m, err := x.convert(e)
+		if m == nil {
+			return nil, err
+		}
+		past.message(pastEventsField, func() { past.data, err = proto.MarshalOptions{}.MarshalAppend(past.data, m) })
+		if err != nil {
+			return nil, fmt.Errorf("encode an event of type %v: %w", e.Body.Kind(), err)
+		}
+	}
+	if e.Body.Kind() != history.KindTaskScheduled && !utf8.Valid(history.PayloadOf(e.Body)) { // see [trimPayload]
+		x.unreadable = notText(fmt.Sprintf("the payload of an event of type %v", e.Body.Kind()))
+	}
+	encoded, _ = protowire.ConsumeBytes(past.data[len(x.past)+protowire.SizeTag(pastEventsField):])
+	x.past, x.position.LargestEvent = past.data, max(x.position.LargestEvent, len(encoded))
+	return encoded, nil
+}
+
+// convert follows an event, and returns its wire form; nil if workers do not get it.
+func (x *execution) convert(e history.Event) (*durabletask.HistoryEvent, error) {
 	m, err := x.sdk.Next(e)
 	if err != nil {
 		return nil, err
@@ -73,20 +97,11 @@ func (x *execution) add(e history.Event) ([]byte, error) {
 	if started := m.GetExecutionStarted(); started != nil {
 		started.OrchestrationInstance.ExecutionId = wire.FromText(string(x.key.Execution)) // a rewind changes it
 	}
-	if m.GetTaskScheduled() == nil && !utf8.Valid(history.PayloadOf(e.Body)) { // see [trimPayload]
-		x.unreadable = notText(fmt.Sprintf("the payload of an event of type %v", e.Body.Kind()))
-	}
 	trimPayload(m)
-	size := proto.Size(m)
-	x.position.LargestEvent = max(x.position.LargestEvent, size)
-	x.past = protowire.AppendVarint(protowire.AppendTag(x.past, pastEventsField, protowire.BytesType), uint64(size))
-	if x.past, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(x.past, m); err != nil {
-		return nil, fmt.Errorf("encode an event of type %v: %w", e.Body.Kind(), err)
-	}
-	return x.past[len(x.past)-size:], nil
+	return m, nil
 }
 
-// follow notes what an event means for later actions. m is its wire form.
+// follow notes what an event means for later actions. m is its wire form, unless it is a usual one.
 func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 	p := &x.position
 	if e.ID != history.NoID {

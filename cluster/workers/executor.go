@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -129,6 +130,9 @@ func (e *Executor) ask(ctx context.Context, c *candidate, it *item) reply {
 	r, err := call[reply](whileAlive, e.cfg, node, methodRun, req, placePatience+e.cfg.StepTimeout+callPatience)
 	if err == nil && r.Refusal == "" && r.Limit == 0 {
 		r.answer, err = decodeAnswer(it.Work.Kind, r.Encoded)
+	}
+	if m, ok := r.answer.(*durabletask.OrchestratorResponse); ok {
+		r.episode, err = it.Position.episode(m)
 	}
 	if err != nil && ctx.Err() == nil {
 		return reply{Refusal: fmt.Sprintf("worker %s is out of reach: %v", c.Name, err)}

@@ -2,7 +2,6 @@ package workers
 
 import (
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -30,6 +29,8 @@ type item struct {
 // withdrawn.
 type reply struct {
 	answer proto.Message
+	// episode is what the answer for an orchestrator means. It does not travel between nodes.
+	episode history.Episode
 	// Encoded is the answer on its way between nodes.
 	Encoded []byte `msgpack:",omitempty"`
 	// Refusal says why the worker has not done it.
@@ -40,9 +41,10 @@ type reply struct {
 
 // Numbers of fields in the protocol.
 const (
-	pastEventsField protowire.Number = 3 // of OrchestratorRequest
-	newEventsField  protowire.Number = 4 // likewise
-	streamingField  protowire.Number = 6 // likewise
+	tokenField      protowire.Number = 10 // of WorkItem
+	pastEventsField protowire.Number = 3  // of OrchestratorRequest
+	newEventsField  protowire.Number = 4  // likewise
+	streamingField  protowire.Number = 6  // likewise
 )
 
 // requestFields are the fields of WorkItem.
@@ -72,19 +74,21 @@ func (it *item) fits(l *link) bool {
 
 // messageFor returns the item as a worker gets it.
 func (it *item) messageFor(l *link, token string) (*durabletask.WorkItem, error) {
-	m := &durabletask.WorkItem{CompletionToken: token}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
 		v1, err := entityRequestV1(it.Request)
-		m.Request = &durabletask.WorkItem_EntityRequest{EntityRequest: v1}
-		return m, err
+		return &durabletask.WorkItem{CompletionToken: token, Request: &durabletask.WorkItem_EntityRequest{EntityRequest: v1}}, err
 	}
 	rest := it.Past
 	if it.streamedTo(l) {
 		rest = protowire.AppendVarint(protowire.AppendTag(nil, streamingField, protowire.VarintType), 1)
 	}
-	head := protowire.AppendTag(nil, requestFields[it.Work.Kind], protowire.BytesType)
-	head = protowire.AppendVarint(head, uint64(len(it.Request)+len(rest)))
-	m.ProtoReflect().SetUnknown(slices.Concat(head, it.Request, rest)) // is written as it is
+	const framingBytes = 16 // two tags and two lengths
+	size := len(it.Request) + len(rest)
+	e := encoder{make([]byte, 0, framingBytes+len(token)+size)}
+	e.text(tokenField, token)
+	data := protowire.AppendVarint(protowire.AppendTag(e.data, requestFields[it.Work.Kind], protowire.BytesType), uint64(size))
+	m := &durabletask.WorkItem{}
+	m.ProtoReflect().SetUnknown(append(append(data, it.Request...), rest...)) // is written as it is
 	return m, nil
 }
 

@@ -1,0 +1,89 @@
+package workers
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// What is encoded by hand means the same as the message that the library would encode.
+func FuzzEncoder(f *testing.F) {
+	f.Add("", "", 0, int32(0), int64(0), false)
+	f.Add("order", "2.0", 100, int32(7), int64(1_800_000_000_123_456_789), true)
+	f.Add("größe", "", 127, int32(1<<30), int64(-1), false)
+	f.Add("order", "v", 20_000, int32(300), int64(1e9), true)
+	f.Fuzz(func(t *testing.T, name, version string, size int, id int32, nanos int64, extras bool) {
+		if history.ValidateName(name) != nil || history.ValidateName(version) != nil || size < 0 || size > 1<<20 || id < 0 {
+			t.Skip()
+		}
+		same := func(data []byte, want proto.Message) {
+			t.Helper()
+			got := want.ProtoReflect().New().Interface()
+			if err := proto.Unmarshal(data, got); err != nil || !proto.Equal(got, want) {
+				t.Errorf("got %.300v, %v\nwant %.300v", got, err, want)
+			}
+		}
+		payload, at := history.Payload(bytes.Repeat([]byte("x"), size)), time.Unix(0, nanos)
+		key := leader.ExecutionKey{Instance: history.InstanceID(name), Execution: history.ExecutionID(version)}
+		scheduled, state := &history.TaskScheduled{Name: name, Version: version, Input: payload}, &history.WorkerState{}
+		if extras {
+			scheduled.Tags, scheduled.Trace = map[string]string{"team": name}, history.Trace{Parent: "parent"}
+			state = &history.WorkerState{Span: "span", SpanBegan: at}
+		}
+		note, err := proto.Marshal(&durabletask.ActionNote{Id: proto.Int32(5)})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		byHand, byLibrary := newExecution(key, 0), newExecution(key, 0)
+		for _, e := range []history.Event{
+			{ID: history.NoID, Time: at, Body: history.OrchestratorStarted{}},
+			{ID: id, Time: at, Body: scheduled},
+			{ID: history.NoID, Body: &history.TaskCompleted{TaskID: id, Result: payload}},
+			{ID: 9, Time: at, Body: scheduled, Extra: note},
+			{ID: history.NoID, Time: at, Body: &history.TaskCompleted{TaskID: 9}},
+		} {
+			got, err := byHand.add(e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want, err := byLibrary.convert(e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			same(got, want)
+		}
+
+		request := &durabletask.OrchestratorRequest{
+			InstanceId: name, ExecutionId: wire.FromText(version),
+			EntityParameters: &durabletask.OrchestratorEntityParameters{EntityMessageReorderWindow: &durationpb.Duration{}},
+		}
+		if extras {
+			request.OrchestrationTraceContext = &durabletask.OrchestrationTraceContext{SpanId: wire.FromText("span"), SpanStartTime: wire.FromTime(at)}
+		}
+		var e encoder
+		e.orchestratorRequest(key, state)
+		same(e.data, request)
+
+		it, failure := activityItem(leader.ActivityTask{
+			Attempt: leader.AttemptID{Instance: key.Instance, Execution: key.Execution, TaskID: id},
+			Name:    name, Version: version, Input: payload, Tags: scheduled.Tags, Trace: scheduled.Trace,
+		})
+		if failure != nil {
+			t.Fatal(failure)
+		}
+		same(it.Request, &durabletask.ActivityRequest{
+			Name: name, Version: wire.FromText(version), Input: unlessEmpty(payload), TaskId: id,
+			OrchestrationInstance: &durabletask.OrchestrationInstance{InstanceId: name, ExecutionId: wire.FromText(version)},
+			ParentTraceContext:    wire.FromTrace(scheduled.Trace), Tags: scheduled.Tags,
+		})
+	})
+}
