@@ -35,10 +35,18 @@ type connections struct {
 type connection struct {
 	net.Conn
 	of      *connections
-	address string
+	address address
 	place   *list.Element // in strangers; nil: the caller is known, or the connection is closed
 	once    sync.Once
 }
+
+// address is a remote address that keeps its text, because every call asks for that.
+type address struct {
+	net.Addr
+	text string
+}
+
+func (a *address) String() string { return a.text }
 
 func newConnections(most int, log *slog.Logger) *connections {
 	if most == 0 {
@@ -74,8 +82,8 @@ func (l limited) Accept() (net.Conn, error) {
 }
 
 func (c *connections) add(conn net.Conn) net.Conn {
-	added := &connection{Conn: conn, of: c, address: conn.RemoteAddr().String()}
-	c.byAddress.Store(added.address, added)
+	added := &connection{Conn: conn, of: c, address: address{conn.RemoteAddr(), conn.RemoteAddr().String()}}
+	c.byAddress.Store(added.address.text, added)
 	c.mu.Lock()
 	c.open++
 	added.place = c.strangers.PushBack(added)
@@ -87,7 +95,7 @@ func (c *connections) add(conn net.Conn) net.Conn {
 	if oldest != nil {
 		_ = oldest.Close() // its server notices
 		if more, ok := c.closed.next(1); ok {
-			c.log.Warn("closed a connection of a caller that is not known, because there are too many", "address", oldest.address, "more", more)
+			c.log.Warn("closed a connection of a caller that is not known, because there are too many", "address", oldest.address.text, "more", more)
 		}
 	}
 	return added
@@ -112,6 +120,9 @@ func (c *connection) leave() {
 	}
 }
 
+// RemoteAddr implements [net.Conn].
+func (c *connection) RemoteAddr() net.Addr { return &c.address }
+
 // CloseWrite lets HTTP servers send the end of an answer before they close.
 func (c *connection) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
@@ -123,7 +134,7 @@ func (c *connection) CloseWrite() error {
 // Close implements [net.Conn].
 func (c *connection) Close() error {
 	c.once.Do(func() {
-		c.of.byAddress.CompareAndDelete(c.address, c)
+		c.of.byAddress.CompareAndDelete(c.address.text, c)
 		c.of.mu.Lock()
 		defer c.of.mu.Unlock()
 		c.of.open--

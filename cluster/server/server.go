@@ -37,8 +37,9 @@ const (
 	silence = time.Minute
 )
 
-// streamWorkers is how many goroutines are reused for calls.
-const streamWorkers = 256
+// streamWorkers is how many goroutines are reused for calls. gRPC uses them in turn. More of them would each wait
+// so long that their stacks leave the processor's cache, and that the garbage collector shrinks them.
+const streamWorkers = 48
 
 // Config configures a [Server]. The zero value serves without TLS.
 type Config struct {
