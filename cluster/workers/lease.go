@@ -131,11 +131,6 @@ func (p *Pool) send(ctx context.Context, le *lease) (_ reply, sent bool) {
 		if earlier != nil {
 			out = nil
 		}
-		select { // much cheaper than the next one
-		case out <- m:
-			return reply{}, true
-		default:
-		}
 		select {
 		case out <- m:
 			return reply{}, true

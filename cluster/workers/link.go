@@ -49,7 +49,7 @@ const (
 	maxItemBytes   = 48 << 20
 	maxFilterBytes = 64 << 10
 	// queuedItems may wait for the stream, so that they leave in one write.
-	queuedItems  = 64
+	queuedItems  = 8
 	maxNameBytes = 128
 )
 

@@ -24,6 +24,7 @@ type entry struct {
 	proposedAt       time.Duration // by the loop's uptime
 	turns            int
 	ranEntity        bool // one of the turns is an entity's
+	ranGo            bool // a job in Go has ended while the entry was open
 	workerActivities int  // how many activities the turns on workers have called
 	largest          int  // how many bytes the largest turn has added
 	largestOf        InstanceRef

@@ -29,7 +29,7 @@ type episodes struct {
 	readers      *readers
 	workerLines  *workerLines
 
-	// spawn executes a job beside the loop.
+	// spawn executes a job beside the loop. [Leader.Run] sets it.
 	spawn     func(*job)
 	running   int    // jobs
 	jobs      []*job // by their begin, without those in slow; ended ones leave when they come first
@@ -143,7 +143,7 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 	ep.jobs = append(ep.jobs, j)
 	if j.line != nil {
 		j.line.running++
-		ep.gathering.workers.jobs++
+		ep.gathering.workers.runningJobs++
 	} else {
 		ep.running++
 	}
@@ -154,7 +154,8 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 func (ep *episodes) useGoroutines() {
 	forGo, forWorkers := new(batch.Runner), batch.NewPool(ep.ctx)
 	ep.spawn = func(j *job) {
-		if execute := func() { ep.execute(j) }; j.line == nil {
+		execute := func() { ep.execute(j) }
+		if j.line == nil {
 			forGo.Go(execute)
 		} else {
 			forWorkers.Go(execute)
@@ -256,7 +257,7 @@ func (ep *episodes) ended(j *job) {
 		return
 	}
 	ep.running--
-	ep.gathering.workers.giveUp() // Go code does not wait for workers
+	ep.state.open.ranGo = true
 	if j.slow {
 		ep.slow = slices.DeleteFunc(ep.slow, func(other *job) bool { return other == j })
 		ep.yielded(j)

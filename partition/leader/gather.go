@@ -32,12 +32,11 @@ const (
 // committed notes an applied entry, and how long its commit took.
 func (g *gathering) committed(e *entry, took, now time.Duration) {
 	g.entityCallers = expectation{}
-	g.workers.giveUp()
+	g.workers.committed(e, took, now)
 	if e.turns <= 1 {
 		return
 	}
 	g.until = now + min(took, longestGathering)
-	g.workers.begin(e.workerActivities, took, now)
 	g.callers = expectation{len(e.answers), now + min(took, longestCallerGathering)}
 	if e.ranEntity && len(e.received) > 0 && len(e.written) > 0 {
 		const commits = 2 // the caller's partition ends the entry that it has, and then commits the call
@@ -47,7 +46,7 @@ func (g *gathering) committed(e *entry, took, now time.Duration) {
 
 // end returns the uptime at which the open entry may leave.
 func (g *gathering) end(open *entry) time.Duration {
-	return max(g.until, g.callers.end(open), g.entityCallers.end(open), g.workers.end())
+	return max(g.until, g.callers.end(open), g.entityCallers.end(open), g.workers.end(open))
 }
 
 func (x expectation) end(open *entry) time.Duration {

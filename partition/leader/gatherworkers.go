@@ -5,15 +5,15 @@ import "time"
 // workerGathering holds the open entry while workers have work that should end soon. They answer one by one, so
 // without it each entry would have few turns. See [gathering].
 type workerGathering struct {
-	jobs    int  // that workers have, without the slow ones
-	results int  // of the last entry's activities, that the open one waits for
-	slow    bool // the last result took long, or none has come since an entry waited for one
+	runningJobs    int  // without the slow ones
+	awaitedResults int  // of the activities that the last entry has dispatched
+	skipActivities bool // the last one took long, or none has ended since an entry waited for some
 
-	// The entry leaves at until, unless an answer moves that to a pause after itself. Only the answers that were
-	// due at the last commit do so: a steady flow of new work would hold each entry until latest.
-	due           int
-	pause         time.Duration
-	until, latest time.Duration // by the loop's uptime
+	// The wait ends at until, and each awaited answer sets that to now + pause. Only awaitedJobs ends of jobs
+	// count, or a steady flow of new jobs would hold each entry for [longestWorkerGathering].
+	awaitedJobs  int
+	pause        time.Duration
+	began, until time.Duration // by the loop's uptime
 }
 
 const (
@@ -24,41 +24,48 @@ const (
 	longestWorkerGathering = 50 * time.Millisecond
 )
 
-// begin begins the wait after a commit, which has released some activities of orchestrations on workers.
-func (w *workerGathering) begin(activities int, took, now time.Duration) {
-	w.pause = min(workerPauseCommits*took, longestWorkerPause)
-	w.until, w.latest = now+w.pause, now+longestWorkerGathering
-	if activities > 0 && !w.slow {
-		w.results, w.slow = activities, true
+// committed starts the wait after an entry with several turns, and ends it after any other.
+func (w *workerGathering) committed(e *entry, took, now time.Duration) {
+	w.awaitedResults, w.until = 0, 0
+	if e.turns <= 1 {
+		return
 	}
-	w.due = w.jobs + 2*w.results // each result leads to a job
+	w.pause = min(workerPauseCommits*took, longestWorkerPause)
+	w.began, w.until, w.awaitedJobs = now, now+w.pause, w.runningJobs
+	if e.workerActivities > 0 && !w.skipActivities {
+		w.awaitedResults = e.workerActivities
+		w.skipActivities = true // until a quick result arrives
+	}
 }
 
 // activityEnded notes the result of an activity of an orchestration on a worker.
 func (w *workerGathering) activityEnded(ran, now time.Duration) {
-	w.results, w.slow = max(w.results-1, 0), ran >= longestWorkerPause
-	w.answered(now)
+	w.skipActivities = ran >= longestWorkerPause
+	if w.awaitedResults > 0 && now-ran >= w.began {
+		w.awaitedResults--
+		w.awaitedJobs++ // the episode that takes the result
+		w.extend(now)
+	}
 }
 
 // jobEnded notes the end of a job that was not slow.
 func (w *workerGathering) jobEnded(now time.Duration) {
-	w.jobs--
-	w.answered(now)
-}
-
-func (w *workerGathering) answered(now time.Duration) {
-	if w.due > 0 && now < w.until {
-		w.due--
-		w.until = min(now+w.pause, w.latest)
+	w.runningJobs--
+	if w.awaitedJobs > 0 {
+		w.awaitedJobs--
+		w.extend(now)
 	}
 }
 
-// giveUp ends the wait.
-func (w *workerGathering) giveUp() { w.results, w.until = 0, 0 }
+func (w *workerGathering) extend(now time.Duration) {
+	if now < w.until {
+		w.until = min(now+w.pause, w.began+longestWorkerGathering)
+	}
+}
 
-// end returns the uptime at which the open entry stops waiting for workers.
-func (w *workerGathering) end() time.Duration {
-	if w.jobs == 0 && w.results == 0 {
+// end returns the uptime at which the open entry stops waiting for workers. Go code never waits for them.
+func (w *workerGathering) end(open *entry) time.Duration {
+	if open.ranGo || w.runningJobs == 0 && w.awaitedResults == 0 {
 		return 0
 	}
 	return w.until

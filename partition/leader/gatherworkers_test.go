@@ -7,44 +7,50 @@ import (
 
 func TestWorkerGathering(t *testing.T) {
 	const ms, took, pause = time.Millisecond, time.Millisecond, workerPauseCommits * time.Millisecond
-	step := func(w *workerGathering, now time.Duration) { // a result, and the episode that it causes
-		w.activityEnded(ms, now)
-		w.jobs++
+	commit := func(w *workerGathering, activities int, now time.Duration) {
+		w.committed(&entry{turns: 2, workerActivities: activities}, took, now)
+	}
+	job := func(w *workerGathering, now time.Duration) {
+		w.runningJobs++
 		w.jobEnded(now)
 	}
+	// steps ends an activity in each of the first n milliseconds, with the episode that takes its result.
+	steps := func(n time.Duration) func(*workerGathering) {
+		return func(w *workerGathering) {
+			for i := range n {
+				w.activityEnded(ms, (1+i)*ms)
+				job(w, (1+i)*ms)
+			}
+		}
+	}
 	for name, c := range map[string]struct {
-		before     workerGathering
-		activities int
-		then       func(*workerGathering)
-		want       time.Duration
+		jobs, activities int // at the commit
+		then             func(*workerGathering)
+		ranGo            bool
+		want             time.Duration
 	}{
-		"workers have nothing":   {want: 0},
-		"a job runs":             {before: workerGathering{jobs: 1}, want: pause},
-		"activities run":         {activities: 2, want: pause},
-		"activities are long":    {then: func(w *workerGathering) { w.activityEnded(time.Second, 0); w.begin(2, took, 0) }, want: 0},
-		"no activity has ended":  {activities: 2, then: func(w *workerGathering) { w.giveUp(); w.begin(2, took, pause) }, want: 0},
-		"one of two has ended":   {activities: 2, then: func(w *workerGathering) { step(w, 4*ms) }, want: 4*ms + pause},
-		"both have ended":        {activities: 2, then: func(w *workerGathering) { step(w, ms); step(w, 2*ms) }, want: 0},
-		"an answer is too late":  {activities: 2, then: func(w *workerGathering) { step(w, pause) }, want: pause},
-		"Go code has had a turn": {activities: 2, then: func(w *workerGathering) { w.giveUp(); step(w, ms); w.jobs++ }, want: 0},
-		"answers come for a long time": {activities: 100, want: longestWorkerGathering, then: func(w *workerGathering) {
-			for i := range time.Duration(99) {
-				step(w, i*ms)
-			}
-		}},
-		"new work comes all the time": {before: workerGathering{jobs: 1}, want: ms + pause, then: func(w *workerGathering) {
-			for i := range time.Duration(5) {
-				w.jobs++
-				w.jobEnded((1 + i) * ms)
-			}
-		}},
+		"workers have nothing":         {want: 0},
+		"a job runs":                   {jobs: 1, want: pause},
+		"one of two jobs has ended":    {jobs: 2, then: func(w *workerGathering) { w.jobEnded(ms) }, want: ms + pause},
+		"activities run":               {activities: 2, want: pause},
+		"one of two has ended":         {activities: 2, then: steps(1), want: ms + pause},
+		"both have ended":              {activities: 2, then: steps(2), want: 0},
+		"answers come for a long time": {activities: 100, then: steps(99), want: longestWorkerGathering},
+		"an answer is too late":        {activities: 2, then: func(w *workerGathering) { w.activityEnded(ms, pause) }, want: pause},
+		"an older activity has ended":  {activities: 1, then: func(w *workerGathering) { w.activityEnded(2*ms, ms) }, want: pause},
+		"a new job has ended":          {activities: 2, then: func(w *workerGathering) { job(w, ms) }, want: pause},
+		"Go code has a turn":           {jobs: 1, activities: 2, ranGo: true, want: 0},
+		"an entry with one turn":       {jobs: 1, then: func(w *workerGathering) { w.committed(&entry{turns: 1}, took, ms) }, want: 0},
+		"no activity has ended":        {activities: 2, then: func(w *workerGathering) { commit(w, 2, pause) }, want: 0},
+		"activities are long":          {then: func(w *workerGathering) { w.activityEnded(time.Second, 0); commit(w, 2, 0) }, want: 0},
+		"activities are short":         {activities: 1, then: func(w *workerGathering) { steps(1)(w); commit(w, 2, ms) }, want: ms + pause},
 	} {
-		w := c.before
-		w.begin(c.activities, took, 0)
+		w := workerGathering{runningJobs: c.jobs}
+		commit(&w, c.activities, 0)
 		if c.then != nil {
 			c.then(&w)
 		}
-		if got := w.end(); got != c.want {
+		if got := w.end(&entry{ranGo: c.ranGo}); got != c.want {
 			t.Errorf("%s: the entry may leave after %v, want %v", name, got, c.want)
 		}
 	}

@@ -179,7 +179,24 @@ func TestStepGathersAnswersOfWorkers(t *testing.T) {
 	s.step()
 	s.expect("stored messages when it is slow", s.loop.stats.Stored, uint64(1))
 	s.step(answers[1])
-	s.expect("jobs for which entries wait", s.loop.gathering.workers.jobs, 0)
+	s.expect("jobs for which entries wait", s.loop.gathering.workers.runningJobs, 0)
+}
+
+// A turn in Go does not wait for workers, even if it ended before the commit that starts their wait.
+func TestStepDoesNotHoldGoForWorkers(t *testing.T) {
+	s := newStepper(t)
+	s.loop.cfg.Workers = workersOf("echo")
+	s.step(s.start("a", "echo"), s.start("b", "echo"))
+	s.step(s.episodes()...)
+	s.step(s.start("in-go", "sleep:1h"))
+	s.step(s.episodes()...)
+	s.step(s.start("c", "echo"))
+	s.now = s.now.Add(time.Millisecond)
+	s.log.commit(1)
+	s.step()
+	s.now = s.now.Add(longestGathering)
+	s.step()
+	s.expect("entries", s.log.proposed, uint64(2))
 }
 
 // workerExecutor marks its episodes as those of a worker.

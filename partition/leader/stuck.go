@@ -129,7 +129,7 @@ func (ep *episodes) noteSlow(j *job) {
 	ep.readers.slowRuns.Store(InstanceRef{j.request.Key.Hub, j.request.Key.Instance}, j.began)
 	if j.line != nil { // the executor limits the time of workers
 		j.line.slow++
-		ep.gathering.workers.jobs--
+		ep.gathering.workers.runningJobs--
 		return
 	}
 	ep.slow = append(ep.slow, j)
