@@ -55,7 +55,7 @@ func (w *Runner) deliver(partition uint32) {
 		w.mu.Unlock()
 		if l, epoch := w.cfg.Leaders.Here(partition); l != nil {
 			w.dispatcher.complete(l, resultsOf(batch), func(codes []rpc.Code) { w.delivered(partition, batch, epoch, codes) })
-			// The leader answers after its commit. Results that waited for that would miss the entry.
+			// Do not wait for the answer: it comes after the commit, so later results would miss the open entry.
 			w.sent(p)
 			continue
 		}

@@ -16,13 +16,13 @@ import (
 // maxParts bounds the memory of a decoded request. 64 MiB of empty actions would take gigabytes.
 const maxParts = 1 << 20
 
-// boundedCodec is the codec for protobuf, but it refuses a request with too many parts.
-type boundedCodec struct{ encoding.CodecV2 }
+// codec is the codec for protobuf. It refuses a request with too many parts, and has short cuts for workers.
+type codec struct{ encoding.CodecV2 }
 
-func newBoundedCodec() boundedCodec { return boundedCodec{encoding.GetCodecV2(grpcproto.Name)} }
+func newCodec() codec { return codec{encoding.GetCodecV2(grpcproto.Name)} }
 
-// Marshal takes a short cut for what a node sends most often to workers.
-func (c boundedCodec) Marshal(v any) (mem.BufferSlice, error) {
+// Marshal skips the library for what a node sends most often to workers.
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case *emptypb.Empty:
 		return nil, nil
@@ -34,7 +34,7 @@ func (c boundedCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-func (c boundedCodec) Unmarshal(data mem.BufferSlice, v any) error {
+func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, ok := v.(proto.Message)
 	if !ok || data.Len() <= 2*maxParts { // a part has at least two bytes
 		return c.CodecV2.Unmarshal(data, v)

@@ -37,8 +37,8 @@ const (
 	silence = time.Minute
 )
 
-// streamWorkers is how many goroutines are reused for calls. gRPC uses them in turn. More of them would each wait
-// so long that their stacks leave the processor's cache, and that the garbage collector shrinks them.
+// streamWorkers is how many goroutines are reused for calls. gRPC uses them in turn. With more, each idles
+// so long that the garbage collector shrinks its stack.
 const streamWorkers = 48
 
 // Config configures a [Server]. The zero value serves without TLS.
@@ -88,7 +88,7 @@ func New(b Backend, c Config) *Server {
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(MaxMessageBytes),
-		grpc.ForceServerCodecV2(newBoundedCodec()),
+		grpc.ForceServerCodecV2(newCodec()),
 		grpc.MaxSendMsgSize(MaxMessageBytes),
 		// These do not grow, so that requests which nobody reads take little memory. A large request
 		// gets more when the node reads it.

@@ -15,7 +15,7 @@ import (
 // it finds the type of an event by reflection. Tests compare the two.
 
 // encoder appends the fields of a protobuf message. Like the library, it leaves out zeros and empty texts.
-// The caller has checked that texts are UTF-8.
+// It does not check for UTF-8: names and IDs were validated before they were recorded.
 type encoder struct{ data []byte }
 
 func (e *encoder) number(field protowire.Number, n int64) {
@@ -38,6 +38,12 @@ func (e *encoder) message(field protowire.Number, fields func()) {
 	var room [binary.MaxVarintLen64]byte
 	length := protowire.AppendVarint(room[:0], uint64(len(e.data)-start))
 	e.data = slices.Replace(e.data, start-1, start, length...)
+}
+
+// joined appends a nested message from two encoded parts. Unlike [encoder.message], it never moves them.
+func (e *encoder) joined(field protowire.Number, a, b []byte) {
+	e.data = protowire.AppendVarint(protowire.AppendTag(e.data, field, protowire.BytesType), uint64(len(a)+len(b)))
+	e.data = append(append(e.data, a...), b...)
 }
 
 // wrappedText appends a StringValue, unless it is empty.
@@ -79,8 +85,8 @@ func (e *encoder) orchestratorRequest(key leader.ExecutionKey, w *history.Worker
 	}
 }
 
-// isUsual reports whether [encoder.usualEvent] can encode an event.
-func isUsual(event history.Event) bool {
+// encodesByHand reports whether [encoder.event] can encode an event.
+func encodesByHand(event history.Event) bool {
 	switch b := event.Body.(type) {
 	case history.OrchestratorStarted, *history.TaskCompleted:
 		return len(event.Extra) == 0
@@ -90,23 +96,24 @@ func isUsual(event history.Event) bool {
 	return false
 }
 
-// usualEvent appends the fields of a HistoryEvent. actionID is [wire.SDKHistory.ActionID].
-func (e *encoder) usualEvent(event history.Event, actionID func(decision int32) int32) {
+// event appends the fields of a HistoryEvent, without those that only Reprise knows.
+// actionID is [wire.SDKHistory.ActionID].
+func (e *encoder) event(event history.Event, actionID func(decision int32) int32) {
 	e.number(1, int64(event.ID))
 	e.time(2, event.Time)
 	switch b := event.Body.(type) {
 	case *history.TaskScheduled:
-		e.message(6, func() {
+		e.message(6, func() { // taskScheduled
 			e.text(1, b.Name)
 			e.wrappedText(2, b.Version)
 		})
 	case *history.TaskCompleted:
-		e.message(7, func() {
+		e.message(7, func() { // taskCompleted
 			e.number(1, int64(actionID(b.TaskID)))
 			e.payload(2, b.Result)
 		})
 	case history.OrchestratorStarted:
-		e.message(14, func() {})
+		e.message(14, func() {}) // orchestratorStarted
 	}
 }
 

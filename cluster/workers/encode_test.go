@@ -18,6 +18,7 @@ import (
 func FuzzEncoder(f *testing.F) {
 	f.Add("", "", 0, int32(0), int64(0), false)
 	f.Add("order", "2.0", 100, int32(7), int64(1_800_000_000_123_456_789), true)
+	f.Add("order", "", 1, int32(1), int64(0), true)
 	f.Add("größe", "", 127, int32(1<<30), int64(-1), false)
 	f.Add("order", "v", 20_000, int32(300), int64(1e9), true)
 	f.Fuzz(func(t *testing.T, name, version string, size int, id int32, nanos int64, extras bool) {
@@ -31,7 +32,10 @@ func FuzzEncoder(f *testing.F) {
 				t.Errorf("got %.300v, %v\nwant %.300v", got, err, want)
 			}
 		}
-		payload, at := history.Payload(bytes.Repeat([]byte("x"), size)), time.Unix(0, nanos)
+		payload, at := history.Payload(bytes.Repeat([]byte("x"), size)), time.Time{}
+		if nanos != 0 {
+			at = time.Unix(0, nanos)
+		}
 		key := leader.ExecutionKey{Instance: history.InstanceID(name), Execution: history.ExecutionID(version)}
 		scheduled, state := &history.TaskScheduled{Name: name, Version: version, Input: payload}, &history.WorkerState{}
 		if extras {
@@ -55,10 +59,11 @@ func FuzzEncoder(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			want, err := byLibrary.convert(e)
+			want, err := byLibrary.sdk.Next(e)
 			if err != nil {
 				t.Fatal(err)
 			}
+			byLibrary.adapt(want)
 			same(got, want)
 		}
 
@@ -86,4 +91,22 @@ func FuzzEncoder(f *testing.F) {
 			ParentTraceContext:    wire.FromTrace(scheduled.Trace), Tags: scheduled.Tags,
 		})
 	})
+}
+
+// A field that the protocol gains must be added to the encoder, too.
+func TestEncoderKnowsAllFields(t *testing.T) {
+	const firstOwnField = 50_000 // only Reprise knows these
+	for m, want := range map[proto.Message]int{
+		&durabletask.OrchestratorStartedEvent{}: 0, &durabletask.TaskScheduledEvent{}: 5, &durabletask.TaskCompletedEvent{}: 2,
+	} {
+		d, got := m.ProtoReflect().Descriptor(), 0
+		for i := range d.Fields().Len() {
+			if d.Fields().Get(i).Number() < firstOwnField {
+				got++
+			}
+		}
+		if got != want {
+			t.Errorf("%s has %d fields, but encode.go knows %d", d.Name(), got, want)
+		}
+	}
 }

@@ -63,13 +63,17 @@ func newExecution(key leader.ExecutionKey, episodes int64) *execution {
 // The result shares memory with x.past.
 func (x *execution) add(e history.Event) (encoded []byte, err error) {
 	past := encoder{x.past}
-	if isUsual(e) {
+	if encodesByHand(e) {
 		x.follow(e, nil)
-		past.message(pastEventsField, func() { past.usualEvent(e, x.sdk.ActionID) })
+		past.message(pastEventsField, func() { past.event(e, x.sdk.ActionID) })
 	} else {
-		m, err := x.convert(e)
-		if m == nil {
+		m, err := x.sdk.Next(e)
+		if err != nil {
 			return nil, err
+		}
+		x.follow(e, m)
+		if !x.adapt(m) {
+			return nil, nil
 		}
 		past.message(pastEventsField, func() { past.data, err = proto.MarshalOptions{}.MarshalAppend(past.data, m) })
 		if err != nil {
@@ -84,24 +88,19 @@ func (x *execution) add(e history.Event) (encoded []byte, err error) {
 	return encoded, nil
 }
 
-// convert follows an event, and returns its wire form; nil if workers do not get it.
-func (x *execution) convert(e history.Event) (*durabletask.HistoryEvent, error) {
-	m, err := x.sdk.Next(e)
-	if err != nil {
-		return nil, err
-	}
-	x.follow(e, m)
+// adapt changes the wire form of an event for workers, and reports whether they get it at all. m may be nil.
+func (x *execution) adapt(m *durabletask.HistoryEvent) bool {
 	if m == nil || m.GetExecutionSuspended() != nil || m.GetExecutionResumed() != nil || m.GetExecutionRewound() != nil {
-		return nil, nil // the server has done what these events ask of a worker
+		return false // the server has done what these events ask of a worker
 	}
 	if started := m.GetExecutionStarted(); started != nil {
 		started.OrchestrationInstance.ExecutionId = wire.FromText(string(x.key.Execution)) // a rewind changes it
 	}
 	trimPayload(m)
-	return m, nil
+	return true
 }
 
-// follow notes what an event means for later actions. m is its wire form, unless it is a usual one.
+// follow notes what an event means for later actions. m is its wire form; nil if [encodesByHand].
 func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 	p := &x.position
 	if e.ID != history.NoID {

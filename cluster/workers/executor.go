@@ -132,7 +132,9 @@ func (e *Executor) ask(ctx context.Context, c *candidate, it *item) reply {
 		r.answer, err = decodeAnswer(it.Work.Kind, r.Encoded)
 	}
 	if m, ok := r.answer.(*durabletask.OrchestratorResponse); ok {
-		r.episode, err = it.Position.episode(m)
+		if r.episode, err = it.Position.episode(m); err != nil { // a node of another version has accepted it
+			return reply{Refusal: fmt.Sprintf("worker %s sent an invalid answer: %v", c.Name, err)}
+		}
 	}
 	if err != nil && ctx.Err() == nil {
 		return reply{Refusal: fmt.Sprintf("worker %s is out of reach: %v", c.Name, err)}

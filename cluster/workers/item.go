@@ -83,12 +83,11 @@ func (it *item) messageFor(l *link, token string) (*durabletask.WorkItem, error)
 		rest = protowire.AppendVarint(protowire.AppendTag(nil, streamingField, protowire.VarintType), 1)
 	}
 	const framingBytes = 16 // two tags and two lengths
-	size := len(it.Request) + len(rest)
-	e := encoder{make([]byte, 0, framingBytes+len(token)+size)}
+	e := encoder{make([]byte, 0, framingBytes+len(token)+len(it.Request)+len(rest))}
 	e.text(tokenField, token)
-	data := protowire.AppendVarint(protowire.AppendTag(e.data, requestFields[it.Work.Kind], protowire.BytesType), uint64(size))
+	e.joined(requestFields[it.Work.Kind], it.Request, rest)
 	m := &durabletask.WorkItem{}
-	m.ProtoReflect().SetUnknown(append(append(data, it.Request...), rest...)) // is written as it is
+	m.ProtoReflect().SetUnknown(e.data) // the server's codec sends this without a copy, because no field is set
 	return m, nil
 }
 

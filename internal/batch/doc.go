@@ -1,2 +1,2 @@
-// Package batch runs many short functions on few goroutines.
+// Package batch runs functions on reused goroutines: [Runner] for short ones, [Pool] for those that wait.
 package batch

@@ -8,8 +8,8 @@ import (
 // maxIdle bounds the goroutines that a [Pool] keeps without work.
 const maxIdle = 64
 
-// Pool is like the go statement, but it reuses goroutines, whose stacks have grown already. It suits functions
-// that wait for something: these gain nothing from a [Runner]. It is safe for concurrent use.
+// Pool runs each function on a goroutine of its own, and reuses goroutines whose stacks have grown. It suits
+// functions that wait for something. It is safe for concurrent use.
 type Pool struct {
 	mu     sync.Mutex    // guards the fields below
 	idle   []chan func() // the last one has the best chance to be in the processor's cache

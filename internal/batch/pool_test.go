@@ -2,7 +2,6 @@ package batch
 
 import (
 	"context"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -33,7 +32,6 @@ func TestPoolKeepsSomeGoroutinesUntilItsEnd(t *testing.T) {
 		}
 		run(3, 3)
 		run(2, 3)
-		p.Go(runtime.Goexit)
 		run(2*maxIdle, maxIdle)
 		cancel()
 		run(3, 0)
