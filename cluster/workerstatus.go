@@ -52,8 +52,11 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 		case c.More > 0:
 		case c.Kind == history.WaitsForActivity:
 			c.OnWorker = !n.goNames.has(history.Work{Hub: hub, Kind: history.ActivityWork, Name: c.Target})
-			if c.OnWorker && c.State == history.ActivityUnbound {
+			switch {
+			case c.OnWorker && c.State == history.ActivityUnbound:
 				c.Reason = "no connected worker runs it, and no node binds it"
+			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
+				c.Reason = "its worker has disconnected; without an answer, it is queued again within 30 seconds"
 			}
 		default:
 			c.OnWorker = onWorker

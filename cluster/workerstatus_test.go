@@ -55,7 +55,12 @@ func TestWhyOnAWorker(t *testing.T) {
 		p.decide(it, taskAction(1, "paint", "1"), taskAction(2, "paint", "2"))
 		w.tells(time.Second, ref, "runs on a worker of node n2", "all workers that run it are full", "start more workers")
 		p.leave()
-		w.tells(time.Minute, ref, "no connected worker runs it", `Start a worker that runs activity "paint"`)
+		w.tells(time.Second, ref, "its worker has disconnected", `Start a worker that runs activity "paint"`)
+		w.tells(time.Minute, ref, "no connected worker runs it", `Start a worker that runs activity "paint"`, "lost with a worker")
+		drawn, err := w.nodes["n1"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: ref})
+		if err != nil || !strings.Contains(fmt.Sprint(drawn.Rows), "its worker was lost") {
+			t.Errorf("the timeline does not blame the worker: %+v, %v", drawn.Rows, err)
+		}
 	})
 }
 

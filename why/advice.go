@@ -93,7 +93,7 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 		first = Advice{"Wait until other activities return, or raise the limit of the task hub", a.command("hub set", nil, "--concurrent-activities", "N")}
 	}
 	switch {
-	case c.OnWorker && c.State == history.ActivityUnbound:
+	case c.OnWorker && (c.State == history.ActivityUnbound || c.State == history.ActivityRunning && c.Reason != ""):
 		first = a.seeWorkers(fmt.Sprintf("Start a worker that runs activity %q, or deploy a node that binds it", c.Target))
 	case c.OnWorker && c.State == history.ActivityQueued:
 		first = a.seeWorkers("Wait until other activities return, or start more workers, or let each one run more")

@@ -105,6 +105,8 @@ func details(c history.Cause, f Facts) (all []string) {
 			all = append(all, fmt.Sprintf("Attempt %d failed: %q.", c.Attempt-1, c.LastFailure))
 		}
 		switch {
+		case c.Lost && c.LastFailure == "" && c.OnWorker:
+			all = append(all, "An earlier run was lost with a worker, a node or a leader. It may have had its effect, and does not count as an attempt.")
 		case c.Lost && c.LastFailure == "":
 			all = append(all, "An earlier run was lost with a node or a leader. It may have had its effect, and does not count as an attempt.")
 		case c.Lost:
@@ -132,6 +134,8 @@ func failed(id history.InstanceID, failure *history.Failure) []string {
 // attempt says where the present attempt of an activity is.
 func attempt(c history.Cause) string {
 	switch {
+	case c.State == history.ActivityRunning && c.Reason != "":
+		return "has begun, but " + c.Reason
 	case c.State == history.ActivityRunning && c.Node != "":
 		return "has been running on " + c.Place() + since(c.Began)
 	case c.State == history.ActivityRunning:

@@ -42,10 +42,10 @@ func attemptError(f *history.Failure) string {
 	return history.Shorten(cmp.Or(f.Text(), f.Type, "no message"), 200)
 }
 
-// noteLost adds an attempt whose node is gone. [activities.dispatchAgain] must follow: it writes the row
+// noteLost adds an attempt whose node or worker is gone. [activities.dispatchAgain] must follow: it writes the row
 // after the first loss.
-func (ac *activities) noteLost(a *attempt) {
-	ac.noteFailed(a, &history.Failure{Message: "the node was lost; the attempt may have acted"}, time.Time{})
+func (ac *activities) noteLost(a *attempt, why string) {
+	ac.noteFailed(a, &history.Failure{Message: why + "; the attempt may have acted"}, time.Time{})
 	if a.row.MayHaveActed && ac.cfg.RecordAttempts() {
 		partition.RecordMayHaveActed(&ac.state, a.instance.addr, a.id.TaskID, a.row)
 	}

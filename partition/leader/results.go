@@ -34,7 +34,7 @@ func (r *result) handle(l *loop) error {
 	}
 	if r.Lost {
 		r.recorded(nil) // if the node forgets the attempt, the next leader finds it lost, too
-		return l.activities.replaceLost(r.Node, []AttemptID{id})
+		return l.activities.replaceLost(r.Node, []AttemptID{id}, "its worker was lost, or gave it back")
 	}
 	a.node, a.began = r.Node, l.now.Add(-r.Ran)
 	if in.record.Worker != nil {
@@ -138,11 +138,13 @@ type lostAttempts struct {
 
 func (lostAttempts) fail() {}
 
-func (a lostAttempts) handle(l *loop) error { return l.activities.replaceLost(a.node, a.ids) }
+func (a lostAttempts) handle(l *loop) error {
+	return l.activities.replaceLost(a.node, a.ids, "the node was lost")
+}
 
-// replaceLost dispatches the activities again whose nodes are dead, or fails those that run at
+// replaceLost dispatches the activities again whose attempts are lost, or fails those that run at
 // most once.
-func (ac *activities) replaceLost(node string, ids []AttemptID) error {
+func (ac *activities) replaceLost(node string, ids []AttemptID, why string) error {
 	for _, id := range ids {
 		if !ac.surveyed && id.Fence.Epoch < ac.epoch {
 			ac.lostBeforeSurvey[id] = true // the survey may still report it
@@ -159,7 +161,7 @@ func (ac *activities) replaceLost(node string, ids []AttemptID) error {
 			}
 			continue
 		}
-		ac.noteLost(a)
+		ac.noteLost(a, why)
 		ac.setState(a, attemptCommitting)
 		ac.restartQueueTimeout(a)
 		ac.dispatchAgain(a)
