@@ -56,7 +56,7 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			case c.OnWorker && c.State == history.ActivityUnbound:
 				c.Reason = "no connected worker runs it, and no node binds it"
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
-				c.Reason = "its worker has disconnected; without an answer, it is queued again within 30 seconds"
+				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v", workers.LastWorkerGrace)
 			}
 		default:
 			c.OnWorker = onWorker

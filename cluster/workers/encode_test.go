@@ -23,7 +23,7 @@ func FuzzEncoder(f *testing.F) {
 	f.Add("order", "v", 20_000, int32(300), int64(1e9), true)
 	f.Fuzz(func(t *testing.T, name, version string, size int, id int32, nanos int64, extras bool) {
 		if history.ValidateName(name) != nil || history.ValidateName(version) != nil || size < 0 || size > 1<<20 || id < 0 {
-			t.Skip()
+			t.Skip("no history has such a name, size or ID, or the payload would make fuzzing slow")
 		}
 		same := func(data []byte, want proto.Message) {
 			t.Helper()

@@ -40,9 +40,9 @@ const (
 	// placePatience is how long an item waits until its worker has room.
 	placePatience = 5 * time.Second
 	// A worker that stops closes its stream first, and then answers what it has. Code with effects gets
-	// stopGrace for that. An activity gets up to lastWorkerGrace, as long as no other worker could run it.
+	// stopGrace for that. An activity gets up to LastWorkerGrace, as long as no other worker could run it.
 	stopGrace       = time.Second
-	lastWorkerGrace = 30 * time.Second
+	LastWorkerGrace = 30 * time.Second
 )
 
 // runRequest asks a node to give an item to one of its workers.
@@ -192,7 +192,7 @@ func (p *Pool) grace(le *lease) time.Duration {
 	case le.Work.Kind == history.OrchestratorWork && replaced && !le.link.omitsTokens:
 		return 0
 	case le.Work.Kind == history.ActivityWork && !replaced && !le.withdrawn:
-		return lastWorkerGrace
+		return LastWorkerGrace
 	}
 	return stopGrace
 }

@@ -75,9 +75,6 @@ func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
 	a.scheduled, a.neverDispatched = task.Scheduled, true
 	in.attach(a)
-	if in.record.Worker != nil {
-		ac.state.open.workerActivities++
-	}
 	ac.state.open.dispatch = append(ac.state.open.dispatch, a)
 }
 

@@ -19,15 +19,14 @@ type entry struct {
 	// full is set if the entry must take nothing more, however small it is; see [episodes.rewind].
 	full bool
 
-	sequence         uint64 // 0 until it is proposed
-	proposedBytes    int
-	proposedAt       time.Duration // by the loop's uptime
-	turns            int
-	ranEntity        bool // one of the turns is an entity's
-	ranGo            bool // a job in Go has ended while the entry was open
-	workerActivities int  // how many activities the turns on workers have called
-	largest          int  // how many bytes the largest turn has added
-	largestOf        InstanceRef
+	sequence      uint64 // 0 until it is proposed
+	proposedBytes int
+	proposedAt    time.Duration // by the loop's uptime
+	turns         int
+	ranEntity     bool // one of the turns is an entity's
+	ranGo         bool // a job in Go has ended while the entry was open
+	largest       int  // how many bytes the largest turn has added
+	largestOf     InstanceRef
 	// instances have turns in the entry: each instance stands here once for each row of its
 	// history, and an entity also once when it is deleted.
 	instances []*loadedInstance

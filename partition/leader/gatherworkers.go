@@ -9,9 +9,10 @@ type workerGathering struct {
 	awaitedResults int  // of the activities that the last entry has dispatched
 	skipActivities bool // the last one took long, or none has ended since an entry waited for some
 
-	// The wait ends at until, and each awaited answer sets that to now + pause. Only awaitedJobs ends of jobs
-	// count, or a steady flow of new jobs would hold each entry for [longestWorkerGathering].
-	awaitedJobs  int
+	// awaitedJobs is how many more jobs may extend the wait when they end. Without this bound, a steady flow of
+	// new jobs would hold each entry for [longestWorkerGathering].
+	awaitedJobs int
+	// The wait ends at until. Each awaited answer sets until to now + pause.
 	pause        time.Duration
 	began, until time.Duration // by the loop's uptime
 }
@@ -32,9 +33,14 @@ func (w *workerGathering) committed(e *entry, took, now time.Duration) {
 	}
 	w.pause = min(workerPauseCommits*took, longestWorkerPause)
 	w.began, w.until, w.awaitedJobs = now, now+w.pause, w.runningJobs
-	if e.workerActivities > 0 && !w.skipActivities {
-		w.awaitedResults = e.workerActivities
-		w.skipActivities = true // until a quick result arrives
+	if w.skipActivities {
+		return
+	}
+	for _, a := range e.dispatch {
+		if r := a.instance.record; r != nil && r.Worker != nil {
+			w.awaitedResults++
+			w.skipActivities = true // until a quick result arrives
+		}
 	}
 }
 
@@ -63,7 +69,7 @@ func (w *workerGathering) extend(now time.Duration) {
 	}
 }
 
-// end returns the uptime at which the open entry stops waiting for workers. Go code never waits for them.
+// end returns the uptime at which the open entry stops waiting for workers. After a job in Go, it does not wait.
 func (w *workerGathering) end(open *entry) time.Duration {
 	if open.ranGo || w.runningJobs == 0 && w.awaitedResults == 0 {
 		return 0

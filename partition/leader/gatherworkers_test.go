@@ -1,14 +1,20 @@
 package leader
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
 )
 
 func TestWorkerGathering(t *testing.T) {
 	const ms, took, pause = time.Millisecond, time.Millisecond, workerPauseCommits * time.Millisecond
 	commit := func(w *workerGathering, activities int, now time.Duration) {
-		w.committed(&entry{turns: 2, workerActivities: activities}, took, now)
+		inGo := &attempt{instance: &loadedInstance{record: &partition.Record{}}}
+		onWorker := &attempt{instance: &loadedInstance{record: &partition.Record{Worker: &history.WorkerState{}}}}
+		w.committed(&entry{turns: 2, dispatch: append(slices.Repeat([]*attempt{onWorker}, activities), inGo)}, took, now)
 	}
 	job := func(w *workerGathering, now time.Duration) {
 		w.runningJobs++
