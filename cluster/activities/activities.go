@@ -27,10 +27,10 @@ type Config struct {
 	RPC      *rpc.Endpoint
 	Log      *slog.Logger
 	// WorkerCapacity returns how many attempts of an activity the workers of a node take at a time.
-	// TakeByWorker reserves a place at a worker of this node, and returns the function that runs the attempt
-	// there; nil if none has room. Neither may block. Nil: there are no workers.
+	// TakeByWorker gives an attempt to a worker of this node, and returns nil if none has room. It does not call
+	// done itself: another goroutine does, or cancel. None of these functions may block. Nil: there are no workers.
 	WorkerCapacity func(peer.NodeID, history.Work) int
-	TakeByWorker   func(leader.ActivityTask) func(context.Context) leader.ActivityResult
+	TakeByWorker   func(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func())
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when
 	// those of users fill all nodes.
 	Own []string

@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -78,7 +77,7 @@ func newRunner(cfg Config) *Runner {
 		partitions: make(map[uint32]*workPartition), refused: make(map[peer.NodeID]bool),
 		beating: make(map[leader.AttemptID]*attempt), beats: make(chan struct{}, 1),
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
-		lent: lentAttempts{refused: make(map[peer.NodeID]bool), goroutines: batch.NewPool(cfg.Ctx)},
+		lent: lentAttempts{refused: make(map[peer.NodeID]bool)},
 	}
 }
 
@@ -117,26 +116,27 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 		return refusal
 	}
 	w.running++
-	ctx, a := w.begin(p, task, limits)
+	ctx, cancel := context.WithCancelCause(w.cfg.Ctx)
+	a := &attempt{task: task, cancel: cancel, limits: limits}
+	w.begin(p, a)
 	w.cfg.Code.Start(ctx, task, func(progress history.Payload) { w.beat(a, progress) },
-		func(result leader.ActivityResult, returned <-chan struct{}) { w.finish(a, result, returned) })
+		func(result leader.ActivityResult, returned <-chan struct{}) {
+			cancel(nil)
+			w.finish(a, result, returned)
+		})
 	return verdictTaken
 }
 
 // begin adds an attempt. The caller starts it, and calls finish at its end. Call with mu held.
-func (w *Runner) begin(p *workPartition, task leader.ActivityTask, limits [2]*allowance) (context.Context, *attempt) {
-	ctx, cancel := context.WithCancelCause(w.cfg.Ctx)
-	a := &attempt{task: task, cancel: cancel, limits: limits}
-	w.attempts[task.Attempt] = a
-	p.spend(task)
+func (w *Runner) begin(p *workPartition, a *attempt) {
+	w.attempts[a.task.Attempt] = a
+	p.spend(a.task)
 	w.cfg.Tasks.Add(1)
-	return ctx, a
 }
 
 // finish takes the outcome of an attempt, as [Code].Start reports it.
 func (w *Runner) finish(a *attempt, result leader.ActivityResult, returned <-chan struct{}) {
 	defer w.cfg.Tasks.Done()
-	a.cancel(nil)
 	if w.cfg.Measure != nil && !result.Lost && w.cfg.Ctx.Err() == nil { // otherwise the end of the node cut it short
 		w.cfg.Measure(a.task.Name, result)
 	}

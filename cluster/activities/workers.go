@@ -1,14 +1,12 @@
 package activities
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"runtime"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -96,7 +94,6 @@ func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOpt
 type lentAttempts struct {
 	running, ended int
 	refused        map[peer.NodeID]bool // nodes that wait for room
-	goroutines     *batch.Pool          // one waits for each attempt
 }
 
 // lend passes an attempt on to a worker. Call with mu held.
@@ -105,11 +102,12 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 	if refusal != 0 {
 		return refusal
 	}
-	var run func(context.Context) leader.ActivityResult
+	a := &attempt{task: task, limits: limits}
+	var cancel func()
 	if !w.stopping && w.lent.ended < maxLentResults {
-		run = w.cfg.TakeByWorker(task)
+		cancel = w.cfg.TakeByWorker(task, func(result leader.ActivityResult) { w.finish(a, result, nil) })
 	}
-	if run == nil {
+	if cancel == nil {
 		for _, g := range limits {
 			g.running--
 		}
@@ -117,8 +115,8 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 		return verdictNoWorker
 	}
 	w.lent.running++
-	ctx, a := w.begin(p, task, limits)
-	w.lent.goroutines.Go(func() { w.finish(a, run(ctx), nil) })
+	a.cancel = func(error) { cancel() } // the protocol cannot tell a worker why
+	w.begin(p, a)
 	return verdictTaken
 }
 

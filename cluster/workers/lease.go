@@ -2,9 +2,8 @@ package workers
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -12,20 +11,22 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// lease is an item that a worker has. Only while it lasts does an answer count.
+// lease is an item that a worker has, or will get next. Only while it lasts does an answer count.
+// It has no goroutine: [Pool.sendItems] and [Pool.watch] serve all leases of a worker.
 type lease struct {
 	*item
 	link     *link
 	key      itemKey
 	token    string
+	began    time.Time
 	patience time.Duration
-	timeout  *time.Timer
-	over     chan struct{} // closed when the lease has ended
-	reply    reply         // is set before that
 
 	// The pool's mutex guards these.
-	withdrawn bool // nobody waits for the answer
-	chunks    chunks
+	done    func(reply) // nil: nobody waits for the reply any more
+	timeout *time.Timer // withdraws an attempt that has a time limit of its own
+	sent    bool
+	awaited bool // another lease is not sent before this one has ended
+	chunks  chunks
 }
 
 // itemKey is what an answer without a token says about its item.
@@ -36,14 +37,8 @@ type itemKey struct {
 	TaskID   int32
 }
 
-const (
-	// placePatience is how long an item waits until its worker has room.
-	placePatience = 5 * time.Second
-	// A worker that stops closes its stream first, and then answers what it has. Code with effects gets
-	// stopGrace for that. An activity gets up to LastWorkerGrace, as long as no other worker could run it.
-	stopGrace       = time.Second
-	LastWorkerGrace = 30 * time.Second
-)
+// placePatience is how long an item waits until its worker has room.
+const placePatience = 5 * time.Second
 
 // runRequest asks a node to give an item to one of its workers.
 type runRequest struct {
@@ -65,20 +60,18 @@ func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	if l == nil {
 		return reply{Refusal: "its worker has disconnected"}
 	}
-	places := l.places[req.Item.Work.Kind]
-	select { // the usual case needs no timer
-	case places <- struct{}{}:
-		return p.lend(ctx, l, req.Item, p.cfg.StepTimeout)
-	default:
+	if r, taken := l.takePlace(ctx, req.Item.Work.Kind); !taken {
+		return r
 	}
+	replies := make(chan reply, 1)
+	p.mu.Lock()
+	le := p.lend(l, req.Item, p.cfg.StepTimeout, func(r reply) { replies <- r })
+	p.mu.Unlock()
 	select {
-	case places <- struct{}{}:
-		return p.lend(ctx, l, req.Item, p.cfg.StepTimeout)
-	case <-time.After(placePatience):
-		return l.refusal("is busy")
-	case <-l.ctx.Done():
-		return l.refusal("has disconnected")
+	case r := <-replies:
+		return r
 	case <-ctx.Done():
+		p.withdraw(le)
 		return reply{}
 	}
 }
@@ -92,146 +85,115 @@ func (p *Pool) find(hub history.TaskHub, id string) *link {
 	return nil
 }
 
-// lend sends an item to a worker and waits for the answer. The caller has taken a place of the worker; the end of
-// the lease frees it. If ctx ends first, the lease goes on, because the protocol cannot take an item back.
-func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Duration) reply {
+// takePlace waits until the worker has room for an item. If it takes no place, the reply says why.
+func (l *link) takePlace(ctx context.Context, kind history.WorkKind) (_ reply, taken bool) {
+	select { // the usual case needs no timer
+	case l.places[kind] <- struct{}{}:
+		return reply{}, true
+	default:
+	}
+	select {
+	case l.places[kind] <- struct{}{}:
+		return reply{}, true
+	case <-time.After(placePatience):
+		return l.refusal("is busy"), false
+	case <-l.ctx.Done():
+		return l.refusal("has disconnected"), false
+	case <-ctx.Done():
+		return reply{}, false
+	}
+}
+
+// lend begins a lease. The caller has taken a place of the worker; the end of the lease frees it.
+// Another goroutine calls done, once. It must not block. Call with mu held.
+func (p *Pool) lend(l *link, it *item, patience time.Duration, done func(reply)) *lease {
+	l.lent++
 	le := &lease{
 		item: it, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
-		token: rand.Text() + "@" + string(p.cfg.Self), patience: patience, timeout: time.NewTimer(patience), over: make(chan struct{}),
+		token: strconv.FormatUint(l.lent, 10) + l.tokenSuffix, began: time.Now(), patience: patience, done: done,
 	}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
 		le.key.Instance = "" // the answer does not name it
 	}
-	if r, sent := p.send(ctx, le); !sent {
-		p.end(le, r)
-		return r
+	l.leases[le] = struct{}{}
+	if l.ctx.Err() != nil { // nothing may watch the worker any more
+		go p.end(le, l.refusal("has disconnected"))
+		return le
 	}
-	if p.await(ctx, le) {
-		return le.reply
-	}
+	l.unsent = append(l.unsent, le)
+	signal(l.wake)
+	return le
+}
+
+// withdraw gives a lease an empty reply, unless it has had one. If the worker has the item, the lease goes on,
+// because the protocol cannot take an item back.
+func (p *Pool) withdraw(le *lease) {
 	p.mu.Lock()
-	le.withdrawn = true
+	done := le.done
+	le.done = nil
+	if !le.sent {
+		p.release(le)
+	}
 	p.mu.Unlock()
-	go p.await(p.cfg.Ctx, le) // not in Tasks, because leaders do not wait for their episodes either
-	return reply{}
-}
-
-// send begins a lease and sends its item. If it cannot, it says why.
-func (p *Pool) send(ctx context.Context, le *lease) (_ reply, sent bool) {
-	l := le.link
-	if !le.fits(l) {
-		return reply{Limit: l.itemBytes}, false
-	}
-	m, err := le.messageFor(l, le.token)
-	if err != nil {
-		return l.refusal("did not get it: " + err.Error()), false
-	}
-	for {
-		out, earlier := l.out, p.begin(le)
-		if earlier != nil {
-			out = nil
-		}
-		select {
-		case out <- m:
-			return reply{}, true
-		case <-earlier:
-		case <-le.timeout.C:
-			return p.expire(le), false
-		case <-l.ctx.Done():
-			return l.refusal("has disconnected"), false
-		case <-ctx.Done():
-			return reply{}, false
-		}
-	}
-}
-
-// begin lets answers find a lease. But a worker that may omit tokens must not have two items with one key, because
-// its answers would look the same. Then begin returns a channel that is closed when the earlier lease has ended.
-func (p *Pool) begin(le *lease) (earlier <-chan struct{}) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, other := range p.byKey[le.key] {
-		if !other.link.sendsTokens && other.link.caller == le.link.caller {
-			return other.over
-		}
-	}
-	p.byToken[le.token], p.byKey[le.key] = le, append(p.byKey[le.key], le)
-	return nil
-}
-
-// await waits until a lease has ended, and ends it if the worker takes too long or is gone. It returns false if
-// ctx is done first.
-func (p *Pool) await(ctx context.Context, le *lease) bool {
-	disconnected := le.link.ctx.Done()
-	var since time.Time
-	var check <-chan time.Time
-	for {
-		select {
-		case <-le.over:
-			return true
-		case <-ctx.Done():
-			return false
-		case <-le.timeout.C:
-			p.end(le, p.expire(le))
-		case <-disconnected:
-			disconnected, since, check = nil, time.Now(), time.Tick(stopGrace/20)
-		case <-check:
-			if time.Since(since) >= p.grace(le) {
-				p.end(le, le.link.refusal("has disconnected"))
-			}
-		}
-	}
-}
-
-// grace returns how long a worker may still answer after it has disconnected.
-func (p *Pool) grace(le *lease) time.Duration {
-	replaced := p.directory.Wants(le.Work)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case le.Work.Kind == history.OrchestratorWork && replaced && !le.link.omitsTokens:
-		return 0
-	case le.Work.Kind == history.ActivityWork && !replaced && !le.withdrawn:
-		return LastWorkerGrace
-	}
-	return stopGrace
-}
-
-// expire returns the reply for an item whose time is over. It disconnects a worker that has never sent a token:
-// either it answers nothing at all, or its late answer could be taken for that of the next item.
-func (p *Pool) expire(le *lease) reply {
-	l := le.link
-	p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub), "instance", string(le.Position.Instance),
-		"name", le.Work.Name, "limit", le.patience)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !l.sendsTokens {
-		l.disconnect(fmt.Errorf("%w within %v for %v of instance %q", ErrSilent, le.patience, le.Work, le.Position.Instance))
-	}
-	return l.refusal(fmt.Sprintf("did not answer within %v", le.patience))
+	p.tell(done, reply{})
 }
 
 // end ends a lease, unless it has ended.
 func (p *Pool) end(le *lease, r reply) {
 	p.mu.Lock()
-	select {
-	case <-le.over:
-		p.mu.Unlock()
-		return
-	default:
+	done := le.done
+	le.done = nil
+	p.release(le)
+	p.mu.Unlock()
+	p.tell(done, r)
+}
+
+// tell passes a reply on, if somebody waits for it, and offers the room that its lease has left.
+func (p *Pool) tell(done func(reply), r reply) {
+	if done != nil {
+		done(r)
 	}
-	le.timeout.Stop()
+	p.offerRoom()
+}
+
+// release frees all that a lease holds, unless it has ended. Call with mu held.
+func (p *Pool) release(le *lease) {
+	l := le.link
+	if _, lasts := l.leases[le]; !lasts {
+		return
+	}
+	delete(l.leases, le)
+	<-l.places[le.Work.Kind]
+	if le.timeout != nil {
+		le.timeout.Stop()
+	}
+	if !le.sent {
+		l.unsent = without(l.unsent, le)
+		return
+	}
+	l.chunkBytes -= le.chunks.bytes
 	delete(p.byToken, le.token)
-	p.byKey[le.key] = slices.DeleteFunc(p.byKey[le.key], func(other *lease) bool { return other == le })
-	if len(p.byKey[le.key]) == 0 {
+	if others := without(p.byKey[le.key], le); len(others) > 0 {
+		p.byKey[le.key] = others
+	} else {
 		delete(p.byKey, le.key)
 	}
-	le.link.chunkBytes -= le.chunks.bytes
-	<-le.link.places[le.Work.Kind]
-	le.reply = r
-	close(le.over)
-	p.mu.Unlock()
-	if le.Work.Kind == history.ActivityWork {
-		p.offerRoom()
+	if le.awaited {
+		for _, other := range p.links[l.Hub] { // a worker may have opened another stream on its connection
+			signal(other.wake)
+		}
+	}
+}
+
+// without removes a lease from a list, in place. It is fast for the first one.
+func without(leases []*lease, le *lease) []*lease {
+	switch i := slices.Index(leases, le); {
+	case i < 0:
+		return leases
+	case i == 0:
+		leases[0] = nil
+		return leases[1:]
+	default:
+		return slices.Delete(leases, i, i+1)
 	}
 }

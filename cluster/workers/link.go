@@ -48,9 +48,7 @@ const (
 	// maxItemBytes bounds an item with its history, so that it fits into a message between nodes.
 	maxItemBytes   = 48 << 20
 	maxFilterBytes = 64 << 10
-	// queuedItems may wait for the stream, so that they leave in one write.
-	queuedItems  = 8
-	maxNameBytes = 128
+	maxNameBytes   = 128
 )
 
 var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one", rpc.ErrUnavailable)
@@ -63,15 +61,19 @@ type link struct {
 	itemBytes   int  // the largest message that it receives
 	streams     bool // it can fetch a history
 	entitiesV1  bool
+	tokenSuffix string // a secret of this worker, and its node
 
 	ctx        context.Context // ends with the stream
 	disconnect context.CancelCauseFunc
-	out        chan *durabletask.WorkItem
+	wake       chan struct{}                    // capacity 1: an item may be ready to leave
 	places     [history.WorkKinds]chan struct{} // one element for each item that it has
 
 	// The pool's mutex guards these.
-	sendsTokens, omitsTokens bool // as its answers have shown
-	chunkBytes               int  // of the answers that are not complete yet
+	leases                   map[*lease]struct{}
+	unsent                   []*lease // the oldest first
+	lent                     uint64   // leases so far
+	sendsTokens, omitsTokens bool     // as its answers have shown
+	chunkBytes               int      // of the answers that are not complete yet
 	activities               activityLoad
 }
 
@@ -83,9 +85,11 @@ func newLink(node peer.NodeID, h Hello) (*link, error) {
 			Node: string(node), Hub: h.Hub, Connected: time.Now(),
 		},
 		caller: h.Caller, filterBytes: proto.Size(req.GetWorkItemFilters()), itemBytes: defaultItemBytes, entitiesV1: h.EntitiesV1,
-		streams:    slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
-		out:        make(chan *durabletask.WorkItem, queuedItems),
-		activities: activityLoad{paused: make(map[history.Work]bool)},
+		streams:     slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
+		tokenSuffix: "-" + rand.Text() + "@" + string(node),
+		wake:        make(chan struct{}, 1),
+		leases:      make(map[*lease]struct{}),
+		activities:  activityLoad{paused: make(map[history.Work]bool)},
 	}
 	if l.filterBytes > maxFilterBytes {
 		return nil, fmt.Errorf("the work item filters have %d bytes; at most %d are allowed; connect without filters", l.filterBytes, maxFilterBytes)
@@ -134,26 +138,6 @@ func filterOf(m *durabletask.WorkItemFilters) *history.WorkFilter {
 		add(history.EntityWork, e.GetName(), nil)
 	}
 	return f
-}
-
-// sendItems writes to the stream until it ends.
-func (l *link) sendItems(send func(*durabletask.WorkItem) error) {
-	ping := time.NewTicker(pingPause)
-	defer ping.Stop()
-	for {
-		var m *durabletask.WorkItem
-		select {
-		case <-l.ctx.Done():
-			return
-		case m = <-l.out:
-		case <-ping.C:
-			m = &durabletask.WorkItem{Request: &durabletask.WorkItem_HealthPing{HealthPing: &durabletask.HealthPing{}}}
-		}
-		if err := send(m); err != nil {
-			l.disconnect(err)
-			return
-		}
-	}
 }
 
 // refusal is the reply for an item that the worker has not done. what continues a sentence about the worker.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
@@ -25,7 +25,8 @@ type Pool struct {
 	former  []string // the connections of the last workers that have left
 	byToken map[string]*lease
 	byKey   map[itemKey][]*lease
-	starved bool // an activity has found no room
+
+	starved atomic.Bool // an activity has found no room
 }
 
 // Bounds for the workers of one node.
@@ -35,9 +36,6 @@ const (
 	maxRosterFilters = 16 << 20 // bytes
 	maxFiltersOfHub  = 2 << 20
 )
-
-// pingPause is the time between two health pings. SDKs give a stream up after two silent minutes.
-const pingPause = 30 * time.Second
 
 // ErrSilent ends the stream of a worker that takes work items and does not answer.
 var ErrSilent = errors.New("the worker was disconnected, because it did not answer")
@@ -61,10 +59,12 @@ func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.
 	if err := p.add(l); err != nil {
 		return err
 	}
+	// These are not in Tasks: a worker may connect while the node stops, and its stream may block.
+	go p.sendItems(l, send)
+	go p.watch(l)
 	p.publish()
 	p.cfg.Log.Info("worker connected", "worker", l.Name, "taskhub", string(l.Hub), "agent", l.Agent)
 	p.offerRoom()
-	go l.sendItems(send)
 	select {
 	case <-l.ctx.Done():
 	case <-p.cfg.Ctx.Done():

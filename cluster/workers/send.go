@@ -1,0 +1,82 @@
+package workers
+
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+)
+
+// pingPause is the time between two health pings. SDKs give a stream up after two silent minutes.
+const pingPause = 30 * time.Second
+
+// sendItems writes to the stream of a worker until it ends.
+func (p *Pool) sendItems(l *link, send func(*durabletask.WorkItem) error) {
+	ping := time.NewTicker(pingPause)
+	defer ping.Stop()
+	for {
+		var err error
+		select {
+		case <-l.ctx.Done():
+			return
+		case <-l.wake:
+			err = p.sendUnsent(l, send)
+		case <-ping.C:
+			err = send(&durabletask.WorkItem{Request: &durabletask.WorkItem_HealthPing{HealthPing: &durabletask.HealthPing{}}})
+		}
+		if err != nil {
+			l.disconnect(err)
+			return
+		}
+	}
+}
+
+// sendUnsent sends all items that may leave. It builds each message only now, so that a worker which does not read
+// causes no copies of its items.
+func (p *Pool) sendUnsent(l *link, send func(*durabletask.WorkItem) error) error {
+	for le := p.nextToSend(l); le != nil; le = p.nextToSend(l) {
+		if !le.fits(l) {
+			p.end(le, reply{Limit: l.itemBytes})
+			continue
+		}
+		m, err := le.messageFor(l, le.token)
+		if err != nil {
+			p.end(le, l.refusal("did not get it: "+err.Error()))
+			continue
+		}
+		if err := send(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextToSend returns the oldest lease whose item may leave, and lets answers find it; nil if there is none.
+func (p *Pool) nextToSend(l *link) *lease {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return nil
+	}
+	for _, le := range l.unsent {
+		same := p.byKey[le.key]
+		if earlier := confusable(le, same); earlier != nil {
+			earlier.awaited = true
+			continue
+		}
+		l.unsent, le.sent = without(l.unsent, le), true
+		p.byToken[le.token], p.byKey[le.key] = le, append(same, le)
+		return le
+	}
+	return nil
+}
+
+// confusable returns the one among leases with the same key whose answer would look like that of le; nil if there
+// is none. That happens if their worker omits tokens. Call with the pool's mutex held.
+func confusable(le *lease, same []*lease) *lease {
+	for _, other := range same {
+		if !other.link.sendsTokens && other.link.caller == le.link.caller {
+			return other
+		}
+	}
+	return nil
+}

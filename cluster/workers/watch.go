@@ -1,0 +1,84 @@
+package workers
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A worker that stops closes its stream first, and then answers what it has. Code with effects gets
+// stopGrace for that. An activity gets up to LastWorkerGrace, as long as no other worker could run it.
+const (
+	stopGrace       = time.Second
+	LastWorkerGrace = 30 * time.Second
+)
+
+// watch ends the leases of a worker whose time is over. It returns when the worker has disconnected and has no
+// leases, or when the node stops.
+func (p *Pool) watch(l *link) {
+	tick := time.NewTicker(min(p.cfg.StepTimeout, p.cfg.ActivityTimeout, 10*time.Second)/10 + time.Millisecond)
+	defer tick.Stop()
+	for l.ctx.Err() == nil {
+		select {
+		case <-tick.C:
+			p.endOverdue(l)
+		case <-l.ctx.Done():
+		}
+	}
+	disconnected := time.Now()
+	tick.Reset(stopGrace / 20)
+	for leases := p.leasesOf(l); len(leases) > 0; leases = p.leasesOf(l) {
+		select {
+		case <-tick.C:
+			p.endOverdue(l)
+		case <-p.cfg.Ctx.Done():
+		}
+		for _, le := range leases {
+			if p.cfg.Ctx.Err() != nil || time.Since(disconnected) >= p.grace(le) {
+				p.end(le, l.refusal("has disconnected"))
+			}
+		}
+	}
+}
+
+func (p *Pool) leasesOf(l *link) []*lease {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Keys(l.leases))
+}
+
+// endOverdue ends the leases that a worker has not answered in time. It disconnects a worker that has never sent a
+// token: either it answers nothing at all, or its late answer could be taken for that of the next item.
+func (p *Pool) endOverdue(l *link) {
+	now := time.Now()
+	for _, le := range p.leasesOf(l) {
+		if now.Sub(le.began) < le.patience {
+			continue
+		}
+		p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub), "instance", string(le.Position.Instance),
+			"name", le.Work.Name, "limit", le.patience)
+		p.mu.Lock()
+		if !l.sendsTokens {
+			l.disconnect(fmt.Errorf("%w within %v for %v of instance %q", ErrSilent, le.patience, le.Work, le.Position.Instance))
+		}
+		p.mu.Unlock()
+		p.end(le, l.refusal(fmt.Sprintf("did not answer within %v", le.patience)))
+	}
+}
+
+// grace returns how long a worker may still answer after it has disconnected.
+func (p *Pool) grace(le *lease) time.Duration {
+	replaced := p.directory.Wants(le.Work)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !le.sent, le.Work.Kind == history.OrchestratorWork && replaced && !le.link.omitsTokens:
+		return 0
+	case le.Work.Kind == history.ActivityWork && !replaced && le.done != nil:
+		return LastWorkerGrace
+	}
+	return stopGrace
+}
