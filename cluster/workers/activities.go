@@ -36,7 +36,7 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityR
 	}
 	l.places[history.ActivityWork] <- struct{}{} // has room, and nothing else fills it
 	l.activities.bytes, l.activities.chosen = l.activities.bytes+it.bytes(), began
-	le := p.lend(l, it, max(p.cfg.ActivityTimeout, task.Timeout+stopGrace), func(r reply) {
+	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+stopGrace), func(r reply) {
 		result := activityResult(&task, it, r, time.Since(began))
 		p.activityEnded(l, it, result.Lost)
 		done(result)
@@ -84,7 +84,7 @@ func activityItem(task *leader.ActivityTask) *item {
 
 // activityResult returns what the reply to an item means for its attempt.
 func activityResult(task *leader.ActivityTask, it *item, r reply, ran time.Duration) leader.ActivityResult {
-	result := leader.ActivityResult{Ran: ran}
+	result := leader.ActivityResult{OnWorker: true, Ran: ran}
 	switch m, _ := r.answer.(*durabletask.ActivityResponse); {
 	case m.GetFailureDetails() != nil:
 		result.Failure = failureOf(m.GetFailureDetails())

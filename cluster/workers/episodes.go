@@ -15,21 +15,88 @@ import (
 // Episode implements [leader.Executor]. An execution stays with the kind of program that has begun it, because
 // the other kind cannot replay its history.
 func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
-	work := history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name, Version: req.Version}
 	if req.Worker == nil {
 		begins := slices.ContainsFunc(req.Arrived, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionStarted })
-		if episode, err := e.code.Episode(ctx, req); !begins || !e.fallsToWorkers(work, err) {
+		if episode, err := e.code.Episode(ctx, req); !begins || !e.fallsToWorkers(orchestratorWork(&req), err) {
 			return episode, err
 		}
 	}
-	x, err := e.load(ctx, req)
+	x, err := e.load(ctx, &req)
 	if err != nil {
 		return history.Episode{}, err
 	}
-	episode, err := e.step(ctx, work, x, req)
-	if err != nil {
-		return history.Episode{}, err
+	return await(ctx, func(done func(history.Episode, error)) { e.step(ctx, x, &req, done) })
+}
+
+// StartEpisode implements [leader.Workers]. It takes the executions that are in memory.
+func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, done func(history.Episode, error)) bool {
+	if req.Worker == nil {
+		return false
 	}
+	x := e.takeKept(&req)
+	if x != nil {
+		e.step(ctx, x, &req, done)
+	}
+	return x != nil
+}
+
+func orchestratorWork(req *leader.EpisodeRequest) history.Work {
+	return history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name, Version: req.Version}
+}
+
+// takeKept returns an execution if it is in memory with exactly its recorded episodes; otherwise nil.
+func (e *Executor) takeKept(req *leader.EpisodeRequest) *execution {
+	if x := e.kept.take(req.Key); x != nil && x.episodes == req.Episodes {
+		return x
+	}
+	return nil
+}
+
+// load returns an execution with its recorded episodes.
+func (e *Executor) load(ctx context.Context, req *leader.EpisodeRequest) (*execution, error) {
+	if x := e.takeKept(req); x != nil {
+		return x, nil
+	}
+	events, err := req.History(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := newExecution(req.Key, req.Episodes)
+	for _, event := range events {
+		if _, err := x.add(event); err != nil {
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+// step adds the new events to an execution, and calls done with what follows from them. It does not block.
+func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRequest, done func(history.Episode, error)) {
+	it, err := x.nextItem(req)
+	if err != nil {
+		done(history.Episode{}, err)
+		return
+	}
+	if episode, ends := x.endWithoutWorker(req); ends {
+		done(e.finish(x, req, episode))
+		return
+	}
+	e.startErrand(ctx, it, req.Parked, func(r reply, err error) {
+		switch {
+		case err != nil:
+			done(history.Episode{}, err)
+		case r.answer == nil:
+			const advice = "use continue-as-new or sub-orchestrations to keep it short, and pass references to large data"
+			done(e.finish(x, req, x.fail(tooLarge("the history", it.bytes(), r.Limit, advice))))
+		default:
+			x.keepChildIDs(r.episode.Decided)
+			done(e.finish(x, req, r.episode))
+		}
+	})
+}
+
+// finish completes an episode, and keeps its execution for the next one.
+func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode history.Episode) (history.Episode, error) {
 	episode.Unrecorded = refuseUpdates(req.Arrived)
 	if episode.Worker == nil || episode.Worker.Span == "" {
 		episode.Worker = cmp.Or(req.Worker, &history.WorkerState{})
@@ -48,54 +115,11 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 	return episode, nil
 }
 
-// load returns an execution with its recorded episodes.
-func (e *Executor) load(ctx context.Context, req leader.EpisodeRequest) (*execution, error) {
-	if x := e.kept.take(req.Key); x != nil && x.episodes == req.Episodes {
-		return x, nil
-	}
-	events, err := req.History(ctx)
-	if err != nil {
-		return nil, err
-	}
-	x := newExecution(req.Key, req.Episodes)
-	for _, event := range events {
-		if _, err := x.add(event); err != nil {
-			return nil, err
-		}
-	}
-	return x, nil
-}
-
-// step adds the new events to an execution, and returns what follows from them.
-func (e *Executor) step(ctx context.Context, work history.Work, x *execution, req leader.EpisodeRequest) (history.Episode, error) {
-	it, err := x.nextItem(work, req)
-	switch {
-	case err != nil:
-		return history.Episode{}, err
-	case x.canceled != nil:
-		return x.cancel(), nil
-	case x.unreadable != nil:
-		return x.fail(x.unreadable), nil
-	case req.TooLarge != "":
-		return x.fail(&history.Failure{Type: history.FailureTooLarge, NonRetriable: true, Message: req.TooLarge}), nil
-	}
-	r, err := e.run(ctx, it, req.Parked)
-	switch {
-	case err != nil:
-		return history.Episode{}, err
-	case r.answer == nil:
-		const advice = "use continue-as-new or sub-orchestrations to keep it short, and pass references to large data"
-		return x.fail(tooLarge("the history", it.bytes(), r.Limit, advice)), nil
-	}
-	x.keepChildIDs(r.episode.Decided)
-	return r.episode, nil
-}
-
 // usualRequestBytes is room for a request with a small payload.
 const usualRequestBytes = 384
 
 // nextItem adds the new events, and returns the work item for them.
-func (x *execution) nextItem(work history.Work, req leader.EpisodeRequest) (*item, error) {
+func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 	head := encoder{make([]byte, 0, usualRequestBytes)}
 	head.orchestratorRequest(req.Key, req.Worker)
 	request, past := head.data, x.past
@@ -108,7 +132,20 @@ func (x *execution) nextItem(work history.Work, req leader.EpisodeRequest) (*ite
 			request = protowire.AppendBytes(protowire.AppendTag(request, newEventsField, protowire.BytesType), event)
 		}
 	}
-	return &item{Work: work, Request: request, Past: past, Position: x.position, Epoch: req.Key.Epoch}, nil
+	return &item{Work: orchestratorWork(req), Request: request, Past: past, Position: x.position, Epoch: req.Key.Epoch}, nil
+}
+
+// endWithoutWorker returns the last episode of an execution that no worker should get.
+func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Episode, ends bool) {
+	switch {
+	case x.canceled != nil:
+		return x.cancel(), true
+	case x.unreadable != nil:
+		return x.fail(x.unreadable), true
+	case req.TooLarge != "":
+		return x.fail(&history.Failure{Type: history.FailureTooLarge, NonRetriable: true, Message: req.TooLarge}), true
+	}
+	return history.Episode{}, false
 }
 
 // cancel ends an execution that was asked to end, and passes that on to its children. The protocol has no way to

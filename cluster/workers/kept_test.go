@@ -42,7 +42,7 @@ func TestKeptExecutionMustMatchTheHistory(t *testing.T) {
 	for recorded, want := range map[int64]bool{1: false, 2: true, 3: false} {
 		e, kept := &Executor{kept: newKeptExecutions()}, newExecution(leader.ExecutionKey{Instance: "a"}, 2)
 		e.kept.put(kept)
-		x, err := e.load(t.Context(), leader.EpisodeRequest{
+		x, err := e.load(t.Context(), &leader.EpisodeRequest{
 			Key: kept.key, Episodes: recorded, History: func(context.Context) ([]history.Event, error) { return nil, nil },
 		})
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 // It has no goroutine: [Pool.sendItems] and [Pool.watch] serve all leases of a worker.
 type lease struct {
 	*item
+	ctx      context.Context // of the one who wants the answer
 	link     *link
 	key      itemKey
 	token    string
@@ -54,46 +55,53 @@ func (p *Pool) handleRun(ctx context.Context, req runRequest) (r reply, err erro
 	return r, ctx.Err()
 }
 
-// run gives an item for an orchestrator or an entity to a worker, and waits for the answer.
+// run gives an item for an orchestrator or an entity to a worker as soon as it has room, and waits for the answer.
 func (p *Pool) run(ctx context.Context, req runRequest) reply {
-	l := p.find(req.Item.Work.Hub, req.Worker)
-	if l == nil {
-		return reply{Refusal: "its worker has disconnected"}
-	}
-	if r, taken := l.takePlace(ctx, req.Item.Work.Kind); !taken {
-		return r
-	}
 	replies := make(chan reply, 1)
-	p.mu.Lock()
-	le := p.lend(l, req.Item, p.cfg.StepTimeout, func(r reply) { replies <- r })
-	p.mu.Unlock()
+	done := func(r reply) { replies <- r }
+	if !p.start(ctx, req, done) {
+		if r, started := p.startWhenRoom(ctx, req, done); !started {
+			return r
+		}
+	}
 	select {
 	case r := <-replies:
 		return r
 	case <-ctx.Done():
-		p.withdraw(le)
 		return reply{}
 	}
 }
 
-func (p *Pool) find(hub history.TaskHub, id string) *link {
+// start gives an item for an orchestrator or an entity to a worker, if that has room now. See [Pool.lend].
+func (p *Pool) start(ctx context.Context, req runRequest, done func(reply)) (started bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i := slices.IndexFunc(p.links[hub], func(l *link) bool { return l.ID == id }); i >= 0 {
-		return p.links[hub][i]
-	}
-	return nil
-}
-
-// takePlace waits until the worker has room for an item. If it takes no place, the reply says why.
-func (l *link) takePlace(ctx context.Context, kind history.WorkKind) (_ reply, taken bool) {
-	select { // the usual case needs no timer
-	case l.places[kind] <- struct{}{}:
-		return reply{}, true
-	default:
+	l := p.find(req)
+	if l == nil {
+		return false
 	}
 	select {
-	case l.places[kind] <- struct{}{}:
+	case l.places[req.Item.Work.Kind] <- struct{}{}:
+		p.lend(ctx, l, req.Item, p.cfg.StepTimeout, done)
+		return true
+	default:
+		return false
+	}
+}
+
+// startWhenRoom is like [Pool.start], but waits for room. If it gives up, the reply says why.
+func (p *Pool) startWhenRoom(ctx context.Context, req runRequest, done func(reply)) (_ reply, started bool) {
+	p.mu.Lock()
+	l := p.find(req)
+	p.mu.Unlock()
+	if l == nil {
+		return reply{Refusal: "its worker has disconnected"}, false
+	}
+	select {
+	case l.places[req.Item.Work.Kind] <- struct{}{}:
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.lend(ctx, l, req.Item, p.cfg.StepTimeout, done)
 		return reply{}, true
 	case <-time.After(placePatience):
 		return l.refusal("is busy"), false
@@ -104,12 +112,22 @@ func (l *link) takePlace(ctx context.Context, kind history.WorkKind) (_ reply, t
 	}
 }
 
+// find returns the worker of a request; nil if it is gone. Call with mu held.
+func (p *Pool) find(req runRequest) *link {
+	links := p.links[req.Item.Work.Hub]
+	if i := slices.IndexFunc(links, func(l *link) bool { return l.ID == req.Worker }); i >= 0 {
+		return links[i]
+	}
+	return nil
+}
+
 // lend begins a lease. The caller has taken a place of the worker; the end of the lease frees it.
-// Another goroutine calls done, once. It must not block. Call with mu held.
-func (p *Pool) lend(l *link, it *item, patience time.Duration, done func(reply)) *lease {
+// Another goroutine calls done, once; done must not block. After ctx is done, the item does not leave any more.
+// Call with mu held.
+func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Duration, done func(reply)) *lease {
 	l.lent++
 	le := &lease{
-		item: it, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
+		item: it, ctx: ctx, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
 		token: strconv.FormatUint(l.lent, 10) + l.tokenSuffix, began: time.Now(), patience: patience, done: done,
 	}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {

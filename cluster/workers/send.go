@@ -34,6 +34,10 @@ func (p *Pool) sendItems(l *link, send func(*durabletask.WorkItem) error) {
 // causes no copies of its items.
 func (p *Pool) sendUnsent(l *link, send func(*durabletask.WorkItem) error) error {
 	for le := p.nextToSend(l); le != nil; le = p.nextToSend(l) {
+		if le.ctx.Err() != nil {
+			p.end(le, reply{})
+			continue
+		}
 		if !le.fits(l) {
 			p.end(le, reply{Limit: l.itemBytes})
 			continue

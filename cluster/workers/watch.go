@@ -50,23 +50,31 @@ func (p *Pool) leasesOf(l *link) []*lease {
 	return slices.Collect(maps.Keys(l.leases))
 }
 
-// endOverdue ends the leases that a worker has not answered in time. It disconnects a worker that has never sent a
-// token: either it answers nothing at all, or its late answer could be taken for that of the next item.
+// endOverdue ends the leases that a worker has not answered in time, and withdraws those that nobody wants.
 func (p *Pool) endOverdue(l *link) {
 	now := time.Now()
 	for _, le := range p.leasesOf(l) {
-		if now.Sub(le.began) < le.patience {
-			continue
+		if le.ctx.Err() != nil {
+			p.withdraw(le)
 		}
-		p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub), "instance", string(le.Position.Instance),
-			"name", le.Work.Name, "limit", le.patience)
-		p.mu.Lock()
-		if !l.sendsTokens {
-			l.disconnect(fmt.Errorf("%w within %v for %v of instance %q", ErrSilent, le.patience, le.Work, le.Position.Instance))
+		if now.Sub(le.began) >= le.patience {
+			p.expire(le)
 		}
-		p.mu.Unlock()
-		p.end(le, l.refusal(fmt.Sprintf("did not answer within %v", le.patience)))
 	}
+}
+
+// expire ends a lease whose time is over. It disconnects a worker that has never sent a token: either it answers
+// nothing at all, or its late answer could be taken for that of the next item.
+func (p *Pool) expire(le *lease) {
+	l := le.link
+	p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub), "instance", string(le.Position.Instance),
+		"name", le.Work.Name, "limit", le.patience)
+	p.mu.Lock()
+	if !l.sendsTokens {
+		l.disconnect(fmt.Errorf("%w within %v for %v of instance %q", ErrSilent, le.patience, le.Work, le.Position.Instance))
+	}
+	p.mu.Unlock()
+	p.end(le, l.refusal(fmt.Sprintf("did not answer within %v", le.patience)))
 }
 
 // grace returns how long a worker may still answer after it has disconnected.

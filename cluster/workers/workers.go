@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -55,7 +56,7 @@ const callPatience = 2 * time.Second
 func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
 	d := newDirectory(&cfg)
 	p := newPool(&cfg, d)
-	return p, d, &Executor{cfg: &cfg, code: code, pool: p, directory: d, kept: newKeptExecutions()}
+	return p, d, &Executor{cfg: &cfg, code: code, pool: p, directory: d, kept: newKeptExecutions(), waiters: batch.NewPool(cfg.Ctx)}
 }
 
 // Serve answers the calls of other nodes.

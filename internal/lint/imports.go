@@ -56,8 +56,8 @@ var layers = []layer{
 	{packages: []string{"cluster/layout"}, imports: []string{"history", "internal/peer"}},
 	{packages: []string{"cluster/gossip"}, imports: []string{"cluster/layout", "internal/peer"}},
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader"}},
-	{packages: []string{"cluster/activities"}, imports: []string{".", "cluster/rpc", "history", "internal/batch", "internal/peer", "partition/leader"}},
-	{packages: []string{"cluster/workers"}, imports: []string{".", "api/...", "cluster/rpc", "history", "internal/peer", "partition", "partition/leader", "schedule"}},
+	{packages: []string{"cluster/activities"}, imports: []string{".", "cluster/rpc", "history", "internal/peer", "partition/leader"}},
+	{packages: []string{"cluster/workers"}, imports: []string{".", "api/...", "cluster/rpc", "history", "internal/batch", "internal/peer", "partition", "partition/leader", "schedule"}},
 	{packages: []string{"cluster/remotecode"}, imports: []string{"cluster/rpc", "history", "internal/peer", "partition/leader"}},
 	{
 		packages: []string{"cluster/..."},

@@ -150,17 +150,25 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 	ep.spawn(j)
 }
 
-// useGoroutines lets jobs run on goroutines. Those of workers mostly wait, so each needs its own.
+// useGoroutines lets jobs run on goroutines. Those of workers mostly wait, so each needs its own, or none.
 func (ep *episodes) useGoroutines() {
 	forGo, forWorkers := new(batch.Runner), batch.NewPool(ep.ctx)
 	ep.spawn = func(j *job) {
 		execute := func() { ep.execute(j) }
 		if j.line == nil {
 			forGo.Go(execute)
-		} else {
+		} else if !ep.startOnWorker(j) {
 			forWorkers.Go(execute)
 		}
 	}
+}
+
+// startOnWorker starts a job without a goroutine, if that is possible.
+func (ep *episodes) startOnWorker(j *job) bool {
+	return j.entity == nil && ep.cfg.Workers.StartEpisode(ep.ctx, j.request, func(episode history.Episode, err error) {
+		j.episode, j.err = episode, err
+		ep.giveBack(j)
+	})
 }
 
 // execute runs the code that a job is for, and gives the job back to the loop. It must not touch what belongs
@@ -174,6 +182,10 @@ func (ep *episodes) execute(j *job) {
 	default:
 		j.episode, j.err = ep.cfg.Executor.Episode(ep.ctx, j.request)
 	}
+	ep.giveBack(j)
+}
+
+func (ep *episodes) giveBack(j *job) {
 	_ = ep.inputs.push(j, internalInputs) // fails if the leadership has ended; then the job is dropped
 }
 

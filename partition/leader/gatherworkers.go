@@ -76,3 +76,31 @@ func (w *workerGathering) end(open *entry) time.Duration {
 	}
 	return w.until
 }
+
+// missingAnswers counts the answers of workers that the open entry waits for. The loop sleeps until they are
+// complete. Turns cost a third less if it handles them in a row, because their code stays in the processor's cache.
+type missingAnswers struct{ results, jobs int }
+
+// missing returns the missing answers, and how long the loop may sleep while they collect; 0 if none should.
+// Half of the pause is left for the episodes that take the results.
+func (w *workerGathering) missing(open *entry, now time.Duration) (_ missingAnswers, patience time.Duration) {
+	left := w.end(open) - now
+	if left <= 0 || w.awaitedResults+w.runningJobs < 2 {
+		return missingAnswers{}, 0
+	}
+	return missingAnswers{w.awaitedResults, w.runningJobs}, min(left, w.pause/2)
+}
+
+// arrived counts an input, and reports whether it may wait for others. Results do not wait for jobs, because
+// they cause more jobs.
+func (m *missingAnswers) arrived(i input) (waits bool) {
+	if r, ok := i.(*result); ok && r.OnWorker {
+		m.results--
+		return m.results > 0
+	}
+	if j, ok := i.(*job); ok && j.line != nil {
+		m.jobs--
+		return m.jobs > 0 || m.results > 0
+	}
+	return false
+}

@@ -61,3 +61,47 @@ func TestWorkerGathering(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingAnswers(t *testing.T) {
+	onWorker, jobOnWorker := &result{ActivityResult: ActivityResult{OnWorker: true}}, &job{line: &workerLine{}}
+	for name, c := range map[string]struct {
+		missing missingAnswers
+		inputs  []input // only the last one wakes the loop
+	}{
+		"none are missing":        {missingAnswers{}, []input{jobOnWorker}},
+		"jobs":                    {missingAnswers{jobs: 3}, []input{jobOnWorker, jobOnWorker, jobOnWorker}},
+		"results wait for no job": {missingAnswers{results: 2, jobs: 1}, []input{onWorker, onWorker}},
+		"jobs wait for results":   {missingAnswers{results: 1, jobs: 1}, []input{jobOnWorker, onWorker}},
+		"an older result":         {missingAnswers{jobs: 2}, []input{onWorker}},
+		"an activity in Go":       {missingAnswers{results: 3}, []input{onWorker, &result{}}},
+		"an episode in Go":        {missingAnswers{jobs: 3}, []input{jobOnWorker, &job{}}},
+		"the request of a caller": {missingAnswers{jobs: 3}, []input{jobOnWorker, &request{}}},
+	} {
+		q := newInputQueue(Limits{})
+		q.collect(c.missing)
+		for i, in := range c.inputs {
+			if err := q.push(in, internalInputs); err != nil {
+				t.Fatal(err)
+			}
+			if woken, last := len(q.signal) > 0, i == len(c.inputs)-1; woken != last {
+				t.Errorf("%s: after input %d the loop is woken: %v, want %v", name, i+1, woken, last)
+			}
+		}
+	}
+}
+
+// An answer that has not woken the loop must not wait for one that never comes.
+func TestLoopWakesUpForCollectedAnswers(t *testing.T) {
+	s := newStepper(t)
+	s.loop.cfg.Workers = workersOf("echo")
+	s.step(s.start("a", "echo"), s.start("b", "echo"))
+	s.step(s.episodes()...)
+	s.now = s.now.Add(100 * time.Microsecond)
+	s.log.commit(1)
+	wait := s.step(s.start("c", "echo"), s.start("d", "echo"))
+	s.expect("wait while two answers are missing", wait, workerPauseCommits*100*time.Microsecond/2)
+
+	<-s.loop.inputs.signal // of the first two episodes
+	s.jobs[0]()
+	s.expect("signals after one of two answers", len(s.loop.inputs.signal), 0)
+}

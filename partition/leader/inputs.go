@@ -25,11 +25,12 @@ const (
 type inputQueue struct {
 	signal chan struct{} // capacity 1; wakes the loop
 
-	mu     sync.Mutex // protects the fields below
-	closed bool
-	items  []input
-	counts [inputKinds]int // since the loop took the items last
-	limits [inputKinds]int // 0: none
+	mu      sync.Mutex // protects the fields below
+	closed  bool
+	items   []input
+	counts  [inputKinds]int // since the loop took the items last
+	limits  [inputKinds]int // 0: none
+	missing missingAnswers
 }
 
 func newInputQueue(l Limits) *inputQueue {
@@ -52,9 +53,20 @@ func (q *inputQueue) push(i input, kind inputKind) error {
 	}
 	q.counts[kind]++
 	q.items = append(q.items, i)
+	quiet := q.missing.arrived(i)
 	q.mu.Unlock()
-	q.wake()
+	if !quiet {
+		q.wake()
+	}
 	return nil
+}
+
+// collect lets answers of workers wake the loop only when the missing ones are complete. That holds until the loop
+// takes inputs. The loop must also wake up by itself, because the answers may never come.
+func (q *inputQueue) collect(missing missingAnswers) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.missing = missing
 }
 
 // wake lets the loop take a step.
@@ -71,7 +83,7 @@ func (q *inputQueue) take(spare []input) []input {
 	defer q.mu.Unlock()
 	items := q.items
 	q.items = spare[:0]
-	q.counts = [inputKinds]int{}
+	q.counts, q.missing = [inputKinds]int{}, missingAnswers{}
 	return items
 }
 

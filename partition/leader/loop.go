@@ -189,7 +189,12 @@ func (l *loop) step() (wait time.Duration, err error) {
 		return 0, err
 	}
 	l.instances.unloadIdle()
-	return l.wait(), l.broken
+	wait = l.wait()
+	if missing, patience := l.gathering.workers.missing(l.state.open, l.uptime); patience > 0 {
+		l.inputs.collect(missing)
+		wait = min(wait, patience)
+	}
+	return wait, l.broken
 }
 
 // chore is work that the loop does without an input.

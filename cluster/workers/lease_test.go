@@ -1,0 +1,171 @@
+package workers
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// testNode is a node without peers. Use it in a synctest bubble.
+type testNode struct {
+	t        *testing.T
+	pool     *Pool
+	executor *Executor
+	stop     context.CancelFunc
+}
+
+var testCaller = Caller{Hub: "default", Connection: "127.0.0.1:1"}
+
+func newTestNode(t *testing.T) *testNode {
+	ctx, stop := context.WithCancel(t.Context())
+	pool, _, executor := New(Config{
+		Self: "n1", Process: 1, StepTimeout: 30 * time.Second, ActivityTimeout: time.Hour, Log: slog.New(slog.DiscardHandler), Ctx: ctx,
+		Processes: func() map[peer.NodeID]uint64 { return map[peer.NodeID]uint64{"n1": 1} },
+		BoundInGo: func(history.Work) bool { return false }, Changed: func() {}, Room: func() {},
+	}, nil)
+	return &testNode{t, pool, executor, stop}
+}
+
+// connect connects a worker. Its stream blocks until the test takes an item.
+func (n *testNode) connect() (items <-chan *durabletask.WorkItem, disconnect func()) {
+	ctx, cancel := context.WithCancel(n.t.Context())
+	stream := make(chan *durabletask.WorkItem)
+	go n.pool.Connect(ctx, Hello{Caller: testCaller}, func(m *durabletask.WorkItem) error {
+		data, err := proto.Marshal(m)
+		received := &durabletask.WorkItem{}
+		if err != nil || proto.Unmarshal(data, received) != nil || received.GetHealthPing() != nil {
+			return err
+		}
+		select {
+		case stream <- received:
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	})
+	synctest.Wait()
+	return stream, cancel
+}
+
+// attempt gives an activity of an instance to a worker.
+func (n *testNode) attempt(instance history.InstanceID, timeout time.Duration) (results <-chan leader.ActivityResult, cancel func()) {
+	ended := make(chan leader.ActivityResult, 2) // a second result is an error
+	task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: instance}, Name: "greet", Timeout: timeout}
+	if cancel = n.pool.TakeActivity(task, func(r leader.ActivityResult) { ended <- r }); cancel == nil {
+		n.t.Fatalf("no worker took the activity of %q", instance)
+	}
+	synctest.Wait()
+	return ended, cancel
+}
+
+func (n *testNode) complete(instance, token string) {
+	m := &durabletask.ActivityResponse{InstanceId: instance}
+	if err := n.pool.Answer(n.t.Context(), Answer{From: testCaller, Kind: history.ActivityWork, Token: token, Message: m}); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// expectRunning checks how many items take a place of the workers.
+func (n *testNode) expectRunning(want int) {
+	n.t.Helper()
+	synctest.Wait()
+	got := 0
+	for _, w := range n.pool.listHere(testCaller.Hub) {
+		got += w.Running[history.OrchestratorWork] + w.Running[history.ActivityWork]
+	}
+	if got != want {
+		n.t.Errorf("the workers have %d items, want %d", got, want)
+	}
+}
+
+func expectNoItem(t *testing.T, items <-chan *durabletask.WorkItem) {
+	t.Helper()
+	synctest.Wait()
+	select {
+	case m := <-items:
+		t.Errorf("the worker got %v, want nothing", m)
+	default:
+	}
+}
+
+func TestUnwantedItemsDoNotLeave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		items, _ := n.connect()
+		n.attempt("blocks-the-stream", 0)
+
+		results, cancel := n.attempt("canceled", 0)
+		cancel()
+		if r := <-results; r.Failure == nil || r.Failure.Type != history.FailureCanceled {
+			t.Errorf("the canceled attempt ended with %+v", r)
+		}
+		leadership, lose := context.WithCancel(t.Context())
+		n.executor.startErrand(leadership, &item{Work: history.Work{Hub: testCaller.Hub}}, false, func(reply, error) {})
+		n.expectRunning(2)
+		lose()
+
+		<-items
+		expectNoItem(t, items)
+		n.expectRunning(1)
+	})
+}
+
+func TestWorkerKeepsAnAttemptAfterItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		items, _ := n.connect()
+		results, _ := n.attempt("a", time.Minute)
+		m := <-items
+		if r := <-results; r.Failure == nil || r.Failure.Type != history.FailureTimeout || r.Ran != time.Minute {
+			t.Errorf("the attempt ended with %+v, want a timeout after a minute", r)
+		}
+		n.expectRunning(1)
+		n.complete("a", m.GetCompletionToken())
+		n.expectRunning(0)
+		if len(results) > 0 {
+			t.Errorf("the attempt ended again, with %+v", <-results)
+		}
+	})
+}
+
+// A node that stops waits for its attempts.
+func TestAttemptsEndWithTheNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		n.connect()
+		sent, _ := n.attempt("sent", 0)
+		unsent, _ := n.attempt("unsent", 0)
+		n.stop()
+		synctest.Wait()
+		if len(sent) != 1 || len(unsent) != 1 {
+			t.Errorf("the attempts have %d and %d results, want one each", len(sent), len(unsent))
+		}
+	})
+}
+
+func TestItemWaitsForItsTwinOnAnOlderStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		older, disconnect := n.connect()
+		first, _ := n.attempt("a", 0)
+		<-older
+		disconnect()
+		newer, _ := n.connect()
+		second, _ := n.attempt("a", 0)
+		expectNoItem(t, newer)
+
+		n.complete("a", "")
+		<-newer
+		if len(first) != 1 || len(second) != 0 {
+			t.Errorf("the attempts have %d and %d results, want only one for the first", len(first), len(second))
+		}
+	})
+}
