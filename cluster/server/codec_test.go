@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
@@ -28,5 +29,29 @@ func TestRequestWithTooManyPartsIsRefused(t *testing.T) {
 	m.ProtoReflect().SetUnknown(many)
 	if _, err := client.CompleteOrchestratorTask(t.Context(), m); !strings.Contains(fmt.Sprint(err), "nested messages") {
 		t.Errorf("as actions: %v", err)
+	}
+}
+
+// The short cuts must send the same bytes as the library.
+func TestCodecShortCuts(t *testing.T) {
+	item := &durabletask.WorkItem{
+		CompletionToken: "token",
+		Request:         &durabletask.WorkItem_ActivityRequest{ActivityRequest: &durabletask.ActivityRequest{Name: "greet"}},
+	}
+	encoded, err := proto.Marshal(item)
+	if err != nil {
+		t.Fatal(err)
+	}
+	preEncoded := &durabletask.WorkItem{}
+	preEncoded.ProtoReflect().SetUnknown(encoded)
+	ping := &durabletask.WorkItem{Request: &durabletask.WorkItem_HealthPing{HealthPing: &durabletask.HealthPing{}}}
+	for _, m := range []proto.Message{&emptypb.Empty{}, item, preEncoded, ping, &durabletask.WorkItem{CompletionToken: "token"}} {
+		want, err := proto.Marshal(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := newCodec().Marshal(m); err != nil || !bytes.Equal(got.Materialize(), want) {
+			t.Errorf("%T %v: got %x and %v, want %x", m, m, got.Materialize(), err, want)
+		}
 	}
 }
