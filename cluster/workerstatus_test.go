@@ -45,7 +45,7 @@ func TestWhyOnAWorker(t *testing.T) {
 		p := w.puppet("n2", hello)
 		ref := w.submit(startOf("script", "a", 0))
 		it := p.next()
-		w.tells(2*time.Second, ref, "Wait until its worker answers", "Connected workers that fit: "+p.from.Connection)
+		w.tells(2*time.Second, ref, "Wait until its worker answers", "Connected workers that ask for its code: "+p.from.Connection)
 		for node, want := range map[string]float64{"n1": 0, "n2": 1} {
 			if got := gathered(t, w.nodes[node])["reprise_workers_connected"]; got != want {
 				t.Errorf("%s counts %v workers, want %v", node, got, want)
@@ -77,7 +77,7 @@ func TestWhyWithoutAWorker(t *testing.T) {
 
 		p.leave()
 		p.must(n.Raise(w.within(time.Minute), leader.RaiseRequest{Instance: ref, Name: "go"}))
-		w.tells(5*time.Second, ref, `for a worker that runs orchestrator "script"`, "No connected worker fits", "Start a worker", "no worker runs orchestrator")
+		w.tells(5*time.Second, ref, `for a worker that runs orchestrator "script"`, "No connected worker asks for its code", "Start a worker", "no worker runs orchestrator")
 	})
 }
 

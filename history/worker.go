@@ -26,7 +26,7 @@ type Worker struct {
 // Runs says for people which code the worker asks for.
 func (w Worker) Runs() string {
 	if w.Filter == nil {
-		return "all that no node binds"
+		return "every name that no Go program binds"
 	}
 	var kinds []string
 	for kind, label := range []string{"orchestrators: ", "activities: ", "entities: "} {

@@ -16,9 +16,9 @@ func aboutWorkers(c history.Cause, f Facts) (all []string) {
 		all = append(all, "It may also wait for an event: workers do not tell.")
 	}
 	if len(f.Workers) == 0 {
-		return append(all, "It runs on a worker. No connected worker fits.")
+		return append(all, "It runs on a worker. No connected worker asks for its code.")
 	}
-	return append(all, fmt.Sprintf("It runs on a worker. Connected workers that fit: %s.", strings.Join(f.Workers, ", ")))
+	return append(all, fmt.Sprintf("It runs on a worker. Connected workers that ask for its code: %s.", strings.Join(f.Workers, ", ")))
 }
 
 // onWorker returns the advice for an instance on a worker; nil if it is the same as for Go code.
