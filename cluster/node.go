@@ -339,7 +339,8 @@ func (n *Node) reconcile(ctx context.Context, g uint32, group *raftlog.Group) {
 // newLeader returns the leader of a partition.
 func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []*leader.OversizedError) (l *leader.Leader) {
 	cfg := leader.Config{
-		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Workers: n.executor, Programs: n.programs,
+		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
+		Workers: n.directory, StartEpisode: n.executor.StartEpisode,
 		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(),
 		KeepChildIDs: n.layouts.keepChildIDs, RecordAttempts: n.layouts.mayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.of(log.Group()) },

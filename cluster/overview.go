@@ -74,7 +74,7 @@ func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.Co
 	}
 	uses := sumCodeUses(parts, append(n.members.versions(), n.code.Versions()...))
 	for i, u := range uses {
-		uses[i].Workers = len(n.directory.Fitting(history.WorkOf(hub, u.Name, u.Version)))
+		uses[i].Workers = len(n.directory.Wanting(history.WorkOf(hub, u.Name, u.Version)))
 	}
 	return uses, nil
 }

@@ -83,6 +83,6 @@ func (n *Node) leftToWorkers(work history.Work) bool {
 }
 
 func (n *Node) namedWorkers(work history.Work) []string {
-	names := n.directory.Fitting(work)
+	names := n.directory.Wanting(work)
 	return names[:min(len(names), maxNamedWorkers)]
 }

@@ -27,8 +27,8 @@ type Config struct {
 	RPC      *rpc.Endpoint
 	Log      *slog.Logger
 	// WorkerCapacity returns how many attempts of an activity the workers of a node take at a time.
-	// TakeByWorker gives an attempt to a worker of this node, and returns nil if none has room. It does not call
-	// done itself: another goroutine does, or cancel. None of these functions may block. Nil: there are no workers.
+	// TakeByWorker gives an attempt to a worker of this node, and returns nil if none has room. It must not call
+	// done itself, because the runner holds its mutex; cancel may. Neither may block. Nil: there are no workers.
 	WorkerCapacity func(peer.NodeID, history.Work) int
 	TakeByWorker   func(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func())
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when

@@ -26,7 +26,12 @@ type activityLoad struct {
 // TakeActivity gives an attempt to the least busy worker of this node. It returns nil if none has room. Otherwise
 // another goroutine calls done, once, when the attempt has ended; or cancel does. done must not block.
 func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func()) {
-	it, began := activityItem(&task), time.Now()
+	it, failure := activityItem(&task)
+	if failure != nil {
+		go done(leader.ActivityResult{Failure: failure})
+		return func() {}
+	}
+	began := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.leastBusy(it.Work)
@@ -43,7 +48,7 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityR
 	})
 	cancel = func() { p.withdraw(le) }
 	if task.Timeout > 0 {
-		le.timeout = time.AfterFunc(task.Timeout, cancel)
+		le.withdrawal = time.AfterFunc(task.Timeout, cancel)
 	}
 	return cancel
 }
@@ -68,7 +73,7 @@ func (l *link) lessBusy(other *link) bool {
 	return a < b || a == b && l.activities.chosen.Before(other.activities.chosen)
 }
 
-func activityItem(task *leader.ActivityTask) *item {
+func activityItem(task *leader.ActivityTask) (*item, *history.Failure) {
 	request := encoder{make([]byte, 0, usualRequestBytes)}
 	request.activityRequest(task)
 	var err error
@@ -76,10 +81,10 @@ func activityItem(task *leader.ActivityTask) *item {
 		rest := &durabletask.ActivityRequest{ParentTraceContext: wire.FromTrace(task.Trace), Tags: task.Tags}
 		request.data, err = proto.MarshalOptions{}.MarshalAppend(request.data, rest)
 	}
-	return &item{
-		Work: task.Work(), Request: request.data, Position: position{Instance: task.Attempt.Instance}, TaskID: task.Attempt.TaskID,
-		notText: err != nil || !utf8.Valid(task.Input), // Marshal fails only for such texts
+	if err != nil || !utf8.Valid(task.Input) { // Marshal fails only for such texts
+		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name))
 	}
+	return &item{Work: task.Work(), Request: request.data, Position: position{Instance: task.Attempt.Instance}, TaskID: task.Attempt.TaskID}, nil
 }
 
 // activityResult returns what the reply to an item means for its attempt.
@@ -90,8 +95,6 @@ func activityResult(task *leader.ActivityTask, it *item, r reply, ran time.Durat
 		result.Failure = failureOf(m.GetFailureDetails())
 	case m != nil:
 		result.Result = wire.Payload(m.GetResult())
-	case it.notText:
-		result.Failure = notText(fmt.Sprintf("the input or a tag of activity %q", task.Name))
 	case r.Refusal != "":
 		result.Lost = true
 	case r.Limit > 0:

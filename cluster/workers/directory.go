@@ -64,8 +64,8 @@ func (d *Directory) Wants(work history.Work) bool {
 	return slices.ContainsFunc(d.byHub[work.Hub], func(c *candidate) bool { return d.cfg.wants(&c.Worker, work) })
 }
 
-// Fitting returns the names of the workers that ask for some work.
-func (d *Directory) Fitting(work history.Work) (names []string) {
+// Wanting returns the names of the workers that ask for some work.
+func (d *Directory) Wanting(work history.Work) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, c := range d.byHub[work.Hub] {

@@ -78,12 +78,12 @@ func FuzzEncoder(f *testing.F) {
 		e.orchestratorRequest(key, state)
 		same(e.data, request)
 
-		it := activityItem(&leader.ActivityTask{
+		it, failure := activityItem(&leader.ActivityTask{
 			Attempt: leader.AttemptID{Instance: key.Instance, Execution: key.Execution, TaskID: id},
 			Name:    name, Version: version, Input: payload, Tags: scheduled.Tags, Trace: scheduled.Trace,
 		})
-		if it.notText {
-			t.Fatal("the item counts as not text")
+		if failure != nil {
+			t.Fatal(failure)
 		}
 		same(it.Request, &durabletask.ActivityRequest{
 			Name: name, Version: wire.FromText(version), Input: unlessEmpty(payload), TaskId: id,

@@ -28,7 +28,7 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 	return await(ctx, func(done func(history.Episode, error)) { e.step(ctx, x, &req, done) })
 }
 
-// StartEpisode implements [leader.Workers]. It takes the executions that are in memory.
+// StartEpisode is for [leader.Config]. It returns false unless the execution runs on workers and is in memory.
 func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, done func(history.Episode, error)) bool {
 	if req.Worker == nil {
 		return false

@@ -39,12 +39,6 @@ func IsReason(reason string) bool {
 	return strings.HasPrefix(reason, "worker ") || strings.HasPrefix(reason, "its worker") || strings.HasPrefix(reason, "no worker ")
 }
 
-// Any implements [leader.Workers].
-func (e *Executor) Any() bool { return e.directory.Any() }
-
-// Wants implements [leader.Workers].
-func (e *Executor) Wants(work history.Work) bool { return e.directory.Wants(work) }
-
 // Query implements [leader.Executor].
 func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
 	if q.Execution.Worker != nil {
@@ -68,4 +62,20 @@ func (e *Executor) ForgetEpoch(partition uint32, epoch uint64) {
 // fallsToWorkers reports whether workers get what Go programs have answered with err.
 func (e *Executor) fallsToWorkers(work history.Work, err error) bool {
 	return errors.Is(err, leader.ErrUnbound) && !errors.Is(err, leader.ErrNoLocal) && e.directory.Wants(work)
+}
+
+// await calls start, and waits until it has called done, or until ctx is done.
+func await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
+	var value, none T
+	ended := make(chan error, 1)
+	start(func(v T, err error) {
+		value = v
+		ended <- err
+	})
+	select {
+	case err := <-ended:
+		return value, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
 }

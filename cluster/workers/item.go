@@ -1,7 +1,6 @@
 package workers
 
 import (
-	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -24,8 +23,6 @@ type item struct {
 	Epoch      uint64
 	TaskID     int32 `msgpack:",omitempty"` // of an activity
 	Operations int   `msgpack:",omitempty"` // of an entity
-
-	notText bool // of an activity: it must not be sent, see [notText]
 }
 
 // reply says what became of an item. At most one of answer, Refusal and Limit is set; none if the item was
@@ -77,9 +74,6 @@ func (it *item) fits(l *link) bool {
 
 // messageFor returns the item as a worker gets it.
 func (it *item) messageFor(l *link, token string) (*durabletask.WorkItem, error) {
-	if it.notText {
-		return nil, errors.New("it is not UTF-8")
-	}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
 		v1, err := entityRequestV1(it.Request)
 		return &durabletask.WorkItem{CompletionToken: token, Request: &durabletask.WorkItem_EntityRequest{EntityRequest: v1}}, err

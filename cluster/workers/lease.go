@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -15,7 +13,7 @@ import (
 // It has no goroutine: [Pool.sendItems] and [Pool.watch] serve all leases of a worker.
 type lease struct {
 	*item
-	ctx      context.Context // of the one who wants the answer
+	ctx      context.Context // ends when its leadership or its call ends
 	link     *link
 	key      itemKey
 	token    string
@@ -23,11 +21,11 @@ type lease struct {
 	patience time.Duration
 
 	// The pool's mutex guards these.
-	done    func(reply) // nil: nobody waits for the reply any more
-	timeout *time.Timer // withdraws an attempt that has a time limit of its own
-	sent    bool
-	awaited bool // another lease is not sent before this one has ended
-	chunks  chunks
+	done       func(reply) // nil after it was called
+	withdrawal *time.Timer // set for an attempt that has a timeout
+	sent       bool        // it has left the queue, and answers can find it
+	awaited    bool        // another lease is not sent before this one has ended
+	chunks     chunks
 }
 
 // itemKey is what an answer without a token says about its item.
@@ -36,89 +34,6 @@ type itemKey struct {
 	Kind     history.WorkKind
 	Instance history.InstanceID
 	TaskID   int32
-}
-
-// placePatience is how long an item waits until its worker has room.
-const placePatience = 5 * time.Second
-
-// runRequest asks a node to give an item to one of its workers.
-type runRequest struct {
-	Worker string
-	Item   *item
-}
-
-func (p *Pool) handleRun(ctx context.Context, req runRequest) (r reply, err error) {
-	if r = p.run(ctx, req); r.answer != nil {
-		r.Encoded, err = proto.Marshal(r.answer)
-		return r, err
-	}
-	return r, ctx.Err()
-}
-
-// run gives an item for an orchestrator or an entity to a worker as soon as it has room, and waits for the answer.
-func (p *Pool) run(ctx context.Context, req runRequest) reply {
-	replies := make(chan reply, 1)
-	done := func(r reply) { replies <- r }
-	if !p.start(ctx, req, done) {
-		if r, started := p.startWhenRoom(ctx, req, done); !started {
-			return r
-		}
-	}
-	select {
-	case r := <-replies:
-		return r
-	case <-ctx.Done():
-		return reply{}
-	}
-}
-
-// start gives an item for an orchestrator or an entity to a worker, if that has room now. See [Pool.lend].
-func (p *Pool) start(ctx context.Context, req runRequest, done func(reply)) (started bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l := p.find(req)
-	if l == nil {
-		return false
-	}
-	select {
-	case l.places[req.Item.Work.Kind] <- struct{}{}:
-		p.lend(ctx, l, req.Item, p.cfg.StepTimeout, done)
-		return true
-	default:
-		return false
-	}
-}
-
-// startWhenRoom is like [Pool.start], but waits for room. If it gives up, the reply says why.
-func (p *Pool) startWhenRoom(ctx context.Context, req runRequest, done func(reply)) (_ reply, started bool) {
-	p.mu.Lock()
-	l := p.find(req)
-	p.mu.Unlock()
-	if l == nil {
-		return reply{Refusal: "its worker has disconnected"}, false
-	}
-	select {
-	case l.places[req.Item.Work.Kind] <- struct{}{}:
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.lend(ctx, l, req.Item, p.cfg.StepTimeout, done)
-		return reply{}, true
-	case <-time.After(placePatience):
-		return l.refusal("is busy"), false
-	case <-l.ctx.Done():
-		return l.refusal("has disconnected"), false
-	case <-ctx.Done():
-		return reply{}, false
-	}
-}
-
-// find returns the worker of a request; nil if it is gone. Call with mu held.
-func (p *Pool) find(req runRequest) *link {
-	links := p.links[req.Item.Work.Hub]
-	if i := slices.IndexFunc(links, func(l *link) bool { return l.ID == req.Worker }); i >= 0 {
-		return links[i]
-	}
-	return nil
 }
 
 // lend begins a lease. The caller has taken a place of the worker; the end of the lease frees it.
@@ -134,44 +49,46 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		le.key.Instance = "" // the answer does not name it
 	}
 	l.leases[le] = struct{}{}
-	if l.ctx.Err() != nil { // nothing may watch the worker any more
+	if l.ctx.Err() != nil { // watch may have returned already
 		go p.end(le, l.refusal("has disconnected"))
 		return le
 	}
-	l.unsent = append(l.unsent, le)
+	l.queue = append(l.queue, le)
 	signal(l.wake)
 	return le
 }
+
+// wanted reports whether somebody waits for the answer. Call with the pool's mutex held.
+func (le *lease) wanted() bool { return le.done != nil && le.ctx.Err() == nil }
 
 // withdraw gives a lease an empty reply, unless it has had one. If the worker has the item, the lease goes on,
 // because the protocol cannot take an item back.
 func (p *Pool) withdraw(le *lease) {
 	p.mu.Lock()
-	done := le.done
-	le.done = nil
 	if !le.sent {
 		p.release(le)
 	}
-	p.mu.Unlock()
-	p.tell(done, reply{})
+	p.unlockAndReply(le, reply{})
 }
 
 // end ends a lease, unless it has ended.
 func (p *Pool) end(le *lease, r reply) {
 	p.mu.Lock()
-	done := le.done
-	le.done = nil
 	p.release(le)
-	p.mu.Unlock()
-	p.tell(done, r)
+	p.unlockAndReply(le, r)
 }
 
-// tell passes a reply on, if somebody waits for it, and offers the room that its lease has left.
-func (p *Pool) tell(done func(reply), r reply) {
+// unlockAndReply calls done, unless a lease has had its reply.
+func (p *Pool) unlockAndReply(le *lease, r reply) {
+	done := le.done
+	le.done = nil
+	p.mu.Unlock()
 	if done != nil {
 		done(r)
 	}
-	p.offerRoom()
+	if le.Work.Kind == history.ActivityWork {
+		p.offerRoom() // its place or its bytes may be free now
+	}
 }
 
 // release frees all that a lease holds, unless it has ended. Call with mu held.
@@ -182,11 +99,11 @@ func (p *Pool) release(le *lease) {
 	}
 	delete(l.leases, le)
 	<-l.places[le.Work.Kind]
-	if le.timeout != nil {
-		le.timeout.Stop()
+	if le.withdrawal != nil {
+		le.withdrawal.Stop()
 	}
 	if !le.sent {
-		l.unsent = without(l.unsent, le)
+		l.queue = without(l.queue, le)
 		return
 	}
 	l.chunkBytes -= le.chunks.bytes

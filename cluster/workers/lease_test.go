@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -42,8 +43,11 @@ func (n *testNode) connect() (items <-chan *durabletask.WorkItem, disconnect fun
 	go n.pool.Connect(ctx, Hello{Caller: testCaller}, func(m *durabletask.WorkItem) error {
 		data, err := proto.Marshal(m)
 		received := &durabletask.WorkItem{}
-		if err != nil || proto.Unmarshal(data, received) != nil || received.GetHealthPing() != nil {
-			return err
+		if err := errors.Join(err, proto.Unmarshal(data, received)); err != nil {
+			n.t.Error(err)
+		}
+		if received.GetHealthPing() != nil {
+			return nil
 		}
 		select {
 		case stream <- received:
@@ -151,7 +155,7 @@ func TestAttemptsEndWithTheNode(t *testing.T) {
 	})
 }
 
-func TestItemWaitsForItsTwinOnAnOlderStream(t *testing.T) {
+func TestItemWaitsForAConfusableOneOnAnOlderStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)
 		older, disconnect := n.connect()

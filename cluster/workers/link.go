@@ -70,7 +70,7 @@ type link struct {
 
 	// The pool's mutex guards these.
 	leases                   map[*lease]struct{}
-	unsent                   []*lease // the oldest first
+	queue                    []*lease // those that are not sent, the oldest first
 	lent                     uint64   // leases so far
 	sendsTokens, omitsTokens bool     // as its answers have shown
 	chunkBytes               int      // of the answers that are not complete yet

@@ -76,7 +76,7 @@ func (p *Pool) pastHere(key itemKey) (newest past) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, le := range p.byKey[key] {
-		if le.ctx.Err() == nil && le.Epoch >= newest.Epoch {
+		if le.wanted() && le.Epoch >= newest.Epoch {
 			newest = past{le.Past, le.Epoch, le.link.caller}
 		}
 	}

@@ -19,7 +19,7 @@ func (p *Pool) sendItems(l *link, send func(*durabletask.WorkItem) error) {
 		case <-l.ctx.Done():
 			return
 		case <-l.wake:
-			err = p.sendUnsent(l, send)
+			err = p.sendQueued(l, send)
 		case <-ping.C:
 			err = send(&durabletask.WorkItem{Request: &durabletask.WorkItem_HealthPing{HealthPing: &durabletask.HealthPing{}}})
 		}
@@ -30,10 +30,10 @@ func (p *Pool) sendItems(l *link, send func(*durabletask.WorkItem) error) {
 	}
 }
 
-// sendUnsent sends all items that may leave. It builds each message only now, so that a worker which does not read
+// sendQueued sends all items that may leave. It builds each message only now, so that a worker which does not read
 // causes no copies of its items.
-func (p *Pool) sendUnsent(l *link, send func(*durabletask.WorkItem) error) error {
-	for le := p.nextToSend(l); le != nil; le = p.nextToSend(l) {
+func (p *Pool) sendQueued(l *link, send func(*durabletask.WorkItem) error) error {
+	for le := p.takeNext(l); le != nil; le = p.takeNext(l) {
 		if le.ctx.Err() != nil {
 			p.end(le, reply{})
 			continue
@@ -54,20 +54,20 @@ func (p *Pool) sendUnsent(l *link, send func(*durabletask.WorkItem) error) error
 	return nil
 }
 
-// nextToSend returns the oldest lease whose item may leave, and lets answers find it; nil if there is none.
-func (p *Pool) nextToSend(l *link) *lease {
+// takeNext takes the oldest lease whose item may leave, and lets answers find it. It returns nil if there is none.
+func (p *Pool) takeNext(l *link) *lease {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l.ctx.Err() != nil {
 		return nil
 	}
-	for _, le := range l.unsent {
+	for _, le := range l.queue {
 		same := p.byKey[le.key]
 		if earlier := confusable(le, same); earlier != nil {
 			earlier.awaited = true
 			continue
 		}
-		l.unsent, le.sent = without(l.unsent, le), true
+		l.queue, le.sent = without(l.queue, le), true
 		p.byToken[le.token], p.byKey[le.key] = le, append(same, le)
 		return le
 	}

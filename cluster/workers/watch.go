@@ -16,23 +16,28 @@ const (
 	LastWorkerGrace = 30 * time.Second
 )
 
-// watch ends the leases of a worker whose time is over. It returns when the worker has disconnected and has no
-// leases, or when the node stops.
+// watch ends a worker's overdue leases. It returns when the worker has disconnected and has no leases.
 func (p *Pool) watch(l *link) {
-	tick := time.NewTicker(min(p.cfg.StepTimeout, p.cfg.ActivityTimeout, 10*time.Second)/10 + time.Millisecond)
-	defer tick.Stop()
-	for l.ctx.Err() == nil {
+	// A lease may last a tenth longer than its limit, and at most a second.
+	interval := min(p.cfg.StepTimeout/10, p.cfg.ActivityTimeout/10, time.Second)
+	tick := time.Tick(max(interval, time.Millisecond))
+	for {
 		select {
-		case <-tick.C:
+		case <-tick:
 			p.endOverdue(l)
 		case <-l.ctx.Done():
+			p.drain(l)
+			return
 		}
 	}
-	disconnected := time.Now()
-	tick.Reset(stopGrace / 20)
+}
+
+// drain ends the leases of a worker that has disconnected: each after its grace, or all when the node stops.
+func (p *Pool) drain(l *link) {
+	disconnected, tick := time.Now(), time.Tick(stopGrace/20)
 	for leases := p.leasesOf(l); len(leases) > 0; leases = p.leasesOf(l) {
 		select {
-		case <-tick.C:
+		case <-tick:
 			p.endOverdue(l)
 		case <-p.cfg.Ctx.Done():
 		}
@@ -85,7 +90,7 @@ func (p *Pool) grace(le *lease) time.Duration {
 	switch {
 	case !le.sent, le.Work.Kind == history.OrchestratorWork && replaced && !le.link.omitsTokens:
 		return 0
-	case le.Work.Kind == history.ActivityWork && !replaced && le.done != nil:
+	case le.Work.Kind == history.ActivityWork && !replaced && le.wanted():
 		return LastWorkerGrace
 	}
 	return stopGrace

@@ -19,6 +19,9 @@ type Config struct {
 	Dispatcher Dispatcher
 	// Workers may be nil if there never are any.
 	Workers Workers
+	// StartEpisode starts an episode on a worker without blocking, and calls done once, possibly before it returns.
+	// If it returns false, it has done nothing, and a goroutine asks the Executor. It may be nil.
+	StartEpisode func(ctx context.Context, req EpisodeRequest, done func(history.Episode, error)) bool
 	// PartitionOf returns the partition of a slot, or 0 while that is not known. Nil: all slots
 	// belong to this partition.
 	PartitionOf func(history.Slot) uint32

@@ -114,9 +114,6 @@ type Workers interface {
 	Any() bool
 	// Wants reports whether one of them asks for some work.
 	Wants(history.Work) bool
-	// StartEpisode is [Executor.Episode] for the usual case, which needs no goroutine. It calls done once, from any
-	// goroutine. If it returns false, it has done nothing.
-	StartEpisode(ctx context.Context, req EpisodeRequest, done func(history.Episode, error)) bool
 }
 
 // EntityExecutor runs the code of entities. It is safe for concurrent use. The leader never
@@ -235,7 +232,7 @@ type ActivityResult struct {
 	Node    string // which node ran it, for people
 	Result  history.Payload
 	Failure *history.Failure
-	// OnWorker is set if a worker got the attempt.
+	// OnWorker is set if the attempt was meant for a worker.
 	OnWorker bool `msgpack:",omitempty"`
 	// Lost is set if a worker got the attempt, and will not answer. See [Leader.AttemptsLost].
 	Lost bool `msgpack:",omitempty"`

@@ -150,7 +150,8 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 	ep.spawn(j)
 }
 
-// useGoroutines lets jobs run on goroutines. Those of workers mostly wait, so each needs its own, or none.
+// useGoroutines lets jobs run on goroutines. A job for a worker mostly waits. So it gets a goroutine of its own,
+// unless it can start without one.
 func (ep *episodes) useGoroutines() {
 	forGo, forWorkers := new(batch.Runner), batch.NewPool(ep.ctx)
 	ep.spawn = func(j *job) {
@@ -165,7 +166,7 @@ func (ep *episodes) useGoroutines() {
 
 // startOnWorker starts a job without a goroutine, if that is possible.
 func (ep *episodes) startOnWorker(j *job) bool {
-	return j.entity == nil && ep.cfg.Workers.StartEpisode(ep.ctx, j.request, func(episode history.Episode, err error) {
+	return j.entity == nil && ep.cfg.StartEpisode != nil && ep.cfg.StartEpisode(ep.ctx, j.request, func(episode history.Episode, err error) {
 		j.episode, j.err = episode, err
 		ep.giveBack(j)
 	})

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -104,4 +105,28 @@ func TestLoopWakesUpForCollectedAnswers(t *testing.T) {
 	<-s.loop.inputs.signal // of the first two episodes
 	s.jobs[0]()
 	s.expect("signals after one of two answers", len(s.loop.inputs.signal), 0)
+
+	s.now = s.now.Add(wait)
+	wait = s.step(s.loop.inputs.take(nil)...)
+	s.expect("turns in the open entry when the loop has woken up", s.loop.state.open.turns, 1)
+	s.now = s.now.Add(wait)
+	s.step()
+	s.expect("entries without the second answer", s.log.proposed, uint64(2))
+}
+
+func TestEpisodeOnAWorkerStartsWithoutAGoroutine(t *testing.T) {
+	s := newStepper(t)
+	s.loop.episodes.useGoroutines()
+	var answer func()
+	s.loop.cfg.Workers = workersOf("echo")
+	s.loop.cfg.StartEpisode = func(ctx context.Context, req EpisodeRequest, done func(history.Episode, error)) bool {
+		answer = func() { done(s.loop.cfg.Executor.Episode(ctx, req)) }
+		return true
+	}
+	s.step(s.start("a", "echo"))
+	answer()
+	inputs := s.loop.inputs.take(nil)
+	s.expect("answers", len(inputs), 1)
+	s.step(inputs...)
+	s.expect("entries", s.log.proposed, uint64(1))
 }

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,10 +15,6 @@ type workersOf string
 
 func (workersOf) Any() bool                      { return true }
 func (w workersOf) Wants(work history.Work) bool { return strings.HasPrefix(work.Name, string(w)) }
-
-func (workersOf) StartEpisode(context.Context, EpisodeRequest, func(history.Episode, error)) bool {
-	return false
-}
 
 // The backlog is larger than all places and all room for runnable instances together.
 func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
