@@ -96,6 +96,9 @@ type Config struct {
 	// orchestration or an entity; 0 is 30 seconds. WorkerActivityTimeout is the same for an activity; 0 is an
 	// hour. After that, the work is given out again.
 	WorkerStepTimeout, WorkerActivityTimeout time.Duration
+	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity; 0 is a second.
+	// A worker that shuts down needs that time. The activities of one that has died wait as long.
+	WorkerActivityGrace time.Duration
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that
 	// others could not continue. Empty: a hash of the executable file.
@@ -182,6 +185,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.WorkerActivityTimeout <= 0 {
 		c.WorkerActivityTimeout = time.Hour
+	}
+	if c.WorkerActivityGrace <= 0 {
+		c.WorkerActivityGrace = time.Second
 	}
 	if c.Activities <= 0 {
 		c.Activities = 64 * runtime.GOMAXPROCS(0)

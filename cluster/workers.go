@@ -34,6 +34,14 @@ func (n *Node) StreamWorkItemHistory(ctx context.Context, from workers.Caller, i
 	return n.pool.StreamPast(ctx, from, id, send)
 }
 
+// DrainWorkers gives the workers of this node no more activities, and gives them a moment to end those that
+// they have. Call it before the server stops, because their answers need it.
+func (n *Node) DrainWorkers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainPatience)
+	defer cancel()
+	n.pool.DrainActivities(ctx)
+}
+
 // Workers asks all nodes for their workers of a task hub.
 func (n *Node) Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
 	return n.pool.List(ctx, hub)
@@ -47,7 +55,8 @@ func (n *Node) prepareWorkers() {
 	n.goNames = &goNames{log: n.log, data: n.data, members: n.members, layouts: n.layouts, changed: n.bindingsChanged, byNode: make(map[peer.NodeID]boundNames)}
 	maps.Copy(n.goNames.byNode, n.data.get().Bound)
 	n.pool, n.directory, n.executor = workers.New(workers.Config{
-		Self: n.self, Process: n.process, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
+		Self: n.self, Process: n.process,
+		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
 		Processes: n.members.Processes, BoundInGo: n.goNames.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Changed: n.bindingsChanged, Room: func() { n.runner.WorkersHaveRoom() },
 		Retry: func() {

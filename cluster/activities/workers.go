@@ -74,7 +74,7 @@ var errWorkersFull = errors.New("all workers that run it are full")
 
 // workersObstacle is [Dispatcher.Obstacle] for an activity that no node binds. Call with mu held.
 func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOptions) error {
-	err := fmt.Errorf("%w: no node binds it", leader.ErrNoNode)
+	err := fmt.Errorf("%w: no node binds it, and no worker asks for it", leader.ErrNoNode)
 	for _, t := range d.targets {
 		capacity, room := d.workerRoom(t, work, options)
 		switch _, limited := t.limited[hubScope(work.Hub)]; {

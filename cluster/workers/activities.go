@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"context"
 	"fmt"
 	"time"
 	"unicode/utf8"
@@ -16,7 +17,7 @@ import (
 
 // activityLoad is what a worker has done with activities lately.
 type activityLoad struct {
-	bytes  int       // of the items that it has
+	bytes  int       // of the inputs that it has
 	chosen time.Time // when it last got one
 	// paused are the activities that it has given back. For a while, other workers get them.
 	paused map[history.Work]bool
@@ -26,24 +27,20 @@ type activityLoad struct {
 // TakeActivity gives an attempt to the least busy worker of this node. It returns nil if none has room. Otherwise
 // another goroutine calls done, once, when the attempt has ended; or cancel does. done must not block.
 func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func()) {
-	it, failure := activityItem(&task)
-	if failure != nil {
-		go done(leader.ActivityResult{Failure: failure})
-		return func() {}
-	}
-	began := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.leastBusy(it.Work)
-	if l == nil {
+	l := p.leastBusy(task.Work())
+	if l == nil || p.draining {
 		p.starved.Store(true)
 		return nil
 	}
 	l.places[history.ActivityWork] <- struct{}{} // has room, and nothing else fills it
-	l.activities.bytes, l.activities.chosen = l.activities.bytes+it.bytes(), began
+	began := time.Now()
+	l.activities.bytes, l.activities.chosen = l.activities.bytes+len(task.Input), began
+	it := &item{Work: task.Work(), Position: position{Instance: task.Attempt.Instance}, TaskID: task.Attempt.TaskID, activity: &task}
 	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+stopGrace), func(r reply) {
-		result := activityResult(&task, it, r, time.Since(began))
-		p.activityEnded(l, it, result.Lost)
+		result := activityResult(&task, r, time.Since(began))
+		p.activityEnded(l, &task, result.Lost)
 		done(result)
 	})
 	cancel = func() { p.withdraw(le) }
@@ -68,12 +65,20 @@ func (l *link) hasRoomFor(activity history.Work) bool {
 	return len(places) < cap(places) && l.activities.bytes < maxLoadBytes && !l.activities.paused[activity] && l.ctx.Err() == nil
 }
 
+// lessBusy reports whether a worker should get an activity before another one. One that has just timed out
+// may be frozen, however few activities it has.
 func (l *link) lessBusy(other *link) bool {
+	if silent := l.silent(); silent != other.silent() {
+		return !silent
+	}
 	a, b := len(l.places[history.ActivityWork]), len(other.places[history.ActivityWork])
 	return a < b || a == b && l.activities.chosen.Before(other.activities.chosen)
 }
 
-func activityItem(task *leader.ActivityTask) (*item, *history.Failure) {
+func (l *link) silent() bool { return !l.timedOut.IsZero() && time.Since(l.timedOut) < failurePause }
+
+// activityMessage returns an attempt as a worker gets it, or why it cannot get it.
+func activityMessage(task *leader.ActivityTask, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
 	request := encoder{make([]byte, 0, usualRequestBytes)}
 	request.activityRequest(task)
 	var err error
@@ -84,11 +89,14 @@ func activityItem(task *leader.ActivityTask) (*item, *history.Failure) {
 	if err != nil || !utf8.Valid(task.Input) { // Marshal fails only for such texts
 		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name))
 	}
-	return &item{Work: task.Work(), Request: request.data, Position: position{Instance: task.Attempt.Instance}, TaskID: task.Attempt.TaskID}, nil
+	if bytes := len(request.data) + envelopeBytes; bytes > l.itemBytes {
+		return nil, tooLarge(fmt.Sprintf("the call of activity %q", task.Name), bytes, l.itemBytes, "pass a reference to the data")
+	}
+	return workItem(history.ActivityWork, token, request.data, nil), nil
 }
 
 // activityResult returns what the reply to an item means for its attempt.
-func activityResult(task *leader.ActivityTask, it *item, r reply, ran time.Duration) leader.ActivityResult {
+func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leader.ActivityResult {
 	result := leader.ActivityResult{OnWorker: true, Ran: ran}
 	switch m, _ := r.answer.(*durabletask.ActivityResponse); {
 	case m.GetFailureDetails() != nil:
@@ -97,8 +105,8 @@ func activityResult(task *leader.ActivityTask, it *item, r reply, ran time.Durat
 		result.Result = wire.Payload(m.GetResult())
 	case r.Refusal != "":
 		result.Lost = true
-	case r.Limit > 0:
-		result.Failure = tooLarge(fmt.Sprintf("the call of activity %q", task.Name), it.bytes(), r.Limit, "pass a reference to the data")
+	case r.failure != nil:
+		result.Failure = r.failure
 	case task.Timeout > 0 && ran >= task.Timeout:
 		result.Failure = &history.Failure{Type: history.FailureTimeout, Code: reprise.ErrTimeout.ErrorCode(),
 			Message: fmt.Sprintf("attempt %d of activity %q took longer than %v", task.Number, task.Name, task.Timeout)}
@@ -109,11 +117,11 @@ func activityResult(task *leader.ActivityTask, it *item, r reply, ran time.Durat
 	return result
 }
 
-func (p *Pool) activityEnded(l *link, it *item, lost bool) {
+func (p *Pool) activityEnded(l *link, task *leader.ActivityTask, lost bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a, work := &l.activities, it.Work
-	a.bytes -= it.bytes()
+	a, work := &l.activities, task.Work()
+	a.bytes -= len(task.Input)
 	if !lost {
 		a.pause = 0
 		return
@@ -135,4 +143,30 @@ func (p *Pool) offerRoom() {
 	if p.starved.Swap(false) && p.cfg.Ctx.Err() == nil {
 		p.cfg.Room()
 	}
+}
+
+// DrainActivities gives the workers of this node no more activities. It returns when they have answered those
+// that they have, or when ctx is done.
+func (p *Pool) DrainActivities(ctx context.Context) {
+	p.mu.Lock()
+	p.draining = true
+	p.mu.Unlock()
+	for tick := time.Tick(10 * time.Millisecond); p.awaitsActivities(); {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (p *Pool) awaitsActivities() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, le := range p.byToken {
+		if le.Work.Kind == history.ActivityWork && le.wanted() {
+			return true
+		}
+	}
+	return false
 }

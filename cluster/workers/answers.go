@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -127,7 +128,7 @@ func (p *Pool) leaseOf(a Answer) (*lease, error) {
 	if le.key.Hub != key.Hub || le.key.Kind != key.Kind || key.Instance != "" && le.key != key {
 		return nil, fmt.Errorf("%w: the completion token belongs to another work item or task hub", leader.ErrInvalid)
 	}
-	le.link.sendsTokens = true
+	le.link.sendsTokens, le.link.timedOut = true, time.Time{}
 	return le, nil
 }
 

@@ -78,18 +78,19 @@ func FuzzEncoder(f *testing.F) {
 		e.orchestratorRequest(key, state)
 		same(e.data, request)
 
-		it, failure := activityItem(&leader.ActivityTask{
+		m, failure := activityMessage(&leader.ActivityTask{
 			Attempt: leader.AttemptID{Instance: key.Instance, Execution: key.Execution, TaskID: id},
 			Name:    name, Version: version, Input: payload, Tags: scheduled.Tags, Trace: scheduled.Trace,
-		})
+		}, &link{itemBytes: maxItemBytes}, "token")
 		if failure != nil {
 			t.Fatal(failure)
 		}
-		same(it.Request, &durabletask.ActivityRequest{
+		activity := &durabletask.ActivityRequest{
 			Name: name, Version: wire.FromText(version), Input: unlessEmpty(payload), TaskId: id,
 			OrchestrationInstance: &durabletask.OrchestrationInstance{InstanceId: name, ExecutionId: wire.FromText(version)},
 			ParentTraceContext:    wire.FromTrace(scheduled.Trace), Tags: scheduled.Tags,
-		})
+		}
+		same(m.ProtoReflect().GetUnknown(), &durabletask.WorkItem{CompletionToken: "token", Request: &durabletask.WorkItem_ActivityRequest{ActivityRequest: activity}})
 	})
 }
 

@@ -28,16 +28,29 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 	return await(ctx, func(done func(history.Episode, error)) { e.step(ctx, x, &req, done) })
 }
 
-// StartEpisode is for [leader.Config]. It returns false unless the execution runs on workers and is in memory.
+// smallBytes bounds what [Executor.StartEpisode] copies, because the leader's loop waits for it.
+const smallBytes = 256 << 10
+
+// StartEpisode is for [leader.Config]. It returns false unless the execution runs on workers, is in memory and
+// is small.
 func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, done func(history.Episode, error)) bool {
 	if req.Worker == nil {
 		return false
 	}
 	x := e.takeKept(&req)
-	if x != nil {
-		e.step(ctx, x, &req, done)
+	if x == nil {
+		return false
 	}
-	return x != nil
+	bytes := len(x.past)
+	for _, event := range req.Arrived {
+		bytes += len(history.PayloadOf(event.Body))
+	}
+	if bytes > smallBytes {
+		e.kept.put(x)
+		return false
+	}
+	e.step(ctx, x, &req, done)
+	return true
 }
 
 func orchestratorWork(req *leader.EpisodeRequest) history.Work {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // item is a work item on its way to a worker. It is encoded once, on the node that makes it.
@@ -23,14 +24,19 @@ type item struct {
 	Epoch      uint64
 	TaskID     int32 `msgpack:",omitempty"` // of an activity
 	Operations int   `msgpack:",omitempty"` // of an entity
+
+	// activity stands in for Request. It is encoded when it leaves, because that may take long.
+	activity *leader.ActivityTask
 }
 
-// reply says what became of an item. At most one of answer, Refusal and Limit is set; none if the item was
-// withdrawn.
+// reply says what became of an item. At most one of answer, failure, Refusal and Limit is set; none if the item
+// was withdrawn.
 type reply struct {
 	answer proto.Message
 	// episode is what the answer for an orchestrator means. It does not travel between nodes.
 	episode history.Episode
+	// failure says why an activity could not be sent.
+	failure *history.Failure
 	// Encoded is the answer on its way between nodes.
 	Encoded []byte `msgpack:",omitempty"`
 	// Refusal says why the worker has not done it.
@@ -82,13 +88,18 @@ func (it *item) messageFor(l *link, token string) (*durabletask.WorkItem, error)
 	if it.streamedTo(l) {
 		rest = protowire.AppendVarint(protowire.AppendTag(nil, streamingField, protowire.VarintType), 1)
 	}
+	return workItem(it.Work.Kind, token, it.Request, rest), nil
+}
+
+// workItem returns a message whose request consists of two encoded parts.
+func workItem(kind history.WorkKind, token string, request, rest []byte) *durabletask.WorkItem {
 	const framingBytes = 16 // two tags and two lengths
-	e := encoder{make([]byte, 0, framingBytes+len(token)+len(it.Request)+len(rest))}
+	e := encoder{make([]byte, 0, framingBytes+len(token)+len(request)+len(rest))}
 	e.text(tokenField, token)
-	e.joined(requestFields[it.Work.Kind], it.Request, rest)
+	e.joined(requestFields[kind], request, rest)
 	m := &durabletask.WorkItem{}
 	m.ProtoReflect().SetUnknown(e.data) // the server's codec sends this without a copy, because no field is set
-	return m, nil
+	return m
 }
 
 // decodeAnswer decodes what a worker has answered to an item of some kind.

@@ -2,8 +2,8 @@ package workers
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -40,10 +40,9 @@ type itemKey struct {
 // Another goroutine calls done, once; done must not block. After ctx is done, the item does not leave any more.
 // Call with mu held.
 func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Duration, done func(reply)) *lease {
-	l.lent++
 	le := &lease{
 		item: it, ctx: ctx, link: l, key: itemKey{it.Work.Hub, it.Work.Kind, it.Position.Instance, it.TaskID},
-		token: strconv.FormatUint(l.lent, 10) + l.tokenSuffix, began: time.Now(), patience: patience, done: done,
+		token: rand.Text() + "@" + string(p.cfg.Self), began: time.Now(), patience: patience, done: done,
 	}
 	if it.Work.Kind == history.EntityWork && l.entitiesV1 {
 		le.key.Instance = "" // the answer does not name it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,7 +30,8 @@ var testCaller = Caller{Hub: "default", Connection: "127.0.0.1:1"}
 func newTestNode(t *testing.T) *testNode {
 	ctx, stop := context.WithCancel(t.Context())
 	pool, _, executor := New(Config{
-		Self: "n1", Process: 1, StepTimeout: 30 * time.Second, ActivityTimeout: time.Hour, Log: slog.New(slog.DiscardHandler), Ctx: ctx,
+		Self: "n1", Process: 1, StepTimeout: 30 * time.Second, ActivityTimeout: time.Hour, ActivityGrace: 10 * time.Second,
+		Log: slog.New(slog.DiscardHandler), Ctx: ctx,
 		Processes: func() map[peer.NodeID]uint64 { return map[peer.NodeID]uint64{"n1": 1} },
 		BoundInGo: func(history.Work) bool { return false }, Changed: func() {}, Room: func() {},
 	}, nil)
@@ -170,6 +172,86 @@ func TestItemWaitsForAConfusableOneOnAnOlderStream(t *testing.T) {
 		<-newer
 		if len(first) != 1 || len(second) != 0 {
 			t.Errorf("the attempts have %d and %d results, want only one for the first", len(first), len(second))
+		}
+	})
+}
+
+func TestWorkerThatTimedOutGetsActivitiesLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		frozen, _ := n.connect()
+		n.attempt("first", 0)
+		n.complete("first", (<-frozen).GetCompletionToken())
+		ended := make(chan struct{})
+		n.executor.startErrand(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) { close(ended) })
+		<-frozen
+		<-ended
+
+		healthy, _ := n.connect()
+		for _, instance := range []history.InstanceID{"a", "b", "c"} {
+			n.attempt(instance, 0)
+			expectNoItem(t, frozen)
+		}
+		<-healthy
+	})
+}
+
+func TestActivityWaitsForItsGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		items, disconnect := n.connect()
+		results, _ := n.attempt("a", 0)
+		<-items
+		n.connect()
+		disconnect()
+		if r := <-results; !r.Lost || r.Ran != n.pool.cfg.ActivityGrace {
+			t.Errorf("the attempt ended with %+v, want it lost after %v", r, n.pool.cfg.ActivityGrace)
+		}
+	})
+}
+
+// Leaders answer an offer of room with the inputs of all activities that wait.
+func TestOnlyActivitiesLeaveRoomForActivities(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		offers := 0
+		n.pool.cfg.Room = func() { offers++ }
+		items, _ := n.connect()
+		n.attempt("a", 0)
+		activity := <-items
+		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: "without-workers"}}, nil)
+
+		n.executor.startErrand(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) {})
+		abandon := Answer{From: testCaller, Kind: history.OrchestratorWork, Token: (<-items).GetCompletionToken()}
+		if err := n.pool.Answer(t.Context(), abandon); err != nil || offers != 0 {
+			t.Errorf("after an episode: %d offers and %v, want none", offers, err)
+		}
+		if n.complete("a", activity.GetCompletionToken()); offers != 1 {
+			t.Errorf("after an activity: %d offers, want 1", offers)
+		}
+	})
+}
+
+// A leader's loop calls these, so they must not copy large payloads.
+func TestLargePayloadsAreNotCopiedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		n.connect()
+		n.attempt("blocks-the-stream", 0)
+		large := make([]byte, 3<<20)
+		req := leader.EpisodeRequest{
+			Key: leader.ExecutionKey{Hub: testCaller.Hub}, Worker: &history.WorkerState{},
+			Arrived: []history.Event{{Body: &history.TaskCompleted{Result: large}}},
+		}
+		n.executor.kept.put(newExecution(req.Key, 0))
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: large}, func(leader.ActivityResult) {})
+		n.executor.StartEpisode(t.Context(), req, func(history.Episode, error) {})
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated >= uint64(len(large)) {
+			t.Errorf("allocated %d bytes, want less than one payload of %d", allocated, len(large))
 		}
 	})
 }

@@ -61,7 +61,6 @@ type link struct {
 	itemBytes   int  // the largest message that it receives
 	streams     bool // it can fetch a history
 	entitiesV1  bool
-	tokenSuffix string // a secret of this worker, and its node
 
 	ctx        context.Context // ends with the stream
 	disconnect context.CancelCauseFunc
@@ -70,10 +69,10 @@ type link struct {
 
 	// The pool's mutex guards these.
 	leases                   map[*lease]struct{}
-	queue                    []*lease // those that are not sent, the oldest first
-	lent                     uint64   // leases so far
-	sendsTokens, omitsTokens bool     // as its answers have shown
-	chunkBytes               int      // of the answers that are not complete yet
+	queue                    []*lease  // those that are not sent, the oldest first
+	sendsTokens, omitsTokens bool      // as its answers have shown
+	timedOut                 time.Time // when a lease last expired; zero if it has answered since
+	chunkBytes               int       // of the answers that are not complete yet
 	activities               activityLoad
 }
 
@@ -85,11 +84,10 @@ func newLink(node peer.NodeID, h Hello) (*link, error) {
 			Node: string(node), Hub: h.Hub, Connected: time.Now(),
 		},
 		caller: h.Caller, filterBytes: proto.Size(req.GetWorkItemFilters()), itemBytes: defaultItemBytes, entitiesV1: h.EntitiesV1,
-		streams:     slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
-		tokenSuffix: "-" + rand.Text() + "@" + string(node),
-		wake:        make(chan struct{}, 1),
-		leases:      make(map[*lease]struct{}),
-		activities:  activityLoad{paused: make(map[history.Work]bool)},
+		streams:    slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
+		wake:       make(chan struct{}, 1),
+		leases:     make(map[*lease]struct{}),
+		activities: activityLoad{paused: make(map[history.Work]bool)},
 	}
 	if l.filterBytes > maxFilterBytes {
 		return nil, fmt.Errorf("the work item filters have %d bytes; at most %d are allowed; connect without filters", l.filterBytes, maxFilterBytes)

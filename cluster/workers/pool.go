@@ -19,12 +19,13 @@ type Pool struct {
 	cfg       *Config
 	directory *Directory
 
-	mu      sync.Mutex // guards the fields below, and what changes in links and leases
-	links   map[history.TaskHub][]*link
-	version uint64   // of the roster
-	former  []string // the connections of the last workers that have left
-	byToken map[string]*lease
-	byKey   map[itemKey][]*lease
+	mu       sync.Mutex // guards the fields below, and what changes in links and leases
+	links    map[history.TaskHub][]*link
+	version  uint64   // of the roster
+	former   []string // the connections of the last workers that have left
+	byToken  map[string]*lease
+	byKey    map[itemKey][]*lease
+	draining bool // workers get no more activities
 
 	starved atomic.Bool // an activity has found no room
 }
@@ -72,7 +73,11 @@ func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.
 	}
 	p.remove(l)
 	p.publish()
-	p.cfg.Log.Info("worker disconnected", "worker", l.Name, "taskhub", string(l.Hub), "reason", context.Cause(l.ctx))
+	reason := context.Cause(l.ctx).Error()
+	if errors.Is(context.Cause(l.ctx), context.Canceled) {
+		reason = "it closed its stream, or the connection was lost"
+	}
+	p.cfg.Log.Info("worker disconnected", "worker", l.Name, "taskhub", string(l.Hub), "reason", reason)
 	return context.Cause(l.ctx)
 }
 

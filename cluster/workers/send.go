@@ -34,24 +34,31 @@ func (p *Pool) sendItems(l *link, send func(*durabletask.WorkItem) error) {
 // causes no copies of its items.
 func (p *Pool) sendQueued(l *link, send func(*durabletask.WorkItem) error) error {
 	for le := p.takeNext(l); le != nil; le = p.takeNext(l) {
-		if le.ctx.Err() != nil {
-			p.end(le, reply{})
-			continue
-		}
-		if !le.fits(l) {
-			p.end(le, reply{Limit: l.itemBytes})
-			continue
-		}
-		m, err := le.messageFor(l, le.token)
-		if err != nil {
-			p.end(le, l.refusal("did not get it: "+err.Error()))
-			continue
-		}
-		if err := send(m); err != nil {
+		if m, r := le.message(); m == nil {
+			p.end(le, r)
+		} else if err := send(m); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// message returns the item as its worker gets it; or nil, and the reply that says why it must not leave.
+func (le *lease) message() (*durabletask.WorkItem, reply) {
+	switch {
+	case le.ctx.Err() != nil:
+		return nil, reply{}
+	case le.activity != nil:
+		m, failure := activityMessage(le.activity, le.link, le.token)
+		return m, reply{failure: failure}
+	case !le.fits(le.link):
+		return nil, reply{Limit: le.link.itemBytes}
+	}
+	m, err := le.messageFor(le.link, le.token)
+	if err != nil {
+		return nil, le.link.refusal("did not get it: " + err.Error())
+	}
+	return m, reply{}
 }
 
 // takeNext takes the oldest lease whose item may leave, and lets answers find it. It returns nil if there is none.

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// A worker that stops closes its stream first, and then answers what it has. Code with effects gets
-// stopGrace for that. An activity gets up to LastWorkerGrace, as long as no other worker could run it.
+// A worker that stops closes its stream first, and then answers what it has. Code with effects gets stopGrace for
+// that, and an activity [Config].ActivityGrace. As long as no other worker could run it, it gets at least LastWorkerGrace.
 const (
 	stopGrace       = time.Second
 	LastWorkerGrace = 30 * time.Second
@@ -26,14 +26,14 @@ func (p *Pool) watch(l *link) {
 		case <-tick:
 			p.endOverdue(l)
 		case <-l.ctx.Done():
-			p.drain(l)
+			p.endAfterGrace(l)
 			return
 		}
 	}
 }
 
-// drain ends the leases of a worker that has disconnected: each after its grace, or all when the node stops.
-func (p *Pool) drain(l *link) {
+// endAfterGrace ends the leases of a worker that has disconnected: each after its grace, or all when the node stops.
+func (p *Pool) endAfterGrace(l *link) {
 	disconnected, tick := time.Now(), time.Tick(stopGrace/20)
 	for leases := p.leasesOf(l); len(leases) > 0; leases = p.leasesOf(l) {
 		select {
@@ -75,6 +75,7 @@ func (p *Pool) expire(le *lease) {
 	p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub), "instance", string(le.Position.Instance),
 		"name", le.Work.Name, "limit", le.patience)
 	p.mu.Lock()
+	l.timedOut = time.Now()
 	if !l.sendsTokens {
 		l.disconnect(fmt.Errorf("%w within %v for %v of instance %q", ErrSilent, le.patience, le.Work, le.Position.Instance))
 	}
@@ -90,8 +91,10 @@ func (p *Pool) grace(le *lease) time.Duration {
 	switch {
 	case !le.sent, le.Work.Kind == history.OrchestratorWork && replaced && !le.link.omitsTokens:
 		return 0
-	case le.Work.Kind == history.ActivityWork && !replaced && le.wanted():
-		return LastWorkerGrace
+	case le.Work.Kind != history.ActivityWork || !le.wanted():
+		return stopGrace
+	case replaced:
+		return p.cfg.ActivityGrace
 	}
-	return stopGrace
+	return max(p.cfg.ActivityGrace, LastWorkerGrace)
 }

@@ -23,6 +23,8 @@ type Config struct {
 	// StepTimeout is how long a worker may take for an episode or a run of operations, and ActivityTimeout how
 	// long for an attempt without a timeout of its own.
 	StepTimeout, ActivityTimeout time.Duration
+	// ActivityGrace is how long a worker may still answer for an activity after it has disconnected.
+	ActivityGrace time.Duration
 	// Processes returns the nodes that are alive, including this one, each with the number of its process.
 	Processes func() map[peer.NodeID]uint64
 	// BoundInGo reports whether a Go program binds a name, or may do so. Workers without filters do not get it.

@@ -39,7 +39,7 @@ async function* welcome(ctx, name) {
   return yield ctx.callActivity("hello.greet", name);
 }
 
-const worker = new TaskHubGrpcWorker(connection);
+const worker = new TaskHubGrpcWorker({ ...connection, workItemFilters: "auto" }); // takes only its own names
 worker.addOrchestrator(countWords);
 worker.addActivity(countLine);
 worker.addOrchestrator(expense);

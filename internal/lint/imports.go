@@ -71,7 +71,7 @@ var layers = []layer{
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
-	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/httpapi", "cluster/server", "console", "history", "internal/certs"}, tests: []string{"schedule"}},
+	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/httpapi", "cluster/server", "console", "history", "internal/certs"}, tests: []string{"internal/testworker", "schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/shell", "schedule", "timeline", "why"}, tests: []string{"reprisetest"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -44,6 +45,17 @@ func JSON[C, In, Out any](f func(C, In) (Out, error)) Func[C] {
 		}
 		return json.Marshal(out)
 	}
+}
+
+// RunAt is [Worker.Run] on a connection of its own, without TLS.
+func (w *Worker) RunAt(ctx context.Context, address string) {
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		w.Failed(fmt.Errorf("connect to %s: %w", address, err))
+		return
+	}
+	defer conn.Close()
+	w.Run(ctx, conn)
 }
 
 // Run runs work items until ctx ends. The outgoing metadata of ctx names the task hub. The worker states
