@@ -35,20 +35,17 @@ func (a *Activities) feel(ctx context.Context, task leader.ActivityTask, beat fu
 	}
 	return reprise.ContextWithPulse(ctx, reprise.Pulse{
 		Codec: a.registry.Codec(), Saved: task.Progress,
-		Beat: func(progress history.Payload) {
-			if p.take(progress) {
-				beat(progress)
-			}
-		},
+		Beat: func(progress history.Payload) { p.take(progress, beat) },
 	}), p
 }
 
-// take records a heartbeat. It returns false if the attempt has ended.
-func (p *pulse) take(progress history.Payload) bool {
+// take records a heartbeat and passes it on, unless the attempt has ended. It holds mu meanwhile, so that no
+// heartbeat comes after the outcome.
+func (p *pulse) take(progress history.Payload, beat func(history.Payload)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ended {
-		return false
+		return
 	}
 	if progress != nil {
 		p.newest = progress
@@ -56,7 +53,7 @@ func (p *pulse) take(progress history.Payload) bool {
 	if p.silent != nil {
 		p.silent.Reset(p.limit)
 	}
-	return true
+	beat(progress)
 }
 
 // end ends the heartbeats and returns the newest progress.
