@@ -238,6 +238,7 @@ func TestRewindRepeatsNoEffect(t *testing.T) {
 		if took := time.Since(began); took > 10*time.Minute {
 			t.Errorf("it took %v: it has slept again", took)
 		}
+		time.Sleep(time.Second) // of simulated time: nothing waits for a signal, so one may still be on its way
 		for _, key := range []string{"signaled", "called"} {
 			if e, err := node.Entity(w.within(time.Minute), leader.EntityStatusRequest{Entity: ref("@tally@" + key), State: true}); err != nil || string(e.State) != "2" {
 				t.Errorf("entity %s has the state %s, %v", key, e.State, err)
