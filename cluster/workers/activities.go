@@ -24,12 +24,12 @@ type activityLoad struct {
 	pause  time.Duration // the last one; it grows until the worker completes an activity
 }
 
-// TakeActivity gives an attempt to the least busy worker of this node. It returns nil if none has room. Otherwise
-// another goroutine calls done, once, when the attempt has ended; or cancel does. done must not block.
+// TakeActivity gives an attempt to a worker of this node. It returns nil if none has room. Otherwise done is called
+// once, when the attempt has ended: by another goroutine, or by cancel. done must not block.
 func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.leastBusy(task.Work())
+	l := p.bestFor(task.Work())
 	if l == nil || p.draining {
 		p.starved.Store(true)
 		return nil
@@ -50,10 +50,10 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityR
 	return cancel
 }
 
-// leastBusy returns the worker for an activity; nil if none has room. Call with mu held.
-func (p *Pool) leastBusy(activity history.Work) (best *link) {
+// bestFor returns the worker for an activity; nil if none has room. Call with mu held.
+func (p *Pool) bestFor(activity history.Work) (best *link) {
 	for _, l := range p.links[activity.Hub] {
-		if l.hasRoomFor(activity) && p.cfg.wants(&l.Worker, activity) && (best == nil || l.lessBusy(best)) {
+		if l.hasRoomFor(activity) && p.cfg.wants(&l.Worker, activity) && (best == nil || l.isBetterThan(best)) {
 			best = l
 		}
 	}
@@ -65,17 +65,17 @@ func (l *link) hasRoomFor(activity history.Work) bool {
 	return len(places) < cap(places) && l.activities.bytes < maxLoadBytes && !l.activities.paused[activity] && l.ctx.Err() == nil
 }
 
-// lessBusy reports whether a worker should get an activity before another one. One that has just timed out
+// isBetterThan reports whether a worker should get an activity before another one. One that has just timed out
 // may be frozen, however few activities it has.
-func (l *link) lessBusy(other *link) bool {
-	if silent := l.silent(); silent != other.silent() {
-		return !silent
+func (l *link) isBetterThan(other *link) bool {
+	if late := l.timedOutLately(); late != other.timedOutLately() {
+		return !late
 	}
 	a, b := len(l.places[history.ActivityWork]), len(other.places[history.ActivityWork])
 	return a < b || a == b && l.activities.chosen.Before(other.activities.chosen)
 }
 
-func (l *link) silent() bool { return !l.timedOut.IsZero() && time.Since(l.timedOut) < failurePause }
+func (l *link) timedOutLately() bool { return time.Since(l.timedOut) < failurePause }
 
 // activityMessage returns an attempt as a worker gets it, or why it cannot get it.
 func activityMessage(task *leader.ActivityTask, l *link, token string) (*durabletask.WorkItem, *history.Failure) {

@@ -41,7 +41,7 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	case it.Operations == 0:
 		return failFirst(notText("the input of the operation"))
 	}
-	r, err := await(ctx, func(done func(reply, error)) { e.startErrand(ctx, it, req.Parked, done) })
+	r, err := await(ctx, func(done func(reply, error)) { e.startSearch(ctx, it, req.Parked, done) })
 	switch {
 	case err != nil:
 		return history.Batch{}, err

@@ -94,7 +94,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 		done(e.finish(x, req, episode))
 		return
 	}
-	e.startErrand(ctx, it, req.Parked, func(r reply, err error) {
+	e.startSearch(ctx, it, req.Parked, func(r reply, err error) {
 		switch {
 		case err != nil:
 			done(history.Episode{}, err)

@@ -114,7 +114,7 @@ func TestUnwantedItemsDoNotLeave(t *testing.T) {
 			t.Errorf("the canceled attempt ended with %+v", r)
 		}
 		leadership, lose := context.WithCancel(t.Context())
-		n.executor.startErrand(leadership, &item{Work: history.Work{Hub: testCaller.Hub}}, false, func(reply, error) {})
+		n.executor.startSearch(leadership, &item{Work: history.Work{Hub: testCaller.Hub}}, false, func(reply, error) {})
 		n.expectRunning(2)
 		lose()
 
@@ -183,7 +183,7 @@ func TestWorkerThatTimedOutGetsActivitiesLast(t *testing.T) {
 		n.attempt("first", 0)
 		n.complete("first", (<-frozen).GetCompletionToken())
 		ended := make(chan struct{})
-		n.executor.startErrand(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) { close(ended) })
+		n.executor.startSearch(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) { close(ended) })
 		<-frozen
 		<-ended
 
@@ -221,7 +221,7 @@ func TestOnlyActivitiesLeaveRoomForActivities(t *testing.T) {
 		activity := <-items
 		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: "without-workers"}}, nil)
 
-		n.executor.startErrand(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) {})
+		n.executor.startSearch(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) {})
 		abandon := Answer{From: testCaller, Kind: history.OrchestratorWork, Token: (<-items).GetCompletionToken()}
 		if err := n.pool.Answer(t.Context(), abandon); err != nil || offers != 0 {
 			t.Errorf("after an episode: %d offers and %v, want none", offers, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// A worker that stops closes its stream first, and then answers what it has. Code with effects gets stopGrace for
-// that, and an activity [Config].ActivityGrace. As long as no other worker could run it, it gets at least LastWorkerGrace.
+// A worker that stops closes its stream first, and then answers what it has. Most items get stopGrace for that.
+// An activity gets [Config].ActivityGrace, and at least LastWorkerGrace while no other worker could run it.
 const (
 	stopGrace       = time.Second
 	LastWorkerGrace = 30 * time.Second
@@ -18,7 +18,7 @@ const (
 
 // watch ends a worker's overdue leases. It returns when the worker has disconnected and has no leases.
 func (p *Pool) watch(l *link) {
-	// A lease may last a tenth longer than its limit, and at most a second.
+	// A lease may end late, by a tenth of its limit or by a second, whichever is less.
 	interval := min(p.cfg.StepTimeout/10, p.cfg.ActivityTimeout/10, time.Second)
 	tick := time.Tick(max(interval, time.Millisecond))
 	for {

@@ -80,7 +80,7 @@ func (w *workerGathering) end(open *entry) time.Duration {
 // missingAnswers counts the answers of workers that the open entry waits for. The loop sleeps until they are
 // complete. Then it handles them in a row, which is faster, because their code stays in the processor's cache.
 //
-// The count is an estimate: any answer of a worker lowers it. An error only moves the moment at which the loop wakes.
+// The count is an estimate: any answer of a worker lowers it. If it is wrong, the loop only wakes earlier or later.
 type missingAnswers struct{ results, jobs int }
 
 // missing returns the missing answers, and how long the loop may sleep while they collect; 0 if none should.

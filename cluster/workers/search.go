@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// errand offers an item to one worker after another, until one answers. It needs no lock: each callback starts the next.
-type errand struct {
+// search offers an item to one worker after another, until one answers. It needs no lock: each callback starts the next.
+type search struct {
 	executor *Executor
 	ctx      context.Context
 	item     *item
@@ -32,54 +32,54 @@ const (
 	askPatience = 2 * time.Second
 )
 
-// startErrand has a worker do an item. It does not block, and calls done once, from any goroutine. The reply has
+// startSearch has a worker do an item. It does not block, and calls done once, from any goroutine. The reply has
 // the answer, or a limit if the item is too large for all workers.
-func (e *Executor) startErrand(ctx context.Context, it *item, parked bool, done func(reply, error)) {
+func (e *Executor) startSearch(ctx context.Context, it *item, parked bool, done func(reply, error)) {
 	if it.bytes() > maxItemBytes {
 		done(reply{Limit: maxItemBytes}, nil)
 		return
 	}
-	(&errand{executor: e, ctx: ctx, item: it, parked: parked, done: done, began: time.Now(), pause: firstPause}).askNext()
+	(&search{executor: e, ctx: ctx, item: it, parked: parked, done: done, began: time.Now(), pause: firstPause}).askNext()
 }
 
 // askNext asks the best worker that this round has not asked.
-func (e *errand) askNext() {
-	if err := e.ctx.Err(); err != nil {
-		e.done(reply{}, err)
+func (s *search) askNext() {
+	if err := s.ctx.Err(); err != nil {
+		s.done(reply{}, err)
 		return
 	}
-	c, busy := e.executor.directory.choose(e.item, e.asked)
+	c, busy := s.executor.directory.choose(s.item, s.asked)
 	if c == nil {
-		e.endRound(busy)
+		s.endRound(busy)
 		return
 	}
-	e.executor.ask(e.ctx, c, e.item, func(r reply) { e.replied(c, r) })
+	s.executor.ask(s.ctx, c, s.item, func(r reply) { s.replied(c, r) })
 }
 
-func (e *errand) replied(c *candidate, r reply) {
-	e.executor.directory.ended(c, e.item, r)
+func (s *search) replied(c *candidate, r reply) {
+	s.executor.directory.ended(c, s.item, r)
 	if r.answer != nil {
-		e.done(r, e.ctx.Err())
+		s.done(r, s.ctx.Err())
 		return
 	}
-	e.asked = append(e.asked, c)
-	e.refused = reply{Refusal: cmp.Or(r.Refusal, e.refused.Refusal), Limit: max(r.Limit, e.refused.Limit)}
-	e.askNext()
+	s.asked = append(s.asked, c)
+	s.refused = reply{Refusal: cmp.Or(r.Refusal, s.refused.Refusal), Limit: max(r.Limit, s.refused.Limit)}
+	s.askNext()
 }
 
 // endRound gives up, or plans another round. busy says whether a worker was left out for lack of room.
-func (e *errand) endRound(busy bool) {
-	switch r, pause := e.refused, e.pause; {
-	case !e.executor.directory.Wants(e.item.Work):
-		e.done(r, noWorkerError(fmt.Sprintf("no worker is connected that runs %v", e.item.Work)))
+func (s *search) endRound(busy bool) {
+	switch r, pause := s.refused, s.pause; {
+	case !s.executor.directory.Wants(s.item.Work):
+		s.done(r, noWorkerError(fmt.Sprintf("no worker is connected that runs %v", s.item.Work)))
 	case r.Limit > 0 && r.Refusal == "" && !busy:
-		e.done(r, nil)
-	case busy || e.parked || time.Since(e.began)+pause > askPatience:
-		signal(e.executor.directory.postponed)
-		e.done(r, noWorkerError(cmp.Or(r.Refusal, "its workers are busy, or do not answer")))
+		s.done(r, nil)
+	case busy || s.parked || time.Since(s.began)+pause > askPatience:
+		signal(s.executor.directory.postponed)
+		s.done(r, noWorkerError(cmp.Or(r.Refusal, "its workers are busy, or do not answer")))
 	default:
-		e.asked, e.refused, e.pause = nil, reply{}, 2*pause
-		time.AfterFunc(pause, e.askNext)
+		s.asked, s.refused, s.pause = nil, reply{}, 2*pause
+		time.AfterFunc(pause, s.askNext)
 	}
 }
 
