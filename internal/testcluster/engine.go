@@ -183,8 +183,8 @@ func (c *Cluster) Ready(ctx context.Context) error {
 	})
 }
 
-// Balanced waits until the cluster is ready, each partition has its voters, and all nodes with
-// voters lead about the same number of partitions.
+// Balanced waits until the cluster is ready, each partition has its voters and its preferred leader, and all
+// nodes with voters lead about the same number of partitions. After that, only a fault moves a leader.
 func (c *Cluster) Balanced(ctx context.Context) error {
 	if err := c.Ready(ctx); err != nil {
 		return err
@@ -211,7 +211,8 @@ func spread(d cluster.Description, nodes int) bool {
 				voters++
 			}
 		}
-		if voters < min(nodes, 3) {
+		// Elections may spread the leaders evenly by chance. They still move to the preferred nodes seconds later.
+		if voters < min(nodes, 3) || p.Leader != p.Preferred {
 			return false
 		}
 		if p.ID != 0 {

@@ -1,0 +1,23 @@
+package testcluster
+
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise/cluster"
+)
+
+func TestLeadersThatWillMoveAreNotSpread(t *testing.T) {
+	ledBy := func(leaders ...string) (d cluster.Description) {
+		voters := []cluster.ReplicaDescription{{Voter: true}, {Voter: true}, {Voter: true}}
+		for i, preferred := range []string{"n1", "n2", "n3"} {
+			d.Partitions = append(d.Partitions, cluster.PartitionDescription{ID: uint32(i + 1), Leader: leaders[i], Preferred: preferred, Replicas: voters})
+		}
+		return d
+	}
+	if !spread(ledBy("n1", "n2", "n3"), 3) {
+		t.Error("the preferred leaders do not count as spread")
+	}
+	if spread(ledBy("n1", "n3", "n2"), 3) {
+		t.Error("the leaders count as spread, although two of them are about to swap their partitions")
+	}
+}
