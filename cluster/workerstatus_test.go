@@ -45,7 +45,7 @@ func TestWhyOnAWorker(t *testing.T) {
 		p := w.puppet("n2", hello)
 		ref := w.submit(startOf("script", "a", 0))
 		it := p.next()
-		w.tells(2*time.Second, ref, "Wait until its worker answers", "Connected workers that ask for its code: "+p.from.Connection)
+		w.tells(2*time.Second, ref, "Wait until its worker answers", fmt.Sprintf("Worker %q has it", p.from.Connection))
 		for node, want := range map[string]float64{"n1": 0, "n2": 1} {
 			if got := gathered(t, w.nodes[node])["reprise_workers_connected"]; got != want {
 				t.Errorf("%s counts %v workers, want %v", node, got, want)
@@ -64,12 +64,41 @@ func TestWhyOnAWorker(t *testing.T) {
 	})
 }
 
+// Among several workers, an operator must find the one that has frozen.
+func TestFrozenWorkerIsNamed(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		only := func(filters *dt.WorkItemFilters) workers.Hello {
+			return workers.Hello{Request: &dt.GetWorkItemsRequest{WorkItemFilters: filters}}
+		}
+		lively := w.puppet("n2", only(&dt.WorkItemFilters{Orchestrations: []*dt.OrchestrationFilter{{Name: "script"}}, Activities: []*dt.ActivityFilter{{Name: "mix"}}}))
+		frozen := w.puppet("n2", only(&dt.WorkItemFilters{Activities: []*dt.ActivityFilter{{Name: "paint"}}}))
+		ref := w.submit(startOf("script", "a", 0))
+		lively.decide(lively.next(), taskAction(0, "mix", ""))
+		lively.finish(lively.next(), "1")
+		step := lively.next()
+		answered := time.Now()
+		lively.decide(step, taskAction(1, "paint", ""))
+		frozen.next()
+
+		for name, n := range w.nodes {
+			answer, err := n.Why(w.within(time.Minute), ref)
+			if want := fmt.Sprintf("running on worker %q of node n2", frozen.from.Connection); err != nil || !strings.Contains(answer.String(), want) {
+				t.Errorf("%s says %q, %v; want %q", name, answer, err, want)
+			}
+			all, err := n.Workers(w.within(time.Minute), ref.Hub)
+			if err != nil || len(all) != 2 || !all[0].Answered.Equal(answered) || !all[1].Answered.IsZero() {
+				t.Errorf("%s lists %+v, %v; want only the first with an answer, at %v", name, all, err, answered)
+			}
+		}
+	})
+}
+
 func TestWhyWithoutAWorker(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		p, n := w.puppet("n2", workers.Hello{}), w.nodes["n1"]
 		ref := w.submit(startOf("script", "a", 0))
 		p.decide(p.next())
-		w.tells(time.Second, ref, "for an event, probably", "[an event, probably", "reprise raise a EVENT")
+		w.tells(time.Second, ref, "for an event, probably", "[an event, probably", "reprise raise a EVENT", "ask for its code: "+p.from.Connection)
 		report, err := replay.Check(w.within(time.Minute), allHubs{n, []TaskHub{{Name: ref.Hub}}}, n.code.registry, "script")
 		if err != nil || report.Instances > 0 {
 			t.Errorf("preflight has not left it out: %v, %v", report, err)
@@ -110,11 +139,13 @@ func TestWhyWithSilentWorkers(t *testing.T) {
 }
 
 func TestWhyOfAnEntityOnAWorker(t *testing.T) {
-	withThreeNodes(t, func(t *testing.T, w *testCluster) {
-		p := w.puppet("n2", workers.Hello{})
-		ref := w.submit(startOf("script", "a", 0))
-		call := &dt.EntityOperationCalledEvent{RequestId: "r", Operation: "add", TargetInstanceId: wire.FromText("@jar@1")}
-		p.decide(p.next(), entityAction(1, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityOperationCalled{EntityOperationCalled: call}}))
-		w.tells(3*time.Second, ref, "@jar@1 is busy", "Wait until its worker answers")
-	})
+	for _, v1 := range []bool{false, true} {
+		withThreeNodes(t, func(t *testing.T, w *testCluster) {
+			p := w.puppet("n2", workers.Hello{EntitiesV1: v1})
+			ref := w.submit(startOf("script", "a", 0))
+			call := &dt.EntityOperationCalledEvent{RequestId: "r", Operation: "add", TargetInstanceId: wire.FromText("@jar@1")}
+			p.decide(p.next(), entityAction(1, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityOperationCalled{EntityOperationCalled: call}}))
+			w.tells(3*time.Second, ref, "@jar@1 is busy", "Wait until its worker answers", fmt.Sprintf("Worker %q has it", p.from.Connection))
+		})
+	}
 }

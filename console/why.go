@@ -121,6 +121,11 @@ func (e *explanation) addDetails(c history.Cause) {
 	case history.WaitsForTimer:
 		e.sayTime(", due at ", c.Until)
 		return
+	case history.WaitsForTurn:
+		if c.Worker != "" {
+			e.say(" on worker “%s”", c.Worker)
+		}
+		return
 	case history.WaitsForActivity:
 		e.say(", attempt %d", c.Attempt)
 	case history.WaitsForCode, history.WaitsForResume:

@@ -39,6 +39,9 @@ type Cause struct {
 	// OnWorker is set if workers run the activity or, for other kinds, the instance. They do not tell for which
 	// events their code waits. So an event has no Target then, and is only a guess.
 	OnWorker bool `json:"onWorker,omitempty" msgpack:"-"`
+	// Worker names the worker that has the running attempt or episode. It is only set in the last cause of an
+	// answer to "why", and only if the worker's node has answered.
+	Worker string `json:"worker,omitempty" msgpack:"-"`
 
 	// The next fields are those of activities.
 
@@ -170,7 +173,10 @@ func (c Cause) String() string {
 
 // Place says where the attempt of an activity runs.
 func (c Cause) Place() string {
-	if c.OnWorker {
+	switch {
+	case c.Worker != "":
+		return fmt.Sprintf("worker %q of node %s", c.Worker, c.Node)
+	case c.OnWorker:
 		return "a worker of node " + c.Node
 	}
 	return "node " + c.Node

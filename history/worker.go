@@ -17,6 +17,8 @@ type Worker struct {
 	Node        string
 	Hub         TaskHub
 	Connected   time.Time
+	// Answered is when it last answered or abandoned a work item. Zero: it never has.
+	Answered time.Time
 	// Filter says what it runs. Nil: every name that no Go program binds.
 	Filter *WorkFilter
 	// Limits says how many work items of each kind it takes at a time, and Running how many it has.

@@ -26,6 +26,9 @@ type Facts struct {
 // Look returns the present facts about an instance.
 type Look func(history.InstanceID) (Facts, error)
 
+// Holder names the worker that has the running attempt or episode of a link; empty if that is not known.
+type Holder func(Link) string
+
 const (
 	// maxLooks is how many instances one walk reads.
 	maxLooks = 200
@@ -35,7 +38,7 @@ const (
 
 // Explain says why an instance of a task hub does not move. If it waits for several things, the answer
 // follows the one that most likely needs a person. Errors are those of look.
-func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, error) {
+func Explain(hub history.TaskHub, id history.InstanceID, look Look, holder Holder) (Answer, error) {
 	var before trail
 	for walks := 1; ; walks++ {
 		first, err := look(id)
@@ -58,6 +61,9 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 				continue
 			}
 			t = underWay(t.links[:1], "it moves at this moment")
+		}
+		if end := &t.links[len(t.links)-1]; runsOnWorker(end.Cause) {
+			end.Cause.Worker = holder(*end)
 		}
 		last := w.seen[t.last().Instance]
 		return Answer{

@@ -7,10 +7,18 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
+// runsOnWorker reports whether a cause is an attempt or an episode that a worker should have now.
+func runsOnWorker(c history.Cause) bool {
+	return c.OnWorker && (c.State == history.ActivityRunning || c.Kind == history.WaitsForTurn && !c.Began.IsZero())
+}
+
 // aboutWorkers says what workers have to do with the last cause of a trail.
 func aboutWorkers(c history.Cause, f Facts) (all []string) {
 	if !c.OnWorker || c.Kind == history.WaitsForActivity {
 		return nil
+	}
+	if c.Worker != "" {
+		return []string{fmt.Sprintf("Worker %q has it, and has not answered yet.", c.Worker)}
 	}
 	if c.Kind == history.WaitsForTimer && c.Task != nil {
 		all = append(all, "It may also wait for an event: workers do not tell.")

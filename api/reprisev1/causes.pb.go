@@ -244,7 +244,10 @@ type Cause struct {
 	// lost is set if nobody knows how an earlier attempt of the activity ended.
 	Lost bool `protobuf:"varint,17,opt,name=lost,proto3" json:"lost,omitempty"`
 	// on_worker is set if workers run the activity or, for other kinds, the instance. An event has no target then.
-	OnWorker      bool `protobuf:"varint,18,opt,name=on_worker,json=onWorker,proto3" json:"on_worker,omitempty"`
+	OnWorker bool `protobuf:"varint,18,opt,name=on_worker,json=onWorker,proto3" json:"on_worker,omitempty"`
+	// worker names the worker that has the running attempt or episode. It is only set in the last cause of an
+	// answer to Why, and only if the worker's node has answered.
+	Worker        string `protobuf:"bytes,19,opt,name=worker,proto3" json:"worker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -405,6 +408,13 @@ func (x *Cause) GetOnWorker() bool {
 	return false
 }
 
+func (x *Cause) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
 var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_causes_proto_rawDesc = "" +
@@ -416,7 +426,7 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x06update\x18\x02 \x01(\bR\x06update\x124\n" +
 	"\aarrived\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aarrived\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\x03R\x04more\"\xa3\x04\n" +
+	"\x04more\x18\x05 \x01(\x03R\x04more\"\xbb\x04\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -436,7 +446,8 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\aoverdue\x18\x0f \x01(\x05R\aoverdue\x12\x12\n" +
 	"\x04more\x18\x10 \x01(\x03R\x04more\x12\x12\n" +
 	"\x04lost\x18\x11 \x01(\bR\x04lost\x12\x1b\n" +
-	"\ton_worker\x18\x12 \x01(\bR\bonWorkerB\a\n" +
+	"\ton_worker\x18\x12 \x01(\bR\bonWorker\x12\x16\n" +
+	"\x06worker\x18\x13 \x01(\tR\x06workerB\a\n" +
 	"\x05_task*\xeb\x02\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +

@@ -19,7 +19,8 @@ func fromCause(c history.Cause) *reprisev1.Cause {
 		Kind: reprisev1.WaitKind(c.Kind), Target: c.Target, Name: c.Name, Version: c.Version, Task: c.Task,
 		Since: FromTime(c.Since), Until: FromTime(c.Until), Reason: text(c.Reason), Began: FromTime(c.Began),
 		State: string(c.State), Attempt: int32(c.Attempt), LastFailure: text(c.LastFailure),
-		Node: c.Node, Token: c.Token, Overdue: int32(c.Overdue), Lost: c.Lost, More: c.More, OnWorker: c.OnWorker,
+		Node: c.Node, Token: c.Token, Overdue: int32(c.Overdue), Lost: c.Lost, More: c.More,
+		OnWorker: c.OnWorker, Worker: text(c.Worker),
 	}
 }
 
@@ -37,7 +38,8 @@ func cause(c *reprisev1.Cause) history.Cause {
 		Kind: history.WaitKind(c.GetKind()), Target: c.GetTarget(), Name: c.GetName(), Version: c.GetVersion(), Task: c.Task,
 		Since: Time(c.GetSince()), Until: Time(c.GetUntil()), Reason: c.GetReason(), Began: Time(c.GetBegan()),
 		State: history.CauseState(c.GetState()), Attempt: int(c.GetAttempt()), LastFailure: c.GetLastFailure(),
-		Node: c.GetNode(), Token: c.GetToken(), Overdue: int(c.GetOverdue()), Lost: c.GetLost(), More: c.GetMore(), OnWorker: c.GetOnWorker(),
+		Node: c.GetNode(), Token: c.GetToken(), Overdue: int(c.GetOverdue()), Lost: c.GetLost(), More: c.GetMore(),
+		OnWorker: c.GetOnWorker(), Worker: c.GetWorker(),
 	}
 }
 

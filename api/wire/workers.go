@@ -10,7 +10,8 @@ func FromWorkers(all []history.Worker) *reprisev1.ListWorkersResponse {
 	m := &reprisev1.ListWorkersResponse{}
 	for _, w := range all {
 		m.Workers = append(m.Workers, &reprisev1.Worker{
-			Id: w.ID, Name: text(w.Name), Agent: text(w.Agent), Node: w.Node, TaskHub: string(w.Hub), Connected: FromTime(w.Connected), Filtered: w.Filter != nil,
+			Id: w.ID, Name: text(w.Name), Agent: text(w.Agent), Node: w.Node, TaskHub: string(w.Hub),
+			Connected: FromTime(w.Connected), Answered: FromTime(w.Answered), Filtered: w.Filter != nil,
 			Orchestrators: fromWork(w, history.OrchestratorWork), Activities: fromWork(w, history.ActivityWork), Entities: fromWork(w, history.EntityWork),
 		})
 	}
@@ -30,7 +31,10 @@ func fromWork(w history.Worker, kind history.WorkKind) *reprisev1.Worker_Work {
 // Workers is the inverse of [FromWorkers].
 func Workers(list *reprisev1.ListWorkersResponse) (all []history.Worker) {
 	for _, m := range list.GetWorkers() {
-		w := history.Worker{ID: m.GetId(), Name: m.GetName(), Agent: m.GetAgent(), Node: m.GetNode(), Hub: history.TaskHub(m.GetTaskHub()), Connected: Time(m.GetConnected())}
+		w := history.Worker{
+			ID: m.GetId(), Name: m.GetName(), Agent: m.GetAgent(), Node: m.GetNode(), Hub: history.TaskHub(m.GetTaskHub()),
+			Connected: Time(m.GetConnected()), Answered: Time(m.GetAnswered()),
+		}
 		var filter history.WorkFilter
 		for kind, work := range []*reprisev1.Worker_Work{m.GetOrchestrators(), m.GetActivities(), m.GetEntities()} {
 			w.Limits[kind], w.Running[kind], filter[kind] = int(work.GetLimit()), int(work.GetRunning()), map[string][]string{}

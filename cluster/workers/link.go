@@ -55,12 +55,12 @@ var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one",
 
 // link is a worker that is connected to this node.
 type link struct {
-	history.Worker
-	caller      Caller
-	filterBytes int
-	itemBytes   int  // the largest message that it receives
-	streams     bool // it can fetch a history
-	entitiesV1  bool
+	history.Worker // the pool's mutex guards Answered
+	caller         Caller
+	filterBytes    int
+	itemBytes      int  // the largest message that it receives
+	streams        bool // it can fetch a history
+	entitiesV1     bool
 
 	ctx        context.Context // ends with the stream
 	disconnect context.CancelCauseFunc

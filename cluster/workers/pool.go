@@ -1,7 +1,6 @@
 package workers
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,40 +128,4 @@ func (p *Pool) publish() {
 	}
 	p.mu.Unlock()
 	p.directory.learn(r)
-}
-
-// List returns the workers of a task hub on all nodes, by node and age. Nodes that do not answer are left out.
-func (p *Pool) List(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
-	nodes := p.directory.otherNodes(hub)
-	lists := make([][]history.Worker, len(nodes))
-	var wg sync.WaitGroup
-	for i, node := range nodes {
-		wg.Go(func() {
-			var err error
-			if lists[i], err = call[[]history.Worker](ctx, p.cfg, node, methodList, hub, callPatience); err != nil {
-				p.cfg.Log.Debug("node did not list its workers", "peer", node, "error", err)
-			}
-		})
-	}
-	wg.Wait()
-	all := append(slices.Concat(lists...), p.listHere(hub)...)
-	slices.SortStableFunc(all, func(a, b history.Worker) int { return cmp.Compare(a.Node, b.Node) })
-	return all, ctx.Err()
-}
-
-func (p *Pool) handleList(_ context.Context, hub history.TaskHub) ([]history.Worker, error) {
-	return p.listHere(hub), nil
-}
-
-func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, l := range p.links[hub] {
-		w := l.Worker
-		for kind, places := range l.places {
-			w.Running[kind] = len(places)
-		}
-		all = append(all, w)
-	}
-	return all
 }

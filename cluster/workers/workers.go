@@ -46,6 +46,7 @@ type Config struct {
 const (
 	methodRoster = peer.Method("workers/roster")
 	methodList   = peer.Method("workers/list")
+	methodHolder = peer.Method("workers/holder")
 	methodRun    = peer.Method("workers/run")
 	methodAnswer = peer.Method("workers/answer")
 	methodPast   = peer.Method("workers/past")
@@ -65,6 +66,7 @@ func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
 func (p *Pool) Serve() {
 	handle(p.cfg, methodRoster, p.directory.handleRoster)
 	handle(p.cfg, methodList, p.handleList)
+	handle(p.cfg, methodHolder, p.handleHolder)
 	handle(p.cfg, methodRun, p.handleRun)
 	handle(p.cfg, methodAnswer, p.handleAnswer)
 	handle(p.cfg, methodPast, p.handlePast)

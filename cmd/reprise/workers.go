@@ -21,7 +21,8 @@ func (p *program) workersCommand() *cobra.Command {
 		Long: `List the programs that run code of the task hub with a Durable Task SDK.
 
 ORCHESTRATORS, ACTIVITIES and ENTITIES say how many work items a worker has now, and
-how many it takes at a time. RUNS is shortened; --output json has all names.`,
+how many it takes at a time. A worker that has items and an old LAST ANSWER is frozen,
+or its activities take long. RUNS is shortened; --output json has all names.`,
 		Example: "  reprise workers\n  reprise workers --task-hub shop -o json",
 		Args:    cobra.NoArgs,
 	}
@@ -46,6 +47,7 @@ type workerJSON struct {
 	Agent         string    `json:"agent"`
 	Node          string    `json:"node"`
 	Connected     time.Time `json:"connected"`
+	Answered      time.Time `json:"answered,omitzero"`
 	Filtered      bool      `json:"filtered"`
 	Orchestrators workJSON  `json:"orchestrators"`
 	Activities    workJSON  `json:"activities"`
@@ -70,7 +72,7 @@ func workersJSON(workers []history.Worker) []workerJSON {
 			}
 		}
 		all = append(all, workerJSON{
-			w.ID, w.Name, w.Agent, w.Node, w.Connected, w.Filter != nil,
+			w.ID, w.Name, w.Agent, w.Node, w.Connected, w.Answered, w.Filter != nil,
 			work[history.OrchestratorWork], work[history.ActivityWork], work[history.EntityWork],
 		})
 	}
@@ -83,9 +85,9 @@ func (p *program) printWorkers(workers []history.Worker) error {
 		return nil
 	}
 	table := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tNODE\tSDK\tCONNECTED\tORCHESTRATORS\tACTIVITIES\tENTITIES\tRUNS")
+	fmt.Fprintln(table, "NAME\tNODE\tSDK\tCONNECTED\tLAST ANSWER\tORCHESTRATORS\tACTIVITIES\tENTITIES\tRUNS")
 	for _, w := range workers {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t", withoutControls(w.Name), w.Node, withoutControls(cmp.Or(w.Agent, "-")), shownTime(w.Connected))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t", withoutControls(w.Name), w.Node, withoutControls(cmp.Or(w.Agent, "-")), shownTime(w.Connected), shownTime(w.Answered))
 		for kind, running := range w.Running {
 			fmt.Fprintf(table, "%d/%d\t", running, w.Limits[kind])
 		}

@@ -72,7 +72,7 @@ func TestWorkers(t *testing.T) {
 	output := func(code int, line string) string { return exits(t, code, line+" --address "+address) }
 	c := beginOnWorker(t, address)
 	has(output(exitOK, "workers"), "painter n grpc-go", "0/7", "orchestrators: script")
-	has(output(exitOK, "workers -o json"), `"name": "painter"`, `"limit": 7`, `"script": []`)
+	has(output(exitOK, "workers -o json"), `"name": "painter"`, `"answered": "20`, `"limit": 7`, `"script": []`)
 	has(output(exitOK, "workers -o json --task-hub patio")[:2], "[]")
 	has(output(exitOK, "code"), "WORKERS Script - 1 0 1")
 	has(output(exitOK, "status s1"), "Runs on a worker; connected: painter", "an event, probably")
