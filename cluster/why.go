@@ -20,15 +20,14 @@ const failoverPatience = 4 * time.Second
 // Why says why an orchestration or an entity does not move. A partition without a leader is an answer, not
 // an error. Errors: [leader.ErrNotFound], and [ErrUnavailable] while this node belongs to no cluster.
 func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, error) {
-	look := func(id history.InstanceID) (why.Facts, error) {
+	return why.Explain(ref.Hub, ref.ID, func(id history.InstanceID) (why.Facts, error) {
 		facts, err := n.facts(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id})
 		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
 			return why.Facts{Missing: true}, nil
 		}
+		facts.WorkerOf = func(c history.Cause) string { return n.pool.WorkerOf(ctx, ref.Hub, id, c) }
 		return facts, err
-	}
-	holder := func(l why.Link) string { return n.pool.Holder(ctx, ref.Hub, l.Instance, l.Cause) }
-	return why.Explain(ref.Hub, ref.ID, look, holder)
+	})
 }
 
 // facts asks the leader of an instance.

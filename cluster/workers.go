@@ -34,9 +34,9 @@ func (n *Node) StreamWorkItemHistory(ctx context.Context, from workers.Caller, i
 	return n.pool.StreamPast(ctx, from, id, send)
 }
 
-// DrainWorkers gives the workers of this node no more activities, and gives them a moment to end those that
+// DrainWorkerActivities gives the workers of this node no more activities, and gives them a moment to end those that
 // they have. Call it before the server stops, because their answers need it.
-func (n *Node) DrainWorkers(ctx context.Context) {
+func (n *Node) DrainWorkerActivities(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainPatience)
 	defer cancel()
 	n.pool.DrainActivities(ctx)

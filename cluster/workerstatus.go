@@ -56,8 +56,7 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			case c.OnWorker && c.State == history.ActivityUnbound:
 				c.Reason = "no connected worker runs it, and no node binds it"
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
-				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v",
-					max(workers.LastWorkerGrace, n.cfg.WorkerActivityGrace))
+				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v", n.pool.LongestGrace())
 			}
 		default:
 			c.OnWorker = onWorker

@@ -172,7 +172,7 @@ func (n *Node) Served() <-chan struct{} { return n.served }
 func (n *Node) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StopPatience)
 	defer cancel()
-	n.DrainWorkers(ctx)
+	n.DrainWorkerActivities(ctx)
 	n.api.Stop(ctx)
 	n.server.Stop(ctx)
 	<-n.served

@@ -17,7 +17,7 @@ type Worker struct {
 	Node        string
 	Hub         TaskHub
 	Connected   time.Time
-	// Answered is when it last answered or abandoned a work item. Zero: it never has.
+	// Answered is when it last answered or abandoned a work item in time. Zero: it never has.
 	Answered time.Time
 	// Filter says what it runs. Nil: every name that no Go program binds.
 	Filter *WorkFilter

@@ -21,13 +21,13 @@ type Facts struct {
 	OnWorker bool
 	// Workers names connected workers that can continue it, if it runs on workers.
 	Workers []string
+	// WorkerOf names the worker that has a running attempt or episode of the instance; empty if that is not known.
+	// It may ask other nodes, so [Explain] calls it only for the last cause. It may be nil.
+	WorkerOf func(history.Cause) string
 }
 
 // Look returns the present facts about an instance.
 type Look func(history.InstanceID) (Facts, error)
-
-// Holder names the worker that has the running attempt or episode of a link; empty if that is not known.
-type Holder func(Link) string
 
 const (
 	// maxLooks is how many instances one walk reads.
@@ -38,7 +38,7 @@ const (
 
 // Explain says why an instance of a task hub does not move. If it waits for several things, the answer
 // follows the one that most likely needs a person. Errors are those of look.
-func Explain(hub history.TaskHub, id history.InstanceID, look Look, holder Holder) (Answer, error) {
+func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, error) {
 	var before trail
 	for walks := 1; ; walks++ {
 		first, err := look(id)
@@ -62,10 +62,10 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look, holder Holde
 			}
 			t = underWay(t.links[:1], "it moves at this moment")
 		}
-		if end := &t.links[len(t.links)-1]; runsOnWorker(end.Cause) {
-			end.Cause.Worker = holder(*end)
-		}
 		last := w.seen[t.last().Instance]
+		if end := &t.links[len(t.links)-1].Cause; runsOnWorker(*end) && last.WorkerOf != nil {
+			end.Worker = last.WorkerOf(*end)
+		}
 		return Answer{
 			Chain: t.links, Cycle: t.cycle,
 			Sentences: sentences(t, last), Advice: advise(hub, t, last),

@@ -46,7 +46,7 @@ func chainOf(a Answer) string {
 func TestFailureNamesItsActivity(t *testing.T) {
 	inner := &history.Failure{Message: "no stock", Activity: &history.FailedActivity{Instance: "b", TaskID: 2, Name: "reserve"}}
 	w := world{"a": {Status: history.Failed, Failure: &history.Failure{Message: "order: no stock", Inner: []*history.Failure{inner}}}}
-	a, err := Explain("default", "a", w.look, nil)
+	a, err := Explain("default", "a", w.look)
 	if want := `activity "reserve" (task 2) of b`; err != nil || !strings.Contains(a.String(), want) {
 		t.Errorf("%q, %v, want %q", a, err, want)
 	}
@@ -55,7 +55,7 @@ func TestFailureNamesItsActivity(t *testing.T) {
 func TestReproIsAdvisedOnlyForGoCode(t *testing.T) {
 	for _, onWorker := range []bool{false, true} {
 		w := world{"a": {Status: history.Failed, Failure: &history.Failure{Message: "no stock"}, OnWorker: onWorker}}
-		a, err := Explain("default", "a", w.look, nil)
+		a, err := Explain("default", "a", w.look)
 		if err != nil || strings.Contains(fmt.Sprint(a.Advice), "repro") == onWorker {
 			t.Errorf("on a worker: %v: advice %v, %v", onWorker, a.Advice, err)
 		}
@@ -84,7 +84,7 @@ func TestChains(t *testing.T) {
 		{"the event may be among those that are stored", world{"a": waits("event:e", "turn")}, "a:turn"},
 		{"a holder without a leader", world{"a": waits("lock:@e@1"), "@e@1": waits("unlock:b"), "b": {Causes: waits("leader:3").Causes}}, "a:lock @e@1:unlock b:leader"},
 	} {
-		a, err := Explain("default", "a", c.world.look, nil)
+		a, err := Explain("default", "a", c.world.look)
 		if got := chainOf(a); err != nil || got != c.want || len(a.Advice) == 0 {
 			t.Errorf("%s: %q, want %q; advice %v, %v", c.name, got, c.want, a.Advice, err)
 		}
@@ -94,7 +94,7 @@ func TestChains(t *testing.T) {
 // The holder may leave its section when the event comes, without awaiting its child.
 func TestDoubtfulCycle(t *testing.T) {
 	w := world{"a": waits("event:e", "child:b"), "b": waits("lock:@e@1"), "@e@1": waits("unlock:a")}
-	a, err := Explain("default", "a", w.look, nil)
+	a, err := Explain("default", "a", w.look)
 	if err != nil || !a.Cycle || strings.Join(a.Advice[0].Command, " ") != "reprise status a" {
 		t.Errorf("%v\n%v, %v", a, a.Advice, err)
 	}
@@ -109,7 +109,7 @@ func TestAdviceForRareCauses(t *testing.T) {
 		"Each new program tries":               {Kind: history.WaitsForCode, State: history.CodeUnrecordable},
 		"it continues by itself":               {Kind: history.WaitsForTurn},
 	} {
-		a, err := Explain("default", "a", world{"a": {Causes: []history.Cause{c}}}.look, nil)
+		a, err := Explain("default", "a", world{"a": {Causes: []history.Cause{c}}}.look)
 		if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v %s: advice %s, %v; want %q", c.Kind, c.State, got, err, want)
 		}
@@ -125,7 +125,7 @@ func TestMovingInstancesAreNoCycle(t *testing.T) {
 		w["a"] = waits("child:b")
 		*w["a"].Causes[0].Task = task
 		return w.look(id)
-	}, nil)
+	})
 	if got := chainOf(a); err != nil || got != "a:child b:message" {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -136,14 +136,14 @@ func TestEndlessTree(t *testing.T) {
 	a, err := Explain("default", "a", func(history.InstanceID) (Facts, error) {
 		looks++
 		return waits(fmt.Sprint("child:left", looks), fmt.Sprint("child:right", looks)), nil
-	}, nil)
+	})
 	if err != nil || looks > maxLooks || strings.Join(a.Advice[0].Command, " ") != fmt.Sprint("reprise why left", maxLooks) {
 		t.Errorf("%d looks, advice %v, %v", looks, a.Advice, err)
 	}
 }
 
 func TestUpdateWithATimeLimit(t *testing.T) {
-	a, err := Explain("default", "a", world{"a": waits("update:approve", "timer")}.look, nil)
+	a, err := Explain("default", "a", world{"a": waits("update:approve", "timer")}.look)
 	if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, "reprise update a approve") {
 		t.Errorf("%s, %v", got, err)
 	}

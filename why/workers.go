@@ -9,8 +9,10 @@ import (
 
 // runsOnWorker reports whether a cause is an attempt or an episode that a worker should have now.
 func runsOnWorker(c history.Cause) bool {
-	return c.OnWorker && (c.State == history.ActivityRunning || c.Kind == history.WaitsForTurn && !c.Began.IsZero())
+	return c.OnWorker && (c.State == history.ActivityRunning || episodeRuns(c))
 }
+
+func episodeRuns(c history.Cause) bool { return c.Kind == history.WaitsForTurn && !c.Began.IsZero() }
 
 // aboutWorkers says what workers have to do with the last cause of a trail.
 func aboutWorkers(c history.Cause, f Facts) (all []string) {
@@ -39,7 +41,7 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 		return []Advice{a.seeWorkers("Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters")}
 	case c.Kind == history.WaitsForCode:
 		return []Advice{a.seeWorkers("Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself")}
-	case c.Kind == history.WaitsForTurn && !c.Began.IsZero():
+	case episodeRuns(c):
 		return []Advice{a.seeWorkers("Wait until its worker answers; after --worker-step-timeout another one is asked. Move slow work into an activity")}
 	}
 	return nil

@@ -608,7 +608,7 @@ type Worker struct {
 	Orchestrators *Worker_Work `protobuf:"bytes,8,opt,name=orchestrators,proto3" json:"orchestrators,omitempty"`
 	Activities    *Worker_Work `protobuf:"bytes,9,opt,name=activities,proto3" json:"activities,omitempty"`
 	Entities      *Worker_Work `protobuf:"bytes,10,opt,name=entities,proto3" json:"entities,omitempty"`
-	// answered is when it last answered or abandoned a work item. It is absent if it never has.
+	// answered is when it last answered or abandoned a work item in time. It is absent if it never has.
 	Answered      *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=answered,proto3" json:"answered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -15,9 +15,10 @@ var errSilent = errors.New("no heartbeat for too long")
 
 // pulse checks the heartbeats of an attempt.
 type pulse struct {
-	silent *time.Timer // ends the attempt; nil if heartbeats are optional
-	limit  time.Duration
-	cancel context.CancelCauseFunc // set together with silent
+	forward func(history.Payload)
+	silent  *time.Timer // ends the attempt; nil if heartbeats are optional
+	limit   time.Duration
+	cancel  context.CancelCauseFunc // set together with silent
 
 	mu     sync.Mutex // guards the fields below
 	newest history.Payload
@@ -27,21 +28,18 @@ type pulse struct {
 // feel returns the context with which the function of an attempt sends heartbeats. The
 // context ends if there is none for too long.
 func (a *Activities) feel(ctx context.Context, task leader.ActivityTask, beat func(history.Payload)) (context.Context, *pulse) {
-	p := &pulse{}
+	p := &pulse{forward: beat}
 	if task.Options != nil && task.Options.HeartbeatTimeout > 0 {
 		ctx, p.cancel = context.WithCancelCause(ctx)
 		p.limit = task.Options.HeartbeatTimeout
 		p.silent = time.AfterFunc(p.limit, func() { p.cancel(errSilent) })
 	}
-	return reprise.ContextWithPulse(ctx, reprise.Pulse{
-		Codec: a.registry.Codec(), Saved: task.Progress,
-		Beat: func(progress history.Payload) { p.take(progress, beat) },
-	}), p
+	return reprise.ContextWithPulse(ctx, reprise.Pulse{Codec: a.registry.Codec(), Saved: task.Progress, Beat: p.beat}), p
 }
 
-// take records a heartbeat and passes it on, unless the attempt has ended. It holds mu meanwhile, so that no
+// beat records a heartbeat and passes it on, unless the attempt has ended. It holds mu meanwhile, so that no
 // heartbeat comes after the outcome.
-func (p *pulse) take(progress history.Payload, beat func(history.Payload)) {
+func (p *pulse) beat(progress history.Payload) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ended {
@@ -53,7 +51,7 @@ func (p *pulse) take(progress history.Payload, beat func(history.Payload)) {
 	if p.silent != nil {
 		p.silent.Reset(p.limit)
 	}
-	beat(progress)
+	p.forward(progress)
 }
 
 // end ends the heartbeats and returns the newest progress.

@@ -4,15 +4,19 @@ import (
 	"context"
 	"fmt"
 	"time"
-	"unicode/utf8"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
+)
+
+const (
+	// timeoutMargin lets the timeout of an attempt come before the end of its lease.
+	timeoutMargin = time.Second
+	// longestPause bounds how long a worker does not get an activity that it has given back.
+	longestPause = 5 * time.Second
 )
 
 // activityLoad is what a worker has done with activities lately.
@@ -38,7 +42,7 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityR
 	began := time.Now()
 	l.activities.bytes, l.activities.chosen = l.activities.bytes+len(task.Input), began
 	it := &item{Work: task.Work(), Position: position{Instance: task.Attempt.Instance}, TaskID: task.Attempt.TaskID, activity: &task}
-	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+stopGrace), func(r reply) {
+	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+timeoutMargin), func(r reply) {
 		result := activityResult(&task, r, time.Since(began))
 		p.activityEnded(l, &task, result.Lost)
 		done(result)
@@ -75,24 +79,8 @@ func (l *link) isBetterThan(other *link) bool {
 	return a < b || a == b && l.activities.chosen.Before(other.activities.chosen)
 }
 
-func (l *link) timedOutLately() bool { return time.Since(l.timedOut) < failurePause }
-
-// activityMessage returns an attempt as a worker gets it, or why it cannot get it.
-func activityMessage(task *leader.ActivityTask, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
-	request := encoder{make([]byte, 0, usualRequestBytes)}
-	request.activityRequest(task)
-	var err error
-	if len(task.Tags) > 0 || task.Trace.Parent != "" {
-		rest := &durabletask.ActivityRequest{ParentTraceContext: wire.FromTrace(task.Trace), Tags: task.Tags}
-		request.data, err = proto.MarshalOptions{}.MarshalAppend(request.data, rest)
-	}
-	if err != nil || !utf8.Valid(task.Input) { // Marshal fails only for such texts
-		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name))
-	}
-	if bytes := len(request.data) + envelopeBytes; bytes > l.itemBytes {
-		return nil, tooLarge(fmt.Sprintf("the call of activity %q", task.Name), bytes, l.itemBytes, "pass a reference to the data")
-	}
-	return workItem(history.ActivityWork, token, request.data, nil), nil
+func (l *link) timedOutLately() bool {
+	return l.timedOut.After(l.answered) && time.Since(l.timedOut) < failurePause
 }
 
 // activityResult returns what the reply to an item means for its attempt.
@@ -129,7 +117,7 @@ func (p *Pool) activityEnded(l *link, task *leader.ActivityTask, lost bool) {
 	if a.paused[work] {
 		return
 	}
-	a.paused[work], a.pause = true, min(max(2*a.pause, firstPause), retryPause)
+	a.paused[work], a.pause = true, min(max(2*a.pause, firstPause), longestPause)
 	time.AfterFunc(a.pause, func() {
 		p.mu.Lock()
 		delete(a.paused, work)

@@ -128,7 +128,7 @@ func (p *Pool) leaseOf(a Answer) (*lease, error) {
 	if le.key.Hub != key.Hub || le.key.Kind != key.Kind || key.Instance != "" && le.key != key {
 		return nil, fmt.Errorf("%w: the completion token belongs to another work item or task hub", leader.ErrInvalid)
 	}
-	le.link.sendsTokens, le.link.timedOut, le.link.Answered = true, time.Time{}, time.Now()
+	le.link.sendsTokens, le.link.answered = true, time.Now()
 	return le, nil
 }
 
@@ -146,7 +146,7 @@ func (p *Pool) leaseWithoutToken(from Caller, key itemKey) (found *lease) {
 		found = le
 	}
 	if found != nil {
-		found.link.omitsTokens, found.link.Answered = true, time.Now()
+		found.link.omitsTokens, found.link.answered = true, time.Now()
 	}
 	return found
 }

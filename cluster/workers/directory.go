@@ -102,7 +102,7 @@ func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 	return sum
 }
 
-// Workers returns the workers of a task hub, by node and age. Only [Pool.List] has their present Running and Answered.
+// Workers returns the workers of a task hub, by node and age. Their fields Running and Answered are not set.
 func (d *Directory) Workers(hub history.TaskHub) (all []history.Worker) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -28,8 +28,8 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 	return await(ctx, func(done func(history.Episode, error)) { e.step(ctx, x, &req, done) })
 }
 
-// smallBytes bounds what [Executor.StartEpisode] copies, because the leader's loop waits for it.
-const smallBytes = 256 << 10
+// maxStartBytes bounds what [Executor.StartEpisode] copies, because the leader's loop waits for it.
+const maxStartBytes = 256 << 10
 
 // StartEpisode is for [leader.Config]. It returns false unless the execution runs on workers, is in memory and
 // is small.
@@ -45,7 +45,7 @@ func (e *Executor) StartEpisode(ctx context.Context, req leader.EpisodeRequest, 
 	for _, event := range req.Arrived {
 		bytes += len(history.PayloadOf(event.Body))
 	}
-	if bytes > smallBytes {
+	if bytes > maxStartBytes {
 		e.kept.put(x)
 		return false
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// item is a work item on its way to a worker. It is encoded once, on the node that makes it.
+// item is a work item on its way to a worker. Unless it is an activity, it is encoded once, on the node that
+// makes it.
 type item struct {
 	Work history.Work
 	// Request is the encoded request of the item's kind. Past are the past events of an OrchestratorRequest, as

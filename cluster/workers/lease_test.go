@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,6 +62,8 @@ func (n *testNode) connect() (items <-chan *durabletask.WorkItem, disconnect fun
 	return stream, cancel
 }
 
+func testEpisode() *item { return &item{Work: history.Work{Hub: testCaller.Hub}} }
+
 // attempt gives an activity of an instance to a worker.
 func (n *testNode) attempt(instance history.InstanceID, timeout time.Duration) (results <-chan leader.ActivityResult, cancel func()) {
 	ended := make(chan leader.ActivityResult, 2) // a second result is an error
@@ -114,7 +117,7 @@ func TestUnwantedItemsDoNotLeave(t *testing.T) {
 			t.Errorf("the canceled attempt ended with %+v", r)
 		}
 		leadership, lose := context.WithCancel(t.Context())
-		n.executor.startSearch(leadership, &item{Work: history.Work{Hub: testCaller.Hub}}, false, func(reply, error) {})
+		n.executor.startSearch(leadership, testEpisode(), false, func(reply, error) {})
 		n.expectRunning(2)
 		lose()
 
@@ -180,10 +183,10 @@ func TestWorkerThatTimedOutGetsActivitiesLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)
 		frozen, _ := n.connect()
-		n.attempt("first", 0)
+		n.attempt("first", 0) // a worker that has never sent a token would be disconnected at its timeout
 		n.complete("first", (<-frozen).GetCompletionToken())
 		ended := make(chan struct{})
-		n.executor.startSearch(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) { close(ended) })
+		n.executor.startSearch(t.Context(), testEpisode(), true, func(reply, error) { close(ended) })
 		<-frozen
 		<-ended
 
@@ -210,6 +213,21 @@ func TestActivityWaitsForItsGrace(t *testing.T) {
 	})
 }
 
+// An SDK could not decode the item, and would lose its stream.
+func TestActivityWithBinaryInputFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		items, _ := n.connect()
+		results := make(chan leader.ActivityResult, 1)
+		task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Name: "greet", Input: history.Payload("\xff")}
+		n.pool.TakeActivity(task, func(r leader.ActivityResult) { results <- r })
+		expectNoItem(t, items)
+		if r := <-results; r.Failure == nil || !strings.Contains(r.Failure.Message, `activity "greet"`) {
+			t.Errorf("the attempt ended with %+v", r)
+		}
+	})
+}
+
 // Leaders answer an offer of room with the inputs of all activities that wait.
 func TestOnlyActivitiesLeaveRoomForActivities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -219,9 +237,9 @@ func TestOnlyActivitiesLeaveRoomForActivities(t *testing.T) {
 		items, _ := n.connect()
 		n.attempt("a", 0)
 		activity := <-items
-		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: "without-workers"}}, nil)
+		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: "without-workers"}}, nil) // now somebody waits for room
 
-		n.executor.startSearch(t.Context(), &item{Work: history.Work{Hub: testCaller.Hub}}, true, func(reply, error) {})
+		n.executor.startSearch(t.Context(), testEpisode(), true, func(reply, error) {})
 		abandon := Answer{From: testCaller, Kind: history.OrchestratorWork, Token: (<-items).GetCompletionToken()}
 		if err := n.pool.Answer(t.Context(), abandon); err != nil || offers != 0 {
 			t.Errorf("after an episode: %d offers and %v, want none", offers, err)
@@ -247,9 +265,12 @@ func TestLargePayloadsAreNotCopiedAtOnce(t *testing.T) {
 
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: large}, func(leader.ActivityResult) {})
-		n.executor.StartEpisode(t.Context(), req, func(history.Episode, error) {})
+		cancel := n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: large}, func(leader.ActivityResult) {})
+		started := n.executor.StartEpisode(t.Context(), req, func(history.Episode, error) {})
 		runtime.ReadMemStats(&after)
+		if cancel == nil || started {
+			t.Errorf("activity taken: %v, episode started: %v; want only the activity", cancel != nil, started)
+		}
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated >= uint64(len(large)) {
 			t.Errorf("allocated %d bytes, want less than one payload of %d", allocated, len(large))
 		}

@@ -55,12 +55,12 @@ var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one",
 
 // link is a worker that is connected to this node.
 type link struct {
-	history.Worker // the pool's mutex guards Answered
-	caller         Caller
-	filterBytes    int
-	itemBytes      int  // the largest message that it receives
-	streams        bool // it can fetch a history
-	entitiesV1     bool
+	history.Worker
+	caller      Caller
+	filterBytes int
+	itemBytes   int  // the largest message that it receives
+	streams     bool // it can fetch a history
+	entitiesV1  bool
 
 	ctx        context.Context // ends with the stream
 	disconnect context.CancelCauseFunc
@@ -71,7 +71,7 @@ type link struct {
 	leases                   map[*lease]struct{}
 	queue                    []*lease  // those that are not sent, the oldest first
 	sendsTokens, omitsTokens bool      // as its answers have shown
-	timedOut                 time.Time // when a lease last expired; zero if it has answered since
+	answered, timedOut       time.Time // when a lease last got an answer, and when one last expired
 	chunkBytes               int       // of the answers that are not complete yet
 	activities               activityLoad
 }

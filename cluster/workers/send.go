@@ -1,9 +1,16 @@
 package workers
 
 import (
+	"fmt"
 	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // pingPause is the time between two health pings. SDKs give a stream up after two silent minutes.
@@ -59,6 +66,24 @@ func (le *lease) message() (*durabletask.WorkItem, reply) {
 		return nil, le.link.refusal("did not get it: " + err.Error())
 	}
 	return m, reply{}
+}
+
+// activityMessage returns an attempt as a worker gets it, or why it cannot get it.
+func activityMessage(task *leader.ActivityTask, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
+	request := encoder{make([]byte, 0, usualRequestBytes)}
+	request.activityRequest(task)
+	var err error
+	if len(task.Tags) > 0 || task.Trace.Parent != "" {
+		rest := &durabletask.ActivityRequest{ParentTraceContext: wire.FromTrace(task.Trace), Tags: task.Tags}
+		request.data, err = proto.MarshalOptions{}.MarshalAppend(request.data, rest)
+	}
+	if err != nil || !utf8.Valid(task.Input) { // Marshal fails only for such texts
+		return nil, notText(fmt.Sprintf("the input or a tag of activity %q", task.Name))
+	}
+	if bytes := len(request.data) + envelopeBytes; bytes > l.itemBytes {
+		return nil, tooLarge(fmt.Sprintf("the call of activity %q", task.Name), bytes, l.itemBytes, "pass a reference to the data")
+	}
+	return workItem(history.ActivityWork, token, request.data, nil), nil
 }
 
 // takeNext takes the oldest lease whose item may leave, and lets answers find it. It returns nil if there is none.

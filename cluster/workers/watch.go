@@ -10,10 +10,10 @@ import (
 )
 
 // A worker that stops closes its stream first, and then answers what it has. Most items get stopGrace for that.
-// An activity gets [Config].ActivityGrace, and at least LastWorkerGrace while no other worker could run it.
+// An activity gets [Config].ActivityGrace, and at least lastWorkerGrace while no other worker could run it.
 const (
 	stopGrace       = time.Second
-	LastWorkerGrace = 30 * time.Second
+	lastWorkerGrace = 30 * time.Second
 )
 
 // watch ends a worker's overdue leases. It returns when the worker has disconnected and has no leases.
@@ -85,16 +85,19 @@ func (p *Pool) expire(le *lease) {
 
 // grace returns how long a worker may still answer after it has disconnected.
 func (p *Pool) grace(le *lease) time.Duration {
-	replaced := p.directory.Wants(le.Work)
+	othersWantIt := p.directory.Wants(le.Work)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case !le.sent, le.Work.Kind == history.OrchestratorWork && replaced && !le.link.omitsTokens:
+	case !le.sent, le.Work.Kind == history.OrchestratorWork && othersWantIt && !le.link.omitsTokens:
 		return 0
 	case le.Work.Kind != history.ActivityWork || !le.wanted():
 		return stopGrace
-	case replaced:
+	case othersWantIt:
 		return p.cfg.ActivityGrace
 	}
-	return max(p.cfg.ActivityGrace, LastWorkerGrace)
+	return p.LongestGrace()
 }
+
+// LongestGrace returns how long the last worker of an activity may still answer after it has disconnected.
+func (p *Pool) LongestGrace() time.Duration { return max(p.cfg.ActivityGrace, lastWorkerGrace) }

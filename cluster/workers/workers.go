@@ -44,12 +44,12 @@ type Config struct {
 
 // The calls between nodes.
 const (
-	methodRoster = peer.Method("workers/roster")
-	methodList   = peer.Method("workers/list")
-	methodHolder = peer.Method("workers/holder")
-	methodRun    = peer.Method("workers/run")
-	methodAnswer = peer.Method("workers/answer")
-	methodPast   = peer.Method("workers/past")
+	methodRoster   = peer.Method("workers/roster")
+	methodList     = peer.Method("workers/list")
+	methodWorkerOf = peer.Method("workers/worker-of")
+	methodRun      = peer.Method("workers/run")
+	methodAnswer   = peer.Method("workers/answer")
+	methodPast     = peer.Method("workers/past")
 )
 
 // callPatience is how long a call to another node may take if it waits for no worker.
@@ -66,7 +66,7 @@ func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
 func (p *Pool) Serve() {
 	handle(p.cfg, methodRoster, p.directory.handleRoster)
 	handle(p.cfg, methodList, p.handleList)
-	handle(p.cfg, methodHolder, p.handleHolder)
+	handle(p.cfg, methodWorkerOf, p.handleWorkerOf)
 	handle(p.cfg, methodRun, p.handleRun)
 	handle(p.cfg, methodAnswer, p.handleAnswer)
 	handle(p.cfg, methodPast, p.handlePast)

@@ -189,9 +189,9 @@ func (c *Cluster) Balanced(ctx context.Context) error {
 	if err := c.Ready(ctx); err != nil {
 		return err
 	}
-	return c.await(ctx, "the leaders are spread", func() bool {
+	return c.await(ctx, "the leaders have settled", func() bool {
 		for _, r := range c.Reports(ctx) {
-			if r == nil || !spread(r.Cluster, len(c.Nodes)) {
+			if r == nil || !settled(r.Cluster, len(c.Nodes)) {
 				return false
 			}
 		}
@@ -199,7 +199,7 @@ func (c *Cluster) Balanced(ctx context.Context) error {
 	})
 }
 
-func spread(d cluster.Description, nodes int) bool {
+func settled(d cluster.Description, nodes int) bool {
 	if nodes == 2 {
 		nodes = 1 // one votes and leads, and the other one follows
 	}

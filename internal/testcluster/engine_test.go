@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 )
 
-func TestLeadersThatWillMoveAreNotSpread(t *testing.T) {
+func TestLeadersThatWillMoveHaveNotSettled(t *testing.T) {
 	ledBy := func(leaders ...string) (d cluster.Description) {
 		voters := []cluster.ReplicaDescription{{Voter: true}, {Voter: true}, {Voter: true}}
 		for i, preferred := range []string{"n1", "n2", "n3"} {
@@ -14,10 +14,10 @@ func TestLeadersThatWillMoveAreNotSpread(t *testing.T) {
 		}
 		return d
 	}
-	if !spread(ledBy("n1", "n2", "n3"), 3) {
-		t.Error("the preferred leaders do not count as spread")
+	if !settled(ledBy("n1", "n2", "n3"), 3) {
+		t.Error("the preferred leaders do not count as settled")
 	}
-	if spread(ledBy("n1", "n3", "n2"), 3) {
-		t.Error("the leaders count as spread, although two of them are about to swap their partitions")
+	if settled(ledBy("n1", "n3", "n2"), 3) {
+		t.Error("the leaders count as settled, although two of them are about to swap their partitions")
 	}
 }

@@ -27,6 +27,7 @@ func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
 	defer p.mu.Unlock()
 	for _, l := range p.links[hub] {
 		w := l.Worker
+		w.Answered = l.answered
 		for kind, places := range l.places {
 			w.Running[kind] = len(places)
 		}
@@ -35,26 +36,26 @@ func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
 	return all
 }
 
-// Holder names the worker that has what an instance waits for: an attempt of an activity, or else the instance's
+// WorkerOf names the worker that has what an instance waits for: an attempt of an activity, or else the instance's
 // own episode or operations. The name is empty if no node that answers has such a worker.
-func (p *Pool) Holder(ctx context.Context, hub history.TaskHub, id history.InstanceID, c history.Cause) string {
+func (p *Pool) WorkerOf(ctx context.Context, hub history.TaskHub, id history.InstanceID, c history.Cause) string {
 	key := itemKey{Hub: hub, Kind: history.OrchestratorWork, Instance: id}
 	if c.Kind == history.WaitsForActivity {
 		key.Kind, key.TaskID = history.ActivityWork, *c.Task
 	} else if id.IsEntity() {
 		key.Kind = history.EntityWork
 	}
-	if name := p.holderHere(key); name != "" {
+	if name := p.workerHere(key); name != "" {
 		return name
 	}
-	return cmp.Or(askOthers[string](ctx, p, hub, methodHolder, key)...)
+	return cmp.Or(askOthers[string](ctx, p, hub, methodWorkerOf, key)...)
 }
 
-func (p *Pool) handleHolder(_ context.Context, key itemKey) (string, error) {
-	return p.holderHere(key), nil
+func (p *Pool) handleWorkerOf(_ context.Context, key itemKey) (string, error) {
+	return p.workerHere(key), nil
 }
 
-func (p *Pool) holderHere(key itemKey) string {
+func (p *Pool) workerHere(key itemKey) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	entitiesV1 := itemKey{Hub: key.Hub, Kind: key.Kind} // their keys have no instance
