@@ -27,8 +27,8 @@ func (c *Client) CodeInUse(ctx context.Context) ([]history.CodeUse, error) {
 	return wire.CodeInUse(m), err
 }
 
-// Workers returns the workers of the task hub that are connected, by node. Those of a node that does not answer
-// are missing.
+// Workers returns the workers of the task hub that are connected or may still answer, by node. Those of a node that
+// does not answer are missing.
 func (c *Client) Workers(ctx context.Context) ([]history.Worker, error) {
 	what := c.general("workers", "list the workers")
 	what.long = true

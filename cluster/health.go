@@ -29,7 +29,7 @@ func (n *Node) Serving(ctx context.Context) error {
 	if err := n.Alive(); err != nil {
 		return err
 	}
-	if n.isStopping() {
+	if n.isLeaving() {
 		return errors.New("the node is stopping")
 	}
 	if o := n.diagnosis.findHere(ctx); o.message != "" {

@@ -96,7 +96,7 @@ func (n *Node) describe() Member {
 	disk := n.space.get()
 	m := Member{
 		Name: n.self, PeerAddr: n.addrs.peer, APIAddr: n.addrs.api, GossipAddr: n.addrs.gossip,
-		Process: n.process, Cluster: n.data.get().Cluster, Functions: n.code.hash(), Leaving: n.isStopping(),
+		Process: n.process, Cluster: n.data.get().Cluster, Functions: n.code.hash(), Leaving: n.isLeaving(),
 		DiskLow: disk.Low, DiskFull: disk.Full, FormatLevel: n.cfg.FormatLevel,
 	}
 	if m.Cluster == "" {

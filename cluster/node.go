@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -87,6 +88,8 @@ type Node struct {
 
 	addrs      addresses
 	announcing sync.Mutex // held while the others are told about this node
+
+	leaving atomic.Bool // a graceful stop has begun
 
 	mu       sync.Mutex // guards the fields below
 	stopping bool

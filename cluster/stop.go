@@ -14,6 +14,19 @@ const (
 	unloadPatience   = time.Second
 )
 
+// PrepareStop tells the others that the node leaves, and waits for the activities of its workers: for
+// [Config].WorkerActivityGrace, and at least for a moment. Call it before the server stops, because their answers
+// need it. Then call [Node.Stop].
+func (n *Node) PrepareStop(ctx context.Context) {
+	n.leaving.Store(true)
+	n.announce()
+	ctx, cancel := context.WithTimeout(ctx, max(drainPatience, n.cfg.WorkerActivityGrace))
+	defer cancel()
+	n.pool.DrainActivities(ctx)
+}
+
+func (n *Node) isLeaving() bool { return n.leaving.Load() || n.isStopping() }
+
 // Stop ends the node gracefully: it takes no new work, hands leadership over, gives running
 // activities a moment to end, and tells the others that it leaves. When ctx is done, Stop waits
 // for nothing more: if ctx is done from the start, the node ends as if it crashed.

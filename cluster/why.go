@@ -25,7 +25,7 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
 			return why.Facts{Missing: true}, nil
 		}
-		facts.WorkerOf = func(c history.Cause) string { return n.pool.WorkerOf(ctx, ref.Hub, id, c) }
+		facts.WorkerOf = func(c history.Cause) *history.Worker { return n.pool.WorkerOf(ctx, ref.Hub, id, c) }
 		return facts, err
 	})
 }

@@ -34,14 +34,6 @@ func (n *Node) StreamWorkItemHistory(ctx context.Context, from workers.Caller, i
 	return n.pool.StreamPast(ctx, from, id, send)
 }
 
-// DrainWorkerActivities gives the workers of this node no more activities, and gives them a moment to end those that
-// they have. Call it before the server stops, because their answers need it.
-func (n *Node) DrainWorkerActivities(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, drainPatience)
-	defer cancel()
-	n.pool.DrainActivities(ctx)
-}
-
 // Workers asks all nodes for their workers of a task hub.
 func (n *Node) Workers(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
 	return n.pool.List(ctx, hub)

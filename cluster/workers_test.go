@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -135,6 +136,95 @@ func TestWorkerWithoutTokensGetsOneItemOfAnInstance(t *testing.T) {
 		p.decide(withToken(old, ""), endAction(history.Completed, "old"))
 		p.decide(withToken(p.next(), ""), endAction(history.Completed, "new"))
 		w.endsAs(ref, history.Completed, "new")
+	})
+}
+
+// After a lost connection, an activity runs twice. The later result must not count for the next execution.
+func TestLateResultWithoutATokenIsIgnored(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
+		next := func() *dt.WorkItem { return withToken(p.next(), "") }
+		w.submit(startOf("script", "a", 0))
+		p.decide(next(), taskAction(0, "quote", "1"))
+		firstRun := next()
+		p.leave()
+		p = w.puppet("n2", workers.Hello{})
+		secondRun := next()
+
+		p.finish(secondRun, "for 1")
+		p.decide(next(), endAction(history.Status(dt.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW), "2"))
+		p.decide(next(), taskAction(0, "quote", "2"))
+		current := next()
+		p.finish(firstRun, "for 1")
+		p.getsNothing()
+		p.finish(current, "for 2")
+		if got := lastNew(next()).GetTaskCompleted().GetResult().GetValue(); string(got) != "for 2" {
+			t.Errorf("the second quote is %q", got)
+		}
+	})
+}
+
+// In a deployment, the activities of the old worker must not take the places of the new one.
+func TestNewWorkerGetsActivitiesDuringTheGraceOfTheOldOne(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *Config) { c.WorkerActivityGrace = 10 * time.Minute }
+		w.start("n1", 1)
+		w.ready()
+		hello := workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentActivityWorkItems: 1}}
+		old := w.puppet("n1", hello)
+		a := w.submit(startOf("script", "a", 0))
+		old.decide(old.next(), taskAction(1, "paint", "1"))
+		old.next()
+		old.leave()
+
+		fresh := w.puppet("n1", hello)
+		w.tells(time.Second, a, old.from.Connection, "That worker disconnected at")
+		w.submit(startOf("script", "b", 0))
+		fresh.decide(fresh.next(), taskAction(1, "paint", "2"))
+		if got := fresh.next().GetActivityRequest().GetInput().GetValue(); string(got) != "2" {
+			t.Errorf("the new worker got the activity with the input %q, want 2", got)
+		}
+	})
+}
+
+func TestNodeThatStopsWaitsForTheGrace(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *Config) { c.WorkerActivityGrace = time.Minute }
+		n := w.start("n1", 1)
+		w.ready()
+		p := w.puppet("n1", workers.Hello{})
+		w.submit(startOf("script", "a", 0))
+		p.decide(p.next(), taskAction(1, "endless", ""))
+		p.next()
+		began := time.Now()
+		if n.PrepareStop(t.Context()); time.Since(began) < time.Minute {
+			t.Errorf("the node waited %v of simulated time, want a minute", time.Since(began))
+		}
+	})
+}
+
+// A script that restarts one node after the other must not stop the next one yet.
+func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
+		w.submit(startOf("script", "a", 0))
+		p.decide(p.next(), taskAction(1, "slow", ""))
+		slow := p.next()
+		var stopping sync.WaitGroup
+		stopping.Go(func() { w.nodes["n1"].PrepareStop(t.Context()) })
+		defer stopping.Wait()
+
+		time.Sleep(drainPatience / 2) // of simulated time, in which the others hear of it
+		if err := w.nodes["n1"].Serving(w.within(time.Second)); err == nil {
+			t.Error("n1 is still ready")
+		}
+		if cost, err := w.nodes["n3"].SafeToStop(w.within(time.Minute), "n2"); err != nil || len(cost.Reasons()) == 0 {
+			t.Errorf("nothing speaks against stopping n2, too: %v", err)
+		}
+		p.finish(slow, "1")
+		if got := lastNew(p.next()).GetTaskCompleted().GetResult().GetValue(); string(got) != "1" {
+			t.Errorf("the result is %q, want 1", got)
+		}
 	})
 }
 

@@ -45,7 +45,7 @@ func TestWhyOnAWorker(t *testing.T) {
 		p := w.puppet("n2", hello)
 		ref := w.submit(startOf("script", "a", 0))
 		it := p.next()
-		w.tells(2*time.Second, ref, "Wait until its worker answers", fmt.Sprintf("Worker %q has it", p.from.Connection))
+		w.tells(2*time.Second, ref, "Wait until its worker answers", fmt.Sprintf("It runs on worker %q", p.from.Connection))
 		for node, want := range map[string]float64{"n1": 0, "n2": 1} {
 			if got := gathered(t, w.nodes[node])["reprise_workers_connected"]; got != want {
 				t.Errorf("%s counts %v workers, want %v", node, got, want)
@@ -56,7 +56,13 @@ func TestWhyOnAWorker(t *testing.T) {
 		w.tells(time.Second, ref, "runs on a worker of node n2", "all workers that run it are full", "start more workers")
 		p.leave()
 		w.tells(time.Second, ref, "its worker has disconnected", `Start a worker that runs activity "paint"`)
+		if all, err := w.nodes["n1"].Workers(w.within(time.Minute), ref.Hub); err != nil || len(all) != 1 || all[0].Disconnected.IsZero() {
+			t.Errorf("n1 lists %+v, %v; want the worker that has left", all, err)
+		}
 		w.tells(time.Minute, ref, "no connected worker runs it", `Start a worker that runs activity "paint"`, "lost with a worker")
+		if all, err := w.nodes["n2"].Workers(w.within(time.Minute), ref.Hub); err != nil || len(all) > 0 {
+			t.Errorf("after its grace, n2 lists %+v, %v", all, err)
+		}
 		drawn, err := w.nodes["n1"].Timeline(w.within(time.Minute), leader.TimelineRequest{Instance: ref})
 		if err != nil || !strings.Contains(fmt.Sprint(drawn.Rows), "its worker was lost") {
 			t.Errorf("the timeline does not blame the worker: %+v, %v", drawn.Rows, err)
@@ -82,7 +88,8 @@ func TestFrozenWorkerIsNamed(t *testing.T) {
 
 		for name, n := range w.nodes {
 			answer, err := n.Why(w.within(time.Minute), ref)
-			if want := fmt.Sprintf("running on worker %q of node n2", frozen.from.Connection); err != nil || !strings.Contains(answer.String(), want) {
+			if want := fmt.Sprintf("running on worker %q of node n2", frozen.from.Connection); err != nil ||
+				!strings.Contains(answer.String(), want) || !strings.Contains(answer.String(), "has answered nothing") {
 				t.Errorf("%s says %q, %v; want %q", name, answer, err, want)
 			}
 			all, err := n.Workers(w.within(time.Minute), ref.Hub)
@@ -145,7 +152,7 @@ func TestWhyOfAnEntityOnAWorker(t *testing.T) {
 			ref := w.submit(startOf("script", "a", 0))
 			call := &dt.EntityOperationCalledEvent{RequestId: "r", Operation: "add", TargetInstanceId: wire.FromText("@jar@1")}
 			p.decide(p.next(), entityAction(1, &dt.SendEntityMessageAction{EntityMessageType: &dt.SendEntityMessageAction_EntityOperationCalled{EntityOperationCalled: call}}))
-			w.tells(3*time.Second, ref, "@jar@1 is busy", "Wait until its worker answers", fmt.Sprintf("Worker %q has it", p.from.Connection))
+			w.tells(3*time.Second, ref, "@jar@1 is busy", "Wait until its worker answers", fmt.Sprintf("It runs on worker %q", p.from.Connection))
 		})
 	}
 }

@@ -20,8 +20,11 @@ import (
 	"github.com/reprise-run/reprise/cluster/server"
 )
 
-// StopPatience is the time limit of [Node.Stop].
+// StopPatience is the time limit of [Node.Stop], unless [cluster.Config].WorkerActivityGrace adds to it.
 const StopPatience = 15 * time.Second
+
+// callPatience is how long [Node.Stop] waits for running calls. A frozen client would leave no time for the hand-over.
+const callPatience = 2 * time.Second
 
 // wantedProcs is the recommended GOMAXPROCS. Each write to disk blocks one of Go's processors,
 // so a node with few of them cannot work while it writes.
@@ -32,11 +35,12 @@ const wantedProcs = 8
 // concurrent use.
 type Node struct {
 	*cluster.Node
-	client  *client.Client
-	server  *server.Server
-	console *nodeConsole
-	api     *httpapi.Handler
-	addr    string
+	client      *client.Client
+	server      *server.Server
+	console     *nodeConsole
+	api         *httpapi.Handler
+	addr        string
+	workerGrace time.Duration
 	// served is closed when the server has ended; err is its error.
 	served chan struct{}
 	err    error
@@ -106,7 +110,7 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 		api = httpapi.New(node, log)
 	}
 	n := &Node{
-		Node: node, client: c, console: console, api: api, addr: config.APIAddr, served: make(chan struct{}),
+		Node: node, client: c, console: console, api: api, addr: config.APIAddr, workerGrace: max(config.WorkerActivityGrace, 0), served: make(chan struct{}),
 		server: server.New(node, server.Config{TLS: node.ServerTLS(), Logger: log, Ready: node.Serving, Metrics: node.Metrics()}),
 	}
 	go func() {
@@ -170,11 +174,13 @@ func (n *Node) Served() <-chan struct{} { return n.served }
 // Then it refuses new requests, hands its partitions over to other nodes, and waits for its own
 // activities. If ctx is done first, it stops at once.
 func (n *Node) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StopPatience)
+	ctx, cancel := context.WithTimeout(ctx, StopPatience+n.workerGrace)
 	defer cancel()
-	n.DrainWorkerActivities(ctx)
+	n.PrepareStop(ctx)
 	n.api.Stop(ctx)
-	n.server.Stop(ctx)
+	calls, cut := context.WithTimeout(ctx, callPatience)
+	defer cut()
+	n.server.Stop(calls)
 	<-n.served
 	err := errors.Join(n.err, n.console.close()) // now, so that open pages do not wait for this node
 	if stopErr := n.Node.Stop(ctx); stopErr != nil {

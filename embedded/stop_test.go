@@ -2,7 +2,11 @@ package embedded_test
 
 import (
 	"context"
+	"errors"
+	"io"
 	"log/slog"
+	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -61,5 +65,46 @@ func TestStopWaitsForActivitiesOfWorkers(t *testing.T) {
 	defer restarted.Stop(context.Background())
 	if in, err := restarted.Client().Status(t.Context(), "a"); err != nil || !in.Status.Ended() {
 		t.Errorf("after the restart: %+v and %v, want that it has ended", in, err)
+	}
+}
+
+// freezeWorker connects a worker that stops reading in the middle of its first large item. It returns then.
+func freezeWorker(t *testing.T, address string) {
+	proxy, listenErr := net.Listen("tcp", "127.0.0.1:0")
+	toNode, dialErr := net.Dial("tcp", address)
+	if err := errors.Join(listenErr, dialErr); err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(func() { proxy.Close(); toNode.Close(); running.Wait() })
+	worker := testworker.Worker{Failed: func(error) {}}
+	running.Go(func() { worker.RunAt(t.Context(), proxy.Addr().String()) })
+	toWorker, err := proxy.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { toWorker.Close() })
+	running.Go(func() { io.Copy(toNode, toWorker) })
+	if _, err := io.CopyN(toWorker, toNode, 10_000); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// If a stop runs into its time limit, the node cannot hand its partitions over.
+func TestStopDoesNotWaitForAFrozenWorker(t *testing.T) {
+	config := cluster.Config{Name: "n1", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	node, err := embedded.Start(t.Context(), config, reprise.NewRegistry())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Run(t.Context(), node.Client(), reprise.NewOrchestrator[string, int]("script"), strings.Repeat("x", 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	freezeWorker(t, node.APIAddr())
+
+	limit, cancel := context.WithTimeout(t.Context(), embedded.StopPatience)
+	defer cancel()
+	if err := errors.Join(node.Stop(limit), limit.Err()); err != nil {
+		t.Error(err)
 	}
 }

@@ -19,6 +19,8 @@ type Worker struct {
 	Connected   time.Time
 	// Answered is when it last answered or abandoned a work item in time. Zero: it never has.
 	Answered time.Time
+	// Disconnected is set if it has left with work items that it may still answer. It gets no new ones.
+	Disconnected time.Time
 	// Filter says what it runs. Nil: every name that no Go program binds.
 	Filter *WorkFilter
 	// Limits says how many work items of each kind it takes at a time, and Running how many it has.

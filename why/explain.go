@@ -21,9 +21,9 @@ type Facts struct {
 	OnWorker bool
 	// Workers names connected workers that can continue it, if it runs on workers.
 	Workers []string
-	// WorkerOf names the worker that has a running attempt or episode of the instance; empty if that is not known.
+	// WorkerOf returns the worker that has a running attempt or episode of the instance; nil if that is not known.
 	// It may ask other nodes, so [Explain] calls it only for the last cause. It may be nil.
-	WorkerOf func(history.Cause) string
+	WorkerOf func(history.Cause) *history.Worker
 }
 
 // Look returns the present facts about an instance.
@@ -63,12 +63,15 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			t = underWay(t.links[:1], "it moves at this moment")
 		}
 		last := w.seen[t.last().Instance]
+		var worker *history.Worker
 		if end := &t.links[len(t.links)-1].Cause; runsOnWorker(*end) && last.WorkerOf != nil {
-			end.Worker = last.WorkerOf(*end)
+			if worker = last.WorkerOf(*end); worker != nil {
+				end.Worker = worker.Name
+			}
 		}
 		return Answer{
 			Chain: t.links, Cycle: t.cycle,
-			Sentences: sentences(t, last), Advice: advise(hub, t, last),
+			Sentences: append(sentences(t, last), howWorkerIs(worker)...), Advice: advise(hub, t, last),
 		}, nil
 	}
 }

@@ -20,7 +20,7 @@ func aboutWorkers(c history.Cause, f Facts) (all []string) {
 		return nil
 	}
 	if c.Worker != "" {
-		return []string{fmt.Sprintf("Worker %q has it, and has not answered yet.", c.Worker)}
+		return []string{fmt.Sprintf("It runs on worker %q.", c.Worker)}
 	}
 	if c.Kind == history.WaitsForTimer && c.Task != nil {
 		all = append(all, "It may also wait for an event: workers do not tell.")
@@ -29,6 +29,19 @@ func aboutWorkers(c history.Cause, f Facts) (all []string) {
 		return append(all, "It runs on a worker. No connected worker asks for its code.")
 	}
 	return append(all, fmt.Sprintf("It runs on a worker. Connected workers that ask for its code: %s.", strings.Join(f.Workers, ", ")))
+}
+
+// howWorkerIs gives the signs of life of the worker that has the last cause of a trail.
+func howWorkerIs(w *history.Worker) []string {
+	switch {
+	case w == nil:
+		return nil
+	case !w.Disconnected.IsZero():
+		return []string{fmt.Sprintf("That worker disconnected at %s, but may still answer.", moment(w.Disconnected))}
+	case w.Answered.IsZero():
+		return []string{fmt.Sprintf("That worker has answered nothing since it connected at %s.", moment(w.Connected))}
+	}
+	return []string{fmt.Sprintf("That worker last answered at %s.", moment(w.Answered))}
 }
 
 // onWorker returns the advice for an instance on a worker; nil if it is the same as for Go code.

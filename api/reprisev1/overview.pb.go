@@ -609,7 +609,9 @@ type Worker struct {
 	Activities    *Worker_Work `protobuf:"bytes,9,opt,name=activities,proto3" json:"activities,omitempty"`
 	Entities      *Worker_Work `protobuf:"bytes,10,opt,name=entities,proto3" json:"entities,omitempty"`
 	// answered is when it last answered or abandoned a work item in time. It is absent if it never has.
-	Answered      *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=answered,proto3" json:"answered,omitempty"`
+	Answered *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=answered,proto3" json:"answered,omitempty"`
+	// disconnected is set if it has left with work items that it may still answer. It gets no new ones.
+	Disconnected  *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -717,6 +719,13 @@ func (x *Worker) GetEntities() *Worker_Work {
 func (x *Worker) GetAnswered() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Answered
+	}
+	return nil
+}
+
+func (x *Worker) GetDisconnected() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Disconnected
 	}
 	return nil
 }
@@ -876,7 +885,7 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\aworkers\x18\x06 \x01(\x05R\aworkers\"\x14\n" +
 	"\x12ListWorkersRequest\"C\n" +
 	"\x13ListWorkersResponse\x12,\n" +
-	"\aworkers\x18\x01 \x03(\v2\x12.reprise.v1.WorkerR\aworkers\"\x9e\x05\n" +
+	"\aworkers\x18\x01 \x03(\v2\x12.reprise.v1.WorkerR\aworkers\"\xde\x05\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -891,7 +900,8 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"activities\x123\n" +
 	"\bentities\x18\n" +
 	" \x01(\v2\x17.reprise.v1.Worker.WorkR\bentities\x126\n" +
-	"\banswered\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\banswered\x1a\xc7\x01\n" +
+	"\banswered\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\banswered\x12>\n" +
+	"\fdisconnected\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\fdisconnected\x1a\xc7\x01\n" +
 	"\x04Work\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\x05R\arunning\x128\n" +
@@ -951,19 +961,20 @@ var file_reprise_v1_overview_proto_depIdxs = []int32{
 	11, // 9: reprise.v1.Worker.activities:type_name -> reprise.v1.Worker.Work
 	11, // 10: reprise.v1.Worker.entities:type_name -> reprise.v1.Worker.Work
 	14, // 11: reprise.v1.Worker.answered:type_name -> google.protobuf.Timestamp
-	13, // 12: reprise.v1.Worker.Work.names:type_name -> reprise.v1.Worker.Work.NamesEntry
-	12, // 13: reprise.v1.Worker.Work.NamesEntry.value:type_name -> reprise.v1.Worker.Versions
-	0,  // 14: reprise.v1.OverviewService.GetOverview:input_type -> reprise.v1.GetOverviewRequest
-	4,  // 15: reprise.v1.OverviewService.GetCodeInUse:input_type -> reprise.v1.GetCodeInUseRequest
-	7,  // 16: reprise.v1.OverviewService.ListWorkers:input_type -> reprise.v1.ListWorkersRequest
-	1,  // 17: reprise.v1.OverviewService.GetOverview:output_type -> reprise.v1.GetOverviewResponse
-	5,  // 18: reprise.v1.OverviewService.GetCodeInUse:output_type -> reprise.v1.GetCodeInUseResponse
-	8,  // 19: reprise.v1.OverviewService.ListWorkers:output_type -> reprise.v1.ListWorkersResponse
-	17, // [17:20] is the sub-list for method output_type
-	14, // [14:17] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 12: reprise.v1.Worker.disconnected:type_name -> google.protobuf.Timestamp
+	13, // 13: reprise.v1.Worker.Work.names:type_name -> reprise.v1.Worker.Work.NamesEntry
+	12, // 14: reprise.v1.Worker.Work.NamesEntry.value:type_name -> reprise.v1.Worker.Versions
+	0,  // 15: reprise.v1.OverviewService.GetOverview:input_type -> reprise.v1.GetOverviewRequest
+	4,  // 16: reprise.v1.OverviewService.GetCodeInUse:input_type -> reprise.v1.GetCodeInUseRequest
+	7,  // 17: reprise.v1.OverviewService.ListWorkers:input_type -> reprise.v1.ListWorkersRequest
+	1,  // 18: reprise.v1.OverviewService.GetOverview:output_type -> reprise.v1.GetOverviewResponse
+	5,  // 19: reprise.v1.OverviewService.GetCodeInUse:output_type -> reprise.v1.GetCodeInUseResponse
+	8,  // 20: reprise.v1.OverviewService.ListWorkers:output_type -> reprise.v1.ListWorkersResponse
+	18, // [18:21] is the sub-list for method output_type
+	15, // [15:18] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_overview_proto_init() }

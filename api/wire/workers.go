@@ -11,7 +11,7 @@ func FromWorkers(all []history.Worker) *reprisev1.ListWorkersResponse {
 	for _, w := range all {
 		m.Workers = append(m.Workers, &reprisev1.Worker{
 			Id: w.ID, Name: text(w.Name), Agent: text(w.Agent), Node: w.Node, TaskHub: string(w.Hub),
-			Connected: FromTime(w.Connected), Answered: FromTime(w.Answered), Filtered: w.Filter != nil,
+			Connected: FromTime(w.Connected), Answered: FromTime(w.Answered), Disconnected: FromTime(w.Disconnected), Filtered: w.Filter != nil,
 			Orchestrators: fromWork(w, history.OrchestratorWork), Activities: fromWork(w, history.ActivityWork), Entities: fromWork(w, history.EntityWork),
 		})
 	}
@@ -33,7 +33,7 @@ func Workers(list *reprisev1.ListWorkersResponse) (all []history.Worker) {
 	for _, m := range list.GetWorkers() {
 		w := history.Worker{
 			ID: m.GetId(), Name: m.GetName(), Agent: m.GetAgent(), Node: m.GetNode(), Hub: history.TaskHub(m.GetTaskHub()),
-			Connected: Time(m.GetConnected()), Answered: Time(m.GetAnswered()),
+			Connected: Time(m.GetConnected()), Answered: Time(m.GetAnswered()), Disconnected: Time(m.GetDisconnected()),
 		}
 		var filter history.WorkFilter
 		for kind, work := range []*reprisev1.Worker_Work{m.GetOrchestrators(), m.GetActivities(), m.GetEntities()} {

@@ -9,7 +9,7 @@ import (
 
 func TestWorkers(t *testing.T) {
 	want := []history.Worker{{ID: "without a filter"}, {
-		ID: "1", Name: "w", Agent: "js", Node: "n", Hub: "shop", Connected: at, Answered: at.Add(1), Filter: &history.WorkFilter{{"o": {"2"}}, {"a": nil}, {}},
+		ID: "1", Name: "w", Agent: "js", Node: "n", Hub: "shop", Connected: at, Answered: at.Add(1), Disconnected: at.Add(2), Filter: &history.WorkFilter{{"o": {"2"}}, {"a": nil}, {}},
 		Limits: [...]int{4, 5, 6}, Running: [...]int{1, 2, 3},
 	}}
 	if got := Workers(FromWorkers(want)); !reflect.DeepEqual(got, want) {

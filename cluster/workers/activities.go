@@ -3,6 +3,7 @@ package workers
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -21,7 +22,7 @@ const (
 
 // activityLoad is what a worker has done with activities lately.
 type activityLoad struct {
-	bytes  int       // of the inputs that it has
+	bytes  int       // of the inputs of its leases
 	chosen time.Time // when it last got one
 	// paused are the activities that it has given back. For a while, other workers get them.
 	paused map[history.Work]bool
@@ -41,10 +42,10 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityR
 	l.places[history.ActivityWork] <- struct{}{} // has room, and nothing else fills it
 	began := time.Now()
 	l.activities.bytes, l.activities.chosen = l.activities.bytes+len(task.Input), began
-	it := &item{Work: task.Work(), Position: position{Instance: task.Attempt.Instance}, TaskID: task.Attempt.TaskID, activity: &task}
+	it := &item{Work: task.Work(), Position: position{Instance: task.Attempt.Instance}, TaskID: l.taskID(task.Attempt), activity: &task}
 	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+timeoutMargin), func(r reply) {
 		result := activityResult(&task, r, time.Since(began))
-		p.activityEnded(l, &task, result.Lost)
+		p.activityEnded(l, task.Work(), result.Lost)
 		done(result)
 	})
 	cancel = func() { p.withdraw(le) }
@@ -83,6 +84,17 @@ func (l *link) timedOutLately() bool {
 	return l.timedOut.After(l.answered) && time.Since(l.timedOut) < failurePause
 }
 
+// taskID returns the number under which a worker gets an attempt. An answer without a token names only the instance
+// and this number, but each execution counts its tasks from 0. So a worker without tokens gets a number that depends
+// on the execution. Otherwise a late result could be recorded for a task of the next execution.
+func (l *link) taskID(a leader.AttemptID) int32 {
+	if l.sendsTokens || !l.omitsTokens {
+		return a.TaskID
+	}
+	const first = 1 << 30 // above the numbers of real tasks
+	return first + int32((crc32.ChecksumIEEE([]byte(a.Execution))+uint32(a.TaskID))%first)
+}
+
 // activityResult returns what the reply to an item means for its attempt.
 func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leader.ActivityResult {
 	result := leader.ActivityResult{OnWorker: true, Ran: ran}
@@ -105,11 +117,10 @@ func activityResult(task *leader.ActivityTask, r reply, ran time.Duration) leade
 	return result
 }
 
-func (p *Pool) activityEnded(l *link, task *leader.ActivityTask, lost bool) {
+func (p *Pool) activityEnded(l *link, work history.Work, lost bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a, work := &l.activities, task.Work()
-	a.bytes -= len(task.Input)
+	a := &l.activities
 	if !lost {
 		a.pause = 0
 		return
@@ -151,9 +162,11 @@ func (p *Pool) DrainActivities(ctx context.Context) {
 func (p *Pool) awaitsActivities() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, le := range p.byToken {
-		if le.Work.Kind == history.ActivityWork && le.wanted() {
-			return true
+	for _, l := range p.connectedOrDeparted() {
+		for le := range l.leases {
+			if le.activity != nil && le.wanted() {
+				return true
+			}
 		}
 	}
 	return false

@@ -32,6 +32,8 @@ type roster struct {
 	Process uint64
 	Version uint64 // grows with each change; 0: the process has never had a worker
 	Workers []history.Worker
+	// Orphans counts the activities of workers that have left and may still answer. It may be too high.
+	Orphans map[history.TaskHub]int
 }
 
 // tellPause is how long a node waits before it sends its roster again to a node that did not take it.
@@ -90,7 +92,8 @@ func (d *Directory) CountHere() int {
 	return len(d.rosters[d.cfg.Self].Workers)
 }
 
-// Capacity returns how many items of some work the workers of a node take at a time.
+// Capacity returns how many attempts of an activity the workers of a node take at a time. That includes orphans,
+// because leaders count them as running there.
 func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -99,7 +102,10 @@ func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 			sum += c.Limits[work.Kind]
 		}
 	}
-	return sum
+	if sum == 0 {
+		return 0
+	}
+	return sum + d.rosters[node].Orphans[work.Hub]
 }
 
 // Workers returns the workers of a task hub, by node and age. Their fields Running and Answered are not set.
@@ -112,14 +118,19 @@ func (d *Directory) Workers(hub history.TaskHub) (all []history.Worker) {
 	return all
 }
 
-// otherNodes returns the other nodes that have workers of a task hub.
+// otherNodes returns the other nodes that have workers or orphans of a task hub.
 func (d *Directory) otherNodes(hub history.TaskHub) (nodes []peer.NodeID) {
-	for _, w := range d.Workers(hub) {
-		if node := peer.NodeID(w.Node); node != d.cfg.Self {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for node, process := range d.cfg.Processes() {
+		r := d.rosters[node]
+		hasWorkers := slices.ContainsFunc(r.Workers, func(w history.Worker) bool { return w.Hub == hub })
+		if node != d.cfg.Self && r.Process == process && (hasWorkers || r.Orphans[hub] > 0) {
 			nodes = append(nodes, node)
 		}
 	}
-	return slices.Compact(nodes)
+	slices.Sort(nodes)
+	return nodes
 }
 
 // NodesChanged is called after nodes have come or gone.

@@ -118,7 +118,7 @@ func (e *encoder) event(event history.Event, actionID func(decision int32) int32
 }
 
 // activityRequest appends the fields of an ActivityRequest, without its tags and its trace.
-func (e *encoder) activityRequest(task *leader.ActivityTask) {
+func (e *encoder) activityRequest(task *leader.ActivityTask, id int32) {
 	e.text(1, task.Name)
 	e.wrappedText(2, task.Version)
 	e.payload(3, task.Input)
@@ -126,5 +126,5 @@ func (e *encoder) activityRequest(task *leader.ActivityTask) {
 		e.text(1, string(task.Attempt.Instance))
 		e.wrappedText(2, string(task.Attempt.Execution))
 	})
-	e.number(5, int64(task.Attempt.TaskID))
+	e.number(5, int64(id))
 }

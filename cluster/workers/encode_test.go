@@ -81,7 +81,7 @@ func FuzzEncoder(f *testing.F) {
 		m, failure := activityMessage(&leader.ActivityTask{
 			Attempt: leader.AttemptID{Instance: key.Instance, Execution: key.Execution, TaskID: id},
 			Name:    name, Version: version, Input: payload, Tags: scheduled.Tags, Trace: scheduled.Trace,
-		}, &link{itemBytes: maxItemBytes}, "token")
+		}, id, &link{itemBytes: maxItemBytes}, "token")
 		if failure != nil {
 			t.Fatal(failure)
 		}

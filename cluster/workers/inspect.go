@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// List returns the workers of a task hub on all nodes, by node and age. Nodes that do not answer are left out.
+// List returns the workers of a task hub on all nodes, by node. Nodes that do not answer are left out.
 func (p *Pool) List(ctx context.Context, hub history.TaskHub) ([]history.Worker, error) {
 	elsewhere := askOthers[[]history.Worker](ctx, p, hub, methodList, hub)
 	all := append(slices.Concat(elsewhere...), p.listHere(hub)...)
@@ -25,46 +25,56 @@ func (p *Pool) handleList(_ context.Context, hub history.TaskHub) ([]history.Wor
 func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.links[hub] {
-		w := l.Worker
-		w.Answered = l.answered
-		for kind, places := range l.places {
-			w.Running[kind] = len(places)
+	for _, l := range p.connectedOrDeparted() {
+		if l.Hub == hub && (l.disconnected.IsZero() || len(l.leases) > 0) {
+			all = append(all, l.describe())
 		}
-		all = append(all, w)
 	}
 	return all
 }
 
-// WorkerOf names the worker that has what an instance waits for: an attempt of an activity, or else the instance's
-// own episode or operations. The name is empty if no node that answers has such a worker.
-func (p *Pool) WorkerOf(ctx context.Context, hub history.TaskHub, id history.InstanceID, c history.Cause) string {
+// describe returns the worker as it is now. Call with the pool's mutex held.
+func (l *link) describe() history.Worker {
+	w := l.Worker
+	w.Answered, w.Disconnected = l.answered, l.disconnected
+	for kind, places := range l.places {
+		w.Running[kind] = len(places)
+	}
+	return w
+}
+
+// WorkerOf returns the worker that has what an instance waits for: an attempt of an activity, or else the
+// instance's own episode or operations. It returns nil if no node that answers has such a worker.
+func (p *Pool) WorkerOf(ctx context.Context, hub history.TaskHub, id history.InstanceID, c history.Cause) *history.Worker {
 	key := itemKey{Hub: hub, Kind: history.OrchestratorWork, Instance: id}
 	if c.Kind == history.WaitsForActivity {
 		key.Kind, key.TaskID = history.ActivityWork, *c.Task
 	} else if id.IsEntity() {
 		key.Kind = history.EntityWork
 	}
-	if name := p.workerHere(key); name != "" {
-		return name
+	if w := p.workerHere(key); w != nil {
+		return w
 	}
-	return cmp.Or(askOthers[string](ctx, p, hub, methodWorkerOf, key)...)
+	return cmp.Or(askOthers[*history.Worker](ctx, p, hub, methodWorkerOf, key)...)
 }
 
-func (p *Pool) handleWorkerOf(_ context.Context, key itemKey) (string, error) {
+func (p *Pool) handleWorkerOf(_ context.Context, key itemKey) (*history.Worker, error) {
 	return p.workerHere(key), nil
 }
 
-func (p *Pool) workerHere(key itemKey) string {
+// workerHere does not use byKey, which lacks queued leases and has the task IDs that workers know.
+func (p *Pool) workerHere(key itemKey) *history.Worker {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	entitiesV1 := itemKey{Hub: key.Hub, Kind: key.Kind} // their keys have no instance
-	for _, le := range slices.Concat(p.byKey[key], p.byKey[entitiesV1]) {
-		if le.wanted() && le.Position.Instance == key.Instance {
-			return le.link.Name
+	for _, l := range p.connectedOrDeparted() {
+		for le := range l.leases {
+			sameTask := le.activity == nil || le.activity.Attempt.TaskID == key.TaskID
+			if l.Hub == key.Hub && le.Work.Kind == key.Kind && le.Position.Instance == key.Instance && sameTask && le.wanted() {
+				return new(l.describe())
+			}
 		}
 	}
-	return ""
+	return nil
 }
 
 // askOthers calls all other nodes that have workers of a task hub. The reply of a node that does not answer is empty.

@@ -23,7 +23,7 @@ type item struct {
 	Position position
 	// Epoch is that of the leader.
 	Epoch      uint64
-	TaskID     int32 `msgpack:",omitempty"` // of an activity
+	TaskID     int32 `msgpack:",omitempty"` // of an activity, as its worker knows it
 	Operations int   `msgpack:",omitempty"` // of an entity
 
 	// activity stands in for Request. It is encoded when it leaves, because that may take long.

@@ -48,7 +48,7 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		le.key.Instance = "" // the answer does not name it
 	}
 	l.leases[le] = struct{}{}
-	if l.ctx.Err() != nil { // watch may have returned already
+	if l.ctx.Err() != nil { // endAfterGrace may have returned already
 		go p.end(le, l.refusal("has disconnected"))
 		return le
 	}
@@ -98,6 +98,9 @@ func (p *Pool) release(le *lease) {
 	}
 	delete(l.leases, le)
 	<-l.places[le.Work.Kind]
+	if le.activity != nil {
+		l.activities.bytes -= len(le.activity.Input)
+	}
 	if le.withdrawal != nil {
 		le.withdrawal.Stop()
 	}

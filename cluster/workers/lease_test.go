@@ -145,6 +145,45 @@ func TestWorkerKeepsAnAttemptAfterItsTimeout(t *testing.T) {
 	})
 }
 
+// The lease of an attempt that has timed out still holds its input.
+func TestInputsCountUntilTheirLeasesEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		items, _ := n.connect()
+		task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: make([]byte, 2<<20)}
+		var last *durabletask.WorkItem
+		for range maxLoadBytes / len(task.Input) {
+			task.Attempt.TaskID++
+			cancel := n.pool.TakeActivity(task, func(leader.ActivityResult) {})
+			last = <-items
+			cancel()
+		}
+		if n.pool.TakeActivity(task, func(leader.ActivityResult) {}) != nil {
+			t.Error("the worker got more than its limit of bytes")
+		}
+		n.complete("", last.GetCompletionToken())
+		n.attempt("after-an-answer", 0)
+	})
+}
+
+// The stream of a frozen worker blocks, so its items stay in the queue.
+func TestQueuedActivityBelongsToItsWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		n.connect()
+		n.executor.startSearch(t.Context(), testEpisode(), true, func(reply, error) {}) // blocks the stream
+		n.attempt("a", 0)
+		if got := n.pool.WorkerOf(t.Context(), testCaller.Hub, "a", history.Cause{Kind: history.WaitsForActivity, Task: new(int32)}); got == nil {
+			t.Error("it has no worker")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if n.pool.DrainActivities(ctx); ctx.Err() == nil {
+			t.Error("the drain did not wait for it")
+		}
+	})
+}
+
 // A node that stops waits for its attempts.
 func TestAttemptsEndWithTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

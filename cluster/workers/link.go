@@ -72,7 +72,8 @@ type link struct {
 	queue                    []*lease  // those that are not sent, the oldest first
 	sendsTokens, omitsTokens bool      // as its answers have shown
 	answered, timedOut       time.Time // when a lease last got an answer, and when one last expired
-	chunkBytes               int       // of the answers that are not complete yet
+	disconnected             time.Time
+	chunkBytes               int // of the answers that are not complete yet
 	activities               activityLoad
 }
 

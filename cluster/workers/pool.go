@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
@@ -20,6 +22,7 @@ type Pool struct {
 
 	mu       sync.Mutex // guards the fields below, and what changes in links and leases
 	links    map[history.TaskHub][]*link
+	departed []*link  // workers that have disconnected, until their leases have ended
 	version  uint64   // of the roster
 	former   []string // the connections of the last workers that have left
 	byToken  map[string]*lease
@@ -72,6 +75,11 @@ func (p *Pool) Connect(ctx context.Context, hello Hello, send func(*durabletask.
 	}
 	p.remove(l)
 	p.publish()
+	go func() {
+		p.endAfterGrace(l)
+		p.forget(l)
+		p.publish()
+	}()
 	reason := context.Cause(l.ctx).Error()
 	if errors.Is(context.Cause(l.ctx), context.Canceled) {
 		reason = "it closed its stream, or the connection was lost"
@@ -114,17 +122,33 @@ func (p *Pool) remove(l *link) {
 		delete(p.links, l.Hub)
 	}
 	p.former = append(p.former[max(len(p.former)-maxWorkers, 0):], l.caller.Connection)
+	l.disconnected = time.Now()
+	p.departed = append(p.departed, l)
+}
+
+func (p *Pool) forget(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.departed = slices.DeleteFunc(p.departed, func(other *link) bool { return other == l })
+}
+
+// connectedOrDeparted returns all workers that may have leases. Call with mu held.
+func (p *Pool) connectedOrDeparted() []*link {
+	return append(slices.Concat(slices.Collect(maps.Values(p.links))...), p.departed...)
 }
 
 // publish gives the directory a new roster.
 func (p *Pool) publish() {
 	p.mu.Lock()
 	p.version++
-	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version}
+	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version, Orphans: make(map[history.TaskHub]int)}
 	for _, links := range p.links {
 		for _, l := range links {
 			r.Workers = append(r.Workers, l.Worker)
 		}
+	}
+	for _, l := range p.departed {
+		r.Orphans[l.Hub] += len(l.places[history.ActivityWork])
 	}
 	p.mu.Unlock()
 	p.directory.learn(r)

@@ -56,7 +56,7 @@ func (le *lease) message() (*durabletask.WorkItem, reply) {
 	case le.ctx.Err() != nil:
 		return nil, reply{}
 	case le.activity != nil:
-		m, failure := activityMessage(le.activity, le.link, le.token)
+		m, failure := activityMessage(le.activity, le.TaskID, le.link, le.token)
 		return m, reply{failure: failure}
 	case !le.fits(le.link):
 		return nil, reply{Limit: le.link.itemBytes}
@@ -69,9 +69,9 @@ func (le *lease) message() (*durabletask.WorkItem, reply) {
 }
 
 // activityMessage returns an attempt as a worker gets it, or why it cannot get it.
-func activityMessage(task *leader.ActivityTask, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
+func activityMessage(task *leader.ActivityTask, id int32, l *link, token string) (*durabletask.WorkItem, *history.Failure) {
 	request := encoder{make([]byte, 0, usualRequestBytes)}
-	request.activityRequest(task)
+	request.activityRequest(task, id)
 	var err error
 	if len(task.Tags) > 0 || task.Trace.Parent != "" {
 		rest := &durabletask.ActivityRequest{ParentTraceContext: wire.FromTrace(task.Trace), Tags: task.Tags}

@@ -16,7 +16,7 @@ const (
 	lastWorkerGrace = 30 * time.Second
 )
 
-// watch ends a worker's overdue leases. It returns when the worker has disconnected and has no leases.
+// watch ends a worker's overdue leases. It returns when the worker has disconnected.
 func (p *Pool) watch(l *link) {
 	// A lease may end late, by a tenth of its limit or by a second, whichever is less.
 	interval := min(p.cfg.StepTimeout/10, p.cfg.ActivityTimeout/10, time.Second)
@@ -26,7 +26,6 @@ func (p *Pool) watch(l *link) {
 		case <-tick:
 			p.endOverdue(l)
 		case <-l.ctx.Done():
-			p.endAfterGrace(l)
 			return
 		}
 	}

@@ -165,6 +165,9 @@ func unboundNote(nodes []client.Node, workers []history.Worker, name, waits stri
 		}
 	}
 	for _, w := range workers {
+		if !w.Disconnected.IsZero() {
+			continue
+		}
 		if w.Filter == nil {
 			return ""
 		}

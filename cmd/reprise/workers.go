@@ -22,7 +22,8 @@ func (p *program) workersCommand() *cobra.Command {
 
 ORCHESTRATORS, ACTIVITIES and ENTITIES say how many work items a worker has now, and
 how many it takes at a time. A worker that has items and an old LAST ANSWER is frozen,
-or its activities take long. RUNS is shortened; --output json has all names.`,
+or its activities take long. A worker that has left is listed while it may still answer.
+RUNS is shortened; --output json has all names.`,
 		Example: "  reprise workers\n  reprise workers --task-hub shop -o json",
 		Args:    cobra.NoArgs,
 	}
@@ -48,6 +49,7 @@ type workerJSON struct {
 	Node          string    `json:"node"`
 	Connected     time.Time `json:"connected"`
 	Answered      time.Time `json:"answered,omitzero"`
+	Disconnected  time.Time `json:"disconnected,omitzero"`
 	Filtered      bool      `json:"filtered"`
 	Orchestrators workJSON  `json:"orchestrators"`
 	Activities    workJSON  `json:"activities"`
@@ -72,7 +74,7 @@ func workersJSON(workers []history.Worker) []workerJSON {
 			}
 		}
 		all = append(all, workerJSON{
-			w.ID, w.Name, w.Agent, w.Node, w.Connected, w.Answered, w.Filter != nil,
+			w.ID, w.Name, w.Agent, w.Node, w.Connected, w.Answered, w.Disconnected, w.Filter != nil,
 			work[history.OrchestratorWork], work[history.ActivityWork], work[history.EntityWork],
 		})
 	}
@@ -87,7 +89,11 @@ func (p *program) printWorkers(workers []history.Worker) error {
 	table := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tNODE\tSDK\tCONNECTED\tLAST ANSWER\tORCHESTRATORS\tACTIVITIES\tENTITIES\tRUNS")
 	for _, w := range workers {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t", withoutControls(w.Name), w.Node, withoutControls(cmp.Or(w.Agent, "-")), shownTime(w.Connected), shownTime(w.Answered))
+		connected := shownTime(w.Connected)
+		if !w.Disconnected.IsZero() {
+			connected = "left " + shownTime(w.Disconnected)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t", withoutControls(w.Name), w.Node, withoutControls(cmp.Or(w.Agent, "-")), connected, shownTime(w.Answered))
 		for kind, running := range w.Running {
 			fmt.Fprintf(table, "%d/%d\t", running, w.Limits[kind])
 		}
