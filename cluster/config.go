@@ -98,7 +98,7 @@ type Config struct {
 	WorkerStepTimeout, WorkerActivityTimeout time.Duration
 	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity; 0 is a second.
 	// A worker that shuts down needs that time. The activities of one that has died wait as long.
-	// A node that stops also waits this long for the activities of its workers, and at least 5 seconds.
+	// A node that stops waits for the activities of its workers up to this long or 5 seconds, whichever is longer.
 	WorkerActivityGrace time.Duration
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that

@@ -14,15 +14,22 @@ const (
 	unloadPatience   = time.Second
 )
 
-// PrepareStop tells the others that the node leaves, and waits for the activities of its workers: for
-// [Config].WorkerActivityGrace, and at least for a moment. Call it before the server stops, because their answers
-// need it. Then call [Node.Stop].
+// PrepareStop tells the others that the node leaves, and waits until its workers have ended their activities.
+// The limit is [Config].WorkerActivityGrace or 5 seconds, whichever is longer. Call it before the server stops,
+// because their answers need it. Then call [Node.Stop].
 func (n *Node) PrepareStop(ctx context.Context) {
 	n.leaving.Store(true)
 	n.announce()
-	ctx, cancel := context.WithTimeout(ctx, max(drainPatience, n.cfg.WorkerActivityGrace))
+	running := n.pool.RefuseActivities()
+	if running == 0 {
+		return
+	}
+	limit := max(drainPatience, n.cfg.WorkerActivityGrace)
+	n.log.Info("waiting for the activities of workers before the stop", "activities", running, "limit", limit)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	n.pool.DrainActivities(ctx)
+	n.HandOver(ctx) // now, because the process may be killed before the wait is over
+	n.pool.AwaitActivities(ctx)
 }
 
 func (n *Node) isLeaving() bool { return n.leaving.Load() || n.isStopping() }

@@ -187,6 +187,25 @@ func TestNewWorkerGetsActivitiesDuringTheGraceOfTheOldOne(t *testing.T) {
 	})
 }
 
+func TestWorkerThatKeepsCrashingDoesNotTakeAllActivities(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *Config) { c.WorkerActivityGrace = 10 * time.Minute }
+		w.start("n1", 1)
+		w.ready()
+		hello := workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentActivityWorkItems: 1}}
+		p := w.puppet("n1", hello)
+		w.submit(startOf("script", "a", 0))
+		p.decide(p.next(), taskAction(1, "paint", ""), taskAction(2, "paint", ""), taskAction(3, "paint", ""))
+		for range 2 {
+			p.next()
+			p.leave()
+			<-p.ended // or both would be connected for a moment, and take two activities
+			p = w.puppet("n1", hello)
+		}
+		p.getsNothing()
+	})
+}
+
 func TestNodeThatStopsWaitsForTheGrace(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.configure = func(c *Config) { c.WorkerActivityGrace = time.Minute }
@@ -203,13 +222,18 @@ func TestNodeThatStopsWaitsForTheGrace(t *testing.T) {
 	})
 }
 
-// A script that restarts one node after the other must not stop the next one yet.
+// A script that restarts one node after the other must not stop the next one yet. And the hand-over must not
+// repeat the activities.
 func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		p := w.puppet("n1", workers.Hello{})
-		w.submit(startOf("script", "a", 0))
-		p.decide(p.next(), taskAction(1, "slow", ""))
-		slow := p.next()
+		var slow []*dt.WorkItem
+		for i := range 12 { // so that n1 leads some of them
+			w.submit(startOf("script", fmt.Sprint(i), 0))
+			p.decide(p.next(), taskAction(1, "slow", ""))
+			slow = append(slow, p.next())
+		}
+		other := w.puppet("n2", workers.Hello{Request: &dt.GetWorkItemsRequest{WorkItemFilters: &dt.WorkItemFilters{Activities: []*dt.ActivityFilter{{Name: "slow"}}}}})
 		var stopping sync.WaitGroup
 		stopping.Go(func() { w.nodes["n1"].PrepareStop(t.Context()) })
 		defer stopping.Wait()
@@ -221,10 +245,14 @@ func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
 		if cost, err := w.nodes["n3"].SafeToStop(w.within(time.Minute), "n2"); err != nil || len(cost.Reasons()) == 0 {
 			t.Errorf("nothing speaks against stopping n2, too: %v", err)
 		}
-		p.finish(slow, "1")
-		if got := lastNew(p.next()).GetTaskCompleted().GetResult().GetValue(); string(got) != "1" {
-			t.Errorf("the result is %q, want 1", got)
+		w.eventually(w.nodes["n3"], "n1 leads nothing", everyGroup(func(p PartitionDescription) bool { return p.Leader != "n1" }))
+		for _, it := range slow {
+			p.finish(it, "1")
+			if got := lastNew(p.next()).GetTaskCompleted().GetResult().GetValue(); string(got) != "1" {
+				t.Errorf("the result is %q, want 1", got)
+			}
 		}
+		other.getsNothing()
 	})
 }
 

@@ -170,9 +170,9 @@ func (n *Node) APIAddr() string { return n.addr }
 // Stop, or because its listener failed. Stop returns the error.
 func (n *Node) Served() <-chan struct{} { return n.served }
 
-// Stop stops the node within [StopPatience]. The node waits for the activities of its workers.
-// Then it refuses new requests, hands its partitions over to other nodes, and waits for its own
-// activities. If ctx is done first, it stops at once.
+// Stop stops the node within [StopPatience], plus WorkerActivityGrace if that is set. The node waits for the
+// activities of its workers. Then it refuses new requests, gives running ones 2 seconds, hands its partitions over to
+// other nodes, and waits for its own activities. If ctx is done first, it stops at once.
 func (n *Node) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StopPatience+n.workerGrace)
 	defer cancel()

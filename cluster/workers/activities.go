@@ -144,13 +144,17 @@ func (p *Pool) offerRoom() {
 	}
 }
 
-// DrainActivities gives the workers of this node no more activities. It returns when they have answered those
-// that they have, or when ctx is done.
-func (p *Pool) DrainActivities(ctx context.Context) {
+// RefuseActivities gives the workers of this node no more activities. It returns how many they still have.
+func (p *Pool) RefuseActivities() (running int) {
 	p.mu.Lock()
 	p.draining = true
 	p.mu.Unlock()
-	for tick := time.Tick(10 * time.Millisecond); p.awaitsActivities(); {
+	return p.countActivities()
+}
+
+// AwaitActivities returns when the workers of this node have no activities, or when ctx is done.
+func (p *Pool) AwaitActivities(ctx context.Context) {
+	for tick := time.Tick(10 * time.Millisecond); p.countActivities() > 0; {
 		select {
 		case <-tick:
 		case <-ctx.Done():
@@ -159,15 +163,16 @@ func (p *Pool) DrainActivities(ctx context.Context) {
 	}
 }
 
-func (p *Pool) awaitsActivities() bool {
+// countActivities counts the attempts for whose answer somebody waits.
+func (p *Pool) countActivities() (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range p.connectedOrDeparted() {
 		for le := range l.leases {
 			if le.activity != nil && le.wanted() {
-				return true
+				n++
 			}
 		}
 	}
-	return false
+	return n
 }

@@ -93,7 +93,8 @@ func (d *Directory) CountHere() int {
 }
 
 // Capacity returns how many attempts of an activity the workers of a node take at a time. That includes orphans,
-// because leaders count them as running there.
+// because leaders count them as running there. They at most double it, so a worker that keeps crashing cannot
+// take ever more.
 func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -102,10 +103,7 @@ func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 			sum += c.Limits[work.Kind]
 		}
 	}
-	if sum == 0 {
-		return 0
-	}
-	return sum + d.rosters[node].Orphans[work.Hub]
+	return sum + min(d.rosters[node].Orphans[work.Hub], sum)
 }
 
 // Workers returns the workers of a task hub, by node and age. Their fields Running and Answered are not set.

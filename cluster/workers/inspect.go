@@ -84,10 +84,12 @@ func askOthers[Reply any](ctx context.Context, p *Pool, hub history.TaskHub, met
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			var err error
-			if replies[i], err = call[Reply](ctx, p.cfg, node, method, req, callPatience); err != nil {
+			reply, err := call[Reply](ctx, p.cfg, node, method, req, callPatience)
+			if err != nil {
 				p.cfg.Log.Debug("node did not answer about its workers", "peer", node, "method", method, "error", err)
+				return
 			}
+			replies[i] = reply
 		})
 	}
 	wg.Wait()

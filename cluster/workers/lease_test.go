@@ -176,10 +176,8 @@ func TestQueuedActivityBelongsToItsWorker(t *testing.T) {
 		if got := n.pool.WorkerOf(t.Context(), testCaller.Hub, "a", history.Cause{Kind: history.WaitsForActivity, Task: new(int32)}); got == nil {
 			t.Error("it has no worker")
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if n.pool.DrainActivities(ctx); ctx.Err() == nil {
-			t.Error("the drain did not wait for it")
+		if running := n.pool.RefuseActivities(); running != 1 {
+			t.Errorf("a stop would wait for %d activities, want 1", running)
 		}
 	})
 }
