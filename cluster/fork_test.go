@@ -19,7 +19,7 @@ var (
 	house  = reprise.NewOrchestrator[reprise.None, []string]("house")
 )
 
-// bindHouse binds an orchestrator that makes IDs in all ways, before and after it sleeps for an hour.
+// bindHouse binds an orchestrator that makes IDs in all ways, before and after it sleeps for five minutes.
 func bindHouse(r *reprise.Registry, _ string) {
 	reprise.Bind(r, sketch, func(ctx context.Context, _ string) (string, error) { return reprise.Attempt(ctx).Key, nil })
 	reprise.Bind(r, room, func(o *reprise.Orchestration, _ string) (string, error) { return string(o.InstanceID()), nil })
@@ -35,7 +35,7 @@ func bindHouse(r *reprise.Registry, _ string) {
 			add(room.Call(o, "", reprise.ChildID(history.InstanceID(fmt.Sprint(o.InstanceID(), "-", len(ids))))))
 		}
 		half()
-		if err := o.Sleep(time.Hour); err != nil {
+		if err := o.Sleep(5 * time.Minute); err != nil {
 			return nil, err
 		}
 		half()

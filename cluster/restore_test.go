@@ -122,7 +122,7 @@ func TestRestore(t *testing.T) {
 		}
 		known := startOf("daring", "daring", nil)
 		for _, req := range []leader.StartRequest{
-			known, startOf("nap", "nap", time.Hour), startOf("jobs", "jobs", 1), startOf("list", "list", collection{Want: 9}), startOf("holdup", "holdup", accounts),
+			known, startOf("nap", "nap", 10*time.Minute), startOf("jobs", "jobs", 1), startOf("list", "list", collection{Want: 9}), startOf("holdup", "holdup", accounts),
 		} {
 			if err := start(old, req); err != nil {
 				t.Fatal(err)

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -221,6 +222,7 @@ func runCrash(t *testing.T, crashAt int64, keep int, tune func(*Config)) (ops in
 // TestCrashAtEveryWrite crashes the victim before each of its disk operations. Every second
 // crash loses the data that was not synced.
 func TestCrashAtEveryWrite(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // saves a fifth of the time
 	total, _ := runCrash(t, 0, 0, nil)
 	if t.Failed() {
 		return

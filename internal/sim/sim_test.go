@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,6 +20,11 @@ var (
 	only    = flag.String("sim.faults", "", "inject only these faults, such as \"crash,cut link\"")
 	verbose = flag.String("sim.log", "", "print log messages of the nodes from this level on: debug, info or warn")
 )
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // saves a sixth of the time
+	m.Run()
+}
 
 // TestSimulation checks the guarantees of docs/guarantees.md under all faults of the nemesis. Each
 // simulated cluster has its own seed. All of them together must not be void.
