@@ -19,7 +19,7 @@ type Worker struct {
 	Connected   time.Time
 	// Answered is when it last answered or abandoned a work item in time. Zero: it never has.
 	Answered time.Time
-	// Disconnected is set if it has left with work items that it may still answer. It gets no new ones.
+	// Disconnected is set if it has disconnected with work items that it may still answer. It gets no new ones.
 	Disconnected time.Time
 	// Filter says what it runs. Nil: every name that no Go program binds.
 	Filter *WorkFilter

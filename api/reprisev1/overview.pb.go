@@ -610,7 +610,7 @@ type Worker struct {
 	Entities      *Worker_Work `protobuf:"bytes,10,opt,name=entities,proto3" json:"entities,omitempty"`
 	// answered is when it last answered or abandoned a work item in time. It is absent if it never has.
 	Answered *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=answered,proto3" json:"answered,omitempty"`
-	// disconnected is set if it has left with work items that it may still answer. It gets no new ones.
+	// disconnected is set if it has disconnected with work items that it may still answer. It gets no new ones.
 	Disconnected  *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

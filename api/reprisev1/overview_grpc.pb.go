@@ -38,7 +38,7 @@ type OverviewServiceClient interface {
 	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error)
 	// GetCodeInUse counts the orchestrations that have not ended, by name and version.
 	GetCodeInUse(ctx context.Context, in *GetCodeInUseRequest, opts ...grpc.CallOption) (*GetCodeInUseResponse, error)
-	// ListWorkers returns the workers that are connected to any node, or have left and may still answer.
+	// ListWorkers returns the workers that are connected to any node, or may still answer.
 	// It works at each format level.
 	ListWorkers(ctx context.Context, in *ListWorkersRequest, opts ...grpc.CallOption) (*ListWorkersResponse, error)
 }
@@ -93,7 +93,7 @@ type OverviewServiceServer interface {
 	GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error)
 	// GetCodeInUse counts the orchestrations that have not ended, by name and version.
 	GetCodeInUse(context.Context, *GetCodeInUseRequest) (*GetCodeInUseResponse, error)
-	// ListWorkers returns the workers that are connected to any node, or have left and may still answer.
+	// ListWorkers returns the workers that are connected to any node, or may still answer.
 	// It works at each format level.
 	ListWorkers(context.Context, *ListWorkersRequest) (*ListWorkersResponse, error)
 	mustEmbedUnimplementedOverviewServiceServer()

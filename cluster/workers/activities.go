@@ -167,7 +167,7 @@ func (p *Pool) AwaitActivities(ctx context.Context) {
 func (p *Pool) countActivities() (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.connectedOrDeparted() {
+	for _, l := range p.allLinks() {
 		for le := range l.leases {
 			if le.activity != nil && le.wanted() {
 				n++

@@ -32,8 +32,8 @@ type roster struct {
 	Process uint64
 	Version uint64 // grows with each change; 0: the process has never had a worker
 	Workers []history.Worker
-	// Orphans counts the activities of workers that have left and may still answer. It may be too high.
-	Orphans map[history.TaskHub]int
+	// OfDisconnected counts the activities that disconnected workers may still answer. It may be too high.
+	OfDisconnected map[history.TaskHub]int
 }
 
 // tellPause is how long a node waits before it sends its roster again to a node that did not take it.
@@ -92,9 +92,9 @@ func (d *Directory) CountHere() int {
 	return len(d.rosters[d.cfg.Self].Workers)
 }
 
-// Capacity returns how many attempts of an activity the workers of a node take at a time. That includes orphans,
-// because leaders count them as running there. They at most double it, so a worker that keeps crashing cannot
-// take ever more.
+// Capacity returns how many attempts of an activity the workers of a node take at a time. It adds the activities
+// of disconnected workers, because leaders count them as running there. These can at most double the capacity.
+// Otherwise a worker that keeps crashing would take ever more.
 func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,7 +103,7 @@ func (d *Directory) Capacity(node peer.NodeID, work history.Work) (sum int) {
 			sum += c.Limits[work.Kind]
 		}
 	}
-	return sum + min(d.rosters[node].Orphans[work.Hub], sum)
+	return sum + min(d.rosters[node].OfDisconnected[work.Hub], sum)
 }
 
 // Workers returns the workers of a task hub, by node and age. Their fields Running and Answered are not set.
@@ -116,14 +116,14 @@ func (d *Directory) Workers(hub history.TaskHub) (all []history.Worker) {
 	return all
 }
 
-// otherNodes returns the other nodes that have workers or orphans of a task hub.
+// otherNodes returns the other nodes whose workers of a task hub are connected, or may still answer.
 func (d *Directory) otherNodes(hub history.TaskHub) (nodes []peer.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for node, process := range d.cfg.Processes() {
 		r := d.rosters[node]
 		hasWorkers := slices.ContainsFunc(r.Workers, func(w history.Worker) bool { return w.Hub == hub })
-		if node != d.cfg.Self && r.Process == process && (hasWorkers || r.Orphans[hub] > 0) {
+		if node != d.cfg.Self && r.Process == process && (hasWorkers || r.OfDisconnected[hub] > 0) {
 			nodes = append(nodes, node)
 		}
 	}

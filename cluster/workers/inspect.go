@@ -25,7 +25,7 @@ func (p *Pool) handleList(_ context.Context, hub history.TaskHub) ([]history.Wor
 func (p *Pool) listHere(hub history.TaskHub) (all []history.Worker) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.connectedOrDeparted() {
+	for _, l := range p.allLinks() {
 		if l.Hub == hub && (l.disconnected.IsZero() || len(l.leases) > 0) {
 			all = append(all, l.describe())
 		}
@@ -66,7 +66,7 @@ func (p *Pool) handleWorkerOf(_ context.Context, key itemKey) (*history.Worker, 
 func (p *Pool) workerHere(key itemKey) *history.Worker {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range p.connectedOrDeparted() {
+	for _, l := range p.allLinks() {
 		for le := range l.leases {
 			sameTask := le.activity == nil || le.activity.Attempt.TaskID == key.TaskID
 			if l.Hub == key.Hub && le.Work.Kind == key.Kind && le.Position.Instance == key.Instance && sameTask && le.wanted() {

@@ -20,14 +20,14 @@ type Pool struct {
 	cfg       *Config
 	directory *Directory
 
-	mu       sync.Mutex // guards the fields below, and what changes in links and leases
-	links    map[history.TaskHub][]*link
-	departed []*link  // workers that have disconnected, until their leases have ended
-	version  uint64   // of the roster
-	former   []string // the connections of the last workers that have left
-	byToken  map[string]*lease
-	byKey    map[itemKey][]*lease
-	draining bool // workers get no more activities
+	mu           sync.Mutex // guards the fields below, and what changes in links and leases
+	links        map[history.TaskHub][]*link
+	disconnected []*link  // until their leases have ended
+	version      uint64   // of the roster
+	former       []string // the connections of the last workers that have left
+	byToken      map[string]*lease
+	byKey        map[itemKey][]*lease
+	draining     bool // workers get no more activities
 
 	starved atomic.Bool // an activity has found no room
 }
@@ -123,32 +123,32 @@ func (p *Pool) remove(l *link) {
 	}
 	p.former = append(p.former[max(len(p.former)-maxWorkers, 0):], l.caller.Connection)
 	l.disconnected = time.Now()
-	p.departed = append(p.departed, l)
+	p.disconnected = append(p.disconnected, l)
 }
 
 func (p *Pool) forget(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.departed = slices.DeleteFunc(p.departed, func(other *link) bool { return other == l })
+	p.disconnected = slices.DeleteFunc(p.disconnected, func(other *link) bool { return other == l })
 }
 
-// connectedOrDeparted returns all workers that may have leases. Call with mu held.
-func (p *Pool) connectedOrDeparted() []*link {
-	return append(slices.Concat(slices.Collect(maps.Values(p.links))...), p.departed...)
+// allLinks returns the workers that may have leases, connected or not. Call with mu held.
+func (p *Pool) allLinks() []*link {
+	return append(slices.Concat(slices.Collect(maps.Values(p.links))...), p.disconnected...)
 }
 
 // publish gives the directory a new roster.
 func (p *Pool) publish() {
 	p.mu.Lock()
 	p.version++
-	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version, Orphans: make(map[history.TaskHub]int)}
+	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version, OfDisconnected: make(map[history.TaskHub]int)}
 	for _, links := range p.links {
 		for _, l := range links {
 			r.Workers = append(r.Workers, l.Worker)
 		}
 	}
-	for _, l := range p.departed {
-		r.Orphans[l.Hub] += len(l.places[history.ActivityWork])
+	for _, l := range p.disconnected {
+		r.OfDisconnected[l.Hub] += len(l.places[history.ActivityWork])
 	}
 	p.mu.Unlock()
 	p.directory.learn(r)

@@ -22,7 +22,7 @@ func (p *program) workersCommand() *cobra.Command {
 
 ORCHESTRATORS, ACTIVITIES and ENTITIES say how many work items a worker has now, and
 how many it takes at a time. A worker that has items and an old LAST ANSWER is frozen,
-or its activities take long. A worker that has left is listed while it may still answer.
+or its activities take long. A disconnected worker is listed while it may still answer.
 RUNS is shortened; --output json has all names.`,
 		Example: "  reprise workers\n  reprise workers --task-hub shop -o json",
 		Args:    cobra.NoArgs,
@@ -91,7 +91,7 @@ func (p *program) printWorkers(workers []history.Worker) error {
 	for _, w := range workers {
 		connected := shownTime(w.Connected)
 		if !w.Disconnected.IsZero() {
-			connected = "left " + shownTime(w.Disconnected)
+			connected = "disconnected " + shownTime(w.Disconnected)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t", withoutControls(w.Name), w.Node, withoutControls(cmp.Or(w.Agent, "-")), connected, shownTime(w.Answered))
 		for kind, running := range w.Running {
