@@ -67,17 +67,7 @@ func (w *testCluster) three() {
 // begin starts jobs as an instance whose partition is led by the node.
 func (w *testCluster) begin(at string, n int) leader.InstanceRef {
 	w.t.Helper()
-	for i := 0; ; i++ {
-		req := startOf("jobs", fmt.Sprint("j", i), n)
-		p, _ := w.nodes["a"].router.partitionOf(req.Instance)
-		if !w.nodes[at].replicas.leads(p) {
-			continue
-		}
-		if _, err := w.nodes[at].StartInstance(w.within(time.Minute), req); err != nil {
-			w.t.Fatal(err)
-		}
-		return req.Instance
-	}
+	return w.launch(w.nodes[at], startOf("jobs", w.idLedBy(at, "j"), n))
 }
 
 // end waits for the end of an instance by way of a node.

@@ -190,28 +190,6 @@ func (p *poison) bind(r *reprise.Registry, _ string) {
 	})
 }
 
-// leading returns the node that leads an instance's partition.
-func (w *testCluster) leading(id string) string {
-	w.t.Helper()
-	for name, n := range w.nodes {
-		p, _ := n.router.partitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)})
-		if n.replicas.leads(p) {
-			return name
-		}
-	}
-	w.t.Fatalf("nobody leads the partition of %s", id)
-	return ""
-}
-
-// beside returns an ID, of a name and a number, in a partition that a node leads.
-func (w *testCluster) beside(name, node string) string {
-	for i := 0; ; i++ {
-		if id := fmt.Sprintf("%s-%d", name, i); w.leading(id) == node {
-			return id
-		}
-	}
-}
-
 func (w *testCluster) launch(by *Node, req leader.StartRequest) leader.InstanceRef {
 	w.t.Helper()
 	if _, err := by.StartInstance(w.within(time.Minute), req); err != nil {
@@ -288,10 +266,10 @@ func TestPoison(t *testing.T) {
 		first := healthy(a, "first", 60)
 		stuck := map[string]leader.InstanceRef{}
 		for _, node := range names { // one a node
-			stuck[node] = w.launch(a, startOf("poison.loops", w.beside("loop", node), nil))
+			stuck[node] = w.launch(a, startOf("poison.loops", w.idLedBy(node, "loop-"), nil))
 		}
 		const victim = "b"
-		turncoat := w.launch(a, startOf("poison.fickle", w.beside("fickle", victim), nil))
+		turncoat := w.launch(a, startOf("poison.fickle", w.idLedBy(victim, "fickle-"), nil))
 		poison("poison.deaf", "deaf", nil, history.Failed, "flooded", "events that it has not taken")
 		for i := range 3 {
 			at := func(name string) string { return fmt.Sprintf("%s-%d", name, i) }

@@ -128,6 +128,7 @@ func TestSafeToStop(t *testing.T) {
 		w.start("b", 3)
 		w.start("c", 3, "rare")
 		w.ready()
+		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		w.stoppable(w.nodes["a"], "a")
 		w.stoppable(w.nodes["a"], "b")
 		if got, want := cost("c"), "only c can run the orchestration rare\nonly c can run the entity scarce"; got != want {
@@ -142,16 +143,7 @@ func TestSafeToStop(t *testing.T) {
 		// C gets what the others send, but only slowly.
 		w.network.SetLink("a", "c", peer.Fault{BytesPerSecond: 100_000})
 		w.network.SetLink("b", "c", peer.Fault{BytesPerSecond: 100_000})
-		for i := 0; ; i++ {
-			req := startOf("nobody binds this", fmt.Sprint("large-", i), strings.Repeat("x", 2_000_000))
-			if p, _ := w.nodes["a"].router.partitionOf(req.Instance); w.nodes["c"].replicas.leads(p) {
-				continue
-			}
-			if _, err := w.nodes["a"].StartInstance(t.Context(), req); err != nil {
-				t.Fatal(err)
-			}
-			break
-		}
+		w.launch(w.nodes["a"], startOf("nobody binds this", w.idLedBy("a", "large-"), strings.Repeat("x", 2_000_000)))
 		if got := cost("a"); !strings.Contains(got, "c is behind") && !strings.Contains(got, "c does not follow") {
 			t.Errorf("a while c is behind: %q", got)
 		}

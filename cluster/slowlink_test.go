@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -33,15 +32,7 @@ func TestLargePayloadsOnSlowLinks(t *testing.T) {
 		w.eventually(w.nodes["b"], "leaders are spread", spreadAsPreferred)
 		w.network.SetUsual(peer.Fault{BytesPerSecond: 550e3})
 		const size = 3 << 20 // in JSON, it is a third longer
-		request := startOf("parcel", "", size)
-		for i := 0; ; i++ { // until a leads it, and c runs the activity
-			request.Instance.ID = history.InstanceID(fmt.Sprint("parcel", i))
-			p, _ := w.nodes["a"].router.partitionOf(request.Instance)
-			if l, _ := w.nodes["a"].router.Here(p); l != nil {
-				break
-			}
-		}
-		got := w.run(w.nodes["a"], w.nodes["b"], request)
+		got := w.run(w.nodes["a"], w.nodes["b"], startOf("parcel", w.idLedBy("a", "parcel"), size))
 		if string(got.Output) != fmt.Sprint(size) {
 			t.Errorf("%s bytes came back", got.Output)
 		}

@@ -302,6 +302,21 @@ func everyGroup(ok func(PartitionDescription) bool) func(Description) bool {
 	}
 }
 
+// idLedBy returns an instance ID in a partition that a node leads: the prefix and a number.
+// One node may win all first elections, so wait for [spreadAsPreferred] before.
+func (w *testCluster) idLedBy(node, prefix string) string {
+	w.t.Helper()
+	n := w.nodes[node]
+	for i := range 1000 {
+		id := fmt.Sprint(prefix, i)
+		if p, _ := n.router.partitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.replicas.leads(p) {
+			return id
+		}
+	}
+	w.t.Fatalf("%s leads no partition", node)
+	return ""
+}
+
 func startOf(name, id string, input any) leader.StartRequest {
 	b, err := json.Marshal(input)
 	if err != nil {

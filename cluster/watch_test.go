@@ -100,13 +100,7 @@ func TestWatchThroughCrashes(t *testing.T) {
 		w.ready()
 		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
 		const count = 60
-		var req leader.StartRequest
-		for i := 0; ; i++ {
-			req = startOf("stages", fmt.Sprint("s", i), count)
-			if p, _ := w.nodes["a"].router.partitionOf(req.Instance); w.nodes["c"].replicas.leads(p) {
-				break
-			}
-		}
+		req := startOf("stages", w.idLedBy("c", "s"), count)
 		if _, err := w.nodes["a"].Watch(w.within(time.Minute), leader.WatchRequest{Instance: req.Instance}); !errors.Is(err, leader.ErrNotFound) {
 			t.Errorf("watch of nobody: %v", err)
 		}
