@@ -197,6 +197,20 @@ func TestSilence(t *testing.T) {
 	})
 }
 
+// Attempts that run at most once wait for room like all others, and go on when there is room again.
+func TestAtMostOnceWaitsForRoom(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = bindJobs(func(_ context.Context, _, in string) (string, error) { return in, nil }, reprise.AtMostOnce())
+		w.configure = func(c *Config) { c.Activities = 2 }
+		a := w.start("a", 1)
+		w.ready()
+		time.Sleep(time.Second) // the start of a node wakes its leaders, too
+		if in := w.run(a, a, startOf("jobs", "five", 5)); string(in.Output) != `["0","1","2","3","4"]` {
+			t.Errorf("the result is %s", in.Output)
+		}
+	})
+}
+
 // Of attempts that are made at most once, none is made twice, whatever dies: the node
 // that runs it, its partition's leader, or both.
 func TestAtMostOnce(t *testing.T) {

@@ -240,8 +240,8 @@ var (
 	errLimited = fmt.Errorf("%w on all nodes that have room", leader.ErrLimited)
 )
 
-// Room implements [leader.Dispatcher].
-func (d *Dispatcher) Room(work history.Work, options *history.TaskOptions) int {
+// HasRoom implements [leader.Dispatcher].
+func (d *Dispatcher) HasRoom(work history.Work, options *history.TaskOptions, attempts int) bool {
 	hub, name := work.Hub, work.Name
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -256,8 +256,8 @@ func (d *Dispatcher) Room(work history.Work, options *history.TaskOptions) int {
 			room += t.room(scope, name, d.cfg.spare(name), now)
 		}
 	}
-	d.starved = d.starved || room == 0
-	return room
+	d.starved = d.starved || room < attempts
+	return room >= attempts
 }
 
 // Obstacle implements [leader.Dispatcher].

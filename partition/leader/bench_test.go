@@ -29,7 +29,7 @@ func (instantExecutor) Episode(_ context.Context, req EpisodeRequest) (history.E
 // instantNodes complete every activity immediately.
 type instantNodes struct{ leader *Leader }
 
-func (n *instantNodes) Room(history.Work, *history.TaskOptions) int { return 1 }
+func (n *instantNodes) HasRoom(history.Work, *history.TaskOptions, int) bool { return true }
 
 func (n *instantNodes) Obstacle(history.Work, *history.TaskOptions) error { return nil }
 
@@ -132,7 +132,7 @@ type smallNodes struct {
 	room chan struct{}
 }
 
-func (n *smallNodes) Room(history.Work, *history.TaskOptions) int { return 1 }
+func (n *smallNodes) HasRoom(history.Work, *history.TaskOptions, int) bool { return true }
 
 func (n *smallNodes) Obstacle(history.Work, *history.TaskOptions) error { return nil }
 

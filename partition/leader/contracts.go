@@ -159,9 +159,9 @@ type Dispatcher interface {
 	// no node binds it; then the dispatcher calls [Leader.CapacityFreed] later. It does not
 	// block.
 	Dispatch(task ActivityTask) bool
-	// Room returns how many attempts of an activity, with these options, Dispatch would take for a task hub
-	// now. If there is no room, the dispatcher calls [Leader.CapacityFreed] later. It does not block.
-	Room(activity history.Work, options *history.TaskOptions) int
+	// HasRoom reports whether Dispatch would take so many attempts of an activity, with these options, now.
+	// If not, the dispatcher calls [Leader.CapacityFreed] later. It does not block.
+	HasRoom(activity history.Work, options *history.TaskOptions, attempts int) bool
 	// Obstacle says why attempts of an activity, with these options, wait for a node. Nil: none has
 	// to. The error wraps [ErrNoNode] if no node runs the activity, and [ErrLimited] if its limits or
 	// that of the task hub are reached. Any other error means that all such nodes are busy. It does not block.

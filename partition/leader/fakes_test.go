@@ -336,16 +336,13 @@ func (d *fakeDispatcher) Dispatch(task ActivityTask) bool {
 	return true
 }
 
-func (d *fakeDispatcher) Room(w history.Work, o *history.TaskOptions) int {
+func (d *fakeDispatcher) HasRoom(w history.Work, o *history.TaskOptions, attempts int) bool {
 	if d.Obstacle(w, o) != nil {
-		return 0
+		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.room < 0 {
-		return 1 << 20
-	}
-	return d.room
+	return d.room < 0 || d.room >= attempts
 }
 
 func (d *fakeDispatcher) Obstacle(w history.Work, o *history.TaskOptions) error {
