@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -253,6 +254,31 @@ func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
 			}
 		}
 		other.getsNothing()
+	})
+}
+
+// While a node waits for its workers, no activity begins on it. People must not look for a lack of room or of workers.
+func TestWhyNamesANodeThatStops(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		n := w.start("n1", 1)
+		w.ready()
+		p := w.puppet("n1", workers.Hello{})
+		w.submit(startOf("script", "first", 0))
+		p.decide(p.next(), taskAction(1, "endless", ""))
+		p.next()
+		var stopping sync.WaitGroup
+		stopping.Go(func() { n.PrepareStop(t.Context()) })
+		defer stopping.Wait()
+		synctest.Wait()
+
+		for activity, want := range map[string]string{"work": "the nodes that bind it are stopping", "endless": "its workers are connected to nodes that are stopping"} {
+			ref := w.submit(startOf("script", activity, 0))
+			p.decide(p.next(), taskAction(1, activity, "1"))
+			w.until("the activity is scheduled", func() bool { return w.status(n, ref).Causes[0].Kind == history.WaitsForActivity })
+			if got := w.status(n, ref).Causes[0].Reason; !strings.Contains(got, want) {
+				t.Errorf("%s waits because %q, want %q", activity, got, want)
+			}
+		}
 	})
 }
 

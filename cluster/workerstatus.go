@@ -51,9 +51,10 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 		switch {
 		case c.More > 0:
 		case c.Kind == history.WaitsForActivity:
-			c.OnWorker = !n.goNames.has(history.Work{Hub: hub, Kind: history.ActivityWork, Name: c.Target})
+			work := history.Work{Hub: hub, Kind: history.ActivityWork, Name: c.Target}
+			c.OnWorker = !n.goNames.has(work)
 			switch {
-			case c.OnWorker && c.State == history.ActivityUnbound:
+			case c.OnWorker && c.State == history.ActivityUnbound && !n.directory.Wants(work):
 				c.Reason = "no connected worker runs it, and no node binds it"
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
 				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v", n.pool.LongestGrace())

@@ -33,6 +33,9 @@ type target struct {
 // fullPause is how long a full node gets no work, unless it says earlier that it has room.
 const fullPause = time.Second
 
+// stops reports whether a node takes no more work; see [Dispatcher.RemoveTarget].
+func (t *target) stops() bool { return t.capacity == 0 }
+
 // binds reports whether a node has an activity.
 func (t *target) binds(name string) bool {
 	_, binds := slices.BinarySearch(t.names, name)
@@ -59,7 +62,7 @@ func (t *target) hasLabels(options *history.TaskOptions) bool {
 // room returns how many more attempts of an activity a node can take for a task hub, as far as this
 // node knows. spare is room beyond its capacity.
 func (t *target) room(hub, activity string, spare int, now time.Time) int {
-	if now.Before(t.fullUntil) || now.Before(t.limited[activity]) || now.Before(t.limited[hub]) || t.capacity == 0 {
+	if now.Before(t.fullUntil) || now.Before(t.limited[activity]) || now.Before(t.limited[hub]) || t.stops() {
 		return 0
 	}
 	return max(t.capacity+spare-t.ours-t.others, 0)
@@ -236,8 +239,9 @@ func (d *Dispatcher) better(a, b *target) bool {
 }
 
 var (
-	errFull    = errors.New("all nodes that run it are full")
-	errLimited = fmt.Errorf("%w on all nodes that have room", leader.ErrLimited)
+	errFull     = errors.New("all nodes that run it are full")
+	errLimited  = fmt.Errorf("%w on all nodes that have room", leader.ErrLimited)
+	errStopping = fmt.Errorf("%w: the nodes that bind it are stopping", leader.ErrNoNode)
 )
 
 // HasRoom implements [leader.Dispatcher].
@@ -265,12 +269,16 @@ func (d *Dispatcher) Obstacle(work history.Work, options *history.TaskOptions) e
 	hub, name := work.Hub, work.Name
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	bound, runs := false, false
+	bound, runs, stopping := false, false, false
 	var limited error
 	now := time.Now()
 	for _, t := range d.targets {
 		bound = bound || t.binds(name)
 		if !t.runs(name, options) {
+			continue
+		}
+		if t.stops() {
+			stopping = true
 			continue
 		}
 		runs = true
@@ -291,6 +299,8 @@ func (d *Dispatcher) Obstacle(work history.Work, options *history.TaskOptions) e
 		return limited
 	case runs:
 		return errFull
+	case stopping:
+		return errStopping
 	case bound:
 		return fmt.Errorf("%w: no node that binds it has the labels %s", leader.ErrNoNode, history.DescribeLabels(options.Nodes))
 	}

@@ -41,11 +41,11 @@ func (d *Dispatcher) boundInGo(name string) bool {
 // workerRoom returns how many attempts of an activity the workers of a node take at a time, and how many more
 // they would take now. Call with mu held.
 func (d *Dispatcher) workerRoom(t *target, work history.Work, options *history.TaskOptions) (capacity, room int) {
-	if d.cfg.WorkerCapacity == nil || t.capacity == 0 || !t.hasLabels(options) {
+	if d.cfg.WorkerCapacity == nil || !t.hasLabels(options) {
 		return 0, 0
 	}
 	capacity = d.cfg.WorkerCapacity(t.name, work)
-	if now := time.Now(); now.Before(t.workers.fullUntil[work]) || now.Before(t.limited[hubScope(work.Hub)]) {
+	if now := time.Now(); t.stops() || now.Before(t.workers.fullUntil[work]) || now.Before(t.limited[hubScope(work.Hub)]) {
 		return capacity, 0
 	}
 	return capacity, max(capacity-t.workers.ours[work], 0)
@@ -70,7 +70,10 @@ func (d *Dispatcher) chooseWorkers(work history.Work, options *history.TaskOptio
 	return best
 }
 
-var errWorkersFull = errors.New("all workers that run it are full")
+var (
+	errWorkersFull     = errors.New("all workers that run it are full")
+	errWorkersStopping = fmt.Errorf("%w: its workers are connected to nodes that are stopping", leader.ErrNoNode)
+)
 
 // workersObstacle is [Dispatcher.Obstacle] for an activity that no node binds. Call with mu held.
 func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOptions) error {
@@ -79,6 +82,10 @@ func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOpt
 		capacity, room := d.workerRoom(t, work, options)
 		switch _, limited := t.limited[hubScope(work.Hub)]; {
 		case capacity == 0:
+		case t.stops():
+			if errors.Is(err, leader.ErrNoNode) { // what holds up the other nodes says more
+				err = errWorkersStopping
+			}
 		case limited:
 			err = leader.ErrHubLimited
 		case room == 0:
