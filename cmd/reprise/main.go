@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,12 +18,22 @@ import (
 func main() {
 	nodeproc.Prepare()
 	cobra.EnableCommandSorting = false // the order in the code is the order in the help
-	// The first signal starts an orderly stop, which has a time limit. Later signals are
-	// ignored, because a terminal and a parent process may both send one.
+	// The first signal starts an orderly stop, which has a time limit.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, exitAtNextInterrupt)
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
+}
+
+// exitAtNextInterrupt lets a person cut an orderly stop short.
+func exitAtNextInterrupt() {
+	time.Sleep(time.Second) // a terminal and a parent process may both pass the first Ctrl-C on
+	interrupt := make(chan os.Signal, 1)
+	signal.Notify(interrupt, os.Interrupt)
+	<-interrupt
+	fmt.Fprintln(os.Stderr, "reprise: ended at once, because of a second Ctrl-C")
+	os.Exit(exitInterrupted)
 }
 
 // run runs the command line and returns the exit code.

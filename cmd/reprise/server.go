@@ -33,7 +33,8 @@ func (p *program) serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run one node of a cluster",
-		Long: `Run one node of a cluster until Ctrl-C or SIGTERM.
+		Long: `Run one node of a cluster until Ctrl-C or SIGTERM. If the stop takes too long, a second
+Ctrl-C ends the node as a crash would.
 
 To create a cluster of three nodes, start each of them with --bootstrap-expect 3 and the
 same --join. Nodes that join later need only --join. A node with neither flag is a
