@@ -112,3 +112,36 @@ func TestPurgeLeavesNoByte(t *testing.T) {
 		w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "after", 3))
 	})
 }
+
+// A compaction writes entries that change nothing. If they are the last ones, the replicas must not look damaged.
+func TestRestartAfterCompaction(t *testing.T) {
+	for _, names := range [][]string{{"a"}, {"a", "b", "c"}} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			for _, name := range names {
+				w.start(name, len(names))
+			}
+			w.ready()
+			w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
+			before := startOf("chain", "before", 3)
+			w.run(w.nodes["a"], w.nodes["a"], before)
+			for _, name := range names {
+				if _, err := w.nodes["a"].CompactNode(w.within(time.Minute), name); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, name := range names {
+				w.crash(name)
+			}
+			for _, name := range names {
+				w.start(name, len(names))
+			}
+			w.ready()
+			if logged := w.logged(); strings.Contains(logged, "damaged") {
+				t.Errorf("%d nodes have logged:\n%s", len(names), logged)
+			}
+			if got := w.status(w.nodes["a"], before.Instance); got.Status != history.Completed {
+				t.Errorf("after the restart it is %v", got.Status)
+			}
+		})
+	}
+}

@@ -23,10 +23,11 @@ func (g *Group) Barrier() (index uint64, err error) {
 	if run == nil {
 		return 0, ErrClosed
 	}
-	if err := releaseOn(run.raft.Barrier(0), run.stopped).Error(); err != nil {
+	f := run.apply(encodeBarrier())
+	if err := f.Error(); err != nil {
 		return 0, fmt.Errorf("write a barrier to the log of group %d: %w", g.id, err)
 	}
-	return run.raft.AppliedIndex(), nil
+	return f.Index(), nil
 }
 
 // Compact removes from the disk what was deleted before it is called. The replicas go on meanwhile. It

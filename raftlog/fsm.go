@@ -168,13 +168,15 @@ func (m *machine) applyCommand(a *applying, l *raft.Log) error {
 		return err
 	}
 	a.rec.hash = rollHash(a.rec.hash, l.Index, l.Term, l.Data)
-	switch e.kind {
-	case kindOpen:
+	switch {
+	case e.isBarrier():
+		return nil
+	case e.kind == kindOpen:
 		// Usually the index. After a recovery the epoch is above all indexes.
 		a.rec.epoch, a.rec.sequence = max(l.Index, a.rec.epoch+1), 0
 		a.opens = append(a.opens, openApplied{e.nonce, opening{epoch: a.rec.epoch, term: l.Term}})
 		return nil
-	case kindRecover:
+	case e.kind == kindRecover:
 		a.rec.epoch, a.rec.sequence = max(l.Index, a.rec.epoch)+e.step, 0
 		return nil
 	}

@@ -108,6 +108,8 @@ func forms() map[string]form {
 			entry{kind: kindOpen, nonce: nonce{1, 2, 3}}},
 		"write": {goldenLog.Data, func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindWrite, epoch: 257, sequence: 4, batch: testBatch(7, "k", "v")}},
+		"barrier": {encodeBarrier(), func(b []byte) (any, error) { return decodeEntry(b) },
+			entry{kind: kindWrite, batch: []byte{}}},
 		"recover": {encodeRecover(1 << 32), func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindRecover, step: 1 << 32}},
 		"record":       {rec.encode(), func(b []byte) (any, error) { return decodeRecord(b) }, rec},
@@ -187,7 +189,7 @@ func TestGolden(t *testing.T) {
 func TestDamagedFormsAreRefused(t *testing.T) {
 	for name, f := range forms() {
 		switch name {
-		case "entry-key", "entry-value", "open", "write", "recover", "record", "snapshot-row":
+		case "entry-key", "entry-value", "open", "write", "recover", "barrier", "record", "snapshot-row":
 			continue // Pebble has checksums for these
 		}
 		for bit := range 8 * len(f.encoded) {

@@ -92,6 +92,7 @@ var faults = []fault{
 	{"relay", 2, (*nemesis).strikeRelay},
 	{"refused proposals", 1, (*nemesis).strikeRefusals},
 	{"unasked snapshots", 1, (*nemesis).strikeSnapshots},
+	{"compaction", 1, (*nemesis).strikeCompaction},
 	{"clock jump", 1, (*nemesis).strikeClockJump},
 	{"clock drift", 1, (*nemesis).strikeClockDrift},
 	{"transfer", 1, (*nemesis).strikeTransfer},
@@ -286,6 +287,17 @@ func (m *nemesis) strikeSnapshots(ctx context.Context, s strike) error {
 		m.offers.Store(0)
 	}
 	return nil
+}
+
+// strikeCompaction compacts a node, which deletes entries that followers may still need. Then the node must start
+// on what is left.
+func (m *nemesis) strikeCompaction(ctx context.Context, s strike) error {
+	compacting, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	if _, err := m.running(m.index(s.other)).CompactNode(compacting, string(s.victim.name)); err != nil {
+		return errQuiet // the format level is too low, or another fault still lasts
+	}
+	return m.strikeCrash(ctx, s)
 }
 
 func (m *nemesis) strikeClockJump(ctx context.Context, s strike) error {

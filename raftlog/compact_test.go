@@ -1,0 +1,57 @@
+package raftlog
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A follower that has missed entries needs the snapshot of a compaction, also if no entry comes after the barrier.
+func TestFollowerReturnsAfterCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a", "b", "c")
+		c.bootstrap(1)
+		away := c.nodes["a"]
+		if c.put(1, "k", "first") == away {
+			away = c.nodes["b"]
+		}
+		away.crash(0)
+		c.put(1, "k", "second")
+		time.Sleep(15 * time.Second) // of simulated time, in which the leader gives up the requests under way
+		leader := c.put(1, "k", "missed")
+		index, err := leader.group[1].Barrier()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := leader.host.Compact(t.Context(), map[GroupID]uint64{1: index}); err != nil {
+			t.Fatal(err)
+		}
+		away.open()
+		away.start(1)
+		c.eventually("the follower has the missed entry", func() bool { return away.read(1, "k") == "missed" })
+		if s := away.group[1].Stats(); s.Installs == 0 {
+			t.Error("the follower got no snapshot: nothing was tested")
+		}
+		if s := leader.group[1].Stats(); s.Skipped != 0 {
+			t.Errorf("the barrier counts as one of %d stale writes", s.Skipped)
+		}
+	})
+}
+
+// A leader of release 0.2 writes Raft's own barriers. A snapshot that ends with one would make the replica look damaged.
+func TestCompactionRefusesBarrierOfRaft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a")
+		c.bootstrap(1)
+		n := c.put(1, "k", "v")
+		if err := n.group[1].running().raft.Barrier(0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.host.Compact(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
+			t.Errorf("the compaction has returned %v", err)
+		}
+		n.stop()
+		n.open()
+	})
+}
