@@ -37,13 +37,13 @@ func TestSlowWorkerHoldsUpNoOtherTaskHub(t *testing.T) {
 
 func TestFiltersOfOneTaskHubLeaveRoomForOthers(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.start("n1", 1)
+		n := w.start("n1", 1)
 		w.ready()
 		req := &dt.GetWorkItemsRequest{WorkItemFilters: &dt.WorkItemFilters{Entities: []*dt.EntityFilter{{Name: strings.Repeat("x", 65_500)}}}}
 		ended := make(chan error, 257)
 		for range cap(ended) {
 			go func() {
-				ended <- w.nodes["n1"].ConnectWorker(t.Context(), workers.Hello{Caller: workers.Caller{Hub: "greedy"}, Request: req}, func(*dt.WorkItem) error { return nil })
+				ended <- n.ConnectWorker(t.Context(), workers.Hello{Caller: workers.Caller{Hub: "greedy"}, Request: req}, func(*dt.WorkItem) error { return nil })
 			}()
 		}
 		if err := <-ended; !errors.Is(err, leader.ErrOverloaded) {
