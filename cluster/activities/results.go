@@ -132,15 +132,12 @@ func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, cod
 	again := 0
 	w.mu.Lock()
 	p := w.partitions[partition]
+	// Only the answer of the newest leader counts. If its survey has found an attempt, it waits for the result.
+	counts := len(codes) == len(batch) && epoch >= p.epoch
 	for i, a := range batch {
-		switch {
-		case len(codes) == len(batch) && codes[i] == rpc.CodeOK:
+		if counts && (codes[i] == rpc.CodeOK || codes[i] == stale) {
 			w.forget(a)
-		case len(codes) == len(batch) && codes[i] == stale && epoch >= p.epoch:
-			// Only a leader of the newest epoch may call a result stale: the next leader may
-			// want what an old one refuses.
-			w.forget(a)
-		default:
+		} else {
 			p.waiting = append(p.waiting, a)
 			again++
 		}
