@@ -68,6 +68,10 @@ func (t *target) room(hub, activity string, spare int, now time.Time) int {
 	return max(t.capacity+spare-t.ours-t.others, 0)
 }
 
+// assumeRoom lets one attempt go to a node that was full of the work of other leaders. Only in answer to an attempt
+// does a node say how much of that work is left.
+func (t *target) assumeRoom() { t.others = min(t.others, max(t.capacity-t.ours-1, 0)) }
+
 // refused notes why a node did not take an attempt.
 func (t *target) refused(v verdict, task leader.ActivityTask, a *dispatched) {
 	if task.ForWorker && v != verdictHubFull && a.news == t.workers.news {
@@ -172,6 +176,7 @@ func (d *Dispatcher) roomAt(node peer.NodeID, scope string) {
 		switch scope {
 		case "":
 			t.fullUntil = time.Time{}
+			t.assumeRoom()
 		case workersScope:
 			clear(t.workers.fullUntil)
 			t.workers.news++
@@ -197,6 +202,11 @@ func (d *Dispatcher) Nudge() {
 	d.mu.Lock()
 	tell := d.starved
 	d.starved = false
+	if tell {
+		for _, t := range d.targets {
+			t.assumeRoom()
+		}
+	}
 	d.mu.Unlock()
 	if tell {
 		d.tellRoom()
