@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -84,6 +86,28 @@ func TestConcurrentActivities(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Nodes that bind no activities divide the limit among those that have workers.
+func TestConcurrentActivitiesOnWorkers(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bindsNothing = true
+		w.configure = func(c *Config) { c.WorkerActivityGrace = time.Hour }
+		w.three()
+		w.limitHub(history.HubLimits{ConcurrentActivities: 2})
+		first := w.puppet("b", workers.Hello{})
+		w.launch(w.nodes["a"], startOf("script", "s", 0))
+		first.decide(first.next(), taskAction(1, "paint", ""), taskAction(2, "paint", ""), taskAction(3, "paint", ""))
+		running := []*dt.WorkItem{first.next(), first.next()}
+		first.getsNothing()
+
+		// The activities of a worker that has disconnected count while it may still answer.
+		first.leave()
+		second := w.puppet("c", workers.Hello{Request: &dt.GetWorkItemsRequest{WorkItemFilters: &dt.WorkItemFilters{Activities: []*dt.ActivityFilter{{Name: "paint"}}}}})
+		second.getsNothing()
+		first.finish(running[0], "1")
+		second.next()
+	})
 }
 
 // TestConcurrentActivitiesChange: a new limit counts what runs already, and when it is gone, nothing waits.

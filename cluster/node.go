@@ -305,7 +305,7 @@ func (n *Node) connect() {
 		Peers: activityPeers{n.members, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.byName.attemptEnded, Clock: n.clocks.fastest,
-		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity,
+		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity, HasWorkers: n.directory.AnyAt,
 	})
 	n.messages = &messageTransport{ctx: n.ctx, net: n.relay, router: n.router}
 	n.held = &heldStates{states: make(map[heldKey]*heldState)}

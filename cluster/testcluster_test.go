@@ -58,6 +58,8 @@ type testCluster struct {
 	// bind binds more functions, and configure changes a node, where they are set.
 	bind      func(r *reprise.Registry, node string)
 	configure func(c *Config)
+	// bindsNothing makes the nodes like those of "reprise server".
+	bindsNothing bool
 
 	mu     sync.Mutex // guards the fields below
 	runs   map[string]int
@@ -104,6 +106,9 @@ func bubble(t *testing.T, f func(t *testing.T, w *testCluster)) {
 // registry binds the functions that all nodes have; extra ones are bound by name.
 func (w *testCluster) registry(node string, extra ...string) *reprise.Registry {
 	r := reprise.NewRegistry(append([]reprise.RegistryOption{reprise.WithLogger(slog.New(slog.DiscardHandler))}, w.options...)...)
+	if w.bindsNothing {
+		return r
+	}
 	reprise.Bind(r, work, func(ctx context.Context, n int) (string, error) {
 		w.mu.Lock()
 		w.runs[node]++

@@ -31,6 +31,8 @@ type Config struct {
 	// done itself, because the runner holds its mutex; cancel may. Neither may block. Nil: there are no workers.
 	WorkerCapacity func(peer.NodeID, history.Work) int
 	TakeByWorker   func(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func())
+	// HasWorkers reports whether workers on a node may run activities of a task hub. Nil: there are no workers.
+	HasWorkers func(peer.NodeID, history.TaskHub) bool
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when
 	// those of users fill all nodes.
 	Own []string

@@ -15,8 +15,8 @@ import (
 )
 
 // A limit of the cluster is divided among the nodes that bind the activity. That of a task hub is divided
-// among all nodes that bind activities. Each node computes the shares from the nodes that it sees: its
-// view. It begins to use a smaller share at once. It uses a larger one only after all others in its view
+// among all nodes that bind activities, or have workers of it. Each node computes the shares from the nodes that it
+// sees: its view. It begins to use a smaller share at once. It uses a larger one only after all others in its view
 // have confirmed that they see the same nodes and keep to their own shares. So the shares in use never
 // exceed the limit together, as long as nodes that are alive see each other. A node that the others
 // believe to be dead, but that still runs, is not counted.
@@ -82,10 +82,12 @@ func (w *Runner) view(g *allowance) sharersView {
 
 // shares reports whether a node gets a share of the limits of a scope.
 func (d *Dispatcher) shares(t *target, scope string) bool {
-	if _, ofHub := hubOf(scope); !ofHub {
+	hub, ofHub := hubOf(scope)
+	if !ofHub {
 		return t.binds(scope)
 	}
-	return slices.ContainsFunc(t.names, func(name string) bool { return !slices.Contains(d.cfg.Own, name) })
+	bindsAny := slices.ContainsFunc(t.names, func(name string) bool { return !slices.Contains(d.cfg.Own, name) })
+	return bindsAny || d.cfg.HasWorkers != nil && d.cfg.HasWorkers(t.name, hub)
 }
 
 // sharers returns the nodes that share the limits of a scope. Each scope has its own order, so that

@@ -36,6 +36,11 @@ type roster struct {
 	OfDisconnected map[history.TaskHub]int
 }
 
+// serves reports whether workers of a task hub are connected, or may still answer.
+func (r roster) serves(hub history.TaskHub) bool {
+	return r.OfDisconnected[hub] > 0 || slices.ContainsFunc(r.Workers, func(w history.Worker) bool { return w.Hub == hub })
+}
+
 // tellPause is how long a node waits before it sends its roster again to a node that did not take it.
 const tellPause = 200 * time.Millisecond
 
@@ -85,6 +90,13 @@ func (d *Directory) AnyIn(hub history.TaskHub) bool {
 	return len(d.byHub[hub]) > 0
 }
 
+// AnyAt reports whether workers of a task hub are connected to a node, or may still answer there.
+func (d *Directory) AnyAt(node peer.NodeID, hub history.TaskHub) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.rosters[node].serves(hub)
+}
+
 // CountHere returns how many workers are connected to this node.
 func (d *Directory) CountHere() int {
 	d.mu.Lock()
@@ -121,9 +133,7 @@ func (d *Directory) otherNodes(hub history.TaskHub) (nodes []peer.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for node, process := range d.cfg.Processes() {
-		r := d.rosters[node]
-		hasWorkers := slices.ContainsFunc(r.Workers, func(w history.Worker) bool { return w.Hub == hub })
-		if node != d.cfg.Self && r.Process == process && (hasWorkers || r.OfDisconnected[hub] > 0) {
+		if r := d.rosters[node]; node != d.cfg.Self && r.Process == process && r.serves(hub) {
 			nodes = append(nodes, node)
 		}
 	}
