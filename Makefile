@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race exact sim planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
+.PHONY: help check fmt test race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -30,6 +30,9 @@ exact: ## simulate leaders with 20,000 seeds; each run repeats exactly
 # life would mostly copy and compact their state.
 sim: ## simulate faults: 60 clusters of five nodes for ten minutes each
 	$(GO) test -count=1 -timeout 120m -run TestSimulation -v ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
+
+quiet: ## check that all work ends in 1,000 quiet clusters with little room
+	$(GO) test -count=1 -timeout 60m -run TestQuietCluster ./cluster -quiet.seeds=1000
 
 planted: ## plant known bugs, and check that the simulation finds each
 	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/sim -sim.planted
