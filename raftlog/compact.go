@@ -14,8 +14,12 @@ import (
 // Deleted data leaves the disk at some time: when logs are truncated, when Pebble merges its tables, and
 // when a recycled file of its write-ahead log is written again. Compact does all of this now.
 
-// compactPause is how often Compact looks whether a replica has caught up, or files are deleted.
-const compactPause = 50 * time.Millisecond
+const (
+	// compactPause is how often Compact looks whether a replica has caught up, or files are deleted.
+	compactPause = 50 * time.Millisecond
+	// readerPatience is how long Compact waits for readers of old tables. Only a backup or a snapshot reads longer.
+	readerPatience = 5 * time.Second
+)
 
 // Barrier writes an entry without data, and returns its index when it is applied. Only the leader can.
 func (g *Group) Barrier() (index uint64, err error) {
@@ -129,7 +133,11 @@ func compactStore(ctx context.Context, db *pebble.DB) error {
 			return fmt.Errorf("compact a store: %w", err)
 		}
 	}
-	return waitUntil(ctx, func() bool { return db.Metrics().Table.ObsoleteCount == 0 })
+	began := time.Now()
+	return waitUntil(ctx, func() bool {
+		tables := db.Metrics().Table // a zombie is an old table that somebody still reads
+		return tables.ObsoleteCount == 0 && (tables.ZombieCount == 0 || time.Since(began) > readerPatience)
+	})
 }
 
 // waitUntil returns when a condition is true, or ctx is done.

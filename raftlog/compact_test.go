@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,5 +54,35 @@ func TestCompactionRefusesBarrierOfRaft(t *testing.T) {
 		}
 		n.stop()
 		n.open()
+	})
+}
+
+// Old tables have the deleted data. They stay on the disk while somebody reads them.
+func TestCompactionWaitsForReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a")
+		c.bootstrap(1)
+		h := c.put(1, "k", "v").host
+		if err := h.state.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		it, err := h.groupIter(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var reader sync.WaitGroup
+		defer reader.Wait()
+		reader.Go(func() {
+			time.Sleep(readerPatience / 2) // of simulated time
+			if err := it.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+		if err := h.Compact(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		if old := h.state.Metrics().Table.ZombieCount; old > 0 {
+			t.Errorf("%d old tables are still there", old)
+		}
 	})
 }
