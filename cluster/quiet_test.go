@@ -124,13 +124,17 @@ func TestNodeGetsWorkAfterThatOfOtherLeaders(t *testing.T) {
 	})
 }
 
-// overtakeAnswer makes a hand its partitions over, while its answer to what b sends now is on its way. So the survey
-// of the new leader reaches b first.
-func (w *testCluster) overtakeAnswer(send func()) {
+// overtakeAnswer moves the partition of an instance from a to c, while the answer of a to what b sends is on its way.
+// So the survey of the new leader reaches b first.
+func (w *testCluster) overtakeAnswer(ref leader.InstanceRef, send func()) {
+	from, to := w.nodes["a"], w.nodes["c"]
+	p, _ := from.router.partitionOf(ref)
 	w.network.SetLink("a", "b", peer.Fault{MinDelay: 100 * time.Millisecond, MaxDelay: 100 * time.Millisecond})
 	send()
-	w.nodes["a"].PrepareStop(w.t.Context()) // so that the partitions do not come back
-	w.nodes["a"].HandOver(w.t.Context())
+	from.PrepareStop(w.t.Context()) // so that the partition does not come back
+	if err := from.replicas.get(p).group.TransferLeadership(w.t.Context(), to.replicas.get(p).group.Server()); err != nil {
+		w.t.Fatal(err)
+	}
 	time.Sleep(time.Second) // until the answer has arrived
 	w.network.SetLink("a", "b", peer.Fault{})
 }
@@ -142,7 +146,7 @@ func TestActivityIsGivenBackDuringHandOver(t *testing.T) {
 		p := w.puppet("b", workers.Hello{})
 		ref := w.launch(w.nodes["a"], startOf("chores", w.idLedBy("a", "e"), []chore{{OnWorker: true}}))
 		it := p.next()
-		w.overtakeAnswer(func() {
+		w.overtakeAnswer(ref, func() {
 			p.must(p.say(history.ActivityWork, it.CompletionToken, nil))
 			time.Sleep(time.Millisecond) // until a has answered
 		})
@@ -158,7 +162,7 @@ func TestActivityEndsDuringHandOver(t *testing.T) {
 		w.three()
 		ref := w.launch(w.nodes["a"], startOf("chores", w.idLedBy("a", "e"), []chore{{Millis: 1000, Node: "b"}, {Node: "b"}, {Node: "b"}}))
 		time.Sleep(990 * time.Millisecond) // the first activity ends during the next pause
-		w.overtakeAnswer(func() { time.Sleep(30 * time.Millisecond) })
+		w.overtakeAnswer(ref, func() { time.Sleep(30 * time.Millisecond) })
 		w.endsSoon(ref)
 	})
 }
