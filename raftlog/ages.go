@@ -200,6 +200,9 @@ func (a *ages) tell(n peer.NodeID, table map[GroupID]mark) {
 // send sends ages to a node, unless a message to it is under way. After the answer, done gets
 // the groups of which the node remembers a greater age. It is called with mu held.
 func (a *ages) send(n peer.NodeID, list []groupAge, done func(p *agePeer, older []GroupID)) {
+	if a.host.failed() { // its newest age may not be on the disk
+		return
+	}
 	a.mu.Lock()
 	p := a.peer(n)
 	busy := p.asking

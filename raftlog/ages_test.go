@@ -351,3 +351,22 @@ func TestOldVoterSparesGoodCopy(t *testing.T) {
 		})
 	}
 }
+
+// The disk of a failed host may lack its newest age. If others remembered that age, they would call the disk an old copy.
+func TestFailedHostTellsNoAge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a", "b", "c")
+		c.bootstrap(1)
+		c.put(1, "k", "v")
+		failed := c.nodes["b"].host
+		failed.mute.Store(true)
+		if err := failed.marks.update(1, func(*mark) {}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * ageRetry) // of simulated time
+		own, _ := failed.marks.get(1)
+		if other, _ := c.nodes["a"].host.marks.get(1); other.ageOf(own.server) >= own.age {
+			t.Errorf("a remembers the age %d, which b reached after its failure", own.age)
+		}
+	})
+}
