@@ -148,3 +148,13 @@ func TestUpdateWithATimeLimit(t *testing.T) {
 		t.Errorf("%s, %v", got, err)
 	}
 }
+
+// Workers do not tell which events they wait for. To wait for the timer could let an approval expire.
+func TestTimerOnAWorker(t *testing.T) {
+	facts := waits("timer")
+	facts.Causes[0].OnWorker = true
+	a, err := Explain("default", "a", world{"a": facts}.look)
+	if got := fmt.Sprint(a.Advice); err != nil || !strings.Contains(got, "continues by itself") || !strings.Contains(got, "reprise raise a EVENT") {
+		t.Errorf("%s, %v", got, err)
+	}
+}
