@@ -51,8 +51,13 @@ func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
 		if ctx.Err() != nil { // some had no time to answer
 			return StopCost{}, fmt.Errorf("ask all nodes: %w", ctx.Err())
 		}
+		c.stopping = nil
 		for name := range told {
-			if m, alive := n.members.get(name); !alive || m.Leaving {
+			m, alive := n.members.get(name)
+			if alive && m.Leaving {
+				c.stopping = append(c.stopping, name)
+			}
+			if !alive || m.Leaving {
 				delete(told, name)
 			}
 		}
@@ -76,6 +81,8 @@ type stopCheck struct {
 	// leaders is what the newest leader of each group said first: which replicas there are, and
 	// how much they must have.
 	leaders map[uint32]replicaInfo
+	// stopping are the nodes that answer, but will not be left.
+	stopping []peer.NodeID
 }
 
 // learn learns who leads the groups.
@@ -127,6 +134,8 @@ func (c *stopCheck) costOf(g uint32, told map[peer.NodeID]*nodeInfo) string {
 			continue
 		case name == c.node:
 			needed = true
+		case slices.Contains(c.stopping, name):
+			problems = append(problems, string(name)+" is stopping")
 		default:
 			if problem := problemOf(told[name], leading, s.ID); problem != "" {
 				problems = append(problems, string(name)+" "+problem)

@@ -243,8 +243,8 @@ func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
 		if err := w.nodes["n1"].Serving(w.within(time.Second)); err == nil {
 			t.Error("n1 is still ready")
 		}
-		if cost, err := w.nodes["n3"].SafeToStop(w.within(time.Minute), "n2"); err != nil || len(cost.Reasons()) == 0 {
-			t.Errorf("nothing speaks against stopping n2, too: %v", err)
+		if cost, err := w.nodes["n3"].SafeToStop(w.within(time.Minute), "n2"); err != nil || !strings.Contains(fmt.Sprint(cost), "n1 is stopping") {
+			t.Errorf("against stopping n2, too, speaks %v: %v", cost, err)
 		}
 		w.eventually(w.nodes["n3"], "n1 leads nothing", everyGroup(func(p PartitionDescription) bool { return p.Leader != "n1" }))
 		for _, it := range slow {
