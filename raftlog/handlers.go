@@ -93,10 +93,14 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 		func(run *raftRun, f frame, d decoder) (any, error) {
 			request, index, err := decodeAppend(f, d)
 			group, committed = run.group, index
-			if err == nil && run.applyPause.holds(request.Entries) {
+			if err != nil {
+				return nil, err
+			}
+			group.log.skipSnapshot(request)
+			if run.applyPause.holds(request.Entries) {
 				request.LeaderCommitIndex = 0
 			}
-			return request, err
+			return request, nil
 		},
 		func(r any) []byte {
 			answer := r.(*raft.AppendEntriesResponse)
@@ -105,6 +109,24 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 			}
 			return encodeAppendAnswer(answer)
 		})
+}
+
+// skipSnapshot removes from a request what this replica has only in its snapshot.
+//
+// hashicorp/raft looks for the entry before a request in the log. If only the snapshot has that entry, Raft refuses
+// the request, and then all earlier ones that the leader tries. So the replica would never catch up. But no
+// comparison is needed: the entries of a snapshot are committed, so every new leader has the same ones.
+func (l *groupLog) skipSnapshot(r *raft.AppendEntriesRequest) {
+	l.mu.RLock()
+	snapshot, inLog := l.snapshotIndex(), l.first > 0 && l.first <= r.PrevLogEntry
+	l.mu.RUnlock()
+	if snapshot == 0 || r.PrevLogEntry > snapshot || inLog {
+		return
+	}
+	entries := uint64(len(r.Entries))
+	r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+entries) // later entries here may not be the leader's
+	r.Entries = r.Entries[min(snapshot-r.PrevLogEntry, entries):]
+	r.PrevLogEntry, r.PrevLogTerm = 0, 0
 }
 
 // candidate returns the header of a request for a vote.
