@@ -94,7 +94,8 @@ func (d *Directory) AnyIn(hub history.TaskHub) bool {
 func (d *Directory) AnyAt(node peer.NodeID, hub history.TaskHub) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.rosters[node].serves(hub)
+	r := d.rosters[node]
+	return r.Process == d.cfg.Processes()[node] && r.serves(hub) // a new process without workers sends no roster
 }
 
 // CountHere returns how many workers are connected to this node.
