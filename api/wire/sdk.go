@@ -44,6 +44,9 @@ func (h *SDKHistory) Next(e history.Event) (*durabletask.HistoryEvent, error) {
 		about = decision
 	}
 	if note := h.notes[about]; note != nil {
+		if !h.IsAction(about) {
+			return nil, nil
+		}
 		m.EventId = h.ActionID(e.ID)
 		useNote(m, h.ActionID(about), note)
 	}
@@ -57,6 +60,9 @@ func (h *SDKHistory) ActionID(decision int32) int32 {
 	}
 	return decision
 }
+
+// IsAction reports whether the SDK has made a decision. Otherwise the server has added it.
+func (h *SDKHistory) IsAction(decision int32) bool { return h.ActionID(decision) != history.NoID }
 
 // useNote gives a decision, or its outcome, the names that the SDK has chosen.
 func useNote(m *durabletask.HistoryEvent, action int32, note *durabletask.ActionNote) {

@@ -114,6 +114,9 @@ func (e *Executor) finish(x *execution, req *leader.EpisodeRequest, episode hist
 	if episode.Worker == nil || episode.Worker.Span == "" {
 		episode.Worker = cmp.Or(req.Worker, &history.WorkerState{})
 	}
+	if err := x.armDeadline(&episode); err != nil {
+		return history.Episode{}, err
+	}
 	if episode.Completion() != nil || episode.Empty(req.Arrived) {
 		return episode, nil
 	}
@@ -152,7 +155,9 @@ func (x *execution) nextItem(req *leader.EpisodeRequest) (*item, error) {
 func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Episode, ends bool) {
 	switch {
 	case x.canceled != nil:
-		return x.cancel(), true
+		return x.cancel(x.canceled.Reason), true
+	case x.deadline.hasPassed(req.Arrived[0].Time):
+		return x.expire(), true
 	case x.unreadable != nil:
 		return x.fail(x.unreadable), true
 	case req.TooLarge != "":
@@ -161,14 +166,13 @@ func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Epis
 	return history.Episode{}, false
 }
 
-// cancel ends an execution that was asked to end, and passes that on to its children. The protocol has no way to
-// tell the code.
-func (x *execution) cancel() history.Episode {
+// cancel ends an execution, and asks its children to end. The protocol has no way to tell the code.
+func (x *execution) cancel(reason string, causes ...*history.Failure) history.Episode {
 	var bodies []history.Body
 	for _, id := range slices.Sorted(maps.Keys(x.children)) {
-		bodies = append(bodies, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: history.BriefReason(x.canceled.Reason)})
+		bodies = append(bodies, &history.SubOrchestrationInstanceCanceled{TaskID: id, Request: true, Reason: history.BriefReason(reason)})
 	}
-	f := &history.Failure{Type: history.FailureCanceled, Message: "canceled: " + cmp.Or(x.canceled.Reason, "no reason was given")}
+	f := &history.Failure{Type: history.FailureCanceled, Message: "canceled: " + cmp.Or(reason, "no reason was given"), Inner: causes}
 	return x.decide(append(bodies, &history.ExecutionCompleted{Status: history.Canceled, Failure: f})...)
 }
 

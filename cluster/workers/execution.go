@@ -26,6 +26,7 @@ type execution struct {
 	children     map[int32]bool      // the decisions whose children have not ended
 	keptChildren []history.KeptChild // of the last rewind, as long as the code has not started them again
 	canceled     *history.ExecutionCancelRequested
+	deadline     deadline
 	unreadable   *history.Failure // why no worker can read the history
 }
 
@@ -108,7 +109,11 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 	}
 	switch b := e.Body.(type) {
 	case *history.ExecutionStarted:
-		p.Tags = b.Tags
+		p.Tags, x.deadline.at = b.Tags, b.Deadline
+	case *history.TimerCreated:
+		x.deadline.armed = x.deadline.armed || !x.sdk.IsAction(e.ID)
+	case *history.TimerFired:
+		x.deadline.fired = x.deadline.fired || !x.sdk.IsAction(b.TimerID)
 	case *history.ExecutionCancelRequested:
 		x.canceled = b
 	case *history.ExecutionRewound:

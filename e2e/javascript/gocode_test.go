@@ -3,6 +3,7 @@ package javascript
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/reprise-run/reprise"
 )
@@ -15,6 +16,7 @@ var (
 	goCalls   = reprise.NewOrchestrator[int, []int]("go.calls")
 	goCatches = reprise.NewOrchestrator[string, []string]("go.catches")
 	goLocks   = reprise.NewOrchestrator[int, []int]("go.locks")
+	goLimits  = reprise.NewOrchestrator[int, int]("go.limits")
 	goCounter = reprise.NewEntity[int]("go.counter")
 	goAdd     = reprise.NewOperation[int, int](goCounter, "add")
 
@@ -22,6 +24,7 @@ var (
 	jsRefuse  = reprise.NewActivity[string, int]("refuse")
 	jsChild   = reprise.NewOrchestrator[int, int]("doubles")
 	jsFails   = reprise.NewOrchestrator[string, int]("fails")
+	jsMain    = reprise.NewOrchestrator[int, int]("main")
 	jsCounter = reprise.NewEntity[int]("counter")
 	jsAdd     = reprise.NewOperation[int, int](jsCounter, "add")
 	jsSpoil   = reprise.NewOperation[string, int](jsCounter, "spoil")
@@ -38,6 +41,7 @@ func bind(r *reprise.Registry) {
 	reprise.Bind(r, goCalls, calls)
 	reprise.Bind(r, goCatches, catches)
 	reprise.Bind(r, goLocks, locks)
+	reprise.Bind(r, goLimits, limits)
 }
 
 func calls(o *reprise.Orchestration, n int) ([]int, error) {
@@ -61,4 +65,13 @@ func locks(o *reprise.Orchestration, n int) (sums []int, err error) {
 		return err
 	})
 	return sums, err
+}
+
+// limits calls a child with a time limit. It returns -1 if the time was over.
+func limits(o *reprise.Orchestration, seconds int) (int, error) {
+	n, err := jsMain.Call(o, seconds, reprise.Timeout(time.Duration(seconds)*time.Second))
+	if errors.Is(err, reprise.ErrTimeout) {
+		return -1, nil
+	}
+	return n, err
 }

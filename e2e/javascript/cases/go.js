@@ -33,6 +33,20 @@ export const cases = {
     assert.deepEqual((await hub.run("go.catches", "closed")).map((error) => error.includes("closed")), [true, true, true]);
   },
 
+  async "a time limit ends a child in JavaScript, and until then the SDK notices nothing of it"(hub) {
+    await hub.worker({
+      async *main(ctx, seconds) {
+        const doubled = yield ctx.callActivity("double", 1);
+        yield ctx.createTimer(seconds === 1 ? 3600 : 0);
+        const section = yield ctx.entities.lockEntities(counter("a"));
+        const sum = yield ctx.entities.callEntity(counter("a"), "add", doubled);
+        section.release();
+        return yield ctx.callSubOrchestrator("doubles", sum);
+      },
+    });
+    assert.deepEqual([await hub.run("go.limits", 1), await hub.run("go.limits", 3600)], [-1, 4]);
+  },
+
   async "Go and JavaScript lock each other's entities"(hub) {
     await hub.worker({
       async *main(ctx, n) {

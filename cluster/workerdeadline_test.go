@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// The worker must notice nothing of the timer for the deadline, also after a new leader has read the history.
+func TestDeadlineOnAWorker(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n1", workers.Hello{})
+		req := startOf("script", w.idLedBy("n2", "s"), 0)
+		req.Timeout = time.Minute
+		ref := w.submit(req)
+		p.decide(p.next(), taskAction(0, "first", ""))
+		p.finish(p.next(), "1")
+		p.decide(p.next(), taskAction(1, "second", ""))
+		second := p.next()
+		w.crash("n2")
+		p.finish(second, "2")
+		it := p.next()
+		if got := lastNew(it).GetTaskCompleted(); got.GetTaskScheduledId() != 1 {
+			t.Errorf("the worker gets %v, want the result of its action 1", got)
+		}
+		if slices.ContainsFunc(it.GetOrchestratorRequest().PastEvents, func(e *dt.HistoryEvent) bool { return e.GetTimerCreated() != nil }) {
+			t.Error("the worker sees a timer that it has not created")
+		}
+		p.decide(it, childAction(2, "child"))
+		p.decide(p.next())
+		if in := w.status(w.nodes["n1"], ref); in.Status != history.Running {
+			t.Fatalf("before its deadline it is %v", in.Status)
+		}
+
+		time.Sleep(time.Minute) // of simulated time
+		if in := w.endsAs(ref, history.Canceled, ""); !strings.Contains(in.Failure.Message, "deadline has passed") {
+			t.Errorf("it has ended with %+v", in.Failure)
+		}
+		w.endsAs(leader.InstanceRef{Hub: ref.Hub, ID: "child"}, history.Canceled, "")
+		p.getsNothing()
+	})
+}
+
+// The time does not begin again with continue-as-new, also if no execution lives long enough to get a timer.
+func TestTimeoutOfAChildOnAWorker(t *testing.T) {
+	parent, child := reprise.NewOrchestrator[int, bool]("parent"), reprise.NewOrchestrator[int, int]("script")
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, parent, func(o *reprise.Orchestration, _ int) (bool, error) {
+				_, err := child.Call(o, 0, reprise.Timeout(5*time.Second))
+				return errors.Is(err, reprise.ErrTimeout), nil
+			})
+		}
+		w.start("n1", 1)
+		w.ready()
+		p := w.puppet("n1", workers.Hello{})
+		ref := w.submit(startOf("parent", "p", 0))
+		for range 2 {
+			it := p.next()
+			time.Sleep(3 * time.Second) // of simulated time
+			p.decide(it, endAction(history.ContinuedAsNew, "0"))
+		}
+		w.endsAs(ref, history.Completed, "true")
+	})
+}
