@@ -110,6 +110,41 @@ func TestConcurrentActivitiesOnWorkers(t *testing.T) {
 	})
 }
 
+// All nodes must agree on who shares the limit, also after a node has lost its workers in a restart.
+func TestConcurrentActivitiesAfterWorkersHaveMoved(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bindsNothing = true
+		w.three()
+		w.limitHub(history.HubLimits{ConcurrentActivities: 50})
+		w.slowWorker("b", 1)
+		w.crash("b")
+		w.start("b", 3)
+		w.ready()
+		w.slowWorker("c", 2)
+		w.endsSoon(w.launch(w.nodes["a"], startOf("script", "s", 0)))
+	})
+}
+
+// The protocol cannot stop a worker. So an activity counts until its answer comes, also if nobody wants that.
+func TestConcurrentActivitiesOfTerminatedInstances(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.bindsNothing = true
+		a := w.start("a", 1)
+		w.ready()
+		w.limitHub(history.HubLimits{ConcurrentActivities: 1})
+		p := w.puppet("a", workers.Hello{})
+		ref := w.launch(a, startOf("script", "first", 0))
+		p.decide(p.next(), taskAction(1, "paint", ""))
+		unwanted := p.next()
+		p.must(a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}))
+		w.launch(a, startOf("script", "second", 0))
+		p.decide(p.next(), taskAction(1, "paint", ""))
+		p.getsNothing()
+		p.finish(unwanted, "1")
+		p.next()
+	})
+}
+
 // TestConcurrentActivitiesChange: a new limit counts what runs already, and when it is gone, nothing waits.
 func TestConcurrentActivitiesChange(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {

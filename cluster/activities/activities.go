@@ -28,9 +28,10 @@ type Config struct {
 	Log      *slog.Logger
 	// WorkerCapacity returns how many attempts of an activity the workers of a node take at a time.
 	// TakeByWorker gives an attempt to a worker of this node, and returns nil if none has room. It must not call
-	// done itself, because the runner holds its mutex; cancel may. Neither may block. Nil: there are no workers.
+	// done itself, because the runner holds its mutex; cancel may. Neither may block. returned is as in [Code].Start.
+	// Nil: there are no workers.
 	WorkerCapacity func(peer.NodeID, history.Work) int
-	TakeByWorker   func(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func())
+	TakeByWorker   func(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func())
 	// HasWorkers reports whether workers on a node may run activities of a task hub. Nil: there are no workers.
 	HasWorkers func(peer.NodeID, history.TaskHub) bool
 	// Own are activities of the cluster itself. Nodes have spare room for them, so that they run when

@@ -112,7 +112,13 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 	a := &attempt{task: task, limits: limits}
 	var cancel func()
 	if !w.stopping && w.lent.ended < maxLentResults {
-		cancel = w.cfg.TakeByWorker(task, func(result leader.ActivityResult) { w.finish(a, result, nil) })
+		cancel = w.cfg.TakeByWorker(task, func(result leader.ActivityResult, returned <-chan struct{}) {
+			if returned == nil {
+				w.finish(a, result, nil)
+			} else {
+				go w.finish(a, result, returned) // it waits; begin adds it to Tasks
+			}
+		})
 	}
 	if cancel == nil {
 		for _, g := range limits {

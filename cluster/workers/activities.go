@@ -30,8 +30,9 @@ type activityLoad struct {
 }
 
 // TakeActivity gives an attempt to a worker of this node. It returns nil if none has room. Otherwise done is called
-// once, when the attempt has ended: by another goroutine, or by cancel. done must not block.
-func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityResult)) (cancel func()) {
+// once, when the attempt has ended: by another goroutine, or by cancel. done must not block. If the worker still
+// runs the activity then, returned is not nil, and is closed when that is over.
+func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.bestFor(task.Work())
@@ -46,7 +47,7 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(leader.ActivityR
 	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+timeoutMargin), func(r reply) {
 		result := activityResult(&task, r, time.Since(began))
 		p.activityEnded(l, task.Work(), result.Lost)
-		done(result)
+		done(result, r.released)
 	})
 	cancel = func() { p.withdraw(le) }
 	if task.Timeout > 0 {

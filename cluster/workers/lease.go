@@ -26,6 +26,7 @@ type lease struct {
 	sent       bool        // it has left the queue, and answers can find it
 	awaited    bool        // another lease is not sent before this one has ended
 	chunks     chunks
+	released   chan struct{} // made when it is withdrawn; closed when it ends
 }
 
 // itemKey is what an answer without a token says about its item.
@@ -66,8 +67,10 @@ func (p *Pool) withdraw(le *lease) {
 	p.mu.Lock()
 	if !le.sent {
 		p.release(le)
+	} else if le.done != nil {
+		le.released = make(chan struct{})
 	}
-	p.unlockAndReply(le, reply{})
+	p.unlockAndReply(le, reply{released: le.released})
 }
 
 // end ends a lease, unless it has ended.
@@ -103,6 +106,9 @@ func (p *Pool) release(le *lease) {
 	}
 	if le.withdrawal != nil {
 		le.withdrawal.Stop()
+	}
+	if le.released != nil {
+		close(le.released)
 	}
 	if !le.sent {
 		l.queue = without(l.queue, le)

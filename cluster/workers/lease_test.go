@@ -68,7 +68,7 @@ func testEpisode() *item { return &item{Work: history.Work{Hub: testCaller.Hub}}
 func (n *testNode) attempt(instance history.InstanceID, timeout time.Duration) (results <-chan leader.ActivityResult, cancel func()) {
 	ended := make(chan leader.ActivityResult, 2) // a second result is an error
 	task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub, Instance: instance}, Name: "greet", Timeout: timeout}
-	if cancel = n.pool.TakeActivity(task, func(r leader.ActivityResult) { ended <- r }); cancel == nil {
+	if cancel = n.pool.TakeActivity(task, func(r leader.ActivityResult, _ <-chan struct{}) { ended <- r }); cancel == nil {
 		n.t.Fatalf("no worker took the activity of %q", instance)
 	}
 	synctest.Wait()
@@ -154,11 +154,11 @@ func TestInputsCountUntilTheirLeasesEnd(t *testing.T) {
 		var last *durabletask.WorkItem
 		for range maxLoadBytes / len(task.Input) {
 			task.Attempt.TaskID++
-			cancel := n.pool.TakeActivity(task, func(leader.ActivityResult) {})
+			cancel := n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {})
 			last = <-items
 			cancel()
 		}
-		if n.pool.TakeActivity(task, func(leader.ActivityResult) {}) != nil {
+		if n.pool.TakeActivity(task, func(leader.ActivityResult, <-chan struct{}) {}) != nil {
 			t.Error("the worker got more than its limit of bytes")
 		}
 		n.complete("", last.GetCompletionToken())
@@ -257,7 +257,7 @@ func TestActivityWithBinaryInputFails(t *testing.T) {
 		items, _ := n.connect()
 		results := make(chan leader.ActivityResult, 1)
 		task := leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Name: "greet", Input: history.Payload("\xff")}
-		n.pool.TakeActivity(task, func(r leader.ActivityResult) { results <- r })
+		n.pool.TakeActivity(task, func(r leader.ActivityResult, _ <-chan struct{}) { results <- r })
 		expectNoItem(t, items)
 		if r := <-results; r.Failure == nil || !strings.Contains(r.Failure.Message, `activity "greet"`) {
 			t.Errorf("the attempt ended with %+v", r)
@@ -302,7 +302,7 @@ func TestLargePayloadsAreNotCopiedAtOnce(t *testing.T) {
 
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		cancel := n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: large}, func(leader.ActivityResult) {})
+		cancel := n.pool.TakeActivity(leader.ActivityTask{Attempt: leader.AttemptID{Hub: testCaller.Hub}, Input: large}, func(leader.ActivityResult, <-chan struct{}) {})
 		started := n.executor.StartEpisode(t.Context(), req, func(history.Episode, error) {})
 		runtime.ReadMemStats(&after)
 		if cancel == nil || started {
