@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -72,7 +71,7 @@ func TestLeaderIsCutOffDuringCompaction(t *testing.T) {
 		old := c.put(1, "k", "first")
 		compact := old.barrier()
 		time.Sleep(time.Second) // of simulated time, until all have the barrier
-		c.net.Isolate([]peer.NodeID{old.id}, slices.DeleteFunc(slices.Clone(c.order), func(id peer.NodeID) bool { return id == old.id }))
+		c.cutOff(old)
 		if _, err := old.lead[1].current().Propose(testBatch(1, "k", "never committed")); err != nil {
 			t.Fatal(err)
 		}

@@ -115,7 +115,8 @@ func (h *Host) handleAppend(from peer.NodeID, body []byte, answer reply) {
 //
 // hashicorp/raft looks for the entry before a request in the log. If only the snapshot has that entry, Raft refuses
 // the request, and then all earlier ones that the leader tries. So the replica would never catch up. But no
-// comparison is needed: the entries of a snapshot are committed, so every new leader has the same ones.
+// comparison is needed. The entries of a snapshot were committed in this replica's term or before. So every leader
+// whose term Raft accepts has the same ones.
 func (l *groupLog) skipSnapshot(r *raft.AppendEntriesRequest) {
 	l.mu.RLock()
 	snapshot, inLog := l.snapshotIndex(), l.first > 0 && l.first <= r.PrevLogEntry
@@ -123,9 +124,7 @@ func (l *groupLog) skipSnapshot(r *raft.AppendEntriesRequest) {
 	if snapshot == 0 || r.PrevLogEntry > snapshot || inLog {
 		return
 	}
-	entries := uint64(len(r.Entries))
-	r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+entries) // later entries here may not be the leader's
-	r.Entries = r.Entries[min(snapshot-r.PrevLogEntry, entries):]
+	r.Entries = r.Entries[min(snapshot-r.PrevLogEntry, uint64(len(r.Entries))):]
 	r.PrevLogEntry, r.PrevLogTerm = 0, 0
 }
 

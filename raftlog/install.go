@@ -117,7 +117,7 @@ func (l *groupLog) judge(o offer, anyway bool) verdict {
 //
 // The replica is intact after a crash at any point. First the state is ingested together
 // with its record, so that the replica skips entries which the state contains. Then the
-// metadata and an empty log are written in one batch. Term and vote stay.
+// metadata and an empty log are written in one batch. The vote stays, and the term only rises.
 func (g *Group) install(o offer, files []string, applied uint64) (verdict, error) {
 	g.lifecycle <- struct{}{}
 	defer func() { <-g.lifecycle }()
@@ -158,6 +158,14 @@ func (g *Group) replace(o offer, files []string, applied uint64) (verdict, error
 	configuration, err := decodeConfiguration(o.configuration)
 	if err != nil {
 		return v, err
+	}
+	if o.term > g.log.currentTerm() { // from now on, Raft must refuse earlier leaders: see skipSnapshot
+		if err := g.log.setTerm(o.term); err != nil {
+			return v, err
+		}
+		if h.failed() {
+			return verdict{}, ErrClosed
+		}
 	}
 	if err := g.log.writeIngested(applied); err != nil {
 		return v, err
