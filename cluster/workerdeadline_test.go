@@ -71,3 +71,61 @@ func TestTimeoutOfAChildOnAWorker(t *testing.T) {
 		w.endsAs(ref, history.Completed, "true")
 	})
 }
+
+// The time stands still between a failure and its rewind, also if there was no timer yet.
+func TestRewindOnAWorkerMovesTheDeadline(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		n := w.start("n1", 1)
+		w.ready()
+		p := w.puppet("n1", workers.Hello{})
+		req := startOf("script", "s", 0)
+		req.Timeout = 10 * time.Second
+		ref := w.submit(req)
+		p.decide(p.next(), endAction(history.Failed, ""))
+		time.Sleep(2 * req.Timeout) // of simulated time
+		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		p.decide(p.next())
+		w.endsAs(ref, history.Canceled, "")
+	})
+}
+
+// After the timer for the deadline, a decision has another number than its action. The JavaScript SDK names a child
+// after the action.
+func TestRewindOnAWorkerWithDeadlineKeepsChildren(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		n := w.start("n1", 1)
+		w.ready()
+		p := w.puppet("n1", workers.Hello{})
+		startChild := func(it *dt.WorkItem) {
+			execution := it.GetOrchestratorRequest().GetExecutionId().GetValue()
+			p.decide(it, childAction(2, string(history.ChildInstance(history.ExecutionID(execution), 2))))
+		}
+		req := startOf("script", "s", 0)
+		req.Timeout = time.Hour
+		ref := w.submit(req)
+		p.decide(p.next(), taskAction(1, "flaky", ""))
+		p.finish(p.next(), "")
+		it := p.next()
+		startChild(it)
+		p.decide(p.next(), endAction(history.Completed, "1"))
+		end := endAction(history.Failed, "")
+		end.GetCompleteOrchestration().FailureDetails = lastNew(it).GetTaskFailed().GetFailureDetails()
+		p.decide(p.next(), end)
+		w.endsAs(ref, history.Failed, "")
+
+		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
+		var activity *dt.WorkItem
+		for range 2 { // in any order
+			if it := p.next(); it.GetActivityRequest() != nil {
+				activity = it
+			} else {
+				p.decide(it)
+			}
+		}
+		p.finish(activity, "1")
+		startChild(p.next())
+		if got := lastNew(p.next()); got.GetSubOrchestrationInstanceCompleted() == nil {
+			t.Errorf("the worker gets %v, want the old result of the child", got)
+		}
+	})
+}

@@ -275,8 +275,10 @@ func (p *past) keptChildren(cut int64) []history.KeptChild {
 					unused[c.Instance] = true
 				}
 			case *history.SubOrchestrationInstanceCreated:
-				generated := unused[b.Instance] || b.Instance == history.ChildInstance(self, e.ID) ||
-					b.Instance == history.ChildInstance(p.decisions[e.ID].execution, e.ID)
+				execution := p.decisions[e.ID].execution
+				byOtherNumber := len(e.Extra) > 0 && strings.HasPrefix(string(b.Instance), string(execution)+":") // a worker has its own numbers
+				generated := unused[b.Instance] || byOtherNumber ||
+					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
 					lost = append(lost, history.KeptChild{Instance: b.Instance, Fingerprint: b.Fingerprint()})
 				}

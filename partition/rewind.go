@@ -218,6 +218,8 @@ func (w *rewinding) returnMessages() {
 		for _, e := range events {
 			switch b := e.Body.(type) {
 			case *history.ExecutionStarted:
+				started := *b
+				started.Deadline, e.Body = w.r.Deadline, &started // its timer begins again, and the time stood still
 				messages = append([]history.Event{e}, messages...)
 			case *history.ExecutionRewound:
 				if b.Fork != "" {
