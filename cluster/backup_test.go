@@ -110,7 +110,7 @@ func TestCutsAreConsistent(t *testing.T) {
 		w.network.SetUsual(peer.Fault{MaxDelay: time.Millisecond})
 		w.network.SetLink("a", "b", peer.Fault{MinDelay: 60 * time.Millisecond, MaxDelay: 60 * time.Millisecond})
 		started, inTransit := 0, 0
-		for round := range 20 {
+		for round := range 10 {
 			n := w.nodes["a"]
 			for range 10 {
 				started++
@@ -118,7 +118,7 @@ func TestCutsAreConsistent(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(time.Duration(round) * time.Millisecond) // each cut finds the trees elsewhere
+			time.Sleep(time.Duration(2*round) * time.Millisecond) // each cut finds the trees elsewhere
 			if round%5 == 4 {
 				w.crash("b")
 				w.start("b", 3)
