@@ -63,7 +63,7 @@ func TestConcurrentActivities(t *testing.T) {
 					blocked := 0
 					for i := range 3 {
 						in := w.status(w.nodes["b"], leader.InstanceRef{Hub: "default", ID: history.InstanceID(fmt.Sprint("l", i))})
-						if strings.Contains(fmt.Sprint(in.Waiting), "have used their shares of concurrent-activities") {
+						if strings.Contains(fmt.Sprint(in.Waiting), "have used their shares") {
 							blocked++
 						}
 					}

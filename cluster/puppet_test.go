@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
+	mathrand "math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -191,4 +193,42 @@ func (w *testCluster) endsAs(ref leader.InstanceRef, status history.Status, outp
 		w.t.Fatalf("%s is %v with %q and %+v (%v), want %v with %q", ref.ID, in.Status, in.Output, in.Failure, err, status, output)
 	}
 	return in
+}
+
+// slowWorker connects a worker that takes one item of each kind at a time, and gives some back. Its orchestration "script"
+// calls one activity.
+func (w *testCluster) slowWorker(node string, seed uint64) *puppet {
+	p := w.puppet(node, workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentActivityWorkItems: 1, MaxConcurrentOrchestrationWorkItems: 1}})
+	go func() {
+		for r := mathrand.New(mathrand.NewPCG(seed, 1)); ; {
+			select {
+			case <-p.ended:
+				return
+			case it := <-p.items:
+				time.Sleep(time.Duration(r.IntN(200)) * time.Millisecond)
+				kind, answer := answerTo(it)
+				if r.IntN(6) == 0 {
+					answer = nil
+				}
+				_ = p.say(kind, it.CompletionToken, answer) // the node may be gone
+			}
+		}
+	}()
+	return p
+}
+
+func answerTo(it *dt.WorkItem) (history.WorkKind, proto.Message) {
+	if req := it.GetActivityRequest(); req != nil {
+		return history.ActivityWork, &dt.ActivityResponse{InstanceId: req.OrchestrationInstance.InstanceId, TaskId: req.TaskId, Result: wrapperspb.Bytes([]byte(`""`))}
+	}
+	req := it.GetOrchestratorRequest()
+	actions := []*dt.OrchestratorAction{taskAction(1, "foreign", "0")}
+	for _, e := range slices.Concat(req.PastEvents, req.NewEvents) {
+		if e.GetTaskScheduled() != nil {
+			actions = nil
+		} else if e.GetTaskCompleted() != nil {
+			actions = []*dt.OrchestratorAction{endAction(history.Completed, "1")}
+		}
+	}
+	return history.OrchestratorWork, &dt.OrchestratorResponse{InstanceId: req.InstanceId, Actions: actions}
 }

@@ -5,15 +5,10 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/wrapperspb"
-
 	"github.com/reprise-run/reprise"
-	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -63,55 +58,9 @@ func bindChores(r *reprise.Registry, _ string) {
 	})
 }
 
-// slowWorker connects a worker that takes one item of each kind at a time, and gives some back. Its orchestration "script"
-// calls one activity.
-func (w *testCluster) slowWorker(node string, seed uint64) *puppet {
-	p := w.puppet(node, workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentActivityWorkItems: 1, MaxConcurrentOrchestrationWorkItems: 1}})
-	go func() {
-		for r := rand.New(rand.NewPCG(seed, 1)); ; {
-			select {
-			case <-p.ended:
-				return
-			case it := <-p.items:
-				time.Sleep(time.Duration(r.IntN(200)) * time.Millisecond)
-				kind, answer := answerTo(it)
-				if r.IntN(6) == 0 {
-					answer = nil
-				}
-				_ = p.say(kind, it.CompletionToken, answer) // the node may be gone
-			}
-		}
-	}()
-	return p
-}
-
-func answerTo(it *dt.WorkItem) (history.WorkKind, proto.Message) {
-	if req := it.GetActivityRequest(); req != nil {
-		return history.ActivityWork, &dt.ActivityResponse{InstanceId: req.OrchestrationInstance.InstanceId, TaskId: req.TaskId, Result: wrapperspb.Bytes([]byte(`""`))}
-	}
-	req := it.GetOrchestratorRequest()
-	actions := []*dt.OrchestratorAction{taskAction(1, "foreign", "0")}
-	for _, e := range slices.Concat(req.PastEvents, req.NewEvents) {
-		if e.GetTaskScheduled() != nil {
-			actions = nil
-		} else if e.GetTaskCompleted() != nil {
-			actions = []*dt.OrchestratorAction{endAction(history.Completed, "1")}
-		}
-	}
-	return history.OrchestratorWork, &dt.OrchestratorResponse{InstanceId: req.InstanceId, Actions: actions}
-}
-
 // withLittleRoom lets each node run so many activities at a time, and labels it with its name.
 func withLittleRoom(activities int) func(*Config) {
 	return func(c *Config) { c.Activities, c.Labels = activities, map[string]string{"name": c.Name} }
-}
-
-// endsSoon fails unless an instance ends within three minutes.
-func (w *testCluster) endsSoon(ref leader.InstanceRef) {
-	w.t.Helper()
-	if _, err := w.nodes["a"].Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
-		w.t.Fatalf("%s does not end, and waits for %q: %v", ref.ID, w.status(w.nodes["a"], ref).Waiting, err)
-	}
 }
 
 func TestNodeGetsWorkAfterThatOfOtherLeaders(t *testing.T) {

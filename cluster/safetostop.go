@@ -81,7 +81,7 @@ type stopCheck struct {
 	// leaders is what the newest leader of each group said first: which replicas there are, and
 	// how much they must have.
 	leaders map[uint32]replicaInfo
-	// stopping are the nodes that answer, but will not be left.
+	// stopping are the nodes that still answer, but are stopping.
 	stopping []peer.NodeID
 }
 

@@ -349,6 +349,14 @@ func (w *testCluster) run(by, wait *Node, req leader.StartRequest) leader.Instan
 	return i
 }
 
+// endsSoon fails unless an instance ends within three minutes.
+func (w *testCluster) endsSoon(ref leader.InstanceRef) {
+	w.t.Helper()
+	if _, err := w.nodes["a"].Wait(w.within(3*time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+		w.t.Fatalf("%s does not end, and waits for %q: %v", ref.ID, w.status(w.nodes["a"], ref).Waiting, err)
+	}
+}
+
 // testMembers is a membership that knows everything at once, except deaths.
 type testMembers struct {
 	mu    sync.Mutex

@@ -196,7 +196,7 @@ func TestWhy(t *testing.T) {
 					q.t.Fatal(a)
 				}
 			}
-		}, "it:activity/hub-limited", "its task hub runs as many", "raise the limit", nil},
+		}, "it:activity/hub-limited", "have used their shares", "raise the limit", nil},
 		{"activity lost with a node", func(q *inquiry) {
 			q.begin(puzzle, "it", "work")
 			q.crash(q.ask().Chain[0].Cause.Node)

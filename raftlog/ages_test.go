@@ -358,15 +358,17 @@ func TestFailedHostTellsNoAge(t *testing.T) {
 		c := newTestCluster(t, nil, "a", "b", "c")
 		c.bootstrap(1)
 		c.put(1, "k", "v")
-		failed := c.nodes["b"].host
-		failed.mute.Store(true)
-		if err := failed.marks.update(1, func(*mark) {}); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(2 * ageRetry) // of simulated time
-		own, _ := failed.marks.get(1)
-		if other, _ := c.nodes["a"].host.marks.get(1); other.ageOf(own.server) >= own.age {
-			t.Errorf("a remembers the age %d, which b reached after its failure", own.age)
+		b := c.nodes["b"].host
+		for _, mute := range []bool{false, true} {
+			b.mute.Store(mute)
+			if err := b.marks.update(1, func(*mark) {}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * ageRetry) // of simulated time
+			own, _ := b.marks.get(1)
+			if other, _ := c.nodes["a"].host.marks.get(1); (other.ageOf(own.server) == own.age) == mute {
+				t.Errorf("b has failed: %v; its age is %d, and a remembers %d", mute, own.age, other.ageOf(own.server))
+			}
 		}
 	})
 }

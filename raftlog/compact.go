@@ -35,8 +35,8 @@ func (g *Group) Barrier() (index uint64, err error) {
 }
 
 // Compact removes from the disk what was deleted before it is called. The replicas go on meanwhile. It
-// first waits until each replica has applied the entry with the index in through. What was set aside, and
-// what a backup reads, stays.
+// first waits until each replica has applied the entry with the index in through. What was set aside stays.
+// What a backup or a snapshot for a follower reads stays until that has ended.
 func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 	for _, g := range h.running() {
 		err := waitUntil(ctx, func() bool { return h.ended() || g.hasApplied(through[g.id]) })

@@ -61,7 +61,7 @@ func (h *SDKHistory) ActionID(decision int32) int32 {
 	return decision
 }
 
-// IsAction reports whether the SDK has made a decision. Otherwise the server has added it.
+// IsAction reports whether a decision records an action of the SDK. The server adds the others.
 func (h *SDKHistory) IsAction(decision int32) bool { return h.ActionID(decision) != history.NoID }
 
 // useNote gives a decision, or its outcome, the names that the SDK has chosen.

@@ -33,8 +33,8 @@ type target struct {
 // fullPause is how long a full node gets no work, unless it says earlier that it has room.
 const fullPause = time.Second
 
-// stops reports whether a node takes no more work; see [Dispatcher.RemoveTarget].
-func (t *target) stops() bool { return t.capacity == 0 }
+// isStopping reports whether a node takes no more work; see [Dispatcher.RemoveTarget].
+func (t *target) isStopping() bool { return t.capacity == 0 }
 
 // binds reports whether a node has an activity.
 func (t *target) binds(name string) bool {
@@ -62,7 +62,7 @@ func (t *target) hasLabels(options *history.TaskOptions) bool {
 // room returns how many more attempts of an activity a node can take for a task hub, as far as this
 // node knows. spare is room beyond its capacity.
 func (t *target) room(hub, activity string, spare int, now time.Time) int {
-	if now.Before(t.fullUntil) || now.Before(t.limited[activity]) || now.Before(t.limited[hub]) || t.stops() {
+	if now.Before(t.fullUntil) || now.Before(t.limited[activity]) || now.Before(t.limited[hub]) || t.isStopping() {
 		return 0
 	}
 	return max(t.capacity+spare-t.ours-t.others, 0)
@@ -287,7 +287,7 @@ func (d *Dispatcher) Obstacle(work history.Work, options *history.TaskOptions) e
 		if !t.runs(name, options) {
 			continue
 		}
-		if t.stops() {
+		if t.isStopping() {
 			stopping = true
 			continue
 		}

@@ -45,7 +45,7 @@ func (d *Dispatcher) workerRoom(t *target, work history.Work, options *history.T
 		return 0, 0
 	}
 	capacity = d.cfg.WorkerCapacity(t.name, work)
-	if now := time.Now(); t.stops() || now.Before(t.workers.fullUntil[work]) || now.Before(t.limited[hubScope(work.Hub)]) {
+	if now := time.Now(); t.isStopping() || now.Before(t.workers.fullUntil[work]) || now.Before(t.limited[hubScope(work.Hub)]) {
 		return capacity, 0
 	}
 	return capacity, max(capacity-t.workers.ours[work], 0)
@@ -82,7 +82,7 @@ func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOpt
 		capacity, room := d.workerRoom(t, work, options)
 		switch _, limited := t.limited[hubScope(work.Hub)]; {
 		case capacity == 0:
-		case t.stops():
+		case t.isStopping():
 			if errors.Is(err, leader.ErrNoNode) { // what holds up the other nodes says more
 				err = errWorkersStopping
 			}
@@ -116,7 +116,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 			if returned == nil {
 				w.finish(a, result, nil)
 			} else {
-				go w.finish(a, result, returned) // it waits; begin adds it to Tasks
+				go w.finish(a, result, returned) // it blocks until the worker answers; begin has counted it in Tasks
 			}
 		})
 	}

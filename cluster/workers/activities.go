@@ -31,7 +31,7 @@ type activityLoad struct {
 
 // TakeActivity gives an attempt to a worker of this node. It returns nil if none has room. Otherwise done is called
 // once, when the attempt has ended: by another goroutine, or by cancel. done must not block. If the worker still
-// runs the activity then, returned is not nil, and is closed when that is over.
+// runs the activity then, returned is not nil, and is closed when the worker answers or is given up.
 func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,7 +47,7 @@ func (p *Pool) TakeActivity(task leader.ActivityTask, done func(result leader.Ac
 	le := p.lend(p.cfg.Ctx, l, it, max(p.cfg.ActivityTimeout, task.Timeout+timeoutMargin), func(r reply) {
 		result := activityResult(&task, r, time.Since(began))
 		p.activityEnded(l, task.Work(), result.Lost)
-		done(result, r.released)
+		done(result, r.returned)
 	})
 	cancel = func() { p.withdraw(le) }
 	if task.Timeout > 0 {

@@ -16,7 +16,7 @@ type deadline struct {
 	armed, fired bool
 }
 
-// hasPassed reports whether the execution must end. After a rewind, only the timer knows when that is.
+// hasPassed reports whether the execution must end. Once there is a timer, only that counts: a rewind moves it.
 func (d deadline) hasPassed(now time.Time) bool {
 	return d.fired || !d.armed && !d.at.IsZero() && !now.Before(d.at)
 }
@@ -35,8 +35,8 @@ func (x *execution) armDeadline(episode *history.Episode) error {
 	return err
 }
 
-// expire ends an execution whose deadline has passed, as Go code ends that returns its cancellation.
-func (x *execution) expire() history.Episode {
+// timeOut ends an execution after its deadline, with the same failure as Go code.
+func (x *execution) timeOut() history.Episode {
 	timeout := &history.Failure{Type: history.FailureTimeout, Code: reprise.ErrTimeout.ErrorCode(), Message: reprise.ErrTimeout.Error()}
 	return x.cancel("the orchestration's deadline has passed", timeout)
 }

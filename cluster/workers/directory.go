@@ -95,7 +95,7 @@ func (d *Directory) AnyAt(node peer.NodeID, hub history.TaskHub) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.rosters[node]
-	return r.Process == d.cfg.Processes()[node] && r.serves(hub) // a new process without workers sends no roster
+	return r.serves(hub) && r.Process == d.cfg.Processes()[node] // a new process without workers sends no roster
 }
 
 // CountHere returns how many workers are connected to this node.

@@ -157,7 +157,7 @@ func (x *execution) endWithoutWorker(req *leader.EpisodeRequest) (_ history.Epis
 	case x.canceled != nil:
 		return x.cancel(x.canceled.Reason), true
 	case x.deadline.hasPassed(req.Arrived[0].Time):
-		return x.expire(), true
+		return x.timeOut(), true
 	case x.unreadable != nil:
 		return x.fail(x.unreadable), true
 	case req.TooLarge != "":

@@ -38,8 +38,8 @@ type reply struct {
 	episode history.Episode
 	// failure says why an activity could not be sent.
 	failure *history.Failure
-	// released is set if the worker still has a withdrawn item. It is closed when that is over.
-	released <-chan struct{}
+	// returned is set if the worker still has a withdrawn item. It is closed when the worker answers or is given up.
+	returned <-chan struct{}
 	// Encoded is the answer on its way between nodes.
 	Encoded []byte `msgpack:",omitempty"`
 	// Refusal says why the worker has not done it.

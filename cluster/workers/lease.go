@@ -26,7 +26,7 @@ type lease struct {
 	sent       bool        // it has left the queue, and answers can find it
 	awaited    bool        // another lease is not sent before this one has ended
 	chunks     chunks
-	released   chan struct{} // made when it is withdrawn; closed when it ends
+	returned   chan struct{} // made when it is withdrawn; closed when it ends
 }
 
 // itemKey is what an answer without a token says about its item.
@@ -68,9 +68,9 @@ func (p *Pool) withdraw(le *lease) {
 	if !le.sent {
 		p.release(le)
 	} else if le.done != nil {
-		le.released = make(chan struct{})
+		le.returned = make(chan struct{})
 	}
-	p.unlockAndReply(le, reply{released: le.released})
+	p.unlockAndReply(le, reply{returned: le.returned})
 }
 
 // end ends a lease, unless it has ended.
@@ -107,8 +107,8 @@ func (p *Pool) release(le *lease) {
 	if le.withdrawal != nil {
 		le.withdrawal.Stop()
 	}
-	if le.released != nil {
-		close(le.released)
+	if le.returned != nil {
+		close(le.returned)
 	}
 	if !le.sent {
 		l.queue = without(l.queue, le)

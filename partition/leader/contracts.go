@@ -189,7 +189,7 @@ var ErrNoNode = errors.New("no node runs it")
 var ErrLimited = errors.New("its limits are reached")
 
 // ErrHubLimited is the [ErrLimited] of a task hub.
-var ErrHubLimited = fmt.Errorf("%w: the nodes that run it have used their shares of concurrent-activities of its task hub", ErrLimited)
+var ErrHubLimited = fmt.Errorf("%w: its nodes have used their shares of the task hub's limit (concurrent-activities)", ErrLimited)
 
 // AttemptID names one attempt of one activity.
 type AttemptID struct {
