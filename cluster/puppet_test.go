@@ -205,7 +205,7 @@ func (w *testCluster) slowWorker(node string, seed uint64) *puppet {
 			case <-p.ended:
 				return
 			case it := <-p.items:
-				time.Sleep(time.Duration(r.IntN(200)) * time.Millisecond)
+				time.Sleep(time.Duration(r.IntN(200)) * time.Millisecond) // so that other items must wait for room
 				kind, answer := answerTo(it)
 				if r.IntN(6) == 0 {
 					answer = nil

@@ -110,8 +110,8 @@ func TestActivityEndsDuringHandOver(t *testing.T) {
 		w.bind, w.configure = bindChores, withLittleRoom(1)
 		w.three()
 		ref := w.launch(w.nodes["a"], startOf("chores", w.idLedBy("a", "e"), []chore{{Millis: 1000, Node: "b"}, {Node: "b"}, {Node: "b"}}))
-		time.Sleep(990 * time.Millisecond) // the first activity ends during the next pause
-		w.overtakeAnswer(ref, func() { time.Sleep(30 * time.Millisecond) })
+		time.Sleep(990 * time.Millisecond) // until just before the first activity ends
+		w.overtakeAnswer(ref, func() { time.Sleep(30 * time.Millisecond) }) // until b has sent the result
 		w.endsSoon(ref)
 	})
 }
@@ -151,6 +151,7 @@ func oneOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
 
 func (q *quietRun) anyNode() string { return oneOf(q.rng, q.names...) }
 
+// pause lets a random time pass, so that steps meet the work at different moments.
 func (q *quietRun) pause(most time.Duration) { time.Sleep(time.Duration(q.rng.Int64N(int64(most)))) }
 
 func (q *quietRun) startNodes() {

@@ -40,7 +40,7 @@ func TestDeadlineOnAWorker(t *testing.T) {
 			t.Fatalf("before its deadline it is %v", in.Status)
 		}
 
-		time.Sleep(time.Minute) // of simulated time
+		time.Sleep(time.Minute) // until the deadline has passed
 		if in := w.endsAs(ref, history.Canceled, ""); !strings.Contains(in.Failure.Message, "deadline has passed") {
 			t.Errorf("it has ended with %+v", in.Failure)
 		}
@@ -65,7 +65,7 @@ func TestTimeoutOfAChildOnAWorker(t *testing.T) {
 		ref := w.submit(startOf("parent", "p", 0))
 		for range 2 {
 			it := p.next()
-			time.Sleep(3 * time.Second) // of simulated time
+			time.Sleep(3 * time.Second) // the second step ends after the deadline
 			p.decide(it, endAction(history.ContinuedAsNew, "0"))
 		}
 		w.endsAs(ref, history.Completed, "true")
@@ -82,7 +82,7 @@ func TestRewindOnAWorkerMovesTheDeadline(t *testing.T) {
 		req.Timeout = 10 * time.Second
 		ref := w.submit(req)
 		p.decide(p.next(), endAction(history.Failed, ""))
-		time.Sleep(2 * req.Timeout) // of simulated time
+		time.Sleep(2 * req.Timeout) // until the old deadline has passed
 		p.must(n.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}))
 		p.decide(p.next())
 		w.endsAs(ref, history.Canceled, "")

@@ -276,8 +276,9 @@ func (p *past) keptChildren(cut int64) []history.KeptChild {
 				}
 			case *history.SubOrchestrationInstanceCreated:
 				execution := p.decisions[e.ID].execution
-				byOtherNumber := len(e.Extra) > 0 && strings.HasPrefix(string(b.Instance), string(execution)+":") // a worker has its own numbers
-				generated := unused[b.Instance] || byOtherNumber ||
+				// A worker names a child after its action. Extra is set if that has another ID than the decision.
+				namedAfterAction := len(e.Extra) > 0 && strings.HasPrefix(string(b.Instance), string(execution)+":")
+				generated := unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
 					lost = append(lost, history.KeptChild{Instance: b.Instance, Fingerprint: b.Fingerprint()})

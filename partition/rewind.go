@@ -219,7 +219,7 @@ func (w *rewinding) returnMessages() {
 			switch b := e.Body.(type) {
 			case *history.ExecutionStarted:
 				started := *b
-				started.Deadline, e.Body = w.r.Deadline, &started // its timer begins again, and the time stood still
+				started.Deadline, e.Body = w.r.Deadline, &started // the code sets its timer again, so it needs the moved deadline
 				messages = append([]history.Event{e}, messages...)
 			case *history.ExecutionRewound:
 				if b.Fork != "" {

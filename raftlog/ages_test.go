@@ -364,7 +364,7 @@ func TestFailedHostTellsNoAge(t *testing.T) {
 			if err := b.marks.update(1, func(*mark) {}); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(2 * ageRetry) // of simulated time
+			time.Sleep(2 * ageRetry) // long enough for b to tell its age
 			own, _ := b.marks.get(1)
 			if other, _ := c.nodes["a"].host.marks.get(1); (other.ageOf(own.server) == own.age) == mute {
 				t.Errorf("b has failed: %v; its age is %d, and a remembers %d", mute, own.age, other.ageOf(own.server))

@@ -117,7 +117,7 @@ func TestCompactionWaitsForReaders(t *testing.T) {
 		var reader sync.WaitGroup
 		defer reader.Wait()
 		reader.Go(func() {
-			time.Sleep(readerPatience / 2) // of simulated time
+			time.Sleep(readerPatience / 2) // the reader is slow, but ends before Compact gives up
 			if err := it.Close(); err != nil {
 				t.Error(err)
 			}

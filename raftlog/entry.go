@@ -65,8 +65,8 @@ func encodeWrite(epoch, sequence uint64, batch []byte) []byte {
 	return append(b, batch...)
 }
 
-// encodeBarrier returns a write without an epoch, which every release skips. Raft's own barrier does not do: it counts
-// for the index of a snapshot, but never reaches the state. A state that ends before its snapshot looks damaged.
+// encodeBarrier returns a write without an epoch, which every release skips. Raft's own barrier would count for
+// the index of a snapshot, but never reach the state. A state that ends before its snapshot looks damaged.
 func encodeBarrier() []byte { return encodeWrite(0, 0, nil) }
 
 func (e entry) isBarrier() bool { return e.kind == kindWrite && e.epoch == 0 }

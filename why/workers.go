@@ -49,9 +49,9 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	switch {
 	case !c.OnWorker:
 	case c.Kind == history.WaitsForEvent:
-		return []Advice{a.raiseUnknown()}
+		return []Advice{a.findAndRaise()}
 	case c.Kind == history.WaitsForTimer && c.Task != nil: // it may be the time limit of an event
-		return append(a.on(c), a.raiseUnknown())
+		return append(a.on(c), a.findAndRaise())
 	case c.Kind == history.WaitsForCode && len(f.Workers) == 0:
 		return []Advice{a.seeWorkers("Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters")}
 	case c.Kind == history.WaitsForCode:
@@ -62,7 +62,7 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	return nil
 }
 
-func (a advisor) raiseUnknown() Advice {
+func (a advisor) findAndRaise() Advice {
 	return Advice{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}
 }
 

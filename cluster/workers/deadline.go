@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -31,8 +32,11 @@ func (x *execution) armDeadline(episode *history.Episode) error {
 		last = max(last, e.ID)
 	}
 	note, err := proto.Marshal(&durabletask.ActionNote{Id: proto.Int32(history.NoID)})
+	if err != nil {
+		return fmt.Errorf("encode the timer for the deadline: %w", err)
+	}
 	episode.Decided = append(episode.Decided, history.Event{ID: last + 1, Body: &history.TimerCreated{FireAt: x.deadline.at}, Extra: note})
-	return err
+	return nil
 }
 
 // timeOut ends an execution after its deadline, with the same failure as Go code.
