@@ -110,7 +110,7 @@ func TestActivityEndsDuringHandOver(t *testing.T) {
 		w.bind, w.configure = bindChores, withLittleRoom(1)
 		w.three()
 		ref := w.launch(w.nodes["a"], startOf("chores", w.idLedBy("a", "e"), []chore{{Millis: 1000, Node: "b"}, {Node: "b"}, {Node: "b"}}))
-		time.Sleep(990 * time.Millisecond) // until just before the first activity ends
+		time.Sleep(990 * time.Millisecond)                                  // until just before the first activity ends
 		w.overtakeAnswer(ref, func() { time.Sleep(30 * time.Millisecond) }) // until b has sent the result
 		w.endsSoon(ref)
 	})
