@@ -6,7 +6,7 @@ import (
 )
 
 // Release is the release of this program. docs/releases.md has the commit of each one.
-const Release = "0.3"
+const Release = "0.4"
 
 // FormatLevel is the newest level of stored and sent forms that this program knows: 1 is that of
 // release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3. The level of a cluster is [Layout].FormatLevel. It
