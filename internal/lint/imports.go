@@ -17,7 +17,7 @@ type layer struct {
 }
 
 // anyTest lists imports that are allowed in all tests.
-var anyTest = []string{"internal/certtest", "internal/dose", "internal/freeaddr", "internal/heavy", "internal/wiretest"}
+var anyTest = []string{"internal/certtest", "internal/dose", "internal/freeaddr", "internal/heavy", "internal/releases", "internal/wiretest"}
 
 // layers is the table of allowed imports, from the lowest layer to the highest.
 // docs/architecture.md explains the layers. Add a row for each new package.
@@ -31,7 +31,7 @@ var layers = []layer{
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
 	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "schedule", "timeline", "why"}},
-	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/heavy", "internal/lint", "internal/nodeproc", "internal/rowpage", "internal/shell", "internal/wiretest"}},
+	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/heavy", "internal/lint", "internal/nodeproc", "internal/releases", "internal/rowpage", "internal/shell", "internal/wiretest"}},
 	{packages: []string{"internal/eventjson"}, imports: []string{"history"}},
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 
