@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// TestOperatingPage runs the commands of docs/operating.md as they stand there: a disk is lost, a node
+// TestOperatingPage runs the commands of docs/practice.md as they stand there: a disk is lost, a node
 // is replaced, removed, and joins again.
 func TestOperatingPage(t *testing.T) {
-	page, err := os.ReadFile("../docs/operating.md")
+	page, err := os.ReadFile("../docs/practice.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // HelpPage shows how to make certificates. Errors refer to it.
-const HelpPage = "docs/operating.md"
+const HelpPage = "docs/certificates.md"
 
 // Config names the PEM files of one side of TLS connections.
 type Config struct {
