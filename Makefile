@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
+.PHONY: help check fmt test test-long race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -17,8 +17,11 @@ check: ## run all checks of CI
 fmt: ## format the Go files
 	gofmt -l -w $$(git ls-files '*.go' | grep -v '\.pb\.go$$')
 
-test: ## run all tests
+test: ## run the quick tests: a small dose of each kind
 	$(GO) test ./...
+
+test-long: ## run the full dose of each test that `make test` reduces or skips
+	$(GO) run ./internal/dose/testlong
 
 race: ## test concurrent packages with the race detector
 	bash .ci/run race

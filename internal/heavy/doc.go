@@ -5,5 +5,6 @@
 //
 //	func TestMain(m *testing.M) { os.Exit(heavy.Run(m)) }
 //
-// A lock file for each user then makes them wait for each other.
+// In a run with the full doses (see internal/dose), a lock file for each user then makes them
+// wait for each other. The quick doses are light, and do not wait.
 package heavy

@@ -31,7 +31,9 @@ var layers = []layer{
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
 	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "schedule", "timeline", "why"}},
-	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/heavy", "internal/lint", "internal/nodeproc", "internal/releases", "internal/rowpage", "internal/shell", "internal/wiretest"}},
+	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/lint", "internal/nodeproc", "internal/releases", "internal/rowpage", "internal/shell", "internal/wiretest"}},
+	{packages: []string{"internal/heavy"}, imports: []string{"internal/dose"}},
+	{packages: []string{"internal/dose/testlong"}, imports: []string{"internal/dose", "internal/lint"}},
 	{packages: []string{"internal/eventjson"}, imports: []string{"history"}},
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 

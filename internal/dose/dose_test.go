@@ -1,0 +1,34 @@
+package dose
+
+import (
+	"flag"
+	"testing"
+)
+
+func TestSwitch(t *testing.T) {
+	for value, want := range map[string]string{"": "quick", "0": "quick", "1": "full"} {
+		t.Setenv(Switch, value)
+		ran := "quick"
+		t.Run("slow", func(t *testing.T) {
+			FullOnly(t, "it stands for a slow test")
+			ran = "full"
+		})
+		if got := Of("quick", "full"); got != want || ran != want {
+			t.Errorf("%s=%s: Of chose %s and FullOnly %s, want %s", Switch, value, got, ran, want)
+		}
+	}
+}
+
+func TestOwnFlag(t *testing.T) {
+	for argument, want := range map[string]bool{"-test.run=X": false, "-seed=1": true} {
+		flags := flag.NewFlagSet("", flag.ContinueOnError)
+		flags.String("test.run", "", "")
+		flags.Int("seed", 1, "")
+		if err := flags.Parse([]string{argument}); err != nil {
+			t.Fatal(err)
+		}
+		if got := hasOwnFlag(flags); got != want {
+			t.Errorf("%s: got %v, want %v", argument, got, want)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package lint
+
+import (
+	"go/ast"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	dosePackage  = "internal/dose"
+	heavyPackage = "internal/heavy"
+)
+
+// mayUseDose lists the packages that carry out the doses. They use internal/dose outside of tests.
+var mayUseDose = []string{dosePackage + "/...", heavyPackage}
+
+// DosedPackage is a package with tests that use internal/dose.
+type DosedPackage struct {
+	Dir   string // from the module's root
+	Tests []string
+	Heavy bool // its tests wait for the lock of internal/heavy
+}
+
+// DosedPackages returns the tests that do more in a full run than in a quick one. The findings
+// are uses of internal/dose that belong to no test. If there are any, tests may be missing.
+func (t *Tree) DosedPackages() ([]DosedPackage, []Finding) {
+	var packages []DosedPackage
+	var found []Finding
+	for _, f := range t.files {
+		spec := t.importOf(f, dosePackage)
+		if spec == nil || match(mayUseDose, f.pkg) {
+			continue
+		}
+		if spec.Name != nil {
+			found = append(found, Finding{File: f.path, Line: t.line(spec), Message: "import internal/dose under its own name"})
+		}
+		for _, decl := range f.syntax.Decls {
+			use := useOfDose(decl)
+			if use == nil {
+				continue
+			}
+			name, ok := testName(f, decl)
+			if !ok {
+				found = append(found, Finding{File: f.path, Line: t.line(use), Message: "make test-long cannot find this use of internal/dose; move it into the body of a Test or Fuzz function"})
+				continue
+			}
+			i := slices.IndexFunc(packages, func(p DosedPackage) bool { return p.Dir == f.pkg })
+			if i < 0 {
+				i = len(packages)
+				packages = append(packages, DosedPackage{Dir: f.pkg, Heavy: t.isHeavy(f.pkg)})
+			}
+			packages[i].Tests = append(packages[i].Tests, name)
+		}
+	}
+	return packages, found
+}
+
+func (t *Tree) checkDoses() []Finding {
+	_, found := t.DosedPackages()
+	return found
+}
+
+// importOf returns a file's import of a directory of this module, or nil.
+func (t *Tree) importOf(f *file, dir string) *ast.ImportSpec {
+	for _, spec := range f.syntax.Imports {
+		if spec.Path.Value == strconv.Quote(t.module+"/"+dir) {
+			return spec
+		}
+	}
+	return nil
+}
+
+// useOfDose returns the first use of the package dose in a declaration, or nil.
+func useOfDose(decl ast.Decl) ast.Node {
+	for n := range ast.Preorder(decl) {
+		if selector, ok := n.(*ast.SelectorExpr); ok {
+			if name, ok := selector.X.(*ast.Ident); ok && name.Name == "dose" {
+				return n
+			}
+		}
+	}
+	return nil
+}
+
+// testName returns the name of a function that go test -run can select.
+func testName(f *file, decl ast.Decl) (string, bool) {
+	fn, ok := decl.(*ast.FuncDecl)
+	if !ok || !f.test || fn.Recv != nil {
+		return "", false
+	}
+	name := fn.Name.Name
+	return name, name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
+}
+
+// isHeavy reports whether a package imports internal/heavy, directly or through a helper such as
+// exampletest.
+func (t *Tree) isHeavy(pkg string) bool {
+	ways := []string{heavyPackage}
+	for _, f := range t.files {
+		if !f.test && t.importOf(f, heavyPackage) != nil {
+			ways = append(ways, f.pkg)
+		}
+	}
+	return slices.ContainsFunc(t.files, func(f *file) bool {
+		return f.pkg == pkg && slices.ContainsFunc(ways, func(dir string) bool { return t.importOf(f, dir) != nil })
+	})
+}
