@@ -96,12 +96,19 @@ func (n *testNode) tryOpen() error {
 
 func (n *testNode) start(g GroupID) {
 	n.c.t.Helper()
+	if err := n.tryStart(g); err != nil {
+		n.c.t.Fatalf("start group %d on %s: %v", g, n.id, err)
+	}
+}
+
+func (n *testNode) tryStart(g GroupID) error {
 	l := &testLeader{leaderships: make(chan *Leadership, 1024)}
 	group, err := n.host.Start(g, l.run)
 	if err != nil {
-		n.c.t.Fatalf("start group %d on %s: %v", g, n.id, err)
+		return err
 	}
 	n.group[g], n.lead[g] = group, l
+	return nil
 }
 
 func (n *testNode) create(g GroupID) ServerID {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // The scenario of the crash test has three nodes. One of them, the victim, has a disk that
@@ -21,6 +23,7 @@ type crashRun struct {
 	c      *testCluster
 	victim *testNode
 
+	host    atomic.Pointer[Host] // the victim's; nil until it is open
 	crashed chan struct{}
 	kept    *vfs.MemFS // the victim's disk as the crash left it
 	acked   map[string]string
@@ -28,22 +31,37 @@ type crashRun struct {
 	phases  []string    // what the victim had done before the crash
 }
 
-// setDisk wraps the victim's disk in a file system that counts writes.
-func (r *crashRun) setDisk(crashAt int64, keep int) *countingFS {
-	fs := &countingFS{FS: r.victim.disk}
-	disk, host := r.victim.disk, &r.victim.host
+// beforeStart stands for a disk operation between the open of the host and the start of its group.
+// Only Pebble's background work writes then, so no number hits that moment in every run.
+const beforeStart = -1
+
+// openVictim opens the victim's host again, on a disk that counts writes, and starts its group.
+// The crash may come at any moment of that.
+func (r *crashRun) openVictim(crashAt int64, keep int) *countingFS {
+	v, disk := r.victim, r.victim.disk
+	fs := &countingFS{FS: disk}
 	fs.at = func(n int64) {
 		if n != crashAt || r.over.Load() {
 			return
 		}
-		if h := *host; h != nil {
+		if h := r.host.Load(); h != nil {
 			h.mute.Store(true) // nothing leaves a crashed node
 		}
-		r.c.net.Crash(r.victim.id)
+		r.c.net.Crash(v.id)
 		r.kept = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keep, RNG: rand.New(rand.NewPCG(7, uint64(n)))})
 		close(r.crashed)
 	}
-	r.victim.fs = fs
+	_ = v.host.Close()
+	v.fs = fs
+	v.open()
+	r.host.Store(v.host)
+	fs.at(beforeStart)
+	if err := v.tryStart(1); err != nil {
+		synctest.Wait() // until a crash on another goroutine is complete
+		if !r.hasCrashed() {
+			r.t.Fatal(err)
+		}
+	}
 	return fs
 }
 
@@ -186,14 +204,12 @@ func runCrash(t *testing.T, crashAt int64, keep int, tune func(*Config)) (ops in
 		v.open()
 		c.bootstrap(1)
 		// Another test covers the operations that open an empty store.
-		fs := r.setDisk(crashAt, keep)
-		_ = v.host.Close()
-		v.open()
-		v.start(1)
+		fs := r.openVictim(crashAt, keep)
 		r.scenario()
 		r.over.Store(true)
+		synctest.Wait() // until a crash that has begun is complete
 		ops = fs.ops.Load()
-		if crashAt > 0 && r.hasCrashed() {
+		if r.hasCrashed() {
 			phase = r.phases[len(r.phases)-1]
 			c.net.Heal()
 			r.reopen()
@@ -227,10 +243,7 @@ func TestCrashAtEveryWrite(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	step := int64(1)
-	if testing.Short() {
-		step = 7
-	}
+	step := dose.Of[int64](7, 1)
 	phases := make(map[string]int)
 	for at := int64(1); at <= total; at += step {
 		_, phase := runCrash(t, at, int(at%2)*100, nil)
@@ -244,5 +257,11 @@ func TestCrashAtEveryWrite(t *testing.T) {
 		if phases[phase] == 0 {
 			t.Errorf("no crash met the phase %q: the test is void", phase)
 		}
+	}
+}
+
+func TestCrashBetweenOpenAndStart(t *testing.T) {
+	if _, phase := runCrash(t, beforeStart, 0, nil); phase != "open" {
+		t.Errorf("the crash met the phase %q, want open", phase)
 	}
 }
