@@ -119,9 +119,9 @@ func (c *Client) RemoveNode(ctx context.Context, name string, force bool) error 
 	return err
 }
 
-// UpgradeCluster raises the format level of the cluster by one and returns it. From then on, no node
-// can go back to an older release. If no node knows a newer level, it changes nothing and returns
-// the present one. Error: [ErrRefused] if not all nodes support the next level.
+// UpgradeCluster raises the format level of the cluster to the newest that all nodes know, and returns
+// it. From then on, no node can go back to an older release. If no node knows a newer level, it changes
+// nothing and returns the present one. Error: [ErrRefused] if not all nodes support the next level.
 func (c *Client) UpgradeCluster(ctx context.Context) (level int, err error) {
 	what := c.general("upgrade-cluster", "upgrade the cluster")
 	what.long = true

@@ -47,8 +47,9 @@ const (
 	upgradeRetryPause = time.Minute
 )
 
-// UpgradeCluster raises the format level of the cluster by one and returns the new level. If no
-// node knows a newer one, it returns the present level. Errors: ErrUpgradeRefused, ErrUnavailable.
+// UpgradeCluster raises the format level of the cluster to the newest that all nodes know, and
+// returns it. If no node knows a newer one, it returns the present level.
+// Errors: ErrUpgradeRefused, ErrUnavailable.
 func (n *Node) UpgradeCluster(ctx context.Context) (int, error) {
 	d, err := n.Describe(ctx)
 	if err != nil {
@@ -63,32 +64,43 @@ func (n *Node) UpgradeCluster(ctx context.Context) (int, error) {
 	case to == "":
 		return 0, fmt.Errorf("raise the format level: %w: the system group has no leader", ErrUnavailable)
 	}
-	ctx, cancel := context.WithTimeout(ctx, upgradePatience)
-	defer cancel()
-	if _, err := n.rpc.Call(ctx, to, methodUpgrade, mustJSON(levelRequest{d.ClusterID, d.NextFormatLevel})); err != nil {
-		is := ErrUpgradeRefused
-		if rpc.Retryable(err) || ctx.Err() != nil {
-			is = ErrUnavailable
+	// One level at a time: a leader of an older release can do no more.
+	for level := d.FormatLevel + 1; level <= d.NextFormatLevel; level++ {
+		if err := n.askToRaise(ctx, to, levelRequest{d.ClusterID, level}); err != nil {
+			return 0, err
 		}
-		return 0, fmt.Errorf("%w: raise the format level by way of %s: %w", is, to, err)
-	}
-	// The caller may use the new level at once, for example to make a backup.
-	if err := n.joiner.fetchLayout(ctx, to); err != nil {
-		return 0, fmt.Errorf("%w: raised the format level, and could not learn it from %s: %w", ErrUnavailable, to, err)
 	}
 	return d.NextFormatLevel, nil
 }
 
+// askToRaise asks the leader of the system group to raise the format level by one.
+func (n *Node) askToRaise(ctx context.Context, to peer.NodeID, req levelRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, upgradePatience)
+	defer cancel()
+	if _, err := n.rpc.Call(ctx, to, methodUpgrade, mustJSON(req)); err != nil {
+		is := ErrUpgradeRefused
+		if rpc.Retryable(err) || ctx.Err() != nil {
+			is = ErrUnavailable
+		}
+		return fmt.Errorf("%w: raise the format level from %d to %d by way of %s: %w", is, req.FormatLevel-1, req.FormatLevel, to, err)
+	}
+	// The caller may use the new level at once, for example to make a backup.
+	if err := n.joiner.fetchLayout(ctx, to); err != nil {
+		return fmt.Errorf("%w: raised the format level to %d, and could not learn it from %s: %w", ErrUnavailable, req.FormatLevel, to, err)
+	}
+	return nil
+}
+
 // findUpgrade finds out whether the format level can rise, and what it waits for.
 func (d *Description) findUpgrade() {
+	var known []int
 	for _, n := range d.Nodes {
-		if n.FormatLevel > d.FormatLevel {
-			d.NextFormatLevel = d.FormatLevel + 1
-		}
+		known = append(known, n.FormatLevel)
 	}
-	if d.NextFormatLevel == 0 {
+	if len(known) == 0 || slices.Max(known) <= d.FormatLevel {
 		return
 	}
+	d.NextFormatLevel = max(slices.Min(known), d.FormatLevel+1)
 	for _, n := range d.Nodes {
 		switch {
 		case n.State != NodeAlive:
@@ -114,8 +126,8 @@ type upgrades struct {
 	system  *system
 }
 
-// run raises the level when all nodes have known the next one for long enough. A node that
-// restarts does not begin that time anew, unless it comes back with an older program. A new
+// run raises the level when all nodes have known a newer one for long enough. A node that
+// restarts does not begin that time anew, unless it changes the level that all nodes know. A new
 // leader of the system group does.
 func (u *upgrades) run(ctx context.Context) {
 	if u.after < 0 {
@@ -123,7 +135,10 @@ func (u *upgrades) run(ctx context.Context) {
 	}
 	ticker := time.NewTicker(planPause)
 	defer ticker.Stop()
-	var since time.Time // zero: not all nodes know the next level
+	var (
+		common int       // the newest level that all nodes know; 0 while another node leads
+		since  time.Time // when common got its value
+	)
 	for {
 		select {
 		case <-ctx.Done():
@@ -131,14 +146,14 @@ func (u *upgrades) run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		l := u.layouts.current()
-		if l == nil || !u.system.leads() || !u.allKnow(l, l.FormatLevel+1) {
-			since = time.Time{}
+		if l == nil || !u.system.leads() {
+			common = 0
 			continue
 		}
-		if since.IsZero() {
-			since = time.Now()
+		if level := u.commonLevel(l); level != common {
+			common, since = level, time.Now()
 		}
-		if time.Since(since) < u.after || !u.allAlive(l) {
+		if common <= l.FormatLevel || time.Since(since) < u.after || !u.allAlive(l) {
 			continue
 		}
 		if err := u.raise(ctx, l.FormatLevel+1); err != nil && ctx.Err() == nil {
@@ -148,8 +163,13 @@ func (u *upgrades) run(ctx context.Context) {
 	}
 }
 
-func (u *upgrades) allKnow(l *layout.Layout, level int) bool {
-	return !slices.ContainsFunc(l.Names(), func(n peer.NodeID) bool { return u.members.formatLevel(n) < level })
+// commonLevel returns the newest level that all nodes of the layout know.
+func (u *upgrades) commonLevel(l *layout.Layout) int {
+	level := u.known
+	for _, n := range l.Names() {
+		level = min(level, u.members.formatLevel(n))
+	}
+	return level
 }
 
 func (u *upgrades) allAlive(l *layout.Layout) bool {

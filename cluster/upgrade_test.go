@@ -116,6 +116,51 @@ func TestUpgradeCluster(t *testing.T) {
 	})
 }
 
+// TestUpgradeSkipsLevels: one request raises the level to the newest that all nodes know.
+func TestUpgradeSkipsLevels(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.threeOlder()
+		w.upgrade("a", FormatLevel)
+		w.upgrade("b", FormatLevel)
+		for _, known := range []int{FormatLevel - 1, FormatLevel} {
+			w.upgrade("c", known)
+			if level, err := w.nodes["a"].UpgradeCluster(t.Context()); level != known || err != nil || w.level() != known {
+				t.Fatalf("c knows level %d: the answer is %d, %v, and the cluster has level %d", known, level, err, w.level())
+			}
+		}
+	})
+}
+
+// TestEachReleaseGetsItsTime: a release that soon follows another does not inherit the time that has
+// passed. Otherwise nobody could go back from it.
+func TestEachReleaseGetsItsTime(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.threeOlder()
+		for _, name := range []string{"a", "b", "c"} {
+			w.upgrade(name, FormatLevel)
+		}
+		d, err := w.nodes["a"].Describe(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := "c"
+		if d.Partitions[0].Leader == last { // a new leader would begin the time anew anyway
+			last = "b"
+		}
+		w.upgrade(last, newer)
+		time.Sleep(9 * time.Minute)
+		w.upgrade(last, FormatLevel)
+		time.Sleep(5 * time.Minute)
+		if level := w.level(); level > newer {
+			t.Errorf("the level rose to %d five minutes after %s got the program for it", level, last)
+		}
+		time.Sleep(6 * time.Minute)
+		if level := w.level(); level != FormatLevel {
+			t.Errorf("level %d, want %d", level, FormatLevel)
+		}
+	})
+}
+
 // TestOlderProgramMeetsNewerCluster: a new node, and one with a copy of a disk from before the
 // upgrade. Both end, and the cluster goes on.
 func TestOlderProgramMeetsNewerCluster(t *testing.T) {

@@ -47,9 +47,9 @@ type RepriseServiceClient interface {
 	// replicas move afterwards. If the cluster needs the node, or if it is alive and force is not
 	// set, the call fails with FAILED_PRECONDITION. If there is no such node: NOT_FOUND.
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
-	// UpgradeCluster raises the format level by one. Then no node can go back to an older release. If
-	// not all nodes support the next level, the call fails with FAILED_PRECONDITION. If no node knows
-	// a newer level, it changes nothing.
+	// UpgradeCluster raises the format level to the newest that all nodes know. Then no node can
+	// go back to an older release. If not all nodes support the next level, the call fails with
+	// FAILED_PRECONDITION. If no node knows a newer level, it changes nothing.
 	UpgradeCluster(ctx context.Context, in *UpgradeClusterRequest, opts ...grpc.CallOption) (*UpgradeClusterResponse, error)
 	// GetRoutes returns the addresses of the leaders. They are only hints for speed: any node
 	// accepts any request.
@@ -163,9 +163,9 @@ type RepriseServiceServer interface {
 	// replicas move afterwards. If the cluster needs the node, or if it is alive and force is not
 	// set, the call fails with FAILED_PRECONDITION. If there is no such node: NOT_FOUND.
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
-	// UpgradeCluster raises the format level by one. Then no node can go back to an older release. If
-	// not all nodes support the next level, the call fails with FAILED_PRECONDITION. If no node knows
-	// a newer level, it changes nothing.
+	// UpgradeCluster raises the format level to the newest that all nodes know. Then no node can
+	// go back to an older release. If not all nodes support the next level, the call fails with
+	// FAILED_PRECONDITION. If no node knows a newer level, it changes nothing.
 	UpgradeCluster(context.Context, *UpgradeClusterRequest) (*UpgradeClusterResponse, error)
 	// GetRoutes returns the addresses of the leaders. They are only hints for speed: any node
 	// accepts any request.

@@ -21,9 +21,9 @@ func (p *program) upgradeCommand() *cobra.Command {
 		Long: `Let the nodes use what the new release stores differently. Run it when all nodes run the new
 release and you are content with it: afterwards, no node can go back to the older one.
 
-The command raises the format level of the cluster by one. The cluster does that by itself
-when all nodes have supported the next level for a day, or for the time that
-"reprise server --upgrade-after" sets.
+The command raises the format level of the cluster to the newest that all nodes know. The
+cluster does that by itself when all nodes have supported that level for a day, or for the
+time that "reprise server --upgrade-after" sets.
 
 The command is refused while a node runs an older release, or is away.`,
 		Args: cobra.NoArgs,
