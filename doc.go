@@ -29,9 +29,26 @@
 //
 //	receipt, err := Fulfil.Call(o, order)
 //
-// Package embedded runs a node inside your program, package client starts and watches
-// orchestrations, and package reprisetest tests them in simulated time.
-//
 // *[Orchestration] is deliberately not a context.Context: code that passes it to a
 // database or an HTTP client does not compile.
+//
+// # Packages for users
+//
+// Most programs need this package and four more:
+//
+//   - embedded runs a node inside your program, and cluster has its Config.
+//   - client starts and watches orchestrations.
+//   - reprisetest tests them in simulated time.
+//
+// Use the others when you need them:
+//
+//   - history, schedule, timeline and why have the types in the calls of a client.
+//   - durablehttp calls HTTP endpoints, and otelreprise records traces.
+//   - preflight, reprisevet and reprisevet/golangci check code before you deploy it.
+//   - backup, backup/s3 and backup/storetest make backups, and test a store of your own.
+//   - console, cluster/httpapi, cluster/server and cluster/access serve a node in your own server.
+//   - api/durabletask and api/reprisev1 are the gRPC services, and api/historyfile reads
+//     exported histories.
+//
+// All other packages are parts of a node, or test and measure it. They are not for users.
 package reprise

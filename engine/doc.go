@@ -1,5 +1,8 @@
 // Package engine runs and replays one execution of an orchestrator.
 //
+// This package is not for users, though it stays compatible: write orchestrators with package
+// reprise.
+//
 // An [Execution] takes events that arrived and returns the events that the user's code
 // decided ([history.Episode]). It has no clock and does no I/O: the time of an episode is
 // the time of the OrchestratorStarted event that begins it. The user's code runs as a

@@ -2,6 +2,9 @@
 // change them. They turn an instance, its messages and an episode into rows to write and effects to
 // carry out.
 //
+// This package is not for users, though it stays compatible: read and change instances with
+// package client.
+//
 // The package is pure: it has no clock, no I/O and no goroutines. Times are parameters, and rows are
 // read and written through [Store]. Only the leader of a partition calls it (package leader). Replicas
 // apply the resulting bytes and never run this code.

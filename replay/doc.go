@@ -1,5 +1,6 @@
 // Package replay runs recorded histories on the code of a registry, to find out whether the two fit. It
 // runs no activity, and changes nothing.
 //
-// Most programs use it through package preflight, cluster.Config.Preflight or reprisetest.Replay.
+// This package is not for users, though it stays compatible: replay histories with package
+// preflight, cluster.Config.Preflight or reprisetest.Replay.
 package replay

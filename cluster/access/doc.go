@@ -1,5 +1,8 @@
 // Package access decides who may do what.
 //
+// Most programs only set cluster.Config.AccessFile. Use this package to apply the same rules
+// in a server of your own.
+//
 //	control, err := access.Open(access.Config{File: "access.yaml", Node: "n1"})
 //	ctx, admission, err := control.Admit(ctx, access.Call{
 //		Credentials: access.Credentials{Token: token}, Method: "StartInstance",

@@ -1,6 +1,9 @@
 // Package server is the gRPC server of a node. TaskHubSidecarService is compatible with the
 // service of the Durable Task protocol; the services of package reprisev1 offer the rest.
 //
+// Package embedded runs it for you. Use it yourself only to serve a node that cluster.Start
+// has started.
+//
 // The package only translates between wire messages and the requests of partition/leader.
 // [Backend], which *cluster.Node implements, does the work. Package api/wire translates events
 // and failures, and status.go translates errors into codes.

@@ -1,5 +1,8 @@
 // Package leader runs the instances of one partition while this node leads it.
 //
+// This package is not for users, though it stays compatible: run a node with package embedded,
+// and set [Limits] in its cluster.Config.
+//
 // One loop owns the partition's memory. It takes inputs, such as requests, results of
 // activities and messages from other partitions, and gives instances their turns. What it
 // writes goes to the partition's log, one entry at a time. Effects leave only after their
