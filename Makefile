@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
+.PHONY: help check fmt test test-long compat race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -22,6 +22,9 @@ test: ## run the quick tests: a small dose of each kind
 
 test-long: ## run the full dose of each test that `make test` reduces or skips
 	$(GO) run ./internal/dose/testlong
+
+compat: ## compare API, commands, routes, metrics and forms with the newest release
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/compat ./cmd/reprise
 
 race: ## test concurrent packages with the race detector
 	bash .ci/run race

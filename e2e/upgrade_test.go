@@ -6,9 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +21,8 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/releases"
 	"github.com/reprise-run/reprise/internal/testcluster"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -138,11 +138,9 @@ func useWorker(ctx context.Context, api *client.Client) (err error) {
 // TestUpgrade changes a cluster from the previous release to this one, back, and forward again. It
 // does so by killing one node after the other, under load. Then it raises the format level.
 func TestUpgrade(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds another release and starts three nodes")
-	}
+	dose.FullOnly(t, "builds another release and starts three nodes")
 	old := previousRelease(t)
-	program := old.build(t)
+	program := buildRelease(t, old)
 	c, api, ledger := clusterOf(t, "node", program)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -156,13 +154,13 @@ func TestUpgrade(t *testing.T) {
 	}
 	defer newest.Close()
 	checkReleases(ctx, t, newest, old)
-	if _, err := newest.UpgradeCluster(ctx); old.level < layout.FormatLevel && !errors.Is(err, client.ErrRefused) {
+	if _, err := newest.UpgradeCluster(ctx); old.FormatLevel < layout.FormatLevel && !errors.Is(err, client.ErrRefused) {
 		t.Errorf("raise the format level while two nodes have the old release: %v, want %v", err, client.ErrRefused)
 	}
-	tryNewForms(ctx, t, newest, old.level)
+	tryNewForms(ctx, t, newest, old.FormatLevel)
 
 	u.roll(ctx, t, this, c.Nodes[1:]...)
-	tryNewForms(ctx, t, newest, old.level)
+	tryNewForms(ctx, t, newest, old.FormatLevel)
 	u.roll(ctx, t, program, c.Nodes...)
 	u.roll(ctx, t, this, c.Nodes...)
 
@@ -174,7 +172,7 @@ func TestUpgrade(t *testing.T) {
 		t.Fatalf("raise the format level: %d, %v; want %d", level, err, layout.FormatLevel)
 	}
 	tryNewForms(ctx, t, newest, layout.FormatLevel)
-	if old.level < layout.FormatLevel {
+	if old.FormatLevel < layout.FormatLevel {
 		refuses(ctx, t, program, c.Nodes[2])
 	}
 	u.roll(ctx, t, this, c.Nodes...)
@@ -213,7 +211,7 @@ func (u upgrade) roll(ctx context.Context, t *testing.T, program string, nodes .
 }
 
 // checkReleases checks what a new node says about a cluster whose other nodes are old.
-func checkReleases(ctx context.Context, t *testing.T, api *client.Client, old release) {
+func checkReleases(ctx context.Context, t *testing.T, api *client.Client, old releases.Release) {
 	t.Helper()
 	d, err := api.Cluster(ctx)
 	if err != nil {
@@ -223,8 +221,8 @@ func checkReleases(ctx context.Context, t *testing.T, api *client.Client, old re
 	for _, n := range d.Nodes {
 		releases = append(releases, n.Release)
 	}
-	if want := []string{layout.Release, old.name, old.name}; !slices.Equal(releases, want) || d.FormatLevel != old.level {
-		t.Errorf("the nodes have releases %q and format level %d, want %q and %d", releases, d.FormatLevel, want, old.level)
+	if want := []string{layout.Release, old.Name, old.Name}; !slices.Equal(releases, want) || d.FormatLevel != old.FormatLevel {
+		t.Errorf("the nodes have releases %q and format level %d, want %q and %d", releases, d.FormatLevel, want, old.FormatLevel)
 	}
 }
 
@@ -257,90 +255,35 @@ func refuses(ctx context.Context, t *testing.T, program string, n *testcluster.N
 	}
 }
 
-// release is a line of docs/releases.md.
-type release struct {
-	name, commit string
-	level        int
-}
-
-var releaseLine = regexp.MustCompile(`(?m)^\| (\d+\.\d+(?:\.\d+)?) \| (\d+) \| ([0-9a-f]{7,40}) \|$`)
-
-// releases returns the lines of docs/releases.md.
-func releases(t *testing.T) (all []release) {
+// previousRelease returns the newest release that is not this program's own.
+func previousRelease(t *testing.T) releases.Release {
 	t.Helper()
-	page, err := os.ReadFile("../docs/releases.md")
+	all, err := releases.List()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range releaseLine.FindAllStringSubmatch(string(page), -1) {
-		level, _ := strconv.Atoi(m[2]) // digits
-		all = append(all, release{m[1], m[3], level})
-	}
-	return all
-}
-
-// previousRelease returns the newest release that is not this program's own.
-func previousRelease(t *testing.T) (previous release) {
-	t.Helper()
-	for _, r := range releases(t) {
-		if r.name != layout.Release {
-			previous = r
-		}
-	}
-	if previous.name == "" {
+	all = slices.DeleteFunc(all, func(r releases.Release) bool { return r.Name == layout.Release })
+	if len(all) == 0 {
 		t.Fatal("docs/releases.md has no release before this one")
 	}
-	return previous
+	return all[len(all)-1]
 }
 
-// needRepository skips a test that needs the history of the repository, except in continuous
-// integration.
-func needRepository(t *testing.T) {
-	t.Helper()
-	if _, err := os.Stat("../.git"); err != nil && os.Getenv("CI") != "true" {
-		t.Skip("this is no Git repository, so it does not have other releases")
-	}
-}
-
-// TestReleasedFormsStay: after a release, a program with other stored or sent forms needs a new
-// name. Otherwise TestUpgrade would not run the two in one cluster.
-func TestReleasedFormsStay(t *testing.T) {
-	for _, r := range releases(t) {
-		if r.name != layout.Release {
-			continue
-		}
-		needRepository(t)
-		out, err := exec.CommandContext(t.Context(), "git", "diff", "--name-only", r.commit, "--",
-			":(top,glob)**/testdata/wire.txt", ":(top,glob)**/testdata/golden.txt", ":(top,glob)**/testdata/events*.hex").CombinedOutput()
-		if err != nil {
-			t.Fatalf("compare with release %s: %v\n%s", r.name, err, out)
-		}
-		if len(out) > 0 {
-			t.Errorf("these forms have changed since release %s:\n%sRaise Release and FormatLevel in cluster/layout/release.go.", r.name, out)
-		}
-	}
-}
-
-// build builds this package's test program as of the release, and returns its path. Its nodes run
+// buildRelease builds this package's test program as of a release, and returns its path. Its nodes run
 // the same orchestrators as those of this program.
-func (r release) build(t *testing.T) string {
+func buildRelease(t *testing.T, r releases.Release) string {
 	t.Helper()
-	needRepository(t)
-	dir := t.TempDir()
-	run := func(in, name string, args ...string) {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Dir = in
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build release %s: %s: %v\n%s\nThe test needs Git and the whole history of the repository.", r.name, strings.Join(cmd.Args, " "), err, out)
-		}
-	}
-	archive, source, program := filepath.Join(dir, "source.tar"), filepath.Join(dir, "source"), filepath.Join(dir, "e2e.test")
-	run("..", "git", "archive", "-o", archive, r.commit)
-	if err := os.Mkdir(source, 0o755); err != nil {
+	releases.NeedHistory(t)
+	source := t.TempDir()
+	if err := releases.Checkout(t.Context(), r.Commit, source); err != nil {
 		t.Fatal(err)
 	}
-	run(source, "tar", "-xf", archive)
-	run(source, "go", "test", "-c", "-o", program, "./e2e")
+	program := filepath.Join(source, "e2e.test")
+	// With these settings, the build shares its cache with the other tests that build a release.
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-vet=off", "-o", program, "./e2e")
+	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build release %s: %v\n%s", r.Name, err, out)
+	}
 	return program
 }

@@ -83,6 +83,9 @@ var layers = []layer{
 	// reads source code, and knows the authoring API only by name
 	{packages: []string{"reprisevet/..."}, imports: []string{"reprisevet"}},
 
+	// comparisons with the newest release
+	{packages: []string{"internal/compat"}, tests: []string{"cluster/layout", "history"}},
+
 	// documentation
 	{packages: []string{"docs"}},
 

@@ -1,0 +1,108 @@
+package compat
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/releases"
+)
+
+const (
+	module = "github.com/reprise-run/reprise"
+	root   = "../.."
+)
+
+// allowed are the changes that apidiff calls incompatible, and we do not.
+var allowed = []*regexp.Regexp{
+	// These constants describe the program. A new release is meant to change them.
+	regexp.MustCompile(`^\./cluster(/layout)?\.(Release|FormatLevel): value changed from `),
+	// A generated gRPC client gets a method with each new call. Only generated code implements these interfaces.
+	regexp.MustCompile(`^\./api/(reprisev1|durabletask)\.\w+ServiceClient\.\w+: added$`),
+}
+
+// TestReleasedAPIStays: a Go program that compiles with the newest release compiles with this code.
+func TestReleasedAPIStays(t *testing.T) {
+	dose.FullOnly(t, "builds apidiff and the newest release")
+	newest, source := checkOutNewest(t)
+	apidiff := strings.TrimSpace(run(t, root, "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff"))
+	exported := filepath.Join(t.TempDir(), "api")
+	run(t, source, apidiff, "-m", "-w", exported, module)
+	report := run(t, root, apidiff, "-m", "-incompatible", exported, module)
+	programs := strings.Fields(run(t, source, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
+	for _, change := range breaking(report, programs) {
+		t.Errorf("breaks programs of release %s: %s", newest.Name, change)
+	}
+}
+
+// breaking returns the changes in a report of apidiff that break programs. Nobody can import the packages
+// in programs, which are main packages.
+func breaking(report string, programs []string) (changes []string) {
+	for line := range strings.Lines(report) {
+		change := strings.TrimPrefix(strings.TrimSpace(line), "- ")
+		isAllowed := slices.ContainsFunc(allowed, func(r *regexp.Regexp) bool { return r.MatchString(change) })
+		inProgram := slices.ContainsFunc(programs, func(p string) bool {
+			return strings.HasPrefix(change, "."+strings.TrimPrefix(p, module)+".") || change == "package "+p+": removed"
+		})
+		if change != "" && !isAllowed && !inProgram {
+			changes = append(changes, change)
+		}
+	}
+	return changes
+}
+
+func TestWhatBreaksPrograms(t *testing.T) {
+	for change, breaks := range map[string]bool{
+		`./cluster.Release: value changed from "0.3" to "0.4"`:     false,
+		`./cluster/layout.FormatLevel: value changed from 4 to 5`:  false,
+		`./api/reprisev1.RepriseServiceClient.Drain: added`:        false,
+		`./examples/bank.Transfer: removed`:                        false,
+		`package ` + module + `/examples/bank: removed`:            false,
+		`./cluster.Release: removed`:                               true,
+		`./cluster/layout.BackupLevel: value changed from 2 to 3`:  true,
+		`./api/reprisev1.RepriseServiceClient.RemoveNode: removed`: true,
+		`./cluster/server.Backend.Drain: added`:                    true,
+		`./examples/banking.Transfer: removed`:                     true,
+		`package ` + module + `/why: removed`:                      true,
+	} {
+		if got := breaking("- "+change+"\n", []string{module + "/examples/bank"}); len(got) > 0 != breaks {
+			t.Errorf("%s: breaking changes are %q", change, got)
+		}
+	}
+}
+
+// checkOutNewest returns the newest release, and a directory with its files.
+func checkOutNewest(t *testing.T) (newest releases.Release, dir string) {
+	t.Helper()
+	releases.NeedHistory(t)
+	newest, err := releases.Newest()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir = t.TempDir()
+	if err := releases.Checkout(t.Context(), newest.Commit, dir); err != nil {
+		t.Fatal(err)
+	}
+	return newest, dir
+}
+
+// run runs a program in a directory, and returns its standard output.
+func run(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	var problems bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &problems
+	// With -trimpath, the build cache serves a release in whatever directory it is.
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false")
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", strings.Join(cmd.Args, " "), err, &problems)
+	}
+	return string(out)
+}
