@@ -61,7 +61,7 @@ type Config struct {
 
 	// TLSCert, TLSKey and TLSCA are PEM files for TLS. The certificate must have the URI
 	// reprise://node/NAME, with the name of the node. The node reads the files again when they
-	// change. docs/operating.md shows how to make and renew them.
+	// change. docs/certificates.md shows how to make and renew them.
 	TLSCert, TLSKey, TLSCA string
 	// GossipKey encrypts gossip: 16, 24 or 32 bytes.
 	GossipKey []byte
