@@ -269,6 +269,9 @@ func (s *source) fill(r Reader) error {
 	if s.from == nil || s.left == 0 {
 		return nil
 	}
+	if s.left < 0 {
+		return fmt.Errorf("stored rows do not fit: the list that begins at key %q has the length %d", s.from, s.left)
+	}
 	s.piece = min(max(minPiece, 4*s.piece), maxPiece)
 	want := int(min(int64(s.piece), s.left))
 	s.rows = make([]Position, 0, want)

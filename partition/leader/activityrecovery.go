@@ -198,6 +198,9 @@ func (ac *activities) recover(addr partition.Address, id int32, row *partition.A
 	if err != nil {
 		return err
 	}
+	if in.record == nil {
+		return withoutRecord(ref, id)
+	}
 	if !hasIntent && in.record.IsSuspended() {
 		return nil // it begins when the instance is resumed
 	}

@@ -30,6 +30,8 @@ type instances struct {
 	resting   []waitingInstance // wait after an episode that failed, oldest first
 	nextReady []byte            // where the next page of the ready list begins; nil: at the end
 	leftReady bool              // some instances in the ready list have to be read again
+
+	lastLoaded InstanceRef // for the report of a panic
 }
 
 // waitingInstance is an instance that waits until some time has passed.
@@ -120,6 +122,7 @@ func (is *instances) recover() {
 // load returns an instance, and reads its record if it is not in memory. The record is nil if
 // there is no such instance.
 func (is *instances) load(ref InstanceRef) (*loadedInstance, error) {
+	is.lastLoaded = ref
 	if in := is.loaded[ref]; in != nil {
 		if in.idle != nil {
 			is.idle.Remove(in.idle)

@@ -45,7 +45,7 @@ func (l *Leader) Run(ctx context.Context) error {
 			_ = l.loop.inputs.push(surveyResult(ids), internalInputs) // or the loop has ended
 		}
 	}()
-	err := l.loop.run()
+	err := l.loop.runGuarded()
 	cancel()
 	l.end()
 	<-survey

@@ -81,7 +81,8 @@ type stateReader struct {
 
 // read calls fn with the applied state, or returns [ErrNotLeading]. Entries may be applied
 // while fn runs.
-func (r *stateReader) read(fn func(partition.Reader) error) error {
+func (r *stateReader) read(fn func(partition.Reader) error) (err error) {
+	defer catchPanic(&err, func() string { return "a read of the state" })
 	r.gate.RLock()
 	defer r.gate.RUnlock()
 	if r.ended {
@@ -92,9 +93,10 @@ func (r *stateReader) read(fn func(partition.Reader) error) error {
 
 // readSnapshot calls fn with a snapshot of the applied state, or returns [ErrNotLeading].
 func (r *stateReader) readSnapshot(fn func(partition.Reader) error) error {
-	return r.read(func(partition.Reader) error {
+	return r.read(func(partition.Reader) (err error) {
 		s := &snapshot{state: r.applied}
-		return errors.Join(fn(s), s.close())
+		defer func() { err = errors.Join(err, s.close()) }()
+		return fn(s)
 	})
 }
 

@@ -155,6 +155,9 @@ func (ac *activities) pending(in *loadedInstance, taskID int32) (*attempt, error
 	if err != nil || row == nil {
 		return nil, err
 	}
+	if in.record == nil {
+		return nil, withoutRecord(in.ref, taskID)
+	}
 	a := ac.newAttempt(in, taskID, row)
 	a.id.Fence = row.Outside
 	return a, nil
