@@ -1,6 +1,10 @@
 package history
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
 
 type (
 	// TaskScheduled decides that an activity is to run.
@@ -68,49 +72,49 @@ func (*TaskFailed) Kind() Kind    { return KindTaskFailed }
 func (*TaskCanceled) Kind() Kind  { return KindTaskCanceled }
 func (*LocalTaskRun) Kind() Kind  { return KindLocalTaskRun }
 
-func (b *TaskScheduled) fields(c *codec) {
-	c.array(count(7, b.Options != nil, b.Trace.State != "", b.SinceFirst != 0, b.Earlier != 0, b.Progress != nil), 7, 8, 9, 10, 11, 12)
-	text(c, &b.Name)
-	text(c, &b.Version)
-	binary(c, &b.Input)
+func (b *TaskScheduled) fields(c *pack.Codec) {
+	c.Array(pack.Count(7, b.Options != nil, b.Trace.State != "", b.SinceFirst != 0, b.Earlier != 0, b.Progress != nil), 7, 8, 9, 10, 11, 12)
+	pack.Text(c, &b.Name)
+	pack.Text(c, &b.Version)
+	pack.Binary(c, &b.Input)
 	pointer(c, &b.Retry)
-	number(c, &b.Timeout)
-	text(c, &b.Trace.Parent)
-	c.tags(&b.Tags)
+	pack.Number(c, &b.Timeout)
+	pack.Text(c, &b.Trace.Parent)
+	tagsField(c, &b.Tags)
 	pointer(c, &b.Options)
-	text(c, &b.Trace.State)
-	number(c, &b.SinceFirst)
-	number(c, &b.Earlier)
-	binary(c, &b.Progress)
+	pack.Text(c, &b.Trace.State)
+	pack.Number(c, &b.SinceFirst)
+	pack.Number(c, &b.Earlier)
+	pack.Binary(c, &b.Progress)
 }
 
-func (b *TaskCompleted) fields(c *codec) {
-	c.array(count(2, len(b.Attempts) > 0), 2, 3)
-	number(c, &b.TaskID)
-	binary(c, &b.Result)
+func (b *TaskCompleted) fields(c *pack.Codec) {
+	c.Array(pack.Count(2, len(b.Attempts) > 0), 2, 3)
+	pack.Number(c, &b.TaskID)
+	pack.Binary(c, &b.Result)
 	list(c, &b.Attempts)
 }
 
-func (b *TaskFailed) fields(c *codec) {
-	c.array(count(2, b.Progress != nil, len(b.Attempts) > 0), 2, 3, 4)
-	number(c, &b.TaskID)
+func (b *TaskFailed) fields(c *pack.Codec) {
+	c.Array(pack.Count(2, b.Progress != nil, len(b.Attempts) > 0), 2, 3, 4)
+	pack.Number(c, &b.TaskID)
 	pointer(c, &b.Failure)
-	binary(c, &b.Progress)
+	pack.Binary(c, &b.Progress)
 	list(c, &b.Attempts)
 }
 
-func (b *TaskCanceled) fields(c *codec) {
-	c.array(count(2, len(b.Attempts) > 0), 1, 2, 3)
-	number(c, &b.TaskID)
-	text(c, &b.Reason)
+func (b *TaskCanceled) fields(c *pack.Codec) {
+	c.Array(pack.Count(2, len(b.Attempts) > 0), 1, 2, 3)
+	pack.Number(c, &b.TaskID)
+	pack.Text(c, &b.Reason)
 	list(c, &b.Attempts)
 }
 
-func (b *LocalTaskRun) fields(c *codec) {
-	c.array(4)
-	text(c, &b.Name)
-	number(c, &b.Attempt)
-	binary(c, &b.Result)
+func (b *LocalTaskRun) fields(c *pack.Codec) {
+	c.Array(4)
+	pack.Text(c, &b.Name)
+	pack.Number(c, &b.Attempt)
+	pack.Binary(c, &b.Result)
 	pointer(c, &b.Failure)
 }
 

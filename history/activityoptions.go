@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // TaskOptions say how an activity is attempted, besides its retry policy and its
@@ -85,15 +87,15 @@ func DescribeLabels(labels map[string]string) string {
 	return strings.Join(all, ",")
 }
 
-func (o *TaskOptions) fields(c *codec) {
-	c.array(7)
-	number(c, &o.HeartbeatTimeout)
-	number(c, &o.ScheduleToStart)
-	number(c, &o.ScheduleToClose)
-	c.bool(&o.AtMostOnce)
-	number(c, &o.Priority)
-	text(c, &o.FairnessKey)
-	c.tags(&o.Nodes)
+func (o *TaskOptions) fields(c *pack.Codec) {
+	c.Array(7)
+	pack.Number(c, &o.HeartbeatTimeout)
+	pack.Number(c, &o.ScheduleToStart)
+	pack.Number(c, &o.ScheduleToClose)
+	c.Bool(&o.AtMostOnce)
+	pack.Number(c, &o.Priority)
+	pack.Text(c, &o.FairnessKey)
+	tagsField(c, &o.Nodes)
 }
 
 func (o *TaskOptions) describe(l *line) {

@@ -3,6 +3,8 @@ package history
 import (
 	"slices"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Attempt says where and when one attempt of an activity ran. It is for people: orchestrators never see it,
@@ -20,14 +22,14 @@ type Attempt struct {
 	Retry time.Time
 }
 
-func (a *Attempt) fields(c *codec) {
-	c.array(count(3, !a.End.IsZero(), a.Error != "", !a.Retry.IsZero()), 3, 4, 5, 6)
-	number(c, &a.Number)
-	text(c, &a.Node)
-	number(c, &a.Took)
-	c.time(&a.End)
-	text(c, &a.Error)
-	c.time(&a.Retry)
+func (a *Attempt) fields(c *pack.Codec) {
+	c.Array(pack.Count(3, !a.End.IsZero(), a.Error != "", !a.Retry.IsZero()), 3, 4, 5, 6)
+	pack.Number(c, &a.Number)
+	pack.Text(c, &a.Node)
+	pack.Number(c, &a.Took)
+	c.Time(&a.End)
+	pack.Text(c, &a.Error)
+	c.Time(&a.Retry)
 }
 
 // Bytes returns about the size of the stored form.
@@ -43,9 +45,9 @@ type AbandonedTask struct {
 	Attempts []Attempt
 }
 
-func (t *AbandonedTask) fields(c *codec) {
-	c.array(2)
-	number(c, &t.TaskID)
+func (t *AbandonedTask) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &t.TaskID)
 	list(c, &t.Attempts)
 }
 

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 type (
@@ -62,40 +64,40 @@ func (*SubOrchestrationInstanceCompleted) Kind() Kind { return KindSubOrchestrat
 func (*SubOrchestrationInstanceFailed) Kind() Kind    { return KindSubOrchestrationInstanceFailed }
 func (*SubOrchestrationInstanceCanceled) Kind() Kind  { return KindSubOrchestrationInstanceCanceled }
 
-func (b *SubOrchestrationInstanceCreated) fields(c *codec) {
-	c.array(count(8, b.Trace.State != "", b.TellEnd != "", !b.ScheduledStart.IsZero(), b.ReplacesEnded), 7, 8, 9, 10, 11, 12)
-	text(c, &b.Instance)
-	text(c, &b.Name)
-	text(c, &b.Version)
-	binary(c, &b.Input)
-	c.bool(&b.Detached)
-	text(c, &b.Trace.Parent)
-	c.tags(&b.Tags)
-	number(c, &b.Timeout)
-	text(c, &b.Trace.State)
-	text(c, &b.TellEnd)
-	c.time(&b.ScheduledStart)
-	c.bool(&b.ReplacesEnded)
+func (b *SubOrchestrationInstanceCreated) fields(c *pack.Codec) {
+	c.Array(pack.Count(8, b.Trace.State != "", b.TellEnd != "", !b.ScheduledStart.IsZero(), b.ReplacesEnded), 7, 8, 9, 10, 11, 12)
+	pack.Text(c, &b.Instance)
+	pack.Text(c, &b.Name)
+	pack.Text(c, &b.Version)
+	pack.Binary(c, &b.Input)
+	c.Bool(&b.Detached)
+	pack.Text(c, &b.Trace.Parent)
+	tagsField(c, &b.Tags)
+	pack.Number(c, &b.Timeout)
+	pack.Text(c, &b.Trace.State)
+	pack.Text(c, &b.TellEnd)
+	c.Time(&b.ScheduledStart)
+	c.Bool(&b.ReplacesEnded)
 }
 
-func (b *SubOrchestrationInstanceCompleted) fields(c *codec) {
-	c.array(2)
-	number(c, &b.TaskID)
-	binary(c, &b.Result)
+func (b *SubOrchestrationInstanceCompleted) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.TaskID)
+	pack.Binary(c, &b.Result)
 }
 
-func (b *SubOrchestrationInstanceFailed) fields(c *codec) {
-	c.array(2)
-	number(c, &b.TaskID)
+func (b *SubOrchestrationInstanceFailed) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.TaskID)
 	pointer(c, &b.Failure)
 }
 
-func (b *SubOrchestrationInstanceCanceled) fields(c *codec) {
-	c.array(count(3, b.Instance != ""), 1, 3, 4)
-	number(c, &b.TaskID)
-	c.bool(&b.Request)
-	text(c, &b.Reason)
-	text(c, &b.Instance)
+func (b *SubOrchestrationInstanceCanceled) fields(c *pack.Codec) {
+	c.Array(pack.Count(3, b.Instance != ""), 1, 3, 4)
+	pack.Number(c, &b.TaskID)
+	c.Bool(&b.Request)
+	pack.Text(c, &b.Reason)
+	pack.Text(c, &b.Instance)
 }
 
 func (b *SubOrchestrationInstanceCreated) describe(l *line) {
@@ -130,14 +132,14 @@ type ParentInstance struct {
 	Operation string
 }
 
-func (p *ParentInstance) fields(c *codec) {
-	c.array(count(5, p.Operation != ""), 4, 5, 6)
-	text(c, &p.Name)
-	text(c, &p.Instance)
-	text(c, &p.Execution)
-	number(c, &p.TaskID)
-	number(c, &p.Depth)
-	text(c, &p.Operation)
+func (p *ParentInstance) fields(c *pack.Codec) {
+	c.Array(pack.Count(5, p.Operation != ""), 4, 5, 6)
+	pack.Text(c, &p.Name)
+	pack.Text(c, &p.Instance)
+	pack.Text(c, &p.Execution)
+	pack.Number(c, &p.TaskID)
+	pack.Number(c, &p.Depth)
+	pack.Text(c, &p.Operation)
 }
 
 // MaxDepth is how deep sub-orchestrations nest. A child below it is not started, and its

@@ -12,19 +12,19 @@ import (
 func EncodeEvents(events []Event) []byte {
 	w := pack.NewWriter(64+64*len(events)+PayloadBytes(events), 1)
 	w.Array(len(events))
-	c := codec{w: w}
+	c := pack.Codec{W: w}
 	for i := range events {
 		writeEvent(&c, &events[i])
 	}
 	return w.Bytes()
 }
 
-func writeEvent(c *codec, e *Event) {
-	c.w.Array(5)
-	c.w.Int(int64(e.Body.Kind()))
-	c.w.Int(int64(e.ID))
-	c.w.Time(e.Time)
-	c.w.Binary(e.Extra)
+func writeEvent(c *pack.Codec, e *Event) {
+	c.W.Array(5)
+	c.W.Int(int64(e.Body.Kind()))
+	c.W.Int(int64(e.ID))
+	c.W.Time(e.Time)
+	c.W.Binary(e.Extra)
 	e.Body.fields(c)
 }
 
@@ -44,7 +44,7 @@ func DecodeEvents(data []byte) ([]Event, error) {
 	}
 	n := r.Array()
 	events := make([]Event, 0, min(n, 1024))
-	c := codec{r: r}
+	c := pack.Codec{R: r}
 	for range n {
 		e, err := readEvent(&c)
 		if err != nil {
@@ -79,10 +79,10 @@ func EventOffsets(data []byte) ([]int, error) {
 
 // DecodeEvent reads the event between two offsets of [EventOffsets].
 func DecodeEvent(data []byte) (Event, error) {
-	c := codec{r: pack.NewValueReader(data)}
+	c := pack.Codec{R: pack.NewValueReader(data)}
 	e, err := readEvent(&c)
 	if err == nil {
-		err = c.r.Close()
+		err = c.R.Close()
 	}
 	if err != nil {
 		return e, fmt.Errorf("decode event: %w", err)
@@ -90,17 +90,17 @@ func DecodeEvent(data []byte) (Event, error) {
 	return e, nil
 }
 
-func readEvent(c *codec) (Event, error) {
-	c.array(5)
-	kind := c.r.Int()
-	e := Event{ID: int32(c.r.Int()), Time: c.r.Time(), Extra: c.r.Binary()}
-	if c.r.Err() != nil {
-		return e, c.r.Err()
+func readEvent(c *pack.Codec) (Event, error) {
+	c.Array(5)
+	kind := c.R.Int()
+	e := Event{ID: int32(c.R.Int()), Time: c.R.Time(), Extra: c.R.Binary()}
+	if c.R.Err() != nil {
+		return e, c.R.Err()
 	}
 	if kind < 0 || kind >= int64(len(newBodies)) || newBodies[kind] == nil {
 		return e, fmt.Errorf("%w: event kind %d is not known to this version", pack.ErrMalformed, kind)
 	}
 	e.Body = newBodies[kind]()
 	e.Body.fields(c)
-	return e, c.r.Err()
+	return e, c.R.Err()
 }

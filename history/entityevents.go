@@ -3,6 +3,8 @@ package history
 import (
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Some of these bodies are decisions of a sender and then arrive at an entity. The event
@@ -85,58 +87,58 @@ func (*EntityLockRequested) Kind() Kind      { return KindEntityLockRequested }
 func (*EntityLockGranted) Kind() Kind        { return KindEntityLockGranted }
 func (*EntityUnlockSent) Kind() Kind         { return KindEntityUnlockSent }
 
-func (b *EntityOperationSignaled) fields(c *codec) {
-	c.array(count(5, b.Trace.State != ""), 5, 6)
-	text(c, &b.Target)
-	text(c, &b.Operation)
-	binary(c, &b.Input)
-	c.time(&b.ScheduledTime)
-	text(c, &b.Trace.Parent)
-	text(c, &b.Trace.State)
+func (b *EntityOperationSignaled) fields(c *pack.Codec) {
+	c.Array(pack.Count(5, b.Trace.State != ""), 5, 6)
+	pack.Text(c, &b.Target)
+	pack.Text(c, &b.Operation)
+	pack.Binary(c, &b.Input)
+	c.Time(&b.ScheduledTime)
+	pack.Text(c, &b.Trace.Parent)
+	pack.Text(c, &b.Trace.State)
 }
 
-func (b *EntityOperationCalled) fields(c *codec) {
-	c.array(count(6, b.Trace.State != ""), 6, 7)
-	text(c, &b.Target)
-	text(c, &b.Operation)
-	binary(c, &b.Input)
-	number(c, &b.Section)
-	text(c, &b.Trace.Parent)
+func (b *EntityOperationCalled) fields(c *pack.Codec) {
+	c.Array(pack.Count(6, b.Trace.State != ""), 6, 7)
+	pack.Text(c, &b.Target)
+	pack.Text(c, &b.Operation)
+	pack.Binary(c, &b.Input)
+	pack.Number(c, &b.Section)
+	pack.Text(c, &b.Trace.Parent)
 	pointer(c, &b.Caller)
-	text(c, &b.Trace.State)
+	pack.Text(c, &b.Trace.State)
 }
 
-func (b *EntityOperationCompleted) fields(c *codec) {
-	c.array(2)
-	number(c, &b.TaskID)
-	binary(c, &b.Result)
+func (b *EntityOperationCompleted) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.TaskID)
+	pack.Binary(c, &b.Result)
 }
 
-func (b *EntityOperationFailed) fields(c *codec) {
-	c.array(2)
-	number(c, &b.TaskID)
+func (b *EntityOperationFailed) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.TaskID)
 	pointer(c, &b.Failure)
 }
 
-func (b *EntityOperationCanceled) fields(c *codec) {
-	c.array(1)
-	number(c, &b.TaskID)
+func (b *EntityOperationCanceled) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Number(c, &b.TaskID)
 }
 
-func (b *EntityLockRequested) fields(c *codec) {
-	c.array(2)
-	texts(c, &b.LockSet)
+func (b *EntityLockRequested) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Texts(c, &b.LockSet)
 	pointer(c, &b.Holder)
 }
 
-func (b *EntityLockGranted) fields(c *codec) {
-	c.array(1)
-	number(c, &b.TaskID)
+func (b *EntityLockGranted) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Number(c, &b.TaskID)
 }
 
-func (b *EntityUnlockSent) fields(c *codec) {
-	c.array(2)
-	number(c, &b.TaskID)
+func (b *EntityUnlockSent) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.TaskID)
 	pointer(c, &b.Holder)
 }
 

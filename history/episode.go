@@ -89,26 +89,19 @@ func (e Episode) Empty(arrived []Event) bool {
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil)
-	w := pack.NewWriter(64+len(decided)+len(e.CustomStatus), fields)
-	e.fields(&codec{w: w, left: fields}, &decided, &carried)
-	return w.Bytes()
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil)
+	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
+	e.fields(c, &decided, &carried)
+	return c.W.Bytes()
 }
 
 // DecodeEpisode reads what [EncodeEpisode] wrote.
 func DecodeEpisode(data []byte) (Episode, error) {
-	r := pack.NewReader(data)
-	c := codec{r: r}
-	for r.Next() {
-		c.left++
-	}
+	c := pack.OpenRecord(data)
 	var e Episode
 	var decided, carried []byte
-	e.fields(&c, &decided, &carried)
-	for ; c.left > 0 && r.Err() == nil; c.left-- {
-		r.Skip() // of a newer writer
-	}
-	err := r.Err()
+	e.fields(c, &decided, &carried)
+	err := c.Close()
 	if err == nil {
 		e.Decided, err = DecodeEvents(decided)
 	}
@@ -122,34 +115,34 @@ func DecodeEpisode(data []byte) (Episode, error) {
 }
 
 // fields writes or reads the episode. The events are encoded apart.
-func (e *Episode) fields(c *codec, decided, carried *[]byte) {
-	binary(c, decided)
-	binary(c, &e.CustomStatus)
-	texts(c, &e.Awaits)
-	number(c, &e.Buffered)
-	binary(c, carried)
-	texts(c, &e.Updates)
+func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
+	pack.Binary(c, decided)
+	pack.Binary(c, &e.CustomStatus)
+	pack.Texts(c, &e.Awaits)
+	pack.Number(c, &e.Buffered)
+	pack.Binary(c, carried)
+	pack.Texts(c, &e.Updates)
 	list(c, &e.Unrecorded)
-	c.changedTags(&e.Tags)
+	changedTagsField(c, &e.Tags)
 	list(c, &e.Taken)
-	c.bool(&e.Refused)
+	c.Bool(&e.Refused)
 	list(c, &e.Untaken)
 	pointer(c, &e.Worker)
 }
 
-func (u *UnrecordedUpdate) fields(c *codec) {
-	c.array(2)
-	number(c, &u.Index)
+func (u *UnrecordedUpdate) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &u.Index)
 	pointer(c, &u.Failure)
 }
 
-func (t *TakenEvent) fields(c *codec) {
-	c.array(5)
-	number(c, &t.Number)
-	text(c, &t.Name)
-	c.time(&t.Arrived)
-	text(c, &t.Trace.Parent)
-	text(c, &t.Trace.State)
+func (t *TakenEvent) fields(c *pack.Codec) {
+	c.Array(5)
+	pack.Number(c, &t.Number)
+	pack.Text(c, &t.Name)
+	c.Time(&t.Arrived)
+	pack.Text(c, &t.Trace.Parent)
+	pack.Text(c, &t.Trace.State)
 }
 
 // carried returns what the next execution gets, as events.

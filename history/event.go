@@ -3,6 +3,8 @@ package history
 import (
 	"math"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Event is one entry of an execution's history.
@@ -27,7 +29,7 @@ type Body interface {
 	// Kind returns the number of the body's type in stored form.
 	Kind() Kind
 	// fields writes or reads the body, see codec.
-	fields(*codec)
+	fields(*pack.Codec)
 	// describe adds what distinguishes the event from others of its kind.
 	describe(*line)
 }

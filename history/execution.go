@@ -1,6 +1,10 @@
 package history
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
 
 type (
 	// OrchestratorStarted begins every episode. The time of this event is the
@@ -59,45 +63,45 @@ func (*ExecutionCompleted) Kind() Kind       { return KindExecutionCompleted }
 func (*ExecutionTerminated) Kind() Kind      { return KindExecutionTerminated }
 func (*ExecutionCancelRequested) Kind() Kind { return KindExecutionCancelRequested }
 
-func (OrchestratorStarted) fields(c *codec) { c.array(0) }
+func (OrchestratorStarted) fields(c *pack.Codec) { c.Array(0) }
 
 // Detached reports whether no orchestration waits for the end.
 func (b *ExecutionStarted) Detached() bool { return b.Parent == nil || b.Parent.Operation != "" }
 
-func (b *ExecutionStarted) fields(c *codec) {
-	c.array(count(9, b.Trace.State != "", b.ForkOf != "", b.ReplacesEnded), 8, 9, 10, 11, 12)
-	text(c, &b.Name)
-	text(c, &b.Version)
-	binary(c, &b.Input)
-	text(c, &b.ExecutionID)
+func (b *ExecutionStarted) fields(c *pack.Codec) {
+	c.Array(pack.Count(9, b.Trace.State != "", b.ForkOf != "", b.ReplacesEnded), 8, 9, 10, 11, 12)
+	pack.Text(c, &b.Name)
+	pack.Text(c, &b.Version)
+	pack.Binary(c, &b.Input)
+	pack.Text(c, &b.ExecutionID)
 	pointer(c, &b.Parent)
-	c.time(&b.ScheduledStart)
-	text(c, &b.Trace.Parent)
-	c.tags(&b.Tags)
-	c.time(&b.Deadline)
-	text(c, &b.Trace.State)
-	text(c, &b.ForkOf)
-	c.bool(&b.ReplacesEnded)
+	c.Time(&b.ScheduledStart)
+	pack.Text(c, &b.Trace.Parent)
+	tagsField(c, &b.Tags)
+	c.Time(&b.Deadline)
+	pack.Text(c, &b.Trace.State)
+	pack.Text(c, &b.ForkOf)
+	c.Bool(&b.ReplacesEnded)
 }
 
-func (b *ExecutionCompleted) fields(c *codec) {
-	c.array(count(3, b.NextVersion != "", len(b.Abandoned) > 0), 3, 4, 5)
-	number(c, &b.Status)
-	binary(c, &b.Result)
+func (b *ExecutionCompleted) fields(c *pack.Codec) {
+	c.Array(pack.Count(3, b.NextVersion != "", len(b.Abandoned) > 0), 3, 4, 5)
+	pack.Number(c, &b.Status)
+	pack.Binary(c, &b.Result)
 	pointer(c, &b.Failure)
-	text(c, &b.NextVersion)
+	pack.Text(c, &b.NextVersion)
 	list(c, &b.Abandoned)
 }
 
-func (b *ExecutionTerminated) fields(c *codec) {
-	c.array(2)
-	binary(c, &b.Reason)
-	c.bool(&b.Recurse)
+func (b *ExecutionTerminated) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Binary(c, &b.Reason)
+	c.Bool(&b.Recurse)
 }
 
-func (b *ExecutionCancelRequested) fields(c *codec) {
-	c.array(1)
-	text(c, &b.Reason)
+func (b *ExecutionCancelRequested) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Text(c, &b.Reason)
 }
 
 func (OrchestratorStarted) describe(*line) {}

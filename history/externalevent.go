@@ -1,6 +1,10 @@
 package history
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
 
 type (
 	// EventSent decides that an event goes to another instance. No answer comes back.
@@ -28,23 +32,23 @@ func EventName(name string) string { return strings.ToLower(name) }
 func (*EventSent) Kind() Kind   { return KindEventSent }
 func (*EventRaised) Kind() Kind { return KindEventRaised }
 
-func (b *EventSent) fields(c *codec) {
+func (b *EventSent) fields(c *pack.Codec) {
 	traced := b.Trace != Trace{}
-	c.array(count(3, traced, traced), 3, 5)
-	text(c, &b.Instance)
-	text(c, &b.Name)
-	binary(c, &b.Input)
-	text(c, &b.Trace.Parent)
-	text(c, &b.Trace.State)
+	c.Array(pack.Count(3, traced, traced), 3, 5)
+	pack.Text(c, &b.Instance)
+	pack.Text(c, &b.Name)
+	pack.Binary(c, &b.Input)
+	pack.Text(c, &b.Trace.Parent)
+	pack.Text(c, &b.Trace.State)
 }
 
-func (b *EventRaised) fields(c *codec) {
+func (b *EventRaised) fields(c *pack.Codec) {
 	traced := b.Trace != Trace{}
-	c.array(count(2, traced, traced), 2, 4)
-	text(c, &b.Name)
-	binary(c, &b.Input)
-	text(c, &b.Trace.Parent)
-	text(c, &b.Trace.State)
+	c.Array(pack.Count(2, traced, traced), 2, 4)
+	pack.Text(c, &b.Name)
+	pack.Binary(c, &b.Input)
+	pack.Text(c, &b.Trace.Parent)
+	pack.Text(c, &b.Trace.State)
 }
 
 func (b *EventSent) describe(l *line) {

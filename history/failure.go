@@ -3,6 +3,8 @@ package history
 import (
 	"iter"
 	"slices"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Failure says how user code failed. It is data: it is recorded and it crosses nodes and
@@ -81,49 +83,49 @@ const (
 	FailureEnded = "ended"
 )
 
-func (f *Failure) fields(c *codec) {
-	c.array(count(8, f.MayHaveActed, f.Activity != nil), 8, 9, 10)
-	text(c, &f.Type)
-	text(c, &f.Code)
-	text(c, &f.Message)
-	text(c, &f.Stack)
-	c.bool(&f.NonRetriable)
-	binary(c, &f.Data)
-	c.innerFailures(&f.Inner)
-	binary(c, &f.Extra)
-	c.bool(&f.MayHaveActed)
+func (f *Failure) fields(c *pack.Codec) {
+	c.Array(pack.Count(8, f.MayHaveActed, f.Activity != nil), 8, 9, 10)
+	pack.Text(c, &f.Type)
+	pack.Text(c, &f.Code)
+	pack.Text(c, &f.Message)
+	pack.Text(c, &f.Stack)
+	c.Bool(&f.NonRetriable)
+	pack.Binary(c, &f.Data)
+	innerFailures(c, &f.Inner)
+	pack.Binary(c, &f.Extra)
+	c.Bool(&f.MayHaveActed)
 	pointer(c, &f.Activity)
 }
 
-func (a *FailedActivity) fields(c *codec) {
-	c.array(4)
-	text(c, &a.Instance)
-	number(c, &a.TaskID)
-	text(c, &a.Name)
-	number(c, &a.Attempts)
+func (a *FailedActivity) fields(c *pack.Codec) {
+	c.Array(4)
+	pack.Text(c, &a.Instance)
+	pack.Number(c, &a.TaskID)
+	pack.Text(c, &a.Name)
+	pack.Number(c, &a.Attempts)
 }
 
 // maxStoredDepth is how deep failures nest in stored form. Deeper ones are not written.
 const maxStoredDepth = 64
 
-func (c *codec) innerFailures(v *[]*Failure) {
-	if !c.next() {
+func innerFailures(c *pack.Codec, v *[]*Failure) {
+	if !c.Next() {
 		return
 	}
-	left := c.left
-	c.depth++
+	left := c.Left
+	c.Depth++
 	switch {
-	case c.w != nil && c.depth > maxStoredDepth:
-		c.w.Array(0)
-	case c.w != nil:
-		c.w.Array(len(*v))
+	case c.W != nil && c.Depth > maxStoredDepth:
+		c.W.Array(0)
+	case c.W != nil:
+		c.W.Array(len(*v))
 		for _, inner := range *v {
 			element(c, &inner)
 		}
 	default:
-		for n := c.r.Array(); n > 0 && c.r.Err() == nil; n-- {
-			if c.depth > maxStoredDepth {
-				c.r.Fail("failure nests too deep")
+		for n := c.R.Array(); n > 0 && c.R.Err() == nil; n-- {
+			if c.Depth > maxStoredDepth {
+				c.R.Fail("failure nests too deep")
 				break
 			}
 			var inner *Failure
@@ -131,8 +133,8 @@ func (c *codec) innerFailures(v *[]*Failure) {
 			*v = append(*v, inner)
 		}
 	}
-	c.depth--
-	c.left = left
+	c.Depth--
+	c.Left = left
 }
 
 // UnclearFailure is a type of [Failure] after which the failed code may have had its effect.

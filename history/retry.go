@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // RetryPolicy says how the partition's leader repeats a failing activity. It stands in the
@@ -21,14 +23,14 @@ type RetryPolicy struct {
 // pending activity repeats them.
 const MaxNonRetryableBytes = 8 << 10
 
-func (p *RetryPolicy) fields(c *codec) {
-	c.array(6)
-	number(c, &p.MaxAttempts)
-	number(c, &p.First)
-	c.float(&p.Backoff)
-	number(c, &p.MaxInterval)
-	number(c, &p.Total)
-	texts(c, &p.NonRetryable)
+func (p *RetryPolicy) fields(c *pack.Codec) {
+	c.Array(6)
+	pack.Number(c, &p.MaxAttempts)
+	pack.Number(c, &p.First)
+	c.Float(&p.Backoff)
+	pack.Number(c, &p.MaxInterval)
+	pack.Number(c, &p.Total)
+	pack.Texts(c, &p.NonRetryable)
 }
 
 // Next returns when the next attempt begins after one has failed, or false if the activity

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // ExecutionRewound arrives when an execution that has failed runs on from an earlier place of its
@@ -28,13 +30,13 @@ type ExecutionRewound struct {
 // Kind implements Body.
 func (*ExecutionRewound) Kind() Kind { return KindExecutionRewound }
 
-func (b *ExecutionRewound) fields(c *codec) {
-	c.array(count(2, b.Start != nil, b.Fork != "", b.Failure != "", len(b.Children) > 0), 2, 3, 4, 5, 6)
-	text(c, &b.Reason)
-	text(c, &b.Execution)
+func (b *ExecutionRewound) fields(c *pack.Codec) {
+	c.Array(pack.Count(2, b.Start != nil, b.Fork != "", b.Failure != "", len(b.Children) > 0), 2, 3, 4, 5, 6)
+	pack.Text(c, &b.Reason)
+	pack.Text(c, &b.Execution)
 	pointer(c, &b.Start)
-	text(c, &b.Fork)
-	text(c, &b.Failure)
+	pack.Text(c, &b.Fork)
+	pack.Text(c, &b.Failure)
 	list(c, &b.Children)
 }
 
@@ -58,10 +60,10 @@ type KeptChild struct {
 	Fingerprint int64
 }
 
-func (k *KeptChild) fields(c *codec) {
-	c.array(2)
-	text(c, &k.Instance)
-	number(c, &k.Fingerprint)
+func (k *KeptChild) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Text(c, &k.Instance)
+	pack.Number(c, &k.Fingerprint)
 }
 
 // Fingerprint returns a hash of Name, Input and Detached. Histories store it, so it must never change.

@@ -1,5 +1,7 @@
 package history
 
+import "github.com/reprise-run/reprise/internal/pack"
+
 type (
 	// ExecutionSuspended says that the instance was suspended. The code does not see it: from here
 	// to [ExecutionResumed], it had no turns.
@@ -13,14 +15,14 @@ type (
 func (*ExecutionSuspended) Kind() Kind { return KindExecutionSuspended }
 func (*ExecutionResumed) Kind() Kind   { return KindExecutionResumed }
 
-func (b *ExecutionSuspended) fields(c *codec) {
-	c.array(1)
-	text(c, &b.Reason)
+func (b *ExecutionSuspended) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Text(c, &b.Reason)
 }
 
-func (b *ExecutionResumed) fields(c *codec) {
-	c.array(1)
-	text(c, &b.Reason)
+func (b *ExecutionResumed) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Text(c, &b.Reason)
 }
 
 func (b *ExecutionSuspended) describe(l *line) { l.quoted("reason", b.Reason) }

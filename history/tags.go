@@ -42,27 +42,27 @@ func TagBytes(tags map[string]string) int {
 	return n
 }
 
-// tags writes or reads tags as an array of names and values, sorted by name.
-func (c *codec) tags(v *map[string]string) {
+// tagsField writes or reads tags as an array of names and values, sorted by name.
+func tagsField(c *pack.Codec, v *map[string]string) {
 	switch {
-	case !c.next():
-	case c.w != nil:
-		writeTags(c.w, *v)
+	case !c.Next():
+	case c.W != nil:
+		writeTags(c.W, *v)
 	default:
-		*v = readTags(c.r)
+		*v = readTags(c.R)
 	}
 }
 
-// changedTags is like tags, but keeps the difference between nil and empty.
-func (c *codec) changedTags(v *map[string]string) {
+// changedTagsField is like tagsField, but keeps the difference between nil and empty.
+func changedTagsField(c *pack.Codec, v *map[string]string) {
 	switch {
-	case !c.next():
-	case c.w != nil && *v == nil:
-		c.w.Nil()
-	case c.w != nil:
-		writeTags(c.w, *v)
-	case !c.r.IsNil():
-		if *v = readTags(c.r); *v == nil {
+	case !c.Next():
+	case c.W != nil && *v == nil:
+		c.W.Nil()
+	case c.W != nil:
+		writeTags(c.W, *v)
+	case !c.R.IsNil():
+		if *v = readTags(c.R); *v == nil {
 			*v = map[string]string{}
 		}
 	}

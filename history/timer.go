@@ -1,6 +1,10 @@
 package history
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
 
 type (
 	// TimerCreated decides that a timer is to fire.
@@ -21,20 +25,20 @@ func (*TimerCreated) Kind() Kind  { return KindTimerCreated }
 func (*TimerFired) Kind() Kind    { return KindTimerFired }
 func (*TimerCanceled) Kind() Kind { return KindTimerCanceled }
 
-func (b *TimerCreated) fields(c *codec) {
-	c.array(1)
-	c.time(&b.FireAt)
+func (b *TimerCreated) fields(c *pack.Codec) {
+	c.Array(1)
+	c.Time(&b.FireAt)
 }
 
-func (b *TimerFired) fields(c *codec) {
-	c.array(2)
-	number(c, &b.TimerID)
-	c.time(&b.FireAt)
+func (b *TimerFired) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.TimerID)
+	c.Time(&b.FireAt)
 }
 
-func (b *TimerCanceled) fields(c *codec) {
-	c.array(1)
-	number(c, &b.TimerID)
+func (b *TimerCanceled) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Number(c, &b.TimerID)
 }
 
 func (b *TimerCreated) describe(l *line)  { l.time("fires", b.FireAt) }

@@ -3,6 +3,8 @@ package history
 import (
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Untaken is an external event or an update that has arrived, and that the code has not taken yet.
@@ -41,10 +43,10 @@ func (u Untaken) String() string {
 	return fmt.Sprintf("event %q of %s, %d bytes", u.Name, shortTime(u.Arrived), u.Bytes)
 }
 
-func (u *Untaken) fields(c *codec) {
-	c.array(4)
-	text(c, &u.Name)
-	c.bool(&u.Update)
-	c.time(&u.Arrived)
-	number(c, &u.Bytes)
+func (u *Untaken) fields(c *pack.Codec) {
+	c.Array(4)
+	pack.Text(c, &u.Name)
+	c.Bool(&u.Update)
+	c.Time(&u.Arrived)
+	pack.Number(c, &u.Bytes)
 }

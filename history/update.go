@@ -1,6 +1,10 @@
 package history
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
 
 type (
 	// UpdateRequested arrives when a client asks for an update. It is not recorded if
@@ -27,20 +31,20 @@ type (
 func (*UpdateRequested) Kind() Kind { return KindUpdateRequested }
 func (*UpdateCompleted) Kind() Kind { return KindUpdateCompleted }
 
-func (b *UpdateRequested) fields(c *codec) {
-	c.array(4)
-	text(c, &b.Request)
-	c.time(&b.Sent)
-	text(c, &b.Name)
-	binary(c, &b.Input)
+func (b *UpdateRequested) fields(c *pack.Codec) {
+	c.Array(4)
+	pack.Text(c, &b.Request)
+	c.Time(&b.Sent)
+	pack.Text(c, &b.Name)
+	pack.Binary(c, &b.Input)
 }
 
-func (b *UpdateCompleted) fields(c *codec) {
-	c.array(5)
-	text(c, &b.Request)
-	c.time(&b.Sent)
-	text(c, &b.Name)
-	binary(c, &b.Result)
+func (b *UpdateCompleted) fields(c *pack.Codec) {
+	c.Array(5)
+	pack.Text(c, &b.Request)
+	c.Time(&b.Sent)
+	pack.Text(c, &b.Name)
+	pack.Binary(c, &b.Result)
 	pointer(c, &b.Failure)
 }
 

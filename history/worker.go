@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Worker describes a program that is connected to a node, and runs code by the Durable Task protocol.
@@ -103,8 +105,8 @@ type WorkerState struct {
 	SpanBegan time.Time
 }
 
-func (s *WorkerState) fields(c *codec) {
-	c.array(2)
-	text(c, &s.Span)
-	c.time(&s.SpanBegan)
+func (s *WorkerState) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Text(c, &s.Span)
+	c.Time(&s.SpanBegan)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Activity is the row of a pending activity.
@@ -82,44 +83,44 @@ func (a *Activity) Encode() []byte {
 	case special:
 		fields = 21
 	}
-	c := newRecord(96+len(a.Name)+len(a.LastFailure), fields)
+	c := pack.NewRecord(96+len(a.Name)+len(a.LastFailure), fields)
 	a.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 // DecodeActivity reads the stored form.
 func DecodeActivity(value []byte) (*Activity, error) {
 	a := &Activity{}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	a.fields(c)
-	if err := c.close(); err != nil {
+	if err := c.Close(); err != nil {
 		return nil, fmt.Errorf("decode pending activity: %w", err)
 	}
 	return a, nil
 }
 
-func (a *Activity) fields(c *codec) {
-	text(c, &a.Execution)
-	text(c, &a.Name)
-	text(c, &a.Version)
-	number(c, &a.Episode)
-	number(c, &a.Attempt)
-	c.time(&a.First)
-	c.time(&a.NextAttempt)
-	text(c, &a.LastFailure)
+func (a *Activity) fields(c *pack.Codec) {
+	pack.Text(c, &a.Execution)
+	pack.Text(c, &a.Name)
+	pack.Text(c, &a.Version)
+	pack.Number(c, &a.Episode)
+	pack.Number(c, &a.Attempt)
+	c.Time(&a.First)
+	c.Time(&a.NextAttempt)
+	pack.Text(c, &a.LastFailure)
 	shared(c, &a.Retry)
-	c.fence(&a.LastFailed)
+	fenceField(c, &a.LastFailed)
 	// The short form ends here.
 	shared(c, &a.Options)
-	c.fence(&a.Outside)
-	c.time(&a.OutsideDeadline)
-	c.time(&a.OutsideLimit)
-	c.fence(&a.MayHaveBegun)
-	c.time(&a.StartBy)
-	c.time(&a.CloseBy)
-	c.bool(&a.Progress)
-	c.bool(&a.MayHaveActed)
-	text(c, &a.TaskKey)
+	fenceField(c, &a.Outside)
+	c.Time(&a.OutsideDeadline)
+	c.Time(&a.OutsideLimit)
+	fenceField(c, &a.MayHaveBegun)
+	c.Time(&a.StartBy)
+	c.Time(&a.CloseBy)
+	c.Bool(&a.Progress)
+	c.Bool(&a.MayHaveActed)
+	pack.Text(c, &a.TaskKey)
 	values(c, &a.Attempts)
 }
 

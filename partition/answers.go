@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Answer is the answer to a request with an identity. It is remembered, so that a repeated
@@ -20,9 +21,9 @@ type Answer struct {
 
 // SetAnswer remembers the answer to a request.
 func SetAnswer(s Store, a Address, form KeyForm, request string, sent time.Time, answer Answer) {
-	c := newRecord(48, count(3, answer.Purged > 0))
+	c := pack.NewRecord(48, pack.Count(3, answer.Purged > 0))
 	answer.fields(c)
-	s.Set(a.requestKey(TableAnswers, form, sent, request, 0), c.w.Bytes())
+	s.Set(a.requestKey(TableAnswers, form, sent, request, 0), c.W.Bytes())
 }
 
 // ReadAnswer returns the answer to a request, or nil if none is remembered.
@@ -40,16 +41,16 @@ func ReadAnswer(r Reader, a Address, form KeyForm, request string, sent time.Tim
 
 func decodeAnswer(value []byte) (*Answer, error) {
 	answer := &Answer{}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	answer.fields(c)
-	return answer, c.close()
+	return answer, c.Close()
 }
 
-func (x *Answer) fields(c *codec) {
-	number(c, &x.Code)
-	text(c, &x.Execution)
-	c.bool(&x.Started)
-	number(c, &x.Purged) // written only if it is set
+func (x *Answer) fields(c *pack.Codec) {
+	pack.Number(c, &x.Code)
+	pack.Text(c, &x.Execution)
+	c.Bool(&x.Started)
+	pack.Number(c, &x.Purged) // written only if it is set
 }
 
 // ForgetAnswers deletes the answers to requests that were first sent before a time, except those of the

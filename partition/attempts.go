@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // scheduleActivity writes a pending activity that a turn has decided.
@@ -154,9 +155,9 @@ func RecordHeartbeat(s Store, of Address, taskID int32, a *Activity, progress hi
 		armed = a.update(s, of, taskID, func() { a.OutsideDeadline, a.Progress = due, a.Progress || first })
 	}
 	if progress != nil {
-		c := newRecord(8+len(progress), 1)
-		c.bytes((*[]byte)(&progress))
-		s.Set(of.progressKey(taskID), c.w.Bytes())
+		c := pack.NewRecord(8+len(progress), 1)
+		pack.Binary(c, (*[]byte)(&progress))
+		s.Set(of.progressKey(taskID), c.W.Bytes())
 	}
 	return armed
 }
@@ -174,9 +175,9 @@ func ReadProgress(r Reader, of Address, taskID int32) (history.Payload, error) {
 
 func decodeProgress(value []byte) (history.Payload, error) {
 	var progress history.Payload
-	c := openRecord(value)
-	c.bytes((*[]byte)(&progress))
-	if err := c.close(); err != nil {
+	c := pack.OpenRecord(value)
+	pack.Binary(c, (*[]byte)(&progress))
+	if err := c.Close(); err != nil {
 		return nil, fmt.Errorf("decode progress of an activity: %w", err)
 	}
 	return progress, nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Call is a called operation of an entity whose outcome an execution waits for.
@@ -14,24 +15,24 @@ type Call struct {
 
 // Encode returns the stored form.
 func (cl Call) Encode() []byte {
-	c := newRecord(32+len(cl.Target)+len(cl.Operation), 2)
+	c := pack.NewRecord(32+len(cl.Target)+len(cl.Operation), 2)
 	cl.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 func decodeCall(value []byte) (Call, error) {
 	var cl Call
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	cl.fields(c)
-	if err := c.close(); err != nil {
+	if err := c.Close(); err != nil {
 		return cl, fmt.Errorf("decode call of an entity: %w", err)
 	}
 	return cl, nil
 }
 
-func (cl *Call) fields(c *codec) {
-	text(c, &cl.Target)
-	text(c, &cl.Operation)
+func (cl *Call) fields(c *pack.Codec) {
+	pack.Text(c, &cl.Target)
+	pack.Text(c, &cl.Operation)
 }
 
 func (a Address) callKey(taskID int32) []byte { return a.numberedKey(TableCalls, taskID) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Child is a sub-orchestration whose end an execution waits for.
@@ -21,28 +22,28 @@ type Child struct {
 
 // Encode returns the stored form.
 func (ch Child) Encode() []byte {
-	c := newRecord(64+len(ch.Instance)+len(ch.Name), count(3, ch.Ending, ch.HeldIn != 0))
+	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0))
 	ch.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 func decodeChild(value []byte) (Child, error) {
 	var ch Child
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	ch.fields(c)
-	if err := c.close(); err != nil {
+	if err := c.Close(); err != nil {
 		return ch, fmt.Errorf("decode child: %w", err)
 	}
 	return ch, nil
 }
 
-func (ch *Child) fields(c *codec) {
-	text(c, &ch.Instance)
-	text(c, &ch.Execution)
-	text(c, &ch.Name)
+func (ch *Child) fields(c *pack.Codec) {
+	pack.Text(c, &ch.Instance)
+	pack.Text(c, &ch.Execution)
+	pack.Text(c, &ch.Name)
 	// Written only up to the last one that is set:
-	c.bool(&ch.Ending)
-	number(c, &ch.HeldIn)
+	c.Bool(&ch.Ending)
+	pack.Number(c, &ch.HeldIn)
 }
 
 func (a Address) childKey(taskID int32) []byte { return a.numberedKey(TableChildren, taskID) }

@@ -33,20 +33,20 @@ type Entity struct {
 }
 
 // entityFields writes or reads the entity's part of a record. It is nil for orchestrations.
-func entityFields(c *codec, v **Entity) {
-	c.nested(*v != nil, 8, func() {
+func entityFields(c *pack.Codec, v **Entity) {
+	nested(c, *v != nil, 8, func() {
 		if *v == nil {
 			*v = &Entity{}
 		}
 		e := *v
 		shared(c, &e.LockedBy)
-		c.time(&e.Modified)
-		number(c, &e.State)
-		number(c, &e.Pieces)
-		number(c, &e.LastState)
-		number(c, &e.Scheduled)
-		number(c, &e.NextSignal)
-		c.bool(&e.Listed)
+		c.Time(&e.Modified)
+		pack.Number(c, &e.State)
+		pack.Number(c, &e.Pieces)
+		pack.Number(c, &e.LastState)
+		pack.Number(c, &e.Scheduled)
+		pack.Number(c, &e.NextSignal)
+		c.Bool(&e.Listed)
 	})
 }
 

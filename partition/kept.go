@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // When an instance is rewound, its history loses its end. What was decided there may have had its
@@ -26,21 +27,21 @@ type kept struct {
 }
 
 func (k *kept) encode() []byte {
-	c := newRecord(16+len(k.Outcome)+len(k.TaskKey), 2)
+	c := pack.NewRecord(16+len(k.Outcome)+len(k.TaskKey), 2)
 	k.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 func decodeKept(value []byte) (*kept, error) {
 	k := &kept{}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	k.fields(c)
-	return k, c.close()
+	return k, c.Close()
 }
 
-func (k *kept) fields(c *codec) {
-	c.bytes(&k.Outcome)
-	text(c, &k.TaskKey)
+func (k *kept) fields(c *pack.Codec) {
+	pack.Binary(c, &k.Outcome)
+	pack.Text(c, &k.TaskKey)
 }
 
 // keptKey is the key of a kept decision, without the number of its piece. sameness is what

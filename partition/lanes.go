@@ -3,6 +3,8 @@ package partition
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // OutLane says how far a lane to another partition is. Next is the number of the next message,
@@ -25,18 +27,18 @@ func laneKey(partition uint32, direction byte, other uint32) []byte {
 }
 
 func encodeLane(n uint64) []byte {
-	c := newRecord(16, 1)
-	number(c, &n)
-	return c.w.Bytes()
+	c := pack.NewRecord(16, 1)
+	pack.Number(c, &n)
+	return c.W.Bytes()
 }
 
 func decodeLane(value []byte) (n uint64, err error) {
 	if value == nil {
 		return 0, nil
 	}
-	c := openRecord(value)
-	number(c, &n)
-	return n, c.close()
+	c := pack.OpenRecord(value)
+	pack.Number(c, &n)
+	return n, c.Close()
 }
 
 // SetOutLane writes how far a lane to another partition is.

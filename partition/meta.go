@@ -1,6 +1,10 @@
 package partition
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
 
 // Meta is the partition's own record.
 type Meta struct {
@@ -20,9 +24,9 @@ func MetaKey(partition uint32) []byte { return tableKey(partition, TableMeta, 0)
 
 // Encode returns the stored form.
 func (m Meta) Encode() []byte {
-	c := newRecord(48, count(2, m.Counts != nil, m.Listed))
+	c := pack.NewRecord(48, pack.Count(2, m.Counts != nil, m.Listed))
 	m.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 // DecodeMeta reads the stored form. A new partition has no record, so nil is valid.
@@ -31,16 +35,16 @@ func DecodeMeta(value []byte) (Meta, error) {
 	if value == nil {
 		return m, nil
 	}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	m.fields(c)
-	return m, c.close()
+	return m, c.Close()
 }
 
-func (m *Meta) fields(c *codec) {
-	c.time(&m.Clock)
-	number(c, &m.Cut)
+func (m *Meta) fields(c *pack.Codec) {
+	c.Time(&m.Clock)
+	pack.Number(c, &m.Cut)
 	countsFields(c, &m.Counts)
-	c.bool(&m.Listed)
+	c.Bool(&m.Listed)
 }
 
 // Counts says how many rows two tables have. No reader scans these tables as a whole. The
@@ -79,25 +83,25 @@ func CountedRanges(partition uint32) (all [][2][]byte) {
 
 // countsFields writes or reads an array of the timers and the parked instances by cause. It
 // ends with the last cause that has any, because every entry of the log contains it.
-func countsFields(c *codec, v **Counts) {
+func countsFields(c *pack.Codec, v **Counts) {
 	switch {
-	case !c.next():
-	case c.w != nil && *v == nil:
-		c.w.Nil()
-	case c.w != nil:
+	case !c.Next():
+	case c.W != nil && *v == nil:
+		c.W.Nil()
+	case c.W != nil:
 		parked := (*v).Parked[:]
 		for len(parked) > 0 && parked[len(parked)-1] == 0 {
 			parked = parked[:len(parked)-1]
 		}
-		c.w.Array(1 + len(parked))
-		c.w.Int((*v).Timers)
+		c.W.Array(1 + len(parked))
+		c.W.Int((*v).Timers)
 		for _, n := range parked {
-			c.w.Int(n)
+			c.W.Int(n)
 		}
-	case !c.r.IsNil():
+	case !c.R.IsNil():
 		*v = &Counts{}
-		for i, n := 0, c.r.Array(); i < n && c.r.Err() == nil; i++ {
-			switch rows := c.r.Int(); {
+		for i, n := 0, c.R.Array(); i < n && c.R.Err() == nil; i++ {
+			switch rows := c.R.Int(); {
 			case i == 0:
 				(*v).Timers = rows
 			case i <= len((*v).Parked): // a newer version may know more causes

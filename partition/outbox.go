@@ -54,18 +54,18 @@ func (m *OutboxMessage) Slot() history.Slot { return history.SlotOf(m.Hub, m.To)
 // Encode returns the form that is stored and sent.
 func (m *OutboxMessage) Encode() []byte {
 	event := history.EncodeEvents([]history.Event{m.Event})
-	c := newRecord(len(event)+len(m.Hub)+len(m.From)+len(m.To)+128, 7)
+	c := pack.NewRecord(len(event)+len(m.Hub)+len(m.From)+len(m.To)+128, 7)
 	m.fields(c, &event)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 // DecodeOutboxMessage reads what Encode returned.
 func DecodeOutboxMessage(data []byte) (*OutboxMessage, error) {
 	m := &OutboxMessage{}
 	var event []byte
-	c := openRecord(data)
+	c := pack.OpenRecord(data)
 	m.fields(c, &event)
-	if err := c.close(); err != nil {
+	if err := c.Close(); err != nil {
 		return nil, fmt.Errorf("decode message: %w", err)
 	}
 	var err error
@@ -76,14 +76,14 @@ func DecodeOutboxMessage(data []byte) (*OutboxMessage, error) {
 }
 
 // fields writes or reads the message. The event is encoded apart.
-func (m *OutboxMessage) fields(c *codec, event *[]byte) {
-	text(c, &m.Hub)
-	text(c, &m.From)
-	text(c, &m.FromExecution)
-	text(c, &m.To)
-	text(c, &m.ToExecution)
-	number(c, &m.Cut)
-	c.bytes(event)
+func (m *OutboxMessage) fields(c *pack.Codec, event *[]byte) {
+	pack.Text(c, &m.Hub)
+	pack.Text(c, &m.From)
+	pack.Text(c, &m.FromExecution)
+	pack.Text(c, &m.To)
+	pack.Text(c, &m.ToExecution)
+	pack.Number(c, &m.Cut)
+	pack.Binary(c, event)
 }
 
 // decodeEvent reads the stored form of exactly one event.

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // ParkCause says why an instance cannot run on until something changes. The numbers are
@@ -55,12 +57,12 @@ type Parked struct {
 	Reason  string // for people
 }
 
-func (p *Parked) fields(c *codec) {
-	c.nested(p.Cause != NotParked, 4, func() {
-		number(c, &p.Cause)
-		text(c, &p.Name)
-		text(c, &p.Version)
-		text(c, &p.Reason)
+func (p *Parked) fields(c *pack.Codec) {
+	nested(c, p.Cause != NotParked, 4, func() {
+		pack.Number(c, &p.Cause)
+		pack.Text(c, &p.Name)
+		pack.Text(c, &p.Version)
+		pack.Text(c, &p.Reason)
 	})
 }
 
@@ -81,9 +83,9 @@ func encodeTried(programs []string) []byte {
 	if len(programs) == 0 {
 		return emptyValue
 	}
-	c := newRecord(8+40*len(programs), 1)
-	texts(c, &programs)
-	return c.w.Bytes()
+	c := pack.NewRecord(8+40*len(programs), 1)
+	pack.Texts(c, &programs)
+	return c.W.Bytes()
 }
 
 // DecodeTried reads the row of a parked instance: the programs whose code could not continue it.
@@ -92,9 +94,9 @@ func DecodeTried(value []byte) (programs []string, err error) {
 	if len(value) <= len(emptyValue) {
 		return nil, nil
 	}
-	c := openRecord(value)
-	texts(c, &programs)
-	if err := c.close(); err != nil {
+	c := pack.OpenRecord(value)
+	pack.Texts(c, &programs)
+	if err := c.Close(); err != nil {
 		return nil, fmt.Errorf("decode parked instance: %w", err)
 	}
 	return programs, nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // Record is the record of an instance. It is small: input and output are in the history.
@@ -105,11 +106,11 @@ func (r *Record) Encode() []byte {
 	canceled := !r.CancelRequested.IsZero() || r.CancelReason != ""
 	waiting := r.StoredBytes > 0 || r.ScheduledBytes > 0
 	suspended := !r.Suspended.IsZero()
-	c := newRecord(192+len(r.Name)+len(r.Parked.Reason),
-		count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
+	c := pack.NewRecord(192+len(r.Name)+len(r.Parked.Reason),
+		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil))
 	r.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 // DecodeRecord reads the stored form.
@@ -124,9 +125,9 @@ func DecodeRecord(value []byte) (*Record, error) {
 // decode replaces the record by a stored one. What the old fields point to stays as it is.
 func (r *Record) decode(value []byte) error {
 	*r = Record{LastID: history.NoID}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	r.fields(c)
-	if err := c.close(); err != nil {
+	if err := c.Close(); err != nil {
 		return fmt.Errorf("decode record of an instance: %w", err)
 	}
 	if r.Listing != NotListed {
@@ -135,56 +136,56 @@ func (r *Record) decode(value []byte) error {
 	return nil
 }
 
-func (r *Record) fields(c *codec) {
-	text(c, &r.Execution)
-	text(c, &r.Name)
-	text(c, &r.Version)
-	number(c, &r.Status)
-	c.time(&r.Created)
-	c.time(&r.Updated)
-	c.time(&r.Completed)
-	c.time(&r.ScheduledStart)
-	number(c, &r.Episodes)
-	number(c, &r.Events)
-	number(c, &r.LastID)
-	number(c, &r.Activities)
-	number(c, &r.Timers)
-	number(c, &r.Stored)
-	number(c, &r.NextMessage)
-	c.bool(&r.Ready)
-	c.bool(&r.StartArmed)
+func (r *Record) fields(c *pack.Codec) {
+	pack.Text(c, &r.Execution)
+	pack.Text(c, &r.Name)
+	pack.Text(c, &r.Version)
+	pack.Number(c, &r.Status)
+	c.Time(&r.Created)
+	c.Time(&r.Updated)
+	c.Time(&r.Completed)
+	c.Time(&r.ScheduledStart)
+	pack.Number(c, &r.Episodes)
+	pack.Number(c, &r.Events)
+	pack.Number(c, &r.LastID)
+	pack.Number(c, &r.Activities)
+	pack.Number(c, &r.Timers)
+	pack.Number(c, &r.Stored)
+	pack.Number(c, &r.NextMessage)
+	c.Bool(&r.Ready)
+	c.Bool(&r.StartArmed)
 	r.Parked.fields(c)
-	number(c, &r.CustomStatus)
-	c.tags(&r.Tags)
-	text(c, &r.Trace.Parent)
-	number(c, &r.Children)
+	pack.Number(c, &r.CustomStatus)
+	tagsField(c, &r.Tags)
+	pack.Text(c, &r.Trace.Parent)
+	pack.Number(c, &r.Children)
 	shared(c, &r.Parent)
-	texts(c, &r.Awaits)
-	number(c, &r.Buffered)
-	text(c, &r.FirstExecution)
-	c.time(&r.Deadline)
-	texts(c, &r.Updates)
-	number(c, &r.Calls)
-	number(c, &r.Sections)
+	pack.Texts(c, &r.Awaits)
+	pack.Number(c, &r.Buffered)
+	pack.Text(c, &r.FirstExecution)
+	c.Time(&r.Deadline)
+	pack.Texts(c, &r.Updates)
+	pack.Number(c, &r.Calls)
+	pack.Number(c, &r.Sections)
 	entityFields(c, &r.Entity)
 	// Written only up to the last one that is set:
-	c.time(&r.CancelRequested)
-	text(c, &r.CancelReason)
-	number(c, &r.Limited)
-	text(c, &r.Trace.State)
-	number(c, &r.StoredBytes)
-	number(c, &r.ScheduledBytes)
-	number(c, &r.Prepended)
-	c.bool(&r.EndingChildren)
-	number(c, &r.HeldChildren)
-	number(c, &r.Listing)
-	number(c, &r.Bytes)
-	c.time(&r.Suspended)
-	text(c, &r.SuspendReason)
-	text(c, &r.HistoryOf)
+	c.Time(&r.CancelRequested)
+	pack.Text(c, &r.CancelReason)
+	pack.Number(c, &r.Limited)
+	pack.Text(c, &r.Trace.State)
+	pack.Number(c, &r.StoredBytes)
+	pack.Number(c, &r.ScheduledBytes)
+	pack.Number(c, &r.Prepended)
+	c.Bool(&r.EndingChildren)
+	pack.Number(c, &r.HeldChildren)
+	pack.Number(c, &r.Listing)
+	pack.Number(c, &r.Bytes)
+	c.Time(&r.Suspended)
+	pack.Text(c, &r.SuspendReason)
+	pack.Text(c, &r.HistoryOf)
 	values(c, &r.Untaken)
-	number(c, &r.Kept)
-	c.time(&r.LockedSince)
+	pack.Number(c, &r.Kept)
+	c.Time(&r.LockedSince)
 	shared(c, &r.Worker)
 }
 

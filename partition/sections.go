@@ -21,16 +21,16 @@ type Section struct {
 
 // Encode returns the stored form.
 func (x *Section) Encode() []byte {
-	c := newRecord(16+64*len(x.LockSet), 3)
+	c := pack.NewRecord(16+64*len(x.LockSet), 3)
 	x.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 func decodeSection(value []byte) (*Section, error) {
 	x := &Section{}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	x.fields(c)
-	err := c.close()
+	err := c.Close()
 	if err == nil && (x.Acquired < 0 || x.Acquired > len(x.LockSet) || x.Entered != (x.Acquired == len(x.LockSet))) {
 		err = fmt.Errorf("%w: %d of %d entities are locked, entered: %t", pack.ErrMalformed, x.Acquired, len(x.LockSet), x.Entered)
 	}
@@ -40,10 +40,10 @@ func decodeSection(value []byte) (*Section, error) {
 	return x, nil
 }
 
-func (x *Section) fields(c *codec) {
-	texts(c, &x.LockSet)
-	number(c, &x.Acquired)
-	c.bool(&x.Entered)
+func (x *Section) fields(c *pack.Codec) {
+	pack.Texts(c, &x.LockSet)
+	pack.Number(c, &x.Acquired)
+	c.Bool(&x.Entered)
 }
 
 func (a Address) sectionKey(taskID int32) []byte { return a.numberedKey(TableSections, taskID) }

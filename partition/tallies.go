@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // The rows of lists are counted, each list by itself. A count is a row of its own, which an entry only
@@ -63,9 +64,9 @@ func (t Tally) Plus(u Tally) Tally { return Tally{t.Rows + u.Rows, t.Bytes + u.B
 
 // Encode returns the stored form.
 func (t Tally) Encode() []byte {
-	c := newRecord(16, count(1, t.Bytes != 0))
+	c := pack.NewRecord(16, pack.Count(1, t.Bytes != 0))
 	t.fields(c)
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 // DecodeTally reads a count. No row is a count of 0.
@@ -73,14 +74,14 @@ func DecodeTally(value []byte) (t Tally, err error) {
 	if value == nil {
 		return t, nil
 	}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	t.fields(c)
-	return t, c.close()
+	return t, c.Close()
 }
 
-func (t *Tally) fields(c *codec) {
-	number(c, &t.Rows)
-	number(c, &t.Bytes)
+func (t *Tally) fields(c *pack.Codec) {
+	pack.Number(c, &t.Rows)
+	pack.Number(c, &t.Bytes)
 }
 
 // tallyPrefix begins the keys of the counts of a task hub. The empty hub stands for all.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // TimerKind says what a timer is for. The numbers are stored.
@@ -122,15 +123,15 @@ func removeTimer(s Store, a Address, r *Record, timerID int32) error {
 func (a Address) timerOfKey(timerID int32) []byte { return a.numberedKey(TableTimersOf, timerID) }
 
 func encodeDue(due time.Time) []byte {
-	c := newRecord(16, 1)
-	c.time(&due)
-	return c.w.Bytes()
+	c := pack.NewRecord(16, 1)
+	c.Time(&due)
+	return c.W.Bytes()
 }
 
 func decodeDue(value []byte) (due time.Time, err error) {
-	c := openRecord(value)
-	c.time(&due)
-	return due, c.close()
+	c := pack.OpenRecord(value)
+	c.Time(&due)
+	return due, c.Close()
 }
 
 // ReadTimers calls fn with the armed timers of an instance in the order of

@@ -54,9 +54,9 @@ func RecordReply(s Store, a Address, form KeyForm, first history.ExecutionID, u 
 }
 
 func setUpdate(s Store, key []byte, u Update) {
-	c := newRecord(48, 3)
+	c := pack.NewRecord(48, 3)
 	u.fields(c)
-	s.Set(key, c.w.Bytes())
+	s.Set(key, c.W.Bytes())
 }
 
 // RefuseUpdate removes an update that the code refused from the messages of an instance, and
@@ -106,15 +106,15 @@ func readReply(r Reader, update []byte, u *Update) error {
 
 func decodeUpdate(value []byte) (*Update, error) {
 	u := &Update{}
-	c := openRecord(value)
+	c := pack.OpenRecord(value)
 	u.fields(c)
-	return u, c.close()
+	return u, c.Close()
 }
 
-func (u *Update) fields(c *codec) {
-	text(c, &u.FirstExecution)
-	c.bool(&u.Done)
-	c.bool(&u.Refused)
+func (u *Update) fields(c *pack.Codec) {
+	pack.Text(c, &u.FirstExecution)
+	c.Bool(&u.Done)
+	c.Bool(&u.Refused)
 }
 
 func decodeReply(data []byte) (*history.UpdateCompleted, error) {

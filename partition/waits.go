@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // maxWaitRows is how many rows of a kind [ReadWaits] reads. An instance that waits for more activities
@@ -68,23 +69,23 @@ func ReadWaits(r Reader, a Address, rec *Record) ([]history.Wait, error) {
 
 // encodeWaits returns the value of an instance's row in the list of those that stand still.
 func encodeWaits(waits []history.Wait) []byte {
-	c := newRecord(8+16*len(waits), 2*len(waits))
+	c := pack.NewRecord(8+16*len(waits), 2*len(waits))
 	for i := range waits {
-		number(c, &waits[i].Kind)
-		text(c, &waits[i].Target)
+		pack.Number(c, &waits[i].Kind)
+		pack.Text(c, &waits[i].Target)
 	}
-	return c.w.Bytes()
+	return c.W.Bytes()
 }
 
 func decodeWaits(value []byte) (waits []history.Wait, err error) {
-	c := openRecord(value)
-	for c.left > 0 && c.r.Err() == nil {
+	c := pack.OpenRecord(value)
+	for c.Left > 0 && c.R.Err() == nil {
 		var w history.Wait
-		number(c, &w.Kind)
-		text(c, &w.Target)
+		pack.Number(c, &w.Kind)
+		pack.Text(c, &w.Target)
 		waits = append(waits, w)
 	}
-	return waits, c.close()
+	return waits, c.Close()
 }
 
 // waitPrefix begins the keys of the instances that wait for the same.
