@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/purgejob"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -32,14 +32,9 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-func TestPartialPurgeIsNotReportedAsDone(t *testing.T) {
-	job := jobs.View{ID: "j", Status: history.Running, Progress: jobs.Progress{Done: 2, Failed: 1}}
-	if a, err := purgeResult(job); err != nil || a.status != http.StatusAccepted || a.body != (purged{2, "j"}) {
-		t.Errorf("while it runs: %v, %v", a, err)
-	}
-	job.Status = history.Completed
-	if a, err := purgeResult(job); err == nil {
-		t.Errorf("after a failure: %v", a)
+func TestPurgeThatGoesOnIsNotReportedAsDone(t *testing.T) {
+	if a, err := purgeAnswer(purgejob.Result{Deleted: 2, Running: "j"}); err != nil || a.status != http.StatusAccepted || a.body != (purged{2, "j"}) {
+		t.Errorf("got %v, %v", a, err)
 	}
 }
 

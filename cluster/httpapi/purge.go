@@ -4,12 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
-	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/purgejob"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -36,23 +33,18 @@ func (h *Handler) purgeMatching(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	id := history.InstanceID(newID())
-	matched, err := h.node.StartJob(ctx, cluster.JobRequest{
-		ID: id, Execution: history.ExecutionID(newID()), Hub: c.ref.Hub, Filter: filter, Change: history.Change{Action: history.Purge},
-		Caller: access.CallerOf(ctx).Name, Confirmed: true, Identity: leader.RequestIdentity{ID: string(id), Sent: time.Now()},
+	result, err := purgejob.Run(ctx, h.node, purgejob.Request{
+		Hub: c.ref.Hub, Filter: filter, Identity: leader.RequestIdentity{ID: newID(), Sent: time.Now()}, Execution: history.ExecutionID(newID()),
+		Wait: func(job leader.InstanceRef, matched int64) error {
+			c.about.Job = fmt.Sprintf("%s: %s %d instances", job.ID, history.Purge, matched)
+			_, _, err := h.await(c, job, "", purgeWait)
+			return err
+		},
 	})
 	if err != nil {
-		return answer{}, fmt.Errorf("purge instances: %w", err)
-	}
-	c.about.Job = fmt.Sprintf("%s: %s %d instances", id, history.Purge, matched)
-	if _, _, err := h.await(c, leader.InstanceRef{Hub: jobs.Hub, ID: id}, "", purgeWait); err != nil {
 		return answer{}, err
 	}
-	job, err := h.node.Job(ctx, c.ref.Hub, id)
-	if err != nil {
-		return answer{}, fmt.Errorf("read job %s, which purges the instances: %w", id, err)
-	}
-	return purgeResult(job)
+	return purgeAnswer(result)
 }
 
 func (q *query) purgeFilter() (history.Filter, error) {
@@ -64,21 +56,16 @@ func (q *query) purgeFilter() (history.Filter, error) {
 		return f, q.err
 	case f.Created.From.IsZero():
 		return f, invalid("a purge of many instances needs the parameter createdTimeFrom")
-	case len(f.Status) > 0 && !slices.ContainsFunc(f.Status, history.Status.Ended):
-		return f, errNoneMatched
 	}
 	return f, nil
 }
 
-func purgeResult(job jobs.View) (answer, error) {
-	switch done := job.Progress.Done; {
-	case !job.Status.Ended():
-		return answer{status: http.StatusAccepted, body: purged{done, job.ID}}, nil
-	case job.Status != history.Completed || job.Progress.Failed > 0:
-		return answer{}, fmt.Errorf("job %s purged only %d of %d instances; \"reprise job\" says why", job.ID, done, job.Matched)
-	case done == 0:
+func purgeAnswer(r purgejob.Result) (answer, error) {
+	switch {
+	case r.Running != "":
+		return answer{status: http.StatusAccepted, body: purged{r.Deleted, r.Running}}, nil
+	case r.Deleted == 0:
 		return answer{}, errNoneMatched
-	default:
-		return found(purged{Deleted: done}), nil
 	}
+	return found(purged{Deleted: r.Deleted}), nil
 }

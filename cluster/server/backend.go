@@ -10,6 +10,9 @@ import (
 // Backend does requests, on whichever node the instance is. *cluster.Node implements it. It is
 // safe for concurrent use. Errors are those of partition/leader, [cluster.ErrUnavailable] and
 // those of the context.
+//
+// Backend and its parts get no more methods, because that would break other implementations. A
+// new call asks the backend for an unexported interface, and is UNIMPLEMENTED without it.
 type Backend interface {
 	Started
 	// Terminate ends an instance. An instance that has ended stays as it is.
@@ -38,7 +41,7 @@ type Backend interface {
 	SafeToStop(ctx context.Context, node string) (cluster.StopCost, error)
 	// RemoveNode removes a node from the cluster for good.
 	RemoveNode(ctx context.Context, name string, force bool) error
-	// UpgradeCluster raises the format level by one, if a node knows a newer one. It returns the
+	// UpgradeCluster raises the format level to the newest that all nodes know. It returns the
 	// level of the cluster.
 	UpgradeCluster(ctx context.Context) (int, error)
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
-	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/jobs"
+	"github.com/reprise-run/reprise/cluster/internal/purgejob"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -86,32 +83,23 @@ func (s *taskHubService) purgeMatching(ctx context.Context, m *durabletask.Purge
 	filter := history.Filter{
 		Status: statusesOf(f.GetRuntimeStatus()), Created: history.Period{From: wire.Time(f.GetCreatedTimeFrom()), To: wire.Time(f.GetCreatedTimeTo())},
 	}
-	if len(filter.Status) > 0 && !slices.ContainsFunc(filter.Status, history.Status.Ended) {
-		return &durabletask.PurgeInstancesResponse{IsComplete: wrapperspb.Bool(true)}, nil
-	}
-	id := history.InstanceID(who.ID)
-	_, err = s.backend.StartJob(ctx, cluster.JobRequest{
-		ID: id, Execution: history.ExecutionID(newID()), Hub: hub, Filter: filter,
-		Change: history.Change{Action: history.Purge, Recursive: m.GetRecursive()}, Caller: access.CallerOf(ctx).Name, Confirmed: true, Identity: who,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("purge instances: %w", err)
-	}
 	patience := purgePatience
 	if d := f.GetTimeout().AsDuration(); d > 0 {
 		patience = min(d, patience)
 	}
-	patient, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	_, err = s.backend.Wait(patient, leader.WaitRequest{Instance: leader.InstanceRef{Hub: jobs.Hub, ID: id}, Ended: true})
-	if err != nil && patient.Err() == nil {
-		return nil, fmt.Errorf("purge instances: %w", err)
-	}
-	job, err := s.backend.Job(ctx, hub, id)
+	result, err := purgejob.Run(ctx, s.backend, purgejob.Request{
+		Hub: hub, Filter: filter, Recursive: m.GetRecursive(), Identity: who, Execution: history.ExecutionID(newID()),
+		Wait: func(job leader.InstanceRef, _ int64) error {
+			patient, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			if _, err := s.backend.Wait(patient, leader.WaitRequest{Instance: job, Ended: true}); patient.Err() == nil {
+				return err
+			}
+			return nil
+		},
+	})
 	if err != nil {
-		return nil, fmt.Errorf("purge instances: %w", err)
+		return nil, err
 	}
-	return &durabletask.PurgeInstancesResponse{
-		DeletedInstanceCount: int32(job.Progress.Done + job.Progress.Below), IsComplete: wrapperspb.Bool(job.Status.Ended()),
-	}, nil
+	return &durabletask.PurgeInstancesResponse{DeletedInstanceCount: int32(result.Deleted), IsComplete: wrapperspb.Bool(result.Running == "")}, nil
 }

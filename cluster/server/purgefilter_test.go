@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -14,9 +15,10 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// oneJob is a cluster with one job, which has purged three instances.
+// oneJob is a cluster with one job.
 type oneJob struct {
 	JobBackend
+	view    jobs.View
 	started cluster.JobRequest
 }
 
@@ -25,13 +27,13 @@ func (b *oneJob) StartJob(_ context.Context, r cluster.JobRequest) (int64, error
 	return 3, nil
 }
 
-func (b *oneJob) Job(_ context.Context, _ history.TaskHub, id history.InstanceID) (jobs.View, error) {
-	return jobs.View{ID: id, Status: history.Completed, Progress: jobs.Progress{Done: 3}}, nil
+func (b *oneJob) Job(_ context.Context, _ history.TaskHub, _ history.InstanceID) (jobs.View, error) {
+	return b.view, nil
 }
 
 // A purge by filter is a job, which the call waits for. Without statuses it takes those that have ended.
 func TestPurgeByFilter(t *testing.T) {
-	b := &oneJob{}
+	b := &oneJob{view: jobs.View{Status: history.Completed, Progress: jobs.Progress{Done: 3}}}
 	_, conn := dial(t, &fake{
 		JobBackend: b,
 		wait: func(_ context.Context, r leader.WaitRequest) (leader.Instance, error) {
@@ -54,5 +56,30 @@ func TestPurgeByFilter(t *testing.T) {
 	}
 	if r.Change.Action != history.Purge || !r.Change.Recursive || !r.Confirmed || !r.Filter.Created.From.Equal(from.AsTime()) || len(r.Filter.Status) != 4 || slices.Contains(r.Filter.Status, history.Running) {
 		t.Errorf("started %+v", r)
+	}
+}
+
+// A purge that has left instances behind is not complete.
+func TestPurgeByFilterThatDoesNotFinish(t *testing.T) {
+	for _, c := range []struct {
+		status  history.Status
+		failed  int64
+		wantErr string
+	}{
+		{history.Running, 0, ""},
+		{history.Canceled, 0, "purged only 2 of 3"},
+		{history.Failed, 0, "purged only 2 of 3"},
+		{history.Completed, 1, "purged only 2 of 3"},
+	} {
+		_, conn := dial(t, &fake{
+			JobBackend: &oneJob{view: jobs.View{Job: jobs.Job{Matched: 3}, Status: c.status, Progress: jobs.Progress{Done: 2, Failed: c.failed}}},
+			wait:       func(context.Context, leader.WaitRequest) (leader.Instance, error) { return leader.Instance{}, nil },
+		})
+		answer, err := durabletask.NewTaskHubSidecarServiceClient(conn).PurgeInstances(t.Context(), &durabletask.PurgeInstancesRequest{
+			Request: &durabletask.PurgeInstancesRequest_PurgeInstanceFilter{PurgeInstanceFilter: &durabletask.PurgeInstanceFilter{CreatedTimeFrom: timestamppb.Now()}},
+		})
+		if answer.GetIsComplete().GetValue() || (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("the job is %s, with %d failures: %v, %v; want the error %q", c.status, c.failed, answer, err, c.wantErr)
+		}
 	}
 }
