@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -149,7 +150,8 @@ func Run(o Options) Report {
 		o.Logger = quiet
 	}
 	book := &ledger{workshop: newWorkshop(), timesheet: &timesheet{all: map[string]runs{}}, effects: map[string][]effect{}}
-	world := newWorld(o.Seed, o.Nodes, book.registry, o.Bug, o.Logger)
+	panics := panicWatch{o.Logger.Handler(), new(atomic.Pointer[error])}
+	world := newWorld(o.Seed, o.Nodes, book.registry, o.Bug, slog.New(panics))
 	load := newWorkload(world, o.Problems)
 	load.workshop = book.workshop
 	if o.Seed%2 == 0 {
@@ -235,6 +237,9 @@ func Run(o Options) Report {
 	stopWorkers()
 	for _, end := range world.fatal {
 		load.complain("a node ended itself: %s", end)
+	}
+	if err := panics.first.Load(); err != nil {
+		load.complain("%v", *err)
 	}
 	r := report()
 	world.close()
