@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -69,39 +70,15 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	if text := n.refusalOf(c, f); text != "" {
 		return history.Preview{Refusal: text}, nil
 	}
-	var s consequences
-	switch c.Action {
-	case history.Cancel:
-		s.ofCancel(f)
-	case history.Terminate:
-		s.ofTerminate(f.Instance, c.Recursive)
-	case history.Raise:
-		s.ofRaise(f, c)
-	case history.Suspend:
-		s.ofSuspend(f.Instance)
-	case history.Resume:
-		s.ofResume(f.Instance)
-	case history.Restart:
-		s.ofRestart(f.Instance, c.NewIDs)
-	case history.Purge:
+	switch {
+	case c.Action == history.Purge:
 		return n.previewPurge(ctx, f.Instance, c.Recursive)
-	case history.RetryNow:
-		if !exact {
-			return roughPreview("If the activity is in a back-off, its next attempt begins now."), nil
-		}
-		s.ofRetry(f)
-	case history.Rewind:
-		if !exact {
-			return roughPreview("The activities and sub-orchestrations that failed run again. Results stay."), nil
-		}
-		return previewRewind(ctx, f, n.forecast)
+	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
+		return preview.Rough(c.Action), nil
+	case c.Action == history.Rewind:
+		return preview.Rewind(ctx, f, n.forecast)
 	}
-	return history.Preview{Consequences: s}, nil
-}
-
-// roughPreview is a preview for which older leaders do not have the facts.
-func roughPreview(consequence string) history.Preview {
-	return history.Preview{Incomplete: true, Consequences: []string{consequence, "The details are not known until the cluster is upgraded."}}
+	return preview.Of(c, f), nil
 }
 
 func (n *Node) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
@@ -119,13 +96,8 @@ func (n *Node) forecastFromStatus(ctx context.Context, req leader.ForecastReques
 
 // refusalOf says why a change is not possible, or would change nothing. Empty: it is possible.
 func (n *Node) refusalOf(c history.Change, f leader.Forecast) string {
-	switch {
-	case !c.Fits(f.Instance.Status):
-		return statusRefusal(c.Action, f.Instance.Status)
-	case c.Action == history.Cancel && !f.Instance.CancelRequested.IsZero():
-		return "It was asked to end already. Terminate it if it does not end."
-	case f.Obstacle != "":
-		return asSentences(f.Obstacle)
+	if text := preview.Refusal(c, f); text != "" {
+		return text
 	}
 	return n.levelRefusal(c.Action)
 }
@@ -134,7 +106,7 @@ func (n *Node) refusalOf(c history.Change, f leader.Forecast) string {
 func (n *Node) levelRefusal(action history.Action) string {
 	if feature := featureOfAction[action]; feature != "" {
 		if err := n.layouts.needsLevel(layout.ManagementLevel, feature); err != nil {
-			return asSentences(err.Error())
+			return preview.Sentences(err.Error())
 		}
 	}
 	return ""
@@ -149,4 +121,75 @@ var forecastRequest = request[leader.ForecastRequest, leader.Forecast]{
 	method:   "instance/forecast",
 	instance: func(q leader.ForecastRequest) leader.InstanceRef { return q.Instance },
 	call:     (*leader.Leader).Forecast,
+}
+
+// maxPreviewPages is how many pages of histories the preview of a purge reads.
+const maxPreviewPages = 500
+
+var errEnoughPages = errors.New("the tree is too large for a preview")
+
+func (n *Node) previewPurge(ctx context.Context, in leader.Instance, children bool) (history.Preview, error) {
+	dry := dryPurge{finder: childFinder{node: n}, seen: map[history.InstanceID]bool{in.Ref.ID: true}}
+	if children {
+		tree := treePurge{children: dry.children, purge: dry.count} // without helpers: one goroutine
+		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: in.Ref}); err != nil && !errors.Is(err, errEnoughPages) {
+			return history.Preview{}, err
+		}
+	}
+	return preview.Purge(preview.PurgeFacts{
+		Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages,
+		HasArchive: n.hubSettings(in.Ref.Hub).Archive != "",
+	}), nil
+}
+
+// dryPurge lets a [treePurge] count the sub-orchestrations instead of deleting them. It is not safe for
+// concurrent use.
+type dryPurge struct {
+	finder             childFinder
+	seen               map[history.InstanceID]bool // attempts of a child may share an ID
+	pages, ended, open int
+}
+
+func (d *dryPurge) children(ctx context.Context, of leader.PurgeRequest, from int64) ([]leader.PurgeRequest, int64, error) {
+	if d.pages++; d.pages > maxPreviewPages {
+		return nil, 0, errEnoughPages
+	}
+	return d.finder.purgesOfChildren(ctx, of, from)
+}
+
+func (d *dryPurge) count(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+	if d.seen[req.Instance.ID] {
+		return 0, nil
+	}
+	in, err := d.finder.node.Status(ctx, leader.StatusRequest{Instance: req.Instance})
+	if err != nil || !req.IsChild(in.Parent) {
+		return 0, err
+	}
+	d.seen[req.Instance.ID] = true
+	if in.Status.Ended() {
+		d.ended++
+	} else {
+		d.open++
+	}
+	return 0, nil
+}
+
+func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {
+	e, err := n.DescribeEntity(ctx, ref)
+	switch {
+	case err != nil:
+		return p, err
+	case e.LockedBy != "":
+		p.Refusal = fmt.Sprintf("It is locked by %q. An entity that is in use cannot be purged.", e.LockedBy)
+	case e.QueueLength+e.ScheduledCount > 0:
+		p.Refusal = "Operations wait for it. An entity that is in use cannot be purged."
+	case !e.Exists:
+		return p, leader.ErrNotFound
+	default:
+		p.Refusal = n.levelRefusal(history.Purge)
+	}
+	if p.Refusal == "" {
+		p.Consequences = []string{"Its state is deleted for good. Its next operation creates it again."}
+	}
+	return p, nil
 }

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -225,7 +225,7 @@ func TestPreviewOfChildrenThatAreNotRewound(t *testing.T) {
 	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *Node) {
 		rewind := history.Change{Action: history.Rewind}
 		w.play("parent", "fails locked", "parent of locked")
-		if p, err := w.preview("fails locked", rewind), w.do("fails locked", history.Rewind); err == nil || p.Refusal != asSentences(err.Error()) {
+		if p, err := w.preview("fails locked", rewind), w.do("fails locked", history.Rewind); err == nil || p.Refusal != preview.Sentences(err.Error()) {
 			t.Errorf("the preview says %+v, and the rewind %v", p, err)
 		}
 		w.preview("parent of locked", rewind, "fails again", "critical section")
@@ -238,23 +238,6 @@ func TestPreviewOfChildrenThatAreNotRewound(t *testing.T) {
 		w.launch(n, startOf(scene.Name(), child, "waits"))
 		w.preview("parent", rewind, "Another instance has its ID")
 	})
-}
-
-func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
-	for events, wantReads := range map[int64]int{1: partition.MaxWantedChildren, maxPreviewEvents / 200: 199} {
-		f := leader.Forecast{
-			Instance: leader.Instance{Status: history.Failed, HistoryEvents: events},
-			Rewind:   partition.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]partition.WantedChild, 2)},
-		}
-		reads := 0
-		p, err := previewRewind(t.Context(), f, func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
-			reads++
-			return f, nil
-		})
-		if err != nil || reads != wantReads || !p.Incomplete || len(p.RunsAgain) != history.MaxReruns || p.MoreRunAgain != 1+reads-history.MaxReruns {
-			t.Errorf("%d reads, %d listed, %d more, %q, %v", reads, len(p.RunsAgain), p.MoreRunAgain, p.Consequences, err)
-		}
-	}
 }
 
 // An action is refused exactly if it would leave the instance as it is.

@@ -1,4 +1,4 @@
-package cluster
+package preview
 
 import (
 	"context"
@@ -11,15 +11,15 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// maxPreviewEvents bounds the histories that the preview of a rewind reads.
-const maxPreviewEvents = 500_000
+// maxEvents bounds the histories that the preview of a rewind reads.
+const maxEvents = 500_000
 
-// previewRewind follows a rewind through the children that it reaches.
-func previewRewind(ctx context.Context, root leader.Forecast, read func(context.Context, leader.ForecastRequest) (leader.Forecast, error)) (history.Preview, error) {
+// Rewind returns the preview of a rewind. It calls read for each child that the rewind reaches.
+func Rewind(ctx context.Context, root leader.Forecast, read func(context.Context, leader.ForecastRequest) (leader.Forecast, error)) (history.Preview, error) {
 	var t rewoundTree
 	t.addRewound(root, false)
 	next := 0
-	for ; next < len(t.sum.Children) && t.events < maxPreviewEvents; next++ {
+	for ; next < len(t.sum.Children) && t.events < maxEvents; next++ {
 		child := t.sum.Children[next]
 		f, err := read(ctx, leader.ForecastRequest{Instance: leader.InstanceRef{Hub: root.Instance.Ref.Hub, ID: child.ID}, Action: history.Rewind, Child: &child})
 		if err := t.addChild(child, f, err); err != nil {
@@ -66,7 +66,7 @@ func (t *rewoundTree) addChild(child partition.WantedChild, f leader.Forecast, e
 
 func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
 	if t.refused++; t.refused == 1 {
-		t.firstRefusal = fmt.Sprintf("The sub-orchestration %q fails again. %s", id, asSentences(reason))
+		t.firstRefusal = fmt.Sprintf("The sub-orchestration %q fails again. %s", id, Sentences(reason))
 	}
 }
 

@@ -1,4 +1,4 @@
-package cluster
+package preview
 
 import (
 	"fmt"
@@ -8,6 +8,50 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
+
+// Of returns the preview of a change for which the forecast has all facts. [Purge] and [Rewind] need more.
+func Of(c history.Change, f leader.Forecast) history.Preview {
+	var s consequences
+	switch c.Action {
+	case history.Cancel:
+		s.ofCancel(f)
+	case history.Terminate:
+		s.ofTerminate(f.Instance, c.Recursive)
+	case history.Raise:
+		s.ofRaise(f, c)
+	case history.Suspend:
+		s.ofSuspend(f.Instance)
+	case history.Resume:
+		s.ofResume(f.Instance)
+	case history.Restart:
+		s.ofRestart(f.Instance, c.NewIDs)
+	case history.RetryNow:
+		s.ofRetry(f)
+	}
+	return history.Preview{Consequences: s}
+}
+
+// Rough returns the preview of a rewind or a retry for which older leaders do not have the facts.
+func Rough(action history.Action) history.Preview {
+	consequence := "If the activity is in a back-off, its next attempt begins now."
+	if action == history.Rewind {
+		consequence = "The activities and sub-orchestrations that failed run again. Results stay."
+	}
+	return history.Preview{Incomplete: true, Consequences: []string{consequence, "The details are not known until the cluster is upgraded."}}
+}
+
+// Refusal says why the instance does not allow a change, or why it would change nothing. Empty: it is possible.
+func Refusal(c history.Change, f leader.Forecast) string {
+	switch {
+	case !c.Fits(f.Instance.Status):
+		return statusRefusal(c.Action, f.Instance.Status)
+	case c.Action == history.Cancel && !f.Instance.CancelRequested.IsZero():
+		return "It was asked to end already. Terminate it if it does not end."
+	case f.Obstacle != "":
+		return Sentences(f.Obstacle)
+	}
+	return ""
+}
 
 // statusRefusal says why an action does not fit a status.
 func statusRefusal(action history.Action, status history.Status) string {
@@ -34,8 +78,8 @@ func statusRefusal(action history.Action, status history.Status) string {
 	return it + " already."
 }
 
-// asSentences turns the text of an error into sentences.
-func asSentences(text string) string {
+// Sentences turns the text of an error into sentences.
+func Sentences(text string) string {
 	parts := strings.Split(text, "; ")
 	for i, p := range parts {
 		if p != "" && 'a' <= p[0] && p[0] <= 'z' {

@@ -1,0 +1,28 @@
+package preview
+
+import "github.com/reprise-run/reprise/history"
+
+// PurgeFacts are what the preview of a purge has found below an orchestration.
+type PurgeFacts struct {
+	Recursive   bool // the purge includes sub-orchestrations
+	Ended, Open int  // sub-orchestrations
+	Incomplete  bool // there are more than were counted
+	HasArchive  bool // the task hub has an archive
+}
+
+// Purge returns the preview of a purge of an orchestration.
+func Purge(f PurgeFacts) history.Preview {
+	s := consequences{"It is deleted for good, with its input, result and history.", "A start with its ID then begins a new instance, even if it repeats an earlier start."}
+	if !f.Recursive {
+		s.add("If it has sub-orchestrations, they stay.")
+	}
+	s.count(f.Ended, "1 sub-orchestration is deleted, too.", "%d sub-orchestrations are deleted, too.")
+	s.count(f.Open, "1 sub-orchestration has not ended, and stays.", "%d sub-orchestrations have not ended, and stay.")
+	if f.Incomplete {
+		s.add("The preview has not counted all sub-orchestrations. The others that have ended are deleted, too.")
+	}
+	if f.HasArchive {
+		s.add("Nothing is written to the archive of the task hub.")
+	}
+	return history.Preview{Consequences: s, Incomplete: f.Incomplete}
+}
