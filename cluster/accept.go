@@ -9,21 +9,22 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
 // accept accepts a proposal and returns the identities of this node's replicas.
-func (b *bootstrap) accept(p *proposal) (map[uint32]raftlog.ServerID, error) {
+func (b *bootstrap) accept(p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
 	b.accepting.Lock()
 	defer b.accepting.Unlock()
-	record := b.data.get()
+	record := b.data.Record()
 	switch {
 	case record.Cluster != "":
 		return nil, fmt.Errorf("node %s belongs to cluster %s: %w", b.self, record.Cluster, ErrOtherCluster)
 	case record.Bootstrap == nil:
-		if err := b.data.update(func(r *nodeRecord) { r.Bootstrap = p }); err != nil {
+		if err := b.data.Update(func(r *local.Record) { r.Bootstrap = p }); err != nil {
 			return nil, err
 		}
 	case record.Bootstrap.Layout.Cluster == p.Layout.Cluster:
@@ -74,32 +75,32 @@ func atOnce(count int, do func(int) error) error {
 // before it was made, each of them said that it belongs to no cluster: none knew that the
 // first one was decided, and without the lost disk no node can decide it any more. A proposal
 // that was given up never comes back, however late its messages arrive.
-func supersedes(p *proposal, record nodeRecord) bool {
+func supersedes(p *local.Proposal, record local.Record) bool {
 	old := record.Bootstrap
-	return p.Proposer == old.Proposer && !old.decided() &&
+	return p.Proposer == old.Proposer && !old.Decided() &&
 		slices.Equal(p.Layout.Names(), old.Layout.Names()) &&
 		!slices.Contains(record.GivenUp, p.Layout.Cluster)
 }
 
 // giveUp replaces an accepted proposal by another one. It removes the replicas first: no
 // identity may be in the first configurations of two clusters.
-func (b *bootstrap) giveUp(old, p *proposal) error {
+func (b *bootstrap) giveUp(old, p *local.Proposal) error {
 	b.log.Warn("the proposer of this cluster lost its disk and proposes another one", "proposer", p.Proposer, "old", old.Layout.Cluster, "new", p.Layout.Cluster)
 	for _, g := range b.host.Groups() {
 		if err := b.host.Remove(g); err != nil {
 			return fmt.Errorf("remove replica of group %d: %w", g, err)
 		}
 	}
-	return b.data.update(func(r *nodeRecord) {
+	return b.data.Update(func(r *local.Record) {
 		r.Bootstrap, r.GivenUp = p, append(slices.Clip(r.GivenUp), old.Layout.Cluster)
 	})
 }
 
 // begin begins to serve the new cluster.
-func (b *bootstrap) begin(p *proposal) error {
+func (b *bootstrap) begin(p *local.Proposal) error {
 	b.accepting.Lock()
 	defer b.accepting.Unlock()
-	record := b.data.get()
+	record := b.data.Record()
 	switch {
 	case record.Cluster == p.Layout.Cluster:
 		return nil // it knew
@@ -111,7 +112,7 @@ func (b *bootstrap) begin(p *proposal) error {
 		return nil
 	}
 	// From now on the node must not give the proposal up.
-	if err := b.data.update(func(r *nodeRecord) { r.Bootstrap = p }); err != nil {
+	if err := b.data.Update(func(r *local.Record) { r.Bootstrap = p }); err != nil {
 		return err
 	}
 	groups := slices.Sorted(maps.Keys(p.Servers))
@@ -121,14 +122,14 @@ func (b *bootstrap) begin(p *proposal) error {
 	if err != nil {
 		return err
 	}
-	err = b.data.update(func(r *nodeRecord) { r.Cluster, r.Layout = p.Layout.Cluster, p.Layout })
+	err = b.data.Update(func(r *local.Record) { r.Cluster, r.Layout = p.Layout.Cluster, p.Layout })
 	if err != nil {
 		return err
 	}
 	b.log.Info("created cluster", "cluster", p.Layout.Cluster, "nodes", len(p.Layout.Nodes), "partitions", len(p.Layout.Partitions))
-	b.layouts.learn(p.Layout)
+	b.layouts.Learn(p.Layout)
 	b.announce()
-	return b.replicas.startAll()
+	return b.replicas.StartAll()
 }
 
 // bootstrapReplica gives this node's replica of a group its first configuration, if the
@@ -177,15 +178,15 @@ func (b *bootstrap) handleDecided(_ context.Context, _ peer.NodeID, body []byte)
 }
 
 func (b *bootstrap) handleDecision(context.Context, peer.NodeID, []byte) ([]byte, error) {
-	p := b.data.get().Bootstrap
-	if p == nil || !p.decided() {
+	p := b.data.Record().Bootstrap
+	if p == nil || !p.Decided() {
 		return nil, rpc.ErrNotReady
 	}
 	return mustJSON(p), nil
 }
 
-func (b *bootstrap) decodeProposal(body []byte) (*proposal, error) {
-	p := new(proposal)
+func (b *bootstrap) decodeProposal(body []byte) (*local.Proposal, error) {
+	p := new(local.Proposal)
 	if err := json.Unmarshal(body, p); err != nil {
 		return nil, fmt.Errorf("decode proposal: %w", err)
 	}

@@ -22,17 +22,17 @@ func (n *Node) openAccess() (err error) {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	if n.cfg.AccessFile == "" && !local(n.cfg.APIAddr) && n.cfg.Network == nil {
+	if n.cfg.AccessFile == "" && !isLocal(n.cfg.APIAddr) && n.cfg.Network == nil {
 		n.log.Warn("every client may do everything, because there is no access file", "api", n.cfg.APIAddr, "certificate needed", !n.cfg.Insecure)
 	}
 	return nil
 }
 
 // localHTTP reports whether only programs on this machine can reach the pages of the node.
-func (c Config) localHTTP() bool { return c.Network != nil || local(cmp.Or(c.HTTPAddr, c.APIAddr)) }
+func (c Config) localHTTP() bool { return c.Network != nil || isLocal(cmp.Or(c.HTTPAddr, c.APIAddr)) }
 
-// local reports whether an address is on loopback, or there is none.
-func local(addr string) bool {
+// isLocal reports whether an address is on loopback, or there is none.
+func isLocal(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr) // Config is valid
 	return addr == "" || isLoopback(host)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -28,7 +29,7 @@ type admission struct {
 	self    peer.NodeID
 	rpc     *rpc.Endpoint
 	router  *router
-	layouts *layouts
+	layouts *local.Layouts
 	// count counts the orchestrations of a task hub.
 	count func(context.Context, history.TaskHub) (leader.HubCount, error)
 
@@ -70,7 +71,7 @@ const (
 
 // check returns why the next start in a task hub is refused; nil if it is not.
 func (a *admission) check(ctx context.Context, hub history.TaskHub) *leader.LimitError {
-	settings := a.layouts.hub(hub)
+	settings := a.layouts.Hub(hub)
 	limits := settings.Limits
 	if settings.Deleted {
 		return &leader.LimitError{Limit: "it is being deleted", RetryAfter: openRetry}
@@ -78,7 +79,7 @@ func (a *admission) check(ctx context.Context, hub history.TaskHub) *leader.Limi
 	if !limits.LimitStarts() {
 		return nil
 	}
-	to, ok := a.router.Find(a.layouts.partitionOf(history.SlotOf(hub, "")))
+	to, ok := a.router.Find(a.layouts.PartitionOf(history.SlotOf(hub, "")))
 	if !ok || to == a.self {
 		return a.decide(ctx, hub, limits)
 	}
@@ -95,7 +96,7 @@ func (a *admission) check(ctx context.Context, hub history.TaskHub) *leader.Limi
 // handle decides for another node.
 func (a *admission) handle(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	hub := history.TaskHub(body)
-	return msgpack.Marshal(a.decide(ctx, hub, a.layouts.hub(hub).Limits))
+	return msgpack.Marshal(a.decide(ctx, hub, a.layouts.Hub(hub).Limits))
 }
 
 func (a *admission) decide(ctx context.Context, hub history.TaskHub, limits history.HubLimits) *leader.LimitError {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -84,7 +85,7 @@ func (a archive) write(ctx context.Context, dir string, instances []leader.Insta
 		return err
 	}
 	for _, d := range []string{day, filepath.Dir(day), dir} { // the names must be on the disk, too
-		if err := syncDir(vfs.Default, d); err != nil {
+		if err := local.SyncDir(vfs.Default, d); err != nil {
 			return err
 		}
 	}

@@ -67,11 +67,11 @@ type BackupRead struct {
 // BeginBackup makes all partitions take part in a new cut. The state has everything that was
 // acknowledged before the call. Errors: [ErrNeedsUpgrade], ErrUnavailable.
 func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return Cut{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
-	if err := n.layouts.needsLevel(layout.BackupLevel, "a backup"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.BackupLevel, "a backup"); err != nil {
 		return Cut{}, err
 	}
 	l = n.newestSettings(ctx)
@@ -100,7 +100,7 @@ func (n *Node) newestSettings(ctx context.Context) *layout.Layout {
 	if err := n.fetchNewestLayout(ctx); err != nil {
 		n.log.Warn("could not ask for the newest settings of task hubs, so the backup has those that this node knows", "error", err)
 	}
-	return n.layouts.current()
+	return n.layouts.Current()
 }
 
 // cutAnswer is what the leader of a partition says about a cut.
@@ -240,7 +240,7 @@ func (n *Node) handleReadBackup(_ context.Context, _ peer.NodeID, body []byte) (
 // themselves.
 func (n *Node) EndBackup(ctx context.Context, cut uint64) {
 	var wg sync.WaitGroup
-	for _, m := range n.members.others() {
+	for _, m := range n.members.Others() {
 		wg.Go(func() {
 			if _, err := ask(ctx, n.rpc, m.Name, methodEndBackup, mustJSON(cut)); err != nil {
 				n.log.Debug("could not tell a node that a backup has ended", "peer", m.Name, "error", err)

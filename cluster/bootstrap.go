@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -37,17 +38,6 @@ const (
 	methodDecision   = peer.Method("cluster/founding")
 )
 
-// proposal is a new cluster to which nodes agree.
-type proposal struct {
-	Proposer peer.NodeID
-	Layout   *layout.Layout
-	// Servers are the first voters of each group. They are set when every node of the layout
-	// has accepted: from then on the cluster exists.
-	Servers map[uint32][]raftlog.ServerID `json:",omitempty"`
-}
-
-func (p *proposal) decided() bool { return p.Servers != nil }
-
 // bootstrap creates a new cluster together with other nodes.
 type bootstrap struct {
 	self       peer.NodeID
@@ -55,12 +45,12 @@ type bootstrap struct {
 	known      int // the newest format level that this program knows
 	expect     int // how many nodes create the cluster; 0: this node only joins
 	partitions int
-	data       *dataDir
+	data       *local.DataDir
 	rpc        *rpc.Endpoint
 	host       *raftlog.Host
-	members    *members
-	layouts    *layouts
-	replicas   *replicas
+	members    *local.Members
+	layouts    *local.Layouts
+	replicas   *local.Replicas
 	// unanswered says which addresses to join have not answered, and why.
 	unanswered func() []string
 	// announce tells the others that this node belongs to a cluster now.
@@ -72,11 +62,11 @@ type bootstrap struct {
 // candidates returns the nodes with which this node would create a cluster: those that expect
 // the same. It needs to see enough of them, and none that belongs to a cluster.
 func (b *bootstrap) candidates() ([]layout.Node, error) {
-	record := b.data.get()
+	record := b.data.Record()
 	switch {
 	case record.Cluster != "":
 		return nil, errors.New("it belongs to a cluster")
-	case record.Bootstrap != nil && record.Bootstrap.decided():
+	case record.Bootstrap != nil && record.Bootstrap.Decided():
 		return nil, errors.New("its cluster exists already")
 	}
 	var nodes []layout.Node
@@ -85,7 +75,7 @@ func (b *bootstrap) candidates() ([]layout.Node, error) {
 			return nil, fmt.Errorf("it sees %s, which belongs to a cluster", m.Name)
 		}
 		if !m.Leaving && m.Expect == b.expect {
-			nodes = append(nodes, layoutNode(m))
+			nodes = append(nodes, local.LayoutNode(m))
 		}
 	}
 	if len(nodes) < b.expect {
@@ -105,14 +95,14 @@ func (b *bootstrap) candidates() ([]layout.Node, error) {
 
 // step does what this node can do now to create a cluster.
 func (b *bootstrap) step(ctx context.Context) error {
-	p := b.data.get().Bootstrap
+	p := b.data.Record().Bootstrap
 	switch {
 	case p == nil:
 		proposed, err := b.propose(ctx)
 		if !proposed || err != nil {
 			return err
 		}
-	case p.Proposer != b.self && !p.decided():
+	case p.Proposer != b.self && !p.Decided():
 		return nil // its proposer tells when the cluster exists
 	}
 	return b.finish(ctx)
@@ -152,15 +142,15 @@ func (b *bootstrap) propose(ctx context.Context) (bool, error) {
 	if level >= layout.ManagementLevel { // a cluster that is upgraded to it keeps everything
 		first.OtherHubs = history.DefaultHubSettings()
 	}
-	p := &proposal{Proposer: b.self, Layout: first}
-	return true, b.data.update(func(r *nodeRecord) { r.Bootstrap = p })
+	p := &local.Proposal{Proposer: b.self, Layout: first}
+	return true, b.data.Update(func(r *local.Record) { r.Bootstrap = p })
 }
 
 // formatLevel returns the newest format level that all nodes know; 0 if that of a node is not known yet.
 func (b *bootstrap) formatLevel(nodes []layout.Node) int {
 	level := b.known
 	for _, n := range nodes {
-		level = min(level, b.members.formatLevel(n.Name))
+		level = min(level, b.members.FormatLevel(n.Name))
 	}
 	return level
 }
@@ -168,9 +158,9 @@ func (b *bootstrap) formatLevel(nodes []layout.Node) int {
 // finish completes a proposal of this node, or one that is decided. The error names the nodes
 // that have not accepted, or do not know yet.
 func (b *bootstrap) finish(ctx context.Context) error {
-	p := b.data.get().Bootstrap
-	if !p.decided() {
-		decided := &proposal{Proposer: p.Proposer, Layout: p.Layout, Servers: make(map[uint32][]raftlog.ServerID)}
+	p := b.data.Record().Bootstrap
+	if !p.Decided() {
+		decided := &local.Proposal{Proposer: p.Proposer, Layout: p.Layout, Servers: make(map[uint32][]raftlog.ServerID)}
 		for _, node := range p.Layout.Nodes {
 			servers, err := b.proposeTo(ctx, node.Name, p)
 			if err != nil {
@@ -180,7 +170,7 @@ func (b *bootstrap) finish(ctx context.Context) error {
 				decided.Servers[g] = append(decided.Servers[g], id)
 			}
 		}
-		if err := b.data.update(func(r *nodeRecord) { r.Bootstrap = decided }); err != nil {
+		if err := b.data.Update(func(r *local.Record) { r.Bootstrap = decided }); err != nil {
 			return err
 		}
 		p = decided
@@ -192,7 +182,7 @@ func (b *bootstrap) finish(ctx context.Context) error {
 // of this node.
 func (b *bootstrap) tellRest(ctx context.Context) error {
 	if b.telling() {
-		return b.tell(ctx, b.data.get().Bootstrap)
+		return b.tell(ctx, b.data.Record().Bootstrap)
 	}
 	return nil
 }
@@ -200,19 +190,19 @@ func (b *bootstrap) tellRest(ctx context.Context) error {
 // telling reports whether this node has proposed the cluster, and some nodes may not know yet that
 // it exists. These have no replicas.
 func (b *bootstrap) telling() bool {
-	r := b.data.get()
+	r := b.data.Record()
 	return r.Bootstrap != nil && r.Bootstrap.Proposer == b.self && !r.Told
 }
 
 // tell tells every node of a decided proposal that the cluster exists.
-func (b *bootstrap) tell(ctx context.Context, p *proposal) error {
+func (b *bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 	var missing []error
 	for _, node := range p.Layout.Nodes {
-		if l := b.layouts.current(); node.Name == b.self || l != nil && l.HasRemoved(node.Name) {
+		if l := b.layouts.Current(); node.Name == b.self || l != nil && l.HasRemoved(node.Name) {
 			continue
 		}
 		err := rpc.ErrNotHere
-		if _, alive := b.members.get(node.Name); alive {
+		if _, alive := b.members.Get(node.Name); alive {
 			_, err = ask(ctx, b.rpc, node.Name, methodDecided, mustJSON(p))
 		}
 		switch {
@@ -226,17 +216,17 @@ func (b *bootstrap) tell(ctx context.Context, p *proposal) error {
 	if len(missing) > 0 {
 		return errors.Join(missing...)
 	}
-	return b.data.update(func(r *nodeRecord) { r.Told = true })
+	return b.data.Update(func(r *local.Record) { r.Told = true })
 }
 
 // catchUp does what is left of a proposal that this node accepted, after other nodes have
 // begun to serve the cluster.
-func (b *bootstrap) catchUp(ctx context.Context, p *proposal) error {
-	if p.decided() {
+func (b *bootstrap) catchUp(ctx context.Context, p *local.Proposal) error {
+	if p.Decided() {
 		return b.finish(ctx)
 	}
 	var errs []error
-	for _, m := range b.members.others() {
+	for _, m := range b.members.Others() {
 		if m.Cluster != p.Layout.Cluster {
 			continue
 		}
@@ -250,7 +240,7 @@ func (b *bootstrap) catchUp(ctx context.Context, p *proposal) error {
 }
 
 // askDecision asks a node of the cluster for the first voters. The proposer may be gone.
-func (b *bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted *proposal) error {
+func (b *bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted *local.Proposal) error {
 	answer, err := ask(ctx, b.rpc, from, methodDecision, nil)
 	if err != nil {
 		return fmt.Errorf("ask %s for the first voters: %w", from, err)
@@ -259,13 +249,13 @@ func (b *bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted 
 	if err != nil {
 		return err
 	}
-	if p.Layout.Cluster != accepted.Layout.Cluster || !p.decided() {
+	if p.Layout.Cluster != accepted.Layout.Cluster || !p.Decided() {
 		return fmt.Errorf("ask %s for the first voters: it belongs to cluster %s", from, p.Layout.Cluster)
 	}
 	return b.begin(p)
 }
 
-func (b *bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *proposal) (map[uint32]raftlog.ServerID, error) {
+func (b *bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
 	if node == b.self {
 		return b.accept(p)
 	}

@@ -8,21 +8,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // bootstrapStages are the stages of a bootstrap that a proposes. b is told before c.
 var bootstrapStages = []struct {
 	name    string
-	reached func(a, b, c nodeRecord) bool
+	reached func(a, b, c local.Record) bool
 }{
-	{"proposed", func(a, _, _ nodeRecord) bool { return a.Bootstrap != nil }},
-	{"b accepted", func(_, b, _ nodeRecord) bool { return b.Bootstrap != nil }},
-	{"c accepted", func(_, _, c nodeRecord) bool { return c.Bootstrap != nil }},
-	{"decided", func(a, _, _ nodeRecord) bool { return a.Bootstrap != nil && a.Bootstrap.decided() }},
-	{"a serves", func(a, _, _ nodeRecord) bool { return a.Cluster != "" }},
-	{"b serves", func(_, b, _ nodeRecord) bool { return b.Cluster != "" }},
-	{"c serves", func(_, _, c nodeRecord) bool { return c.Cluster != "" }},
+	{"proposed", func(a, _, _ local.Record) bool { return a.Bootstrap != nil }},
+	{"b accepted", func(_, b, _ local.Record) bool { return b.Bootstrap != nil }},
+	{"c accepted", func(_, _, c local.Record) bool { return c.Bootstrap != nil }},
+	{"decided", func(a, _, _ local.Record) bool { return a.Bootstrap != nil && a.Bootstrap.Decided() }},
+	{"a serves", func(a, _, _ local.Record) bool { return a.Cluster != "" }},
+	{"b serves", func(_, b, _ local.Record) bool { return b.Cluster != "" }},
+	{"c serves", func(_, _, c local.Record) bool { return c.Cluster != "" }},
 }
 
 // TestCrashDuringBootstrap crashes each node at each stage of a bootstrap, with and without the
@@ -54,14 +55,14 @@ func TestCrashDuringBootstrap(t *testing.T) {
 
 // bootstrapUntil starts three nodes and lets them create a cluster up to a stage. Messages are
 // slow, so that each stage lasts.
-func (w *testCluster) bootstrapUntil(reached func(a, b, c nodeRecord) bool) {
+func (w *testCluster) bootstrapUntil(reached func(a, b, c local.Record) bool) {
 	w.t.Helper()
 	w.network.SetUsual(peer.Fault{MinDelay: 20 * time.Millisecond, MaxDelay: 20 * time.Millisecond})
 	for _, name := range []string{"a", "b", "c"} {
 		w.start(name, 3)
 	}
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if reached(w.nodes["a"].data.get(), w.nodes["b"].data.get(), w.nodes["c"].data.get()) {
+		if reached(w.nodes["a"].data.Record(), w.nodes["b"].data.Record(), w.nodes["c"].data.Record()) {
 			return
 		}
 	}
@@ -87,7 +88,7 @@ func (w *testCluster) oneCluster() {
 		return len(d.Partitions) == 5
 	})
 	for name, n := range w.nodes {
-		if got := n.data.get().Cluster; got != d.ClusterID {
+		if got := n.data.Record().Cluster; got != d.ClusterID {
 			w.t.Errorf("%s is in cluster %s, others in %s", name, got, d.ClusterID)
 		}
 		if err := w.fatal[name]; err != nil {
@@ -101,7 +102,7 @@ func (w *testCluster) oneCluster() {
 // continue without a.
 func TestProposerIsLostAfterItToldSome(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bootstrapUntil(func(_, b, c nodeRecord) bool { return b.Cluster != "" && c.Cluster == "" })
+		w.bootstrapUntil(func(_, b, c local.Record) bool { return b.Cluster != "" && c.Cluster == "" })
 		w.crash("a")
 		for _, name := range []string{"b", "c"} {
 			if err := w.nodes[name].Ready(w.within(time.Minute)); err != nil {
@@ -118,8 +119,8 @@ func TestProposerIsLostAfterItToldSome(t *testing.T) {
 // new identities.
 func TestLogsAreLostDuringBootstrap(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bootstrapUntil(func(a, b, _ nodeRecord) bool {
-			return a.Bootstrap != nil && a.Bootstrap.decided() && b.Cluster == ""
+		w.bootstrapUntil(func(a, b, _ local.Record) bool {
+			return a.Bootstrap != nil && a.Bootstrap.Decided() && b.Cluster == ""
 		})
 		w.crash("b")
 		if err := w.disks["b"].RemoveAll("/data/raft"); err != nil {
@@ -134,7 +135,7 @@ func TestLogsAreLostDuringBootstrap(t *testing.T) {
 // the proposer from nothing.
 func TestRestartOfProposerWhileAnotherIsGone(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bootstrapUntil(func(_, _, c nodeRecord) bool { return c.Cluster != "" })
+		w.bootstrapUntil(func(_, _, c local.Record) bool { return c.Cluster != "" })
 		w.crash("b")
 		w.crash("a")
 		w.start("d", 0)
@@ -151,7 +152,7 @@ func TestBelongsBeforeItKnowsTheLayout(t *testing.T) {
 		a := w.start("a", 3)
 		w.start("b", 3)
 		time.Sleep(time.Second) // until they see each other
-		if err := a.data.update(func(r *nodeRecord) { r.Cluster = "x" }); err != nil {
+		if err := a.data.Update(func(r *local.Record) { r.Cluster = "x" }); err != nil {
 			t.Fatal(err)
 		}
 		if settled, err := a.joiner.step(t.Context()); settled || err != nil {
@@ -163,10 +164,10 @@ func TestBelongsBeforeItKnowsTheLayout(t *testing.T) {
 // TestLateProposal: what a node has given up does not come back.
 func TestLateProposal(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bootstrapUntil(func(_, b, _ nodeRecord) bool { return b.Bootstrap != nil })
+		w.bootstrapUntil(func(_, b, _ local.Record) bool { return b.Bootstrap != nil })
 		b := w.nodes["b"]
 		w.crash("a")
-		first := b.data.get().Bootstrap
+		first := b.data.Record().Bootstrap
 		again := *first
 		layout := *first.Layout
 		layout.Cluster, again.Layout = "another", &layout
@@ -188,7 +189,7 @@ func TestLateProposal(t *testing.T) {
 		}
 		third := layout
 		third.Cluster = "a third"
-		other := proposal{Proposer: "z", Layout: &third}
+		other := local.Proposal{Proposer: "z", Layout: &third}
 		if _, err := b.bootstrap.accept(&other); !errors.Is(err, ErrOtherCluster) {
 			t.Errorf("proposal of another node: %v", err)
 		}
@@ -227,7 +228,7 @@ func TestBootstrapOnABadNetwork(t *testing.T) {
 						w.start(name, 3)
 					case 1:
 						// Not while others may remember it as a voter: see TestCrashWhileFounding.
-						lost := w.nodes[name].data.get().Cluster == ""
+						lost := w.nodes[name].data.Record().Cluster == ""
 						w.crash(name)
 						if lost {
 							delete(w.disks, name)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -32,12 +33,12 @@ type clocks struct {
 	log     *slog.Logger
 	now     func() time.Time
 	rpc     *rpc.Endpoint
-	layouts *layouts
-	members *members
+	layouts *local.Layouts
+	members *local.Members
 
 	mu       sync.Mutex // guards the fields below
 	readings map[peer.NodeID]clockReading
-	own      clockState
+	own      local.ClockState
 }
 
 // clockReading says how far a node's clock was ahead of this node's.
@@ -46,17 +47,9 @@ type clockReading struct {
 	at    time.Time
 }
 
-// clockState is what a node knows of its own clock.
-type clockState struct {
-	// Ahead is how far it is ahead of the median; 0 while that is not known.
-	Ahead time.Duration
-	// Wrong is set where that is more than maxClockError.
-	Wrong bool
-}
-
 // compare finds out whether the clock of this node is wrong. Two nodes cannot tell, but see [clocks.fastest].
 func (c *clocks) compare(ctx context.Context) {
-	if l := c.layouts.current(); l != nil && len(l.Nodes) >= 2 {
+	if l := c.layouts.Current(); l != nil && len(l.Nodes) >= 2 {
 		c.read(ctx, l)
 		c.judge(l)
 	}
@@ -66,7 +59,7 @@ func (c *clocks) compare(ctx context.Context) {
 func (c *clocks) read(ctx context.Context, l *layout.Layout) {
 	var wg sync.WaitGroup
 	for _, other := range l.Names() {
-		if m, alive := c.members.get(other); !alive || m.Cluster != l.Cluster || other == c.self {
+		if m, alive := c.members.Get(other); !alive || m.Cluster != l.Cluster || other == c.self {
 			continue
 		}
 		wg.Go(func() { c.readOne(ctx, other) })
@@ -106,9 +99,9 @@ func (c *clocks) judge(l *layout.Layout) {
 	}
 	median, agreed := agreedClock(ahead, len(l.Nodes))
 	before := c.own
-	c.own = clockState{}
+	c.own = local.ClockState{}
 	if agreed {
-		c.own = clockState{Ahead: -median, Wrong: median.Abs() > maxClockError}
+		c.own = local.ClockState{Ahead: -median, Wrong: median.Abs() > maxClockError}
 	}
 	switch {
 	case c.own.Wrong && !before.Wrong:
@@ -148,7 +141,7 @@ func (c *clocks) fastest() time.Time {
 }
 
 // state returns what this node knows of its own clock.
-func (c *clocks) state() clockState {
+func (c *clocks) state() local.ClockState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.own

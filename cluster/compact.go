@@ -26,10 +26,10 @@ type compactRequest struct{ Through map[raftlog.GroupID]uint64 }
 // CompactNode removes from the disk of a node what was deleted before the call. Errors: [ErrNeedsUpgrade],
 // [ErrNoNode], ErrUnavailable.
 func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) {
-	if err := n.layouts.needsLevel(layout.ManagementLevel, "a compaction"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a compaction"); err != nil {
 		return Compacted{}, err
 	}
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return Compacted{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
@@ -88,11 +88,11 @@ func (n *Node) barrierHere(ctx context.Context, l *leader.Leader, partition uint
 	if err := l.TrimLanes(ctx); err != nil {
 		return 0, err
 	}
-	r := n.replicas.get(partition)
+	r := n.replicas.Get(partition)
 	if r == nil {
 		return 0, n.router.NotHere(partition)
 	}
-	index, err := r.group.Barrier()
+	index, err := r.Group.Barrier()
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", leader.ErrNotLeading, err)
 	}

@@ -33,7 +33,7 @@ func (n *Node) Console() http.Handler { return n.console }
 // ConsoleURL returns the address of the node's console, with a final slash. It is empty if the node serves
 // none, or would refuse visitors there because it has no access file.
 func (n *Node) ConsoleURL() string {
-	if n.console == nil || n.addrs.http == "" || !local(n.cfg.HTTPAddr) && !n.access.HasFile() {
+	if n.console == nil || n.addrs.http == "" || !isLocal(n.cfg.HTTPAddr) && !n.access.HasFile() {
 		return ""
 	}
 	// All three addresses are valid. The configured host may be the name that is in the certificate.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -240,12 +241,12 @@ func TestRestoredDisk(t *testing.T) {
 			w.run(w.nodes["a"], w.nodes["b"], startOf("chain", fmt.Sprint("x", i), 2))
 		}
 		time.Sleep(5 * time.Second) // until the others know that it is older now
-		before := w.nodes["c"].replicas.groups()
+		before := w.nodes["c"].groups()
 		w.crash("c")
 		w.disks["c"] = old
 		c := w.start("c", 0)
 		w.eventually(c, "all replicas of the old disk are replaced and vote", func(d Description) bool {
-			for g, group := range c.replicas.groups() {
+			for g, group := range c.groups() {
 				if group.Server() == before[g].Server() && g != 0 {
 					return false
 				}
@@ -271,28 +272,28 @@ func TestLateDrop(t *testing.T) {
 		}
 		leads := w.nodes[d.Partitions[1].Leader]
 		g := d.Partitions[1].ID
-		group := leads.replicas.groups()[g]
+		group := leads.groups()[g]
 		follower := w.nodes["a"]
 		if follower == leads {
 			follower = w.nodes["b"]
 		}
-		id := follower.replicas.groups()[g].Server()
+		id := follower.groups()[g].Server()
 		if err := group.RemoveServer(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
-		drop := replicaRequest{Cluster: d.ClusterID, Group: g, Server: id, After: group.Stats().LastIndex}
+		drop := local.ReplicaRequest{Cluster: d.ClusterID, Group: g, Server: id, After: group.Stats().LastIndex}
 		w.eventually(leads, "it votes again", func(d Description) bool { return allVote(d, 3) })
-		if _, err := follower.replicas.handleDrop(t.Context(), leads.self, mustJSON(drop)); err != nil {
+		if _, err := leads.rpc.Call(t.Context(), follower.self, local.MethodDrop, mustJSON(drop)); err != nil {
 			t.Fatal(err)
 		}
-		if r := follower.replicas.groups()[g]; r == nil || r.Server() != id {
+		if r := follower.groups()[g]; r == nil || r.Server() != id {
 			t.Fatalf("the replica was deleted: %v", r)
 		}
 		drop.After = group.Stats().LastIndex
-		if _, err := follower.replicas.handleDrop(t.Context(), leads.self, mustJSON(drop)); err != nil {
+		if _, err := leads.rpc.Call(t.Context(), follower.self, local.MethodDrop, mustJSON(drop)); err != nil {
 			t.Fatal(err)
 		}
-		if r := follower.replicas.groups()[g]; r != nil {
+		if r := follower.groups()[g]; r != nil {
 			t.Fatalf("a replica that was removed is still there: %s", r.Server())
 		}
 	})

@@ -32,7 +32,7 @@ func (n *Node) declareSchedules(ctx context.Context, left []schedule.Spec) {
 			case errors.Is(err, leader.ErrInvalid):
 				n.log.Error("could not create a schedule that the program declares", "schedule", spec.Name, "error", err)
 			case err != nil:
-				if ctx.Err() == nil && n.layouts.current() != nil { // before that, there is no cluster
+				if ctx.Err() == nil && n.layouts.Current() != nil { // before that, there is no cluster
 					n.log.Warn("could not create a schedule that the program declares yet; trying again", "schedule", spec.Name, "error", err)
 				}
 				later = append(later, spec)

@@ -32,8 +32,8 @@ const deletedPause = 2 * time.Second
 func (n *Node) forgetDeletedHubs(ctx context.Context) {
 	empty := make(map[history.TaskHub]bool) // at the last look
 	for {
-		changed := n.changed.wait()
-		hubs := n.layouts.deletedHubs()
+		changed := n.changed.Wait()
+		hubs := n.layouts.DeletedHubs()
 		if len(hubs) == 0 {
 			select {
 			case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -115,7 +116,7 @@ type SlotRange = layout.SlotRange
 
 // Describe describes the cluster. It fails only while this node knows no layout.
 func (n *Node) Describe(ctx context.Context) (Description, error) {
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return Description{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
@@ -132,7 +133,7 @@ func (n *Node) Describe(ctx context.Context) (Description, error) {
 	return d, nil
 }
 
-func describeNode(node layout.Node, members []Member, info *nodeInfo) NodeDescription {
+func describeNode(node layout.Node, members []Member, info *local.NodeInfo) NodeDescription {
 	d := NodeDescription{
 		Name: string(node.Name), State: NodeDead,
 		APIAddr: node.APIAddr, PeerAddr: node.PeerAddr, GossipAddr: node.GossipAddr,
@@ -169,7 +170,7 @@ func (d *PartitionDescription) addDamage(node, reason string) {
 
 // describePartition combines what the replicas of a group say. If two say that they lead, the
 // one with the newer term does.
-func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*nodeInfo) PartitionDescription {
+func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*local.NodeInfo) PartitionDescription {
 	p, _ := l.Group(g)
 	d := PartitionDescription{ID: g, Preferred: string(p.Preferred)}
 	for _, x := range l.Partitions {
@@ -177,13 +178,13 @@ func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*nodeInf
 			d.Slots = x.Slots
 		}
 	}
-	var leading, newest *replicaInfo
-	found := make(map[raftlog.ServerID]replicaInfo)
+	var leading, newest *local.ReplicaInfo
+	found := make(map[raftlog.ServerID]local.ReplicaInfo)
 	for node, info := range told {
 		if info == nil {
 			continue
 		}
-		i := slices.IndexFunc(info.Replicas, func(r replicaInfo) bool { return r.Group == g })
+		i := slices.IndexFunc(info.Replicas, func(r local.ReplicaInfo) bool { return r.Group == g })
 		if i < 0 {
 			continue
 		}
@@ -200,7 +201,7 @@ func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*nodeInf
 		newest = leading
 	}
 	if newest == nil {
-		newest = &replicaInfo{}
+		newest = &local.ReplicaInfo{}
 	}
 	for _, s := range newest.Servers {
 		r, ok := found[s.ID]

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -28,14 +29,14 @@ const (
 type diagnosis struct {
 	self      peer.NodeID
 	log       *slog.Logger
-	data      *dataDir
+	data      *local.DataDir
 	join      []string // the addresses to join
-	members   *members
-	layouts   *layouts
-	replicas  *replicas
+	members   *local.Members
+	layouts   *local.Layouts
+	replicas  *local.Replicas
 	bootstrap *bootstrap
 	// askAll asks all nodes about themselves, and describe describes the cluster.
-	askAll   func(context.Context) map[peer.NodeID]*nodeInfo
+	askAll   func(context.Context) map[peer.NodeID]*local.NodeInfo
 	describe func(context.Context) (Description, error)
 
 	mu        sync.Mutex // guards unsettled
@@ -103,7 +104,7 @@ func (d *diagnosis) run(ctx context.Context) {
 
 // find returns what keeps this node, or the cluster as far as this node sees it, from serving.
 func (d *diagnosis) find(ctx context.Context) obstacle {
-	record := d.data.get()
+	record := d.data.Record()
 	d.mu.Lock()
 	why := d.unsettled
 	d.mu.Unlock()
@@ -131,10 +132,10 @@ func (d *diagnosis) find(ctx context.Context) obstacle {
 	return o
 }
 
-func (d *diagnosis) unfinishedBootstrap(p *proposal, why error) obstacle {
+func (d *diagnosis) unfinishedBootstrap(p *local.Proposal, why error) obstacle {
 	switch {
 	case why != nil:
-	case p.Proposer != d.self && !p.decided():
+	case p.Proposer != d.self && !p.Decided():
 		why = fmt.Errorf("this node accepted the cluster, and %s has not told it yet whether all others did", p.Proposer)
 	default:
 		why = errors.New("it is under way")
@@ -148,14 +149,14 @@ func (d *diagnosis) unfinishedBootstrap(p *proposal, why error) obstacle {
 // findHere returns what keeps this node from serving: groups of which it has replicas, or shall
 // have them. What happens to groups elsewhere does not matter.
 func (d *diagnosis) findHere(ctx context.Context) obstacle {
-	if d.data.get().Cluster == "" {
+	if d.data.Record().Cluster == "" {
 		return d.find(ctx)
 	}
-	l := d.layouts.current()
+	l := d.layouts.Current()
 	if l == nil {
 		return obstacle{message: "this node does not know the layout of its cluster yet"}
 	}
-	if groups := d.replicas.leaderless(); len(groups) > 0 {
+	if groups := d.replicas.Leaderless(); len(groups) > 0 {
 		if o := d.explainLeaderless(ctx, groups); o.message != "" {
 			return o
 		}
@@ -170,27 +171,27 @@ func (d *diagnosis) findIncomplete(l *layout.Layout) obstacle {
 		return obstacle{message: "the layout of the cluster does not have this node yet"}
 	}
 	var damaged, missing, behind, voteless []uint32
-	reasons := d.replicas.host.Damaged()
+	reasons := d.replicas.Damaged()
 	for _, g := range l.Groups() {
 		want, _ := l.Group(g)
 		if !slices.Contains(want.Replicas, d.self) {
 			continue
 		}
-		switch r := d.replicas.get(g); {
+		switch r := d.replicas.Get(g); {
 		case reasons[raftlog.GroupID(g)] != "":
 			damaged = append(damaged, g)
-		case r == nil || len(r.group.Configuration()) == 0: // none yet, or empty
+		case r == nil || len(r.Group.Configuration()) == 0: // none yet, or empty
 			missing = append(missing, g)
-		case !r.group.UpToDate():
+		case !r.Group.UpToDate():
 			behind = append(behind, g)
-		case slices.Contains(want.Voters(), d.self) && !r.group.Votes():
+		case slices.Contains(want.Voters(), d.self) && !r.Group.Votes():
 			voteless = append(voteless, g)
 		}
 	}
 	if len(damaged) > 0 {
 		return obstacle{
 			message: `replicas of this node are damaged; the leaders of their groups replace them. If a group has no leader, see "reprise recover --help"`,
-			details: []any{"where", groupNames(damaged)},
+			details: []any{"where", local.GroupNames(damaged)},
 		}
 	}
 	var details []any
@@ -199,7 +200,7 @@ func (d *diagnosis) findIncomplete(l *layout.Layout) obstacle {
 		groups []uint32
 	}{{"no data yet", missing}, {"behind", behind}, {"no vote yet", voteless}} {
 		if len(p.groups) > 0 {
-			details = append(details, p.what, groupNames(p.groups))
+			details = append(details, p.what, local.GroupNames(p.groups))
 		}
 	}
 	if len(details) == 0 {
@@ -211,7 +212,7 @@ func (d *diagnosis) findIncomplete(l *layout.Layout) obstacle {
 // findLeaderless names the groups without a leader: those of which this node has a replica,
 // or else those for which it cannot find a leader.
 func (d *diagnosis) findLeaderless(ctx context.Context) obstacle {
-	if groups := d.replicas.leaderless(); len(groups) > 0 {
+	if groups := d.replicas.Leaderless(); len(groups) > 0 {
 		return d.explainLeaderless(ctx, groups)
 	}
 	cluster, err := d.describe(ctx)
@@ -240,7 +241,7 @@ func (d *diagnosis) findLeaderless(ctx context.Context) obstacle {
 	}
 	return obstacle{
 		message: "groups have no leader that this node knows of; requests for them wait",
-		details: []any{"where", groupNames(unled)},
+		details: []any{"where", local.GroupNames(unled)},
 	}
 }
 
@@ -268,7 +269,7 @@ func groupsDown(groups []uint32, missing map[string]bool) obstacle {
 	}
 	return obstacle{
 		message: `GROUPS HAVE NO LEADER and serve nothing: a majority of their voters is missing. Start the missing nodes, with their disks. If disks are lost for ever or damaged, the groups stay down until you recover them: see "reprise recover --help"`,
-		details: []any{"where", groupNames(groups), "missing", strings.Join(absent, ", ")},
+		details: []any{"where", local.GroupNames(groups), "missing", strings.Join(absent, ", ")},
 		severe:  true,
 	}
 }
@@ -288,7 +289,7 @@ func (d *diagnosis) explainLeaderless(ctx context.Context, groups []*raftlog.Gro
 			}
 			voters++
 			p := presenceOf(told[s.ID.Node()], group.ID(), s.ID)
-			if _, alive := d.members.get(s.ID.Node()); alive && p == voterSilent {
+			if _, alive := d.members.Get(s.ID.Node()); alive && p == voterSilent {
 				p = voterCutOff
 			}
 			if p != voterAlive && !(p == voterLost && founding) {
@@ -313,20 +314,20 @@ func (d *diagnosis) explainLeaderless(ctx context.Context, groups []*raftlog.Gro
 	case len(slow) > 0:
 		return obstacle{
 			message: "groups have no leader that this node can reach, though a majority of their voters runs. Do not recover them. Check the certificates of all nodes and the network between them, and read their logs",
-			details: []any{"where", groupNames(slow), "missing", absent},
+			details: []any{"where", local.GroupNames(slow), "missing", absent},
 		}
 	}
 	return obstacle{}
 }
 
 // presenceOf returns the presence of a voter by what its node says; nil: the node did not answer.
-func presenceOf(info *nodeInfo, g raftlog.GroupID, id raftlog.ServerID) presence {
+func presenceOf(info *local.NodeInfo, g raftlog.GroupID, id raftlog.ServerID) presence {
 	switch {
 	case info == nil:
 		return voterSilent
 	case info.Damaged[uint32(g)] != "":
 		return damagedVoter(info.Damaged[uint32(g)])
-	case slices.ContainsFunc(info.Replicas, func(r replicaInfo) bool { return r.Group == uint32(g) && r.Server == id }):
+	case slices.ContainsFunc(info.Replicas, func(r local.ReplicaInfo) bool { return r.Group == uint32(g) && r.Server == id }):
 		return voterAlive
 	}
 	return voterLost

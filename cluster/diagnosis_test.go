@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -73,7 +74,7 @@ func TestSaysWhatItWaitsFor(t *testing.T) {
 // TestSaysThatTheFoundingWaits: a node agreed, and its proposer is gone.
 func TestSaysThatBootstrapWaits(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bootstrapUntil(func(_, b, _ nodeRecord) bool { return b.Bootstrap != nil })
+		w.bootstrapUntil(func(_, b, _ local.Record) bool { return b.Bootstrap != nil })
 		w.crash("a")
 		w.logged()
 		time.Sleep(20 * time.Second)

@@ -25,7 +25,7 @@ const (
 // [Node.DeleteTaskHub], it leaves the settings alone. So every node accepts new instances at once, and
 // nothing more is deleted after the call. Errors: [ErrNeedsUpgrade], [ErrUnavailable], and the context's.
 func (n *Node) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
-	if err := n.layouts.needsLevel(layout.WorkerLevel, "emptying a task hub"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.WorkerLevel, "emptying a task hub"); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, emptyPatience)

@@ -48,7 +48,7 @@ func (n *Node) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, err
 	if err != nil {
 		return EntitiesList{}, err
 	}
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return EntitiesList{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}

@@ -10,7 +10,7 @@ import (
 
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.
 func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
-	if n.layouts.atLevel(layout.ConsoleLevel) {
+	if n.layouts.AtLevel(layout.ConsoleLevel) {
 		return invoke(ctx, n.router, entityDetailRequest, ref)
 	}
 	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})

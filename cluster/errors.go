@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 )
@@ -12,21 +13,21 @@ import (
 // says what was found where, and what to do.
 var (
 	// ErrConfig: the configuration makes no sense or is not safe.
-	ErrConfig = errors.New("invalid configuration")
+	ErrConfig = local.ErrConfig
 	// ErrPortInUse: another program listens on one of the node's addresses.
 	ErrPortInUse = errors.New("address already in use")
 	// ErrLocked: another process uses the data directory.
-	ErrLocked = errors.New("data directory is in use by another process")
+	ErrLocked = local.ErrLocked
 	// ErrNotWritable: the data directory cannot be written to.
-	ErrNotWritable = errors.New("data directory is not writable")
+	ErrNotWritable = local.ErrNotWritable
 	// ErrNewerFormat: a newer version of the program wrote the data directory.
 	ErrNewerFormat = layout.ErrNewerFormat
 	// ErrCorrupt: a file of the data directory is damaged.
-	ErrCorrupt = errors.New("data directory is damaged")
+	ErrCorrupt = local.ErrCorrupt
 	// ErrOtherCluster: the data, or a peer, belongs to another cluster.
 	ErrOtherCluster = layout.ErrOtherCluster
 	// ErrOtherNode: the data directory belongs to a node of another name.
-	ErrOtherNode = errors.New("data directory belongs to another node")
+	ErrOtherNode = local.ErrOtherNode
 	// ErrRemoved: the node was removed from its cluster, and no group needs its data.
 	ErrRemoved = errors.New("this node was removed from its cluster")
 	// ErrRemovalRefused: of [Node.RemoveNode]: the cluster needs the node, or it is alive.
@@ -51,4 +52,4 @@ var ErrNoLeader = fmt.Errorf("%w: the partition has no leader, which needs a maj
 var ErrNoNode = errors.New("no such node")
 
 // ErrNeedsUpgrade: not all nodes may know the request yet. Nothing was done.
-var ErrNeedsUpgrade = errors.New("the cluster needs an upgrade")
+var ErrNeedsUpgrade = local.ErrNeedsUpgrade

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -49,8 +50,8 @@ type fitness struct {
 	self     peer.NodeID
 	log      *slog.Logger
 	rpc      *rpc.Endpoint
-	members  *members
-	replicas *replicas
+	members  *local.Members
+	replicas *local.Replicas
 	relay    *peer.Relay
 	clocks   *clocks
 	disk     *diskSpeed
@@ -96,9 +97,9 @@ func (f *fitness) reason(g uint32) string {
 	if g != layout.SystemGroup && f.clocks.state().Wrong {
 		return "its clock is wrong"
 	}
-	if r := f.replicas.get(g); r != nil {
+	if r := f.replicas.Get(g); r != nil {
 		far := f.relay.Detours()
-		for _, s := range r.group.Configuration() {
+		for _, s := range r.Group.Configuration() {
 			if slices.Contains(far, s.ID.Node()) {
 				return noConnection(s.ID.Node())
 			}
@@ -115,7 +116,7 @@ func (f *fitness) reason(g uint32) string {
 func noConnection(node peer.NodeID) string { return "it cannot connect to " + string(node) }
 
 func (l failedLead) text(g uint32) string {
-	return fmt.Sprintf("it failed to lead %s: %v", groupNames([]uint32{g}), l.err)
+	return fmt.Sprintf("it failed to lead %s: %v", local.GroupNames([]uint32{g}), l.err)
 }
 
 // problems says what is wrong with this node, except its clock.
@@ -165,7 +166,7 @@ func (f *fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnes
 
 // askDisks returns how long fsyncs take on other nodes, as far as they know.
 func (f *fitness) askDisks(ctx context.Context) (times []time.Duration) {
-	for _, m := range f.members.others() {
+	for _, m := range f.members.Others() {
 		if o, err := f.ask(ctx, m.Name, layout.SystemGroup); err == nil && o.Fsync > 0 {
 			times = append(times, o.Fsync)
 		}
@@ -178,9 +179,9 @@ func (f *fitness) giveAway(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, giveAwayPatience)
 	defer cancel()
 	var wg sync.WaitGroup
-	for g, r := range f.replicas.all() {
-		if r.leads && f.reason(g) != "" {
-			wg.Go(func() { f.offer(ctx, r.group) })
+	for g, r := range f.replicas.All() {
+		if r.Leads && f.reason(g) != "" {
+			wg.Go(func() { f.offer(ctx, r.Group) })
 		}
 	}
 	wg.Wait()
@@ -190,7 +191,7 @@ func (f *fitness) giveAway(ctx context.Context) {
 func (f *fitness) offer(ctx context.Context, group *raftlog.Group) bool {
 	g := uint32(group.ID())
 	for _, s := range group.Configuration() {
-		m, alive := f.members.get(s.ID.Node())
+		m, alive := f.members.Get(s.ID.Node())
 		if !s.Voter || !alive || m.Leaving || m.Name == f.self || !group.CaughtUp(s.ID) {
 			continue
 		}

@@ -20,8 +20,8 @@ func (failingLog) Propose([]byte) (uint64, error) { return 0, errors.New("this p
 
 // leaderships returns how often the replicas of a node have led.
 func (n *Node) leaderships() (sum uint64) {
-	for _, r := range n.replicas.all() {
-		sum += r.group.Stats().Leaderships
+	for _, r := range n.replicas.All() {
+		sum += r.Group.Stats().Leaderships
 	}
 	return sum
 }

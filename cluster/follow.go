@@ -61,8 +61,8 @@ func (n *Node) wakeFollow() {
 
 // observe tells the parts which nodes came and went.
 func (n *Node) observe() {
-	c := n.members.observe()
-	for _, name := range c.left {
+	c := n.members.Observe()
+	for _, name := range c.Left {
 		if name != n.self {
 			n.log.Info("node left", "peer", name)
 		}
@@ -70,22 +70,22 @@ func (n *Node) observe() {
 		n.rpc.PeerLost(name)
 		n.host.NodeLost(name)
 	}
-	for _, name := range c.leaving {
+	for _, name := range c.Leaving {
 		n.dispatcher.RemoveTarget(name, false)
 	}
-	for _, name := range c.came {
+	for _, name := range c.Came {
 		n.relay.Joined(name)
 		if name != n.self {
 			n.log.Info("node joined", "peer", name)
 			n.tasks.Go(func() { n.dispatcher.Audit(name) })
 		}
 	}
-	if c.any() {
+	if c.Any() {
 		n.directory.NodesChanged()
 		n.goNames.refresh()
-		n.changed.fire()
+		n.changed.Fire()
 	}
-	for _, name := range n.members.toAsk() {
+	for _, name := range n.members.ToAsk() {
 		n.tasks.Go(func() { n.learnCode(name) })
 	}
 }
@@ -95,7 +95,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 	ctx, cancel := context.WithTimeout(n.ctx, 2*time.Second)
 	defer cancel()
 	info, err := n.askInfo(ctx, name)
-	ok, leaving := n.members.informed(name, info, err)
+	ok, leaving := n.members.SetInfo(name, info, err)
 	if !ok {
 		return // observe asks again
 	}
@@ -110,7 +110,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 
 // bindingsChanged tells the leaders that the cluster runs other code than before.
 func (n *Node) bindingsChanged() {
-	for _, l := range n.replicas.leaders() {
+	for _, l := range n.replicas.Leaders() {
 		l.BindingsChanged()
 	}
 }
@@ -122,7 +122,7 @@ func (n *Node) processLost(name peer.NodeID) {
 		n.rpc.PeerLost(name)
 	}
 	n.dispatcher.Avoid(name)
-	n.members.lost(name)
+	n.members.Lost(name)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.stopping {

@@ -23,7 +23,7 @@ type ForkRequest struct {
 // Fork starts a fork. It returns the position of the last event that the fork has, when all of it is
 // committed. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.History] and [leader.Leader.Fork].
 func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err error) {
-	if err := n.layouts.needsLevel(layout.ManagementLevel, "a fork"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a fork"); err != nil {
 		return 0, err
 	}
 	fork := leader.ForkRequest{

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -16,22 +17,15 @@ import (
 // It is safe for concurrent use.
 type goNames struct {
 	log     *slog.Logger
-	data    *dataDir
-	members *members
-	layouts *layouts
+	data    *local.DataDir
+	members *local.Members
+	layouts *local.Layouts
 	changed func()
 
-	all atomic.Pointer[boundNames] // nil until each node that is alive has told its names
+	all atomic.Pointer[local.BoundNames] // nil until each node that is alive has told its names
 
 	mu     sync.Mutex // guards byNode
-	byNode map[peer.NodeID]boundNames
-}
-
-// boundNames has sorted names for each kind of work.
-type boundNames [history.WorkKinds][]string
-
-func (b boundNames) equal(other boundNames) bool {
-	return slices.EqualFunc(b[:], other[:], slices.Equal)
+	byNode map[peer.NodeID]local.BoundNames
 }
 
 // MayBind reports whether a Go program of the cluster binds the name of some work, or that is not known yet.
@@ -49,9 +43,9 @@ func (g *goNames) has(work history.Work) bool {
 }
 
 // learn takes what a node says of itself.
-func (g *goNames) learn(node peer.NodeID, info nodeInfo) {
+func (g *goNames) learn(node peer.NodeID, info local.NodeInfo) {
 	g.mu.Lock()
-	g.byNode[node] = boundNames{
+	g.byNode[node] = local.BoundNames{
 		history.OrchestratorWork: slices.Sorted(slices.Values(slices.Concat(info.Orchestrations, info.WithheldNames))),
 		history.ActivityWork:     info.Activities,
 		history.EntityWork:       info.Entities,
@@ -64,12 +58,12 @@ func (g *goNames) learn(node peer.NodeID, info nodeInfo) {
 func (g *goNames) refresh() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	l, before := g.layouts.current(), g.all.Load()
+	l, before := g.layouts.Current(), g.all.Load()
 	unknown := func(node peer.NodeID) bool { _, known := g.byNode[node]; return !known }
-	if l == nil || before == nil && (len(g.byNode) == 0 || slices.ContainsFunc(g.members.names(), unknown)) {
+	if l == nil || before == nil && (len(g.byNode) == 0 || slices.ContainsFunc(g.members.Names(), unknown)) {
 		return
 	}
-	var all boundNames
+	var all local.BoundNames
 	for kind := range all {
 		for node, names := range g.byNode {
 			if !l.HasRemoved(node) {
@@ -79,14 +73,14 @@ func (g *goNames) refresh() {
 		slices.Sort(all[kind])
 		all[kind] = slices.Compact(all[kind])
 	}
-	if before == nil || !before.equal(all) {
+	if before == nil || !before.Equal(all) {
 		g.all.Store(&all)
 		g.changed()
 	}
-	if maps.EqualFunc(g.byNode, g.data.get().Bound, boundNames.equal) {
+	if maps.EqualFunc(g.byNode, g.data.Record().Bound, local.BoundNames.Equal) {
 		return
 	}
-	if err := g.data.tryUpdate(func(r *nodeRecord) { r.Bound = maps.Clone(g.byNode) }); err != nil {
+	if err := g.data.TryUpdate(func(r *local.Record) { r.Bound = maps.Clone(g.byNode) }); err != nil {
 		g.log.Warn("could not store which names the nodes bind", "error", err)
 	}
 }

@@ -114,7 +114,7 @@ func (n *Node) serveHTTP() error {
 	return nil
 }
 
-func (n *Node) servesHTTPS() bool { return n.secrets.tls != nil && !local(n.cfg.HTTPAddr) }
+func (n *Node) servesHTTPS() bool { return n.secrets.tls != nil && !isLocal(n.cfg.HTTPAddr) }
 
 // HTTPAddr returns where the node serves HTTP; empty: nowhere.
 func (n *Node) HTTPAddr() string { return n.addrs.http }

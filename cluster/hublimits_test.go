@@ -23,7 +23,7 @@ func (w *testCluster) limitHub(limits history.HubLimits) {
 	}
 	w.until("all nodes know the limits", func() bool {
 		for _, n := range w.nodes {
-			if n.layouts.hub("default").Limits != limits {
+			if n.layouts.Hub("default").Limits != limits {
 				return false
 			}
 		}

@@ -53,27 +53,27 @@ func (n *Node) fetchNewestLayout(ctx context.Context) error {
 // TaskHub returns a task hub. Errors: ErrNeedsUpgrade, ErrUnavailable.
 func (n *Node) TaskHub(ctx context.Context, name history.TaskHub) (TaskHub, error) {
 	_ = n.fetchNewestLayout(ctx) // without a leader, nobody can change settings, and those here must do
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return TaskHub{}, fmt.Errorf("read task hub %q: %w: %w", name, ErrUnavailable, rpc.ErrNotReady)
 	}
-	if err := n.layouts.needsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
 		return TaskHub{}, err // older nodes count nothing
 	}
 	counts, err := n.router.countHubs(ctx, l, name)
 	_, own := l.Hubs[name]
-	return TaskHub{name, own, n.layouts.hub(name), counts[name]}, err
+	return TaskHub{name, own, n.layouts.Hub(name), counts[name]}, err
 }
 
 // TaskHubs returns all task hubs that have orchestrations or settings of their own. The first one has
 // no name. Errors: ErrNeedsUpgrade, ErrUnavailable.
 func (n *Node) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 	_ = n.fetchNewestLayout(ctx) // as for TaskHub
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return nil, fmt.Errorf("list task hubs: %w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
-	if err := n.layouts.needsLevel(layout.ManagementLevel, "a list of task hubs"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a list of task hubs"); err != nil {
 		return nil, err
 	}
 	counts, err := n.router.countHubs(ctx, l, "")
@@ -89,7 +89,7 @@ func (n *Node) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 	hubs := []TaskHub{{Settings: l.OtherHubs}}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		_, own := l.Hubs[name]
-		hubs = append(hubs, TaskHub{name, own, n.layouts.hub(name), counts[name]})
+		hubs = append(hubs, TaskHub{name, own, n.layouts.Hub(name), counts[name]})
 	}
 	return hubs, nil
 }
@@ -118,7 +118,7 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}
 	}
-	if err := n.layouts.needsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
 		return err
 	}
 	d, err := n.Describe(ctx)
@@ -146,7 +146,7 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 // hubSettings returns the settings of a task hub for the leaders on this node. If the clock of the node is
 // wrong, it purges nothing.
 func (n *Node) hubSettings(name history.TaskHub) history.HubSettings {
-	s := n.layouts.hub(name)
+	s := n.layouts.Hub(name)
 	if n.clocks.state().Wrong {
 		s.Retain = history.Retention{}
 	}
@@ -159,7 +159,7 @@ func (s *system) handleSetHub(ctx context.Context, _ peer.NodeID, body []byte) (
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode settings of a task hub: %w", err)
 	}
-	if req.Cluster != s.data.get().Cluster {
+	if req.Cluster != s.data.Record().Cluster {
 		return nil, fmt.Errorf("set task hub %q: this node %w", req.Hub, ErrOtherCluster)
 	}
 	var refused error

@@ -31,7 +31,7 @@ func TestHubLimits(t *testing.T) {
 			}
 			w.until("all nodes know the limits", func() bool {
 				for _, n := range nodes {
-					if n.layouts.hub("default").Limits != limits {
+					if n.layouts.Hub("default").Limits != limits {
 						return false
 					}
 				}
@@ -131,7 +131,7 @@ func TestRetention(t *testing.T) {
 	t.Run("new", func(t *testing.T) {
 		bubble(t, func(t *testing.T, w *testCluster) {
 			w.three()
-			if keep := w.nodes["c"].layouts.hub("default"); keep != history.DefaultHubSettings() {
+			if keep := w.nodes["c"].layouts.Hub("default"); keep != history.DefaultHubSettings() {
 				t.Fatalf("a new cluster has the settings %+v", keep)
 			}
 			dir := t.TempDir()
@@ -174,7 +174,7 @@ func TestRetention(t *testing.T) {
 			if _, err := a.UpgradeCluster(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if got := a.layouts.hub("default"); got != (history.HubSettings{}) {
+			if got := a.layouts.Hub("default"); got != (history.HubSettings{}) {
 				t.Errorf("an upgraded cluster has the settings %+v", got)
 			}
 			if err := a.SetTaskHub(t.Context(), "default", &history.HubSettings{Retain: history.Retention{Completed: time.Second}}); err != nil {
@@ -249,7 +249,7 @@ func TestDeleteTaskHub(t *testing.T) {
 			t.Errorf("new settings meanwhile: %v", err)
 		}
 		w.crash("b")
-		w.until("it is deleted", func() bool { return !a.layouts.hub("default").Deleted })
+		w.until("it is deleted", func() bool { return !a.layouts.Hub("default").Deleted })
 		hubs, err := a.TaskHubs(t.Context())
 		if err != nil || len(hubs) != 2 || hubs[1].Name != "other" || hubs[1].Open != 15 || hubs[1].Ended != 15 {
 			t.Errorf("%+v, %v", hubs, err)

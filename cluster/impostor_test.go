@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/certtest"
@@ -62,7 +63,7 @@ func TestImpostors(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := map[peer.NodeID]string{"n1": node.addrs.peer}
-	drop := mustJSON(replicaRequest{Cluster: node.data.get().Cluster, Group: 1, Server: node.replicas.get(1).group.Server()})
+	drop := mustJSON(local.ReplicaRequest{Cluster: node.data.Record().Cluster, Group: 1, Server: node.replicas.Get(1).Group.Server()})
 	for _, c := range []struct {
 		who     string
 		files   certs.Config
@@ -76,10 +77,10 @@ func TestImpostors(t *testing.T) {
 			n2, _ := speaker(t, "n2", c.files, address, io.Discard)
 			var calls sync.WaitGroup
 			defer calls.Wait()
-			_, err := rpc.New(t.Context(), n2, &calls).Call(t.Context(), "n1", methodDrop, drop)
+			_, err := rpc.New(t.Context(), n2, &calls).Call(t.Context(), "n1", local.MethodDrop, drop)
 			if c.refusal == "" {
 				// So the others were refused because of who they are.
-				if err != nil || node.replicas.get(1) != nil {
+				if err != nil || node.replicas.Get(1) != nil {
 					t.Errorf("a node could not drop the replica: %v", err)
 				}
 				return
@@ -87,7 +88,7 @@ func TestImpostors(t *testing.T) {
 			if !errors.Is(err, peer.ErrRefused) || !strings.Contains(err.Error(), c.refusal) {
 				t.Errorf("error %v, want %q", err, c.refusal)
 			}
-			if node.replicas.get(1) == nil {
+			if node.replicas.Get(1) == nil {
 				t.Error("the replica is gone")
 			}
 		})

@@ -56,7 +56,7 @@ func invoke[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (
 func invokeAsIs[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A, error) {
 	var answer A
 	if kind.feature != "" {
-		if err := r.layouts.needsLevel(layout.ManagementLevel, kind.feature); err != nil {
+		if err := r.layouts.NeedsLevel(layout.ManagementLevel, kind.feature); err != nil {
 			return answer, err
 		}
 	}

@@ -207,11 +207,11 @@ func TestIncompleteLists(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // of the bubble's time
-		if !n.layouts.hub(r.Hub).Deleted {
+		if !n.layouts.Hub(r.Hub).Deleted {
 			t.Error("the task hub counts as deleted, and has an instance")
 		}
 		listed.Store(true)
-		w.until("the task hub is deleted", func() bool { return !n.layouts.hub(r.Hub).Deleted })
+		w.until("the task hub is deleted", func() bool { return !n.layouts.Hub(r.Hub).Deleted })
 		if _, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: start.Instance}); !errors.Is(err, leader.ErrNotFound) {
 			t.Errorf("the instance after the deletion: %v", err)
 		}

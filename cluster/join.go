@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -38,10 +39,10 @@ type joiner struct {
 	self      peer.NodeID
 	log       *slog.Logger
 	known     int // the newest format level that this program knows
-	data      *dataDir
+	data      *local.DataDir
 	rpc       *rpc.Endpoint
-	members   *members
-	layouts   *layouts
+	members   *local.Members
+	layouts   *local.Layouts
 	router    *router
 	system    *system
 	bootstrap *bootstrap
@@ -54,37 +55,37 @@ type joiner struct {
 // step does what this node can do now to belong to a cluster and to know its layout. settled
 // is true if nothing is left to do until something changes.
 func (j *joiner) step(ctx context.Context) (settled bool, err error) {
-	if j.data.get().Cluster == "" {
+	if j.data.Record().Cluster == "" {
 		return false, j.findCluster(ctx)
 	}
-	l := j.layouts.current()
+	l := j.layouts.Current()
 	if l == nil {
 		return false, nil // the record has the cluster; this process learns the layout next
 	}
 	// Some nodes may not know yet that the cluster exists. A dead one must not keep this node
 	// from the rest.
 	untold := j.bootstrap.tellRest(ctx)
-	for _, m := range j.members.others() {
+	for _, m := range j.members.Others() {
 		if m.Cluster == l.Cluster && m.Layout > l.Version {
 			if err := j.fetchLayout(ctx, m.Name); err != nil {
 				return false, err
 			}
-			l = j.layouts.current()
+			l = j.layouts.Current()
 		}
 	}
 	if l.HasRemoved(j.self) {
 		return false, j.leave(ctx)
 	}
-	if mine, ok := l.Node(j.self); !ok || mine != layoutNode(j.describe()) {
+	if mine, ok := l.Node(j.self); !ok || mine != local.LayoutNode(j.describe()) {
 		return false, j.joinCluster(ctx, l.Cluster)
 	}
-	return untold == nil && j.members.allInformed(), untold
+	return untold == nil && j.members.AllInformed(), untold
 }
 
 // findCluster joins the cluster of another node, or helps to bootstrap one.
 func (j *joiner) findCluster(ctx context.Context) error {
 	clusters := make(map[string]bool)
-	for _, m := range j.members.others() {
+	for _, m := range j.members.Others() {
 		if m.Cluster != "" {
 			clusters[m.Cluster] = true
 		}
@@ -94,7 +95,7 @@ func (j *joiner) findCluster(ctx context.Context) error {
 		return j.bootstrap.step(ctx)
 	case 1:
 		for id := range clusters {
-			if p := j.data.get().Bootstrap; p != nil && p.Layout.Cluster == id {
+			if p := j.data.Record().Bootstrap; p != nil && p.Layout.Cluster == id {
 				return j.bootstrap.catchUp(ctx, p)
 			}
 			return j.joinCluster(ctx, id)
@@ -105,11 +106,11 @@ func (j *joiner) findCluster(ctx context.Context) error {
 
 // joinCluster asks the nodes of a cluster, one after the other, for a place in it.
 func (j *joiner) joinCluster(ctx context.Context, cluster string) error {
-	if j.layouts.current() != nil && j.router.replicas.leads(layout.SystemGroup) {
+	if j.layouts.Current() != nil && j.router.replicas.Leads(layout.SystemGroup) {
 		return j.join(ctx, j.self)
 	}
 	err := errors.New("no node of the cluster is there")
-	for _, m := range j.members.others() {
+	for _, m := range j.members.Others() {
 		if m.Cluster != cluster {
 			continue
 		}
@@ -124,7 +125,7 @@ func (j *joiner) joinCluster(ctx context.Context, cluster string) error {
 func (j *joiner) join(ctx context.Context, by peer.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	answer, err := j.rpc.Call(ctx, by, methodJoin, mustJSON(joinRequest{Node: layoutNode(j.describe()), Cluster: j.data.get().Cluster, FormatLevel: j.known}))
+	answer, err := j.rpc.Call(ctx, by, methodJoin, mustJSON(joinRequest{Node: local.LayoutNode(j.describe()), Cluster: j.data.Record().Cluster, FormatLevel: j.known}))
 	if err != nil {
 		return fmt.Errorf("join by way of %s: %w", by, err)
 	}
@@ -137,18 +138,18 @@ func (j *joiner) join(ctx context.Context, by peer.NodeID) error {
 
 // enter makes this node a member of the layout's cluster, for ever.
 func (j *joiner) enter(l *layout.Layout) error {
-	record := j.data.get()
+	record := j.data.Record()
 	if record.Cluster == "" {
 		if p := record.Bootstrap; p != nil && p.Layout.Cluster != l.Cluster {
 			return fmt.Errorf("this node agreed to create cluster %s and cannot join cluster %s: %w; if cluster %[1]s does not exist, delete the data directory of this node, which holds nothing yet", p.Layout.Cluster, l.Cluster, ErrOtherCluster)
 		}
-		err := j.data.update(func(r *nodeRecord) { r.Cluster, r.Layout = l.Cluster, l })
+		err := j.data.Update(func(r *local.Record) { r.Cluster, r.Layout = l.Cluster, l })
 		if err != nil {
 			return err
 		}
 		j.log.Info("joined cluster", "cluster", l.Cluster)
 	}
-	j.layouts.learn(l)
+	j.layouts.Learn(l)
 	return nil
 }
 
@@ -164,10 +165,10 @@ func (j *joiner) fetchLayout(ctx context.Context, from peer.NodeID) error {
 	if err != nil {
 		return fmt.Errorf("layout of %s: %w", from, err)
 	}
-	if l.Cluster != j.data.get().Cluster {
+	if l.Cluster != j.data.Record().Cluster {
 		return fmt.Errorf("layout of %s: %w", from, ErrOtherCluster)
 	}
-	j.layouts.learn(l)
+	j.layouts.Learn(l)
 	return nil
 }
 
@@ -178,7 +179,7 @@ func (j *joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode join: %w", err)
 	}
-	l := j.layouts.current()
+	l := j.layouts.Current()
 	if l == nil {
 		return nil, rpc.ErrNotReady
 	}
@@ -222,7 +223,7 @@ func (j *joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 }
 
 func (j *joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	l := j.layouts.current()
+	l := j.layouts.Current()
 	if l == nil {
 		return nil, rpc.ErrNotReady
 	}
@@ -243,7 +244,7 @@ func (j *joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]
 // layout, unless it is an ErrOtherCluster.
 func checkCaller(l *layout.Layout, named int) error {
 	if err := l.CheckLevel(layout.LevelOf(named)); err != nil {
-		return &storeError{err, ErrOtherCluster}
+		return local.Mark(err, ErrOtherCluster)
 	}
 	return nil
 }

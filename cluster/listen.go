@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -26,7 +27,7 @@ func (n *Node) openNetwork() error {
 	n.addrs.peer = listener.Addr().String()
 	cfg := peer.TCPConfig{
 		Self: n.self, Listener: listener, Identify: identify, Logger: n.log,
-		Cluster: func() string { return n.data.get().Cluster }, Resolve: n.resolve,
+		Cluster: func() string { return n.data.Record().Cluster }, Resolve: n.resolve,
 	}
 	if n.secrets.tls != nil {
 		cfg.TLS = n.secrets.tls.Peers()
@@ -40,10 +41,10 @@ func (n *Node) openNetwork() error {
 // resolve returns where a node listens for its peers: by the membership or, if that does not
 // know it, by the layout.
 func (n *Node) resolve(name peer.NodeID) (string, bool) {
-	if addr := n.members.address(name); addr != "" {
+	if addr := n.members.Address(name); addr != "" {
 		return addr, true
 	}
-	if l := n.layouts.current(); l != nil {
+	if l := n.layouts.Current(); l != nil {
 		if node, ok := l.Node(name); ok && node.PeerAddr != "" {
 			return node.PeerAddr, true
 		}
@@ -54,14 +55,14 @@ func (n *Node) resolve(name peer.NodeID) (string, bool) {
 // openMembership makes the node's membership, unless the configuration has one.
 func (n *Node) openMembership() error {
 	if n.cfg.Members != nil {
-		n.members = newMembers(n.self, n.cfg.Members)
+		n.members = local.NewMembers(n.self, n.cfg.Members)
 		return nil
 	}
 	g, err := gossip.Listen(gossip.Config{Name: n.cfg.Name, Addr: n.cfg.GossipAddr, Keys: n.secrets.gossipKeys, Logger: n.log})
 	if err != nil {
 		return listenError("gossip address", n.cfg.GossipAddr, err)
 	}
-	n.gossip, n.members = g, newMembers(n.self, g)
+	n.gossip, n.members = g, local.NewMembers(n.self, g)
 	if n.cfg.GossipKeyFile != "" {
 		n.secrets.followGossipKeys(n.cfg.GossipKeyFile, g)
 	}
@@ -93,24 +94,20 @@ func (n *Node) unanswered() []string {
 
 // describe returns what this node says of itself.
 func (n *Node) describe() Member {
-	disk := n.space.get()
+	disk := n.space.State()
 	m := Member{
 		Name: n.self, PeerAddr: n.addrs.peer, APIAddr: n.addrs.api, GossipAddr: n.addrs.gossip,
-		Process: n.process, Cluster: n.data.get().Cluster, Functions: n.code.hash(), Leaving: n.isLeaving(),
+		Process: n.process, Cluster: n.data.Record().Cluster, Functions: n.code.hash(), Leaving: n.isLeaving(),
 		DiskLow: disk.Low, DiskFull: disk.Full, FormatLevel: n.cfg.FormatLevel,
 	}
 	if m.Cluster == "" {
 		m.Expect = n.cfg.BootstrapExpect
 	}
-	if l := n.layouts.current(); l != nil {
+	if l := n.layouts.Current(); l != nil {
 		m.Layout = l.Version
 		m.Leaving = m.Leaving || l.HasRemoved(n.self)
 	}
 	return m
-}
-
-func layoutNode(m Member) layout.Node {
-	return layout.Node{Name: m.Name, PeerAddr: m.PeerAddr, APIAddr: m.APIAddr, GossipAddr: m.GossipAddr}
 }
 
 // announce tells the others what changed about this node. The lock keeps an older description
@@ -137,7 +134,7 @@ func startError(err error) error {
 		{raftlog.ErrCorrupt, ErrCorrupt},
 	} {
 		if errors.Is(err, e.theirs) && !errors.Is(err, e.ours) {
-			return &storeError{err, e.ours}
+			return local.Mark(err, e.ours)
 		}
 	}
 	if errors.Is(err, syscall.ENOSPC) {
@@ -145,9 +142,3 @@ func startError(err error) error {
 	}
 	return err
 }
-
-// storeError is an error with two identities and one text.
-type storeError struct{ err, is error }
-
-func (e *storeError) Error() string   { return e.err.Error() }
-func (e *storeError) Unwrap() []error { return []error{e.err, e.is} }

@@ -256,11 +256,11 @@ func pageLength(limit int) int {
 
 // listedPartitions returns the partitions, if they keep lists.
 func (n *Node) listedPartitions() ([]layout.Partition, error) {
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
-	return l.Partitions, n.layouts.needsLevel(layout.ManagementLevel, "a list of orchestrations")
+	return l.Partitions, n.layouts.NeedsLevel(layout.ManagementLevel, "a list of orchestrations")
 }
 
 // checkFilterLevel refuses a filter of which some leaders might ignore a part.
@@ -268,7 +268,7 @@ func (n *Node) checkFilterLevel(f history.Filter) error {
 	if !f.TopLevel {
 		return nil
 	}
-	return n.layouts.needsLevel(layout.ConsoleLevel, "a filter for top-level orchestrations")
+	return n.layouts.NeedsLevel(layout.ConsoleLevel, "a filter for top-level orchestrations")
 }
 
 // filterHash tells lists apart. Times do not count: somebody who lists the last two hours sends other

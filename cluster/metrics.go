@@ -138,7 +138,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, f := range n.secrets.followed {
 		collect(to, followedMetrics, f, f.setting)
 	}
-	led, all := n.replicas.stats()
+	led, all := n.replicas.Stats()
 	for _, p := range slices.Sorted(maps.Keys(all)) {
 		collect(to, partitionMetrics, all[p], label(p))
 	}
@@ -146,9 +146,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		collect(to, ledMetrics, led[p], label(p))
 		collectCounts(to, led[p], label(p))
 	}
-	replicas := n.replicas.all()
+	replicas := n.replicas.All()
 	for _, g := range slices.Sorted(maps.Keys(replicas)) {
-		collect(to, raftMetrics, replicas[g].group.Stats(), label(g))
+		collect(to, raftMetrics, replicas[g].Group.Stats(), label(g))
 	}
 	damaged := n.host.Damaged()
 	for _, g := range n.host.Groups() {
@@ -166,17 +166,3 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 }
 
 func label(p uint32) string { return strconv.FormatUint(uint64(p), 10) }
-
-// added adds the counters of a leader to those of the ones before it.
-func added(sum, s leader.Stats) leader.Stats {
-	sum.Turns += s.Turns
-	sum.Entries += s.Entries
-	sum.EntryBytes += s.EntryBytes
-	sum.Stored += s.Stored
-	sum.Delivered += s.Delivered
-	sum.StaleResults += s.StaleResults
-	sum.LateEpisodes += s.LateEpisodes
-	sum.Parked += s.Parked
-	sum.Purged += s.Purged
-	return sum
-}

@@ -55,7 +55,7 @@ var nodeMetrics = []metric[*Node]{
 	gauge("reprise_clock_ahead_seconds", "How far the node's clock is ahead of the median of all clocks; 0 if that is not known.", func(n *Node) float64 { return n.clocks.state().Ahead.Seconds() }),
 	gauge("reprise_disk_slow", "1 while the disk is much slower than those of other nodes. Then the node gives its leaderships away.", func(n *Node) float64 { return truth(n.disk.problem() != "") }),
 	gauge("reprise_groups_failed", "Groups that this node has failed to lead in the last ten minutes. It gives them away.", func(n *Node) float64 { return float64(len(n.fitness.failures())) }),
-	gauge("reprise_groups_leaderless", "Groups with a replica on this node that know no leader.", func(n *Node) float64 { return float64(len(n.replicas.leaderless())) }),
+	gauge("reprise_groups_leaderless", "Groups with a replica on this node that know no leader.", func(n *Node) float64 { return float64(len(n.replicas.Leaderless())) }),
 	counter("reprise_wrong_tokens_total", "Calls that were refused because of a wrong token.", func(n *Node) float64 { return float64(n.access.Stats().WrongTokens) }),
 	gauge("reprise_access_file_bad", "1 while the access file has a mistake. Then the old rules are in force.", func(n *Node) float64 { return truth(n.access.Stats().BadFile) }),
 	counter("reprise_audit_errors_total", "Calls without a record in the audit log, because it could not be written.", func(n *Node) float64 { return float64(n.access.Stats().AuditErrors) }),
@@ -71,10 +71,10 @@ var nodeMetrics = []metric[*Node]{
 	gauge("reprise_activities_abandoned", "Functions of activities that still run although their attempt is over.", func(n *Node) float64 { return float64(n.code.Abandoned()) }),
 	counter("reprise_spans_dropped_total", "Spans that were dropped, because more than 4,096 waited.", func(n *Node) float64 { return float64(n.spans.lost()) }),
 	counter("reprise_stale_entries_total", "Entries that were refused when they were applied, because their leader had lost its leadership.", func(n *Node) float64 { return float64(n.host.SkippedWrites()) }),
-	gauge("reprise_disk_free_bytes", "Free space on the disk of the data directory; 0 if that is not known.", func(n *Node) float64 { return float64(n.space.get().Free) }),
-	gauge("reprise_disk_size_bytes", "Size of the disk of the data directory; 0 if that is not known.", func(n *Node) float64 { return float64(n.space.get().Size) }),
-	gauge("reprise_disk_low", "1 while little space is free: if a majority of nodes is like this, nothing new can start.", func(n *Node) float64 { return truth(n.space.get().Low) }),
-	gauge("reprise_disk_full", "1 while nearly no space is free: if a majority of nodes is like this, nothing runs.", func(n *Node) float64 { return truth(n.space.get().Full) }),
+	gauge("reprise_disk_free_bytes", "Free space on the disk of the data directory; 0 if that is not known.", func(n *Node) float64 { return float64(n.space.State().Free) }),
+	gauge("reprise_disk_size_bytes", "Size of the disk of the data directory; 0 if that is not known.", func(n *Node) float64 { return float64(n.space.State().Size) }),
+	gauge("reprise_disk_low", "1 while little space is free: if a majority of nodes is like this, nothing new can start.", func(n *Node) float64 { return truth(n.space.State().Low) }),
+	gauge("reprise_disk_full", "1 while nearly no space is free: if a majority of nodes is like this, nothing runs.", func(n *Node) float64 { return truth(n.space.State().Full) }),
 	gauge("reprise_disk_late", "1 while a write or an fsync takes longer than a quarter of the time after which the node stops because of its disk.", func(n *Node) float64 { return truth(n.host.DiskLate()) }),
 }
 

@@ -44,11 +44,11 @@ func TestDiskLostTwice(t *testing.T) {
 // the node has lost still has the vote.
 func (w *testCluster) newFollower(name peer.NodeID) bool {
 	for _, n := range w.nodes {
-		for _, r := range n.replicas.all() {
+		for _, r := range n.replicas.All() {
 			follows, votes := false, false
-			for _, s := range r.group.Configuration() {
+			for _, s := range r.Group.Configuration() {
 				if s.ID.Node() == name {
-					follows = follows || !s.Voter && r.group.CaughtUp(s.ID)
+					follows = follows || !s.Voter && r.Group.CaughtUp(s.ID)
 					votes = votes || s.Voter
 				}
 			}

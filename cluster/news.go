@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -43,7 +44,7 @@ func (n *Node) Changes(ctx context.Context, seen uint64) (News, error) {
 		return News{}, fmt.Errorf("%w: too many callers watch the cluster", leader.ErrOverloaded)
 	}
 	for {
-		published := n.feed.published.wait()
+		published := n.feed.published.Wait()
 		if news, _ := n.feed.newest(); news.Number > seen {
 			return news, nil
 		}
@@ -70,10 +71,10 @@ func (n *Node) Strained() bool {
 type newsFeed struct {
 	log       *slog.Logger
 	pulses    *pulses
-	members   *members
-	layouts   *layouts
+	members   *local.Members
+	layouts   *local.Layouts
 	wanted    chan struct{} // capacity 1; gets an item when active is set
-	published broadcast
+	published local.Broadcast
 
 	mu       sync.Mutex // guards the fields below
 	active   bool
@@ -205,11 +206,11 @@ func (f *newsFeed) publish(sources map[peer.NodeID]*pulseSource) bool {
 		}
 		strained = strained || s.pulse.Strained
 	}
-	news := News{Number: f.published.count() + 1, Notices: f.notices(f.layouts.current(), sources)}
+	news := News{Number: f.published.Count() + 1, Notices: f.notices(f.layouts.Current(), sources)}
 	f.mu.Lock()
 	f.news, f.strained = news, strained
 	f.mu.Unlock()
-	f.published.fire()
+	f.published.Fire()
 	return true
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/activities"
 	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/remotecode"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -42,19 +43,19 @@ type Node struct {
 	code    *code
 
 	secrets *secrets
-	data    *dataDir
+	data    *local.DataDir
 	access  *access.Control
-	space   *diskSpace
+	space   *local.DiskSpace
 	net     peer.Network // for Raft, which copes with a cut link
 	relay   *peer.Relay  // on net, for everything else
 	closers []io.Closer  // what the node made itself, last made first
 	host    *raftlog.Host
 	rpc     *rpc.Endpoint
 
-	members    *members
+	members    *local.Members
 	gossip     *gossip.Gossip // nil: cfg.Members
-	layouts    *layouts
-	replicas   *replicas
+	layouts    *local.Layouts
+	replicas   *local.Replicas
 	router     *router
 	system     *system
 	bootstrap  *bootstrap
@@ -82,9 +83,9 @@ type Node struct {
 
 	ctx     context.Context // ends when the node stops
 	cancel  context.CancelFunc
-	tasks   sync.WaitGroup // everything that runs under ctx
-	news    chan struct{}  // capacity 1: the members may have changed
-	changed broadcast      // layout, members, replicas or leaders changed
+	tasks   sync.WaitGroup  // everything that runs under ctx
+	news    chan struct{}   // capacity 1: the members may have changed
+	changed local.Broadcast // layout, members, replicas or leaders changed
 
 	addrs      addresses
 	announcing sync.Mutex // held while the others are told about this node
@@ -131,19 +132,19 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	if n.secrets, err = openSecrets(n.cfg, n.log); err != nil {
 		return err
 	}
-	if n.data, err = openDataDir(n.cfg.FS, n.cfg.DataDir, n.self); err != nil {
+	if n.data, err = local.OpenDataDir(n.cfg.FS, n.cfg.DataDir, n.self); err != nil {
 		return err
 	}
-	n.data.failed = n.fatal
+	n.data.OnFailure = n.fatal
 	if err := n.openAccess(); err != nil {
 		return err
 	}
-	if n.data.released {
+	if n.data.UsedReserve {
 		n.log.Error("DISK IS FULL: the node has used its reserve of space to start; make space soon", "dir", n.cfg.DataDir)
 	}
-	n.layouts = &layouts{data: n.data}
-	record := n.data.get()
-	if err := checkFormat(record.Format, n.cfg.FormatLevel); err != nil {
+	n.layouts = local.NewLayouts(n.data)
+	record := n.data.Record()
+	if err := local.CheckFormat(record.Format, n.cfg.FormatLevel); err != nil {
 		return fmt.Errorf("%s: %w", n.cfg.DataDir, err)
 	}
 	if n.cfg.BootstrapExpect > 1 && record.Cluster == "" && record.Bootstrap == nil && n.cfg.Members == nil && len(n.cfg.Join) == 0 {
@@ -162,7 +163,7 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	preflight := n.newPreflight(orchestrators)
 	switch {
 	case record.Cluster != "":
-		n.layouts.learn(record.Layout)
+		n.layouts.Learn(record.Layout)
 	case record.Bootstrap != nil:
 		n.expect(record.Bootstrap.Layout)
 	}
@@ -184,7 +185,7 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	}
 	n.observe()
 	if record.Cluster != "" {
-		if err := n.replicas.startAll(); err != nil {
+		if err := n.replicas.StartAll(); err != nil {
 			return err
 		}
 	}
@@ -203,7 +204,7 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	n.tasks.Go(func() { n.access.Run(n.ctx) })
 	n.tasks.Go(func() { n.follow(n.ctx) })
 	n.tasks.Go(func() { n.fitness.run(n.ctx) })
-	n.tasks.Go(func() { n.space.run(n.ctx) })
+	n.tasks.Go(func() { n.space.Run(n.ctx) })
 	n.tasks.Go(func() { n.upgrades.run(n.ctx) })
 	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })
 	n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
@@ -217,7 +218,7 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 // openLog opens the stores of the Raft groups.
 func (n *Node) openLog() (err error) {
 	cfg := raftlog.Config{
-		Self: n.self, Dir: n.data.raft(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal,
+		Self: n.self, Dir: n.data.RaftDir(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal,
 		TimeFsync: func(took time.Duration) {
 			n.metrics.fsync.Observe(took.Seconds())
 			n.disk.observe(took)
@@ -233,14 +234,14 @@ func (n *Node) openLog() (err error) {
 }
 
 // checkReplicas returns an error if the disk has lost the only copy of the cluster's data.
-func (n *Node) checkReplicas(record nodeRecord) error {
+func (n *Node) checkReplicas(record local.Record) error {
 	if record.Cluster == "" || record.Layout == nil || len(record.Layout.Nodes) != 1 {
 		return nil
 	}
 	groups := n.host.Groups()
 	for _, g := range record.Layout.Groups() {
 		if !slices.Contains(groups, raftlog.GroupID(g)) {
-			return fmt.Errorf("%s: %w: the log of group %d is gone, and no other node has a copy; restore a backup", n.data.path, ErrCorrupt, g)
+			return fmt.Errorf("%s: %w: the log of group %d is gone, and no other node has a copy; restore a backup", n.cfg.DataDir, ErrCorrupt, g)
 		}
 	}
 	return nil
@@ -248,21 +249,18 @@ func (n *Node) checkReplicas(record nodeRecord) error {
 
 // connect makes the parts and gives each the others that it needs.
 func (n *Node) connect() {
-	n.relay = peer.NewRelay(n.net, n.members.names, n.log)
+	n.relay = peer.NewRelay(n.net, n.members.Names, n.log)
 	n.rpc = rpc.New(n.ctx, n.relay, &n.tasks)
-	n.replicas = &replicas{
-		self: n.self, log: n.log, data: n.data, host: n.host, members: n.members, changed: &n.changed, stopping: n.isStopping,
-		byGroup: make(map[uint32]*replica), retired: make(map[uint32]leader.Stats),
-	}
-	n.space = &diskSpace{self: n.self, log: n.log, data: n.data, members: n.members, announce: n.announce, release: func() { n.held.dropAll() }}
+	n.replicas = local.NewReplicas(n.log, n.data, n.host, n.members, &n.changed, n.isStopping)
+	n.space = local.NewDiskSpace(n.log, n.data, n.members, n.announce, func() { n.held.dropAll() })
 	checkPartitions := sync.OnceFunc(n.checkPartitions)
-	n.layouts.changed = func() {
+	n.layouts.OnChange = func() {
 		checkPartitions()
-		n.expect(n.layouts.current())
+		n.expect(n.layouts.Current())
 		n.announce()
 		n.goNames.refresh()
-		n.changed.fire()
-		for _, l := range n.replicas.leaders() {
+		n.changed.Fire()
+		for _, l := range n.replicas.Leaders() {
 			l.HubsChanged()
 		}
 	}
@@ -286,7 +284,7 @@ func (n *Node) connect() {
 	n.admission = &admission{
 		self: n.self, rpc: n.rpc, router: n.router, layouts: n.layouts, hubs: make(map[history.TaskHub]*admitted),
 		count: func(ctx context.Context, hub history.TaskHub) (leader.HubCount, error) {
-			counts, err := n.router.countHubs(ctx, n.layouts.current(), hub)
+			counts, err := n.router.countHubs(ctx, n.layouts.Current(), hub)
 			return counts[hub], err
 		},
 	}
@@ -298,12 +296,12 @@ func (n *Node) connect() {
 		self: n.self, log: n.log, rpc: n.rpc, members: n.members, replicas: n.replicas, relay: n.relay, clocks: n.clocks, disk: n.disk,
 		failed: make(map[uint32]failedLead),
 	}
-	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.members.bindingOrchestration, n.members.bindingEntity)
+	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.members.BindingOrchestration, n.members.BindingEntity)
 	n.prepareWorkers()
 	n.dispatcher, n.runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.code, Leaders: n.router,
-		Peers: activityPeers{n.members, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
-		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.hub(hub).Limits.ConcurrentActivities },
+		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
+		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.byName.attemptEnded, Clock: n.clocks.fastest,
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity, HasWorkers: n.directory.AnyAt,
 	})
@@ -317,13 +315,13 @@ func (n *Node) connect() {
 		log: n.log, members: n.members, layouts: n.layouts, wanted: make(chan struct{}, 1),
 		pulses: &pulses{self: n.self, rpc: n.rpc, members: n.members, replicas: n.replicas, askInfo: n.askInfo, changed: &n.changed},
 	}
-	n.replicas.leading = leading{
-		await:     n.fitness.await,
-		reconcile: n.reconcile,
-		system:    n.system.lead,
-		newLeader: n.newLeader,
-		failed:    n.fitness.fail,
-		ended: func(g uint32, epoch uint64) {
+	n.replicas.Leading = local.Leading{
+		Await:     n.fitness.await,
+		Reconcile: n.reconcile,
+		System:    n.system.lead,
+		NewLeader: n.newLeader,
+		Failed:    n.fitness.fail,
+		Ended: func(g uint32, epoch uint64) {
 			n.dispatcher.ForgetPartition(g)
 			n.executor.ForgetEpoch(g, epoch)
 		},
@@ -344,9 +342,9 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 	cfg := leader.Config{
 		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode,
-		PartitionOf: n.layouts.partitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.haveLists, MayFollow: n.layouts.mayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.deletedHubs, Spans: n.spans.taker(),
-		KeepChildIDs: n.layouts.keepChildIDs, RecordAttempts: n.layouts.mayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
-		Space: func() leader.Space { return n.space.of(log.Group()) },
+		PartitionOf: n.layouts.PartitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, Spans: n.spans.taker(),
+		KeepChildIDs: n.layouts.KeepChildIDs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
+		Space: func() leader.Space { return n.space.Of(log.Group()) },
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
 	}
@@ -378,9 +376,7 @@ func (n *Node) handle() {
 	r.Handle(methodAccept, n.bootstrap.handleAccept)
 	r.Handle(methodDecided, n.bootstrap.handleDecided)
 	r.Handle(methodDecision, n.bootstrap.handleDecision)
-	r.Handle(methodEnsure, n.replicas.handleEnsure)
-	r.Handle(methodDrop, n.replicas.handleDrop)
-	r.Handle(methodFence, n.replicas.handleFence)
+	n.replicas.Serve(r)
 	r.Handle(methodCut, n.handleCut)
 	r.Handle(methodReadBackup, n.handleReadBackup)
 	r.Handle(methodEndBackup, n.handleEndBackup)
@@ -430,7 +426,7 @@ func (n *Node) handle() {
 // Ready returns when the node knows the layout and every partition has a leader.
 func (n *Node) Ready(ctx context.Context) error {
 	for {
-		changed := n.changed.wait()
+		changed := n.changed.Wait()
 		if n.allLed(ctx) {
 			return nil
 		}

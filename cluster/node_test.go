@@ -1,15 +1,18 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -108,7 +111,7 @@ func TestRestartContinues(t *testing.T) {
 		}
 		w.ready()
 		before := w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "x", 3))
-		cluster := w.nodes["a"].data.get().Cluster
+		cluster := w.nodes["a"].data.Record().Cluster
 		for _, n := range []string{"a", "b", "c"} {
 			w.crash(n)
 		}
@@ -117,7 +120,7 @@ func TestRestartContinues(t *testing.T) {
 		}
 		w.ready()
 		after, err := w.nodes["c"].Status(w.within(time.Minute), leader.StatusRequest{Instance: before.Ref, Payloads: true})
-		if err != nil || after.Status != history.Completed || string(after.Output) != "3" || w.nodes["c"].data.get().Cluster != cluster {
+		if err != nil || after.Status != history.Completed || string(after.Output) != "3" || w.nodes["c"].data.Record().Cluster != cluster {
 			t.Errorf("after the restart: %+v, %v", after, err)
 		}
 	})
@@ -170,7 +173,7 @@ func TestLostProcessIsNotWaitedFor(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if _, alive := w.nodes["c"].members.get("b"); !alive {
+		if _, alive := w.nodes["c"].members.Get("b"); !alive {
 			t.Error("all has ended only after membership declared the node dead")
 		}
 	})
@@ -243,8 +246,8 @@ func TestWipedDiskComesBackAsANewReplica(t *testing.T) {
 		// What a alone holds of a vote dies with it, and b could not lead without a. That
 		// one of the others has heard is enough.
 		w.eventually(w.nodes["b"], "b or c knows of each vote", func(Description) bool {
-			for id, group := range w.nodes["b"].replicas.groups() {
-				if !votes(group, "c") && !votes(w.nodes["c"].replicas.groups()[id], "c") {
+			for id, group := range w.nodes["b"].groups() {
+				if !votes(group, "c") && !votes(w.nodes["c"].groups()[id], "c") {
 					return false
 				}
 			}
@@ -353,33 +356,36 @@ func TestDataDirErrors(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.start("a", 1)
 		w.ready()
-		if _, err := openDataDir(w.disks["a"], "/data", "a"); !errors.Is(err, ErrLocked) {
+		if _, err := local.OpenDataDir(w.disks["a"], "/data", "a"); !errors.Is(err, ErrLocked) {
 			t.Errorf("locked: %v", err)
 		}
 		w.crash("a")
-		if _, err := openDataDir(w.disks["a"], "/data", "b"); !errors.Is(err, ErrOtherNode) {
+		if _, err := local.OpenDataDir(w.disks["a"], "/data", "b"); !errors.Is(err, ErrOtherNode) {
 			t.Errorf("another node: %v", err)
 		}
-		d, err := openDataDir(w.disks["a"], "/data", "a")
+		f, err := w.disks["a"].Open("/data/node")
 		if err != nil {
 			t.Fatal(err)
 		}
-		newer := d.get()
-		newer.Format++
-		if err := replaceFile(d.fs, d.path, nodeFile, newer.encode()); err != nil {
+		record, err := io.ReadAll(f)
+		if err := errors.Join(err, f.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.close(); err != nil {
-			t.Fatal(err)
+		replaceRecord := func(b []byte) {
+			f, err := w.disks["a"].Create("/data/node", vfs.WriteCategoryUnspecified)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := f.Write(b); errors.Join(err, f.Close()) != nil {
+				t.Fatalf("could not replace the record: %v", err)
+			}
 		}
+		replaceRecord(bytes.Replace(record, fmt.Append(nil, "reprise node ", FormatLevel), fmt.Append(nil, "reprise node ", FormatLevel+1), 1))
 		if _, err := w.tryStart("a", 1); !errors.Is(err, ErrNewerFormat) {
 			t.Errorf("newer format: %v", err)
 		}
-		damaged := d.get().encode()
-		damaged[len(damaged)-3] ^= 1
-		if err := replaceFile(d.fs, d.path, nodeFile, damaged); err != nil {
-			t.Fatal(err)
-		}
+		record[len(record)-3] ^= 1
+		replaceRecord(record)
 		if _, err := w.tryStart("a", 1); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("damaged: %v", err)
 		}

@@ -72,7 +72,7 @@ func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.Co
 		}
 		parts = append(parts, a.Uses...)
 	}
-	uses := sumCodeUses(parts, append(n.members.versions(), n.code.Versions()...))
+	uses := sumCodeUses(parts, append(n.members.Versions(), n.code.Versions()...))
 	for i, u := range uses {
 		uses[i].Workers = len(n.directory.Wanting(history.WorkOf(hub, u.Name, u.Version)))
 	}
@@ -108,7 +108,7 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 
 // sampleAll asks all partitions at once. They share the number of records.
 func sampleAll[A any](ctx context.Context, n *Node, r reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
-	if err := n.layouts.needsLevel(layout.ConsoleLevel, "an overview"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.ConsoleLevel, "an overview"); err != nil {
 		return nil, err
 	}
 	parts, err := n.listedPartitions()

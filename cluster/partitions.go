@@ -20,7 +20,7 @@ func partitionsFor(nodes, cores int) int {
 
 // checkPartitions warns if [Config].Partitions has had no effect. The layout must be known.
 func (n *Node) checkPartitions() {
-	if have := len(n.layouts.current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
+	if have := len(n.layouts.Current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
 		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
 			"configured", n.cfg.Partitions, "partitions", have)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -40,8 +41,8 @@ func (n *Node) newPreflight(names []string) *preflight {
 	if !n.cfg.Preflight {
 		return nil
 	}
-	p := &preflight{node: n, program: codeID(programOf(n.cfg), n.code.hash()), left: names}
-	if programOf(n.cfg) != "" && n.data.get().Checked == p.program {
+	p := &preflight{node: n, program: local.CodeID(programOf(n.cfg), n.code.hash()), left: names}
+	if programOf(n.cfg) != "" && n.data.Record().Checked == p.program {
 		n.log.Info("skipped preflight, because this program has passed it on this node before")
 		return nil
 	}
@@ -98,7 +99,7 @@ func (p *preflight) pass(name string, report replay.Report) error {
 	n := p.node
 	// The last name makes the node ready. Store that first, so that it is still ready after a crash.
 	if len(n.code.withheld()) == 1 {
-		if err := n.data.update(func(r *nodeRecord) { r.Checked = p.program }); err != nil {
+		if err := n.data.Update(func(r *local.Record) { r.Checked = p.program }); err != nil {
 			return err
 		}
 	}
@@ -106,7 +107,7 @@ func (p *preflight) pass(name string, report replay.Report) error {
 	n.code.release(name)
 	n.log.Info("preflight passed", "name", name, "instances", report.Instances)
 	n.announce()
-	for _, l := range n.replicas.leaders() {
+	for _, l := range n.replicas.Leaders() {
 		l.BindingsChanged()
 	}
 	return nil

@@ -105,7 +105,7 @@ func TestPreflightPassesLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.serving("a")
-		w.until("b knows that a runs the name", func() bool { return len(w.nodes["b"].members.bindingOrchestration("standing")) == 2 })
+		w.until("b knows that a runs the name", func() bool { return len(w.nodes["b"].members.BindingOrchestration("standing")) == 2 })
 	})
 }
 

@@ -59,7 +59,7 @@ func validatePreview(c history.Change) error {
 }
 
 func (n *Node) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
-	exact, read := n.layouts.atLevel(layout.ConsoleLevel), n.forecast
+	exact, read := n.layouts.AtLevel(layout.ConsoleLevel), n.forecast
 	if !exact {
 		read = n.forecastFromStatus
 	}
@@ -105,7 +105,7 @@ func (n *Node) refusalOf(c history.Change, f leader.Forecast) string {
 // levelRefusal says that the format level is too low for an action. Empty: it is not.
 func (n *Node) levelRefusal(action history.Action) string {
 	if feature := featureOfAction[action]; feature != "" {
-		if err := n.layouts.needsLevel(layout.ManagementLevel, feature); err != nil {
+		if err := n.layouts.NeedsLevel(layout.ManagementLevel, feature); err != nil {
 			return preview.Sentences(err.Error())
 		}
 	}

@@ -3,12 +3,13 @@ package cluster
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
 )
 
 // program returns a hash of the executable file; empty if the file cannot be read. Leaders try
@@ -38,21 +39,17 @@ func programOf(cfg Config) string {
 	return program()
 }
 
-// codeID identifies what a process can run: its program and the functions that it binds. One program
-// can bind different ones, for example because of its arguments.
-func codeID(program string, functions uint64) string { return fmt.Sprintf("%s+%x", program, functions) }
-
 // programs implements [leader.Config].Programs.
 func (n *Node) programs(name string) (all []string) {
-	bound, binding := n.code.Orchestrations(), n.members.bindingOrchestration
+	bound, binding := n.code.Orchestrations(), n.members.BindingOrchestration
 	if entity, ok := strings.CutPrefix(name, "@"); ok {
-		name, bound, binding = entity, n.code.Entities(), n.members.bindingEntity
+		name, bound, binding = entity, n.code.Entities(), n.members.BindingEntity
 	}
 	if slices.Contains(bound, name) {
-		all = append(all, codeID(programOf(n.cfg), n.code.hash()))
+		all = append(all, local.CodeID(programOf(n.cfg), n.code.hash()))
 	}
 	for _, node := range binding(name) {
-		if p := n.members.codeOf(node); !slices.Contains(all, p) {
+		if p := n.members.CodeOf(node); !slices.Contains(all, p) {
 			all = append(all, p)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -42,11 +43,11 @@ func (p pulse) equal(o pulse) bool {
 type pulses struct {
 	self      peer.NodeID
 	rpc       *rpc.Endpoint
-	members   *members
-	replicas  *replicas
-	askInfo   func(context.Context, peer.NodeID) (nodeInfo, error)
-	changed   *broadcast
-	committed broadcast // a leader on this node has committed an entry
+	members   *local.Members
+	replicas  *local.Replicas
+	askInfo   func(context.Context, peer.NodeID) (local.NodeInfo, error)
+	changed   *local.Broadcast
+	committed local.Broadcast // a leader on this node has committed an entry
 }
 
 // next returns the pulse of a node when it differs from the one that was seen, or after a while.
@@ -60,7 +61,7 @@ func (ps *pulses) next(ctx context.Context, node peer.NodeID, seen pulse) (p pul
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if ps.members.formatLevel(node) < layout.ConsoleLevel {
+	if ps.members.FormatLevel(node) < layout.ConsoleLevel {
 		return ps.nextOfOlder(ctx, node, seen)
 	}
 	answer, err := ps.rpc.Call(ctx, node, methodPulse, mustJSON(seen))
@@ -83,7 +84,7 @@ func (ps *pulses) handle(ctx context.Context, from peer.NodeID, body []byte) ([]
 }
 
 func (ps *pulses) nextHere(ctx context.Context, seen pulse) (pulse, error) {
-	committed, changed := ps.committed.wait(), ps.changed.wait()
+	committed, changed := ps.committed.Wait(), ps.changed.Wait()
 	if p := ps.here(); !p.equal(seen) {
 		return p, nil
 	}
@@ -103,11 +104,11 @@ func (ps *pulses) nextHere(ctx context.Context, seen pulse) (pulse, error) {
 
 // here returns the pulse of this node.
 func (ps *pulses) here() pulse {
-	p := pulse{Count: 1 + ps.committed.count() + ps.changed.count()}
-	for partition, r := range ps.replicas.all() {
-		if r.leader != nil {
+	p := pulse{Count: 1 + ps.committed.Count() + ps.changed.Count()}
+	for partition, r := range ps.replicas.All() {
+		if r.Leader != nil {
 			p.Leads = append(p.Leads, partition)
-			p.Strained = p.Strained || r.leader.Strained()
+			p.Strained = p.Strained || r.Leader.Strained()
 		}
 	}
 	slices.Sort(p.Leads)
@@ -140,11 +141,11 @@ func (ps *pulses) nextOfOlder(ctx context.Context, node peer.NodeID, seen pulse)
 // pulseMeter is a meter that also announces commits.
 type pulseMeter struct {
 	leader.Meter
-	committed *broadcast
+	committed *local.Broadcast
 }
 
 // Committed implements [leader.Meter].
 func (m pulseMeter) Committed(took time.Duration, bytes int) {
 	m.Meter.Committed(took, bytes)
-	m.committed.fire()
+	m.committed.Fire()
 }

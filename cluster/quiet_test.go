@@ -81,7 +81,7 @@ func (w *testCluster) overtakeAnswer(ref leader.InstanceRef, send func()) {
 	w.network.SetLink("a", "b", peer.Fault{MinDelay: 100 * time.Millisecond, MaxDelay: 100 * time.Millisecond})
 	send()
 	from.PrepareStop(w.t.Context()) // so that the partition does not come back
-	if err := from.replicas.get(p).group.TransferLeadership(w.t.Context(), to.replicas.get(p).group.Server()); err != nil {
+	if err := from.replicas.Get(p).Group.TransferLeadership(w.t.Context(), to.replicas.Get(p).Group.Server()); err != nil {
 		w.t.Fatal(err)
 	}
 	time.Sleep(time.Second) // until the answer has arrived

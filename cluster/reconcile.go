@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -29,10 +30,10 @@ type reconciler struct {
 	self    peer.NodeID
 	log     *slog.Logger
 	rpc     *rpc.Endpoint
-	layouts *layouts
-	members *members
+	layouts *local.Layouts
+	members *local.Members
 	fitness *fitness
-	changed *broadcast
+	changed *local.Broadcast
 	tasks   *sync.WaitGroup // of the node
 
 	g     uint32
@@ -48,7 +49,7 @@ func (r *reconciler) run(ctx context.Context) {
 	r.since = time.Now()
 	r.asked, r.told = make(map[peer.NodeID]identified), make(map[peer.NodeID]uint64)
 	for {
-		changed := r.changed.wait()
+		changed := r.changed.Wait()
 		settled, err := r.step(ctx)
 		if err != nil && ctx.Err() == nil {
 			r.log.Debug("group does not fit the layout yet", "group", r.g, "error", err)
@@ -83,7 +84,7 @@ type identified struct {
 // step makes at most one change. settled is true if there is nothing to do until
 // something changes.
 func (r *reconciler) step(ctx context.Context) (settled bool, err error) {
-	l := r.layouts.current()
+	l := r.layouts.Current()
 	if l == nil {
 		return false, nil
 	}
@@ -129,7 +130,7 @@ func (r *reconciler) survey(want layout.Placement, known map[peer.NodeID]raftlog
 		} else {
 			id, isKnown := known[x.Node]
 			asked := slices.Contains(want.Replicas, x.Node)
-			_, x.Alive = r.members.get(x.Node)
+			_, x.Alive = r.members.Get(x.Node)
 			x.Lost = isKnown && id != s.ID
 			// A follower may get a vote. So its node must still have it: the node may have restarted with
 			// an empty disk since the follower had the whole log.
@@ -156,7 +157,7 @@ func (r *reconciler) identify(ctx context.Context, l *layout.Layout, nodes []pee
 			known[name] = r.group.Server()
 			continue
 		}
-		m, alive := r.members.get(name)
+		m, alive := r.members.Get(name)
 		if !alive {
 			continue // when it comes back, the loop wakes up
 		}
@@ -170,7 +171,7 @@ func (r *reconciler) identify(ctx context.Context, l *layout.Layout, nodes []pee
 			known[name] = a.server
 			continue
 		}
-		answer, err := ask(ctx, r.rpc, name, methodEnsure, mustJSON(replicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
+		answer, err := ask(ctx, r.rpc, name, local.MethodEnsure, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
 		if err != nil {
 			complete = false
 			continue
@@ -195,11 +196,11 @@ func (r *reconciler) fence(ctx context.Context, l *layout.Layout, asked []peer.N
 		return true
 	}
 	complete = true
-	for _, m := range r.members.others() {
+	for _, m := range r.members.Others() {
 		if m.Cluster != l.Cluster || slices.Contains(asked, m.Name) || r.told[m.Name] == m.Process {
 			continue
 		}
-		answer, err := ask(ctx, r.rpc, m.Name, methodFence, mustJSON(replicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
+		answer, err := ask(ctx, r.rpc, m.Name, local.MethodFence, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
 		if err != nil {
 			complete = false
 			continue
@@ -248,9 +249,9 @@ func (r *reconciler) remove(ctx context.Context, l *layout.Layout, id raftlog.Se
 	}
 	after := r.group.Stats().LastIndex
 	delete(r.asked, id.Node()) // its next replica is another one
-	if _, alive := r.members.get(id.Node()); alive {
+	if _, alive := r.members.Get(id.Node()); alive {
 		// If the node does not answer, it keeps a useless replica on its disk.
-		_, err := ask(ctx, r.rpc, id.Node(), methodDrop, mustJSON(replicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after}))
+		_, err := ask(ctx, r.rpc, id.Node(), local.MethodDrop, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after}))
 		return err
 	}
 	return nil
@@ -262,10 +263,10 @@ func (r *reconciler) prefer(ctx context.Context, replicas []layout.Replica, ids 
 	if i < 0 || replicas[i].Leader {
 		return true, nil // when it comes back, the loop wakes up
 	}
-	if m, _ := r.members.get(preferred); m.Leaving {
+	if m, _ := r.members.Get(preferred); m.Leaving {
 		return true, nil
 	}
-	alive, since := r.members.isAlive(preferred)
+	alive, since := r.members.IsAlive(preferred)
 	if !alive || time.Since(since) < returnPause || time.Since(r.since) < returnPause || !replicas[i].CaughtUp {
 		return false, nil
 	}

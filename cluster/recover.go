@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -155,22 +156,16 @@ func openStopped(cfg RecoverConfig) (stopped []*stoppedNode, err error) {
 }
 
 func openStoppedNode(cfg RecoverConfig, dir string) (_ *stoppedNode, err error) {
-	if _, err := cfg.FS.Stat(cfg.FS.PathJoin(dir, nodeFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s is no data directory of a node: it has no file %q", ErrConfig, dir, nodeFile)
-	}
-	s := &stoppedNode{}
-	if s.lock, err = lockDataDir(cfg.FS, dir); err != nil {
+	data, err := local.OpenStoppedDir(cfg.FS, dir)
+	if err != nil {
 		return nil, err
 	}
+	s, record := &stoppedNode{lock: data}, data.Record
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	record, err := readNodeRecord(cfg.FS, dir)
-	if err != nil {
-		return nil, err
-	}
 	s.StoppedNode = StoppedNode{
 		Format: reportFormat, Cluster: record.Cluster, Name: string(record.Name), DataDir: dir,
 		Inspected: time.Now().UTC().Truncate(time.Second), Nodes: []string{}, Replicas: []raftlog.Replica{},
@@ -182,11 +177,10 @@ func openStoppedNode(cfg RecoverConfig, dir string) (_ *stoppedNode, err error) 
 			s.Addresses[string(n.Name)] = n.APIAddr
 		}
 	}
-	logs := cfg.FS.PathJoin(dir, raftDir)
-	if _, err := cfg.FS.Stat(logs); errors.Is(err, fs.ErrNotExist) && record.Cluster == "" {
+	if _, err := cfg.FS.Stat(data.RaftDir); errors.Is(err, fs.ErrNotExist) && record.Cluster == "" {
 		return s, nil // it was never started to its end
 	}
-	s.disk, err = raftlog.OpenStopped(raftlog.StoppedConfig{Self: record.Name, Dir: logs, FS: cfg.FS, Logger: cfg.Logger})
+	s.disk, err = raftlog.OpenStopped(raftlog.StoppedConfig{Self: record.Name, Dir: data.RaftDir, FS: cfg.FS, Logger: cfg.Logger})
 	if err != nil {
 		return nil, startError(err)
 	}
@@ -328,28 +322,7 @@ func (r *Recovery) reasons() string {
 		groups[why] = append(groups[why], uint32(g.Group))
 	}
 	for i, why := range order {
-		order[i] = fmt.Sprintf("%s: %s", groupNames(groups[why]), why)
+		order[i] = fmt.Sprintf("%s: %s", local.GroupNames(groups[why]), why)
 	}
 	return strings.Join(order, "; ")
-}
-
-// groupNames names groups for people: "group 3", "groups 0-4, 7".
-func groupNames(ids []uint32) string {
-	var parts []string
-	for i := 0; i < len(ids); {
-		j := i
-		for j+1 < len(ids) && ids[j+1] == ids[j]+1 {
-			j++
-		}
-		part := fmt.Sprint(ids[i])
-		if j > i {
-			part = fmt.Sprintf("%d-%d", ids[i], ids[j])
-		}
-		parts = append(parts, part)
-		i = j + 1
-	}
-	if len(ids) == 1 {
-		return "group " + parts[0]
-	}
-	return "groups " + strings.Join(parts, ", ")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -110,7 +111,7 @@ func TestRecoverGoesOnFromTheSurvivor(t *testing.T) {
 		w.crash("a")
 		w.complete(b, 8)
 		w.run(b, c, startOf("chain", "without a", 2))
-		if l := c.layouts.current(); l.Recovered != 1 || l.Version < 1<<20 {
+		if l := c.layouts.Current(); l.Recovered != 1 || l.Version < 1<<20 {
 			t.Errorf("layout %d of recovery %d", l.Version, l.Recovered)
 		}
 	})
@@ -137,7 +138,7 @@ func TestOldMajorityStops(t *testing.T) {
 		w.complete(b, 4)
 		w.run(c, b, startOf("chain", "by way of c", 2))
 		for _, r := range old.Replicas {
-			if s := b.replicas.groups()[uint32(r.Group)].Stats(); s.Server == r.Server || s.Server.Lineage() == "" {
+			if s := b.groups()[uint32(r.Group)].Stats(); s.Server == r.Server || s.Server.Lineage() == "" {
 				t.Errorf("group %d: the old replica %s is %s", r.Group, r.Server, s.Server)
 			}
 			id, _, _ := strings.Cut(string(r.Server), "@")
@@ -171,11 +172,11 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		w.eventually(w.nodes["a"], "all vote", func(d Description) bool { return allVote(d, 3) && level(d) })
 		// On d there is a blank replica of each group that is elsewhere, as if a node
 		// had been asked to make it and its group had thought better of it.
-		l := w.nodes["d"].layouts.current()
+		l := w.nodes["d"].layouts.Current()
 		var stray []uint32
 		for _, g := range l.Groups() {
 			if p, _ := l.Group(g); !slices.Contains(p.Replicas, "d") {
-				if _, err := w.nodes["d"].replicas.ensure(l.Cluster, g, ""); err != nil {
+				if _, err := w.nodes["d"].rpc.Call(t.Context(), "d", local.MethodEnsure, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: g})); err != nil {
 					t.Fatal(err)
 				}
 				stray = append(stray, g)
@@ -224,7 +225,7 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		w.ready()
 		w.complete(w.nodes["d"], 8)
 		w.eventually(w.nodes["a"], "stray replicas are gone where a group was recovered", func(Description) bool {
-			groups := w.nodes["d"].replicas.groups()
+			groups := w.nodes["d"].groups()
 			for _, g := range stray {
 				if recovered[g] != "" && groups[g] != nil {
 					return false
@@ -258,7 +259,7 @@ func TestRecoveredTwice(t *testing.T) {
 		a, b := w.start("a", 0), w.start("b", 0)
 		time.Sleep(30 * time.Second) // elections, and several rounds of reconciliation
 		for _, n := range []*Node{a, b} {
-			for g, group := range n.replicas.groups() {
+			for g, group := range n.groups() {
 				if s := group.Stats(); s.Role != "leader" || len(s.Servers) != 1 {
 					t.Errorf("%s, group %d: %+v", n.self, g, s)
 				}
@@ -430,11 +431,5 @@ func TestReportForm(t *testing.T) {
 	var back StoppedNode
 	if err := json.Unmarshal([]byte(want), &back); err != nil || !reflect.DeepEqual(back, report) {
 		t.Errorf("it reads back as %+v, %v", back, err)
-	}
-}
-
-func TestGroupNames(t *testing.T) {
-	if got := groupNames([]uint32{0, 1, 2, 5, 7, 8}); got != "groups 0-2, 5, 7-8" {
-		t.Error(got)
 	}
 }

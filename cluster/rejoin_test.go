@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
 )
 
 // realNodes are nodes with true TCP and true gossip on loopback, on memory disks.
@@ -129,7 +131,7 @@ func TestWrongAddressToJoin(t *testing.T) {
 			t.Errorf("the node does not say %q: %s", want, o)
 		}
 	}
-	if record := a.data.get(); record.Cluster != "" || record.Bootstrap != nil {
+	if record := a.data.Record(); record.Cluster != "" || record.Bootstrap != nil {
 		t.Errorf("it created a cluster: %+v", record)
 	}
 }
@@ -160,8 +162,8 @@ func TestLayoutLearnsNewAddresses(t *testing.T) {
 			w.configure = change
 			c := w.start("c", 3)
 			w.until("the layout has the new addresses", func() bool {
-				known, _ := a.layouts.current().Node("c")
-				return known == layoutNode(c.describe())
+				known, _ := a.layouts.Current().Node("c")
+				return known == local.LayoutNode(c.describe())
 			})
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -34,7 +35,7 @@ func (n *Node) RemoveNode(ctx context.Context, name string, force bool) error {
 	if err != nil {
 		return err
 	}
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l.HasRemoved(peer.NodeID(name)) {
 		return nil // an earlier attempt of this request may have done it
 	}
@@ -59,7 +60,7 @@ const deathPatience = 5 * time.Second
 // waits until the cluster has adapted to that.
 func (n *Node) describeSettled(ctx context.Context, name peer.NodeID) (Description, error) {
 	for deadline := time.Now().Add(deathPatience); ; {
-		changed, stops := n.changed.wait(), n.stopsNow(ctx, name)
+		changed, stops := n.changed.Wait(), n.stopsNow(ctx, name)
 		d, err := n.Describe(ctx)
 		unled := slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return p.Leader == "" })
 		if err != nil || !unled && !stops || time.Now().After(deadline) {
@@ -76,7 +77,7 @@ func (n *Node) describeSettled(ctx context.Context, name peer.NodeID) (Descripti
 
 // stopsNow reports whether a node counts as alive, but is stopping or does not answer.
 func (n *Node) stopsNow(ctx context.Context, name peer.NodeID) bool {
-	m, alive := n.members.get(name)
+	m, alive := n.members.Get(name)
 	if !alive || m.Leaving {
 		return alive
 	}
@@ -111,7 +112,7 @@ func checkRemoval(d Description, name string, force bool) error {
 		}
 	}
 	if len(down) > 0 {
-		return fmt.Errorf("%[1]w: %[2]s without a leader may need the data of %[3]s; start the missing nodes, or recover the groups, and try again. If %[3]s is missing, start it and remove it with force", ErrRemovalRefused, groupNames(down), name)
+		return fmt.Errorf("%[1]w: %[2]s without a leader may need the data of %[3]s; start the missing nodes, or recover the groups, and try again. If %[3]s is missing, start it and remove it with force", ErrRemovalRefused, local.GroupNames(down), name)
 	}
 	return nil
 }
@@ -122,7 +123,7 @@ func (s *system) handleRemove(ctx context.Context, _ peer.NodeID, body []byte) (
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode removal: %w", err)
 	}
-	if req.Cluster != s.data.get().Cluster {
+	if req.Cluster != s.data.Record().Cluster {
 		return nil, fmt.Errorf("remove node %s: this node %w", req.Node, ErrOtherCluster)
 	}
 	_, err := s.change(ctx, func(l *layout.Layout) *layout.Layout {
@@ -144,17 +145,17 @@ func (j *joiner) leave(ctx context.Context) error {
 	var needed []uint32
 	for _, p := range d.Partitions {
 		switch {
-		case p.Leader == "" && j.router.replicas.get(p.ID) != nil, // it may be the last good one
+		case p.Leader == "" && j.router.replicas.Get(p.ID) != nil, // it may be the last good one
 			slices.ContainsFunc(p.Replicas, func(r ReplicaDescription) bool { return r.Node == string(j.self) }):
 			needed = append(needed, p.ID)
 		}
 	}
 	if len(needed) > 0 {
 		if !j.removed {
-			j.log.Warn("this node was removed from its cluster; it ends when other nodes have its replicas", "groups", groupNames(needed))
+			j.log.Warn("this node was removed from its cluster; it ends when other nodes have its replicas", "groups", local.GroupNames(needed))
 			j.removed = true
 		}
-		return errors.New("this node was removed from its cluster, and waits until other nodes have its replicas of " + groupNames(needed))
+		return errors.New("this node was removed from its cluster, and waits until other nodes have its replicas of " + local.GroupNames(needed))
 	}
 	return fmt.Errorf("%w, and the cluster does not need its data any more; to join again, start it with an empty data directory", ErrRemoved)
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
 )
 
 // removed waits until a node has ended because it was removed.
@@ -91,21 +93,21 @@ func TestRemoveLiveVoter(t *testing.T) {
 // was removed, nobody tries to tell it any more.
 func TestRemoveDuringBootstrap(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bootstrapUntil(func(_, b, c nodeRecord) bool { return b.Cluster != "" && c.Cluster == "" })
+		w.bootstrapUntil(func(_, b, c local.Record) bool { return b.Cluster != "" && c.Cluster == "" })
 		w.crash("c")
 		a := w.nodes["a"]
 		if err := a.Ready(w.within(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if a.data.get().Told {
+		if a.data.Record().Told {
 			t.Fatal("c has been told: nothing is tested")
 		}
 		if err := a.RemoveNode(t.Context(), "c", false); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if !a.data.get().Told {
+		if !a.data.Record().Told {
 			t.Error("a still tries to tell c")
 		}
 	})

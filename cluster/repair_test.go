@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -53,15 +52,4 @@ func TestRepairActivities(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestRepairNeedsLevel(t *testing.T) {
-	ls := &layouts{newest: &layout.Layout{FormatLevel: layout.ManagementLevel - 1}}
-	if err := ls.needsLevel(layout.ManagementLevel, "a retry by hand"); !errors.Is(err, ErrNeedsUpgrade) || !strings.Contains(err.Error(), `run "reprise cluster upgrade"`) {
-		t.Error(err)
-	}
-	ls.newest.FormatLevel++
-	if err := ls.needsLevel(layout.ManagementLevel, "a retry by hand"); err != nil {
-		t.Error(err)
-	}
 }

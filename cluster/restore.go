@@ -11,12 +11,12 @@ import (
 	"log/slog"
 	"maps"
 	"runtime"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -84,14 +84,8 @@ func Restore(ctx context.Context, cfg RestoreConfig, from RestoreSource) (Restor
 	if err := r.plan(); err != nil {
 		return Restored{}, err
 	}
-	if err := makeDir(cfg.FS, cfg.DataDir); err != nil {
-		return Restored{}, notWritable(cfg.DataDir, err)
-	}
-	lock, err := lockDataDir(cfg.FS, cfg.DataDir)
-	if err != nil {
-		return Restored{}, err
-	}
-	if err := errors.Join(r.run(ctx), lock.Close()); err != nil {
+	record := local.Record{Name: peer.NodeID(r.Name), Cluster: r.layout.Cluster, Layout: r.layout}
+	if err := local.FillDataDir(cfg.FS, cfg.DataDir, record, func(raftDir string) error { return r.fill(ctx, raftDir) }); err != nil {
 		return Restored{}, err
 	}
 	done := Restored{Cluster: r.layout.Cluster, Rows: r.rows.Load(), Bytes: r.bytes.Load()}
@@ -124,7 +118,7 @@ func (r *restore) plan() (err error) {
 	var tooOld *layout.TooOldError
 	switch {
 	case errors.As(err, &tooOld):
-		return &storeError{fmt.Errorf("release %s is too old for this backup: it knows format levels up to %d, and the backup has level %d; restore with the release that made the backup, or a newer one", layout.Release, tooOld.Known, tooOld.Cluster), ErrNewerFormat}
+		return local.Mark(fmt.Errorf("release %s is too old for this backup: it knows format levels up to %d, and the backup has level %d; restore with the release that made the backup, or a newer one", layout.Release, tooOld.Known, tooOld.Cluster), ErrNewerFormat)
 	case err != nil:
 		return damagedBackup(err)
 	}
@@ -139,56 +133,8 @@ func (r *restore) plan() (err error) {
 	return nil
 }
 
-// run fills the directory, which is locked. The node's record is written first, but under another
-// name. With its right name, at the end, the directory becomes that of a node.
-func (r *restore) run(ctx context.Context) error {
-	if err := r.clear(); err != nil {
-		return err
-	}
-	record := nodeRecord{Name: peer.NodeID(r.Name), Cluster: r.layout.Cluster, Layout: r.layout}
-	record.Format = record.level()
-	if err := replaceFile(r.FS, r.DataDir, restoringFile, record.encode()); err != nil {
-		return notWritable(r.DataDir, err)
-	}
-	if err := r.fill(ctx); err != nil {
-		return err
-	}
-	err := r.FS.Rename(r.path(restoringFile), r.path(nodeFile))
-	if err == nil {
-		err = syncDir(r.FS, r.DataDir)
-	}
-	if err != nil {
-		return notWritable(r.DataDir, err)
-	}
-	return nil
-}
-
-func (r *restore) path(name string) string { return r.FS.PathJoin(r.DataDir, name) }
-
-// clear deletes what an interrupted restore has left, and refuses a directory with anything else.
-func (r *restore) clear() error {
-	names, err := r.FS.List(r.DataDir)
-	if err != nil {
-		return notWritable(r.DataDir, err)
-	}
-	if slices.Contains(names, restoringFile) {
-		if err := r.FS.RemoveAll(r.path(raftDir)); err != nil {
-			return notWritable(r.DataDir, err)
-		}
-		return nil
-	}
-	for _, name := range names {
-		switch name {
-		case lockFile, restoringFile + ".new", "lost+found": // the last one is in the root of a disk
-		default:
-			return fmt.Errorf("%w: %s is not empty: it has %q; restore into a new directory", ErrConfig, r.DataDir, name)
-		}
-	}
-	return nil
-}
-
 // fill makes the stores of the node.
-func (r *restore) fill(ctx context.Context) error {
+func (r *restore) fill(ctx context.Context, raftDir string) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	seeds := []raftlog.Seed{{Group: layout.SystemGroup, Rows: func(_ context.Context, row func(key, value []byte) error) error {
@@ -213,13 +159,13 @@ func (r *restore) fill(ctx context.Context) error {
 		})
 	}
 	// While some partitions wait for the backup, others use the processors.
-	stores := raftlog.StoppedConfig{Self: peer.NodeID(r.Name), Dir: r.path(raftDir), FS: r.FS, Logger: r.Logger}
+	stores := raftlog.StoppedConfig{Self: peer.NodeID(r.Name), Dir: raftDir, FS: r.FS, Logger: r.Logger}
 	err := raftlog.SeedStores(ctx, stores, seeds, 2*runtime.GOMAXPROCS(0))
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
 	if err != nil {
-		return notWritable(r.DataDir, err)
+		return local.NotWritable(r.DataDir, err)
 	}
 	if err := partition.CheckLaneEnds(ends); err != nil {
 		return damagedBackup(fmt.Errorf("its partitions are not of one moment: %w", err))
@@ -245,7 +191,7 @@ func (r *restore) partition(ctx context.Context, id uint32, lanes *partition.Lan
 		if err := row(key, restored); errors.Is(err, raftlog.ErrBadRow) {
 			return damagedBackup(err)
 		} else if err != nil {
-			return notWritable(r.DataDir, err)
+			return local.NotWritable(r.DataDir, err)
 		}
 		return nil
 	})
@@ -259,5 +205,5 @@ func (r *restore) partition(ctx context.Context, id uint32, lanes *partition.Lan
 
 // damagedBackup is an ErrCorrupt that does not speak of the data directory.
 func damagedBackup(err error) error {
-	return &storeError{fmt.Errorf("the backup is damaged: %w", err), ErrCorrupt}
+	return local.Mark(fmt.Errorf("the backup is damaged: %w", err), ErrCorrupt)
 }

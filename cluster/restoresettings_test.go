@@ -33,10 +33,10 @@ func TestRestoreSettings(t *testing.T) {
 		time.Sleep(7 * 24 * time.Hour)
 
 		x := w.restore("x", backup)
-		if got := x.layouts.hub("orders"); got != orders {
+		if got := x.layouts.Hub("orders"); got != orders {
 			t.Errorf("orders has the settings %+v", got)
 		}
-		if got := x.layouts.hub("default"); got != others {
+		if got := x.layouts.Hub("default"); got != others {
 			t.Errorf("all others have the settings %+v", got)
 		}
 		time.Sleep(time.Hour) // a task hub that is deleted would be gone by then
@@ -47,7 +47,7 @@ func TestRestoreSettings(t *testing.T) {
 		time.Sleep(2 * testDeathDelay) // until it counts as dead
 
 		backup.Settings = nil // as in a backup of release 0.1
-		if got := w.restore("y", backup).layouts.hub("orders"); got != (history.HubSettings{}) {
+		if got := w.restore("y", backup).layouts.Hub("orders"); got != (history.HubSettings{}) {
 			t.Errorf("from an older backup, orders has the settings %+v", got)
 		}
 		w.crash("y")

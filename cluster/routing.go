@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -39,10 +40,10 @@ type router struct {
 	self     peer.NodeID
 	ctx      context.Context // ends with the node
 	rpc      *rpc.Endpoint
-	layouts  *layouts
-	members  *members
-	replicas *replicas
-	changed  *broadcast // a leader may have come
+	layouts  *local.Layouts
+	members  *local.Members
+	replicas *local.Replicas
+	changed  *local.Broadcast // a leader may have come
 
 	mu    sync.Mutex             // guards hints
 	hints map[uint32]peer.NodeID // the nodes that are said to lead groups
@@ -50,20 +51,20 @@ type router struct {
 
 // partitionOf returns the partition of an instance; false until the layout is known.
 func (r *router) partitionOf(ref leader.InstanceRef) (uint32, bool) {
-	p := r.layouts.partitionOf(history.SlotOf(ref.Hub, ref.ID))
+	p := r.layouts.PartitionOf(history.SlotOf(ref.Hub, ref.ID))
 	return p, p != 0
 }
 
 // Here returns the leader of a partition and its epoch; nil if it is not on this node.
-func (r *router) Here(partition uint32) (*leader.Leader, uint64) { return r.replicas.leader(partition) }
+func (r *router) Here(partition uint32) (*leader.Leader, uint64) { return r.replicas.Leader(partition) }
 
 // AllHere returns all leaders on this node.
-func (r *router) AllHere() []*leader.Leader { return r.replicas.leaders() }
+func (r *router) AllHere() []*leader.Leader { return r.replicas.Leaders() }
 
 // Find returns the node that leads a group, as far as this node knows: from its own replica,
 // or from the last answer of another node.
 func (r *router) Find(g uint32) (peer.NodeID, bool) {
-	if node := r.replicas.leaderOf(g); node != "" {
+	if node := r.replicas.LeaderOf(g); node != "" {
 		return node, true
 	}
 	r.mu.Lock()
@@ -78,14 +79,14 @@ func (r *router) guess(g uint32, try int) (peer.NodeID, bool) {
 	if to, ok := r.Find(g); ok && to != r.self {
 		return to, true
 	}
-	l := r.layouts.current()
+	l := r.layouts.Current()
 	if l == nil {
 		return "", false
 	}
 	p, _ := l.Group(g)
 	var alive []peer.NodeID
 	for _, name := range append([]peer.NodeID{p.Preferred}, p.Replicas...) {
-		if _, ok := r.members.get(name); ok && name != r.self && !slices.Contains(alive, name) {
+		if _, ok := r.members.Get(name); ok && name != r.self && !slices.Contains(alive, name) {
 			alive = append(alive, name)
 		}
 	}
@@ -138,7 +139,7 @@ func (r *router) route(ctx context.Context, find func() (uint32, bool),
 	limit, limited := ctx.Value(searchLimit{}).(time.Duration)
 	since := time.Now() // no leader was found
 	for try := 0; ; try++ {
-		changed := r.changed.wait()
+		changed := r.changed.Wait()
 		began := time.Now()
 		err := r.routeOnce(ctx, try, find, here, there)
 		unsure = unsure || err != nil && !rpc.NothingDone(err) && rpc.Retryable(err)
@@ -226,9 +227,9 @@ func (r *router) forward(ctx context.Context, p uint32, to peer.NodeID, there fu
 
 // mayLead reports whether a node may lead a partition, as far as this node knows.
 func (r *router) mayLead(p uint32, node peer.NodeID) bool {
-	if known := r.replicas.leaderOf(p); known != "" && known != node {
+	if known := r.replicas.LeaderOf(p); known != "" && known != node {
 		return false
 	}
-	_, alive := r.members.get(node)
+	_, alive := r.members.Get(node)
 	return alive
 }

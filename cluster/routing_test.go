@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -62,11 +64,13 @@ func TestRefusalAsTooOld(t *testing.T) {
 
 // testRouter returns the router of a node without replicas.
 func testRouter(t *testing.T, hints map[uint32]peer.NodeID) *router {
-	all := &members{known: make(map[peer.NodeID]*known)}
+	var alive fixedMembers
 	for _, node := range hints {
-		all.known[node] = &known{alive: true}
+		alive.all = append(alive.all, gossip.Member{Name: node})
 	}
-	return &router{self: "a", ctx: t.Context(), members: all, replicas: &replicas{}, changed: &broadcast{}, hints: hints}
+	all := local.NewMembers("a", alive)
+	all.Observe()
+	return &router{self: "a", ctx: t.Context(), members: all, replicas: &local.Replicas{}, changed: &local.Broadcast{}, hints: hints}
 }
 
 // TestSearchEnds: when a majority of the nodes is gone, requests of callers that want it fail, also
@@ -115,3 +119,11 @@ func TestHangingLeader(t *testing.T) {
 		w.network.Resume("b")
 	})
 }
+
+// fixedMembers is a membership that only lists its members.
+type fixedMembers struct {
+	local.Membership
+	all []gossip.Member
+}
+
+func (m fixedMembers) Members() []gossip.Member { return m.all }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -36,14 +37,14 @@ func (c StopCost) Reasons() []string { return slices.Concat(c.Partitions, c.Code
 // SafeToStop returns what the cluster would lose if a node stopped now. Two nodes must not be
 // stopped with answers from the same moment. Errors: [ErrNoNode], [ErrUnavailable].
 func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
-	l := n.layouts.current()
+	l := n.layouts.Current()
 	if l == nil {
 		return StopCost{}, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
 	if _, ok := l.Node(peer.NodeID(node)); !ok {
 		return StopCost{}, fmt.Errorf("%w: %q; the cluster has %v", ErrNoNode, node, l.Names())
 	}
-	c := stopCheck{node: peer.NodeID(node), groups: l.Groups(), leaders: make(map[uint32]replicaInfo)}
+	c := stopCheck{node: peer.NodeID(node), groups: l.Groups(), leaders: make(map[uint32]local.ReplicaInfo)}
 	c.learn(n.askAll(ctx))
 	for deadline := time.Now().Add(stopPatience); ; {
 		// What the replicas say now is compared with what their leaders said before.
@@ -53,7 +54,7 @@ func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
 		}
 		c.stopping = nil
 		for name := range told {
-			m, alive := n.members.get(name)
+			m, alive := n.members.Get(name)
 			if alive && m.Leaving {
 				c.stopping = append(c.stopping, name)
 			}
@@ -80,13 +81,13 @@ type stopCheck struct {
 	groups []uint32
 	// leaders is what the newest leader of each group said first: which replicas there are, and
 	// how much they must have.
-	leaders map[uint32]replicaInfo
+	leaders map[uint32]local.ReplicaInfo
 	// stopping are the nodes that still answer, but are stopping.
 	stopping []peer.NodeID
 }
 
 // learn learns who leads the groups.
-func (c *stopCheck) learn(told map[peer.NodeID]*nodeInfo) {
+func (c *stopCheck) learn(told map[peer.NodeID]*local.NodeInfo) {
 	for _, info := range told {
 		for _, r := range info.Replicas {
 			if known, ok := c.leaders[r.Group]; r.Leads && (!ok || r.Term > known.Term) {
@@ -97,7 +98,7 @@ func (c *stopCheck) learn(told map[peer.NodeID]*nodeInfo) {
 }
 
 // cost returns what would be lost, by what the nodes say that will be left.
-func (c *stopCheck) cost(told map[peer.NodeID]*nodeInfo) StopCost {
+func (c *stopCheck) cost(told map[peer.NodeID]*local.NodeInfo) StopCost {
 	because := make(map[string][]uint32)
 	for _, g := range c.groups {
 		if why := c.costOf(g, told); why != "" {
@@ -106,7 +107,7 @@ func (c *stopCheck) cost(told map[peer.NodeID]*nodeInfo) StopCost {
 	}
 	var cost StopCost
 	for _, why := range slices.SortedFunc(maps.Keys(because), func(a, b string) int { return int(because[a][0]) - int(because[b][0]) }) {
-		cost.Partitions = append(cost.Partitions, groupNames(because[why])+" "+why)
+		cost.Partitions = append(cost.Partitions, local.GroupNames(because[why])+" "+why)
 	}
 	if info := told[c.node]; info != nil {
 		for _, name := range functionsOf(info) {
@@ -120,7 +121,7 @@ func (c *stopCheck) cost(told map[peer.NodeID]*nodeInfo) StopCost {
 
 // costOf says why a group needs the node; "" if it does not. Without the node, a majority of the
 // voters must be there and have everything that the leader had committed.
-func (c *stopCheck) costOf(g uint32, told map[peer.NodeID]*nodeInfo) string {
+func (c *stopCheck) costOf(g uint32, told map[peer.NodeID]*local.NodeInfo) string {
 	leading, led := c.leaders[g]
 	if !led {
 		return "cannot lose a node while no leader is known"
@@ -156,11 +157,11 @@ func (c *stopCheck) costOf(g uint32, told map[peer.NodeID]*nodeInfo) string {
 }
 
 // problemOf says why a replica cannot replace its leader; "" if it can.
-func problemOf(info *nodeInfo, leading replicaInfo, id raftlog.ServerID) string {
+func problemOf(info *local.NodeInfo, leading local.ReplicaInfo, id raftlog.ServerID) string {
 	if info == nil {
 		return "does not answer"
 	}
-	i := slices.IndexFunc(info.Replicas, func(r replicaInfo) bool { return r.Server == id })
+	i := slices.IndexFunc(info.Replicas, func(r local.ReplicaInfo) bool { return r.Server == id })
 	switch {
 	case i < 0:
 		return "has lost its replica"
@@ -172,7 +173,7 @@ func problemOf(info *nodeInfo, leading replicaInfo, id raftlog.ServerID) string 
 	return ""
 }
 
-func (c *stopCheck) boundElsewhere(function string, told map[peer.NodeID]*nodeInfo) bool {
+func (c *stopCheck) boundElsewhere(function string, told map[peer.NodeID]*local.NodeInfo) bool {
 	for name, info := range told {
 		if name != c.node && slices.Contains(functionsOf(info), function) {
 			return true
@@ -181,7 +182,7 @@ func (c *stopCheck) boundElsewhere(function string, told map[peer.NodeID]*nodeIn
 	return false
 }
 
-func functionsOf(info *nodeInfo) (all []string) {
+func functionsOf(info *local.NodeInfo) (all []string) {
 	for _, f := range []struct {
 		kind  string
 		names []string

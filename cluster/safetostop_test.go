@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -169,18 +170,18 @@ func TestSafeToStop(t *testing.T) {
 // What a replica says now counts, compared with what its leader said before.
 func TestStopCost(t *testing.T) {
 	servers := []raftlog.Server{{ID: "1@a", Voter: true}, {ID: "1@b", Voter: true}, {ID: "1@c", Voter: true}}
-	says := func(node string, term, applied uint64) *nodeInfo {
-		return &nodeInfo{Replicas: []replicaInfo{{Group: 1, Server: raftlog.ServerID("1@" + node), Leads: node == "a", Term: term, Applied: applied, Servers: servers}}}
+	says := func(node string, term, applied uint64) *local.NodeInfo {
+		return &local.NodeInfo{Replicas: []local.ReplicaInfo{{Group: 1, Server: raftlog.ServerID("1@" + node), Leads: node == "a", Term: term, Applied: applied, Servers: servers}}}
 	}
 	for name, tc := range map[string]struct {
 		servers []raftlog.Server
-		c       *nodeInfo
+		c       *local.NodeInfo
 		want    string
 	}{
 		"all there":        {servers, says("c", 7, 100), ""},
 		"behind":           {servers, says("c", 7, 99), "group 1 would have 1 of 3 voters, which is no majority: c is behind"},
 		"another leader":   {servers, says("c", 8, 100), "group 1 would have 1 of 3 voters, which is no majority: c does not follow the leader"},
-		"a new disk":       {servers, &nodeInfo{}, "group 1 would have 1 of 3 voters, which is no majority: c has lost its replica"},
+		"a new disk":       {servers, &local.NodeInfo{}, "group 1 would have 1 of 3 voters, which is no majority: c has lost its replica"},
 		"dead":             {servers, nil, "group 1 would have 1 of 3 voters, which is no majority: c does not answer"},
 		"two voters":       {servers[:2], nil, "group 1 would have 1 of 2 voters, which is no majority"},
 		"the only voter":   {servers[1:2], nil, "group 1 would have 0 of 1 voters, which is no majority"},
@@ -188,10 +189,10 @@ func TestStopCost(t *testing.T) {
 	} {
 		leading := says("a", 7, 100)
 		leading.Replicas[0].Servers = tc.servers
-		check := stopCheck{node: "b", groups: []uint32{1}, leaders: make(map[uint32]replicaInfo)}
-		check.learn(map[peer.NodeID]*nodeInfo{"a": leading})
+		check := stopCheck{node: "b", groups: []uint32{1}, leaders: make(map[uint32]local.ReplicaInfo)}
+		check.learn(map[peer.NodeID]*local.NodeInfo{"a": leading})
 		leading.Replicas[0].Applied = 200
-		told := map[peer.NodeID]*nodeInfo{"a": leading}
+		told := map[peer.NodeID]*local.NodeInfo{"a": leading}
 		if tc.c != nil {
 			told["c"] = tc.c
 		}
@@ -222,7 +223,7 @@ func TestNewReplicaKnowsNothing(t *testing.T) {
 		w.network.SetLink("b", "c", peer.Fault{BytesPerSecond: 20_000})
 		c := w.start("c", 3)
 		learns := func() *raftlog.Group {
-			for _, group := range c.replicas.groups() {
+			for _, group := range c.groups() {
 				if len(group.Configuration()) > 0 && !slices.ContainsFunc(group.Configuration(), func(s raftlog.Server) bool { return s.ID == group.Server() }) {
 					return group
 				}
@@ -240,7 +241,7 @@ func TestNewReplicaKnowsNothing(t *testing.T) {
 		if leader, _ := group.Leader(); leader != "" || learns() == nil {
 			t.Fatal("the replica still hears from its leader: nothing is tested")
 		}
-		if slices.Contains(c.replicas.leaderless(), group) {
+		if slices.Contains(c.replicas.Leaderless(), group) {
 			t.Errorf("a new replica judges its group: %v", c.Serving(t.Context()))
 		}
 		w.network.Heal()

@@ -44,7 +44,7 @@ const (
 // finds a schedule, [ErrNotTriggered], [ErrNeedsUpgrade], and those of [Node.Signal].
 func (n *Node) ChangeSchedule(ctx context.Context, hub history.TaskHub, name string, c schedule.Command, who leader.RequestIdentity) (schedule.Answer, error) {
 	c.Request = who.ID
-	err := n.layouts.needsLevel(layout.ScheduleLevel, "a schedule")
+	err := n.layouts.NeedsLevel(layout.ScheduleLevel, "a schedule")
 	if err == nil {
 		err = checkCommand(name, c)
 	}

@@ -41,7 +41,7 @@ func (w *Work) add(s leader.Stats) {
 // Stats returns the node's counters.
 func (n *Node) Stats() Stats {
 	s := Stats{Fsyncs: n.host.Fsyncs(), StaleEntries: n.host.SkippedWrites(), StaleWork: n.runner.StaleWork()}
-	now, all := n.replicas.stats()
+	now, all := n.replicas.Stats()
 	for _, l := range now {
 		s.Leading++
 		s.Instances += l.Instances

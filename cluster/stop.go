@@ -65,7 +65,7 @@ func (n *Node) Stop(ctx context.Context) error {
 func (n *Node) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
-	n.replicas.handOver(ctx)
+	n.replicas.HandOver(ctx)
 }
 
 // shutdown ends everything that was started, in the opposite order. The node may be only half
@@ -102,7 +102,7 @@ func (n *Node) shutdown() error {
 		errs = append(errs, c.Close())
 	}
 	if n.data != nil {
-		errs = append(errs, n.data.close())
+		errs = append(errs, n.data.Close())
 	}
 	return errors.Join(errs...)
 }

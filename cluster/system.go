@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -35,9 +36,9 @@ const (
 type system struct {
 	log     *slog.Logger
 	known   int // the newest format level that this program knows
-	data    *dataDir
-	layouts *layouts
-	members *members
+	data    *local.DataDir
+	layouts *local.Layouts
+	members *local.Members
 	began   time.Time // the leadership; only its loop uses this
 
 	mu      sync.Mutex     // guards leading
@@ -63,7 +64,7 @@ func (s *system) lead(ctx context.Context, log *raftlog.Leadership, generation u
 	if err != nil {
 		return err
 	}
-	s.layouts.learn(current)
+	s.layouts.Learn(current)
 	s.began = time.Now()
 	s.setLeading(changes)
 	defer s.setLeading(nil)
@@ -76,7 +77,7 @@ func (s *system) lead(ctx context.Context, log *raftlog.Leadership, generation u
 		}
 		current = next
 		s.log.Info("layout changed", "version", next.Version, "nodes", len(next.Nodes), "away", next.Away)
-		s.layouts.learn(next)
+		s.layouts.Learn(next)
 		return nil
 	}
 	plan := time.NewTicker(planPause)
@@ -106,7 +107,7 @@ func (s *system) lead(ctx context.Context, log *raftlog.Leadership, generation u
 func (s *system) away(l *layout.Layout, dead time.Duration) []peer.NodeID {
 	var away []peer.NodeID
 	for _, n := range l.Names() {
-		alive, since := s.members.isAlive(n)
+		alive, since := s.members.IsAlive(n)
 		switch lasted := time.Since(since); {
 		case !alive && min(lasted, time.Since(s.began)) >= dead, slices.Contains(l.Away, n) && (!alive || lasted < backAfter):
 			away = append(away, n)
@@ -123,8 +124,8 @@ func (s *system) begin(ctx context.Context, log *raftlog.Leadership, generation 
 		return nil, err
 	}
 	if current == nil {
-		p := s.data.get().Bootstrap
-		if p == nil || !p.decided() {
+		p := s.data.Record().Bootstrap
+		if p == nil || !p.Decided() {
 			return nil, errors.New("the system group is empty, and this node did not create the cluster")
 		}
 		if err := commitLayout(ctx, log, p.Layout); err != nil {
@@ -132,7 +133,7 @@ func (s *system) begin(ctx context.Context, log *raftlog.Leadership, generation 
 		}
 		current = p.Layout
 	}
-	next := current.AfterRecovery(s.layouts.current(), generation)
+	next := current.AfterRecovery(s.layouts.Current(), generation)
 	if next == current {
 		return current, nil
 	}

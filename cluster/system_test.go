@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -14,10 +16,10 @@ import (
 // not be seen yet.
 func TestAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		members := newMembers("a", nil)
-		b := &known{alive: false, since: time.Now()}
-		members.known["a"] = &known{alive: true, since: time.Now()}
-		members.known["b"] = b
+		members, see := testMembersOf("a")
+		a, b := gossip.Member{Name: "a"}, gossip.Member{Name: "b"}
+		see(a, b)
+		see(a)
 		l := layout.New("c", []layout.Node{{Name: "a"}, {Name: "b"}}, 1)
 		time.Sleep(time.Hour)
 		s := &system{members: members, began: time.Now()}
@@ -31,11 +33,29 @@ func TestAway(t *testing.T) {
 		want("a new leader")
 		time.Sleep(awayAfter)
 		want("dead for long", "b")
-		b.alive, b.since = true, time.Now()
+		see(a, b)
 		want("just back", "b")
 		time.Sleep(backAfter)
 		want("back")
-		b.alive, b.since = false, time.Now()
+		see(a)
 		want("just dead")
 	})
+}
+
+// listedMembers is a membership that only lists its members.
+type listedMembers struct {
+	local.Membership
+	all []gossip.Member
+}
+
+func (m *listedMembers) Members() []gossip.Member { return m.all }
+
+// testMembersOf returns what a node knows of the members, and a function that sets who is alive.
+func testMembersOf(self peer.NodeID) (members *local.Members, see func(...gossip.Member)) {
+	listed := &listedMembers{}
+	members = local.NewMembers(self, listed)
+	return members, func(alive ...gossip.Member) {
+		listed.all = alive
+		members.Observe()
+	}
 }

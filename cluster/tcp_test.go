@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -124,9 +125,9 @@ func TestRealNetwork(t *testing.T) {
 	stopNode(done, "b")
 	complete(nodes["c"], "without b")
 	join = nil
-	for _, node := range nodes["c"].layouts.current().Nodes {
-		if own := nodes[string(node.Name)]; own != nil && layoutNode(own.describe()) != node {
-			t.Errorf("layout has %+v, and the node says %+v", node, layoutNode(own.describe()))
+	for _, node := range nodes["c"].layouts.Current().Nodes {
+		if own := nodes[string(node.Name)]; own != nil && local.LayoutNode(own.describe()) != node {
+			t.Errorf("layout has %+v, and the node says %+v", node, local.LayoutNode(own.describe()))
 		}
 	}
 	startNode("b")

@@ -11,7 +11,7 @@ import (
 // Terminate ends an instance without running its code.
 func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error {
 	if req.Strict {
-		if err := n.layouts.needsLevel(layout.WorkerLevel, "a termination that spares critical sections"); err != nil {
+		if err := n.layouts.NeedsLevel(layout.WorkerLevel, "a termination that spares critical sections"); err != nil {
 			return err
 		}
 	}

@@ -314,7 +314,7 @@ func (w *testCluster) idLedBy(node, prefix string) string {
 	n := w.nodes[node]
 	for i := range 1000 {
 		id := fmt.Sprint(prefix, i)
-		if p, _ := n.router.partitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.replicas.leads(p) {
+		if p, _ := n.router.partitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.replicas.Leads(p) {
 			return id
 		}
 	}
@@ -439,10 +439,10 @@ func (v *testView) Close() error {
 }
 
 // groups returns the Raft groups of which a node has replicas.
-func (rs *replicas) groups() map[uint32]*raftlog.Group {
+func (n *Node) groups() map[uint32]*raftlog.Group {
 	groups := make(map[uint32]*raftlog.Group)
-	for g, r := range rs.all() {
-		groups[g] = r.group
+	for g, r := range n.replicas.All() {
+		groups[g] = r.Group
 	}
 	return groups
 }

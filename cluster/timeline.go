@@ -13,7 +13,7 @@ import (
 // Timeline returns when the steps of an orchestration ran. Below [layout.ConsoleLevel] it has only what the
 // history says, and no attempts. Errors: [leader.ErrNotFound].
 func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error) {
-	if n.layouts.atLevel(layout.ConsoleLevel) {
+	if n.layouts.AtLevel(layout.ConsoleLevel) {
 		return invoke(ctx, n.router, timelineRequest, req)
 	}
 	events := 0 // only a query with bounds needs the number
@@ -29,7 +29,7 @@ func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeli
 
 // HistoryLines returns a page of an orchestration's history for people. Errors: [leader.ErrNotFound].
 func (n *Node) HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error) {
-	if n.layouts.atLevel(layout.ConsoleLevel) {
+	if n.layouts.AtLevel(layout.ConsoleLevel) {
 		return invoke(ctx, n.router, linesRequest, req)
 	}
 	p := timeline.NewPager(req.Query)

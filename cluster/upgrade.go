@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -119,10 +120,10 @@ type upgrades struct {
 	log     *slog.Logger
 	known   int           // the newest level that this program knows
 	after   time.Duration // for how long all nodes must know a level; negative: only on request
-	data    *dataDir
+	data    *local.DataDir
 	rpc     *rpc.Endpoint
-	members *members
-	layouts *layouts
+	members *local.Members
+	layouts *local.Layouts
 	system  *system
 }
 
@@ -145,7 +146,7 @@ func (u *upgrades) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		l := u.layouts.current()
+		l := u.layouts.Current()
 		if l == nil || !u.system.leads() {
 			common = 0
 			continue
@@ -167,14 +168,14 @@ func (u *upgrades) run(ctx context.Context) {
 func (u *upgrades) commonLevel(l *layout.Layout) int {
 	level := u.known
 	for _, n := range l.Names() {
-		level = min(level, u.members.formatLevel(n))
+		level = min(level, u.members.FormatLevel(n))
 	}
 	return level
 }
 
 func (u *upgrades) allAlive(l *layout.Layout) bool {
 	return !slices.ContainsFunc(l.Names(), func(n peer.NodeID) bool {
-		m, alive := u.members.get(n)
+		m, alive := u.members.Get(n)
 		return !alive || m.Leaving
 	})
 }
@@ -186,12 +187,12 @@ func (u *upgrades) raise(ctx context.Context, level int) error {
 	if !u.system.leads() {
 		return rpc.ErrNotHere
 	}
-	promised := u.layouts.current().Names()
+	promised := u.layouts.Current().Names()
 	// Nodes cannot take a promise back. So they first promise the present level, which changes
 	// nothing, but finds out whether all of them answer.
 	for _, wanted := range []int{level - 1, level} {
 		err := atOnce(len(promised), func(i int) error {
-			_, err := ask(ctx, u.rpc, promised[i], methodPromise, mustJSON(levelRequest{u.data.get().Cluster, wanted}))
+			_, err := ask(ctx, u.rpc, promised[i], methodPromise, mustJSON(levelRequest{u.data.Record().Cluster, wanted}))
 			if err != nil {
 				err = fmt.Errorf("%s did not promise to support it: %w", promised[i], err)
 			}
@@ -236,14 +237,14 @@ func (u *upgrades) handlePromise(_ context.Context, _ peer.NodeID, body []byte) 
 	if req.FormatLevel > u.known {
 		return nil, &layout.TooOldError{Cluster: req.FormatLevel, Known: u.known}
 	}
-	return nil, u.data.update(func(r *nodeRecord) { r.Format = max(r.Format, req.FormatLevel) })
+	return nil, u.data.Update(func(r *local.Record) { r.Format = max(r.Format, req.FormatLevel) })
 }
 
 func (u *upgrades) decode(body []byte) (req levelRequest, err error) {
 	if err := json.Unmarshal(body, &req); err != nil {
 		return req, fmt.Errorf("decode format level: %w", err)
 	}
-	if req.Cluster != u.data.get().Cluster {
+	if req.Cluster != u.data.Record().Cluster {
 		return req, fmt.Errorf("raise the format level: this node %w", ErrOtherCluster)
 	}
 	return req, nil

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -97,12 +99,12 @@ func TestUpgradeCluster(t *testing.T) {
 			if level, err := w.nodes["b"].UpgradeCluster(t.Context()); level != newer || err != nil {
 				t.Fatalf("level %d, %v", level, err)
 			}
-			if level := w.nodes["b"].layouts.current().FormatLevel; level != newer {
+			if level := w.nodes["b"].layouts.Current().FormatLevel; level != newer {
 				t.Errorf("the node that was asked writes level %d", level)
 			}
 		}
 		w.until("all nodes write the new level", func() bool {
-			return w.nodes["a"].layouts.current().FormatLevel == newer && w.nodes["c"].layouts.current().FormatLevel == newer
+			return w.nodes["a"].layouts.Current().FormatLevel == newer && w.nodes["c"].layouts.Current().FormatLevel == newer
 		})
 		w.crash("c")
 		w.release(older)
@@ -202,7 +204,13 @@ func TestOlderProgramMeetsNewerCluster(t *testing.T) {
 // TestLayoutForRelease00: this release sends no format level, and ends only for ErrOtherCluster.
 func TestLayoutForRelease00(t *testing.T) {
 	l := layout.New("x", []layout.Node{{Name: "a"}}, 1)
-	j := &joiner{layouts: &layouts{newest: l}}
+	data, err := local.OpenDataDir(vfs.NewMem(), "/data", "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	j := &joiner{layouts: local.NewLayouts(data)}
+	j.layouts.OnChange = func() {}
+	j.layouts.Learn(l)
 	if _, err := j.handleLayout(t.Context(), "b", nil); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("at level %d: %v", l.FormatLevel, err)
 	}
@@ -290,15 +298,16 @@ func TestNewClusterOfTwoReleases(t *testing.T) {
 
 // TestNewClusterHasNewestLevel, also if its first node has heard of the others only just before.
 func TestNewClusterHasNewestLevel(t *testing.T) {
-	ms := &members{known: make(map[peer.NodeID]*known)}
+	ms, see := testMembersOf("a")
 	b := bootstrap{known: newer, members: ms}
 	nodes := []layout.Node{{Name: "a"}, {Name: "b"}}
-	ms.known["a"] = &known{member: Member{FormatLevel: newer}}
+	a := gossip.Member{Name: "a", FormatLevel: newer}
+	see(a)
 	if level := b.formatLevel(nodes); level != 0 {
 		t.Errorf("without b: level %d", level)
 	}
 	for _, want := range []int{older, newer} {
-		ms.known["b"] = &known{member: Member{FormatLevel: want}}
+		see(a, gossip.Member{Name: "b", FormatLevel: want})
 		if level := b.formatLevel(nodes); level != want {
 			t.Errorf("level %d, not %d", level, want)
 		}

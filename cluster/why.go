@@ -69,7 +69,7 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 	causes, workers := n.entityWithWorkers(ref, e.Causes)
 	if e.LockedBy != "" {
 		locked := history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy)}
-		if n.layouts.current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
+		if n.layouts.Current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
 			locked.Task = &e.Section
 		}
 		causes = append(causes, locked)
@@ -82,7 +82,7 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 
 // leaderless is the cause of all instances in a partition whose leader does not answer.
 func (n *Node) leaderless(partition uint32) history.Cause {
-	p, _ := n.layouts.current().Group(partition)
+	p, _ := n.layouts.Current().Group(partition)
 	var nodes []string
 	for _, name := range p.Replicas {
 		state := " is up"

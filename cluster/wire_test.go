@@ -3,6 +3,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wiretest"
@@ -69,10 +70,10 @@ func TestWireNames(t *testing.T) {
 		"backup page":        BackupPage{},
 		"answer of a lane":   leader.LaneAnswer{},
 	}, map[string]any{
-		"node":            nodeInfo{},
-		"node record":     nodeRecord{},
+		"node":            local.NodeInfo{},
+		"node record":     local.Record{},
 		"pulse":           pulse{},
-		"replica request": replicaRequest{},
+		"replica request": local.ReplicaRequest{},
 		"fitnessAnswer":   fitnessAnswer{},
 		"join request":    joinRequest{},
 		"cut request":     cutRequest{},

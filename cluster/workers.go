@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/workers"
@@ -15,10 +16,10 @@ import (
 
 // ConnectWorker serves a worker of the Durable Task protocol; see [workers.Pool.Connect].
 func (n *Node) ConnectWorker(ctx context.Context, hello workers.Hello, send func(*durabletask.WorkItem) error) error {
-	if n.layouts.current() == nil {
+	if n.layouts.Current() == nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
 	}
-	if err := n.layouts.needsLevel(layout.WorkerLevel, "a worker"); err != nil {
+	if err := n.layouts.NeedsLevel(layout.WorkerLevel, "a worker"); err != nil {
 		return err
 	}
 	return n.pool.Connect(ctx, hello, send)
@@ -44,15 +45,15 @@ func (n *Node) KnownWorkers(hub history.TaskHub) []history.Worker { return n.dir
 
 // prepareWorkers makes the parts that run code on workers.
 func (n *Node) prepareWorkers() {
-	n.goNames = &goNames{log: n.log, data: n.data, members: n.members, layouts: n.layouts, changed: n.bindingsChanged, byNode: make(map[peer.NodeID]boundNames)}
-	maps.Copy(n.goNames.byNode, n.data.get().Bound)
+	n.goNames = &goNames{log: n.log, data: n.data, members: n.members, layouts: n.layouts, changed: n.bindingsChanged, byNode: make(map[peer.NodeID]local.BoundNames)}
+	maps.Copy(n.goNames.byNode, n.data.Record().Bound)
 	n.pool, n.directory, n.executor = workers.New(workers.Config{
 		Self: n.self, Process: n.process,
 		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
 		Processes: n.members.Processes, BoundInGo: n.goNames.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Changed: n.bindingsChanged, Room: func() { n.runner.WorkersHaveRoom() },
 		Retry: func() {
-			for _, l := range n.replicas.leaders() {
+			for _, l := range n.replicas.Leaders() {
 				l.RetryOnWorkers()
 			}
 		},

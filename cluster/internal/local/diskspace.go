@@ -1,8 +1,10 @@
-package cluster
+package local
 
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"sync"
 	"time"
@@ -29,8 +31,8 @@ func lowSpace(size uint64) uint64 { return min(max(size/20, 1<<30), 2<<30, size/
 // need some space even if nothing runs.
 func noSpace(size uint64) uint64 { return lowSpace(size) / 4 }
 
-// diskState is how a node's disk is. Size is 0 if that is unknown.
-type diskState struct {
+// DiskState is how a node's disk is. Size is 0 if that is unknown.
+type DiskState struct {
 	Free, Size uint64
 	Low        bool `json:",omitempty"` // less than lowSpace is free
 	Full       bool `json:",omitempty"` // less than noSpace is free
@@ -38,34 +40,40 @@ type diskState struct {
 
 // next returns the state after a look at the disk. A state ends only when there is clearly enough
 // space, so that it does not change to and fro.
-func (s diskState) next(u vfs.DiskUsage) diskState {
+func (s DiskState) next(u vfs.DiskUsage) DiskState {
 	below := func(limit uint64, was bool) bool {
 		if was {
 			limit += limit / 8
 		}
 		return u.AvailBytes < limit
 	}
-	return diskState{
+	return DiskState{
 		Free: u.AvailBytes, Size: u.TotalBytes,
 		Low: below(lowSpace(u.TotalBytes), s.Low), Full: below(noSpace(u.TotalBytes), s.Full),
 	}
 }
 
-// diskSpace watches the space on the disk of the data directory. It is safe for concurrent use.
-type diskSpace struct {
+// DiskSpace watches the space on the disk of the data directory. It is safe for concurrent use.
+type DiskSpace struct {
 	self     peer.NodeID
 	log      *slog.Logger
-	data     *dataDir
-	members  *members
-	announce func() // tells the other nodes
-	release  func() // gives up what can be made again; called while the disk is full
+	data     *DataDir
+	members  *Members
+	announce func()
+	release  func()
 
 	mu    sync.Mutex // guards state
-	state diskState
+	state DiskState
 }
 
-// run watches the disk until ctx is done, or for ever if the file system does not know its space.
-func (d *diskSpace) run(ctx context.Context) {
+// NewDiskSpace returns a watcher for the disk of data. announce tells the other nodes of a change. release
+// gives up what can be made again, and is called while the disk is full.
+func NewDiskSpace(log *slog.Logger, data *DataDir, members *Members, announce, release func()) *DiskSpace {
+	return &DiskSpace{self: members.self, log: log, data: data, members: members, announce: announce, release: release}
+}
+
+// Run watches the disk until ctx is done, or for ever if the file system does not know its space.
+func (d *DiskSpace) Run(ctx context.Context) {
 	ticker := time.NewTicker(diskPause)
 	defer ticker.Stop()
 	for d.look() {
@@ -78,7 +86,7 @@ func (d *diskSpace) run(ctx context.Context) {
 }
 
 // look looks at the disk. It returns false if the file system does not know its space.
-func (d *diskSpace) look() bool {
+func (d *DiskSpace) look() bool {
 	usage, err := d.data.fs.GetDiskUsage(d.data.path)
 	if errors.Is(err, vfs.ErrUnsupported) {
 		return false
@@ -115,27 +123,28 @@ func (d *diskSpace) look() bool {
 	return true
 }
 
-func (d *diskSpace) get() diskState {
+// State returns how the disk was at the last look.
+func (d *DiskSpace) State() DiskState {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.state
 }
 
-// of returns how much a group may still write. What it writes needs the disks of a majority,
+// Of returns how much a group may still write. What it writes needs the disks of a majority,
 // so one full disk harms it no more than one dead node.
-func (d *diskSpace) of(group *raftlog.Group) leader.Space {
+func (d *DiskSpace) Of(group *raftlog.Group) leader.Space {
 	voters, enough, some, low := 0, 0, 0, false
 	for _, s := range group.Configuration() {
 		if !s.Voter {
 			continue
 		}
 		voters++
-		m, alive := d.members.get(s.ID.Node())
+		m, alive := d.members.Get(s.ID.Node())
 		if !alive {
 			continue
 		}
 		if s.ID.Node() == d.self {
-			mine := d.get()
+			mine := d.State()
 			m.DiskLow, m.DiskFull = mine.Low, mine.Full
 		}
 		low = low || m.DiskLow
@@ -153,4 +162,56 @@ func (d *diskSpace) of(group *raftlog.Group) leader.Space {
 		return leader.LittleSpace
 	}
 	return leader.NoSpace
+}
+
+// A node needs space to start: the log store writes up to a few memtables (16 MiB each) before it
+// deletes anything. So the data directory has a file that only takes up space. A node that finds
+// its disk full deletes the file first.
+const reserveFile = "reserve"
+
+// reserveBytes is the size of the reserve on a disk of some size; 0: none.
+func reserveBytes(size uint64) uint64 {
+	if size < 256<<20 {
+		return 0 // it would be too small to help
+	}
+	return min(size/8, 256<<20)
+}
+
+// reserve makes the reserve, unless this process has done that or there is too little space. It also
+// fills an existing file, which takes up no space if the directory was copied.
+func (d *DataDir) reserve(usage vfs.DiskUsage) error {
+	size := reserveBytes(usage.TotalBytes)
+	if size == 0 || d.reserved || usage.AvailBytes < 2*size+lowSpace(usage.TotalBytes) {
+		return nil
+	}
+	d.reserved = true // not again in this process, also if it fails
+	path := d.fs.PathJoin(d.path, reserveFile)
+	f, err := d.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	err = f.Preallocate(0, int64(size))
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, d.fs.Remove(path))
+	}
+	return SyncDir(d.fs, d.path)
+}
+
+// releaseReserve deletes the reserve if the disk is full, and reports whether it did.
+func (d *DataDir) releaseReserve() (released bool, err error) {
+	usage, err := d.fs.GetDiskUsage(d.path)
+	if err != nil || usage.AvailBytes >= reserveBytes(usage.TotalBytes) {
+		return false, nil // if the space is unknown, the first write says whether there is some
+	}
+	err = d.fs.Remove(d.fs.PathJoin(d.path, reserveFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("release the reserve of a full disk: %w", err)
+	}
+	return true, nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package local
 
 import (
 	"errors"
@@ -13,18 +13,18 @@ import (
 func TestPowerCutAfterTheFirstStart(t *testing.T) {
 	for _, path := range []string{"/data", "/var/lib/reprise/data", "data"} {
 		disk := vfs.NewCrashableMem()
-		d, err := openDataDir(disk, path, "n1")
+		d, err := OpenDataDir(disk, path, "n1")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := d.update(func(r *nodeRecord) { r.Cluster = "c" }); err != nil {
+		if err := d.Update(func(r *Record) { r.Cluster = "c" }); err != nil {
 			t.Fatal(err)
 		}
 		disk = disk.CrashClone(vfs.CrashCloneCfg{})
-		if d, err = openDataDir(disk, path, "n1"); err != nil {
+		if d, err = OpenDataDir(disk, path, "n1"); err != nil {
 			t.Fatal(err)
 		}
-		if got := d.get().Cluster; got != "c" {
+		if got := d.Record().Cluster; got != "c" {
 			t.Errorf("%s: the cluster is %q after a power cut", path, got)
 		}
 	}
@@ -34,15 +34,15 @@ func TestPowerCutAfterTheFirstStart(t *testing.T) {
 // to act upon, nor try again as if nothing had happened.
 func TestFailedRecordEndsTheNode(t *testing.T) {
 	inject := errorfs.Toggle{Injector: errorfs.ErrInjected}
-	d, err := openDataDir(errorfs.Wrap(vfs.NewMem(), &inject), "/data", "n1")
+	d, err := OpenDataDir(errorfs.Wrap(vfs.NewMem(), &inject), "/data", "n1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var fatal error
-	d.failed = func(err error) { fatal = err }
+	d.OnFailure = func(err error) { fatal = err }
 	inject.On()
-	err = d.update(func(r *nodeRecord) { r.Cluster = "c" })
-	if !errors.Is(err, ErrNotWritable) || !errors.Is(fatal, ErrNotWritable) || d.get().Cluster != "" {
-		t.Errorf("update: %v, told: %v, record: %+v", err, fatal, d.get())
+	err = d.Update(func(r *Record) { r.Cluster = "c" })
+	if !errors.Is(err, ErrNotWritable) || !errors.Is(fatal, ErrNotWritable) || d.Record().Cluster != "" {
+		t.Errorf("update: %v, told: %v, record: %+v", err, fatal, d.Record())
 	}
 }

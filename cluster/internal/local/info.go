@@ -1,0 +1,53 @@
+package local
+
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/raftlog"
+)
+
+// NodeInfo is what a process says of its node when it is asked.
+type NodeInfo struct {
+	Process        uint64            `json:"Incarnation"`
+	Labels         map[string]string `json:",omitempty"`
+	Orchestrations []string
+	Activities     []string
+	Versions       []string `json:",omitempty"`
+	Entities       []string `json:",omitempty"`
+	Program        string   `json:",omitempty"`
+	// Withheld says which orchestrators have not passed preflight, and why.
+	Withheld      []string `json:",omitempty"`
+	WithheldNames []string `json:",omitempty"`
+	// Release is the release of the program; empty: 0.0, which does not say it.
+	Release string `json:",omitempty"`
+	// Console is the URL of the node's console.
+	Console string `json:",omitempty"`
+	// Capacity is how many activities the node runs at a time.
+	Capacity int
+	Running  int
+	Clock    ClockState
+	Problems []string `json:",omitempty"`
+	Disk     DiskState
+	Replicas []ReplicaInfo
+	// Damaged are the groups whose replica on this node does not run, with the reason.
+	Damaged map[uint32]string `json:",omitempty"`
+}
+
+// ReplicaInfo is what a node says of one of its replicas.
+type ReplicaInfo struct {
+	Group   uint32
+	Server  raftlog.ServerID
+	Leads   bool
+	Term    uint64
+	Epoch   uint64
+	Applied uint64
+	Servers []raftlog.Server
+}
+
+// ClockState is what a node knows of its own clock.
+type ClockState struct {
+	// Ahead is how far it is ahead of the median; 0 while that is not known.
+	Ahead time.Duration
+	// Wrong is set where that is too far for a leader.
+	Wrong bool
+}
