@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -41,7 +41,7 @@ func (b *bootstrap) accept(p *local.Proposal) (map[uint32]raftlog.ServerID, erro
 		return !slices.Contains(placement.Voters(), b.self) // the leader adds followers later
 	})
 	ids := make([]raftlog.ServerID, len(mine))
-	err := atOnce(len(mine), func(i int) (err error) {
+	err := route.InParallel(len(mine), func(i int) (err error) {
 		if ids[i], err = b.host.Create(raftlog.GroupID(mine[i])); err != nil {
 			err = fmt.Errorf("create replica of group %d: %w", mine[i], err)
 		}
@@ -55,18 +55,6 @@ func (b *bootstrap) accept(p *local.Proposal) (map[uint32]raftlog.ServerID, erro
 		servers[g] = ids[i]
 	}
 	return servers, nil
-}
-
-// atOnce calls do for all numbers below count at the same time, so that their writes share
-// fsyncs. It returns all errors.
-func atOnce(count int, do func(int) error) error {
-	errs := make([]error, count)
-	var wg sync.WaitGroup
-	for i := range count {
-		wg.Go(func() { errs[i] = do(i) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
 }
 
 // supersedes reports whether a proposal replaces the one that a node has accepted. A node
@@ -116,7 +104,7 @@ func (b *bootstrap) begin(p *local.Proposal) error {
 		return err
 	}
 	groups := slices.Sorted(maps.Keys(p.Servers))
-	err := atOnce(len(groups), func(i int) error {
+	err := route.InParallel(len(groups), func(i int) error {
 		return b.bootstrapReplica(raftlog.GroupID(groups[i]), p.Servers[groups[i]])
 	})
 	if err != nil {
@@ -166,7 +154,7 @@ func (b *bootstrap) handleAccept(_ context.Context, _ peer.NodeID, body []byte) 
 	if err != nil {
 		return nil, err
 	}
-	return mustJSON(servers), nil
+	return route.MustJSON(servers), nil
 }
 
 func (b *bootstrap) handleDecided(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
@@ -182,7 +170,7 @@ func (b *bootstrap) handleDecision(context.Context, peer.NodeID, []byte) ([]byte
 	if p == nil || !p.Decided() {
 		return nil, rpc.ErrNotReady
 	}
-	return mustJSON(p), nil
+	return route.MustJSON(p), nil
 }
 
 func (b *bootstrap) decodeProposal(body []byte) (*local.Proposal, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -28,7 +29,7 @@ import (
 type admission struct {
 	self    peer.NodeID
 	rpc     *rpc.Endpoint
-	router  *router
+	router  *route.Router
 	layouts *local.Layouts
 	// count counts the orchestrations of a task hub.
 	count func(context.Context, history.TaskHub) (leader.HubCount, error)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -87,7 +88,7 @@ func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
 			return Cut{}, err
 		}
 		if len(parts) == len(l.Partitions) {
-			return Cut{Number: number, Cluster: l.Cluster, FormatLevel: l.FormatLevel, Partitions: parts, Settings: mustJSON(l.Settings)}, nil
+			return Cut{Number: number, Cluster: l.Cluster, FormatLevel: l.FormatLevel, Partitions: parts, Settings: route.MustJSON(l.Settings)}, nil
 		}
 	}
 	return Cut{}, fmt.Errorf("%w: %d attempts to begin a backup failed, because partitions got other leaders or could not hold their state; try again", ErrUnavailable, cutTries)
@@ -120,7 +121,7 @@ type cutRequest struct {
 // and those whose state is held. With number 0 it only asks.
 func (n *Node) cutAll(ctx context.Context, l *layout.Layout, number uint64) (newest uint64, parts []CutPartition, err error) {
 	answers := make([]cutAnswer, len(l.Partitions))
-	err = atOnce(len(answers), func(i int) (err error) {
+	err = route.InParallel(len(answers), func(i int) (err error) {
 		answers[i], err = n.cutOne(ctx, cutRequest{l.Partitions[i].ID, number})
 		return err
 	})
@@ -137,13 +138,13 @@ func (n *Node) cutAll(ctx context.Context, l *layout.Layout, number uint64) (new
 }
 
 func (n *Node) cutOne(ctx context.Context, req cutRequest) (answer cutAnswer, err error) {
-	err = n.router.route(ctx, func() (uint32, bool) { return req.Partition, true },
+	err = n.router.Do(ctx, func() (uint32, bool) { return req.Partition, true },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			answer, err = n.cutHere(ctx, l, req)
 			return err
 		},
 		func(ctx context.Context, to peer.NodeID) error {
-			b, err := n.rpc.Call(ctx, to, methodCut, mustJSON(req))
+			b, err := n.rpc.Call(ctx, to, methodCut, route.MustJSON(req))
 			if err != nil {
 				return err
 			}
@@ -181,7 +182,7 @@ func (n *Node) handleCut(ctx context.Context, _ peer.NodeID, body []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	return mustJSON(answer), nil
+	return route.MustJSON(answer), nil
 }
 
 // ReadBackup returns a page of a partition. Errors: ErrCutGone, ErrUnavailable.
@@ -242,7 +243,7 @@ func (n *Node) EndBackup(ctx context.Context, cut uint64) {
 	var wg sync.WaitGroup
 	for _, m := range n.members.Others() {
 		wg.Go(func() {
-			if _, err := ask(ctx, n.rpc, m.Name, methodEndBackup, mustJSON(cut)); err != nil {
+			if _, err := route.Ask(ctx, n.rpc, m.Name, methodEndBackup, route.MustJSON(cut)); err != nil {
 				n.log.Debug("could not tell a node that a backup has ended", "peer", m.Name, "error", err)
 			}
 		})

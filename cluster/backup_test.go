@@ -145,7 +145,7 @@ func TestCutsAreConsistent(t *testing.T) {
 			inTransit += checkCut(t, parts)
 			for i := 1; i <= started; i++ {
 				id := history.InstanceID(fmt.Sprint("t", i))
-				p, _ := n.router.partitionOf(leader.InstanceRef{Hub: "default", ID: id})
+				p, _ := n.router.PartitionOf(leader.InstanceRef{Hub: "default", ID: id})
 				if r, err := partition.ReadRecord(parts[p], partition.NewAddress(p, "default", id)); r == nil || err != nil {
 					t.Errorf("cut %d lacks %s: %v", cut.Number, id, err)
 				}
@@ -171,7 +171,7 @@ func TestHeldStates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, _ := n.router.partitionOf(leader.InstanceRef{Hub: "default", ID: "c"})
+		p, _ := n.router.PartitionOf(leader.InstanceRef{Hub: "default", ID: "c"})
 		read := BackupRead{Cut: cut.Number, Partition: p, Node: "a"}
 		page, err := n.ReadBackup(t.Context(), read)
 		if err != nil || len(page.Rows) == 0 {

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -119,7 +120,7 @@ func (b *bootstrap) propose(ctx context.Context) (bool, error) {
 		return false, nil // too early, or the task of another node
 	}
 	for _, other := range nodes[1:] {
-		answer, err := ask(ctx, b.rpc, other.Name, methodCandidates, nil)
+		answer, err := route.Ask(ctx, b.rpc, other.Name, methodCandidates, nil)
 		if err != nil {
 			return false, err
 		}
@@ -203,7 +204,7 @@ func (b *bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 		}
 		err := rpc.ErrNotHere
 		if _, alive := b.members.Get(node.Name); alive {
-			_, err = ask(ctx, b.rpc, node.Name, methodDecided, mustJSON(p))
+			_, err = route.Ask(ctx, b.rpc, node.Name, methodDecided, route.MustJSON(p))
 		}
 		switch {
 		case errors.Is(err, ErrOtherCluster):
@@ -241,7 +242,7 @@ func (b *bootstrap) catchUp(ctx context.Context, p *local.Proposal) error {
 
 // askDecision asks a node of the cluster for the first voters. The proposer may be gone.
 func (b *bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted *local.Proposal) error {
-	answer, err := ask(ctx, b.rpc, from, methodDecision, nil)
+	answer, err := route.Ask(ctx, b.rpc, from, methodDecision, nil)
 	if err != nil {
 		return fmt.Errorf("ask %s for the first voters: %w", from, err)
 	}
@@ -259,7 +260,7 @@ func (b *bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *local.Pr
 	if node == b.self {
 		return b.accept(p)
 	}
-	answer, err := ask(ctx, b.rpc, node, methodAccept, mustJSON(p))
+	answer, err := route.Ask(ctx, b.rpc, node, methodAccept, route.MustJSON(p))
 	if err != nil {
 		return nil, err
 	}
@@ -275,7 +276,7 @@ func (b *bootstrap) handleCandidates(context.Context, peer.NodeID, []byte) ([]by
 	if err != nil {
 		return nil, fmt.Errorf("node %s creates no cluster: %w", b.self, err)
 	}
-	return mustJSON(nodes), nil
+	return route.MustJSON(nodes), nil
 }
 
 // waitsFor says why this node has not created a cluster yet.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -38,7 +39,7 @@ func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) 
 		return Compacted{}, fmt.Errorf("compact %s: %w", name, ErrNoNode)
 	}
 	indexes := make([]uint64, len(l.Partitions))
-	err := atOnce(len(indexes), func(i int) (err error) {
+	err := route.InParallel(len(indexes), func(i int) (err error) {
 		indexes[i], err = n.barrier(ctx, l.Partitions[i].ID)
 		return err
 	})
@@ -53,7 +54,7 @@ func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) 
 		return n.compactHere(ctx, req)
 	}
 	var done Compacted
-	b, err := n.rpc.Call(ctx, to, methodCompact, mustJSON(req))
+	b, err := n.rpc.Call(ctx, to, methodCompact, route.MustJSON(req))
 	if err == nil {
 		err = json.Unmarshal(b, &done)
 	}
@@ -66,13 +67,13 @@ func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) 
 // barrier writes an entry without data to the log of a partition, and returns its index. Nodes that have
 // applied it have everything that was deleted before.
 func (n *Node) barrier(ctx context.Context, partition uint32) (index uint64, err error) {
-	err = n.router.route(ctx, func() (uint32, bool) { return partition, true },
+	err = n.router.Do(ctx, func() (uint32, bool) { return partition, true },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			index, err = n.barrierHere(ctx, l, partition)
 			return err
 		},
 		func(ctx context.Context, to peer.NodeID) error {
-			b, err := n.rpc.Call(ctx, to, methodBarrier, mustJSON(partition))
+			b, err := n.rpc.Call(ctx, to, methodBarrier, route.MustJSON(partition))
 			if err != nil {
 				return err
 			}
@@ -112,7 +113,7 @@ func (n *Node) handleBarrier(ctx context.Context, _ peer.NodeID, body []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	return mustJSON(index), nil
+	return route.MustJSON(index), nil
 }
 
 func (n *Node) compactHere(ctx context.Context, req compactRequest) (done Compacted, err error) {
@@ -139,5 +140,5 @@ func (n *Node) handleCompact(ctx context.Context, _ peer.NodeID, body []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	return mustJSON(done), nil
+	return route.MustJSON(done), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -283,14 +284,14 @@ func TestLateDrop(t *testing.T) {
 		}
 		drop := local.ReplicaRequest{Cluster: d.ClusterID, Group: g, Server: id, After: group.Stats().LastIndex}
 		w.eventually(leads, "it votes again", func(d Description) bool { return allVote(d, 3) })
-		if _, err := leads.rpc.Call(t.Context(), follower.self, local.MethodDrop, mustJSON(drop)); err != nil {
+		if _, err := leads.rpc.Call(t.Context(), follower.self, local.MethodDrop, route.MustJSON(drop)); err != nil {
 			t.Fatal(err)
 		}
 		if r := follower.groups()[g]; r == nil || r.Server() != id {
 			t.Fatalf("the replica was deleted: %v", r)
 		}
 		drop.After = group.Stats().LastIndex
-		if _, err := leads.rpc.Call(t.Context(), follower.self, local.MethodDrop, mustJSON(drop)); err != nil {
+		if _, err := leads.rpc.Call(t.Context(), follower.self, local.MethodDrop, route.MustJSON(drop)); err != nil {
 			t.Fatal(err)
 		}
 		if r := follower.groups()[g]; r != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -77,7 +78,7 @@ func TestFullDisks(t *testing.T) {
 			t.Error("nobody logged that disks are full")
 		}
 		if d, err := a.Describe(t.Context()); err != nil || !d.Nodes[0].DiskLow || d.Nodes[0].DiskFull || !d.Nodes[1].DiskFull || d.Nodes[2].DiskLow || d.Nodes[2].DiskFree != diskFine {
-			t.Errorf("%v, %s", err, mustJSON(d.Nodes))
+			t.Errorf("%v, %s", err, route.MustJSON(d.Nodes))
 		}
 
 		// What exists can end.

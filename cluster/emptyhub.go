@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -59,8 +60,8 @@ func (n *Node) emptySome(ctx context.Context, hub history.TaskHub) (int64, error
 		return 0, err
 	}
 	var all atomic.Int64
-	err = atOnce(len(parts), func(i int) error {
-		done, err := readFrom(ctx, n.router, emptyStep, leader.EmptyRequest{Partition: parts[i].ID, Hub: hub})
+	err = route.InParallel(len(parts), func(i int) error {
+		done, err := route.EmptySome.Read(ctx, n.router, leader.EmptyRequest{Partition: parts[i].ID, Hub: hub})
 		if err != nil {
 			return fmt.Errorf("delete instances of partition %d: %w", parts[i].ID, err)
 		}
@@ -68,11 +69,4 @@ func (n *Node) emptySome(ctx context.Context, hub history.TaskHub) (int64, error
 		return nil
 	})
 	return all.Load(), err
-}
-
-// emptyStep changes a partition, but may be repeated like a read.
-var emptyStep = reading[leader.EmptyRequest, int64]{
-	method:    "hub/empty",
-	partition: func(q leader.EmptyRequest) uint32 { return q.Partition },
-	call:      (*leader.Leader).EmptySome,
 }

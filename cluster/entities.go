@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -70,7 +71,7 @@ func (n *Node) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, err
 		}
 		for {
 			req.Limit = limit - len(list.Entities) + 1 // one more tells whether another page follows
-			page, err := readFrom(ctx, n.router, entitiesReading, req)
+			page, err := route.Entities.Read(ctx, n.router, req)
 			if err != nil {
 				return EntitiesList{}, fmt.Errorf("list entities of partition %d: %w", p.ID, err)
 			}
@@ -89,12 +90,6 @@ func (n *Node) Entities(ctx context.Context, q EntitiesQuery) (EntitiesList, err
 		}
 	}
 	return list, nil
-}
-
-var entitiesReading = reading[leader.EntitiesRequest, leader.EntitiesPage]{
-	method:    "entity/list",
-	partition: func(q leader.EntitiesRequest) uint32 { return q.Partition },
-	call:      (*leader.Leader).Entities,
 }
 
 // token says where a page ended: in a partition, after an ID.

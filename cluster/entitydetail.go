@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -11,16 +12,10 @@ import (
 // DescribeEntity reads an entity with what waits for it. An entity that was never used is not an error.
 func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
 	if n.layouts.AtLevel(layout.ConsoleLevel) {
-		return invoke(ctx, n.router, entityDetailRequest, ref)
+		return route.EntityDetail.Invoke(ctx, n.router, ref)
 	}
 	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})
 	return history.EntityDetail{
 		ID: ref.ID, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog), Incomplete: true,
 	}, err
-}
-
-var entityDetailRequest = request[leader.InstanceRef, history.EntityDetail]{
-	method:   "entity/detail",
-	instance: func(ref leader.InstanceRef) leader.InstanceRef { return ref },
-	call:     (*leader.Leader).DescribeEntity,
 }

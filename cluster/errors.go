@@ -2,9 +2,9 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 )
@@ -46,7 +46,7 @@ var ErrUnavailable = rpc.ErrUnavailable
 
 // ErrNoLeader is an ErrUnavailable: the partition has had no leader for as long as [LimitSearch]
 // allows.
-var ErrNoLeader = fmt.Errorf("%w: the partition has no leader, which needs a majority of its replicas", ErrUnavailable)
+var ErrNoLeader = route.ErrNoLeader
 
 // ErrNoNode: the cluster has no node with that name.
 var ErrNoNode = errors.New("no such node")

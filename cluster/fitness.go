@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -149,12 +150,12 @@ func (f *fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte,
 		return nil, fmt.Errorf("decode group: %w", err)
 	}
 	fsync, _ := f.disk.median()
-	return mustJSON(fitnessAnswer{Reason: f.reason(g), Fsync: fsync}), nil
+	return route.MustJSON(fitnessAnswer{Reason: f.reason(g), Fsync: fsync}), nil
 }
 
 // ask asks another node whether it should lead a group.
 func (f *fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnessAnswer, err error) {
-	answer, err := ask(ctx, f.rpc, node, methodFitness, mustJSON(g))
+	answer, err := route.Ask(ctx, f.rpc, node, methodFitness, route.MustJSON(g))
 	if errors.Is(err, peer.ErrNoHandler) {
 		return a, nil // a node of an older version never objects
 	}

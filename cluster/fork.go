@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -32,13 +33,13 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 	if fork.Past, event, err = n.past(ctx, req); err != nil {
 		// An earlier copy of the request may have started the fork, and the other instance has changed since.
 		// Without a past, the leader only gives the answer that it remembers.
-		if _, unknown := invoke(ctx, n.router, forkRequest, fork); unknown != nil {
+		if _, unknown := route.Fork.Invoke(ctx, n.router, fork); unknown != nil {
 			return 0, err
 		}
 		return req.Event, nil
 	}
 	fork.Refusal = n.admission.check(ctx, req.Instance.Hub)
-	_, err = invoke(ctx, n.router, forkRequest, fork)
+	_, err = route.Fork.Invoke(ctx, n.router, fork)
 	return event, err
 }
 
@@ -103,11 +104,4 @@ func byEpisode(events []history.Event) [][]history.Event {
 		all[last] = append(all[last], e)
 	}
 	return all
-}
-
-var forkRequest = request[leader.ForkRequest, leader.StartAnswer]{
-	method:   "instance/fork",
-	instance: func(q leader.ForkRequest) leader.InstanceRef { return q.Instance },
-	identity: func(q *leader.ForkRequest) *leader.RequestIdentity { return &q.Identity },
-	call:     (*leader.Leader).Fork,
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -60,7 +60,7 @@ func (n *Node) TaskHub(ctx context.Context, name history.TaskHub) (TaskHub, erro
 	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a task hub with settings"); err != nil {
 		return TaskHub{}, err // older nodes count nothing
 	}
-	counts, err := n.router.countHubs(ctx, l, name)
+	counts, err := n.router.CountHubs(ctx, l, name)
 	_, own := l.Hubs[name]
 	return TaskHub{name, own, n.layouts.Hub(name), counts[name]}, err
 }
@@ -76,7 +76,7 @@ func (n *Node) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a list of task hubs"); err != nil {
 		return nil, err
 	}
-	counts, err := n.router.countHubs(ctx, l, "")
+	counts, err := n.router.CountHubs(ctx, l, "")
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 	if to == "" {
 		return fmt.Errorf("set task hub %q: %w: the system group has no leader", name, ErrUnavailable)
 	}
-	if _, err := ask(ctx, n.rpc, to, methodSetHub, mustJSON(setHubRequest{d.ClusterID, name, settings, fields})); err != nil {
+	if _, err := route.Ask(ctx, n.rpc, to, methodSetHub, route.MustJSON(setHubRequest{d.ClusterID, name, settings, fields})); err != nil {
 		is := ErrHubRefused
 		if rpc.Retryable(err) || ctx.Err() != nil {
 			is = ErrUnavailable
@@ -171,32 +171,4 @@ func (s *system) handleSetHub(ctx context.Context, _ peer.NodeID, body []byte) (
 		return next
 	})
 	return nil, errors.Join(err, refused)
-}
-
-// countHubs counts the orchestrations of a task hub in all partitions; "": of all task hubs.
-func (r *router) countHubs(ctx context.Context, l *layout.Layout, hub history.TaskHub) (map[history.TaskHub]leader.HubCount, error) {
-	var mu sync.Mutex
-	total := make(map[history.TaskHub]leader.HubCount)
-	err := atOnce(len(l.Partitions), func(i int) error {
-		req := leader.HubCountsRequest{Partition: l.Partitions[i].ID, Hub: hub}
-		counts, err := readFrom(ctx, r, hubCountsReading, req)
-		if err != nil {
-			return fmt.Errorf("count the orchestrations of partition %d: %w", req.Partition, err)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		for name, c := range counts {
-			t := total[name]
-			total[name] = leader.HubCount{Open: t.Open + c.Open, Ended: t.Ended + c.Ended, Bytes: t.Bytes + c.Bytes}
-		}
-		return nil
-	})
-	return total, err
-}
-
-// hubCountsReading counts the orchestrations of task hubs in a partition.
-var hubCountsReading = reading[leader.HubCountsRequest, map[history.TaskHub]leader.HubCount]{
-	method:    "hub/count",
-	partition: func(q leader.HubCountsRequest) uint32 { return q.Partition },
-	call:      (*leader.Leader).HubCounts,
 }

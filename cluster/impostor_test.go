@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/certtest"
@@ -63,7 +64,7 @@ func TestImpostors(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := map[peer.NodeID]string{"n1": node.addrs.peer}
-	drop := mustJSON(local.ReplicaRequest{Cluster: node.data.Record().Cluster, Group: 1, Server: node.replicas.Get(1).Group.Server()})
+	drop := route.MustJSON(local.ReplicaRequest{Cluster: node.data.Record().Cluster, Group: 1, Server: node.replicas.Get(1).Group.Server()})
 	for _, c := range []struct {
 		who     string
 		files   certs.Config

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -45,7 +46,7 @@ func (n *Node) info() local.NodeInfo {
 }
 
 func (n *Node) handleInfo(context.Context, peer.NodeID, []byte) ([]byte, error) {
-	return mustJSON(n.info()), nil
+	return route.MustJSON(n.info()), nil
 }
 
 func (n *Node) askInfo(ctx context.Context, to peer.NodeID) (local.NodeInfo, error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -43,7 +44,8 @@ type joiner struct {
 	rpc       *rpc.Endpoint
 	members   *local.Members
 	layouts   *local.Layouts
-	router    *router
+	replicas  *local.Replicas
+	router    *route.Router
 	system    *system
 	bootstrap *bootstrap
 	// describe returns what this node says of itself, and cluster describes the cluster.
@@ -106,7 +108,7 @@ func (j *joiner) findCluster(ctx context.Context) error {
 
 // joinCluster asks the nodes of a cluster, one after the other, for a place in it.
 func (j *joiner) joinCluster(ctx context.Context, cluster string) error {
-	if j.layouts.Current() != nil && j.router.replicas.Leads(layout.SystemGroup) {
+	if j.layouts.Current() != nil && j.replicas.Leads(layout.SystemGroup) {
 		return j.join(ctx, j.self)
 	}
 	err := errors.New("no node of the cluster is there")
@@ -125,7 +127,7 @@ func (j *joiner) joinCluster(ctx context.Context, cluster string) error {
 func (j *joiner) join(ctx context.Context, by peer.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	answer, err := j.rpc.Call(ctx, by, methodJoin, mustJSON(joinRequest{Node: local.LayoutNode(j.describe()), Cluster: j.data.Record().Cluster, FormatLevel: j.known}))
+	answer, err := j.rpc.Call(ctx, by, methodJoin, route.MustJSON(joinRequest{Node: local.LayoutNode(j.describe()), Cluster: j.data.Record().Cluster, FormatLevel: j.known}))
 	if err != nil {
 		return fmt.Errorf("join by way of %s: %w", by, err)
 	}
@@ -157,7 +159,7 @@ func (j *joiner) enter(l *layout.Layout) error {
 func (j *joiner) fetchLayout(ctx context.Context, from peer.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	answer, err := j.rpc.Call(ctx, from, methodLayout, mustJSON(layoutRequest{j.known}))
+	answer, err := j.rpc.Call(ctx, from, methodLayout, route.MustJSON(layoutRequest{j.known}))
 	if err != nil {
 		return err
 	}
@@ -219,7 +221,7 @@ func (j *joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 		return nil, rpc.ErrNotHere
 	}
 	req.Forwarded = true
-	return j.rpc.Call(ctx, to, methodJoin, mustJSON(req))
+	return j.rpc.Call(ctx, to, methodJoin, route.MustJSON(req))
 }
 
 func (j *joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
@@ -247,20 +249,4 @@ func checkCaller(l *layout.Layout, named int) error {
 		return local.Mark(err, ErrOtherCluster)
 	}
 	return nil
-}
-
-// ask calls another node with the patience of control messages.
-func ask(ctx context.Context, r *rpc.Endpoint, to peer.NodeID, method peer.Method, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	return r.Call(ctx, to, method, body)
-}
-
-// mustJSON encodes one of this package's control messages.
-func mustJSON(v any) []byte {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("cluster: encode %T: %v", v, err)) // it has only encodable fields
-	}
-	return b
 }

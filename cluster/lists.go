@@ -12,6 +12,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
@@ -61,7 +62,7 @@ func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesL
 			return size > listBytes
 		},
 		read: func(part uint32, after place, limit int) ([]*leader.Instance, place, bool, error) {
-			page, err := readFrom(ctx, n.router, instancesReading, leader.InstancesRequest{
+			page, err := route.Instances.Read(ctx, n.router, leader.InstancesRequest{
 				Partition: part, Hub: q.Hub, Filter: q.Filter, After: partition.Position{Created: after.at, ID: after.id}, Limit: limit, Payloads: q.Payloads,
 			})
 			return page.Instances, place{page.Next.Created, page.Next.ID}, page.Incomplete, err
@@ -99,7 +100,7 @@ func (n *Node) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts
 		return counts, err
 	}
 	answers := make([]leader.CountAnswer, len(parts))
-	err = atOnce(len(parts), func(i int) (err error) {
+	err = route.InParallel(len(parts), func(i int) (err error) {
 		answers[i], err = n.countPartition(ctx, leader.CountRequest{Partition: parts[i].ID, Hub: q.Hub, Filter: q.Filter, By: q.By})
 		return err
 	})
@@ -119,7 +120,7 @@ func (n *Node) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts
 func (n *Node) countPartition(ctx context.Context, req leader.CountRequest) (sum leader.CountAnswer, err error) {
 	sum.Groups = make(map[string]int64)
 	for {
-		a, err := readFrom(ctx, n.router, countReading, req)
+		a, err := route.Count.Read(ctx, n.router, req)
 		if err != nil {
 			return sum, fmt.Errorf("count orchestrations of partition %d: %w", req.Partition, err)
 		}
@@ -159,7 +160,7 @@ func (n *Node) EndedInstances(ctx context.Context, q EndedQuery) (list EndedList
 		place:   func(e leader.EndedInstance) place { return place{e.Completed, e.ID} },
 		full:    func(leader.EndedInstance) bool { return false },
 		read: func(part uint32, after place, limit int) ([]leader.EndedInstance, place, bool, error) {
-			page, err := readFrom(ctx, n.router, endedReading, leader.EndedRequest{
+			page, err := route.Ended.Read(ctx, n.router, leader.EndedRequest{
 				Partition: part, Hub: q.Hub, Status: q.Status, Completed: q.Completed, After: leader.EndedInstance{ID: after.id, Completed: after.at}, Limit: limit,
 			})
 			return page.Instances, place{page.Next.Completed, page.Next.ID}, page.Incomplete, err
@@ -284,21 +285,3 @@ func filterHash(hub history.TaskHub, f history.Filter) uint64 {
 	}
 	return xxhash.Sum64(b)
 }
-
-var (
-	instancesReading = reading[leader.InstancesRequest, leader.InstancesPage]{
-		method:    "instance/list",
-		partition: func(q leader.InstancesRequest) uint32 { return q.Partition },
-		call:      (*leader.Leader).Instances,
-	}
-	countReading = reading[leader.CountRequest, leader.CountAnswer]{
-		method:    "instance/count",
-		partition: func(q leader.CountRequest) uint32 { return q.Partition },
-		call:      (*leader.Leader).CountInstances,
-	}
-	endedReading = reading[leader.EndedRequest, leader.EndedPage]{
-		method:    "instance/ended",
-		partition: func(q leader.EndedRequest) uint32 { return q.Partition },
-		call:      (*leader.Leader).EndedInstances,
-	}
-)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/cluster/internal/route"
 )
 
 // voters returns how many replicas of a partition vote, and how many of them answer.
@@ -47,7 +49,7 @@ func TestSecondNodeFollows(t *testing.T) {
 		w.run(b, b, startOf("chain", "x", 2))
 		time.Sleep(time.Minute) // it stays so
 		if now, err := a.Describe(t.Context()); err != nil || !votesOn("a")(now) {
-			t.Fatalf("voters: %s, %v", mustJSON(now), err)
+			t.Fatalf("voters: %s, %v", route.MustJSON(now), err)
 		}
 		w.crash("b")
 		time.Sleep(time.Minute)

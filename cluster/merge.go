@@ -1,5 +1,7 @@
 package cluster
 
+import "github.com/reprise-run/reprise/cluster/internal/route"
+
 // merged is a list of which each partition has a part, in the same order. T is an item, and P a
 // position in the list.
 type merged[T, P any] struct {
@@ -34,7 +36,7 @@ func (m merged[T, P]) page(after P, limit int) (items []T, next *P, err error) {
 	share := min(3*limit/max(2*m.parts, 1)+3, limit)
 	items = make([]T, 0, min(limit, listPage))
 	for range mergeRounds {
-		err := atOnce(len(parts), func(i int) (err error) {
+		err := route.InParallel(len(parts), func(i int) (err error) {
 			if p := &parts[i]; len(p.items) == 0 && p.next != nil {
 				p.items, p.next, err = m.read(i, *p.next, share)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -182,7 +183,7 @@ func (f *newsFeed) listen(ctx context.Context, node peer.NodeID, s *pulseSource,
 		pause := pulsePause
 		if seen, err = f.pulses.next(ctx, node, seen); err != nil && ctx.Err() == nil {
 			f.log.Debug("got no pulse", "peer", node, "error", err)
-			pause = lastRetry
+			pause = route.LastRetry
 		}
 		select {
 		case reports <- pulseReport{s, seen}:

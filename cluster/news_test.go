@@ -61,7 +61,7 @@ func (r *newsReader) hearsOfCommits(prefix string, within time.Duration) {
 	r.w.t.Helper()
 	for i, done := 0, map[uint32]bool{}; len(done) < len(r.n.layouts.Current().Partitions); i++ {
 		req := startOf("list", fmt.Sprint(prefix, i), collection{Want: 1})
-		p, _ := r.n.router.partitionOf(req.Instance)
+		p, _ := r.n.router.PartitionOf(req.Instance)
 		if done[p] {
 			continue
 		}

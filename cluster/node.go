@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/activities"
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/remotecode"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -56,7 +57,7 @@ type Node struct {
 	gossip     *gossip.Gossip // nil: cfg.Members
 	layouts    *local.Layouts
 	replicas   *local.Replicas
-	router     *router
+	router     *route.Router
 	system     *system
 	bootstrap  *bootstrap
 	joiner     *joiner
@@ -72,7 +73,7 @@ type Node struct {
 	pool       *workers.Pool
 	directory  *workers.Directory
 	executor   *workers.Executor
-	messages   *messageTransport
+	messages   *route.Messages
 	held       *heldStates
 	diagnosis  *diagnosis
 	feed       *newsFeed
@@ -264,10 +265,7 @@ func (n *Node) connect() {
 			l.HubsChanged()
 		}
 	}
-	n.router = &router{
-		self: n.self, ctx: n.ctx, rpc: n.rpc, layouts: n.layouts, members: n.members, replicas: n.replicas,
-		changed: &n.changed, hints: make(map[uint32]peer.NodeID),
-	}
+	n.router = route.NewRouter(n.ctx, n.self, n.rpc, n.layouts, n.members, n.replicas, &n.changed)
 	n.system = &system{log: n.log, known: n.cfg.FormatLevel, data: n.data, layouts: n.layouts, members: n.members}
 	n.bootstrap = &bootstrap{
 		self: n.self, log: n.log, known: n.cfg.FormatLevel, expect: n.cfg.BootstrapExpect, partitions: n.cfg.Partitions, data: n.data, rpc: n.rpc, host: n.host,
@@ -275,7 +273,7 @@ func (n *Node) connect() {
 	}
 	n.joiner = &joiner{
 		self: n.self, log: n.log, known: n.cfg.FormatLevel, data: n.data, rpc: n.rpc, members: n.members, layouts: n.layouts, router: n.router,
-		system: n.system, bootstrap: n.bootstrap, describe: n.describe, cluster: n.Describe,
+		replicas: n.replicas, system: n.system, bootstrap: n.bootstrap, describe: n.describe, cluster: n.Describe,
 	}
 	n.upgrades = &upgrades{
 		log: n.log, known: n.cfg.FormatLevel, after: n.cfg.UpgradeAfter, data: n.data, rpc: n.rpc, members: n.members, layouts: n.layouts,
@@ -284,7 +282,7 @@ func (n *Node) connect() {
 	n.admission = &admission{
 		self: n.self, rpc: n.rpc, router: n.router, layouts: n.layouts, hubs: make(map[history.TaskHub]*admitted),
 		count: func(ctx context.Context, hub history.TaskHub) (leader.HubCount, error) {
-			counts, err := n.router.countHubs(ctx, n.layouts.Current(), hub)
+			counts, err := n.router.CountHubs(ctx, n.layouts.Current(), hub)
 			return counts[hub], err
 		},
 	}
@@ -305,7 +303,7 @@ func (n *Node) connect() {
 		Measure: n.metrics.byName.attemptEnded, Clock: n.clocks.fastest,
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity, HasWorkers: n.directory.AnyAt,
 	})
-	n.messages = &messageTransport{ctx: n.ctx, net: n.relay, router: n.router}
+	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
 	n.held = &heldStates{states: make(map[heldKey]*heldState)}
 	n.diagnosis = &diagnosis{
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
@@ -382,45 +380,11 @@ func (n *Node) handle() {
 	r.Handle(methodEndBackup, n.handleEndBackup)
 	r.Handle(methodBarrier, n.handleBarrier)
 	r.Handle(methodCompact, n.handleCompact)
-	n.relay.Handle(methodMessages, n.messages.handle)
+	n.messages.Serve()
 	n.dispatcher.Serve()
 	n.goCode.Serve()
 	n.pool.Serve()
-	serveReading(n.router, entitiesReading)
-	serveReading(n.router, instancesReading)
-	serveReading(n.router, countReading)
-	serveReading(n.router, findingsReading)
-	serveReading(n.router, codeReading)
-	serveReading(n.router, endedReading)
-	serveReading(n.router, hubCountsReading)
-	serveReading(n.router, emptyStep)
-	serve(n.router, startRequest)
-	serve(n.router, executeRequest)
-	serve(n.router, terminateRequest)
-	serve(n.router, suspendRequest)
-	serve(n.router, resumeRequest)
-	serve(n.router, originRequest)
-	serve(n.router, purgeRequest)
-	serve(n.router, raiseRequest)
-	serve(n.router, cancelRequest)
-	serve(n.router, rewindRequest)
-	serve(n.router, forecastRequest)
-	serve(n.router, entityDetailRequest)
-	serve(n.router, forkRequest)
-	serve(n.router, statusRequest)
-	serve(n.router, waitRequest)
-	serve(n.router, watchRequest)
-	serve(n.router, historyRequest)
-	serve(n.router, timelineRequest)
-	serve(n.router, linesRequest)
-	serve(n.router, signalRequest)
-	serve(n.router, entityRequest)
-	serve(n.router, queryRequest)
-	serve(n.router, completeRequest)
-	serve(n.router, heartbeatRequest)
-	serve(n.router, updateRequest)
-	serve(n.router, retryNowRequest)
-	serve(n.router, resolveRequest)
+	n.router.Serve()
 }
 
 // Ready returns when the node knows the layout and every partition has a leader.
@@ -437,10 +401,10 @@ func (n *Node) Ready(ctx context.Context) error {
 			return fmt.Errorf("%w: node is stopping", ErrUnavailable)
 		case <-changed:
 			select {
-			case <-time.After(firstRetry):
+			case <-time.After(route.FirstRetry):
 			case <-ctx.Done():
 			}
-		case <-time.After(lastRetry):
+		case <-time.After(route.LastRetry):
 		}
 	}
 }

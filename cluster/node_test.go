@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -35,7 +36,7 @@ func TestThreeNodesFoundACluster(t *testing.T) {
 		w.ready()
 		d := w.eventually(c, "leaders are spread", func(d Description) bool { return spreadAsPreferred(d) })
 		if len(d.Nodes) != 3 || len(d.Partitions) != 5 {
-			t.Fatalf("described: %s", mustJSON(d))
+			t.Fatalf("described: %s", route.MustJSON(d))
 		}
 		for _, p := range d.Partitions {
 			if len(p.Replicas) != 3 {

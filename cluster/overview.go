@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -24,7 +25,7 @@ const (
 // Overview says what needs a person in a task hub. Its cost does not depend on the number of instances.
 // Errors: as for [Node.Instances].
 func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overview, error) {
-	answers, err := sampleAll(ctx, n, findingsReading, hub, overviewRecords)
+	answers, err := sampleAll(ctx, n, route.Findings, hub, overviewRecords)
 	if err != nil {
 		return history.Overview{}, err
 	}
@@ -36,7 +37,7 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 	for i := range o.Troubles {
 		n.troubleWithWorkers(hub, &o.Troubles[i])
 	}
-	err = atOnce(len(o.Troubles), func(i int) error { return n.addHolder(ctx, hub, &o.Troubles[i]) })
+	err = route.InParallel(len(o.Troubles), func(i int) error { return n.addHolder(ctx, hub, &o.Troubles[i]) })
 	partition.SortTroubles(o.Troubles)
 	return o, err
 }
@@ -61,7 +62,7 @@ func (n *Node) addHolder(ctx context.Context, hub history.TaskHub, t *history.Tr
 // CodeInUse counts the open orchestrations of a task hub by name and version, and sorts them so. Errors: as
 // for [Node.Instances].
 func (n *Node) CodeInUse(ctx context.Context, hub history.TaskHub) ([]history.CodeUse, error) {
-	answers, err := sampleAll(ctx, n, codeReading, hub, codeRecords)
+	answers, err := sampleAll(ctx, n, route.CodeInUse, hub, codeRecords)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 }
 
 // sampleAll asks all partitions at once. They share the number of records.
-func sampleAll[A any](ctx context.Context, n *Node, r reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
+func sampleAll[A any](ctx context.Context, n *Node, r route.Reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
 	if err := n.layouts.NeedsLevel(layout.ConsoleLevel, "an overview"); err != nil {
 		return nil, err
 	}
@@ -116,24 +117,11 @@ func sampleAll[A any](ctx context.Context, n *Node, r reading[leader.SampleReque
 		return nil, err
 	}
 	answers := make([]A, len(parts))
-	return answers, atOnce(len(parts), func(i int) (err error) {
+	return answers, route.InParallel(len(parts), func(i int) (err error) {
 		req := leader.SampleRequest{Partition: parts[i].ID, Hub: hub, Records: max(records/len(parts), minSampleRecords)}
-		if answers[i], err = readFrom(ctx, n.router, r, req); err != nil {
+		if answers[i], err = r.Read(ctx, n.router, req); err != nil {
 			return fmt.Errorf("look at partition %d: %w", req.Partition, err)
 		}
 		return nil
 	})
 }
-
-var (
-	findingsReading = reading[leader.SampleRequest, partition.Findings]{
-		method:    "instance/findings",
-		partition: func(q leader.SampleRequest) uint32 { return q.Partition },
-		call:      (*leader.Leader).Findings,
-	}
-	codeReading = reading[leader.SampleRequest, leader.CodeAnswer]{
-		method:    "instance/code-in-use",
-		partition: func(q leader.SampleRequest) uint32 { return q.Partition },
-		call:      (*leader.Leader).CodeInUse,
-	}
-)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -75,7 +76,7 @@ func (p *preflight) run(ctx context.Context) {
 // checkAll checks the names that are left, once.
 func (p *preflight) checkAll(ctx context.Context) error {
 	n := p.node
-	ctx = LimitSearch(ctx, failoverPatience)
+	ctx = route.LimitSearch(ctx, failoverPatience)
 	hubs, err := n.TaskHubs(ctx)
 	if err != nil {
 		return err

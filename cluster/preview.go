@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -82,7 +83,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 }
 
 func (n *Node) forecast(ctx context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
-	return invoke(ctx, n.router, forecastRequest, req)
+	return route.Forecast.Invoke(ctx, n.router, req)
 }
 
 // forecastFromStatus returns as much of a forecast as a leader below [layout.ConsoleLevel] can tell.
@@ -113,14 +114,8 @@ func (n *Node) levelRefusal(action history.Action) string {
 }
 
 var featureOfAction = map[history.Action]string{
-	history.Suspend: suspendRequest.feature, history.Resume: resumeRequest.feature, history.Rewind: rewindRequest.feature,
-	history.Restart: originRequest.feature, history.Purge: purgeRequest.feature, history.RetryNow: retryNowRequest.feature,
-}
-
-var forecastRequest = request[leader.ForecastRequest, leader.Forecast]{
-	method:   "instance/forecast",
-	instance: func(q leader.ForecastRequest) leader.InstanceRef { return q.Instance },
-	call:     (*leader.Leader).Forecast,
+	history.Suspend: route.Suspend.Feature, history.Resume: route.Resume.Feature, history.Rewind: route.Rewind.Feature,
+	history.Restart: route.Origin.Feature, history.Purge: route.Purge.Feature, history.RetryNow: route.RetryNow.Feature,
 }
 
 // maxPreviewPages is how many pages of histories the preview of a purge reads.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -64,7 +65,7 @@ func (ps *pulses) next(ctx context.Context, node peer.NodeID, seen pulse) (p pul
 	if ps.members.FormatLevel(node) < layout.ConsoleLevel {
 		return ps.nextOfOlder(ctx, node, seen)
 	}
-	answer, err := ps.rpc.Call(ctx, node, methodPulse, mustJSON(seen))
+	answer, err := ps.rpc.Call(ctx, node, methodPulse, route.MustJSON(seen))
 	if err != nil {
 		return pulse{}, err
 	}
@@ -80,7 +81,7 @@ func (ps *pulses) handle(ctx context.Context, from peer.NodeID, body []byte) ([]
 		return nil, fmt.Errorf("decode the pulse that %s has seen: %w", from, err)
 	}
 	p, err := ps.nextHere(ctx, seen)
-	return mustJSON(p), err
+	return route.MustJSON(p), err
 }
 
 func (ps *pulses) nextHere(ctx context.Context, seen pulse) (pulse, error) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -24,7 +25,7 @@ const purgedAtOnce = 16
 // [leader.Leader.Purge].
 func (n *Node) Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error) {
 	purge := func(ctx context.Context, req leader.PurgeRequest) (int64, error) {
-		return invoke(ctx, n.router, purgeRequest, req)
+		return route.Purge.Invoke(ctx, n.router, req)
 	}
 	if !children || req.Instance.ID.IsEntity() {
 		return purge(ctx, req)
@@ -204,12 +205,4 @@ func purgeOfChild(of leader.PurgeRequest, taskID int32, id history.InstanceID) l
 		req.Identity = leader.RequestIdentity{ID: string(history.ChildExecution(history.ExecutionID(of.Identity.ID), taskID)), Sent: of.Identity.Sent}
 	}
 	return req
-}
-
-var purgeRequest = request[leader.PurgeRequest, int64]{
-	method:   "instance/purge",
-	feature:  "a purge",
-	instance: func(q leader.PurgeRequest) leader.InstanceRef { return q.Instance },
-	identity: func(q *leader.PurgeRequest) *leader.RequestIdentity { return &q.Identity },
-	call:     (*leader.Leader).Purge,
 }

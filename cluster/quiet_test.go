@@ -77,7 +77,7 @@ func TestNodeGetsWorkAfterThatOfOtherLeaders(t *testing.T) {
 // So the survey of the new leader reaches b first.
 func (w *testCluster) overtakeAnswer(ref leader.InstanceRef, send func()) {
 	from, to := w.nodes["a"], w.nodes["c"]
-	p, _ := from.router.partitionOf(ref)
+	p, _ := from.router.PartitionOf(ref)
 	w.network.SetLink("a", "b", peer.Fault{MinDelay: 100 * time.Millisecond, MaxDelay: 100 * time.Millisecond})
 	send()
 	from.PrepareStop(w.t.Context()) // so that the partition does not come back

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -171,7 +172,7 @@ func (r *reconciler) identify(ctx context.Context, l *layout.Layout, nodes []pee
 			known[name] = a.server
 			continue
 		}
-		answer, err := ask(ctx, r.rpc, name, local.MethodEnsure, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
+		answer, err := route.Ask(ctx, r.rpc, name, local.MethodEnsure, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
 		if err != nil {
 			complete = false
 			continue
@@ -200,7 +201,7 @@ func (r *reconciler) fence(ctx context.Context, l *layout.Layout, asked []peer.N
 		if m.Cluster != l.Cluster || slices.Contains(asked, m.Name) || r.told[m.Name] == m.Process {
 			continue
 		}
-		answer, err := ask(ctx, r.rpc, m.Name, local.MethodFence, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
+		answer, err := route.Ask(ctx, r.rpc, m.Name, local.MethodFence, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: r.group.Server()}))
 		if err != nil {
 			complete = false
 			continue
@@ -251,7 +252,7 @@ func (r *reconciler) remove(ctx context.Context, l *layout.Layout, id raftlog.Se
 	delete(r.asked, id.Node()) // its next replica is another one
 	if _, alive := r.members.Get(id.Node()); alive {
 		// If the node does not answer, it keeps a useless replica on its disk.
-		_, err := ask(ctx, r.rpc, id.Node(), local.MethodDrop, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after}))
+		_, err := route.Ask(ctx, r.rpc, id.Node(), local.MethodDrop, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after}))
 		return err
 	}
 	return nil

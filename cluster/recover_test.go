@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -176,7 +177,7 @@ func TestRecoverOnTwoNodes(t *testing.T) {
 		var stray []uint32
 		for _, g := range l.Groups() {
 			if p, _ := l.Group(g); !slices.Contains(p.Replicas, "d") {
-				if _, err := w.nodes["d"].rpc.Call(t.Context(), "d", local.MethodEnsure, mustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: g})); err != nil {
+				if _, err := w.nodes["d"].rpc.Call(t.Context(), "d", local.MethodEnsure, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: g})); err != nil {
 					t.Fatal(err)
 				}
 				stray = append(stray, g)
@@ -308,7 +309,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 		w.crash("b")
 		a, b, c := w.inspect("a"), w.inspect("b"), w.inspect("c")
 		var carried []StoppedNode
-		if err := json.Unmarshal(mustJSON([]StoppedNode{b, c}), &carried); err != nil {
+		if err := json.Unmarshal(route.MustJSON([]StoppedNode{b, c}), &carried); err != nil {
 			t.Fatal(err)
 		}
 		b, c = carried[0], carried[1]
@@ -343,8 +344,8 @@ func TestRecoveryIsRefused(t *testing.T) {
 				t.Errorf("%s: %v\nwant %v: %s", name, err, c.is, c.says)
 			}
 		}
-		if after := w.inspect("a"); string(mustJSON(after.Replicas)) != string(mustJSON(a.Replicas)) {
-			t.Errorf("a refused recovery changed\n%s\ninto\n%s", mustJSON(a.Replicas), mustJSON(after.Replicas))
+		if after := w.inspect("a"); string(route.MustJSON(after.Replicas)) != string(route.MustJSON(a.Replicas)) {
+			t.Errorf("a refused recovery changed\n%s\ninto\n%s", route.MustJSON(a.Replicas), route.MustJSON(after.Replicas))
 		}
 		longestElsewhere(t, w, a, c)
 	})
@@ -355,7 +356,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 func longestElsewhere(t *testing.T, w *testCluster, a, c StoppedNode) {
 	widen := func(n StoppedNode) StoppedNode {
 		var out StoppedNode
-		if err := json.Unmarshal(mustJSON(n), &out); err != nil {
+		if err := json.Unmarshal(route.MustJSON(n), &out); err != nil {
 			t.Fatal(err)
 		}
 		for i := range out.Replicas {
@@ -378,7 +379,7 @@ func longestElsewhere(t *testing.T, w *testCluster, a, c StoppedNode) {
 	if _, err := Recover(cfg); !errors.Is(err, ErrRecoveryRefused) || !strings.Contains(err.Error(), "a has the longest log of those shown") {
 		t.Errorf("from the shorter log: %v", err)
 	}
-	if before := w.inspect("c"); string(mustJSON(before.Replicas)) != string(mustJSON(c.Replicas)) {
+	if before := w.inspect("c"); string(route.MustJSON(before.Replicas)) != string(route.MustJSON(c.Replicas)) {
 		t.Error("a refused recovery changed something")
 	}
 }
@@ -425,7 +426,7 @@ func TestReportForm(t *testing.T) {
 		`{"group":7,"server":"00.1-0a0b0c0d@n1","term":5,"lastIndex":20,"lastTerm":4,"lastTime":"2023-11-14T22:13:20Z","appliedIndex":19,"snapshotIndex":10,` +
 		`"servers":[{"id":"00.1-0a0b0c0d@n1","voter":true},{"id":"01.1-0a0b0c0d@n2","voter":false}],"serversBefore":[{"id":"00.1-0a0b0c0d@n1","voter":true}]},` +
 		`{"group":8,"server":"02@n1","term":0,"lastIndex":0,"lastTerm":0,"appliedIndex":0,"snapshotIndex":0,"servers":null,"damage":"its log is gone"}]}`
-	if got := string(mustJSON(report)); got != want {
+	if got := string(route.MustJSON(report)); got != want {
 		t.Errorf("a report is\n%s\nwant\n%s", got, want)
 	}
 	var back StoppedNode

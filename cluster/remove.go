@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -43,7 +44,7 @@ func (n *Node) RemoveNode(ctx context.Context, name string, force bool) error {
 		return err
 	}
 	to := peer.NodeID(d.Partitions[0].Leader)
-	if _, err := ask(ctx, n.rpc, to, methodRemove, mustJSON(removeRequest{l.Cluster, peer.NodeID(name)})); err != nil {
+	if _, err := route.Ask(ctx, n.rpc, to, methodRemove, route.MustJSON(removeRequest{l.Cluster, peer.NodeID(name)})); err != nil {
 		if rpc.Retryable(err) {
 			err = fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
@@ -68,7 +69,7 @@ func (n *Node) describeSettled(ctx context.Context, name peer.NodeID) (Descripti
 		}
 		select {
 		case <-changed:
-		case <-time.After(lastRetry):
+		case <-time.After(route.LastRetry):
 		case <-ctx.Done():
 			return d, ctx.Err()
 		}
@@ -145,7 +146,7 @@ func (j *joiner) leave(ctx context.Context) error {
 	var needed []uint32
 	for _, p := range d.Partitions {
 		switch {
-		case p.Leader == "" && j.router.replicas.Get(p.ID) != nil, // it may be the last good one
+		case p.Leader == "" && j.replicas.Get(p.ID) != nil, // it may be the last good one
 			slices.ContainsFunc(p.Replicas, func(r ReplicaDescription) bool { return r.Node == string(j.self) }):
 			needed = append(needed, p.ID)
 		}

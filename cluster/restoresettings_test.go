@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -53,7 +54,7 @@ func TestRestoreSettings(t *testing.T) {
 		w.crash("y")
 		time.Sleep(2 * testDeathDelay) // until it counts as dead
 
-		backup.Settings = mustJSON(layout.Settings{Hubs: map[history.TaskHub]history.HubSettings{"default": {Deleted: true}}})
+		backup.Settings = route.MustJSON(layout.Settings{Hubs: map[history.TaskHub]history.HubSettings{"default": {Deleted: true}}})
 		z := w.restore("z", backup)
 		time.Sleep(time.Hour) // a task hub that is deleted would be gone by then
 		if _, err := z.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("old")}); err != nil {

@@ -5,19 +5,20 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Suspend keeps the code of an instance from running until [Node.Resume].
 func (n *Node) Suspend(ctx context.Context, req leader.SuspendRequest) error {
-	_, err := invoke(ctx, n.router, suspendRequest, req)
+	_, err := route.Suspend.Invoke(ctx, n.router, req)
 	return err
 }
 
 // Resume lets the code of a suspended instance run again.
 func (n *Node) Resume(ctx context.Context, req leader.ResumeRequest) error {
-	_, err := invoke(ctx, n.router, resumeRequest, req)
+	_, err := route.Resume.Invoke(ctx, n.router, req)
 	return err
 }
 
@@ -42,7 +43,7 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 	if inPlace {
 		origin.Run = "" // an earlier copy may have replaced that run; the start checks it
 	}
-	start, err := invoke(ctx, n.router, originRequest, origin)
+	start, err := route.Origin.Invoke(ctx, n.router, origin)
 	if err != nil {
 		return leader.StartAnswer{}, err
 	}
@@ -61,30 +62,3 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 	}
 	return a, err
 }
-
-var (
-	suspendRequest = request[leader.SuspendRequest, struct{}]{
-		method:   "instance/suspend",
-		feature:  "a suspended instance",
-		instance: func(q leader.SuspendRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.SuspendRequest) *leader.RequestIdentity { return &q.Identity },
-		call: func(l *leader.Leader, ctx context.Context, q leader.SuspendRequest) (struct{}, error) {
-			return struct{}{}, l.Suspend(ctx, q)
-		},
-	}
-	resumeRequest = request[leader.ResumeRequest, struct{}]{
-		method:   "instance/resume",
-		feature:  "a suspended instance",
-		instance: func(q leader.ResumeRequest) leader.InstanceRef { return q.Instance },
-		identity: func(q *leader.ResumeRequest) *leader.RequestIdentity { return &q.Identity },
-		call: func(l *leader.Leader, ctx context.Context, q leader.ResumeRequest) (struct{}, error) {
-			return struct{}{}, l.Resume(ctx, q)
-		},
-	}
-	originRequest = request[leader.OriginRequest, leader.StartRequest]{
-		method:   "instance/origin",
-		feature:  "a restart",
-		instance: func(q leader.OriginRequest) leader.InstanceRef { return q.Instance },
-		call:     (*leader.Leader).Origin,
-	}
-)

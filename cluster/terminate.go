@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -15,7 +16,7 @@ func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error
 			return err
 		}
 	}
-	if _, err := invoke(ctx, n.router, terminateRequest, req); err != nil || !req.Recurse {
+	if _, err := route.Terminate.Invoke(ctx, n.router, req); err != nil || !req.Recurse {
 		return err
 	}
 	in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run})
@@ -52,6 +53,6 @@ func (n *Node) terminateChild(ctx context.Context, child leader.PurgeRequest, re
 	if err != nil || in.Status.Ended() || !child.IsChild(in.Parent) {
 		return err
 	}
-	_, err = invoke(ctx, n.router, terminateRequest, leader.TerminateRequest{Instance: child.Instance, Reason: reason, Recurse: true})
+	_, err = route.Terminate.Invoke(ctx, n.router, leader.TerminateRequest{Instance: child.Instance, Reason: reason, Recurse: true})
 	return err
 }

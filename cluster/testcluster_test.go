@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -285,7 +286,7 @@ func (w *testCluster) eventually(n *Node, what string, ok func(Description) bool
 			return d
 		}
 	}
-	w.t.Fatalf("%s does not become true: %s", what, mustJSON(d))
+	w.t.Fatalf("%s does not become true: %s", what, route.MustJSON(d))
 	return d
 }
 
@@ -314,7 +315,7 @@ func (w *testCluster) idLedBy(node, prefix string) string {
 	n := w.nodes[node]
 	for i := range 1000 {
 		id := fmt.Sprint(prefix, i)
-		if p, _ := n.router.partitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.replicas.Leads(p) {
+		if p, _ := n.router.PartitionOf(leader.InstanceRef{Hub: history.DefaultTaskHub, ID: history.InstanceID(id)}); n.replicas.Leads(p) {
 			return id
 		}
 	}

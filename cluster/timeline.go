@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -14,7 +15,7 @@ import (
 // history says, and no attempts. Errors: [leader.ErrNotFound].
 func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeline.Timeline, error) {
 	if n.layouts.AtLevel(layout.ConsoleLevel) {
-		return invoke(ctx, n.router, timelineRequest, req)
+		return route.Timeline.Invoke(ctx, n.router, req)
 	}
 	events := 0 // only a query with bounds needs the number
 	if req.Query != (timeline.Query{}) {
@@ -30,7 +31,7 @@ func (n *Node) Timeline(ctx context.Context, req leader.TimelineRequest) (timeli
 // HistoryLines returns a page of an orchestration's history for people. Errors: [leader.ErrNotFound].
 func (n *Node) HistoryLines(ctx context.Context, req leader.LinesRequest) (timeline.Lines, error) {
 	if n.layouts.AtLevel(layout.ConsoleLevel) {
-		return invoke(ctx, n.router, linesRequest, req)
+		return route.Lines.Invoke(ctx, n.router, req)
 	}
 	p := timeline.NewPager(req.Query)
 	err := n.eachEvent(ctx, req.Instance, p.Add)
@@ -54,16 +55,4 @@ func (n *Node) eachEvent(ctx context.Context, ref leader.InstanceRef, fn func(hi
 		}
 		req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
 	}
-}
-
-var timelineRequest = request[leader.TimelineRequest, timeline.Timeline]{
-	method:   "instance/timeline",
-	instance: func(q leader.TimelineRequest) leader.InstanceRef { return q.Instance },
-	call:     (*leader.Leader).Timeline,
-}
-
-var linesRequest = request[leader.LinesRequest, timeline.Lines]{
-	method:   "instance/lines",
-	instance: func(q leader.LinesRequest) leader.InstanceRef { return q.Instance },
-	call:     (*leader.Leader).HistoryLines,
 }

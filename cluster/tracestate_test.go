@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	route  = reprise.NewOrchestrator[int, string]("route")
+	routed = reprise.NewOrchestrator[int, string]("route")
 	leg    = reprise.NewOrchestrator[reprise.None, string]("leg")
 	attend = reprise.NewOrchestrator[reprise.None, string]("attend")
 	mark   = reprise.NewActivity[reprise.None, string]("mark")
@@ -39,7 +39,7 @@ func bindRoute(r *reprise.Registry, _ string) {
 		return e.Trace().State, rung.Send(e, who, e.Trace().State)
 	})
 	reprise.Bind(r, attend, func(o *reprise.Orchestration, _ reprise.None) (string, error) { return rung.Await(o) })
-	reprise.Bind(r, route, func(o *reprise.Orchestration, n int) (string, error) {
+	reprise.Bind(r, routed, func(o *reprise.Orchestration, n int) (string, error) {
 		if n == 0 {
 			if _, err := begin.Await(o); err != nil {
 				return "", err
@@ -59,7 +59,7 @@ func bindRoute(r *reprise.Registry, _ string) {
 		}
 		event, err := rung.Await(o)
 		if err == nil && n == 0 {
-			return "", route.ContinueAsNew(o, 1)
+			return "", routed.ContinueAsNew(o, 1)
 		}
 		if err == nil {
 			err = rung.Send(o, "attend-"+o.InstanceID(), own)

@@ -111,7 +111,7 @@ func TestUpdatesThroughCrashes(t *testing.T) {
 		// The leader dies while an activity of the inspect runs: the caller waits on.
 		d := w.eventually(a, "leaders are spread", spreadAsPreferred)
 		leads := ""
-		p, _ := a.router.partitionOf(req.Instance)
+		p, _ := a.router.PartitionOf(req.Instance)
 		for _, x := range d.Partitions {
 			if x.ID == p {
 				leads = x.Leader

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -78,7 +79,7 @@ func (n *Node) UpgradeCluster(ctx context.Context) (int, error) {
 func (n *Node) askToRaise(ctx context.Context, to peer.NodeID, req levelRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, upgradePatience)
 	defer cancel()
-	if _, err := n.rpc.Call(ctx, to, methodUpgrade, mustJSON(req)); err != nil {
+	if _, err := n.rpc.Call(ctx, to, methodUpgrade, route.MustJSON(req)); err != nil {
 		is := ErrUpgradeRefused
 		if rpc.Retryable(err) || ctx.Err() != nil {
 			is = ErrUnavailable
@@ -191,8 +192,8 @@ func (u *upgrades) raise(ctx context.Context, level int) error {
 	// Nodes cannot take a promise back. So they first promise the present level, which changes
 	// nothing, but finds out whether all of them answer.
 	for _, wanted := range []int{level - 1, level} {
-		err := atOnce(len(promised), func(i int) error {
-			_, err := ask(ctx, u.rpc, promised[i], methodPromise, mustJSON(levelRequest{u.data.Record().Cluster, wanted}))
+		err := route.InParallel(len(promised), func(i int) error {
+			_, err := route.Ask(ctx, u.rpc, promised[i], methodPromise, route.MustJSON(levelRequest{u.data.Record().Cluster, wanted}))
 			if err != nil {
 				err = fmt.Errorf("%s did not promise to support it: %w", promised[i], err)
 			}

@@ -40,7 +40,7 @@ func (n *Node) facts(ctx context.Context, ref leader.InstanceRef) (why.Facts, er
 	defer cancel()
 	facts, err := read(limited, ref)
 	unanswered := errors.Is(err, ErrNoLeader) || errors.Is(err, context.DeadlineExceeded)
-	if p, known := n.router.partitionOf(ref); unanswered && known && ctx.Err() == nil {
+	if p, known := n.router.PartitionOf(ref); unanswered && known && ctx.Err() == nil {
 		return why.Facts{Causes: []history.Cause{n.leaderless(p)}}, nil
 	}
 	return facts, err

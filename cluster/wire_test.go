@@ -1,75 +1,54 @@
 package cluster
 
 import (
+	"cmp"
+	"maps"
+	"reflect"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/wiretest"
-	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/timeline"
 )
 
+// recordedAs has the names in testdata/wire.txt that do not follow from the name of the type.
+var recordedAs = map[string]string{"EntityStatusRequest": "entity request", "RetryNowRequest": "retry request"}
+
+// routedForms returns the structs that the router sends, each under the name of its type in lower-case words.
+func routedForms(t *testing.T) map[string]any {
+	forms := make(map[string]any)
+	for _, typ := range route.SentTypes() {
+		if typ.Kind() == reflect.Map {
+			typ = typ.Elem()
+		}
+		// The fields of an InstanceRef are checked as part of most requests.
+		if typ.Kind() != reflect.Struct || typ.NumField() == 0 || typ == reflect.TypeFor[leader.InstanceRef]() {
+			continue
+		}
+		words := regexp.MustCompile(`\B[A-Z]`).ReplaceAllString(typ.Name(), " $0")
+		name := cmp.Or(recordedAs[typ.Name()], strings.ToLower(words))
+		if other, ok := forms[name]; ok && reflect.TypeOf(other) != typ {
+			t.Fatalf("%v and %T are both recorded as %q", typ, other, name)
+		}
+		forms[name] = reflect.Zero(typ).Interface()
+	}
+	return forms
+}
+
 func TestWireNames(t *testing.T) {
-	wiretest.CheckNames(t, map[string]any{
-		"start request":      leader.StartRequest{},
-		"start answer":       leader.StartAnswer{},
-		"terminate request":  leader.TerminateRequest{},
-		"purge request":      leader.PurgeRequest{},
-		"raise request":      leader.RaiseRequest{},
-		"cancel request":     leader.CancelRequest{},
-		"suspend request":    leader.SuspendRequest{},
-		"resume request":     leader.ResumeRequest{},
-		"origin request":     leader.OriginRequest{},
-		"rewind request":     leader.RewindRequest{},
-		"forecast request":   leader.ForecastRequest{},
-		"forecast":           leader.Forecast{},
-		"entity detail":      history.EntityDetail{},
-		"fork request":       leader.ForkRequest{},
-		"status request":     leader.StatusRequest{},
-		"instance":           leader.Instance{},
-		"wait request":       leader.WaitRequest{},
-		"watch request":      leader.WatchRequest{},
-		"watch answer":       leader.WatchAnswer{},
-		"history request":    leader.HistoryRequest{},
-		"history page":       sentHistoryPage{},
-		"timeline request":   leader.TimelineRequest{},
-		"timeline":           timeline.Timeline{},
-		"lines request":      leader.LinesRequest{},
-		"lines":              timeline.Lines{},
-		"signal request":     leader.SignalRequest{},
-		"entity request":     leader.EntityStatusRequest{},
-		"entity":             leader.Entity{},
-		"entities request":   leader.EntitiesRequest{},
-		"entities page":      leader.EntitiesPage{},
-		"instances request":  leader.InstancesRequest{},
-		"instances page":     leader.InstancesPage{},
-		"count request":      leader.CountRequest{},
-		"count answer":       leader.CountAnswer{},
-		"sample request":     leader.SampleRequest{},
-		"findings":           partition.Findings{},
-		"code answer":        leader.CodeAnswer{},
-		"ended request":      leader.EndedRequest{},
-		"ended page":         leader.EndedPage{},
-		"query request":      leader.QueryRequest{},
-		"query answer":       leader.QueryAnswer{},
-		"complete request":   leader.CompleteRequest{},
-		"heartbeat request":  leader.HeartbeatRequest{},
-		"retry request":      leader.RetryNowRequest{},
-		"resolve request":    leader.ResolveRequest{},
-		"hub counts request": leader.HubCountsRequest{},
-		"empty request":      leader.EmptyRequest{},
-		"hub count":          leader.HubCount{},
+	inMsgpack := routedForms(t)
+	maps.Copy(inMsgpack, map[string]any{
 		"limit error":        leader.LimitError{},
-		"update request":     leader.UpdateRequest{},
-		"update reply":       leader.UpdateReply{},
 		"messages of a lane": leader.LaneRun{},
+		"answer of a lane":   leader.LaneAnswer{},
 		"backup read":        BackupRead{},
 		"backup page":        BackupPage{},
-		"answer of a lane":   leader.LaneAnswer{},
-	}, map[string]any{
+	})
+	wiretest.CheckNames(t, inMsgpack, map[string]any{
 		"node":            local.NodeInfo{},
 		"node record":     local.Record{},
 		"pulse":           pulse{},

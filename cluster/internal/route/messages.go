@@ -1,4 +1,4 @@
-package cluster
+package route
 
 import (
 	"context"
@@ -20,20 +20,28 @@ const (
 	messagePatience = 10 * time.Second
 )
 
-// messageTransport brings messages to the leaders of other partitions, for all leaders on
+// Messages brings messages to the leaders of other partitions, for all leaders on
 // this node. It implements [leader.Transport].
-type messageTransport struct {
+type Messages struct {
 	ctx    context.Context // ends with the node
 	net    peer.Network
-	router *router
+	router *Router
 	tries  atomic.Uint32 // of partitions whose leader is not known
 }
 
-var _ leader.Transport = (*messageTransport)(nil)
+var _ leader.Transport = (*Messages)(nil)
+
+// NewMessages returns the transport of a node. ctx ends with the node.
+func NewMessages(ctx context.Context, net peer.Network, router *Router) *Messages {
+	return &Messages{ctx: ctx, net: net, router: router}
+}
+
+// Serve takes the messages of other nodes.
+func (t *Messages) Serve() { t.net.Handle(methodMessages, t.handle) }
 
 // Send implements [leader.Transport]. It speaks to the network itself and not
 // through rpc, whose handlers may overtake each other.
-func (t *messageTransport) Send(run leader.LaneRun, done func(leader.LaneAnswer, error)) {
+func (t *Messages) Send(run leader.LaneRun, done func(leader.LaneAnswer, error)) {
 	if l, _ := t.router.Here(run.To); l != nil {
 		l.Deliver(run, done)
 		return
@@ -68,7 +76,7 @@ func (t *messageTransport) Send(run leader.LaneRun, done func(leader.LaneAnswer,
 }
 
 // handle takes messages for a partition that is led here.
-func (t *messageTransport) handle(_ peer.NodeID, body []byte, reply func([]byte, error)) {
+func (t *Messages) handle(_ peer.NodeID, body []byte, reply func([]byte, error)) {
 	var run leader.LaneRun
 	if err := msgpack.Unmarshal(body, &run); err != nil {
 		reply(rpc.EncodeAnswer(nil, fmt.Errorf("decode messages: %w", err)), nil)

@@ -1,10 +1,11 @@
-package cluster
+package route
 
 import (
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -16,14 +17,14 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// request describes a kind of request to the leader of an instance's partition. encode and
+// Request describes a kind of request to the leader of an instance's partition. encode and
 // decode are nil for answers that msgpack can encode.
-type request[Q, A any] struct {
+type Request[Q, A any] struct {
 	method peer.Method
-	// feature is what invoke refuses below [layout.ManagementLevel]. Empty: it refuses nothing.
-	feature  string
+	// Feature is what Invoke refuses below [layout.ManagementLevel]. Empty: it refuses nothing.
+	Feature  string
 	instance func(Q) leader.InstanceRef
-	// identity lets invoke give an identity to a request that has none. Every request may be repeated, so
+	// identity lets Invoke give an identity to a request that has none. Every request may be repeated, so
 	// this is nil only if a second copy changes nothing.
 	identity func(*Q) *leader.RequestIdentity
 	call     func(*leader.Leader, context.Context, Q) (A, error)
@@ -34,16 +35,16 @@ type request[Q, A any] struct {
 // maxRedated is how often a request gets a new time because the partition finds it too old.
 const maxRedated = 5
 
-// invoke brings a request to the leader. The Durable Task SDKs send no identities, and most of them repeat no
+// Invoke brings a request to the leader. The Durable Task SDKs send no identities, and most of them repeat no
 // call. With an identity from this node, their requests take effect once when the leader changes.
-func invoke[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A, error) {
+func (kind Request[Q, A]) Invoke(ctx context.Context, r *Router, q Q) (A, error) {
 	if kind.identity == nil || kind.identity(&q).ID != "" {
-		return invokeAsIs(ctx, r, kind, q)
+		return kind.invokeAsIs(ctx, r, q)
 	}
 	who := kind.identity(&q)
 	*who = leader.RequestIdentity{ID: rand.Text(), Sent: time.Now()}
 	for redated := 0; ; redated++ {
-		answer, err := invokeAsIs(ctx, r, kind, q)
+		answer, err := kind.invokeAsIs(ctx, r, q)
 		var expired *leader.ExpiredError
 		if !errors.As(err, &expired) || redated == maxRedated {
 			return answer, err
@@ -53,16 +54,16 @@ func invoke[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (
 }
 
 // invokeAsIs brings a request to the leader unchanged.
-func invokeAsIs[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A, error) {
+func (kind Request[Q, A]) invokeAsIs(ctx context.Context, r *Router, q Q) (A, error) {
 	var answer A
-	if kind.feature != "" {
-		if err := r.layouts.NeedsLevel(layout.ManagementLevel, kind.feature); err != nil {
+	if kind.Feature != "" {
+		if err := r.layouts.NeedsLevel(layout.ManagementLevel, kind.Feature); err != nil {
 			return answer, err
 		}
 	}
 	ref := kind.instance(q)
 	var body []byte
-	err := r.route(ctx, func() (uint32, bool) { return r.partitionOf(ref) },
+	err := r.Do(ctx, func() (uint32, bool) { return r.PartitionOf(ref) },
 		func(ctx context.Context, l *leader.Leader) (err error) {
 			answer, err = kind.call(l, ctx, q)
 			return err
@@ -87,12 +88,12 @@ func invokeAsIs[Q, A any](ctx context.Context, r *router, kind request[Q, A], q 
 // It bounds how long a leader keeps the waiters of callers that are gone.
 const waitPatience = time.Minute
 
-// await is invoke for a request that waits for something. It repeats the request, also to new
+// Await is Invoke for a request that waits for something. It repeats the request, also to new
 // leaders, until there is an answer or ctx is done.
-func await[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A, error) {
+func (kind Request[Q, A]) Await(ctx context.Context, r *Router, q Q) (A, error) {
 	for repeated := false; ; repeated = true {
 		once, cancel := context.WithTimeout(ctx, waitPatience)
-		answer, err := invoke(once, r, kind, q)
+		answer, err := kind.Invoke(once, r, q)
 		over := once.Err() != nil && ctx.Err() == nil
 		cancel()
 		if repeated && errors.Is(err, leader.ErrRequestExpired) {
@@ -105,13 +106,13 @@ func await[Q, A any](ctx context.Context, r *router, kind request[Q, A], q Q) (A
 }
 
 // serve answers forwarded requests of a kind. It never forwards them again.
-func serve[Q, A any](r *router, kind request[Q, A]) {
+func (kind Request[Q, A]) serve(r *Router) {
 	r.rpc.Handle(kind.method, func(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 		var q Q
 		if err := msgpack.Unmarshal(body, &q); err != nil {
 			return nil, fmt.Errorf("decode request: %w", err)
 		}
-		p, ok := r.partitionOf(kind.instance(q))
+		p, ok := r.PartitionOf(kind.instance(q))
 		if !ok {
 			return nil, rpc.ErrNotReady
 		}
@@ -130,7 +131,11 @@ func serve[Q, A any](r *router, kind request[Q, A]) {
 	})
 }
 
-func (kind request[Q, A]) decodeAnswer(b []byte) (A, error) {
+func (Request[Q, A]) types() (request, answer reflect.Type) {
+	return reflect.TypeFor[Q](), reflect.TypeFor[A]()
+}
+
+func (kind Request[Q, A]) decodeAnswer(b []byte) (A, error) {
 	if kind.decode != nil {
 		return kind.decode(b)
 	}
@@ -141,19 +146,19 @@ func (kind request[Q, A]) decodeAnswer(b []byte) (A, error) {
 	return answer, nil
 }
 
-// sentHistoryPage is a HistoryPage with encoded events.
-type sentHistoryPage struct {
+// historyPage is a HistoryPage with encoded events.
+type historyPage struct {
 	Execution   history.ExecutionID
 	Events      []byte
 	NextEpisode int64
 }
 
 func encodeHistoryPage(p leader.HistoryPage) ([]byte, error) {
-	return msgpack.Marshal(sentHistoryPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode})
+	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode})
 }
 
 func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
-	var sent sentHistoryPage
+	var sent historyPage
 	if err := msgpack.Unmarshal(b, &sent); err != nil {
 		return leader.HistoryPage{}, fmt.Errorf("decode history: %w", err)
 	}

@@ -1,4 +1,4 @@
-package cluster
+package route
 
 import (
 	"context"
@@ -18,9 +18,12 @@ import (
 
 // The waits between two tries of a request that found no leader.
 const (
-	firstRetry = 5 * time.Millisecond
-	lastRetry  = 250 * time.Millisecond
+	FirstRetry = 5 * time.Millisecond
+	LastRetry  = 250 * time.Millisecond
 )
+
+// ErrNoLeader ends a search that [LimitSearch] has limited.
+var ErrNoLeader = fmt.Errorf("%w: the partition has no leader, which needs a majority of its replicas", rpc.ErrUnavailable)
 
 // searchLimit is the key of the limit in a context.
 type searchLimit struct{}
@@ -34,9 +37,9 @@ func LimitSearch(ctx context.Context, d time.Duration) context.Context {
 // reached is how long a try must last to prove that it has found a leader.
 const reached = time.Second
 
-// router finds the leaders of partitions and brings requests to them. It is safe for
+// Router finds the leaders of partitions and brings requests to them. It is safe for
 // concurrent use.
-type router struct {
+type Router struct {
 	self     peer.NodeID
 	ctx      context.Context // ends with the node
 	rpc      *rpc.Endpoint
@@ -49,21 +52,29 @@ type router struct {
 	hints map[uint32]peer.NodeID // the nodes that are said to lead groups
 }
 
-// partitionOf returns the partition of an instance; false until the layout is known.
-func (r *router) partitionOf(ref leader.InstanceRef) (uint32, bool) {
+// NewRouter returns the router of a node. ctx ends with the node. changed fires when a leader may have come.
+func NewRouter(ctx context.Context, self peer.NodeID, endpoint *rpc.Endpoint, layouts *local.Layouts, members *local.Members, replicas *local.Replicas, changed *local.Broadcast) *Router {
+	return &Router{
+		self: self, ctx: ctx, rpc: endpoint, layouts: layouts, members: members, replicas: replicas,
+		changed: changed, hints: make(map[uint32]peer.NodeID),
+	}
+}
+
+// PartitionOf returns the partition of an instance; false until the layout is known.
+func (r *Router) PartitionOf(ref leader.InstanceRef) (uint32, bool) {
 	p := r.layouts.PartitionOf(history.SlotOf(ref.Hub, ref.ID))
 	return p, p != 0
 }
 
 // Here returns the leader of a partition and its epoch; nil if it is not on this node.
-func (r *router) Here(partition uint32) (*leader.Leader, uint64) { return r.replicas.Leader(partition) }
+func (r *Router) Here(partition uint32) (*leader.Leader, uint64) { return r.replicas.Leader(partition) }
 
 // AllHere returns all leaders on this node.
-func (r *router) AllHere() []*leader.Leader { return r.replicas.Leaders() }
+func (r *Router) AllHere() []*leader.Leader { return r.replicas.Leaders() }
 
 // Find returns the node that leads a group, as far as this node knows: from its own replica,
 // or from the last answer of another node.
-func (r *router) Find(g uint32) (peer.NodeID, bool) {
+func (r *Router) Find(g uint32) (peer.NodeID, bool) {
 	if node := r.replicas.LeaderOf(g); node != "" {
 		return node, true
 	}
@@ -75,7 +86,7 @@ func (r *router) Find(g uint32) (peer.NodeID, bool) {
 
 // guess returns another node to ask for a group: the leader if it is known, or else one of
 // the replicas, a different one in each try.
-func (r *router) guess(g uint32, try int) (peer.NodeID, bool) {
+func (r *Router) guess(g uint32, try int) (peer.NodeID, bool) {
 	if to, ok := r.Find(g); ok && to != r.self {
 		return to, true
 	}
@@ -97,7 +108,7 @@ func (r *router) guess(g uint32, try int) (peer.NodeID, bool) {
 }
 
 // learn remembers what an answer, or the lack of one, says about the leader of a group.
-func (r *router) learn(g uint32, asked peer.NodeID, err error) {
+func (r *Router) learn(g uint32, asked peer.NodeID, err error) {
 	var redirect *rpc.RedirectError
 	switch {
 	case err == nil:
@@ -110,7 +121,7 @@ func (r *router) learn(g uint32, asked peer.NodeID, err error) {
 }
 
 // Hint remembers that a node is said to lead a group; "" forgets it.
-func (r *router) Hint(g uint32, to peer.NodeID) {
+func (r *Router) Hint(g uint32, to peer.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if to == "" {
@@ -121,20 +132,20 @@ func (r *router) Hint(g uint32, to peer.NodeID) {
 }
 
 // NotHere is the answer to a request for a partition that this node does not lead.
-func (r *router) NotHere(p uint32) error {
+func (r *Router) NotHere(p uint32) error {
 	if to, ok := r.Find(p); ok && to != r.self {
 		return &rpc.RedirectError{To: to}
 	}
 	return rpc.ErrNotHere
 }
 
-// route brings a request for a partition to its leader. It calls here if the leader is on
+// Do brings a request for a partition to its leader. It calls here if the leader is on
 // this node, and there with the node to forward to otherwise. It tries until ctx is done, also
 // after a try whose outcome is unknown, so the request must be safe to repeat.
 // [leader.ErrRequestExpired] carries the partition's clock only if certainly no try was executed.
-func (r *router) route(ctx context.Context, find func() (uint32, bool),
+func (r *Router) Do(ctx context.Context, find func() (uint32, bool),
 	here func(context.Context, *leader.Leader) error, there func(context.Context, peer.NodeID) error) error {
-	wait := firstRetry
+	wait := FirstRetry
 	unsure := false // whether a try may have been executed
 	limit, limited := ctx.Value(searchLimit{}).(time.Duration)
 	since := time.Now() // no leader was found
@@ -165,21 +176,21 @@ func (r *router) route(ctx context.Context, find func() (uint32, bool),
 			// The new leader may be the one. The pause keeps this loop slow when there are
 			// many changes.
 			select {
-			case <-time.After(firstRetry):
+			case <-time.After(FirstRetry):
 			case <-ctx.Done():
 			}
 		case <-ctx.Done():
 		case <-r.ctx.Done():
-			return fmt.Errorf("%w: node is stopping: %w", ErrUnavailable, err)
+			return fmt.Errorf("%w: node is stopping: %w", rpc.ErrUnavailable, err)
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("%w: %w: %w", ErrUnavailable, ctx.Err(), err)
+			return fmt.Errorf("%w: %w: %w", rpc.ErrUnavailable, ctx.Err(), err)
 		}
-		wait = min(2*wait, lastRetry)
+		wait = min(2*wait, LastRetry)
 	}
 }
 
-func (r *router) routeOnce(ctx context.Context, try int, find func() (uint32, bool),
+func (r *Router) routeOnce(ctx context.Context, try int, find func() (uint32, bool),
 	here func(context.Context, *leader.Leader) error, there func(context.Context, peer.NodeID) error) error {
 	p, ok := find()
 	if !ok {
@@ -202,7 +213,7 @@ const leaderCheck = 500 * time.Millisecond
 
 // forward sends a request to a node, and gives up when that node no longer leads the partition. A
 // process that hangs keeps its connections, so its answer would never come.
-func (r *router) forward(ctx context.Context, p uint32, to peer.NodeID, there func(context.Context, peer.NodeID) error) error {
+func (r *Router) forward(ctx context.Context, p uint32, to peer.NodeID, there func(context.Context, peer.NodeID) error) error {
 	once, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var moved atomic.Bool
@@ -226,7 +237,7 @@ func (r *router) forward(ctx context.Context, p uint32, to peer.NodeID, there fu
 }
 
 // mayLead reports whether a node may lead a partition, as far as this node knows.
-func (r *router) mayLead(p uint32, node peer.NodeID) bool {
+func (r *Router) mayLead(p uint32, node peer.NodeID) bool {
 	if known := r.replicas.LeaderOf(p); known != "" && known != node {
 		return false
 	}
