@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,7 +10,9 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/raftlog"
 )
 
 // bootstrapStages are the stages of a bootstrap that a proposes. b is told before c.
@@ -155,7 +158,7 @@ func TestBelongsBeforeItKnowsTheLayout(t *testing.T) {
 		if err := a.data.Update(func(r *local.Record) { r.Cluster = "x" }); err != nil {
 			t.Fatal(err)
 		}
-		if settled, err := a.joiner.step(t.Context()); settled || err != nil {
+		if settled, err := a.control.Joiner.Step(t.Context()); settled || err != nil {
 			t.Errorf("settled: %v, %v", settled, err)
 		}
 	})
@@ -167,15 +170,23 @@ func TestLateProposal(t *testing.T) {
 		w.bootstrapUntil(func(_, b, _ local.Record) bool { return b.Bootstrap != nil })
 		b := w.nodes["b"]
 		w.crash("a")
+		accept := func(p *local.Proposal) (servers map[uint32]raftlog.ServerID, err error) {
+			answer, err := b.rpc.Call(t.Context(), "b", "cluster/accept", route.MustJSON(p))
+			if err != nil {
+				return nil, err
+			}
+			err = json.Unmarshal(answer, &servers)
+			return servers, err
+		}
 		first := b.data.Record().Bootstrap
 		again := *first
 		layout := *first.Layout
 		layout.Cluster, again.Layout = "another", &layout
-		before, err := b.bootstrap.accept(first)
+		before, err := accept(first)
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, err := b.bootstrap.accept(&again)
+		after, err := accept(&again)
 		if err != nil {
 			t.Fatalf("the proposer lost its disk and proposes anew: %v", err)
 		}
@@ -184,13 +195,13 @@ func TestLateProposal(t *testing.T) {
 				t.Errorf("replica %s of group %d is in both clusters", id, g)
 			}
 		}
-		if _, err := b.bootstrap.accept(first); !errors.Is(err, ErrOtherCluster) {
+		if _, err := accept(first); !errors.Is(err, ErrOtherCluster) {
 			t.Errorf("the first proposal, late: %v", err)
 		}
 		third := layout
 		third.Cluster = "a third"
 		other := local.Proposal{Proposer: "z", Layout: &third}
-		if _, err := b.bootstrap.accept(&other); !errors.Is(err, ErrOtherCluster) {
+		if _, err := accept(&other); !errors.Is(err, ErrOtherCluster) {
 			t.Errorf("proposal of another node: %v", err)
 		}
 		w.start("a", 3)

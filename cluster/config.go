@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -144,6 +145,16 @@ type Config struct {
 	// TuneLeader changes the configuration of each leader of a partition before it starts. A
 	// test can wrap its log or its transport.
 	TuneLeader func(*leader.Config)
+}
+
+// MaxPartitions bounds [Config].Partitions: the heartbeats of more Raft groups cost more than
+// the groups gain.
+const MaxPartitions = control.MaxPartitions
+
+// DefaultPartitions returns how many partitions a new cluster of so many nodes gets by default, if they are like this
+// machine. docs/scaling.md has the reasons.
+func DefaultPartitions(nodes int) int {
+	return control.DefaultPartitions(nodes)
 }
 
 // Validate says what is wrong with the configuration, as [Start] would, but changes nothing.
@@ -285,3 +296,11 @@ const ParkedMessage = leader.ParkedMessage
 
 // UnboundLevel is below the level of everything that production logs.
 const UnboundLevel = leader.UnboundLevel
+
+// checkPartitions warns if [Config].Partitions has had no effect. The layout must be known.
+func (n *Node) checkPartitions() {
+	if have := len(n.layouts.Current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
+		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
+			"configured", n.cfg.Partitions, "partitions", have)
+	}
+}

@@ -47,7 +47,7 @@ func (n *Node) forgetDeletedHubs(ctx context.Context) {
 			return
 		case <-time.After(deletedPause):
 		}
-		if !n.system.leads() {
+		if !n.control.System.Leads() {
 			clear(empty)
 			continue
 		}
@@ -56,7 +56,7 @@ func (n *Node) forgetDeletedHubs(ctx context.Context) {
 			if empty[hub] = n.isEmpty(ctx, hub); !was || !empty[hub] {
 				continue
 			}
-			_, err := n.system.change(ctx, func(l *layout.Layout) *layout.Layout { return l.WithoutDeletedHub(hub) })
+			_, err := n.control.System.Change(ctx, func(l *layout.Layout) *layout.Layout { return l.WithoutDeletedHub(hub) })
 			if err == nil {
 				n.log.Info("deleted a task hub", "hub", hub)
 				delete(empty, hub)

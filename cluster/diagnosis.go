@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -34,7 +35,10 @@ type diagnosis struct {
 	members   *local.Members
 	layouts   *local.Layouts
 	replicas  *local.Replicas
-	bootstrap *bootstrap
+	bootstrap *control.Bootstrap
+	// expect is [Config].BootstrapExpect. unanswered says which addresses to join have not answered.
+	expect     int
+	unanswered func() []string
 	// askAll asks all nodes about themselves, and describe describes the cluster.
 	askAll   func(context.Context) map[peer.NodeID]*local.NodeInfo
 	describe func(context.Context) (Description, error)
@@ -120,13 +124,13 @@ func (d *diagnosis) find(ctx context.Context) obstacle {
 	}
 	slices.Sort(seen)
 	if why == nil {
-		why = d.bootstrap.waitsFor()
+		why = d.bootstrap.WaitsFor()
 	}
 	o := obstacle{
 		message: "this node belongs to no cluster yet and waits for other nodes; are they started, and do they gossip at the addresses to join?",
-		details: []any{"bootstrap-expect", d.bootstrap.expect, "sees", seen, "join", d.join, "why", why},
+		details: []any{"bootstrap-expect", d.expect, "sees", seen, "join", d.join, "why", why},
 	}
-	if unanswered := d.bootstrap.unanswered(); len(unanswered) > 0 {
+	if unanswered := d.unanswered(); len(unanswered) > 0 {
 		o.details = append(o.details, "unanswered", unanswered)
 	}
 	return o
@@ -277,7 +281,7 @@ func groupsDown(groups []uint32, missing map[string]bool) obstacle {
 // explainLeaderless says why groups have no leader; nothing if they have one by now. Groups
 // that have lost a majority of their voters come first, because a person must act.
 func (d *diagnosis) explainLeaderless(ctx context.Context, groups []*raftlog.Group) obstacle {
-	founding := d.bootstrap.telling() // then nodes without a replica have not lost one
+	founding := d.bootstrap.Telling() // then nodes without a replica have not lost one
 	told := d.askAll(ctx)
 	var down, slow []uint32
 	missing := make(map[string]bool)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 
+	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
@@ -29,7 +30,7 @@ var (
 	// ErrOtherNode: the data directory belongs to a node of another name.
 	ErrOtherNode = local.ErrOtherNode
 	// ErrRemoved: the node was removed from its cluster, and no group needs its data.
-	ErrRemoved = errors.New("this node was removed from its cluster")
+	ErrRemoved = control.ErrRemoved
 	// ErrRemovalRefused: of [Node.RemoveNode]: the cluster needs the node, or it is alive.
 	ErrRemovalRefused = errors.New("removal refused")
 	// ErrCutGone: of [Node.ReadBackup]: the state is no longer held.

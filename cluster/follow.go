@@ -21,7 +21,7 @@ const (
 func (n *Node) follow(ctx context.Context) {
 	for {
 		n.observe()
-		settled, err := n.joiner.step(ctx)
+		settled, err := n.control.Joiner.Step(ctx)
 		n.diagnosis.setUnsettled(err)
 		var tooOld *layout.TooOldError // this program, not that of another node
 		switch {

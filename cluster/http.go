@@ -47,7 +47,7 @@ func (n *Node) HTTPHandler() http.Handler {
 // repair soon. That is no reason to send it no requests.
 func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 	health(n.Serving)(w, r)
-	for _, problem := range n.fitness.problems() {
+	for _, problem := range n.control.Fitness.Problems() {
 		_, _ = fmt.Fprintln(w, "this node gives leaderships away:", problem) // or the client is gone
 	}
 	_, _ = io.WriteString(w, n.warnings()) // likewise

@@ -2,13 +2,11 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -16,10 +14,6 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// The settings of task hubs are part of the layout: every node has them, and only the leader of the
-// system group changes them.
-const methodSetHub = peer.Method("cluster/set-hub")
 
 // ErrHubRefused: of [Node.SetTaskHub]: too many task hubs have settings, or this one is being deleted.
 var ErrHubRefused = errors.New("settings refused")
@@ -32,14 +26,6 @@ type TaskHub struct {
 	leader.HubCount
 }
 
-// setHubRequest asks the leader of the system group to change the settings of a task hub.
-type setHubRequest struct {
-	Cluster  string
-	Hub      history.TaskHub
-	Settings *history.HubSettings // nil: those of all others
-	Fields   []history.HubField   `json:",omitempty"` // that change; empty: all
-}
-
 // fetchNewestLayout asks the leader of the system group for the layout, which has all changes that were
 // acknowledged.
 func (n *Node) fetchNewestLayout(ctx context.Context) error {
@@ -47,7 +33,7 @@ func (n *Node) fetchNewestLayout(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return n.joiner.fetchLayout(ctx, peer.NodeID(d.Partitions[0].Leader))
+	return n.control.Joiner.FetchLayout(ctx, peer.NodeID(d.Partitions[0].Leader))
 }
 
 // TaskHub returns a task hub. Errors: ErrNeedsUpgrade, ErrUnavailable.
@@ -129,7 +115,7 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 	if to == "" {
 		return fmt.Errorf("set task hub %q: %w: the system group has no leader", name, ErrUnavailable)
 	}
-	if _, err := route.Ask(ctx, n.rpc, to, methodSetHub, route.MustJSON(setHubRequest{d.ClusterID, name, settings, fields})); err != nil {
+	if err := n.control.AskToSetHub(ctx, to, d.ClusterID, name, settings, fields); err != nil {
 		is := ErrHubRefused
 		if rpc.Retryable(err) || ctx.Err() != nil {
 			is = ErrUnavailable
@@ -137,7 +123,7 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 		return fmt.Errorf("%w: set task hub %q by way of %s: %w", is, name, to, err)
 	}
 	// Whoever asks this node next sees the new settings.
-	if err := n.joiner.fetchLayout(ctx, to); err != nil {
+	if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
 		return fmt.Errorf("%w: set task hub %q, and could not learn that from %s: %w", ErrUnavailable, name, to, err)
 	}
 	return nil
@@ -147,28 +133,8 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 // wrong, it purges nothing.
 func (n *Node) hubSettings(name history.TaskHub) history.HubSettings {
 	s := n.layouts.Hub(name)
-	if n.clocks.state().Wrong {
+	if n.control.Clocks.State().Wrong {
 		s.Retain = history.Retention{}
 	}
 	return s
-}
-
-// handleSetHub changes the settings of a task hub.
-func (s *system) handleSetHub(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req setHubRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode settings of a task hub: %w", err)
-	}
-	if req.Cluster != s.data.Record().Cluster {
-		return nil, fmt.Errorf("set task hub %q: this node %w", req.Hub, ErrOtherCluster)
-	}
-	var refused error
-	_, err := s.change(ctx, func(l *layout.Layout) *layout.Layout {
-		next, err := l.WithHub(req.Hub, req.Settings, req.Fields...)
-		if refused = err; err != nil {
-			return l
-		}
-		return next
-	})
-	return nil, errors.Join(err, refused)
 }

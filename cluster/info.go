@@ -23,7 +23,7 @@ func (n *Node) info() local.NodeInfo {
 		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(), Console: n.ConsoleURL(),
 		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: programOf(n.cfg),
 		WithheldNames: slices.Sorted(maps.Keys(n.code.withheld())),
-		Capacity:      n.cfg.Activities, Running: n.runner.Load(), Clock: n.clocks.state(), Problems: n.fitness.problems(), Disk: n.space.State(),
+		Capacity:      n.cfg.Activities, Running: n.runner.Load(), Clock: n.control.Clocks.State(), Problems: n.control.Fitness.Problems(), Disk: n.space.State(),
 	}
 	for g, reason := range n.host.Damaged() {
 		if i.Damaged == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/activities"
 	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
@@ -58,14 +59,9 @@ type Node struct {
 	layouts    *local.Layouts
 	replicas   *local.Replicas
 	router     *route.Router
-	system     *system
-	bootstrap  *bootstrap
-	joiner     *joiner
-	upgrades   *upgrades
+	control    *control.Control
 	admission  *admission
-	clocks     *clocks
-	disk       *diskSpeed
-	fitness    *fitness
+	disk       *control.DiskSpeed
 	dispatcher *activities.Dispatcher
 	runner     *activities.Runner
 	goCode     *remotecode.Executor
@@ -119,7 +115,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr},
 	}
 	runner.node = n
-	n.disk = &diskSpeed{log: n.log}
+	n.disk = control.NewDiskSpeed(n.log)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if err := n.start(ctx, orchestrators); err != nil {
 		return nil, errors.Join(err, n.shutdown())
@@ -204,9 +200,9 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 	}
 	n.tasks.Go(func() { n.access.Run(n.ctx) })
 	n.tasks.Go(func() { n.follow(n.ctx) })
-	n.tasks.Go(func() { n.fitness.run(n.ctx) })
+	n.tasks.Go(func() { n.control.Fitness.Run(n.ctx) })
 	n.tasks.Go(func() { n.space.Run(n.ctx) })
-	n.tasks.Go(func() { n.upgrades.run(n.ctx) })
+	n.tasks.Go(func() { n.control.Upgrades.Run(n.ctx) })
 	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })
 	n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
 	n.tasks.Go(func() { n.feed.run(n.ctx) })
@@ -222,7 +218,7 @@ func (n *Node) openLog() (err error) {
 		Self: n.self, Dir: n.data.RaftDir(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal,
 		TimeFsync: func(took time.Duration) {
 			n.metrics.fsync.Observe(took.Seconds())
-			n.disk.observe(took)
+			n.disk.Observe(took)
 		},
 	}
 	if n.cfg.TuneRaft != nil {
@@ -266,19 +262,12 @@ func (n *Node) connect() {
 		}
 	}
 	n.router = route.NewRouter(n.ctx, n.self, n.rpc, n.layouts, n.members, n.replicas, &n.changed)
-	n.system = &system{log: n.log, known: n.cfg.FormatLevel, data: n.data, layouts: n.layouts, members: n.members}
-	n.bootstrap = &bootstrap{
-		self: n.self, log: n.log, known: n.cfg.FormatLevel, expect: n.cfg.BootstrapExpect, partitions: n.cfg.Partitions, data: n.data, rpc: n.rpc, host: n.host,
-		members: n.members, layouts: n.layouts, replicas: n.replicas, unanswered: n.unanswered, announce: n.announce,
-	}
-	n.joiner = &joiner{
-		self: n.self, log: n.log, known: n.cfg.FormatLevel, data: n.data, rpc: n.rpc, members: n.members, layouts: n.layouts, router: n.router,
-		replicas: n.replicas, system: n.system, bootstrap: n.bootstrap, describe: n.describe, cluster: n.Describe,
-	}
-	n.upgrades = &upgrades{
-		log: n.log, known: n.cfg.FormatLevel, after: n.cfg.UpgradeAfter, data: n.data, rpc: n.rpc, members: n.members, layouts: n.layouts,
-		system: n.system,
-	}
+	n.control = control.New(control.Config{
+		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions,
+		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
+		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
+		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, NeededBy: n.neededBy,
+	})
 	n.admission = &admission{
 		self: n.self, rpc: n.rpc, router: n.router, layouts: n.layouts, hubs: make(map[history.TaskHub]*admitted),
 		count: func(ctx context.Context, hub history.TaskHub) (leader.HubCount, error) {
@@ -286,53 +275,29 @@ func (n *Node) connect() {
 			return counts[hub], err
 		},
 	}
-	n.clocks = &clocks{
-		self: n.self, log: n.log, now: n.cfg.Clock, rpc: n.rpc, layouts: n.layouts, members: n.members,
-		readings: make(map[peer.NodeID]clockReading),
-	}
-	n.fitness = &fitness{
-		self: n.self, log: n.log, rpc: n.rpc, members: n.members, replicas: n.replicas, relay: n.relay, clocks: n.clocks, disk: n.disk,
-		failed: make(map[uint32]failedLead),
-	}
 	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.members.BindingOrchestration, n.members.BindingEntity)
 	n.prepareWorkers()
 	n.dispatcher, n.runner = activities.New(activities.Config{
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.code, Leaders: n.router,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
-		Measure: n.metrics.byName.attemptEnded, Clock: n.clocks.fastest,
+		Measure: n.metrics.byName.attemptEnded, Clock: n.control.Clocks.Fastest,
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity, HasWorkers: n.directory.AnyAt,
 	})
 	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
 	n.held = &heldStates{states: make(map[heldKey]*heldState)}
 	n.diagnosis = &diagnosis{
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
-		bootstrap: n.bootstrap, askAll: n.askAll, describe: n.Describe,
+		expect: n.cfg.BootstrapExpect, unanswered: n.unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.Describe,
 	}
 	n.feed = &newsFeed{
 		log: n.log, members: n.members, layouts: n.layouts, wanted: make(chan struct{}, 1),
 		pulses: &pulses{self: n.self, rpc: n.rpc, members: n.members, replicas: n.replicas, askInfo: n.askInfo, changed: &n.changed},
 	}
-	n.replicas.Leading = local.Leading{
-		Await:     n.fitness.await,
-		Reconcile: n.reconcile,
-		System:    n.system.lead,
-		NewLeader: n.newLeader,
-		Failed:    n.fitness.fail,
-		Ended: func(g uint32, epoch uint64) {
-			n.dispatcher.ForgetPartition(g)
-			n.executor.ForgetEpoch(g, epoch)
-		},
-	}
-}
-
-// reconcile moves a group, which this node leads, towards the layout until ctx is done.
-func (n *Node) reconcile(ctx context.Context, g uint32, group *raftlog.Group) {
-	r := reconciler{
-		self: n.self, log: n.log, rpc: n.rpc, layouts: n.layouts, members: n.members, fitness: n.fitness,
-		changed: &n.changed, tasks: &n.tasks, g: g, group: group,
-	}
-	r.run(ctx)
+	n.replicas.Leading = n.control.Leading(n.newLeader, func(g uint32, epoch uint64) {
+		n.dispatcher.ForgetPartition(g)
+		n.executor.ForgetEpoch(g, epoch)
+	})
 }
 
 // newLeader returns the leader of a partition.
@@ -361,25 +326,14 @@ func (n *Node) handle() {
 	r := n.rpc
 	r.Handle(methodInfo, n.handleInfo)
 	r.Handle(methodPulse, n.feed.pulses.handle)
-	r.Handle(methodClock, n.clocks.handle)
-	r.Handle(methodFitness, n.fitness.handle)
-	r.Handle(methodLayout, n.joiner.handleLayout)
-	r.Handle(methodJoin, n.joiner.handleJoin)
-	r.Handle(methodRemove, n.system.handleRemove)
-	r.Handle(methodUpgrade, n.upgrades.handleUpgrade)
-	r.Handle(methodSetHub, n.system.handleSetHub)
 	r.Handle(methodAdmit, n.admission.handle)
-	r.Handle(methodPromise, n.upgrades.handlePromise)
-	r.Handle(methodCandidates, n.bootstrap.handleCandidates)
-	r.Handle(methodAccept, n.bootstrap.handleAccept)
-	r.Handle(methodDecided, n.bootstrap.handleDecided)
-	r.Handle(methodDecision, n.bootstrap.handleDecision)
-	n.replicas.Serve(r)
 	r.Handle(methodCut, n.handleCut)
 	r.Handle(methodReadBackup, n.handleReadBackup)
 	r.Handle(methodEndBackup, n.handleEndBackup)
 	r.Handle(methodBarrier, n.handleBarrier)
 	r.Handle(methodCompact, n.handleCompact)
+	n.replicas.Serve(r)
+	n.control.Serve()
 	n.messages.Serve()
 	n.dispatcher.Serve()
 	n.goCode.Serve()

@@ -122,8 +122,8 @@ func TestWrongAddressToJoin(t *testing.T) {
 	r := newRealNodes(t, "a")
 	nobody := freeAddr(t)
 	a := r.start("a", nobody, web.Addr().String())
-	if proposed, err := a.bootstrap.propose(r.ctx); proposed || err != nil {
-		t.Errorf("it proposed a cluster: %v, %v", proposed, err)
+	if settled, err := a.control.Joiner.Step(r.ctx); settled || err != nil {
+		t.Errorf("it tried to create a cluster: %v, %v", settled, err)
 	}
 	o := a.diagnosis.find(r.ctx).String()
 	for _, want := range []string{"belongs to no cluster yet", nobody + ": ", "connection refused", web.Addr().String() + ": something else than gossip answers there"} {

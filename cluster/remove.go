@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,22 +9,9 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 )
-
-// A node is removed in two steps. First the layout forgets it, and the groups move their
-// replicas to other nodes, as far as that is possible without losing a majority. If the node
-// is alive, it serves its replicas until then. When no group has a replica there any more, it
-// ends itself. A dead node learns of its removal when it comes back, and ends in the same way.
-const methodRemove = peer.Method("cluster/remove")
-
-// removeRequest asks the leader of the system group to remove a node.
-type removeRequest struct {
-	Cluster string
-	Node    peer.NodeID
-}
 
 // RemoveNode removes a node from the cluster for good. It returns when the removal is
 // committed; the replicas move afterwards. A node that is alive is removed only with force.
@@ -44,7 +29,7 @@ func (n *Node) RemoveNode(ctx context.Context, name string, force bool) error {
 		return err
 	}
 	to := peer.NodeID(d.Partitions[0].Leader)
-	if _, err := route.Ask(ctx, n.rpc, to, methodRemove, route.MustJSON(removeRequest{l.Cluster, peer.NodeID(name)})); err != nil {
+	if err := n.control.AskToRemove(ctx, to, l.Cluster, peer.NodeID(name)); err != nil {
 		if rpc.Retryable(err) {
 			err = fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
@@ -118,45 +103,19 @@ func checkRemoval(d Description, name string, force bool) error {
 	return nil
 }
 
-// handleRemove removes a node from the layout.
-func (s *system) handleRemove(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-	var req removeRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("decode removal: %w", err)
-	}
-	if req.Cluster != s.data.Record().Cluster {
-		return nil, fmt.Errorf("remove node %s: this node %w", req.Node, ErrOtherCluster)
-	}
-	_, err := s.change(ctx, func(l *layout.Layout) *layout.Layout {
-		if _, known := l.Node(req.Node); !known || len(l.Nodes) == 1 {
-			return l // removed meanwhile
-		}
-		return l.WithoutNode(req.Node)
-	})
-	return nil, err
-}
-
-// leave returns ErrRemoved once no group needs this node, which was removed. Until then, the
-// error says which ones do.
-func (j *joiner) leave(ctx context.Context) error {
-	d, err := j.cluster(ctx)
+// neededBy returns the groups that still need this node.
+func (n *Node) neededBy(ctx context.Context) ([]uint32, error) {
+	d, err := n.Describe(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var needed []uint32
 	for _, p := range d.Partitions {
 		switch {
-		case p.Leader == "" && j.replicas.Get(p.ID) != nil, // it may be the last good one
-			slices.ContainsFunc(p.Replicas, func(r ReplicaDescription) bool { return r.Node == string(j.self) }):
+		case p.Leader == "" && n.replicas.Get(p.ID) != nil, // it may be the last good one
+			slices.ContainsFunc(p.Replicas, func(r ReplicaDescription) bool { return r.Node == string(n.self) }):
 			needed = append(needed, p.ID)
 		}
 	}
-	if len(needed) > 0 {
-		if !j.removed {
-			j.log.Warn("this node was removed from its cluster; it ends when other nodes have its replicas", "groups", local.GroupNames(needed))
-			j.removed = true
-		}
-		return errors.New("this node was removed from its cluster, and waits until other nodes have its replicas of " + local.GroupNames(needed))
-	}
-	return fmt.Errorf("%w, and the cluster does not need its data any more; to join again, start it with an empty data directory", ErrRemoved)
+	return needed, nil
 }

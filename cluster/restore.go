@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
@@ -138,7 +139,7 @@ func (r *restore) fill(ctx context.Context, raftDir string) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	seeds := []raftlog.Seed{{Group: layout.SystemGroup, Rows: func(_ context.Context, row func(key, value []byte) error) error {
-		return row(layoutKey, r.layout.Encode())
+		return row(control.LayoutKey, r.layout.Encode())
 	}}}
 	var ends []*partition.LaneEnds
 	for _, p := range r.source.Partitions {

@@ -34,6 +34,13 @@ var (
 	list  = reprise.NewOrchestrator[collection, []int]("list")
 )
 
+// The times that nodes keep to. Tests wait for them.
+const (
+	awayAfter    = 5 * time.Minute  // until the others take over the replicas of a dead node
+	awayAtJoin   = 30 * time.Second // the same when a new node joins
+	maxLeadPause = 10 * time.Minute // for which a node leaves a group that it has failed to lead
+)
+
 // branch is the input of a tree of orchestrations: so many children, and so many
 // levels of them below this one.
 type branch struct{ Width, Depth int }

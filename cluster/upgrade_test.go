@@ -9,9 +9,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/reprise-run/reprise/cluster/gossip"
-	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -201,25 +198,6 @@ func TestOlderProgramMeetsNewerCluster(t *testing.T) {
 	})
 }
 
-// TestLayoutForRelease00: this release sends no format level, and ends only for ErrOtherCluster.
-func TestLayoutForRelease00(t *testing.T) {
-	l := layout.New("x", []layout.Node{{Name: "a"}}, 1)
-	data, err := local.OpenDataDir(vfs.NewMem(), "/data", "a")
-	if err != nil {
-		t.Fatal(err)
-	}
-	j := &joiner{layouts: local.NewLayouts(data)}
-	j.layouts.OnChange = func() {}
-	j.layouts.Learn(l)
-	if _, err := j.handleLayout(t.Context(), "b", nil); !errors.Is(err, ErrOtherCluster) {
-		t.Errorf("at level %d: %v", l.FormatLevel, err)
-	}
-	l.FormatLevel = older
-	if _, err := j.handleLayout(t.Context(), "b", nil); err != nil {
-		t.Errorf("at level %d: %v", l.FormatLevel, err)
-	}
-}
-
 // TestUpgradeByItself: the level rises when all nodes have supported it for some time. An older
 // program begins that time anew, a dead node only delays the end.
 func TestUpgradeByItself(t *testing.T) {
@@ -293,24 +271,6 @@ func TestNewClusterOfTwoReleases(t *testing.T) {
 				t.Errorf("level %d", w.level())
 			}
 		})
-	}
-}
-
-// TestNewClusterHasNewestLevel, also if its first node has heard of the others only just before.
-func TestNewClusterHasNewestLevel(t *testing.T) {
-	ms, see := testMembersOf("a")
-	b := bootstrap{known: newer, members: ms}
-	nodes := []layout.Node{{Name: "a"}, {Name: "b"}}
-	a := gossip.Member{Name: "a", FormatLevel: newer}
-	see(a)
-	if level := b.formatLevel(nodes); level != 0 {
-		t.Errorf("without b: level %d", level)
-	}
-	for _, want := range []int{older, newer} {
-		see(a, gossip.Member{Name: "b", FormatLevel: want})
-		if level := b.formatLevel(nodes); level != want {
-			t.Errorf("level %d, not %d", level, want)
-		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
@@ -48,19 +49,15 @@ func TestWireNames(t *testing.T) {
 		"backup read":        BackupRead{},
 		"backup page":        BackupPage{},
 	})
-	wiretest.CheckNames(t, inMsgpack, map[string]any{
+	inJSON := control.SentForms()
+	maps.Copy(inJSON, map[string]any{
 		"node":            local.NodeInfo{},
 		"node record":     local.Record{},
 		"pulse":           pulse{},
 		"replica request": local.ReplicaRequest{},
-		"fitnessAnswer":   fitnessAnswer{},
-		"join request":    joinRequest{},
 		"cut request":     cutRequest{},
 		"cut answer":      cutAnswer{},
-		"layout request":  layoutRequest{},
-		"level request":   levelRequest{},
-		"remove request":  removeRequest{},
-		"set hub request": setHubRequest{},
 		"layout":          layout.Layout{},
 	})
+	wiretest.CheckNames(t, inMsgpack, inJSON)
 }

@@ -65,6 +65,7 @@ var layers = []layer{
 	{packages: []string{"cluster/internal/preview"}, imports: []string{"history", "partition", "partition/leader"}},
 	{packages: []string{"cluster/internal/local"}, imports: []string{"cluster/gossip", "cluster/jobs", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition/leader", "raftlog"}},
 	{packages: []string{"cluster/internal/route"}, imports: []string{"cluster/internal/local", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition", "partition/leader", "timeline"}, tests: []string{"cluster/gossip"}},
+	{packages: []string{"cluster/internal/control"}, imports: []string{"cluster/gossip", "cluster/internal/local", "cluster/internal/route", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition/leader", "raftlog"}},
 	{
 		packages: []string{"cluster/..."},
 		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "timeline", "why", "internal/shell"},

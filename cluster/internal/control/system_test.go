@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ func TestAway(t *testing.T) {
 		see(a)
 		l := layout.New("c", []layout.Node{{Name: "a"}, {Name: "b"}}, 1)
 		time.Sleep(time.Hour)
-		s := &system{members: members, began: time.Now()}
+		s := &System{members: members, began: time.Now()}
 		want := func(what string, names ...peer.NodeID) {
 			t.Helper()
 			if got := s.away(l, awayAfter); !slices.Equal(got, names) {

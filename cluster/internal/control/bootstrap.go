@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"cmp"
@@ -39,8 +39,8 @@ const (
 	methodDecision   = peer.Method("cluster/founding")
 )
 
-// bootstrap creates a new cluster together with other nodes.
-type bootstrap struct {
+// Bootstrap creates a new cluster together with other nodes.
+type Bootstrap struct {
 	self       peer.NodeID
 	log        *slog.Logger
 	known      int // the newest format level that this program knows
@@ -62,7 +62,7 @@ type bootstrap struct {
 
 // candidates returns the nodes with which this node would create a cluster: those that expect
 // the same. It needs to see enough of them, and none that belongs to a cluster.
-func (b *bootstrap) candidates() ([]layout.Node, error) {
+func (b *Bootstrap) candidates() ([]layout.Node, error) {
 	record := b.data.Record()
 	switch {
 	case record.Cluster != "":
@@ -95,7 +95,7 @@ func (b *bootstrap) candidates() ([]layout.Node, error) {
 }
 
 // step does what this node can do now to create a cluster.
-func (b *bootstrap) step(ctx context.Context) error {
+func (b *Bootstrap) step(ctx context.Context) error {
 	p := b.data.Record().Bootstrap
 	switch {
 	case p == nil:
@@ -111,7 +111,7 @@ func (b *bootstrap) step(ctx context.Context) error {
 
 // propose makes a proposal if this node has the lowest name, and all candidates see the same
 // nodes.
-func (b *bootstrap) propose(ctx context.Context) (bool, error) {
+func (b *Bootstrap) propose(ctx context.Context) (bool, error) {
 	if b.expect < 1 {
 		return false, nil
 	}
@@ -148,7 +148,7 @@ func (b *bootstrap) propose(ctx context.Context) (bool, error) {
 }
 
 // formatLevel returns the newest format level that all nodes know; 0 if that of a node is not known yet.
-func (b *bootstrap) formatLevel(nodes []layout.Node) int {
+func (b *Bootstrap) formatLevel(nodes []layout.Node) int {
 	level := b.known
 	for _, n := range nodes {
 		level = min(level, b.members.FormatLevel(n.Name))
@@ -158,7 +158,7 @@ func (b *bootstrap) formatLevel(nodes []layout.Node) int {
 
 // finish completes a proposal of this node, or one that is decided. The error names the nodes
 // that have not accepted, or do not know yet.
-func (b *bootstrap) finish(ctx context.Context) error {
+func (b *Bootstrap) finish(ctx context.Context) error {
 	p := b.data.Record().Bootstrap
 	if !p.Decided() {
 		decided := &local.Proposal{Proposer: p.Proposer, Layout: p.Layout, Servers: make(map[uint32][]raftlog.ServerID)}
@@ -181,22 +181,22 @@ func (b *bootstrap) finish(ctx context.Context) error {
 
 // tellRest tells the nodes that may not know yet that the cluster exists, if that is the task
 // of this node.
-func (b *bootstrap) tellRest(ctx context.Context) error {
-	if b.telling() {
+func (b *Bootstrap) tellRest(ctx context.Context) error {
+	if b.Telling() {
 		return b.tell(ctx, b.data.Record().Bootstrap)
 	}
 	return nil
 }
 
-// telling reports whether this node has proposed the cluster, and some nodes may not know yet that
+// Telling reports whether this node has proposed the cluster, and some nodes may not know yet that
 // it exists. These have no replicas.
-func (b *bootstrap) telling() bool {
+func (b *Bootstrap) Telling() bool {
 	r := b.data.Record()
 	return r.Bootstrap != nil && r.Bootstrap.Proposer == b.self && !r.Told
 }
 
 // tell tells every node of a decided proposal that the cluster exists.
-func (b *bootstrap) tell(ctx context.Context, p *local.Proposal) error {
+func (b *Bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 	var missing []error
 	for _, node := range p.Layout.Nodes {
 		if l := b.layouts.Current(); node.Name == b.self || l != nil && l.HasRemoved(node.Name) {
@@ -207,7 +207,7 @@ func (b *bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 			_, err = route.Ask(ctx, b.rpc, node.Name, methodDecided, route.MustJSON(p))
 		}
 		switch {
-		case errors.Is(err, ErrOtherCluster):
+		case errors.Is(err, layout.ErrOtherCluster):
 			// It lost its disk and joined another cluster. The groups work without it.
 			b.log.Warn("a node that accepted this cluster belongs to another one now", "peer", node.Name, "error", err)
 		case err != nil:
@@ -222,7 +222,7 @@ func (b *bootstrap) tell(ctx context.Context, p *local.Proposal) error {
 
 // catchUp does what is left of a proposal that this node accepted, after other nodes have
 // begun to serve the cluster.
-func (b *bootstrap) catchUp(ctx context.Context, p *local.Proposal) error {
+func (b *Bootstrap) catchUp(ctx context.Context, p *local.Proposal) error {
 	if p.Decided() {
 		return b.finish(ctx)
 	}
@@ -241,7 +241,7 @@ func (b *bootstrap) catchUp(ctx context.Context, p *local.Proposal) error {
 }
 
 // askDecision asks a node of the cluster for the first voters. The proposer may be gone.
-func (b *bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted *local.Proposal) error {
+func (b *Bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted *local.Proposal) error {
 	answer, err := route.Ask(ctx, b.rpc, from, methodDecision, nil)
 	if err != nil {
 		return fmt.Errorf("ask %s for the first voters: %w", from, err)
@@ -256,7 +256,7 @@ func (b *bootstrap) askDecision(ctx context.Context, from peer.NodeID, accepted 
 	return b.begin(p)
 }
 
-func (b *bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
+func (b *Bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
 	if node == b.self {
 		return b.accept(p)
 	}
@@ -271,7 +271,7 @@ func (b *bootstrap) proposeTo(ctx context.Context, node peer.NodeID, p *local.Pr
 	return servers, nil
 }
 
-func (b *bootstrap) handleCandidates(context.Context, peer.NodeID, []byte) ([]byte, error) {
+func (b *Bootstrap) handleCandidates(context.Context, peer.NodeID, []byte) ([]byte, error) {
 	nodes, err := b.candidates()
 	if err != nil {
 		return nil, fmt.Errorf("node %s creates no cluster: %w", b.self, err)
@@ -279,8 +279,8 @@ func (b *bootstrap) handleCandidates(context.Context, peer.NodeID, []byte) ([]by
 	return route.MustJSON(nodes), nil
 }
 
-// waitsFor says why this node has not created a cluster yet.
-func (b *bootstrap) waitsFor() error {
+// WaitsFor says why this node has not created a cluster yet.
+func (b *Bootstrap) WaitsFor() error {
 	nodes, err := b.candidates()
 	switch {
 	case b.expect < 1:

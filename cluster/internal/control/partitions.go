@@ -1,8 +1,8 @@
-package cluster
+package control
 
 import "runtime"
 
-// MaxPartitions bounds [Config].Partitions: the heartbeats of more Raft groups cost more than
+// MaxPartitions bounds the partitions of a cluster: the heartbeats of more Raft groups cost more than
 // the groups gain.
 const MaxPartitions = 64
 
@@ -16,12 +16,4 @@ func partitionsFor(nodes, cores int) int {
 	// The loop of a leader does a fifth of the work, so it can keep three cores busy with room to spare. With two
 	// leaders on a node, two others can share its load when it dies. A single node may become one of three.
 	return min(max(nodes, 3)*min(max(cores/3, 2), 8), MaxPartitions)
-}
-
-// checkPartitions warns if [Config].Partitions has had no effect. The layout must be known.
-func (n *Node) checkPartitions() {
-	if have := len(n.layouts.Current().Partitions); n.cfg.Partitions != 0 && n.cfg.Partitions != have {
-		n.log.Warn("ignored the configured number of partitions: a cluster keeps the number that it was created with",
-			"configured", n.cfg.Partitions, "partitions", have)
-	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"context"
@@ -27,8 +27,8 @@ const (
 	clockMemory = 3 * fitnessPause
 )
 
-// clocks compares the wall clocks of the nodes. Its methods are safe for concurrent use.
-type clocks struct {
+// Clocks compares the wall clocks of the nodes. Its methods are safe for concurrent use.
+type Clocks struct {
 	self    peer.NodeID
 	log     *slog.Logger
 	now     func() time.Time
@@ -47,8 +47,8 @@ type clockReading struct {
 	at    time.Time
 }
 
-// compare finds out whether the clock of this node is wrong. Two nodes cannot tell, but see [clocks.fastest].
-func (c *clocks) compare(ctx context.Context) {
+// compare finds out whether the clock of this node is wrong. Two nodes cannot tell, but see [Clocks.Fastest].
+func (c *Clocks) compare(ctx context.Context) {
 	if l := c.layouts.Current(); l != nil && len(l.Nodes) >= 2 {
 		c.read(ctx, l)
 		c.judge(l)
@@ -56,7 +56,7 @@ func (c *clocks) compare(ctx context.Context) {
 }
 
 // read asks the other nodes for their clocks.
-func (c *clocks) read(ctx context.Context, l *layout.Layout) {
+func (c *Clocks) read(ctx context.Context, l *layout.Layout) {
 	var wg sync.WaitGroup
 	for _, other := range l.Names() {
 		if m, alive := c.members.Get(other); !alive || m.Cluster != l.Cluster || other == c.self {
@@ -67,7 +67,7 @@ func (c *clocks) read(ctx context.Context, l *layout.Layout) {
 	wg.Wait()
 }
 
-func (c *clocks) readOne(ctx context.Context, other peer.NodeID) {
+func (c *Clocks) readOne(ctx context.Context, other peer.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, maxClockTrip)
 	defer cancel()
 	sent, own := time.Now(), c.now()
@@ -82,11 +82,11 @@ func (c *clocks) readOne(ctx context.Context, other peer.NodeID) {
 	c.mu.Unlock()
 }
 
-func (c *clocks) handle(context.Context, peer.NodeID, []byte) ([]byte, error) {
+func (c *Clocks) handle(context.Context, peer.NodeID, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, uint64(c.now().UnixNano())), nil
 }
 
-func (c *clocks) judge(l *layout.Layout) {
+func (c *Clocks) judge(l *layout.Layout) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ahead := []time.Duration{0} // this node
@@ -128,9 +128,9 @@ func agreedClock(ahead []time.Duration, nodes int) (median time.Duration, agreed
 	return median, near > max(nodes, len(sorted))/2
 }
 
-// fastest returns the time on the fastest clock of all nodes. They agree about it even if nobody can tell
+// Fastest returns the time on the fastest clock of all nodes. They agree about it even if nobody can tell
 // which clock is right.
-func (c *clocks) fastest() time.Time {
+func (c *Clocks) Fastest() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ahead := time.Duration(0)
@@ -140,8 +140,8 @@ func (c *clocks) fastest() time.Time {
 	return c.now().Add(ahead)
 }
 
-// state returns what this node knows of its own clock.
-func (c *clocks) state() local.ClockState {
+// State returns what this node knows of its own clock.
+func (c *Clocks) State() local.ClockState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.own

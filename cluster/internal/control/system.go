@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"context"
@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-run/reprise/raftlog"
 )
 
-// layoutKey is the one row of the system group.
-var layoutKey = append(binary.BigEndian.AppendUint32(nil, layout.SystemGroup), "\x01layout"...)
+// LayoutKey is the one row of the system group.
+var LayoutKey = append(binary.BigEndian.AppendUint32(nil, layout.SystemGroup), "\x01layout"...)
 
 // The leader of the system group plans without a node that has been dead for awayAfter, or for
 // awayAtJoin when a new node joins, which is probably the replacement. It plans with the node
@@ -32,8 +32,8 @@ const (
 	planPause  = 5 * time.Second
 )
 
-// system leads the system group when this node does. Only its leader changes the layout.
-type system struct {
+// System leads the system group when this node does. Only its leader changes the layout.
+type System struct {
 	log     *slog.Logger
 	known   int // the newest format level that this program knows
 	data    *local.DataDir
@@ -58,7 +58,7 @@ type layoutChange struct {
 
 // lead leads the system group until the leadership ends. generation counts the recoveries of
 // the group.
-func (s *system) lead(ctx context.Context, log *raftlog.Leadership, generation uint64) error {
+func (s *System) lead(ctx context.Context, log *raftlog.Leadership, generation uint64) error {
 	changes := &layoutChanges{queue: make(chan layoutChange), ended: ctx.Done()}
 	current, err := s.begin(ctx, log, generation)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *system) lead(ctx context.Context, log *raftlog.Leadership, generation u
 // away returns the nodes of a layout that have been dead for some time of this leadership, and
 // those that have not been back for long. What a node saw before it led does not count: after
 // the failure of a whole network, nodes elect a leader before they see each other alive.
-func (s *system) away(l *layout.Layout, dead time.Duration) []peer.NodeID {
+func (s *System) away(l *layout.Layout, dead time.Duration) []peer.NodeID {
 	var away []peer.NodeID
 	for _, n := range l.Names() {
 		alive, since := s.members.IsAlive(n)
@@ -118,7 +118,7 @@ func (s *system) away(l *layout.Layout, dead time.Duration) []peer.NodeID {
 
 // begin returns the layout with which a leadership begins. It commits one if the group is
 // new, or was recovered.
-func (s *system) begin(ctx context.Context, log *raftlog.Leadership, generation uint64) (*layout.Layout, error) {
+func (s *System) begin(ctx context.Context, log *raftlog.Leadership, generation uint64) (*layout.Layout, error) {
 	current, err := readLayout(log.State(), s.known)
 	if err != nil {
 		return nil, err
@@ -144,22 +144,22 @@ func (s *system) begin(ctx context.Context, log *raftlog.Leadership, generation 
 	return next, nil
 }
 
-func (s *system) setLeading(c *layoutChanges) {
+func (s *System) setLeading(c *layoutChanges) {
 	s.mu.Lock()
 	s.leading = c
 	s.mu.Unlock()
 }
 
-// leads reports whether this node can change the layout.
-func (s *system) leads() bool {
+// Leads reports whether this node can change the layout.
+func (s *System) Leads() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.leading != nil
 }
 
-// change changes the layout and returns the new one. with returns its argument if there is
+// Change changes the layout and returns the new one. with returns its argument if there is
 // nothing to change. Error: [rpc.ErrNotHere] if this node does not lead the system group.
-func (s *system) change(ctx context.Context, with func(*layout.Layout) *layout.Layout) (*layout.Layout, error) {
+func (s *System) Change(ctx context.Context, with func(*layout.Layout) *layout.Layout) (*layout.Layout, error) {
 	s.mu.Lock()
 	changes := s.leading
 	s.mu.Unlock()
@@ -186,7 +186,7 @@ func (s *system) change(ctx context.Context, with func(*layout.Layout) *layout.L
 }
 
 func readLayout(state pebble.Reader, known int) (*layout.Layout, error) {
-	value, closer, err := state.Get(layoutKey)
+	value, closer, err := state.Get(LayoutKey)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
 	}
@@ -200,7 +200,7 @@ func readLayout(state pebble.Reader, known int) (*layout.Layout, error) {
 // commitLayout writes the layout and waits until this replica has applied it.
 func commitLayout(ctx context.Context, log *raftlog.Leadership, l *layout.Layout) error {
 	var batch pebble.Batch
-	if err := batch.Set(layoutKey, l.Encode(), nil); err != nil {
+	if err := batch.Set(LayoutKey, l.Encode(), nil); err != nil {
 		return fmt.Errorf("write layout: %w", err)
 	}
 	sequence, err := log.Propose(batch.Repr())

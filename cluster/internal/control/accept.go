@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"context"
@@ -10,19 +10,20 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
 
 // accept accepts a proposal and returns the identities of this node's replicas.
-func (b *bootstrap) accept(p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
+func (b *Bootstrap) accept(p *local.Proposal) (map[uint32]raftlog.ServerID, error) {
 	b.accepting.Lock()
 	defer b.accepting.Unlock()
 	record := b.data.Record()
 	switch {
 	case record.Cluster != "":
-		return nil, fmt.Errorf("node %s belongs to cluster %s: %w", b.self, record.Cluster, ErrOtherCluster)
+		return nil, fmt.Errorf("node %s belongs to cluster %s: %w", b.self, record.Cluster, layout.ErrOtherCluster)
 	case record.Bootstrap == nil:
 		if err := b.data.Update(func(r *local.Record) { r.Bootstrap = p }); err != nil {
 			return nil, err
@@ -34,7 +35,7 @@ func (b *bootstrap) accept(p *local.Proposal) (map[uint32]raftlog.ServerID, erro
 			return nil, err
 		}
 	default:
-		return nil, fmt.Errorf("node %s has accepted another new cluster, proposed by %s: %w; if that cluster does not exist, delete the data directories of these nodes", b.self, record.Bootstrap.Proposer, ErrOtherCluster)
+		return nil, fmt.Errorf("node %s has accepted another new cluster, proposed by %s: %w; if that cluster does not exist, delete the data directories of these nodes", b.self, record.Bootstrap.Proposer, layout.ErrOtherCluster)
 	}
 	mine := slices.DeleteFunc(p.Layout.Groups(), func(g uint32) bool {
 		placement, _ := p.Layout.Group(g)
@@ -72,7 +73,7 @@ func supersedes(p *local.Proposal, record local.Record) bool {
 
 // giveUp replaces an accepted proposal by another one. It removes the replicas first: no
 // identity may be in the first configurations of two clusters.
-func (b *bootstrap) giveUp(old, p *local.Proposal) error {
+func (b *Bootstrap) giveUp(old, p *local.Proposal) error {
 	b.log.Warn("the proposer of this cluster lost its disk and proposes another one", "proposer", p.Proposer, "old", old.Layout.Cluster, "new", p.Layout.Cluster)
 	for _, g := range b.host.Groups() {
 		if err := b.host.Remove(g); err != nil {
@@ -85,7 +86,7 @@ func (b *bootstrap) giveUp(old, p *local.Proposal) error {
 }
 
 // begin begins to serve the new cluster.
-func (b *bootstrap) begin(p *local.Proposal) error {
+func (b *Bootstrap) begin(p *local.Proposal) error {
 	b.accepting.Lock()
 	defer b.accepting.Unlock()
 	record := b.data.Record()
@@ -93,7 +94,7 @@ func (b *bootstrap) begin(p *local.Proposal) error {
 	case record.Cluster == p.Layout.Cluster:
 		return nil // it knew
 	case record.Cluster != "":
-		return fmt.Errorf("node %s belongs to cluster %s: %w", b.self, record.Cluster, ErrOtherCluster)
+		return fmt.Errorf("node %s belongs to cluster %s: %w", b.self, record.Cluster, layout.ErrOtherCluster)
 	case record.Bootstrap == nil || record.Bootstrap.Layout.Cluster != p.Layout.Cluster:
 		// Its disk was lost after it had accepted. Its replicas have new identities, so it
 		// joins as a new node.
@@ -123,7 +124,7 @@ func (b *bootstrap) begin(p *local.Proposal) error {
 // bootstrapReplica gives this node's replica of a group its first configuration, if the
 // replica is part of it. If the logs were lost meanwhile, the replica has a new identity, and
 // the leader of the group adds it later.
-func (b *bootstrap) bootstrapReplica(g raftlog.GroupID, servers []raftlog.ServerID) error {
+func (b *Bootstrap) bootstrapReplica(g raftlog.GroupID, servers []raftlog.ServerID) error {
 	if !slices.ContainsFunc(servers, func(id raftlog.ServerID) bool { return id.Node() == b.self }) {
 		return nil
 	}
@@ -145,7 +146,7 @@ func (b *bootstrap) bootstrapReplica(g raftlog.GroupID, servers []raftlog.Server
 	return nil
 }
 
-func (b *bootstrap) handleAccept(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (b *Bootstrap) handleAccept(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	p, err := b.decodeProposal(body)
 	if err != nil {
 		return nil, err
@@ -157,7 +158,7 @@ func (b *bootstrap) handleAccept(_ context.Context, _ peer.NodeID, body []byte) 
 	return route.MustJSON(servers), nil
 }
 
-func (b *bootstrap) handleDecided(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (b *Bootstrap) handleDecided(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	p, err := b.decodeProposal(body)
 	if err != nil {
 		return nil, err
@@ -165,7 +166,7 @@ func (b *bootstrap) handleDecided(_ context.Context, _ peer.NodeID, body []byte)
 	return nil, b.begin(p)
 }
 
-func (b *bootstrap) handleDecision(context.Context, peer.NodeID, []byte) ([]byte, error) {
+func (b *Bootstrap) handleDecision(context.Context, peer.NodeID, []byte) ([]byte, error) {
 	p := b.data.Record().Bootstrap
 	if p == nil || !p.Decided() {
 		return nil, rpc.ErrNotReady
@@ -173,7 +174,7 @@ func (b *bootstrap) handleDecision(context.Context, peer.NodeID, []byte) ([]byte
 	return route.MustJSON(p), nil
 }
 
-func (b *bootstrap) decodeProposal(body []byte) (*local.Proposal, error) {
+func (b *Bootstrap) decodeProposal(body []byte) (*local.Proposal, error) {
 	p := new(local.Proposal)
 	if err := json.Unmarshal(body, p); err != nil {
 		return nil, fmt.Errorf("decode proposal: %w", err)

@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
@@ -33,7 +34,7 @@ type reconciler struct {
 	rpc     *rpc.Endpoint
 	layouts *local.Layouts
 	members *local.Members
-	fitness *fitness
+	fitness *Fitness
 	changed *local.Broadcast
 	tasks   *sync.WaitGroup // of the node
 
@@ -217,7 +218,7 @@ func (r *reconciler) fence(ctx context.Context, l *layout.Layout, asked []peer.N
 // ofThisLineage reports whether a replica belongs to the group's lineage. The group must never
 // add one of another lineage: its log may have entries that this group has lost, and lack
 // entries that this group has committed.
-func (r *reconciler) ofThisLineage(id raftlog.ServerID, m Member) bool {
+func (r *reconciler) ofThisLineage(id raftlog.ServerID, m gossip.Member) bool {
 	mine := r.group.Server()
 	if id.Lineage() == mine.Lineage() {
 		return true

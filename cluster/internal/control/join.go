@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
@@ -35,8 +36,8 @@ type joinRequest struct {
 // layoutRequest asks for the newest layout. Release 0.0 sends an empty body.
 type layoutRequest struct{ FormatLevel int }
 
-// joiner makes this node a member of a cluster, and learns newer layouts from the others.
-type joiner struct {
+// Joiner makes this node a member of a cluster, and learns newer layouts from the others.
+type Joiner struct {
 	self      peer.NodeID
 	log       *slog.Logger
 	known     int // the newest format level that this program knows
@@ -46,17 +47,16 @@ type joiner struct {
 	layouts   *local.Layouts
 	replicas  *local.Replicas
 	router    *route.Router
-	system    *system
-	bootstrap *bootstrap
-	// describe returns what this node says of itself, and cluster describes the cluster.
-	describe func() Member
-	cluster  func(context.Context) (Description, error)
-	removed  bool // the log says that this node was removed
+	system    *System
+	bootstrap *Bootstrap
+	describe  func() gossip.Member
+	neededBy  func(context.Context) ([]uint32, error)
+	removed   bool // the log says that this node was removed
 }
 
-// step does what this node can do now to belong to a cluster and to know its layout. settled
+// Step does what this node can do now to belong to a cluster and to know its layout. settled
 // is true if nothing is left to do until something changes.
-func (j *joiner) step(ctx context.Context) (settled bool, err error) {
+func (j *Joiner) Step(ctx context.Context) (settled bool, err error) {
 	if j.data.Record().Cluster == "" {
 		return false, j.findCluster(ctx)
 	}
@@ -69,7 +69,7 @@ func (j *joiner) step(ctx context.Context) (settled bool, err error) {
 	untold := j.bootstrap.tellRest(ctx)
 	for _, m := range j.members.Others() {
 		if m.Cluster == l.Cluster && m.Layout > l.Version {
-			if err := j.fetchLayout(ctx, m.Name); err != nil {
+			if err := j.FetchLayout(ctx, m.Name); err != nil {
 				return false, err
 			}
 			l = j.layouts.Current()
@@ -85,7 +85,7 @@ func (j *joiner) step(ctx context.Context) (settled bool, err error) {
 }
 
 // findCluster joins the cluster of another node, or helps to bootstrap one.
-func (j *joiner) findCluster(ctx context.Context) error {
+func (j *Joiner) findCluster(ctx context.Context) error {
 	clusters := make(map[string]bool)
 	for _, m := range j.members.Others() {
 		if m.Cluster != "" {
@@ -107,7 +107,7 @@ func (j *joiner) findCluster(ctx context.Context) error {
 }
 
 // joinCluster asks the nodes of a cluster, one after the other, for a place in it.
-func (j *joiner) joinCluster(ctx context.Context, cluster string) error {
+func (j *Joiner) joinCluster(ctx context.Context, cluster string) error {
 	if j.layouts.Current() != nil && j.replicas.Leads(layout.SystemGroup) {
 		return j.join(ctx, j.self)
 	}
@@ -124,7 +124,7 @@ func (j *joiner) joinCluster(ctx context.Context, cluster string) error {
 }
 
 // join asks a node of a cluster for a place in its layout.
-func (j *joiner) join(ctx context.Context, by peer.NodeID) error {
+func (j *Joiner) join(ctx context.Context, by peer.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	answer, err := j.rpc.Call(ctx, by, methodJoin, route.MustJSON(joinRequest{Node: local.LayoutNode(j.describe()), Cluster: j.data.Record().Cluster, FormatLevel: j.known}))
@@ -139,11 +139,11 @@ func (j *joiner) join(ctx context.Context, by peer.NodeID) error {
 }
 
 // enter makes this node a member of the layout's cluster, for ever.
-func (j *joiner) enter(l *layout.Layout) error {
+func (j *Joiner) enter(l *layout.Layout) error {
 	record := j.data.Record()
 	if record.Cluster == "" {
 		if p := record.Bootstrap; p != nil && p.Layout.Cluster != l.Cluster {
-			return fmt.Errorf("this node agreed to create cluster %s and cannot join cluster %s: %w; if cluster %[1]s does not exist, delete the data directory of this node, which holds nothing yet", p.Layout.Cluster, l.Cluster, ErrOtherCluster)
+			return fmt.Errorf("this node agreed to create cluster %s and cannot join cluster %s: %w; if cluster %[1]s does not exist, delete the data directory of this node, which holds nothing yet", p.Layout.Cluster, l.Cluster, layout.ErrOtherCluster)
 		}
 		err := j.data.Update(func(r *local.Record) { r.Cluster, r.Layout = l.Cluster, l })
 		if err != nil {
@@ -155,8 +155,8 @@ func (j *joiner) enter(l *layout.Layout) error {
 	return nil
 }
 
-// fetchLayout asks another node for a newer layout.
-func (j *joiner) fetchLayout(ctx context.Context, from peer.NodeID) error {
+// FetchLayout asks another node for a newer layout.
+func (j *Joiner) FetchLayout(ctx context.Context, from peer.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	answer, err := j.rpc.Call(ctx, from, methodLayout, route.MustJSON(layoutRequest{j.known}))
@@ -168,7 +168,7 @@ func (j *joiner) fetchLayout(ctx context.Context, from peer.NodeID) error {
 		return fmt.Errorf("layout of %s: %w", from, err)
 	}
 	if l.Cluster != j.data.Record().Cluster {
-		return fmt.Errorf("layout of %s: %w", from, ErrOtherCluster)
+		return fmt.Errorf("layout of %s: %w", from, layout.ErrOtherCluster)
 	}
 	j.layouts.Learn(l)
 	return nil
@@ -176,7 +176,7 @@ func (j *joiner) fetchLayout(ctx context.Context, from peer.NodeID) error {
 
 // handleJoin adds a node to the layout, or passes the request on to the leader of the system
 // group.
-func (j *joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (j *Joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var req joinRequest
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode join: %w", err)
@@ -186,13 +186,13 @@ func (j *joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 		return nil, rpc.ErrNotReady
 	}
 	if req.Cluster != "" && req.Cluster != l.Cluster {
-		return nil, fmt.Errorf("node %s with data of cluster %s cannot join cluster %s: %w", req.Node.Name, req.Cluster, l.Cluster, ErrOtherCluster)
+		return nil, fmt.Errorf("node %s with data of cluster %s cannot join cluster %s: %w", req.Node.Name, req.Cluster, l.Cluster, layout.ErrOtherCluster)
 	}
 	if err := checkCaller(l, req.FormatLevel); err != nil {
 		return nil, err
 	}
-	if j.system.leads() {
-		l, err := j.system.change(ctx, func(l *layout.Layout) *layout.Layout {
+	if j.system.Leads() {
+		l, err := j.system.Change(ctx, func(l *layout.Layout) *layout.Layout {
 			if checkCaller(l, req.FormatLevel) != nil {
 				return l // the level has just risen
 			}
@@ -224,7 +224,7 @@ func (j *joiner) handleJoin(ctx context.Context, _ peer.NodeID, body []byte) ([]
 	return j.rpc.Call(ctx, to, methodJoin, route.MustJSON(req))
 }
 
-func (j *joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (j *Joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	l := j.layouts.Current()
 	if l == nil {
 		return nil, rpc.ErrNotReady
@@ -246,7 +246,7 @@ func (j *joiner) handleLayout(_ context.Context, _ peer.NodeID, body []byte) ([]
 // layout, unless it is an ErrOtherCluster.
 func checkCaller(l *layout.Layout, named int) error {
 	if err := l.CheckLevel(layout.LevelOf(named)); err != nil {
-		return local.Mark(err, ErrOtherCluster)
+		return local.Mark(err, layout.ErrOtherCluster)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"context"
@@ -38,7 +38,7 @@ const (
 	offerPause = time.Second
 )
 
-// fitness knows what this node should not lead, and gives it away:
+// Fitness knows what this node should not lead, and gives it away:
 //   - everything, while its disk is slow;
 //   - all partitions, while its clock is wrong;
 //   - for a while, a group that it has failed to lead;
@@ -47,15 +47,15 @@ const (
 //
 // A node asks another one before it hands leadership over, so nothing comes back too early. If no
 // other node can lead, this one does. It is safe for concurrent use.
-type fitness struct {
+type Fitness struct {
 	self     peer.NodeID
 	log      *slog.Logger
 	rpc      *rpc.Endpoint
 	members  *local.Members
 	replicas *local.Replicas
 	relay    *peer.Relay
-	clocks   *clocks
-	disk     *diskSpeed
+	clocks   *Clocks
+	disk     *DiskSpeed
 
 	mu     sync.Mutex // guards failed
 	failed map[uint32]failedLead
@@ -74,8 +74,8 @@ type fitnessAnswer struct {
 	Fsync  time.Duration // how long its fsyncs take; 0 if that is unknown
 }
 
-// run checks this node until ctx is done.
-func (f *fitness) run(ctx context.Context) {
+// Run checks this node until ctx is done.
+func (f *Fitness) Run(ctx context.Context) {
 	ticker := time.NewTicker(fitnessPause)
 	defer ticker.Stop()
 	for {
@@ -91,11 +91,11 @@ func (f *fitness) run(ctx context.Context) {
 }
 
 // reason says why this node should not lead a group; "" if it should.
-func (f *fitness) reason(g uint32) string {
-	if text := f.disk.problem(); text != "" {
+func (f *Fitness) reason(g uint32) string {
+	if text := f.disk.Problem(); text != "" {
 		return text
 	}
-	if g != layout.SystemGroup && f.clocks.state().Wrong {
+	if g != layout.SystemGroup && f.clocks.State().Wrong {
 		return "its clock is wrong"
 	}
 	if r := f.replicas.Get(g); r != nil {
@@ -120,19 +120,19 @@ func (l failedLead) text(g uint32) string {
 	return fmt.Sprintf("it failed to lead %s: %v", local.GroupNames([]uint32{g}), l.err)
 }
 
-// problems says what is wrong with this node, except its clock.
-func (f *fitness) problems() (texts []string) {
-	if text := f.disk.problem(); text != "" {
+// Problems says what is wrong with this node, except its clock.
+func (f *Fitness) Problems() (texts []string) {
+	if text := f.disk.Problem(); text != "" {
 		texts = append(texts, text)
 	}
 	for _, node := range f.relay.Detours() {
 		texts = append(texts, noConnection(node))
 	}
-	return append(texts, f.failures()...)
+	return append(texts, f.Failures()...)
 }
 
-// failures names the groups that this node has failed to lead recently, each with the reason.
-func (f *fitness) failures() (texts []string) {
+// Failures names the groups that this node has failed to lead recently, each with the reason.
+func (f *Fitness) Failures() (texts []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, g := range slices.Sorted(maps.Keys(f.failed)) {
@@ -144,7 +144,7 @@ func (f *fitness) failures() (texts []string) {
 }
 
 // handle answers another node that wants to hand leadership over.
-func (f *fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (f *Fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var g uint32
 	if err := json.Unmarshal(body, &g); err != nil {
 		return nil, fmt.Errorf("decode group: %w", err)
@@ -154,7 +154,7 @@ func (f *fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte,
 }
 
 // ask asks another node whether it should lead a group.
-func (f *fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnessAnswer, err error) {
+func (f *Fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnessAnswer, err error) {
 	answer, err := route.Ask(ctx, f.rpc, node, methodFitness, route.MustJSON(g))
 	if errors.Is(err, peer.ErrNoHandler) {
 		return a, nil // a node of an older version never objects
@@ -166,7 +166,7 @@ func (f *fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnes
 }
 
 // askDisks returns how long fsyncs take on other nodes, as far as they know.
-func (f *fitness) askDisks(ctx context.Context) (times []time.Duration) {
+func (f *Fitness) askDisks(ctx context.Context) (times []time.Duration) {
 	for _, m := range f.members.Others() {
 		if o, err := f.ask(ctx, m.Name, layout.SystemGroup); err == nil && o.Fsync > 0 {
 			times = append(times, o.Fsync)
@@ -176,7 +176,7 @@ func (f *fitness) askDisks(ctx context.Context) (times []time.Duration) {
 }
 
 // giveAway gives away what this node leads and should not.
-func (f *fitness) giveAway(ctx context.Context) {
+func (f *Fitness) giveAway(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, giveAwayPatience)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -189,7 +189,7 @@ func (f *fitness) giveAway(ctx context.Context) {
 }
 
 // offer hands a group over to a voter that should lead it. It reports whether one has taken it.
-func (f *fitness) offer(ctx context.Context, group *raftlog.Group) bool {
+func (f *Fitness) offer(ctx context.Context, group *raftlog.Group) bool {
 	g := uint32(group.ID())
 	for _, s := range group.Configuration() {
 		m, alive := f.members.Get(s.ID.Node())
@@ -212,7 +212,7 @@ func (f *fitness) offer(ctx context.Context, group *raftlog.Group) bool {
 
 // await returns at the begin of a leadership. After a failure it first offers the group to others,
 // and this node leads again only after a pause. It returns false if the leadership is over.
-func (f *fitness) await(ctx context.Context, group *raftlog.Group) bool {
+func (f *Fitness) await(ctx context.Context, group *raftlog.Group) bool {
 	f.mu.Lock()
 	last := f.failed[uint32(group.ID())]
 	f.mu.Unlock()
@@ -234,7 +234,7 @@ func (f *fitness) await(ctx context.Context, group *raftlog.Group) bool {
 }
 
 // fail notes that this node has failed to lead a group.
-func (f *fitness) fail(g uint32, err error) {
+func (f *Fitness) fail(g uint32, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	pause := firstLeadPause

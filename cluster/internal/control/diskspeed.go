@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"fmt"
@@ -22,9 +22,9 @@ const (
 	diskRecovery = time.Minute
 )
 
-// diskSpeed finds out whether the disk of this node is slow. Its methods are safe for concurrent
+// DiskSpeed finds out whether the disk of this node is slow. Its methods are safe for concurrent
 // use.
-type diskSpeed struct {
+type DiskSpeed struct {
 	log *slog.Logger
 
 	mu     sync.Mutex // guards the fields below
@@ -39,8 +39,11 @@ type fsyncTime struct {
 	at   time.Time
 }
 
-// observe notes an fsync.
-func (d *diskSpeed) observe(took time.Duration) {
+// NewDiskSpeed returns a DiskSpeed that has seen no fsync. It is made before the log is opened, and so before [New].
+func NewDiskSpeed(log *slog.Logger) *DiskSpeed { return &DiskSpeed{log: log} }
+
+// Observe notes an fsync.
+func (d *DiskSpeed) Observe(took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := fsyncTime{took, time.Now()}
@@ -53,7 +56,7 @@ func (d *diskSpeed) observe(took time.Duration) {
 }
 
 // median returns how long recent fsyncs took; false if there were too few.
-func (d *diskSpeed) median() (time.Duration, bool) {
+func (d *DiskSpeed) median() (time.Duration, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var times []time.Duration
@@ -71,9 +74,9 @@ func (d *diskSpeed) median() (time.Duration, bool) {
 
 // compare compares this disk with others, if there is a reason. others returns how long fsyncs take
 // there.
-func (d *diskSpeed) compare(others func() []time.Duration) {
+func (d *DiskSpeed) compare(others func() []time.Duration) {
 	own, known := d.median()
-	was := d.problem()
+	was := d.Problem()
 	if was == "" && own <= slowFsync {
 		return
 	}
@@ -99,8 +102,8 @@ func (d *diskSpeed) compare(others func() []time.Duration) {
 	}
 }
 
-// problem says that the disk is slow; "" if it is not.
-func (d *diskSpeed) problem() string {
+// Problem says that the disk is slow; "" if it is not.
+func (d *DiskSpeed) Problem() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.slow

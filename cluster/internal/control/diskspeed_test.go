@@ -1,0 +1,42 @@
+package control
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestDiskSpeed: a disk is slow only in comparison with others, and for a while after it was.
+func TestDiskSpeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &DiskSpeed{log: slog.New(slog.DiscardHandler)}
+		for i, step := range []struct {
+			fsync  time.Duration // 0: there is none
+			others []time.Duration
+			rounds int
+			slow   bool
+		}{
+			{5 * time.Millisecond, nil, 10, false},
+			{3 * time.Second, []time.Duration{2 * time.Second, 4 * time.Second}, 10, false}, // all are slow
+			{3 * time.Second, nil, 10, false},                                               // nothing to compare with
+			{3 * time.Second, []time.Duration{time.Millisecond, 2 * time.Millisecond}, 10, true},
+			{0, []time.Duration{time.Millisecond}, 100, true}, // idle: it may still be slow
+			{5 * time.Millisecond, []time.Duration{time.Millisecond}, 5, true},
+			{5 * time.Millisecond, []time.Duration{time.Millisecond}, 15, false},
+		} {
+			for range step.rounds {
+				if step.fsync > 0 {
+					for range 4 {
+						d.Observe(step.fsync)
+					}
+				}
+				time.Sleep(fitnessPause)
+				d.compare(func() []time.Duration { return step.others })
+			}
+			if slow := d.Problem() != ""; slow != step.slow {
+				t.Errorf("after step %d, the disk is slow: %v, want %v", i, slow, step.slow)
+			}
+		}
+	})
+}

@@ -1,0 +1,51 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// The settings of task hubs are part of the layout: every node has them, and only the leader of the
+// system group changes them.
+const methodSetHub = peer.Method("cluster/set-hub")
+
+// setHubRequest asks the leader of the system group to change the settings of a task hub.
+type setHubRequest struct {
+	Cluster  string
+	Hub      history.TaskHub
+	Settings *history.HubSettings // nil: those of all others
+	Fields   []history.HubField   `json:",omitempty"` // that change; empty: all
+}
+
+// AskToSetHub asks the leader of the system group to change the settings of a task hub; see [layout.Layout.WithHub].
+func (c *Control) AskToSetHub(ctx context.Context, to peer.NodeID, cluster string, hub history.TaskHub, settings *history.HubSettings, fields []history.HubField) error {
+	_, err := route.Ask(ctx, c.cfg.RPC, to, methodSetHub, route.MustJSON(setHubRequest{cluster, hub, settings, fields}))
+	return err
+}
+
+// handleSetHub changes the settings of a task hub.
+func (s *System) handleSetHub(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+	var req setHubRequest
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, fmt.Errorf("decode settings of a task hub: %w", err)
+	}
+	if req.Cluster != s.data.Record().Cluster {
+		return nil, fmt.Errorf("set task hub %q: this node %w", req.Hub, layout.ErrOtherCluster)
+	}
+	var refused error
+	_, err := s.Change(ctx, func(l *layout.Layout) *layout.Layout {
+		next, err := l.WithHub(req.Hub, req.Settings, req.Fields...)
+		if refused = err; err != nil {
+			return l
+		}
+		return next
+	})
+	return nil, errors.Join(err, refused)
+}

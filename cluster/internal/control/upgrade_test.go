@@ -1,0 +1,54 @@
+package control
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/layout"
+)
+
+const (
+	older = 1
+	newer = 2
+)
+
+// TestLayoutForRelease00: this release sends no format level, and ends only for ErrOtherCluster.
+func TestLayoutForRelease00(t *testing.T) {
+	l := layout.New("x", []layout.Node{{Name: "a"}}, 1)
+	data, err := local.OpenDataDir(vfs.NewMem(), "/data", "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	j := &Joiner{layouts: local.NewLayouts(data)}
+	j.layouts.OnChange = func() {}
+	j.layouts.Learn(l)
+	if _, err := j.handleLayout(t.Context(), "b", nil); !errors.Is(err, layout.ErrOtherCluster) {
+		t.Errorf("at level %d: %v", l.FormatLevel, err)
+	}
+	l.FormatLevel = older
+	if _, err := j.handleLayout(t.Context(), "b", nil); err != nil {
+		t.Errorf("at level %d: %v", l.FormatLevel, err)
+	}
+}
+
+// TestNewClusterHasNewestLevel, also if its first node has heard of the others only just before.
+func TestNewClusterHasNewestLevel(t *testing.T) {
+	ms, see := testMembersOf("a")
+	b := Bootstrap{known: newer, members: ms}
+	nodes := []layout.Node{{Name: "a"}, {Name: "b"}}
+	a := gossip.Member{Name: "a", FormatLevel: newer}
+	see(a)
+	if level := b.formatLevel(nodes); level != 0 {
+		t.Errorf("without b: level %d", level)
+	}
+	for _, want := range []int{older, newer} {
+		see(a, gossip.Member{Name: "b", FormatLevel: want})
+		if level := b.formatLevel(nodes); level != want {
+			t.Errorf("level %d, not %d", level, want)
+		}
+	}
+}
