@@ -2,16 +2,24 @@ package cluster
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/executor"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -91,4 +99,99 @@ func (c *code) hash() uint64 {
 		}
 	}
 	return h.Sum64()
+}
+
+// A node withholds an orchestrator that has not passed [preflight]: it acts as if it did not bind the name.
+// Its leaders then run the episodes on other nodes.
+
+// withheld returns the reasons for which orchestrators are withheld, by name. The map is a snapshot,
+// and callers must not change it.
+func (c *code) withheld() map[string]string { return *c.reasons.Load() }
+
+// withholds reports whether an orchestrator is withheld.
+func (c *code) withholds(name string) bool { return c.withheld()[name] != "" }
+
+// withhold withholds an orchestrator, and release ends that. Only one goroutine may call the two.
+func (c *code) withhold(name, reason string) {
+	next := maps.Clone(c.withheld())
+	next[name] = reason
+	c.reasons.Store(&next)
+}
+
+func (c *code) release(name string) {
+	next := maps.Clone(c.withheld())
+	delete(next, name)
+	c.reasons.Store(&next)
+}
+
+// describeWithheld says for each withheld orchestrator why the node does not run it.
+func (c *code) describeWithheld() (all []string) {
+	reasons := c.withheld()
+	for _, name := range slices.Sorted(maps.Keys(reasons)) {
+		all = append(all, fmt.Sprintf("%q has not passed preflight: %s", name, reasons[name]))
+	}
+	return all
+}
+
+// Episode implements [leader.Executor].
+func (c *code) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
+	if c.withholds(req.Name) {
+		return history.Episode{}, leader.ErrWithheld
+	}
+	return c.Orchestrators.Episode(ctx, req)
+}
+
+// Query implements [leader.Executor].
+func (c *code) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {
+	if c.withholds(q.Execution.Name) {
+		return leader.QueryAnswer{}, leader.ErrWithheld
+	}
+	return c.Orchestrators.Query(ctx, q)
+}
+
+// program returns a hash of the executable file; empty if the file cannot be read. Leaders try
+// parked instances again with programs that have not tried them yet.
+var program = sync.OnceValue(func() string {
+	path, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	hash := sha256.New()
+	if _, err := io.Copy(hash, f); err != nil {
+		return ""
+	}
+	return hex.EncodeToString(hash.Sum(nil)[:16])
+})
+
+// programOf identifies the program of a node.
+func programOf(cfg Config) string {
+	if cfg.Program != "" {
+		return cfg.Program
+	}
+	return program()
+}
+
+// programs implements [leader.Config].Programs.
+func (n *Node) programs(name string) (all []string) {
+	bound, binding := n.code.Orchestrations(), n.members.BindingOrchestration
+	if entity, ok := strings.CutPrefix(name, "@"); ok {
+		name, bound, binding = entity, n.code.Entities(), n.members.BindingEntity
+	}
+	if slices.Contains(bound, name) {
+		all = append(all, local.CodeID(programOf(n.cfg), n.code.hash()))
+	}
+	for _, node := range binding(name) {
+		if p := n.members.CodeOf(node); !slices.Contains(all, p) {
+			all = append(all, p)
+		}
+	}
+	if n.directory.Any() {
+		all = append(all, "workers")
+	}
+	return all
 }

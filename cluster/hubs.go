@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
+	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -137,4 +140,130 @@ func (n *Node) hubSettings(name history.TaskHub) history.HubSettings {
 		s.Retain = history.Retention{}
 	}
 	return s
+}
+
+// A task hub is deleted in two steps. First its settings say so. Then the leader of each partition ends
+// and deletes everything in it, and clients can start nothing there. When nothing is left, the leader of
+// the system group drops the settings.
+
+// DeleteTaskHub ends and deletes everything in a task hub. It returns when that is committed, and the
+// cluster does it afterwards. [TaskHub].Settings.Deleted is set until it is done. Errors: as for
+// [Node.SetTaskHub].
+func (n *Node) DeleteTaskHub(ctx context.Context, name history.TaskHub) error {
+	if name == "" {
+		return fmt.Errorf("%w: delete a task hub: it has no name", leader.ErrInvalid)
+	}
+	return n.SetTaskHub(ctx, name, &history.HubSettings{Deleted: true})
+}
+
+// deletedPause is how often the leader of the system group looks whether task hubs are empty.
+const deletedPause = 2 * time.Second
+
+// forgetDeletedHubs drops the settings of deleted task hubs that are empty, while this node leads the
+// system group. It looks twice, because a message may be on its way from one partition to another.
+func (n *Node) forgetDeletedHubs(ctx context.Context) {
+	empty := make(map[history.TaskHub]bool) // at the last look
+	for {
+		changed := n.changed.Wait()
+		hubs := n.layouts.DeletedHubs()
+		if len(hubs) == 0 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-changed:
+			}
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(deletedPause):
+		}
+		if !n.control.System.Leads() {
+			clear(empty)
+			continue
+		}
+		for _, hub := range hubs {
+			was := empty[hub]
+			if empty[hub] = n.isEmpty(ctx, hub); !was || !empty[hub] {
+				continue
+			}
+			_, err := n.control.System.Change(ctx, func(l *layout.Layout) *layout.Layout { return l.WithoutDeletedHub(hub) })
+			if err == nil {
+				n.log.Info("deleted a task hub", "hub", hub)
+				delete(empty, hub)
+			}
+		}
+	}
+}
+
+// isEmpty reports whether nothing is left in a task hub. After an upgrade, it is not known for a while.
+func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
+	ctx, cancel := context.WithTimeout(ctx, admitPatience)
+	defer cancel()
+	counts, err := n.CountInstances(ctx, CountQuery{Hub: hub})
+	if err != nil || counts.Incomplete || counts.Groups[""] > 0 {
+		return false
+	}
+	entities, err := n.Entities(ctx, EntitiesQuery{Hub: hub, Transient: true, Limit: 1})
+	return err == nil && len(entities.Entities) == 0
+}
+
+const (
+	// emptyPatience is how long a node tries to empty a task hub.
+	emptyPatience = time.Minute
+	// emptyRest lets the leaders do other work between two steps.
+	emptyRest = 10 * time.Millisecond
+	// emptyPause is how long a task hub must stay empty, because a message may be on its way from one
+	// partition to another.
+	emptyPause = 200 * time.Millisecond
+)
+
+// EmptyTaskHub ends and deletes everything in a task hub, and returns when nothing is left. Unlike
+// [Node.DeleteTaskHub], it leaves the settings alone. So every node accepts new instances at once, and
+// nothing more is deleted after the call. Errors: [ErrNeedsUpgrade], [ErrUnavailable], and the context's.
+func (n *Node) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
+	if err := n.layouts.NeedsLevel(layout.WorkerLevel, "emptying a task hub"); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, emptyPatience)
+	defer cancel()
+	for wasEmpty := false; ; {
+		done, err := n.emptySome(ctx, hub)
+		if err != nil {
+			return err
+		}
+		empty := done == 0 && n.isEmpty(ctx, hub)
+		if empty && wasEmpty {
+			return nil
+		}
+		wasEmpty = empty
+		pause := emptyRest
+		if done == 0 {
+			pause = emptyPause
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("%w: instances are left; stop the clients and try again, or use \"reprise hub delete\"", ctx.Err())
+		}
+	}
+}
+
+// emptySome ends or deletes some instances in each partition, and returns how many.
+func (n *Node) emptySome(ctx context.Context, hub history.TaskHub) (int64, error) {
+	parts, err := n.listedPartitions()
+	if err != nil {
+		return 0, err
+	}
+	var all atomic.Int64
+	err = route.InParallel(len(parts), func(i int) error {
+		done, err := route.EmptySome.Read(ctx, n.router, leader.EmptyRequest{Partition: parts[i].ID, Hub: hub})
+		if err != nil {
+			return fmt.Errorf("delete instances of partition %d: %w", parts[i].ID, err)
+		}
+		all.Add(done)
+		return nil
+	})
+	return all.Load(), err
 }

@@ -2,10 +2,17 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -42,4 +49,79 @@ type activityPeers struct {
 func (p activityPeers) Isolated() bool {
 	l := p.layouts.Current()
 	return l == nil || len(p.Members.Members()) < 2 && !slices.Equal(l.System.Voters(), []peer.NodeID{p.self})
+}
+
+const methodInfo = peer.Method("cluster/info")
+
+// info returns what this node says of itself when it is asked.
+func (n *Node) info() local.NodeInfo {
+	i := local.NodeInfo{
+		Process: n.process, Labels: n.cfg.Labels, Release: layout.Release, Withheld: n.code.describeWithheld(), Console: n.ConsoleURL(),
+		Orchestrations: n.code.Orchestrations(), Activities: n.code.Activities(), Versions: n.code.Versions(), Entities: n.code.Entities(), Program: programOf(n.cfg),
+		WithheldNames: slices.Sorted(maps.Keys(n.code.withheld())),
+		Capacity:      n.cfg.Activities, Running: n.runner.Load(), Clock: n.control.Clocks.State(), Problems: n.control.Fitness.Problems(), Disk: n.space.State(),
+	}
+	for g, reason := range n.host.Damaged() {
+		if i.Damaged == nil {
+			i.Damaged = make(map[uint32]string)
+		}
+		i.Damaged[uint32(g)] = reason
+	}
+	for g, r := range n.replicas.All() {
+		if i.Damaged[g] != "" {
+			continue
+		}
+		s := r.Group.Stats()
+		i.Replicas = append(i.Replicas, local.ReplicaInfo{
+			// A leadership ends a moment after Raft has elected another leader.
+			Group: g, Server: s.Server, Leads: r.Leads && s.Role == "leader", Term: s.Term, Epoch: s.Epoch, Applied: s.Applied, Servers: s.Servers,
+		})
+	}
+	slices.SortFunc(i.Replicas, func(a, b local.ReplicaInfo) int { return int(a.Group) - int(b.Group) })
+	return i
+}
+
+func (n *Node) handleInfo(context.Context, peer.NodeID, []byte) ([]byte, error) {
+	return route.MustJSON(n.info()), nil
+}
+
+func (n *Node) askInfo(ctx context.Context, to peer.NodeID) (local.NodeInfo, error) {
+	if to == n.self {
+		return n.info(), nil
+	}
+	answer, err := n.rpc.Call(ctx, to, methodInfo, nil)
+	if err != nil {
+		return local.NodeInfo{}, err
+	}
+	var info local.NodeInfo
+	if err := json.Unmarshal(answer, &info); err != nil {
+		return local.NodeInfo{}, fmt.Errorf("decode information of %s: %w", to, err)
+	}
+	return info, nil
+}
+
+// describePatience is how long a question about the cluster waits for each node.
+const describePatience = time.Second
+
+// askAll asks all members about themselves. Those that do not answer in time are missing in the
+// result.
+func (n *Node) askAll(ctx context.Context) map[peer.NodeID]*local.NodeInfo {
+	ctx, cancel := context.WithTimeout(ctx, describePatience)
+	defer cancel()
+	var (
+		wg   sync.WaitGroup
+		mu   sync.Mutex // guards told
+		told = make(map[peer.NodeID]*local.NodeInfo)
+	)
+	for _, m := range n.members.Members() {
+		wg.Go(func() {
+			if info, err := n.askInfo(ctx, m.Name); err == nil {
+				mu.Lock()
+				told[m.Name] = &info
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	return told
 }
