@@ -38,7 +38,7 @@ sim: ## simulate faults: 60 clusters of five nodes for ten minutes each
 	$(GO) test -count=1 -timeout 120m -run TestSimulation -v ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
 
 quiet: ## check that all work ends in 1,000 quiet clusters with little room
-	$(GO) test -count=1 -timeout 60m -run TestQuietCluster ./cluster -quiet.seeds=1000
+	$(GO) test -count=1 -timeout 60m -run TestQuietCluster ./cluster/internal/nodetest -quiet.seeds=1000
 
 planted: ## plant known bugs, and check that the simulation finds each
 	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/sim -sim.planted

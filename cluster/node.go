@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/activities"
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/control"
+	"github.com/reprise-run/reprise/cluster/internal/inspect"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
@@ -31,6 +32,7 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
+	"github.com/reprise-run/reprise/replay"
 )
 
 // Node is a node of a cluster. Its methods are safe for concurrent use.
@@ -119,6 +121,13 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if err := n.start(ctx, orchestrators); err != nil {
 		return nil, errors.Join(err, n.shutdown())
+	}
+	if p := inspect.Wanted(ctx); p != nil {
+		*p = inspect.Parts{
+			Data: n.data, Members: n.members, Layouts: n.layouts, Replicas: n.replicas, Router: n.router, Control: n.control,
+			RPC: n.rpc, Executor: n.executor, Changer: runner, TerminateBelow: n.terminateBelow, Fatal: n.fatal,
+			Histories: func(hub history.TaskHub) replay.Source { return allHubs{n, []TaskHub{{Name: hub}}} },
+		}
 	}
 	return n, nil
 }

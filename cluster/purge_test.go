@@ -1,147 +1,96 @@
 package cluster
 
 import (
-	"bytes"
-	"crypto/rand"
+	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-var (
-	confide = reprise.NewOrchestrator[string, string]("confide")
-	keep    = reprise.NewOrchestrator[string, string]("keep")
-)
-
-// bindSecretive binds a parent whose input and result go through a child.
-func bindSecretive(r *reprise.Registry, _ string) {
-	reprise.Bind(r, confide, func(o *reprise.Orchestration, secret string) (string, error) { return keep.Call(o, secret) })
-	reprise.Bind(r, keep, func(_ *reprise.Orchestration, secret string) (string, error) { return secret, nil })
+// purgedTree is a fake of the instances below "r": each has so many children at each level. Its purges take a
+// second, and it counts how many run at a time.
+type purgedTree struct {
+	widths        []int
+	running, most atomic.Int64
+	purged        atomic.Int64
+	broken        string // the purge of this instance fails
 }
 
-// filesWith returns the files of a disk that contain a text.
-func filesWith(t *testing.T, fs vfs.FS, dir, text string) (found []string) {
-	t.Helper()
-	names, err := fs.List(dir)
-	if err != nil {
-		t.Fatal(err)
+func (t *purgedTree) children(_ context.Context, of leader.PurgeRequest, from int64) (some []leader.PurgeRequest, next int64, err error) {
+	level := strings.Count(string(of.Instance.ID), ".")
+	if level == len(t.widths) {
+		return nil, 0, nil
 	}
-	for _, name := range names {
-		path := fs.PathJoin(dir, name)
-		info, err := fs.Stat(path)
-		if err != nil {
-			continue // deleted meanwhile
-		}
-		if info.IsDir() {
-			found = append(found, filesWith(t, fs, path, text)...)
-			continue
-		}
-		f, err := fs.Open(path)
-		if err != nil {
-			continue
-		}
-		data, err := io.ReadAll(f)
-		if err := errors.Join(err, f.Close()); err != nil {
-			t.Fatal(err)
-		}
-		if bytes.Contains(data, []byte(text)) {
-			found = append(found, path)
-		}
+	const page = 7
+	for i := from; i < min(from+page, int64(t.widths[level])); i++ {
+		id := history.InstanceID(fmt.Sprintf("%s.%d", of.Instance.ID, i))
+		some = append(some, leader.PurgeRequest{Instance: leader.InstanceRef{ID: id}})
 	}
-	return found
+	if from+page < int64(t.widths[level]) {
+		next = from + page
+	}
+	return some, next, nil
 }
 
-// TestPurgeLeavesNoByte purges an instance and its child, and looks for their payload in all files of all
-// nodes. Before the stores are compacted, it is there.
-func TestPurgeLeavesNoByte(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		w.bind = bindSecretive
-		for _, n := range []string{"a", "b", "c"} {
-			w.start(n, 3)
-		}
-		w.ready()
-		secret := rand.Text()
-		for i := range 8 { // in several partitions
-			w.run(w.nodes["a"], w.nodes["b"], startOf("confide", fmt.Sprint("s", i), secret))
-		}
-		w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "other", 3))
-		for i := range 8 {
-			id := fmt.Sprint("s", i)
-			req := leader.PurgeRequest{
-				Instance: leader.InstanceRef{Hub: "default", ID: history.InstanceID(id)},
-				Identity: leader.RequestIdentity{ID: "purge " + id, Sent: time.Now()},
-			}
-			for _, by := range []string{"a", "c"} { // the second request is a repetition
-				if purged, err := w.nodes[by].Purge(w.within(time.Minute), req, true); err != nil || purged != 2 {
-					t.Fatalf("purge of %s: %d purged, want 2: %v", id, purged, err)
-				}
-			}
-			if _, err := w.nodes["b"].Status(w.within(time.Minute), leader.StatusRequest{Instance: req.Instance}); !errors.Is(err, leader.ErrNotFound) {
-				t.Fatalf("status of %s after the purge: %v", id, err)
-			}
-		}
-		for _, name := range []string{"a", "b", "c"} {
-			if len(filesWith(t, w.disks[name], "/data", secret)) == 0 {
-				t.Errorf("%s: the payload is gone before the stores are compacted, so this test shows nothing", name)
-			}
-		}
-		for _, name := range []string{"a", "b", "c"} {
-			done, err := w.nodes["a"].CompactNode(w.within(10*time.Minute), name)
-			if err != nil || done.Before == 0 || done.After == 0 {
-				t.Fatalf("compact %s: %+v, %v", name, done, err)
-			}
-		}
-		for _, name := range []string{"a", "b", "c"} {
-			if files := filesWith(t, w.disks[name], "/data", secret); len(files) > 0 {
-				t.Errorf("%s still has the payload in %s", name, strings.Join(files, ", "))
-			}
-		}
-		got, err := w.nodes["c"].Status(w.within(time.Minute), leader.StatusRequest{Instance: leader.InstanceRef{Hub: "default", ID: "other"}})
-		if err != nil || got.Status != history.Completed {
-			t.Errorf("an instance that was not purged: %v, %v", got.Status, err)
-		}
-		w.run(w.nodes["a"], w.nodes["b"], startOf("chain", "after", 3))
-	})
+var errTree = errors.New("no disk")
+
+func (t *purgedTree) purge(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+	t.most.Store(max(t.most.Load(), t.running.Add(1))) // never too high
+	defer t.running.Add(-1)
+	time.Sleep(time.Second) // of simulated time, so that others run at the same time
+	switch id := string(req.Instance.ID); {
+	case ctx.Err() != nil:
+		return 0, context.Cause(ctx)
+	case id == t.broken:
+		return 0, errTree
+	case strings.HasSuffix(id, ".1"):
+		return 0, leader.ErrNotEnded
+	}
+	t.purged.Add(1)
+	return 1 + req.Below, nil
 }
 
-// A compaction writes entries that change nothing. If they are the last ones, the replicas must not look damaged.
-func TestRestartAfterCompaction(t *testing.T) {
-	for _, names := range [][]string{{"a"}, {"a", "b", "c"}} {
-		bubble(t, func(t *testing.T, w *testCluster) {
-			for _, name := range names {
-				w.start(name, len(names))
-			}
-			w.ready()
-			w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
-			before := startOf("chain", "before", 3)
-			w.run(w.nodes["a"], w.nodes["a"], before)
-			for _, name := range names {
-				if _, err := w.nodes["a"].CompactNode(w.within(time.Minute), name); err != nil {
-					t.Fatal(err)
+// TestPurgeTree: whatever the shape of a tree is, few purges run at a time, and all are counted.
+func TestPurgeTree(t *testing.T) {
+	deep := make([]int, 2000)
+	for i := range deep {
+		deep[i] = 1
+	}
+	for name, widths := range map[string][]int{"wide": {10_000}, "deep": deep, "both": {10, 10, 10, 10}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				all := purgedTree{widths: widths}
+				purge := treePurge{children: all.children, purge: all.purge, helpers: make(chan struct{}, purgedAtOnce-1)}
+				purged, err := purge.run(t.Context(), leader.PurgeRequest{Instance: leader.InstanceRef{ID: "r"}})
+				if err != nil || purged != all.purged.Load() || purged < 1000 {
+					t.Errorf("%d purged, and the answer is %d, %v", all.purged.Load(), purged, err)
 				}
-			}
-			for _, name := range names {
-				w.crash(name)
-			}
-			for _, name := range names {
-				w.start(name, len(names))
-			}
-			w.ready()
-			if logged := w.logged(); strings.Contains(logged, "damaged") {
-				t.Errorf("%d nodes have logged:\n%s", len(names), logged)
-			}
-			if got := w.status(w.nodes["a"], before.Instance); got.Status != history.Completed {
-				t.Errorf("after the restart it is %v", got.Status)
-			}
+				if most := all.most.Load(); most > purgedAtOnce || most < purgedAtOnce/2 && name != "deep" {
+					t.Errorf("%d purges ran at a time, not %d", most, purgedAtOnce)
+				}
+			})
 		})
 	}
+}
+
+// TestPurgeTreeFails: the first error ends the purge. It names the instance once, however deep that is.
+func TestPurgeTreeFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := purgedTree{widths: []int{30, 2, 2, 2}, broken: "r.3.0.0.0"}
+		purge := treePurge{children: all.children, purge: all.purge, helpers: make(chan struct{}, purgedAtOnce-1)}
+		_, err := purge.run(t.Context(), leader.PurgeRequest{Instance: leader.InstanceRef{ID: "r"}})
+		if !errors.Is(err, errTree) || strings.Count(err.Error(), "purge") != 1 || !strings.Contains(err.Error(), all.broken) {
+			t.Errorf("error: %v", err)
+		}
+		if n := all.purged.Load(); n > 3*purgedAtOnce {
+			t.Errorf("%d instances were purged after the error", n)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/certtest"
@@ -22,7 +23,7 @@ import (
 // afterwards.
 func TestExpiryWarnings(t *testing.T) {
 	const day = 24 * time.Hour
-	authority, w, now := certtest.New(t), &testCluster{t: t}, time.Now()
+	authority, w, now := certtest.New(t), &testLog{}, time.Now()
 	authority.Ends = now.Add(100 * day)
 	files := authority.Node("n1")
 	s, err := openSecrets(Config{
@@ -61,7 +62,7 @@ func TestExpiryWarnings(t *testing.T) {
 
 // A node takes changed gossip keys. A mistake in the file changes nothing, and the log says so if it lasts.
 func TestChangedGossipKeys(t *testing.T) {
-	file, w := filepath.Join(t.TempDir(), "gossip.key"), &testCluster{t: t}
+	file, w := filepath.Join(t.TempDir(), "gossip.key"), &testLog{}
 	write := func(lines ...string) {
 		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 			t.Fatal(err)
@@ -101,7 +102,7 @@ func TestChangedGossipKeys(t *testing.T) {
 
 // The HTTP port uses TLS where others can listen.
 func TestHTTPWithTLS(t *testing.T) {
-	authority, w := certtest.New(t), &testCluster{t: t, runs: make(map[string]int)}
+	authority := certtest.New(t)
 	files := authority.Node("n1")
 	client, err := certs.Load(certs.Config{CA: authority.CA()})
 	if err != nil {
@@ -115,7 +116,7 @@ func TestHTTPWithTLS(t *testing.T) {
 			node, err := Start(t.Context(), Config{
 				Name: "n1", DataDir: "/data", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", HTTPAddr: c.host + ":0", Partitions: 1, FS: vfs.NewMem(),
 				TLSCert: files.Cert, TLSKey: files.Key, TLSCA: files.CA, GossipKey: make([]byte, 32), Logger: slog.New(slog.DiscardHandler),
-			}, w.registry("n1"))
+			}, reprise.NewRegistry())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -142,4 +143,13 @@ func TestHTTPWithTLS(t *testing.T) {
 			}
 		})
 	}
+}
+
+// testLog takes in a log.
+type testLog struct{ strings.Builder }
+
+// logged returns what was logged since the last call.
+func (l *testLog) logged() string {
+	defer l.Reset()
+	return l.String()
 }

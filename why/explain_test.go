@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// cluster/why_test.go has the common causes on three nodes. These tests have what is hard to arrange there.
+// cluster/internal/nodetest/why_test.go has the common causes on three nodes. These tests have what is hard to arrange there.
 
 type world map[history.InstanceID]Facts
 

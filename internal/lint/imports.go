@@ -66,6 +66,7 @@ var layers = []layer{
 	{packages: []string{"cluster/internal/local"}, imports: []string{"cluster/gossip", "cluster/jobs", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition/leader", "raftlog"}},
 	{packages: []string{"cluster/internal/route"}, imports: []string{"cluster/internal/local", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition", "partition/leader", "timeline"}, tests: []string{"cluster/gossip"}},
 	{packages: []string{"cluster/internal/control"}, imports: []string{"cluster/gossip", "cluster/internal/local", "cluster/internal/route", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition/leader", "raftlog"}},
+	{packages: []string{"cluster/internal/inspect"}, imports: []string{"cluster/internal/control", "cluster/internal/local", "cluster/internal/route", "cluster/jobs", "cluster/rpc", "cluster/workers", "history", "partition/leader", "replay"}},
 	{
 		packages: []string{"cluster/..."},
 		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "timeline", "why", "internal/shell"},
@@ -115,7 +116,7 @@ var foreign = []struct {
 	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/sim/...", "internal/testworker"}, "only the network API uses gRPC"},
 	{"github.com/hashicorp/raft", []string{"raftlog/...", "internal/sim/..."}, "only raftlog may depend on the Raft library"},
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},
-	{"go.opentelemetry.io", []string{"otelreprise", "cluster"}, "programs that do not use OpenTelemetry must not depend on it (cluster: only tests)"},
+	{"go.opentelemetry.io", []string{"otelreprise", "cluster/internal/nodetest"}, "programs that do not use OpenTelemetry must not depend on it"},
 	{"github.com/hashicorp/cronexpr", []string{"schedule"}, "only schedule knows cron expressions"},
 	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet"}, "only the analyzer needs it"},
 	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},

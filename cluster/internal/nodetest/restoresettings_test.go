@@ -1,0 +1,64 @@
+package nodetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// TestRestoreSettings: a new cluster has the settings of the task hubs as they were acknowledged before the
+// backup. It purges nothing before the retention has passed once more.
+func TestRestoreSettings(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.three()
+		a := w.nodes["a"]
+		w.run(a, a, startOf("chain", "old", 1))
+		orders := history.HubSettings{
+			Retain: history.Retention{Completed: 30 * 24 * time.Hour, Failed: 90 * 24 * time.Hour}, Archive: "/mnt/archive", Limits: history.HubLimits{OpenInstances: 7},
+		}
+		if err := a.SetTaskHub(t.Context(), "orders", &orders); err != nil {
+			t.Fatal(err)
+		}
+		others := history.HubSettings{Retain: history.Retention{Completed: 24 * time.Hour}}
+		if err := w.nodes["b"].SetTaskHub(t.Context(), "", &others); err != nil {
+			t.Fatal(err)
+		}
+		backup, _, _ := w.backUp(w.nodes["c"]) // which perhaps has not heard of it yet
+		for _, name := range []string{"a", "b", "c"} {
+			w.crash(name)
+		}
+		time.Sleep(7 * 24 * time.Hour)
+
+		x := w.restore("x", backup)
+		if got := x.Layouts.Hub("orders"); got != orders {
+			t.Errorf("orders has the settings %+v", got)
+		}
+		if got := x.Layouts.Hub("default"); got != others {
+			t.Errorf("all others have the settings %+v", got)
+		}
+		time.Sleep(time.Hour) // a task hub that is deleted would be gone by then
+		if _, err := x.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("old")}); err != nil {
+			t.Errorf("what ended before the backup is not there: %v", err)
+		}
+		w.crash("x")
+		time.Sleep(2 * testDeathDelay) // until it counts as dead
+
+		backup.Settings = nil // as in a backup of release 0.1
+		if got := w.restore("y", backup).Layouts.Hub("orders"); got != (history.HubSettings{}) {
+			t.Errorf("from an older backup, orders has the settings %+v", got)
+		}
+		w.crash("y")
+		time.Sleep(2 * testDeathDelay) // until it counts as dead
+
+		backup.Settings = route.MustJSON(layout.Settings{Hubs: map[history.TaskHub]history.HubSettings{"default": {Deleted: true}}})
+		z := w.restore("z", backup)
+		time.Sleep(time.Hour) // a task hub that is deleted would be gone by then
+		if _, err := z.Status(w.within(time.Minute), leader.StatusRequest{Instance: entityRef("old")}); err != nil {
+			t.Errorf("the restored cluster goes on to delete a task hub: %v", err)
+		}
+	})
+}
