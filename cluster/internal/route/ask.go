@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// Ask calls another node with the patience of control messages.
+// Ask calls another node with a control message, and waits for at most three seconds.
 func Ask(ctx context.Context, r *rpc.Endpoint, to peer.NodeID, method peer.Method, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -28,8 +28,7 @@ func MustJSON(v any) []byte {
 	return b
 }
 
-// InParallel calls do for all numbers below count at the same time, so that their writes share
-// fsyncs. It returns all errors.
+// InParallel calls do for all numbers below count at the same time, and returns all errors.
 func InParallel(count int, do func(int) error) error {
 	errs := make([]error, count)
 	var wg sync.WaitGroup
