@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/rowpage"
 	"github.com/reprise-run/reprise/partition"
@@ -102,6 +103,7 @@ func checkCut(t *testing.T, parts map[uint32]*keptRows) (inTransit int) {
 // A cut is consistent while orchestrations start each other in all partitions and leaders die, and
 // has everything that was acknowledged before it.
 func TestCutsAreConsistent(t *testing.T) {
+	dose.FullOnly(t, "it runs thousands of instances")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.start("a", 3)
 		w.start("b", 3)

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -33,8 +35,9 @@ var bootstrapStages = []struct {
 // TestCrashDuringBootstrap crashes each node at each stage of a bootstrap, with and without the
 // loss of its disk. In the end there must be one cluster, of all three.
 func TestCrashDuringBootstrap(t *testing.T) {
-	for _, stage := range bootstrapStages {
-		for _, victim := range []string{"a", "b", "c"} {
+	stages, victims := dose.Of(bootstrapStages[2:4], bootstrapStages), dose.Of([]string{"a"}, []string{"a", "b", "c"})
+	for _, stage := range stages {
+		for _, victim := range victims {
 			for _, lost := range []bool{false, true} {
 				name := fmt.Sprintf("%s, %s crashes", stage.name, victim)
 				if lost {
@@ -209,13 +212,13 @@ func TestLateProposal(t *testing.T) {
 	})
 }
 
-var bootstrapsFlag = flag.Int("bootstraps", 20, "how many clusters TestBootstrapOnABadNetwork creates")
+var bootstrapsFlag = flag.Int("bootstraps", 0, "how many clusters TestBootstrapOnABadNetwork creates; 0: a few")
 
 // TestBootstrapOnABadNetwork creates clusters on a network that loses, doubles, reorders and
 // delays messages. The nodes start one after the other, crash, lose their disks, are cut off
 // and freeze. When the network works again, there must be one cluster each time.
 func TestBootstrapOnABadNetwork(t *testing.T) {
-	for seed := range uint64(*bootstrapsFlag) {
+	for seed := range uint64(cmp.Or(*bootstrapsFlag, dose.Of(2, 20))) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				rng := rand.New(rand.NewPCG(seed, 1))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // leads returns how many partitions each node leads, without the system group.
@@ -22,6 +23,7 @@ func leads(d cluster.Description) map[string]int {
 // TestWrongClockLeadsNothing: a node whose clock is wrong gives its partitions to
 // others, does not get them back, and gets them when its clock is right again.
 func TestWrongClockLeadsNothing(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)
@@ -54,6 +56,7 @@ func TestWrongClockLeadsNothing(t *testing.T) {
 // TestClocksWithoutMajority: where most clocks are wrong, nobody knows who is
 // right, and nothing moves.
 func TestClocksWithoutMajority(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -13,6 +14,7 @@ import (
 // TestCutLink: two of three nodes cannot reach each other. Orchestrations with children in all
 // partitions still end. The third node then leads all partitions, until the link is repaired.
 func TestCutLink(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		names := []string{"a", "b", "c"}
 		for _, n := range names {

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -169,6 +170,7 @@ func (w *testCluster) missing(count int) (missing int) {
 // TestCopiesOfLiveNodes copies the data directories of three running nodes file by file, one node
 // after the other, and starts the copies elsewhere. Almost everything must be there.
 func TestCopiesOfLiveNodes(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		const count = 40
 		w.written(count)
@@ -200,6 +202,7 @@ func TestCopiesOfLiveNodes(t *testing.T) {
 // TestLogsCutOnAllNodes removes the end of the log store on all nodes at once, as a power failure
 // does if the disks lie about what they have written.
 func TestLogsCutOnAllNodes(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		const count = 40
 		w.written(count)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -31,6 +32,7 @@ func (w *testCluster) wantWarnings(count int, node, pattern string) {
 // TestSaysWhatItWaitsFor: a node that does not serve says why, after ten seconds
 // and then every minute.
 func TestSaysWhatItWaitsFor(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.start("a", 3)
 		w.start("b", 3)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -153,6 +154,8 @@ func hasState(text string) func(leader.Entity) bool {
 // Every signal of a client with a request ID, every call of an orchestration and every
 // signal of an entity counts once, through the deaths of nodes.
 func TestEntitiesThroughCrashes(t *testing.T) {
+	seed := dose.Of(1, rand.Uint64())
+	t.Log("seed", seed)
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)
@@ -168,11 +171,12 @@ func TestEntitiesThroughCrashes(t *testing.T) {
 				t.Fatal(err)
 			}
 			wg.Go(func() {
+				rng := rand.New(rand.NewPCG(seed, uint64(key)))
 				for i := range each {
 					request := requestNow(key, " ", i)
 					w.signal(by, e.ID(), "add", 1, request)
-					w.signal(by, e.ID(), "add", 1, request)                  // the same, however long the first took
-					time.Sleep(time.Duration(rand.N(60)) * time.Millisecond) // so that the crashes come between any two of them
+					w.signal(by, e.ID(), "add", 1, request)                    // the same, however long the first took
+					time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond) // so that the crashes come between any two of them
 				}
 			})
 		}
@@ -197,6 +201,8 @@ func TestEntitiesThroughCrashes(t *testing.T) {
 // Transfers in critical sections keep the sum, whatever dies meanwhile, and an
 // orchestration that is terminated inside gives its locks up.
 func TestBankThroughACrash(t *testing.T) {
+	seed := dose.Of(1, rand.Uint64())
+	t.Log("seed", seed)
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)
@@ -215,8 +221,9 @@ func TestBankThroughACrash(t *testing.T) {
 			started = append(started, history.InstanceID(id))
 		}
 		audits := 0
+		rng := rand.New(rand.NewPCG(seed, 0))
 		for i := range 60 {
-			begin("transfer", fmt.Sprint("t", i), payment{rand.N(accounts), rand.N(accounts), rand.N(150)})
+			begin("transfer", fmt.Sprint("t", i), payment{rng.IntN(accounts), rng.IntN(accounts), rng.IntN(150)})
 			switch i {
 			case 10:
 				begin("holdup", "h", 1)

@@ -16,12 +16,14 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // All certificates of a running cluster expire. Its connections go on, but a node that restarts cannot come
 // back, and no client can connect. New files repair that without a restart.
 func TestExpiredCertificates(t *testing.T) {
+	dose.FullOnly(t, "it waits for gossip in real time")
 	authority, w := certtest.New(t), &testCluster{t: t, runs: make(map[string]int)}
 	var passed atomic.Int64 // hours
 	clock := func() time.Time { return time.Now().Add(time.Duration(passed.Load()) * time.Hour) }

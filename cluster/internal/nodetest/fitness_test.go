@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -28,6 +29,7 @@ func (n *testNode) leaderships() (sum uint64) {
 // TestFailingLeaderGivesWay: a node fails to lead, again and again and at once. The others lead in
 // its place, and it leads again when it works.
 func TestFailingLeaderGivesWay(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		broken := make(map[string]*atomic.Bool)
 		w.configure = func(c *cluster.Config) {
@@ -100,6 +102,7 @@ func TestFailingLeaderGivesWay(t *testing.T) {
 // TestSlowDiskLeadsNothing: a node whose disk is much slower than the others gives its leaderships
 // away, and gets them back when the disk has recovered.
 func TestSlowDiskLeadsNothing(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		disks := make(map[string]*slowDisk)
 		w.configure = func(c *cluster.Config) {

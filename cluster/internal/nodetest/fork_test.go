@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -47,6 +48,7 @@ func bindHouse(r *reprise.Registry, _ string) {
 // Forks begin at one place of a history while a node dies. What was before that place is the same in all of
 // them, and everything that comes after it is their own. A repeated request makes no second fork.
 func TestForkThroughACrash(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, c *testCluster) {
 		c.bind = bindHouse
 		c.three()

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -18,6 +19,7 @@ var fork = reprise.NewOrchestrator[int, int]("poison.fork")
 // its copies wait for room there; what others send goes on its way: children, events and
 // ends of orchestrations beside it.
 func TestForkBomb(t *testing.T) {
+	dose.FullOnly(t, "it runs thousands of instances")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		over := make(chan struct{})
 		defer close(over)

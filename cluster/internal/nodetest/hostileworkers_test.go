@@ -10,6 +10,7 @@ import (
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -75,6 +76,7 @@ func TestHostileWorkerSendsNonsense(t *testing.T) {
 }
 
 func TestHostileWorkerNeverAnswers(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		silent := w.puppet("n1", workers.Hello{})
 		var refs []leader.InstanceRef
@@ -105,6 +107,7 @@ func TestHostileWorkerNeverAnswers(t *testing.T) {
 }
 
 func TestHostileWorkerGrowsAHistory(t *testing.T) {
+	dose.FullOnly(t, "it moves a lot of data")
 	for agent, steps := range map[string]int{"grpc-python/1.70": 1, "grpc-node-js/1.14": 4} {
 		withThreeNodes(t, func(t *testing.T, w *testCluster) {
 			p := w.puppet("n1", workers.Hello{Caller: workers.Caller{Agent: agent}})

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -35,6 +36,7 @@ func (w *testCluster) limitHub(limits history.HubLimits) {
 // TestConcurrentActivities: a task hub never runs more activities than its limit, and uses all of it, also
 // while nodes die and come back. Another one does not wait for it.
 func TestConcurrentActivities(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	for _, limit := range []int{1, 5} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
@@ -188,6 +190,7 @@ func TestConcurrentActivitiesChange(t *testing.T) {
 // TestSmallLimitTakesTurns: an activity runs although only one node binds it, and there is no share of the
 // limit for each node.
 func TestSmallLimitTakesTurns(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	for name, ahead := range map[string]time.Duration{"right clocks": 0, "a slow clock": -time.Hour} {
 		t.Run(name, func(t *testing.T) { testSmallLimit(t, ahead) })
 	}
@@ -225,6 +228,7 @@ func testSmallLimit(t *testing.T, ahead time.Duration) {
 
 // TestStoredBytes: clients start nothing while a task hub stores too much.
 func TestStoredBytes(t *testing.T) {
+	dose.FullOnly(t, "it moves a lot of data")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.three()
 		a := w.nodes["a"]

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -122,6 +123,7 @@ func TestHubSettingsTogether(t *testing.T) {
 // TestRetention: a new cluster purges what has completed, and goes on with that after a change of leader.
 // An upgraded cluster keeps everything until it is told otherwise.
 func TestRetention(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	gone := func(w *testCluster, id string) bool {
 		ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 		defer cancel()

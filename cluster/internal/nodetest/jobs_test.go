@@ -12,11 +12,13 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A job raises an event for each of 250 instances, exactly once, although two nodes die meanwhile.
 func TestJobThroughCrashes(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)
@@ -142,6 +144,7 @@ func TestJobActions(t *testing.T) {
 // A job changes everything that matched, although most nodes are down for longer than answers are
 // remembered. What it has changed before does not match any more, and counts nevertheless.
 func TestJobThroughLongOutage(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
 			w.start(n, 3)

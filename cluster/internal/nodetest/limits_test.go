@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -102,6 +103,7 @@ func TestLimitOfANode(t *testing.T) {
 // A function that ignores the end of its attempt still runs, so it counts. The status says why
 // others wait.
 func TestLimitCountsWhatStillRuns(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		m := newMeter()
 		deaf := bindJobs(func(_ context.Context, node, in string) (string, error) {
@@ -137,6 +139,7 @@ func TestLimitCountsWhatStillRuns(t *testing.T) {
 // The nodes together run no more at a time than the cluster's limit, while one dies and
 // comes back; and a limit of one is no less alive for it.
 func TestLimitOfACluster(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	for _, limit := range []int{1, 5} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
@@ -182,6 +185,7 @@ func TestLimitWithoutTheSecondNode(t *testing.T) {
 
 // Rates hold, of a node and of the cluster.
 func TestRates(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	for name, c := range map[string]struct {
 		limits reprise.ActivityLimits
 		count  int // at most, in each second

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // countVoters returns how many replicas of a partition vote, and how many of them answer.
@@ -77,6 +78,7 @@ func TestTwoNodesCreateACluster(t *testing.T) {
 // TestReplacementUnderANewName: a node dies for ever, another one joins, and then the next
 // one dies. Everything still has a leader.
 func TestReplacementUnderANewName(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	for name, pause := range map[string]time.Duration{"soon": time.Second, "later": 2 * awayAfter} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -131,6 +132,7 @@ func TestNewsOfOlderPrograms(t *testing.T) {
 
 // The cost depends neither on the number of callers nor on that of commits. Without callers there is none.
 func TestCostOfNews(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var asked atomic.Int64
 		w.configure = func(c *cluster.Config) { c.Network = pulseCounter{c.Network.(*peer.MemoryNode), &asked} }

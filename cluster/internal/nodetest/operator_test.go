@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -93,13 +94,13 @@ func (o *operator) step() {
 // TestCarefulOperator: whatever a careful person does with the nodes, everything has a leader
 // all the time, and nothing is lost.
 func TestCarefulOperator(t *testing.T) {
-	for seed := range uint64(3) {
+	steps := dose.Of(4, 15)
+	for seed := range dose.Of[uint64](1, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				o := &operator{testCluster: w, rng: rand.New(rand.NewPCG(seed, 0)), next: 2, story: "n1 starts"}
 				w.start("n1", 1)
 				o.alive = []string{"n1"}
-				const steps = 15
 				for i := range steps {
 					if len(o.dead) == 0 || len(o.alive) > 3 {
 						o.well()

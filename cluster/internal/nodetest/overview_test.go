@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -86,6 +87,7 @@ func TestOverview(t *testing.T) {
 
 // One change of code is one group, whatever the inputs and the places in the histories.
 func TestOverviewOfABadRelease(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		q := &inquiry{standstill: &standstill{testCluster: w}}
 		w.configure = func(c *cluster.Config) { c.Program = q.program }

@@ -4,9 +4,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestWarnsOfIgnoredPartitions(t *testing.T) {
+	dose.FullOnly(t, "it waits for gossip in real time")
 	r := newRealNodes(t, "a")
 	for _, c := range []struct{ configured, warnings int }{{1, 0}, {0, 0}, {24, 1}} {
 		var log safeBuffer

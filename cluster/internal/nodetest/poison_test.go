@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -213,6 +214,7 @@ func (w *testCluster) status(by *testNode, ref leader.InstanceRef) leader.Instan
 // ends with the right result, before, while and after a leader dies; each poison ends, or
 // is parked, with a reason for people; and what does not yield is run once.
 func TestPoison(t *testing.T) {
+	dose.FullOnly(t, "it runs thousands of instances")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		p := &poison{testCluster: w, over: make(chan struct{})}
 		defer close(p.over)

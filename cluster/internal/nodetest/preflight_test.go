@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -94,6 +95,7 @@ func TestPreflightStopsARollout(t *testing.T) {
 
 // The node checks all task hubs, and goes on by itself when the last instance that does not fit has ended.
 func TestPreflightPassesLater(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		g := newGuarded(w)
 		elsewhere := startOf(standing.Name(), "elsewhere", "changed code")
@@ -112,6 +114,7 @@ func TestPreflightPassesLater(t *testing.T) {
 
 // An instance that is parked already does not keep later releases out, even if no old node is left.
 func TestPreflightIgnoresParked(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		g := newGuarded(w)
 		g.finish(g.orders...)
@@ -135,6 +138,7 @@ func TestPreflightIgnoresParked(t *testing.T) {
 
 // After a power cut, a program that has passed runs again, although an instance does not fit it any more.
 func TestPreflightAfterARestart(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		g := newGuarded(w)
 		g.off = true
@@ -150,6 +154,7 @@ func TestPreflightAfterARestart(t *testing.T) {
 
 // If all nodes withhold a name, the advice is not to deploy a node that binds it: they all do.
 func TestWhyNamesPreflight(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		g := newGuarded(w)
 		g.replace("wrong", "a", "b", "c")
@@ -169,6 +174,7 @@ func TestWhyNamesPreflight(t *testing.T) {
 // An instance that is parked only because its name is withheld still counts. One whose version never
 // existed does not.
 func TestPreflightCountsWhatItHasParked(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		g := newGuarded(w)
 		w.bind = func(r *reprise.Registry, _ string) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -38,6 +39,7 @@ var descend = reprise.NewOrchestrator[int, int]("descend")
 // TestEndDeepTree: a termination reaches the last of many levels, although leaders die on its way. Then a purge
 // finds all of them.
 func TestEndDeepTree(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = func(r *reprise.Registry, _ string) {
 			reprise.Bind(r, descend, func(o *reprise.Orchestration, levels int) (int, error) {

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -19,7 +21,7 @@ import (
 // In a busy cluster, other work wakes everybody. Only in a quiet one does a lost wake-up, or room that is never given
 // back, leave an instance waiting for ever.
 
-var quietSeeds = flag.Uint64("quiet.seeds", 16, "how many seeds TestQuietCluster tries")
+var quietSeeds = flag.Uint64("quiet.seeds", 0, "how many seeds TestQuietCluster tries; 0: a few")
 
 // chore is one activity of the orchestration "chores".
 type chore struct {
@@ -119,7 +121,7 @@ func TestActivityEndsDuringHandOver(t *testing.T) {
 
 // TestQuietCluster starts a few orchestrations on nodes with little room, disturbs them, and then only waits.
 func TestQuietCluster(t *testing.T) {
-	for seed := range *quietSeeds {
+	for seed := range cmp.Or(*quietSeeds, dose.Of[uint64](3, 16)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				q := &quietRun{testCluster: w, rng: rand.New(rand.NewPCG(seed, 0))}

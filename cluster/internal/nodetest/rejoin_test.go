@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // realNodes are nodes with true TCP and true gossip on loopback, on memory disks.
@@ -76,6 +77,7 @@ func (r *realNodes) ready(names ...string) {
 // cluster has its address now. They must find each other all the same, without a word about
 // whom to join.
 func TestSurvivorsFindEachOther(t *testing.T) {
+	dose.FullOnly(t, "it waits for gossip in real time")
 	r := newRealNodes(t, "a", "b", "c")
 	var join []string
 	for _, c := range r.configs {
@@ -140,6 +142,7 @@ func TestWrongAddressToJoin(t *testing.T) {
 
 // TestOwnNameToJoin: a service with one copy has only the name of that copy to join.
 func TestOwnNameToJoin(t *testing.T) {
+	dose.FullOnly(t, "it waits for gossip in real time")
 	r := newRealNodes(t, "a")
 	_, port, err := net.SplitHostPort(r.configs["a"].GossipAddr)
 	if err != nil {

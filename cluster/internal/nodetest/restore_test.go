@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -94,6 +95,7 @@ func (w *testCluster) bindWaiting(tokens *ledger) {
 // TestRestore takes a backup of a cluster in the middle of everything. A new cluster must continue
 // all of it, and take nothing from the old one.
 func TestRestore(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var tokens ledger
 		w.bindWaiting(&tokens)

@@ -7,12 +7,14 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // TestRestoreSettings: a new cluster has the settings of the task hubs as they were acknowledged before the
 // backup. It purges nothing before the retention has passed once more.
 func TestRestoreSettings(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.three()
 		a := w.nodes["a"]

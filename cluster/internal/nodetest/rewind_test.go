@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -188,6 +189,7 @@ func TestRewindThroughACrash(t *testing.T) {
 // A rewind repeats nothing that had an effect: no operation of an entity, and no sleep. Events that had
 // arrived arrive again.
 func TestRewindRepeatsNoEffect(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	w := &workshop{broken: true, success: map[string]int{}, keys: map[string]string{}}
 	bubble(t, func(t *testing.T, c *testCluster) {
 		w.testCluster = c

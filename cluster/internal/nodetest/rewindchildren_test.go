@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -48,6 +49,7 @@ func runSteps(o *reprise.Orchestration, script string) (int, error) {
 }
 
 func TestRewindKeepsChildrenWithGeneratedIDs(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	for _, c := range []struct {
 		name       string
 		scripts    []string // the code at first, and at each rewind

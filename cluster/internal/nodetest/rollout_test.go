@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -73,6 +74,7 @@ func (r *rollout) check() {
 // People repair an orchestrator that blocks, and restart one node after the other. Its instances
 // then continue, whoever leads them meanwhile.
 func TestRepairedByRollingRestart(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		r := &rollout{poison: &poison{testCluster: w, over: make(chan struct{})}, program: map[string]string{"a": "old", "b": "old", "c": "old"}}
 		defer close(r.over)
@@ -91,6 +93,7 @@ func TestRepairedByRollingRestart(t *testing.T) {
 
 // The same, but only one node has the code, and the leaders change before the repaired program comes.
 func TestRepairedOnAWorker(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		r := &rollout{poison: &poison{testCluster: w, over: make(chan struct{})}, program: map[string]string{"d": "old"}}
 		defer close(r.over)

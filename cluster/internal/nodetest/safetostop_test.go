@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
@@ -69,6 +70,7 @@ func (w *testCluster) starts(by func() *testNode) (stop func() []leader.Instance
 // All nodes get new disks, one after the other, while instances start and links are slow. Each
 // time, the operator asks first. Nothing is lost.
 func TestReplaceAllDisks(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 5 * time.Millisecond, BytesPerSecond: 1 << 20})
 		names := []string{"a", "b", "c"}
@@ -170,6 +172,7 @@ func TestSafeToStop(t *testing.T) {
 // A new replica that has only the beginning of its log knows the members of long ago, and not
 // itself. If it loses contact, it must not tell people that its group has lost a majority.
 func TestNewReplicaKnowsNothing(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, name := range []string{"a", "b", "c"} {
 			w.start(name, 3)

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -48,6 +49,7 @@ func (w *testCluster) schedule(by *testNode, c schedule.Command, name string) (s
 
 // Each time runs exactly once, although one node after the other dies.
 func TestScheduleThroughCrashes(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = bindScheduled
 		for _, n := range []string{"a", "b", "c"} {
@@ -102,6 +104,7 @@ func TestScheduleThroughCrashes(t *testing.T) {
 
 // What people do with a schedule.
 func TestChangeSchedule(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = bindScheduled
 		n := w.start("a", 1)
@@ -160,6 +163,7 @@ func TestChangeSchedule(t *testing.T) {
 
 // All nodes of a cluster declare the same schedule. One creates it, and one that differs only says so.
 func TestDeclaredSchedules(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var mu sync.Mutex // guards zone
 		zone := "Europe/Berlin"

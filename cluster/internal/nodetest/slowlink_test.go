@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // TestLargePayloadsOnSlowLinks: an activity on another node gets a large input, and its result comes
 // back, over links that need longer for them than a node usually waits for an answer.
 func TestLargePayloadsOnSlowLinks(t *testing.T) {
+	dose.FullOnly(t, "it moves a lot of data")
 	parcel := reprise.NewOrchestrator[int, int]("parcel")
 	weigh := reprise.NewActivity[[]byte, []byte]("weigh")
 	bubble(t, func(t *testing.T, w *testCluster) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -118,6 +119,7 @@ func (s *standstill) deploy(program string) {
 // TestStandstill: no instance stands still without a cause that its status names. When the cause is
 // removed, it continues by itself (G18).
 func TestStandstill(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		s := &standstill{testCluster: w}
 		w.bind = s.bind

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -63,6 +64,12 @@ type branch struct{ Width, Depth int }
 type collection struct {
 	Want int
 	Have []int
+}
+
+// TestMain collects garbage less often: the tests make many nodes, and keep little of them.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(300)
+	m.Run()
 }
 
 // testNode is a node with its parts.

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/timeline"
 )
@@ -48,6 +49,7 @@ func failsOnce(ctx context.Context, _, _ string) (string, error) {
 
 // A failed attempt stays visible through a failover, a retry by hand, a suspension and the success.
 func TestTimelineKeepsAttempts(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = bindJobs(failsOnce, reprise.Retry(5, time.Hour))
 		w.three()
@@ -75,6 +77,7 @@ func TestTimelineKeepsAttempts(t *testing.T) {
 
 // An activity keeps its attempts although its outcome never gets into the history.
 func TestTimelineOfAbandonedActivity(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	const first = "canceled, failed#1 1m [abc] closed, back-off#1 "
 	for name, c := range map[string]struct {
 		after        time.Duration
@@ -193,6 +196,7 @@ func TestTimelineOfLostAttempt(t *testing.T) {
 
 // Older nodes would refuse an event with attempts.
 func TestTimelineBelowItsLevel(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.bind = bindJobs(failsOnce, reprise.Retry(5, time.Second))
 		w.release(layout.ConsoleLevel - 1)

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -133,6 +134,7 @@ func TestUpgradeSkipsLevels(t *testing.T) {
 // TestEachReleaseGetsItsTime: a release that soon follows another does not inherit the time that has
 // passed. Otherwise nobody could go back from it.
 func TestEachReleaseGetsItsTime(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.threeOlder()
 		for _, name := range []string{"a", "b", "c"} {
@@ -201,6 +203,7 @@ func TestOlderProgramMeetsNewerCluster(t *testing.T) {
 // TestUpgradeByItself: the level rises when all nodes have supported it for some time. An older
 // program begins that time anew, a dead node only delays the end.
 func TestUpgradeByItself(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.threeOlder()
 		for _, name := range []string{"a", "b", "c"} {
@@ -225,6 +228,7 @@ func TestUpgradeByItself(t *testing.T) {
 
 // TestUpgradeOnlyOnRequest: with a negative time, the level does not rise by itself.
 func TestUpgradeOnlyOnRequest(t *testing.T) {
+	dose.FullOnly(t, "it simulates many minutes of a cluster")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.release(older)
 		w.start("a", 1)

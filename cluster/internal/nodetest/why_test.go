@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/why"
 )
@@ -162,7 +163,8 @@ func TestWhy(t *testing.T) {
 	}
 	wait := func(*inquiry) {}
 	deploy := func(q *inquiry) { q.deploy("repaired") }
-	for _, c := range []struct {
+	stride := dose.Of(8, 1)
+	for i, c := range []struct {
 		name                string
 		arrange             func(*inquiry)
 		chain, says, advice string
@@ -245,6 +247,9 @@ func TestWhy(t *testing.T) {
 		}, "it:cancel", "nothing but its cancellation", "Cancel it", nil},
 		{"cancellation", just(puzzle, "cancel"), "it:cancel", "nothing but its cancellation", "Cancel it", nil},
 	} {
+		if i%stride != 0 {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				q := &inquiry{standstill: &standstill{testCluster: w}}

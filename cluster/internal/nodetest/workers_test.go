@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -319,6 +320,7 @@ func TestWorkerLimitsAndVersions(t *testing.T) {
 }
 
 func TestWorkerStreamsHistoryAndSendsChunks(t *testing.T) {
+	dose.FullOnly(t, "it moves a lot of data")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		p := w.puppet("n1", workers.Hello{Request: &dt.GetWorkItemsRequest{Capabilities: []dt.WorkerCapability{dt.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING}}})
 		w.submit(startOf("script", "a", strings.Repeat("x", 3<<20)))

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/replay"
 )
@@ -41,6 +42,7 @@ func (w *testCluster) tells(after time.Duration, ref leader.InstanceRef, want ..
 }
 
 func TestWhyOnAWorker(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		hello := workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentActivityWorkItems: 1}}
 		p := w.puppet("n2", hello)
@@ -138,6 +140,7 @@ func TestWhyWithBadWorkers(t *testing.T) {
 }
 
 func TestWhyWithSilentWorkers(t *testing.T) {
+	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		for range 3 {
 			w.puppet("n2", workers.Hello{})
