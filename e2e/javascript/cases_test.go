@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/testcluster"
 )
 
 // TestCases runs the cases in the folder cases on three nodes.
 func TestCases(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes and Node.js")
 	p := project(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()

@@ -1,7 +1,7 @@
 // Package javascript tests Reprise with the Durable Task SDK for JavaScript, as npm delivers it.
 //
 //	scripts/javascript.sh                                     # once: installs the SDK and Node.js 22
-//	go test -v ./e2e/javascript
+//	REPRISE_TEST_LONG=1 go test -v ./e2e/javascript
 //	go test -v -run TestCases ./e2e/javascript -cases=rewind  # only cases with this word in their name
 //	make javascript                                           # with a long storm and the slow cases
 //

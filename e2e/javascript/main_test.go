@@ -21,6 +21,9 @@ var (
 
 func TestMain(m *testing.M) {
 	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind) }})
+	if _, err := open("../..", "."); err != nil {
+		os.Exit(m.Run()) // each test reports that and starts no node, so do not wait for other packages
+	}
 	os.Exit(heavy.Run(m))
 }
 
@@ -32,9 +35,6 @@ func project(t *testing.T) Project {
 // startCluster starts three node processes.
 func startCluster(ctx context.Context, t *testing.T) *testcluster.Cluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
 	c, err := testcluster.Start(ctx, testcluster.Config{Dir: t.ArtifactDir(), Nodes: 3, Role: "node"})
 	if err != nil {
 		t.Fatal(err)

@@ -52,6 +52,9 @@ const badRow = 31_415
 
 func TestMain(m *testing.M) {
 	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind) }})
+	if browserPath() == "" {
+		os.Exit(m.Run()) // no test will start a node, so do not wait for other packages
+	}
 	os.Exit(heavy.Run(m))
 }
 

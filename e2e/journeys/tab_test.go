@@ -17,20 +17,25 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-func findBrowser(t *testing.T) string {
-	if testing.Short() {
-		t.Skip("starts three nodes and a browser")
-	}
+// browserPath returns "" if there is no browser.
+func browserPath() string {
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}
 	}
-	if os.Getenv("CI") != "" {
+	return ""
+}
+
+func findBrowser(t *testing.T) string {
+	path := browserPath()
+	if path == "" && os.Getenv("CI") != "" {
 		t.Fatal("CI must run these tests, but there is no chromium on the PATH")
 	}
-	t.Skip("there is no chromium on the PATH")
-	return ""
+	if path == "" {
+		t.Skip("there is no chromium on the PATH")
+	}
+	return path
 }
 
 // tab is a page in a browser. An exception or a violation of the content security policy fails the test.

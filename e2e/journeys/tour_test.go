@@ -9,6 +9,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -16,6 +17,7 @@ var screenshots = flag.String("screenshots", "", "directory for the pictures of 
 
 // TestTour looks at each screen of a cluster with all kinds of trouble: light, dark, and on a phone.
 func TestTour(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes and a browser")
 	s := openShop(t)
 	b := browse(t, s.url(""))
 	b.admire("empty")
