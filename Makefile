@@ -20,8 +20,8 @@ fmt: ## format the Go files
 test: ## run the quick tests: a small dose of each kind
 	$(GO) test ./...
 
-test-long: ## run the full dose of each test that `make test` reduces or skips
-	$(GO) run ./internal/dose/testlong
+test-long: ## run the full dose of each test that `make test` reduces or skips; ARGS go to go test
+	$(GO) run ./internal/dose/testlong $(value ARGS)
 
 compat: ## compare API, commands, routes, metrics and forms with the newest release
 	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/compat ./cmd/reprise
@@ -44,7 +44,7 @@ planted: ## plant known bugs, and check that the simulation finds each
 	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/sim -sim.planted
 
 e2e: ## test real processes, with a minute of kill -9
-	$(GO) test -count=1 -v ./e2e
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v ./e2e
 
 e2e-long: ## the same for 20 minutes and 300 kills
 	$(GO) test -count=1 -v -timeout 60m ./e2e -storm=20m -kills=300

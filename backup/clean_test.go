@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // stored returns the size of all objects.
@@ -22,6 +24,7 @@ func (m *memory) stored() (bytes int) {
 
 // Old backups go, and the store does not grow for ever.
 func TestKeep(t *testing.T) {
+	dose.FullOnly(t, "makes 40 backups")
 	synctest.Test(t, func(t *testing.T) {
 		n, s := newNodes(20_000), &memory{}
 		first := mustCreate(t, n, s, Options{})
@@ -106,7 +109,7 @@ func TestDeadBackup(t *testing.T) {
 // Many processes make backups into one store and delete old ones, some are killed, and every
 // operation takes its time. Whatever is listed in the end is complete.
 func TestConcurrent(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range dose.Of[uint64](1, 8) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			var mu sync.Mutex // protects random

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // smallPack makes packs of one or two pages.
@@ -88,6 +89,7 @@ func pagesIn(t *testing.T, s *memory) (bytes uint64) {
 // A backup that is interrupted at any operation of the store harms nothing, and the next one
 // continues. Either one operation fails, or the process is killed.
 func TestInterrupted(t *testing.T) {
+	dose.FullOnly(t, "makes two backups for each operation of the store")
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("killed=%t", killed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

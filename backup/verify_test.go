@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // Whatever is damaged, nobody restores it unnoticed, and the user learns of an intact backup.
 func TestDamage(t *testing.T) {
+	dose.FullOnly(t, "makes a backup for each kind of damage to each object")
 	synctest.Test(t, func(t *testing.T) {
 		n, intact := newNodes(20_000), &memory{}
 		first := mustCreate(t, n, intact, Options{})

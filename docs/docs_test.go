@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // program is a code block whose first line names its file.
@@ -16,6 +18,7 @@ var program = regexp.MustCompile("(?s)```go\n// ([a-z_]+\\.go)\n(.*?)```")
 
 // What a reader copies must compile; go vet looks at it, too.
 func TestPrograms(t *testing.T) {
+	dose.FullOnly(t, "runs go vet on each page, which looks at all dependencies")
 	pages, err := filepath.Glob("*.md")
 	if err != nil {
 		t.Fatal(err)

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 )
 
 // TestAccess: a colleague gets the right to read, cannot do more, and loses it while the node runs.
 func TestAccess(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "access.yaml")

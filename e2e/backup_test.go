@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/backup"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // acked returns the orders that are acknowledged so far.
@@ -28,9 +29,7 @@ func (l *load) acked() map[string]bool {
 // disks are lost. In the restored cluster, every order that was acknowledged before the backup ends
 // right.
 func TestBackup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	place := filepath.Join(t.TempDir(), "backups")
 	reprise := command{}
 	c, api, ledger := cluster(t, "node")

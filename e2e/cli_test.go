@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // instance has the fields of "status -o json" that the tests use.
@@ -23,6 +24,7 @@ type instance struct {
 
 // TestCommands: the output and the exit code of each command, with a single node.
 func TestCommands(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1", "--samples")
 	n.start(t)
@@ -158,6 +160,7 @@ func TestCommands(t *testing.T) {
 
 // TestUnreachable: no node answers, with and without --timeout.
 func TestUnreachable(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	c := newNode(t, "dead").client()
 	c.run(t, "status", "a", "--timeout", "300ms").want(t, 4, "", "cluster not reachable", "300ms")
@@ -166,6 +169,7 @@ func TestUnreachable(t *testing.T) {
 
 // TestSettings: settings from flags, environment and file, and invalid ones.
 func TestSettings(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1")
 	file := filepath.Join(t.TempDir(), "node.yaml")

@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // TestDemo: the demo prints each of its steps.
 func TestDemo(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	dir := t.TempDir()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -73,9 +73,7 @@ func TestDemo(t *testing.T) {
 
 // TestDemoRefuses: the directory has too few files.
 func TestDemoRefuses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "one"), "word")

@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // TestAddressesInUse: another node uses an address or the directory.
 func TestAddressesInUse(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	first := newNode(t, "n1")
 	first.start(t)
@@ -41,6 +43,7 @@ func TestAddressesInUse(t *testing.T) {
 // TestDirectoriesRefused: the node refuses an unusable directory, says what to do, and
 // changes nothing in it.
 func TestDirectoriesRefused(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1", "--samples")
 	n.start(t)

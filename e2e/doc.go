@@ -24,5 +24,9 @@
 //
 // The other tests build the reprise program and run its commands. They check output, exit
 // codes and errors, the growth of a cluster, TLS, the demo, and the bytes of the Durable
-// Task protocol. With -short, tests that start three nodes are skipped.
+// Task protocol.
+//
+// # Doses
+//
+// A quick run has a storm of one kill, and does not build the program. "make e2e" runs all tests.
 package e2e

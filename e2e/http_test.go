@@ -6,10 +6,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // A node sends HTTP requests to the hosts that its flags allow.
 func TestHTTPCalls(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	endpoint := func() (host string) {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,13 +10,12 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/e2e/javascript"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // TestJavaScriptExample: with "reprise up", examples/javascript prints what its README shows.
 func TestJavaScriptExample(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	example := javascript.Open(t, "..", "examples/javascript")
 	readme, err := os.ReadFile("../examples/javascript/README.md")

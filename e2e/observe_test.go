@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 )
 
 // TestObserved: a node serves metrics, health and, with --pprof, profiles.
 func TestObserved(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	at, err := freeaddr.Loopback()
 	if err != nil {

@@ -13,11 +13,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // TestOperatingPage runs the commands of docs/practice.md as they stand there: a disk is lost, a node
 // is replaced, removed, and joins again.
 func TestOperatingPage(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	page, err := os.ReadFile("../docs/practice.md")
 	if err != nil {
 		t.Fatal(err)

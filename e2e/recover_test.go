@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // level reports whether all voters of each partition have applied the same index.
@@ -24,9 +26,7 @@ func (d description) level() bool {
 // down and says so. After the recovery of the third node, its data is there, and the two
 // others get new replicas.
 func TestRecover(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	nodes := []*node{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]

@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/testcluster"
 )
 
@@ -22,17 +24,15 @@ const (
 	patiencePerOrder = 5 * time.Millisecond
 )
 
-// TestStorm kills a node every few seconds under constant load.
+// TestStorm kills a node every few seconds under constant load. The quick dose is one kill.
 func TestStorm(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := dose.Of(1, cmp.Or(*seedFlag, rand.Uint64()))
+	length, kills := dose.Of(0, *stormFlag), dose.Of(1, *killsFlag)
 	t.Logf("seed %d", seed)
 	c, api, ledger := cluster(t, "node")
 	load := begin(t.Context(), api, *rateFlag, 0, "storm")
 	storm := storm{rand: rand.New(rand.NewPCG(seed, 0))}
-	for began := time.Now(); time.Since(began) < *stormFlag || storm.kills < *killsFlag; {
+	for began := time.Now(); time.Since(began) < length || storm.kills < kills; {
 		if err := storm.strike(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +49,7 @@ func TestStorm(t *testing.T) {
 	if err := c.Died(); err != nil {
 		t.Error(err)
 	}
-	if storm.busiest < 5 || storm.kills < 15 || v.acked < 1000 {
+	if storm.busiest < dose.Of(1, 5) || storm.kills < dose.Of(1, 15) || v.acked < dose.Of(10, 1000) {
 		t.Error("void: too little happened")
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // settings returns the environment that makes a program use TLS files.
@@ -20,9 +21,7 @@ func settings(files certs.Config) []string {
 // TestSecuredCluster: three nodes use TLS and a gossip key. Clients and nodes without them
 // get no access.
 func TestSecuredCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	ours, others := certtest.New(t), certtest.New(t)
 	key, otherKey := gossipKey(t), gossipKey(t)
@@ -99,6 +98,7 @@ func TestSecuredCluster(t *testing.T) {
 
 // TestOpenAddress: a node may listen on all addresses only with both TLS and a gossip key.
 func TestOpenAddress(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	ours, key := certtest.New(t), gossipKey(t)
 	n := newNode(t, "n1")

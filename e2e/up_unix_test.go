@@ -16,15 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 )
 
 // TestUp: "reprise up" runs three nodes until Ctrl-C. A second start on the same directory
 // continues.
 func TestUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "cluster"), freePorts(t)
 	first := fmt.Sprintf("127.0.0.1:%d", port)
@@ -79,9 +78,7 @@ func TestUp(t *testing.T) {
 
 // TestClusterScript: scripts/cluster.sh starts three nodes, and stops them when it is stopped.
 func TestClusterScript(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
+	dose.FullOnly(t, "builds the program and starts three nodes")
 	t.Parallel()
 	const port = 4001
 	if !portsFree(port) {

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // The tests of this file encode and decode the Durable Task protocol themselves. So they
@@ -108,6 +110,7 @@ const (
 
 // TestDurableTaskProtocol uses the client side of the protocol with a node.
 func TestDurableTaskProtocol(t *testing.T) {
+	dose.FullOnly(t, "builds the program")
 	t.Parallel()
 	n := newNode(t, "n1", "--samples")
 	n.start(t)

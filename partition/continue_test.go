@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // entrySize counts the bytes of the entry itself, without what is written ahead.
@@ -129,6 +130,7 @@ func TestContinueBeforeOlderNumbers(t *testing.T) {
 // TestContinueCarriesMuch carries as many events to the next execution as an instance may have, and
 // large ones. The entry must stay small.
 func TestContinueCarriesMuch(t *testing.T) {
+	dose.FullOnly(t, "stores many megabytes of events")
 	for _, c := range []struct{ many, size int }{{1, history.MaxPayloadBytes}, {20, history.MaxPayloadBytes}, {10_000, 5 << 10}, {10_000, 100}} {
 		s := newMapStore()
 		r := NewRecord(&history.ExecutionStarted{Name: "n", ExecutionID: "x1"}, at(0))

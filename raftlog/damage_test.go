@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // ensure asks a node for a replica, as a leader does.
@@ -212,6 +214,7 @@ func TestAllReplicasDamaged(t *testing.T) {
 // TestReplaceCrashAtEveryWrite crashes a node before each disk operation of a replacement. What
 // the replica had must be there until the new one votes: in its place, or set aside.
 func TestReplaceCrashAtEveryWrite(t *testing.T) {
+	dose.FullOnly(t, "opens the stores again for each write")
 	const keys = 20
 	for _, wrong := range []bool{false, true} { // a short log, or a wrong state
 		var disk *vfs.MemFS

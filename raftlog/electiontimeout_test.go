@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // slowDisk delays every fsync.
@@ -51,6 +53,7 @@ func (f slowFile) SyncTo(length int64) (bool, error) {
 // TestElectionOnSlowDisks: elections take longer than the configured timeout. All groups must
 // get a leader anyway, and keep it.
 func TestElectionOnSlowDisks(t *testing.T) {
+	dose.FullOnly(t, "simulates 13 groups for minutes")
 	for _, fsync := range []time.Duration{50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond} {
 		t.Run(fsync.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 var powerCutSeeds = flag.Uint64("powercut.seeds", 10, "number of lives in TestPowerCuts")
@@ -198,7 +200,7 @@ func (l *powerCutLife) noteApplied() {
 }
 
 func TestPowerCuts(t *testing.T) {
-	for seed := range *powerCutSeeds {
+	for seed := range dose.Of(4, *powerCutSeeds) {
 		if err := livePowerCuts(t, seed, Faults{}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
@@ -206,6 +208,7 @@ func TestPowerCuts(t *testing.T) {
 }
 
 func TestPowerCutsFindPlantedBugs(t *testing.T) {
+	dose.FullOnly(t, "needs many lives")
 	for _, bug := range []struct {
 		name   string
 		faults Faults

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -14,6 +15,7 @@ import (
 // with 80 Mbit/s. That takes much longer than any timeout, but the leader keeps its leadership,
 // and the entries of another group do not wait.
 func TestLargeEntryOnSlowLink(t *testing.T) {
+	dose.FullOnly(t, "replicates the largest entry")
 	synctest.Test(t, func(t *testing.T) {
 		// An fsync of a crashable disk copies the whole file.
 		c := newTestCluster(t, func(cfg *Config) { cfg.FS = vfs.NewMem() }, "a", "b", "c")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 var (
@@ -108,6 +109,7 @@ func TestSeedRepeats(t *testing.T) {
 
 // The test runs itself in another process, where it fails, and follows the advice of the report.
 func TestExploreSaysHowToRepeat(t *testing.T) {
+	dose.FullOnly(t, "explores twice, in other processes")
 	const child = "REPRISETEST_CHILD"
 	if os.Getenv(child) != "" {
 		t.Run("a (b)", func(t *testing.T) { Explore(t, func(t testing.TB) { compensateWithoutKey(t, false) }) })
@@ -190,6 +192,7 @@ func ranTwice(t testing.TB) bool {
 }
 
 func TestExploreReportsEachWayToFail(t *testing.T) {
+	dose.FullOnly(t, "needs many runs")
 	helper := func(t testing.TB) { t.Helper(); t.Fatal("broken") }
 	_, _, line, _ := runtime.Caller(0)
 	for name, c := range map[string]struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 type none = reprise.None
@@ -167,6 +168,7 @@ func compensateWithoutKey(t testing.TB, repaired bool) {
 }
 
 func TestExploreFindsMistakes(t *testing.T) {
+	dose.FullOnly(t, "needs many runs")
 	const (
 		in     = ` in orchestration "order"`
 		charge = `activity "charge" with input "piano"` + in

@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/analysis/analysistest"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // The samples belong to this module, so they use the real package reprise.
 func TestSamples(t *testing.T) {
+	dose.FullOnly(t, "loads all dependencies of the samples from source")
 	const samples = "./reprisevet/testdata/"
 	results := analysistest.Run(withoutFacts{t}, "..", Analyzer, samples+"wrong", samples+"right", samples+"shop")
 	for _, result := range results {

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // zones are where clocks behave in different ways, and years in which they do.
@@ -36,7 +38,7 @@ func TestNextIsWhatClocksShow(t *testing.T) {
 			random := rand.New(rand.NewPCG(13, uint64(i)))
 			from := time.Date(zone.year, 1, 1, 0, 0, 0, 0, time.UTC)
 			shown := watchClock(mustZone(t, zone.name), from, from.AddDate(1, 0, 0), time.Minute)
-			for range 25 {
+			for range dose.Of(2, 25) {
 				compare(t, random, randomExpression(random, false), zone.name, shown)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // A year of 100 schedules, with summer time, crashes, clocks that jump, pauses, backfills and stolen IDs. A
@@ -25,7 +26,7 @@ func TestYear(t *testing.T) {
 			t.Fatal(err)
 		}
 		ticks := watchClock(zone, from, from.AddDate(2, 1, 0), tickLength)
-		for seed := 25 * i; seed < 25*(i+1); seed++ {
+		for seed := 25 * i; seed < 25*i+dose.Of(2, 25); seed++ {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
 				l := newLife(t, uint64(seed), name, ticks)

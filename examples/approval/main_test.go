@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/examples/internal/outside"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind) }
@@ -14,6 +15,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader dies after the first letter. Another node waits for the answer and asks the
 // second approver. Each approver gets only one letter.
 func TestEscalatesAlthoughTheLeaderDies(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	var post outside.Service
 	world := exampletest.Serve(t, &post)
 	c := exampletest.Start(t, world)
@@ -46,6 +48,7 @@ func TestEscalatesAlthoughTheLeaderDies(t *testing.T) {
 
 // An answer in time ends the wait, although the leader has died.
 func TestAnswerInTime(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	var post outside.Service
 	c := exampletest.Start(t, exampletest.Serve(t, &post))
 	ctx := exampletest.Context(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/examples/internal/outside"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/preflight"
 )
 
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind(os.Getenv(release))) }
 
 // The numbers are the steps of the recipe in docs/versions.md.
 func TestWeShippedABadRelease(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	t.Setenv(release, "1")
 	var world outside.Service
 	c := exampletest.Start(t, exampletest.Serve(t, &world))

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind) }
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader of an account dies during many concurrent transfers. Every audit finds the
 // same sum, and so does the test at the end.
 func TestTheSumStaysAlthoughANodeDies(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	c := exampletest.Start(t, nil)
 	ctx := exampletest.Context(t)
 	names := []string{"ann", "bob", "cid", "dan"}

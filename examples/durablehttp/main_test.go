@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind) }
@@ -12,6 +13,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // The leader dies after the renderer has begun, and before that is recorded. The film is
 // rendered once, and the orchestration gets the result.
 func TestRenderedOnce(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	films := newRenderer()
 	service := exampletest.Serve(t, films)
 	c := exampletest.Start(t, nil)

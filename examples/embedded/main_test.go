@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/examples/internal/outside"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/heavy"
 )
 
@@ -34,9 +35,7 @@ func TestMain(m *testing.M) {
 // TestThreeCopies sends orders to three copies and kills one of them. Every accepted order
 // must finish, and must be paid once.
 func TestThreeCopies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three processes")
-	}
+	dose.FullOnly(t, "starts three processes")
 	var cards outside.Service
 	world := exampletest.Serve(t, &cards)
 	copies := threeCopies(t, world.URL())

@@ -11,12 +11,14 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 
 // The leader dies during a poll. The polls continue, and so do the growing pauses.
 func TestPollsOnAlthoughTheLeaderDies(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	world := exampletest.Serve(t, &jobs{enough: 6})
 	c := exampletest.Start(t, world)
 	ctx := exampletest.Context(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/examples/internal/outside"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind) }
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // A node dies after it has paid the money back, and before that is recorded. All steps are
 // still undone, newest first and only once.
 func TestUndoneOnceAlthoughANodeDies(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	var companies outside.Service
 	world := exampletest.Serve(t, &companies)
 	c := exampletest.Start(t, world)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/examples/internal/outside"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind) }
@@ -19,6 +20,7 @@ func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 // winner, and before that is recorded. The seller still gets the reply, and the winner is
 // charged once.
 func TestEveryBidCountsOnceAlthoughNodesDie(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	var bank outside.Service
 	world := exampletest.Serve(t, &bank)
 	c := exampletest.Start(t, world)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/exampletest"
 	"github.com/reprise-run/reprise/examples/internal/outside"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // release is the environment variable with the release that a node process runs.
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 // version 2.0 run as soon as one node has the second release. Only a new order of version
 // 1.0 does the step of the patch.
 func TestNewReleaseWhileOrdersRun(t *testing.T) {
+	dose.FullOnly(t, "starts three nodes")
 	t.Setenv(release, "1")
 	var world outside.Service
 	server := exampletest.Serve(t, &world)

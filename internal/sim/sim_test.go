@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 var (
@@ -29,15 +31,16 @@ func TestMain(m *testing.M) {
 // TestSimulation checks the guarantees of docs/guarantees.md under all faults of the nemesis. Each
 // simulated cluster has its own seed. All of them together must not be void.
 func TestSimulation(t *testing.T) {
-	first := options().Seed
-	t.Logf("seed %d (repeat with -sim.seed)", first)
-	reports := make([]Report, *lives)
+	all := options()
+	all.Seed, all.Life = dose.Of(2, all.Seed), dose.Of(time.Minute, all.Life) // an even seed has an upgrade
+	reports := make([]Report, dose.Of(1, *lives))
+	t.Logf("to repeat it: -sim.seed=%d -sim.life=%v -sim.lives=%d", all.Seed, all.Life, len(reports))
 	t.Run("lives", func(t *testing.T) {
 		for i := range reports {
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
 				t.Parallel()
-				o := options()
-				o.Seed = first + uint64(i)
+				o := all
+				o.Seed += uint64(i)
 				synctest.Test(t, func(t *testing.T) {
 					reports[i] = Run(o)
 					t.Log(reports[i])
@@ -65,13 +68,17 @@ func TestSimulation(t *testing.T) {
 		sum.Followed += r.Followed
 		sum.Restored += r.Restored
 	}
-	if void := sum.Void(); void != "" {
+	if void := sum.Void(); dose.Full() && void != "" {
 		t.Errorf("the run is void: %s", void)
+	}
+	if sum.Acked == 0 || len(reports[0].Faults) == 0 {
+		t.Errorf("the run is void: %d acknowledged starts under the faults %v", sum.Acked, reports[0].Faults)
 	}
 }
 
 // With more nodes than replicas, no node has all partitions.
 func TestMoreNodesThanReplicas(t *testing.T) {
+	dose.FullOnly(t, "simulates five nodes for two minutes")
 	o := options()
 	t.Logf("seed %d (repeat with -sim.seed)", o.Seed)
 	o.Nodes, o.Life = 5, 2*time.Minute

@@ -12,12 +12,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // While the leader counts the rows of an older version, it also writes rows. Each is counted once.
 func TestCountsWhileCounting(t *testing.T) {
-	seed := rand.Uint64()
+	seed := dose.Of(1, rand.Uint64())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	db := openState(t)

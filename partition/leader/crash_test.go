@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -28,13 +29,10 @@ var crashScenario = []struct{ id, name, want string }{
 }
 
 // TestCrashAtEveryEntry plays the same scenario again and again. Each time, the leader crashes one
-// entry later, and the next leader must finish what was acknowledged. With -short, it leaves out most
+// entry later, and the next leader must finish what was acknowledged. The quick dose leaves out most
 // entries.
 func TestCrashAtEveryEntry(t *testing.T) {
-	step := 1
-	if testing.Short() {
-		step = 7
-	}
+	step := dose.Of(7, 1)
 	for entries := 1; ; entries += step {
 		crashed := false
 		synctest.Test(t, func(t *testing.T) { crashed = crashAfter(t, entries) })

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // The exact simulation runs the leaders of several partitions on one goroutine. A seed gives a plan of clients
@@ -17,16 +19,10 @@ var (
 	exactTrace = flag.Bool("exact.trace", false, "print all entries and effects; of a failing run, after it is shortened")
 )
 
-func exactCount() uint64 {
-	if testing.Short() {
-		return min(*exactRuns, 2)
-	}
-	return *exactRuns
-}
-
 func TestExactRuns(t *testing.T) {
+	runs := dose.Of(2, *exactRuns)
 	happened := map[string]int{}
-	for i := range exactCount() {
+	for i := range runs {
 		s := newScenario(*exactSeed + i)
 		s.traced = *exactTrace
 		w := s.run(t)
@@ -42,7 +38,7 @@ func TestExactRuns(t *testing.T) {
 	}
 	t.Log(happened)
 	for _, what := range []string{"tail lost", "tail committed", "outcome unknown", "attempt lost", "no room", "message lost"} {
-		if exactCount() >= 20 && happened[what] == 0 {
+		if runs >= 20 && happened[what] == 0 {
 			t.Errorf("never happened: %s", what)
 		}
 	}
@@ -50,7 +46,7 @@ func TestExactRuns(t *testing.T) {
 
 func TestExactRepeats(t *testing.T) {
 	var before uint64
-	for i := range 1 + exactCount()/8 {
+	for i := range dose.Of(1, 1+*exactRuns/8) {
 		s := newScenario(*exactSeed + i)
 		first, second := s.run(t).hash.Sum64(), s.run(t).hash.Sum64()
 		if first != second {
@@ -64,9 +60,7 @@ func TestExactRepeats(t *testing.T) {
 }
 
 func TestExactShortens(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs many runs")
-	}
+	dose.FullOnly(t, "needs many runs")
 	long := catchBug(t, exactBug{message: keepLocks})
 	short := shortest(long)
 	t.Log(short.report())

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -26,9 +27,7 @@ type exactBug struct {
 
 // TestExactPlantedBugs has the bugs of internal/sim, except those of disks and replicas.
 func TestExactPlantedBugs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs many runs")
-	}
+	dose.FullOnly(t, "needs many runs")
 	const set, del = pebble.InternalKeyKindSet, pebble.InternalKeyKindDelete
 	for _, c := range []struct {
 		name string

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -26,12 +27,8 @@ func TestRandom(t *testing.T) {
 	seeds := []uint64{*seedFlag}
 	if *seedFlag == 0 {
 		seeds = seeds[:0]
-		count := 24
-		if testing.Short() {
-			count = 4
-		}
-		for range count {
-			seeds = append(seeds, rand.Uint64())
+		for i := range dose.Of[uint64](4, 24) {
+			seeds = append(seeds, dose.Of(i+1, rand.Uint64()))
 		}
 	}
 	for _, seed := range seeds {

@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -77,12 +78,10 @@ import (
 //	    of messages
 //	state [TABLE…]: the stored rows
 //	stats FIELD…
-//
-// With -short, it leaves out large stories.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		if testing.Short() && slices.Contains(largeStories, filepath.Base(path)) {
-			t.Skip("it moves so much data that the race detector takes half a minute")
+		if slices.Contains(largeStories, filepath.Base(path)) {
+			dose.FullOnly(t, "it moves so much data that the race detector takes half a minute")
 		}
 		synctest.Test(t, func(t *testing.T) {
 			s := newStory(t)

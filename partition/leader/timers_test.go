@@ -9,13 +9,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // Timers are armed at random, many of them overdue, and fired now and then. Each is fired exactly
 // once, although its row stays for a while, and only some of them are in memory.
 func TestTimersFireOnce(t *testing.T) {
-	seed := rand.Uint64()
+	seed := dose.Of(1, rand.Uint64())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	db := openState(t)

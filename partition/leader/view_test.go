@@ -9,19 +9,20 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // TestViewAgainstMap writes random rows through a view and compares every read with a plain
 // map. The entries are applied some time later.
 func TestViewAgainstMap(t *testing.T) {
-	t.Run("rows that stay in memory", func(t *testing.T) { viewAgainstMap(t, partition.TableActivities) })
-	t.Run("rows behind a filter", func(t *testing.T) { viewAgainstMap(t, partition.TableInstances) })
+	seed := dose.Of(1, rand.Uint64())
+	t.Logf("seed %d", seed)
+	t.Run("rows that stay in memory", func(t *testing.T) { viewAgainstMap(t, partition.TableActivities, seed) })
+	t.Run("rows behind a filter", func(t *testing.T) { viewAgainstMap(t, partition.TableInstances, seed) })
 }
 
-func viewAgainstMap(t *testing.T, of partition.Table) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+func viewAgainstMap(t *testing.T, of partition.Table, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	db := openState(t)
 	defer func() {

@@ -44,13 +44,9 @@ type Cluster struct {
 	t      *testing.T
 }
 
-// Start starts the nodes. Their activities call the server world, which may be nil. With
-// -short, the test is skipped.
+// Start starts the nodes. Their activities call the server world, which may be nil.
 func Start(t *testing.T, world *Server) *Cluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts three nodes")
-	}
 	config := testcluster.Config{Dir: t.ArtifactDir(), Nodes: 3, Role: "node"}
 	if world != nil {
 		config.Extra = world.URL()
