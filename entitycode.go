@@ -60,6 +60,10 @@ type EntityInfo struct {
 	Full []history.InstanceID
 	// MayFollow says that operations may use [TellEnd] and [EntityContext.Cancel].
 	MayFollow bool
+	// Crowded counts as Full if that is nil.
+	//
+	// Deprecated: Use Full.
+	Crowded []history.InstanceID
 }
 
 // EntityRun runs operations of one entity, one after the other. It decodes the state once,
@@ -74,6 +78,9 @@ type EntityRun struct {
 
 // Begin begins a run. state is nil if the entity does not exist.
 func (c *EntityCode) Begin(info EntityInfo, state history.Payload) *EntityRun {
+	if info.Full == nil {
+		info.Full = info.Crowded
+	}
 	return &EntityRun{code: c, info: info, batch: history.Batch{State: state}}
 }
 

@@ -42,6 +42,9 @@ var (
 // reusePolicy returns what the node does if an instance has the ID. It is never nil, because
 // without a policy the node replaces an instance that has ended.
 func (s *start) reusePolicy() *durabletask.OrchestrationIdReusePolicy {
+	if s.reuse != nil {
+		return s.reuse
+	}
 	// With this action, a node also replaces a live instance if its status is in the list.
 	m := &durabletask.OrchestrationIdReusePolicy{
 		Action:            durabletask.CreateOrchestrationAction_CREATE_ORCHESTRATION_ACTION_TERMINATE,

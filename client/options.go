@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
 )
@@ -67,6 +68,7 @@ type start struct {
 	// What happens if an instance has the ID; by default, the start fails.
 	replaced    []history.Status
 	useExisting bool
+	reuse       *durabletask.OrchestrationIdReusePolicy // of [WithReuse]; nil: the two fields above count
 }
 
 // WithID sets the instance ID. The default is random. If an instance has the ID, live or
