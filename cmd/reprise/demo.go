@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"go/build"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -51,10 +49,10 @@ func (p *program) demoCommand() *cobra.Command {
 The exit code is 0 only if the result is correct.`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "`directory` with at least 24 files (default the sources of Go's standard library)")
+	cmd.Flags().StringVar(&dir, "dir", "", "`directory` with at least 24 files (default the sources of Go's standard library; without Go, generated text)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if dir == "" {
-			dir = filepath.Join(goroot(cmd.Context()), "src")
+			return p.demo(cmd.Context(), goSources(cmd.Context()))
 		}
 		dir, err := filepath.Abs(dir)
 		if err != nil {
@@ -70,16 +68,6 @@ The exit code is 0 only if the result is correct.`,
 	return cmd
 }
 
-// goroot returns the directory of the Go installation.
-func goroot(ctx context.Context) string {
-	if out, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output(); err == nil {
-		if root := strings.TrimSpace(string(out)); root != "" {
-			return root
-		}
-	}
-	return build.Default.GOROOT
-}
-
 // demo is one run: a cluster, a count, a kill, a comparison.
 type demo struct {
 	*program
@@ -91,6 +79,7 @@ type demo struct {
 	bar    progressBar
 }
 
+// demo counts the words below dir. If dir is empty, it generates the files.
 func (p *program) demo(ctx context.Context, dir string) (err error) {
 	top := demoTop
 	d := &demo{program: p, input: samples.WordCountInput{Dir: dir, Top: &top}, bar: newProgressBar(p.stdout)}
@@ -105,6 +94,12 @@ func (p *program) demo(ctx context.Context, dir string) (err error) {
 			fmt.Fprintf(p.stderr, "could not remove %s: %v\n", d.temp, removeErr)
 		}
 	}()
+	if dir == "" {
+		d.bar.say("generating text, because the sources of Go are not on this machine")
+		if d.input.Dir, err = generateText(d.temp); err != nil {
+			return fmt.Errorf("generate text: %w", err)
+		}
+	}
 	if err := d.startCluster(ctx); err != nil {
 		return err
 	}
@@ -112,7 +107,7 @@ func (p *program) demo(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	d.bar.say("counting the words of all files below %s", dir)
+	d.bar.say("counting the words of all files below %s", d.input.Dir)
 	takeover, err := d.killLeader(ctx)
 	if err != nil {
 		return err
