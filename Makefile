@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long compat race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo proto compare
+.PHONY: help check fmt test test-long compat race exact sim quiet planted e2e e2e-long javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo dist proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -106,6 +106,9 @@ backup: ## back up 1,000,000 orchestrations under load, and restore them
 
 demo: ## run the demo
 	$(GO) run ./cmd/reprise demo
+
+dist: ## build archives and packages in dist/; TARGETS=linux/amd64 builds only that
+	scripts/dist.sh
 
 proto: ## generate the Go code in api/ (needs protoc; see scripts/generate.sh)
 	scripts/generate.sh

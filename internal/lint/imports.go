@@ -118,7 +118,7 @@ var foreign = []struct {
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},
 	{"go.opentelemetry.io", []string{"otelreprise", "cluster/internal/nodetest"}, "programs that do not use OpenTelemetry must not depend on it"},
 	{"github.com/hashicorp/cronexpr", []string{"schedule"}, "only schedule knows cron expressions"},
-	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet"}, "only the analyzer needs it"},
+	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet", "e2e/install"}, "only the analyzer and checks of the source need it"},
 	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to object storage"},

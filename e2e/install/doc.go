@@ -1,0 +1,9 @@
+// Package install tests the ways to install Reprise that docs/install.md describes: the archive,
+// the packages, "go install" and "go get". Each test installs the working tree in a temporary
+// directory, and uses it there.
+//
+//	REPRISE_TEST_LONG=1 go test -v ./e2e/install
+//
+// All builds are static and use -trimpath, so that they share the build cache. The tests take other
+// modules from the module cache, and Git may only read local files.
+package install
