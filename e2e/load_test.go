@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -109,6 +111,13 @@ func clusterOf(t *testing.T, role, program string) (*testcluster.Cluster, *clien
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
+	t.Cleanup(func() {
+		for _, n := range c.Nodes { // a node survives a panic of a leader, but it is a bug
+			if log, err := os.ReadFile(n.Dir() + ".log"); err != nil || bytes.Contains(log, []byte("panic in the leader")) {
+				t.Errorf("the log of %s reports a panic, or cannot be read: %v", n.Name(), err)
+			}
+		}
+	})
 	t.Cleanup(func() {
 		if !t.Failed() {
 			return

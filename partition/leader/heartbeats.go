@@ -11,6 +11,7 @@ import (
 // when the progress of the others is committed. After an error, the node sends the
 // heartbeats again, to the leader of that time.
 func (l *Leader) Heartbeats(all []Heartbeat, done func(unwanted []AttemptID, err error)) {
+	done = once(&l.callbacks, done)
 	if err := l.loop.inputs.push(&heartbeats{all, done}, resultInputs); err != nil {
 		done(nil, err)
 	}

@@ -53,6 +53,7 @@ func (ls *lanes) inLane(from uint32) (*inLane, error) {
 // If it is lower than the number of the run's last message, the sender sends the rest again.
 // After an error ([ErrOverloaded], [ErrNotLeading]), it sends the whole run again.
 func (l *Leader) Deliver(run LaneRun, done func(LaneAnswer, error)) {
+	done = once(&l.callbacks, done)
 	if err := l.loop.inputs.push(&laneDelivery{run, done}, laneInputs); err != nil {
 		done(LaneAnswer{}, err)
 	}

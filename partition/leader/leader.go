@@ -12,7 +12,10 @@ import (
 // Leader leads a partition for one epoch. Any goroutine may call its methods, before, during
 // and after [Leader.Run]. Requests wait until Run begins, and fail with [ErrNotLeading] after
 // it has returned.
-type Leader struct{ loop *loop }
+type Leader struct {
+	loop      *loop
+	callbacks callbacks
+}
 
 // New returns a leader. It does nothing until [Leader.Run].
 func New(cfg Config) *Leader {
@@ -45,7 +48,7 @@ func (l *Leader) Run(ctx context.Context) error {
 			_ = l.loop.inputs.push(surveyResult(ids), internalInputs) // or the loop has ended
 		}
 	}()
-	err := l.loop.runGuarded()
+	err := surviving(l.loop.run, func() string { return "the loop, which had last looked up " + named(l.loop.instances.lastLoaded) })
 	cancel()
 	l.end()
 	<-survey
@@ -59,6 +62,7 @@ func (l *Leader) end() {
 		input.fail()
 	}
 	l.loop.failWaiting()
+	l.callbacks.failAll()
 	l.loop.readers.state.end()
 	l.loop.cfg.Executor.ForgetEpoch(l.loop.cfg.Partition, l.loop.epoch)
 }
@@ -73,6 +77,7 @@ func (l *Leader) end() {
 //
 // A node that has seen a higher epoch must ignore the answer of this leader.
 func (l *Leader) Complete(r ActivityResult, recorded func(error)) {
+	recorded = onceWithoutAnswer(&l.callbacks, recorded)
 	if err := l.loop.inputs.push(&result{r, recorded}, resultInputs); err != nil {
 		recorded(err)
 	}

@@ -66,12 +66,46 @@ func TestPanicEndsOnlyTheLeadership(t *testing.T) {
 			t.Errorf("the request ended with %v, want %v", err, ErrNotLeading)
 		}
 		got := s.take()
-		for _, want := range []string{"the leader ended: panic", `instance "a" in task hub "default"`, "nil pointer", "tripping"} {
+		for _, want := range []string{"the leader ended: panic", `instance "a" in task hub "default"`, "nil pointer", "misfit_test.go:"} {
 			if !strings.Contains(got, want) {
 				t.Errorf("%q is not in:\n%s", want, got)
 			}
 		}
 	})
+}
+
+// TestPanicAnswersWhoWaits: nodes and other leaders wait without a time limit. So they must hear that the
+// leader has ended, also if the loop had taken their input.
+func TestPanicAnswersWhoWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for name, ask := range map[string]func(l *Leader, heard func(error)){
+			"a result": func(l *Leader, heard func(error)) { l.Complete(ActivityResult{}, heard) },
+			"a lane": func(l *Leader, heard func(error)) {
+				l.Deliver(LaneRun{From: 8}, func(_ LaneAnswer, err error) { heard(err) })
+			},
+		} {
+			s := newStory(t)
+			s.lead()
+			synctest.Wait()
+			s.leader.loop.instances.loaded, s.leader.loop.lanes.inLanes = nil, nil // to write to a nil map is a panic
+			var heard []error
+			ask(s.leader, func(err error) { heard = append(heard, err) })
+			if got := s.take(); !strings.Contains(got, "panic in the leader") || !slices.Equal(heard, []error{ErrNotLeading}) {
+				t.Errorf("%s: the caller heard %v; %s", name, heard, got)
+			}
+			s.close()
+		}
+	})
+}
+
+// TestPanicOfOthersIsNotCaught: they may hold locks.
+func TestPanicOfOthersIsNotCaught(t *testing.T) {
+	defer func() {
+		if recover() == nil {
+			t.Error("the leader has survived a panic in Pebble")
+		}
+	}()
+	_ = surviving(func() error { return (*pebble.DB)(nil).Flush() }, func() string { return "a test" }) // it does not return
 }
 
 // tripping is a command that takes a record for granted.

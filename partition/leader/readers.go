@@ -81,14 +81,13 @@ type stateReader struct {
 
 // read calls fn with the applied state, or returns [ErrNotLeading]. Entries may be applied
 // while fn runs.
-func (r *stateReader) read(fn func(partition.Reader) error) (err error) {
-	defer catchPanic(&err, func() string { return "a read of the state" })
+func (r *stateReader) read(fn func(partition.Reader) error) error {
 	r.gate.RLock()
 	defer r.gate.RUnlock()
 	if r.ended {
 		return ErrNotLeading
 	}
-	return fn(r.applied)
+	return surviving(func() error { return fn(r.applied) }, func() string { return "a read of the state" })
 }
 
 // readSnapshot calls fn with a snapshot of the applied state, or returns [ErrNotLeading].

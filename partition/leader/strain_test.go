@@ -14,7 +14,7 @@ func TestStrainOfRunnableInstances(t *testing.T) {
 		{"starts no episode because the log is busy", 80, 0, false, true},
 		{"stands still because the disk is full", 80, 0, true, false},
 	} {
-		l := Leader{&loop{base: &base{cfg: Config{Limits: limits}, inputs: newInputQueue(limits)}}}
+		l := Leader{loop: &loop{base: &base{cfg: Config{Limits: limits}, inputs: newInputQueue(limits)}}}
 		if c.diskFull {
 			l.loop.readers.cfg.Space = func() Space { return NoSpace }
 		}

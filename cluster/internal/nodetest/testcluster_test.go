@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -122,6 +123,9 @@ type testCluster struct {
 func (w *testCluster) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if bytes.Contains(line, []byte("panic in the leader")) { // the node survives it, but it is a bug
+		w.t.Errorf("%s", line)
+	}
 	return w.logs.Write(line)
 }
 
