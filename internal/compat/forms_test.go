@@ -60,13 +60,8 @@ func without(a, b []string) []string {
 
 // formsIn returns the forms of all golden files, sorted, each with the name of its file.
 func formsIn(tree fs.FS) (all []string, err error) {
-	err = fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules"):
-			return fs.SkipDir
-		case !goldenFile.MatchString(name):
+	err = walk(tree, func(name string) error {
+		if !goldenFile.MatchString(name) {
 			return nil
 		}
 		text, err := fs.ReadFile(tree, name)
@@ -87,6 +82,21 @@ func formsIn(tree fs.FS) (all []string, err error) {
 	}
 	slices.Sort(all)
 	return all, err
+}
+
+// walk calls fn with each file of a tree that belongs to the project.
+func walk(tree fs.FS, fn func(name string) error) error {
+	return fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case !d.IsDir():
+			return fn(name)
+		case name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules"):
+			return fs.SkipDir
+		}
+		return nil
+	})
 }
 
 // splitForms divides a golden file into parts that must stay as they are.
@@ -137,16 +147,16 @@ func splitCases(text string) (forms []string) {
 
 // splitJSON returns each plain value of a JSON document, with its path.
 func splitJSON(text string) (forms []string, err error) {
-	var walk func(at string, value any)
-	walk = func(at string, value any) {
+	var visit func(at string, value any)
+	visit = func(at string, value any) {
 		switch value := value.(type) {
 		case map[string]any:
 			for name, below := range value {
-				walk(at+"."+name, below)
+				visit(at+"."+name, below)
 			}
 		case []any:
 			for i, below := range value {
-				walk(fmt.Sprintf("%s[%d]", at, i), below)
+				visit(fmt.Sprintf("%s[%d]", at, i), below)
 			}
 		default:
 			forms = append(forms, fmt.Sprintf("%s = %#v", at, value))
@@ -154,7 +164,7 @@ func splitJSON(text string) (forms []string, err error) {
 	}
 	var document any
 	err = json.Unmarshal([]byte(text), &document)
-	walk("", document)
+	visit("", document)
 	return forms, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -58,7 +59,8 @@ var anyRow = regexp.MustCompile(`(?m)^\| *v?\d+\.\d+.*$`)
 
 func parse(page string) ([]Release, error) {
 	var all []Release
-	for _, line := range anyRow.FindAllString(page, -1) {
+	table, _, _ := strings.Cut(page, "\n## ") // the sections below have other tables
+	for _, line := range anyRow.FindAllString(table, -1) {
 		m := row.FindStringSubmatch(line)
 		if m == nil {
 			return nil, fmt.Errorf("docs/releases.md: want a release, its format level and a whole commit hash in %q", line)
