@@ -96,7 +96,7 @@ console: ## measure what ten open pages of the console cost
 	$(BENCH) -bench Console $(ON) -w0=false -console=3
 
 journeys: ## use the console in a browser, with 1,000,000 instances
-	$(GO) test -count=1 -v -timeout 60m ./e2e/journeys -instances=1000000
+	$(GO) test -count=1 -v -timeout 60m -tags=long ./e2e/journeys -instances=1000000
 
 retention: ## check that memory and disk stay small in an hour of W3 with retention
 	$(GO) test -run '^$$' -timeout 90m -bench Retention -v $(ON) -w0=false -retained=1h

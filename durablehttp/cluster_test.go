@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/durablehttp"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -93,6 +94,7 @@ func (j *jobs) note(w http.ResponseWriter, r *http.Request) (held, chosen bool) 
 // A node is killed while it polls and while it starts operations. Each operation is still
 // started once and ends once.
 func TestKillTheNodeThatPolls(t *testing.T) {
+	dose.FullOnly(t, "waits for five seconds of real time")
 	j := &jobs{posts: map[string][]string{}, polls: map[string][]string{}, held: make(chan string, 1000), posted: make(chan struct{})}
 	endpoint := httptest.NewServer(j)
 	defer endpoint.Close()

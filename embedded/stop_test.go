@@ -15,11 +15,13 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/testworker"
 )
 
 // Otherwise each planned restart of a node repeats the activities of its workers.
 func TestStopWaitsForActivitiesOfWorkers(t *testing.T) {
+	dose.FullOnly(t, "waits for real timers")
 	order, charge := reprise.NewOrchestrator[int, int]("order"), reprise.NewActivity[int, int]("charge")
 	start := func(dir string) *embedded.Node {
 		r := reprise.NewRegistry()
@@ -92,6 +94,7 @@ func freezeWorker(t *testing.T, address string) {
 
 // If a stop runs into its time limit, the node cannot hand its partitions over.
 func TestStopDoesNotWaitForAFrozenWorker(t *testing.T) {
+	dose.FullOnly(t, "waits for real timers")
 	config := cluster.Config{Name: "n1", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	node, err := embedded.Start(t.Context(), config, reprise.NewRegistry())
 	if err != nil {

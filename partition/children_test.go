@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // TestTerminationOfMany terminates an orchestration with its children. The messages to them must fit in
 // an entry of the log, even if the reason is long.
 func TestTerminationOfMany(t *testing.T) {
+	dose.FullOnly(t, "makes many instances")
 	for _, c := range []struct {
 		children, reason int
 		told             bool

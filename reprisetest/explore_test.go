@@ -80,6 +80,7 @@ func fanOut(t testing.TB) {
 }
 
 func TestSeedRepeats(t *testing.T) {
+	dose.FullOnly(t, "runs many times")
 	e := &explorer{t: t, test: fanOut, maxDelay: time.Minute}
 	if report := e.learn(); report != "" {
 		t.Fatal(report)

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/embedded"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // testStrangers needs a node without an access file.
@@ -35,6 +36,7 @@ func testStrangers(a api) {
 }
 
 func TestRolesAndAudit(t *testing.T) {
+	dose.FullOnly(t, "waits for real timers")
 	t.Parallel()
 	token, hash := access.NewToken()
 	cfg, log := config(t, "n1"), must(os.Create(filepath.Join(t.TempDir(), "log")))

@@ -2,7 +2,7 @@
 // the packages, "go install" and "go get". Each test installs the working tree in a temporary
 // directory, and uses it there.
 //
-//	REPRISE_TEST_LONG=1 go test -v ./e2e/install
+//	REPRISE_TEST_LONG=1 go test -v -tags=long ./e2e/install
 //
 // All builds are static and use -trimpath, so that they share the build cache. The tests take other
 // modules from the module cache, and Git may only read local files.

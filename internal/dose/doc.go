@@ -13,4 +13,7 @@
 //
 // Use this package only in the body of a Test or Fuzz function, because "make test-long" finds
 // its tests by that. internal/lint checks it.
+//
+// A package that has only long tests also gives its test files the build tag "long". Otherwise the
+// quick run would link its tests, which takes seconds, only to skip them.
 package dose

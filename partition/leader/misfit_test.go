@@ -87,7 +87,7 @@ func TestPanicAnswersWhoWaits(t *testing.T) {
 			s := newStory(t)
 			s.lead()
 			synctest.Wait()
-			s.leader.loop.instances.loaded, s.leader.loop.lanes.inLanes = nil, nil // to write to a nil map is a panic
+			s.leader.loop.instances.base, s.leader.loop.lanes.base = nil, nil // the next input trips over that
 			var heard []error
 			ask(s.leader, func(err error) { heard = append(heard, err) })
 			if got := s.take(); !strings.Contains(got, "panic in the leader") || !slices.Equal(heard, []error{ErrNotLeading}) {

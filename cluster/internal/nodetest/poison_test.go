@@ -286,7 +286,7 @@ func TestPoison(t *testing.T) {
 			poison("poison.flood", at("flood"), 10, history.Completed, "", "")
 			poison("poison.pair", at("left"), at("right"), history.Failed, "", "")
 			poison("poison.pair", at("right"), at("left"), history.Failed, "", "")
-			if i == 0 && !testing.Short() { // 10,000 instances, one below the other
+			if i == 0 { // 10,000 instances, one below the other
 				poison("poison.dig", at("dig"), 0, history.Failed, "too-deep", "")
 			}
 			poison("poison.swells", at("swell"), tooMuch, history.Completed, "", "")

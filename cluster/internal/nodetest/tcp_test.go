@@ -14,12 +14,14 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Three nodes with true TCP and true gossip on loopback, on memory disks.
 func TestRealNetwork(t *testing.T) {
+	dose.FullOnly(t, "waits for real timers")
 	w := &testCluster{t: t, runs: make(map[string]int)}
 	var join []string
 	nodes := make(map[string]*testNode)

@@ -51,7 +51,7 @@ func run(flags []string) error {
 // done, and the cache of results, because full doses take new seeds.
 func test(p lint.DosedPackage, flags []string) error {
 	pattern := "^(" + strings.Join(p.Tests, "|") + ")$"
-	cmd := exec.Command("go", slices.Concat([]string{"test", "-vet=off", "-count=1", "-timeout=30m", "-run", pattern}, flags, []string{"."})...)
+	cmd := exec.Command("go", slices.Concat([]string{"test", "-tags=long", "-vet=off", "-count=1", "-timeout=30m", "-run", pattern}, flags, []string{"."})...)
 	cmd.Dir = p.Dir
 	cmd.Env = append(cmd.Environ(), dose.Switch+"=1")
 	out, err := cmd.CombinedOutput()
