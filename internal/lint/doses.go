@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,7 @@ func (t *Tree) DosedPackages() ([]DosedPackage, []Finding) {
 	var packages []DosedPackage
 	var found []Finding
 	for _, f := range t.files {
+		found = append(found, t.testsThatNeverRun(f)...)
 		spec := t.importOf(f, dosePackage)
 		if spec == nil || match(mayUseDose, f.pkg) {
 			continue
@@ -58,6 +60,22 @@ func (t *Tree) DosedPackages() ([]DosedPackage, []Finding) {
 
 func (t *Tree) checkDoses() []Finding {
 	_, found := t.DosedPackages()
+	return found
+}
+
+var longTag = regexp.MustCompile(`^//go:build .*\blong\b`)
+
+// testsThatNeverRun finds the tests that the build tag hides from the quick run, and that make test-long
+// does not select.
+func (t *Tree) testsThatNeverRun(f *file) (found []Finding) {
+	if len(f.syntax.Comments) == 0 || !longTag.MatchString(f.syntax.Comments[0].List[0].Text) {
+		return nil
+	}
+	for _, decl := range f.syntax.Decls {
+		if name, ok := testName(f, decl); ok && useOfDose(decl) == nil {
+			found = append(found, Finding{File: f.path, Line: t.line(decl), Message: name + " has the build tag long, so it runs only if it calls dose.FullOnly"})
+		}
+	}
 	return found
 }
 

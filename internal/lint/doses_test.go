@@ -41,3 +41,8 @@ func TestDoseOutsideOfATest(t *testing.T) {
 	expect(t, tree(t, "e2e/a_test.go\npackage p\nimport . \"M/internal/dose\"\n").checkDoses(),
 		"e2e/a_test.go:2: import internal/dose under its own name")
 }
+
+func TestLongTagWithoutDose(t *testing.T) {
+	const code = "\n//go:build long && unix\n\npackage p\nimport \"M/internal/dose\"\nfunc TestA(t *T) { dose.FullOnly(t) }\nfunc TestB(t *T) {}\nfunc TestMain(m *M) {}\n"
+	expect(t, tree(t, "e2e/a_test.go"+code).checkDoses(), "e2e/a_test.go:6: TestB has the build tag long, so it runs only if it calls dose.FullOnly")
+}
