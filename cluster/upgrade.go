@@ -39,7 +39,7 @@ func (n *Node) UpgradeCluster(ctx context.Context) (int, error) {
 	case d.NextFormatLevel == 0:
 		return d.FormatLevel, nil // an earlier attempt of this request may have done it
 	case len(d.UpgradeWaitsFor) > 0:
-		return 0, fmt.Errorf("%w: not all nodes support format level %d: %s; start them with the newer release, or remove them", ErrUpgradeRefused, d.NextFormatLevel, strings.Join(d.UpgradeWaitsFor, ", "))
+		return 0, fmt.Errorf("%w: the cluster has format level %d, and not all nodes support level %d: %s; start them with the newer release, or remove them", ErrUpgradeRefused, d.FormatLevel, d.NextFormatLevel, strings.Join(d.UpgradeWaitsFor, ", "))
 	case to == "":
 		return 0, fmt.Errorf("raise the format level: %w: the system group has no leader", ErrUnavailable)
 	}

@@ -103,6 +103,9 @@ func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
 		}
 	}
 	list, err := h.node.Instances(ctx, q)
+	if err == nil && list.Incomplete { // the answer has no place to say so
+		err = fmt.Errorf("%w: it still lists the orchestrations of an older release; try again in some minutes", cluster.ErrUnavailable)
+	}
 	if err != nil {
 		return answer{}, fmt.Errorf("list instances: %w", err)
 	}

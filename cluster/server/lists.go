@@ -81,6 +81,9 @@ func (s *taskHubService) QueryInstances(ctx context.Context, m *durabletask.Quer
 			Created: history.Period{From: wire.Time(q.GetCreatedTimeFrom()), To: wire.Time(q.GetCreatedTimeTo())},
 		},
 	})
+	if err == nil && list.Incomplete {
+		err = errListsIncomplete
+	}
 	if err != nil {
 		return nil, fmt.Errorf("query instances: %w", err)
 	}
@@ -101,6 +104,9 @@ func (s *taskHubService) ListInstanceIds(ctx context.Context, m *durabletask.Lis
 		Hub: hub, Status: statusesOf(m.GetRuntimeStatus()), Limit: int(m.GetPageSize()), Cursor: m.GetLastInstanceKey().GetValue(),
 		Completed: history.Period{From: wire.Time(m.GetCompletedTimeFrom()), To: wire.Time(m.GetCompletedTimeTo())},
 	})
+	if err == nil && list.Incomplete {
+		err = errListsIncomplete
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list instance IDs: %w", err)
 	}
@@ -110,3 +116,6 @@ func (s *taskHubService) ListInstanceIds(ctx context.Context, m *durabletask.Lis
 	}
 	return answer, nil
 }
+
+// errListsIncomplete refuses a call of the Durable Task protocol, which cannot say that a list lacks instances.
+var errListsIncomplete = fmt.Errorf("%w: it still lists the orchestrations of an older release; try again in some minutes", cluster.ErrUnavailable)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"sync"
@@ -71,5 +72,26 @@ func TestQueryInstances(t *testing.T) {
 	}
 	if !slices.Equal(ids.GetInstanceIds(), []string{"a", "b"}) || ids.GetLastInstanceKey().GetValue() != "next" {
 		t.Errorf("answered %v", ids)
+	}
+}
+
+// upgradedLists are those of a cluster that still adds the orchestrations of an older release.
+type upgradedLists struct{ *fake }
+
+func (upgradedLists) Instances(context.Context, cluster.InstancesQuery) (cluster.InstancesList, error) {
+	return cluster.InstancesList{Incomplete: true}, nil
+}
+
+func (upgradedLists) EndedInstances(context.Context, cluster.EndedQuery) (cluster.EndedList, error) {
+	return cluster.EndedList{Incomplete: true}, nil
+}
+
+func TestIncompleteListsAreRefused(t *testing.T) {
+	s := &taskHubService{backend: upgradedLists{}}
+	if _, err := s.QueryInstances(t.Context(), &durabletask.QueryInstancesRequest{}); !errors.Is(err, cluster.ErrUnavailable) {
+		t.Errorf("query instances: %v", err)
+	}
+	if _, err := s.ListInstanceIds(t.Context(), &durabletask.ListInstanceIdsRequest{}); !errors.Is(err, cluster.ErrUnavailable) {
+		t.Errorf("list instance IDs: %v", err)
 	}
 }
