@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,8 +53,12 @@ The exit code is 0 only if the result is correct.`,
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "`directory` with at least 24 files (default the sources of Go's standard library; without Go, generated text)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		// The demo must live to remove its data, also if its terminal or its output is closed.
+		signal.Ignore(syscall.SIGPIPE)
+		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+		defer stop()
 		if dir == "" {
-			return p.demo(cmd.Context(), goSources(cmd.Context()))
+			return p.demo(ctx, goSources(ctx))
 		}
 		dir, err := filepath.Abs(dir)
 		if err != nil {
@@ -63,7 +69,7 @@ The exit code is 0 only if the result is correct.`,
 		} else if !info.IsDir() {
 			return usage("--dir: %s is not a directory", dir)
 		}
-		return p.demo(cmd.Context(), dir)
+		return p.demo(ctx, dir)
 	}
 	return cmd
 }
