@@ -67,9 +67,9 @@ func TestPurgeByFilterThatDoesNotFinish(t *testing.T) {
 		wantErr string
 	}{
 		{history.Running, 0, ""},
-		{history.Canceled, 0, "purged only 2 of 3"},
-		{history.Failed, 0, "purged only 2 of 3"},
-		{history.Completed, 1, "purged only 2 of 3"},
+		{history.Canceled, 0, "at least 2 of 3"},
+		{history.Failed, 0, "at least 2 of 3"},
+		{history.Completed, 1, "at least 2 of 3"},
 	} {
 		_, conn := dial(t, &fake{
 			JobBackend: &oneJob{view: jobs.View{Job: jobs.Job{Matched: 3}, Status: c.status, Progress: jobs.Progress{Done: 2, Failed: c.failed}}},

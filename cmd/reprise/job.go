@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 func (p *program) jobCommand() *cobra.Command {
@@ -130,7 +131,11 @@ func (p *program) printJob(j client.Job) error {
 	row("Status", j.Status.String())
 	row("Error", j.Error)
 	row("Matched", fmt.Sprint(j.Matched))
-	row("Done", fmt.Sprint(j.Done))
+	if j.Status.Ended() && j.Status != history.Completed { // it has not counted the page that it worked on
+		row("Done", fmt.Sprintf("at least %d", j.Done))
+	} else {
+		row("Done", fmt.Sprint(j.Done))
+	}
 	if j.Skipped > 0 {
 		row("Skipped", fmt.Sprintf("%d, which were gone or had another status", j.Skipped))
 	}

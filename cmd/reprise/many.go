@@ -138,7 +138,10 @@ func (m *many) change(ctx context.Context, p *program, c *client.Client, t *targ
 	} else {
 		err = p.printJob(job)
 	}
-	if err == nil && (job.Failed > 0 || job.Status != history.Completed) {
+	switch {
+	case err == nil && job.Status != history.Completed:
+		return fmt.Errorf("job %s ended early, after it had changed at least %d of %d orchestrations%s", id, job.Done, job.Matched, suffix(": ", job.Error))
+	case err == nil && job.Failed > 0:
 		return fmt.Errorf("job %s: %d of %d orchestrations could not be changed%s", id, job.Failed, job.Matched, suffix(": ", job.Error))
 	}
 	return err

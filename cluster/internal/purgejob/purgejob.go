@@ -64,7 +64,8 @@ func Run(ctx context.Context, c Cluster, r Request) (Result, error) {
 	case !job.Status.Ended():
 		result.Running = id
 	case job.Status != history.Completed || job.Progress.Failed > 0:
-		return Result{}, fmt.Errorf("job %s purged only %d of %d instances; \"reprise job\" says why", id, job.Progress.Done, job.Matched)
+		// A job that is canceled does not count the page that it works on.
+		return Result{}, fmt.Errorf("job %s did not finish, but purged at least %d of %d instances; \"reprise job\" says why", id, job.Progress.Done, job.Matched)
 	}
 	return result, nil
 }
