@@ -20,7 +20,7 @@ contents:
   - {src: "${FILES}/completions/reprise.zsh", dst: /usr/share/zsh/vendor-completions/_reprise, expand: true, packager: deb}
   - {src: "${FILES}/completions/reprise.zsh", dst: /usr/share/zsh/site-functions/_reprise, expand: true, packager: rpm}
   - {dst: /usr/share/doc/reprise, type: dir}
-  - {src: "${FILES}/install.md", dst: /usr/share/doc/reprise/install.md, expand: true}
+  - {src: "${FILES}/docs", dst: /usr/share/doc/reprise/docs, type: tree, expand: true}
   - {src: "${FILES}/LICENSE", dst: /usr/share/doc/reprise/copyright, expand: true}
   - {src: "${FILES}/licenses", dst: /usr/share/doc/reprise/licenses, type: tree, expand: true}
 

@@ -112,7 +112,9 @@ for target in $targets; do
   name=reprise_${version}_${target%/*}_${target#*/}
   build "$target"
   mkdir "$work/$name"
-  cp -R "$work/$target"/* "$work/completions" LICENSE docs/install.md "$work/$name"
+  cp -R "$work/$target"/* "$work/completions" LICENSE "$work/$name"
+  mkdir "$work/$name/docs"
+  cp docs/*.md "$work/$name/docs"
   licenses "$target" "$work/$name/licenses"
   if [ "${target%/*}" = linux ]; then
     cp packaging/reprise.service packaging/reprise.yaml "$work/$name"
