@@ -13,7 +13,7 @@ type callbacks struct {
 	open list.List  // of func(), which answers with [ErrNotLeading]
 }
 
-// add notes a callback that waits. Call it only if [callbacks.take] returns true.
+// add notes a callback that waits. Whoever wants to answer it must first get true from [callbacks.take].
 func (c *callbacks) add(fail func()) *list.Element {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -151,11 +151,11 @@ func TestEachReleaseGetsItsTime(t *testing.T) {
 		w.upgrade(last, newer)
 		time.Sleep(9 * time.Minute)
 		w.upgrade(last, cluster.FormatLevel)
-		time.Sleep(5 * time.Minute)
+		time.Sleep(5 * time.Minute) // the ten minutes of UpgradeAfter are over for the first release, but not for the second
 		if level := w.level(); level > newer {
 			t.Errorf("the level rose to %d five minutes after %s got the program for it", level, last)
 		}
-		time.Sleep(6 * time.Minute)
+		time.Sleep(6 * time.Minute) // and now for the second
 		if level := w.level(); level != cluster.FormatLevel {
 			t.Errorf("level %d, want %d", level, cluster.FormatLevel)
 		}
