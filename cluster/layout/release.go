@@ -9,9 +9,10 @@ import (
 const Release = "0.4"
 
 // FormatLevel is the newest level of stored and sent forms that this program knows: 1 is that of
-// release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3. The level of a cluster is [Layout].FormatLevel. It
-// rises to a new level only when every node knows that. CONTRIBUTING.md says when to raise this number.
-const FormatLevel = 4
+// release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3, 5 that of 0.4. The level of a cluster is
+// [Layout].FormatLevel. It rises to a new level only when every node knows that. CONTRIBUTING.md says when
+// to raise this number.
+const FormatLevel = 5
 
 // BackupLevel is the first format level with backups: partitions take part in cuts, and leaders know
 // that their partition was restored. An older node would execute requests of the old cluster again.
@@ -36,6 +37,9 @@ const ConsoleLevel = 4
 
 // WorkerLevel is the first format level with workers of the Durable Task protocol.
 const WorkerLevel = 4
+
+// RolloutLevel is the first format level with the forms that carry work through a rollout of the user's code.
+const RolloutLevel = 5
 
 // firstLevel is the level of the programs that do not name one.
 const firstLevel = 1
