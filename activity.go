@@ -52,7 +52,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 		f.settle(nil, err)
 		return Future[Out]{f}
 	}
-	all := &attempts{o: o, future: f, next: options.retries.byHandler(o)}
+	all := &attempts{o: o, future: f, next: options.retries.byHandler(o), about: history.CodeRetry{Kind: history.WaitsForActivity, Name: a.name}}
 	var first, last *engine.Promise
 	var progress history.Payload
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {

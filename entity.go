@@ -161,6 +161,7 @@ func (p Operation[State, In, Out]) start(o *Orchestration, s *Section, e EntityR
 		return Future[Out]{f}
 	}
 	a := &attempts{o: o, future: f, next: s.whileOpen(options.retries.inCode(o))}
+	a.about = history.CodeRetry{Kind: history.WaitsForEntity, Name: p.name, Entity: e.id}
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		if s != nil && s.left {
 			f.settle(nil, fmt.Errorf("retry %s: the critical section has ended", f.what))

@@ -107,7 +107,7 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 		f.settle(nil, err)
 		return Future[Out]{f}
 	}
-	a := &attempts{o: o, future: f, next: options.retries.inCode(o)}
+	a := &attempts{o: o, future: f, next: options.retries.inCode(o), about: history.CodeRetry{Kind: history.WaitsForChild, Name: d.name}}
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		return o.h.StartChild(options.created(d.name, input), settled)
 	}

@@ -110,11 +110,13 @@ type attempts struct {
 	count   int
 	current *engine.Promise // the attempt, or the wait before the next one
 	waits   bool            // whether current is a wait
+	// about says what is tried, and how the last attempt failed.
+	about history.CodeRetry
 }
 
 // start makes the first attempt.
 func (a *attempts) start() {
-	a.future.begun = true
+	a.future.begun, a.about.First = true, a.o.Now()
 	a.future.cancel = func(reason string) { a.o.h.Cancel(a.current, reason) }
 	a.attempt()
 }
@@ -133,7 +135,16 @@ func (a *attempts) attempt() {
 	a.count++
 	if p := a.begin(a.ended); p != nil {
 		a.current = p
+		if a.count > 1 {
+			a.report(a.count, time.Time{})
+		}
 	}
+}
+
+// report tells the engine that current serves an attempt after the first. due is the end of a wait.
+func (a *attempts) report(attempt int, due time.Time) {
+	a.about.Attempt, a.about.Due = attempt, due
+	a.o.h.Retrying(a.current, a.about)
 }
 
 func (a *attempts) ended(p *engine.Promise) {
@@ -144,8 +155,10 @@ func (a *attempts) ended(p *engine.Promise) {
 	err := a.o.errorOf(p.Failure)
 	if a.next != nil && !a.future.ending {
 		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done {
-			a.waits = true
-			a.current = a.o.h.CreateTimer(a.o.Now().Add(max(wait, 0)), func(*engine.Promise) { a.attempt() })
+			due := a.o.Now().Add(max(wait, 0))
+			a.waits, a.about.LastFailure = true, p.Failure.Brief()
+			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attempt() })
+			a.report(a.count+1, due)
 			return
 		}
 	}

@@ -124,11 +124,14 @@ func (c *code) release(name string) {
 	c.reasons.Store(&next)
 }
 
+// notPassed stands between a withheld name and the reason. Nodes of all releases send it so.
+const notPassed = " has not passed preflight: "
+
 // describeWithheld says for each withheld orchestrator why the node does not run it.
 func (c *code) describeWithheld() (all []string) {
 	reasons := c.withheld()
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
-		all = append(all, fmt.Sprintf("%q has not passed preflight: %s", name, reasons[name]))
+		all = append(all, fmt.Sprintf("%q%s%s", name, notPassed, reasons[name]))
 	}
 	return all
 }

@@ -38,6 +38,11 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 		n.troubleWithWorkers(hub, &o.Troubles[i])
 	}
 	err = route.InParallel(len(o.Troubles), func(i int) error { return n.addHolder(ctx, hub, &o.Troubles[i]) })
+	if err != nil {
+		return history.Overview{}, err
+	}
+	d, err := n.Describe(ctx)
+	o.Troubles, o.NodeProblems = append(o.Troubles, preflightTroubles(d)...), nodeProblems(d)
 	partition.SortTroubles(o.Troubles)
 	return o, err
 }

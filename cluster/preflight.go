@@ -26,6 +26,9 @@ const (
 	preflightRestFactor = 9
 )
 
+// beingChecked is why a name is withheld until its first check has ended.
+const beingChecked = "its open instances are being checked"
+
 // preflight withholds the orchestrators of a new program until their open instances fit; see
 // [Config].Preflight. Only its own goroutine uses it.
 type preflight struct {
@@ -48,7 +51,7 @@ func (n *Node) newPreflight(names []string) *preflight {
 		return nil
 	}
 	for _, name := range names {
-		n.code.withhold(name, "its open instances are being checked")
+		n.code.withhold(name, beingChecked)
 	}
 	return p
 }

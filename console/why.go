@@ -103,6 +103,8 @@ func awaited(c history.Cause) string {
 		return "an event, probably"
 	case c.Kind == history.WaitsForEvent, c.Kind == history.WaitsForUpdate, c.Kind == history.WaitsForActivity:
 		return fmt.Sprintf("%v “%s”", c.Kind, c.Target)
+	case c.Kind == history.WaitsForTimer && c.State == history.CodeBacksOff:
+		return c.Reason
 	case c.Kind == history.WaitsForTimer:
 		return "a timer"
 	case c.Kind == history.WaitsForResume:
@@ -120,6 +122,9 @@ func (e *explanation) addDetails(c history.Cause) {
 	switch c.Kind {
 	case history.WaitsForTimer:
 		e.sayTime(", due at ", c.Until)
+		if c.LastFailure != "" {
+			e.say("; last error: %s", c.LastFailure)
+		}
 		return
 	case history.WaitsForTurn:
 		if c.Worker != "" {
@@ -135,7 +140,7 @@ func (e *explanation) addDetails(c history.Cause) {
 	switch c.State {
 	case history.ActivityRunning:
 		e.say(" on %s", c.Place())
-	case history.ActivityBacksOff:
+	case history.ActivityBacksOff, history.CodeBacksOff:
 		e.sayTime(" at ", c.Until)
 	case history.ActivityByToken:
 		e.say(", which another system completes")

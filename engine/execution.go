@@ -68,6 +68,8 @@ type Execution struct {
 	childIDs childIDs
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
+	// retries has the decisions that try a step again, oldest first. Some may have their outcome.
+	retries []retry
 	// settled has the promises whose callbacks are still to run, in order.
 	settled []*Promise
 	// events has the external events and the waits for them.
@@ -234,7 +236,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	episode := history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: x.untaken(),
-		Updates: x.updates.names, Unrecorded: x.unrecorded(arrived), Taken: x.tracedEvents, Refused: x.refused,
+		Updates: x.updates.names, Unrecorded: x.unrecorded(arrived), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 	}
 	if !episode.Empty(arrived) {
 		x.historyEvents += len(arrived) + len(x.decided) - len(episode.Unrecorded)

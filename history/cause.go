@@ -77,6 +77,10 @@ const (
 	ActivityUnbound    CauseState = "unbound"     // no node runs it, no matter how much room there is
 )
 
+// CodeBacksOff is the state of a step that the code of the orchestrator tries again later; see [CodeRetry]. Its
+// Task is a timer. The kind is [WaitsForActivity] for an activity, and [WaitsForTimer] for other steps.
+const CodeBacksOff CauseState = "code-backs-off"
+
 // The states of an instance that waits for code.
 const (
 	CodeUnbound      CauseState = "unbound"      // no node binds the name in this version
@@ -138,6 +142,8 @@ func (c Cause) String() string {
 		return fmt.Sprintf("operation %q of entity %s%s", c.Name, c.Target, c.task())
 	case c.Kind == WaitsForLock:
 		return fmt.Sprintf("entity %s, to enter a critical section%s; %s", c.Target, c.task(), c.Reason)
+	case c.Kind == WaitsForTimer && c.State == CodeBacksOff:
+		return fmt.Sprintf("%s from %s, after %s", c.Reason, shortTime(c.Until), c.LastFailure)
 	case c.Kind == WaitsForTimer && c.Task == nil:
 		return "its scheduled start at " + shortTime(c.Until)
 	case c.Kind == WaitsForTimer:
@@ -183,7 +189,7 @@ func (c Cause) Place() string {
 }
 
 func (c Cause) task() string {
-	if c.Task == nil {
+	if c.Task == nil || c.State == CodeBacksOff {
 		return ""
 	}
 	return fmt.Sprintf(" (task %d)", *c.Task)

@@ -45,6 +45,8 @@ type Episode struct {
 	Refused bool
 	// Worker is set if a worker has run the episode.
 	Worker *WorkerState
+	// Retries are the oldest steps that the code tries again after the episode.
+	Retries []CodeRetry
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,
@@ -89,7 +91,7 @@ func (e Episode) Empty(arrived []Event) bool {
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil)
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	return c.W.Bytes()
@@ -128,6 +130,7 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	c.Bool(&e.Refused)
 	list(c, &e.Untaken)
 	pointer(c, &e.Worker)
+	list(c, &e.Retries)
 }
 
 func (u *UnrecordedUpdate) fields(c *pack.Codec) {

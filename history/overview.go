@@ -6,13 +6,16 @@ import "time"
 type Overview struct {
 	// ByStatus counts the orchestrations. The keys are those of [Status.String].
 	ByStatus map[string]int64
-	// Troubles has at most 50 groups, the worst first. It is only empty if nothing was left unchecked.
+	// Troubles has at most 50 groups besides those of preflight, the worst first. It is only empty if nothing
+	// was left unchecked.
 	Troubles []Trouble
 	// MoreTroubles is how many further groups were found.
 	MoreTroubles int
 	// Waits has the 10 largest groups of orchestrations that wait for something ordinary. In a large task
 	// hub, the counts are lower bounds.
 	Waits []WaitCount
+	// NodeProblems say which nodes are down, or have a full disk, a wrong clock or a damaged replica.
+	NodeProblems []string
 }
 
 // WaitCount says how many orchestrations wait for the same.
@@ -27,7 +30,8 @@ const (
 	TroubleUnbound   = "unbound"   // no node or worker runs the code, or its local activity
 	TroubleStuck     = "stuck"     // the code does not return, or its decisions cannot be recorded
 	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity or between partitions
-	TroubleActivity  = "activity"  // an activity keeps failing, or no node runs it
+	TroublePreflight = "preflight" // new code has not passed preflight; Count is that of its nodes
+	TroubleActivity  = "activity"  // an activity or a called operation keeps failing, or no node runs the activity
 	TroubleLock      = "lock"      // a long wait for a locked entity
 	TroubleFailed    = "failed"    // orchestrations have failed
 	TroubleSuspended = "suspended" // orchestrations are suspended

@@ -45,6 +45,9 @@ func stored() map[string][2][]byte {
 	rewound := &Record{Execution: "fe", Name: "o", LastID: history.NoID, HistoryOf: "ff"}
 	followed := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Parent: &history.ParentInstance{Name: "@q", Instance: "@q@1", Execution: "fe", TaskID: 5, Operation: "ended"}}
 	untaken := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Buffered: 9, Untaken: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 300}, {Name: "raise", Update: true}}}
+	retrying := &Record{Execution: "ff", Name: "o", LastID: 3, Retries: []history.CodeRetry{
+		{Kind: history.WaitsForActivity, Name: "charge", Decision: 3, Attempt: 3, First: at(1), Due: at(9), LastFailure: "no"},
+	}}
 	traced := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Trace: history.Trace{Parent: "00-1-2-01", State: "a=1"}}
 	activity := &Activity{Execution: record.Execution, Name: "card.charge", Version: "1", Episode: 2, Attempt: 3,
 		First: at(1), NextAttempt: at(4), LastFailure: "error: no", Retry: policy, LastFailed: history.Fence{Epoch: 70000, N: 12}}
@@ -82,6 +85,7 @@ func stored() map[string][2][]byte {
 		"all-listed":  {MetaKey(7), Meta{Clock: at(1.5), Listed: true}.Encode()},
 		"listed":      {anAddress.RecordKey(), listed.Encode()},
 		"rewound":     {anAddress.RecordKey(), rewound.Encode()},
+		"retrying":    {anAddress.RecordKey(), retrying.Encode()},
 		"followed":    {anAddress.RecordKey(), followed.Encode()},
 		"locked":      {anAddress.RecordKey(), locked.Encode()},
 		"untaken":     {anAddress.RecordKey(), untaken.Encode()},

@@ -97,6 +97,8 @@ type Record struct {
 	LockedSince time.Time
 	// Worker is set if workers run the execution. Go programs cannot continue it then.
 	Worker *history.WorkerState
+	// Retries are the oldest steps that the code tries again, for people.
+	Retries []history.CodeRetry
 
 	counted int64 // what the list of the instance counts as its size; not stored, see countedSize
 }
@@ -108,7 +110,8 @@ func (r *Record) Encode() []byte {
 	suspended := !r.Suspended.IsZero()
 	c := pack.NewRecord(192+len(r.Name)+len(r.Parked.Reason),
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
-			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil))
+			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
+			len(r.Retries) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -187,6 +190,7 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Number(c, &r.Kept)
 	c.Time(&r.LockedSince)
 	shared(c, &r.Worker)
+	values(c, &r.Retries)
 }
 
 // RecordKey is the key of the instance's record.

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -48,12 +47,4 @@ func EndBackoff(s Store, a Address, taskID int32, activity *Activity, now time.T
 }
 
 // FailureText describes a failure in one short line.
-func FailureText(f *history.Failure) string {
-	text := f.Message
-	switch f.Type {
-	case "", "*errors.errorString", "*fmt.wrapError": // these types tell a person nothing
-	default:
-		text = fmt.Sprintf("%s: %s", f.Type, f.Message)
-	}
-	return history.Shorten(text, 200)
-}
+func FailureText(f *history.Failure) string { return f.Brief() }

@@ -101,6 +101,13 @@ func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
 		f.leaveOut(1)
 	}
 	t := history.Trouble{Name: w.Target, Count: 1, Example: a.ID, Filter: history.Filter{WaitsFor: w.String()}}
+	for _, r := range rec.Retries {
+		if r.Wait() == w && r.Kind != history.WaitsForChild && f.keepsFailing(r.Attempt, r.First, r.Due) {
+			t.Kind, t.Title, t.Detail, t.Oldest = history.TroubleActivity, r.Step()+" is failing", detail(r.LastFailure), r.First
+			f.found.note(t)
+			return nil
+		}
+	}
 	switch w.Kind {
 	case history.WaitsForActivity:
 		return f.checkActivities(a, rec, t)
@@ -111,11 +118,16 @@ func (f *finder) checkWait(a Address, rec *Record, w history.Wait) error {
 	default:
 		return nil
 	}
-	if f.Now.Sub(rec.Updated) >= longWait {
+	if rec.Calls+rec.Sections > 0 && f.Now.Sub(rec.Updated) >= longWait { // else it waits between two attempts
 		t.Kind, t.Oldest = history.TroubleLock, rec.Updated
 		f.found.note(t)
 	}
 	return nil
+}
+
+// keepsFailing reports whether a step has failed twice, or once and waits long for its next attempt.
+func (f *finder) keepsFailing(attempt int, first, next time.Time) bool {
+	return attempt > 2 || attempt == 2 && next.After(f.Now) && next.Sub(first) >= longWait
 }
 
 // checkActivities completes and notes t if an activity with its name keeps failing, or has no node.
@@ -132,7 +144,7 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 		switch err := f.NoNode(x); {
 		case err != nil:
 			t.Title, t.Detail = fmt.Sprintf("no node runs activity %q", x.Name), detail(err.Error())
-		case x.Attempt > 2 || x.Attempt == 2 && x.NextAttempt.After(f.Now) && x.NextAttempt.Sub(x.First) >= longWait:
+		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt):
 			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(x.LastFailure)
 		default:
 			return left > 0

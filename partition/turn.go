@@ -108,7 +108,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		setCustomStatus(s, a, r, t.Episode.CustomStatus)
 		setTags(r, t.Episode.Tags)
 		r.Awaits, r.Buffered = t.Episode.Awaits, int64(t.Episode.Buffered)
-		r.Updates, r.Untaken = t.Episode.Updates, t.Episode.Untaken
+		r.Updates, r.Untaken, r.Retries = t.Episode.Updates, t.Episode.Untaken, t.Episode.Retries
 	}
 	if fx.Ended {
 		if err := endExecution(s, a, r, t, &fx); err != nil {
@@ -231,7 +231,7 @@ func dropOutcome(s Store, a Address, r *Record, decision int32, waiting []*Inbox
 
 // endExecution deletes everything that an instance still has pending when it ends.
 func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
-	r.Awaits, r.Updates, r.Untaken = nil, nil, nil
+	r.Awaits, r.Updates, r.Untaken, r.Retries = nil, nil, nil, nil
 	r.CancelRequested, r.CancelReason = time.Time{}, ""
 	r.Suspended, r.SuspendReason = time.Time{}, ""
 	if err := keepForRewind(s, a, r, t, fx); err != nil {

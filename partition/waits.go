@@ -38,6 +38,9 @@ func ReadWaits(r Reader, a Address, rec *Record) ([]history.Wait, error) {
 	for _, name := range rec.Updates {
 		add(history.WaitsForUpdate, name)
 	}
+	for _, retry := range rec.Retries {
+		all = append(all, retry.Wait())
+	}
 	if rec.Timers > 0 || rec.StartArmed {
 		add(history.WaitsForTimer, "")
 	}

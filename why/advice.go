@@ -48,6 +48,9 @@ func (a advisor) on(c history.Cause) []Advice {
 	if next := awaited(c); next != "" {
 		return []Advice{{"Too many instances are involved for one answer. Ask about the next one", advisor{a.hub, next}.about("why")}}
 	}
+	if c.State == history.CodeBacksOff {
+		return []Advice{{Text: "Repair what makes it fail. The code of the orchestrator tries again at " + moment(c.Until)}}
+	}
 	switch c.Kind {
 	case history.WaitsForEvent:
 		return []Advice{{"Raise the event, if it should have come by now", a.command("raise", []string{string(a.id), c.Target}, "--data", "JSON")}}

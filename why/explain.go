@@ -71,7 +71,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		return Answer{
 			Chain: t.links, Cycle: t.cycle,
-			Sentences: append(sentences(t, last), howWorkerIs(worker)...), Advice: advise(hub, t, last),
+			Sentences: slices.Concat(sentences(t, last), howWorkerIs(worker), otherWaits(t, w.seen)), Advice: advise(hub, t, last),
 		}, nil
 	}
 }
@@ -121,6 +121,10 @@ func (w *walk) from(path []Link, id history.InstanceID, causes []history.Cause) 
 	// Code need not await all that it has started. When its other work is done, it may leave the cycle.
 	if slices.ContainsFunc(all, trail.works) {
 		all = slices.DeleteFunc(all, func(t trail) bool { return t.circles(id) })
+	}
+	// Code often listens in the background for an event that need never come, while its steps go on.
+	if slices.ContainsFunc(all, func(t trail) bool { return t.urgency >= moving && !t.listens(id) }) {
+		all = slices.DeleteFunc(all, func(t trail) bool { return t.listens(id) })
 	}
 	return slices.MaxFunc(all, byUrgency), nil
 }

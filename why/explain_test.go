@@ -158,3 +158,22 @@ func TestTimerOnAWorker(t *testing.T) {
 		t.Errorf("%s, %v", got, err)
 	}
 }
+
+func TestAnEventDoesNotHideWork(t *testing.T) {
+	w := world{
+		"works":   waits("event:withdraw", "activity:ship"),
+		"parent":  waits("event:withdraw", "child:waiting"),
+		"waiting": waits("event:approval", "timer"),
+		"fans":    waits("activity:a", "activity:b", "activity:c", "activity:d", "activity:e", "event:withdraw"),
+	}
+	for id, want := range map[history.InstanceID]struct{ chain, others string }{
+		"works":  {"works:activity", `works also waits for: event "withdraw".`},
+		"parent": {"parent:child waiting:event", "waiting also waits for: timer 0"},
+		"fans":   {"fans:activity", `fans also waits for: event "withdraw"; activity "b" (task 0), attempt 0; activity "c" (task 0), attempt 0; 2 more.`},
+	} {
+		a, err := Explain("default", id, w.look)
+		if err != nil || chainOf(a) != want.chain || !strings.Contains(a.String(), want.others) {
+			t.Errorf("%s: %s, %v\n%s\nwant %+v", id, chainOf(a), err, a, want)
+		}
+	}
+}

@@ -34,11 +34,7 @@ func atRest(a advisor, f Facts) Answer {
 func sentences(t trail, last Facts) []string {
 	var all []string
 	for _, l := range t.links {
-		text := sentence(l)
-		if l.Others > 0 && !stopsCode(l.Cause) && !l.Instance.IsEntity() {
-			text += fmt.Sprintf(" That is one of %d things for which it waits.", l.Others+1)
-		}
-		all = append(all, text)
+		all = append(all, sentence(l))
 	}
 	end := t.last().Cause
 	all = append(all, details(end, last)...)
@@ -48,6 +44,37 @@ func sentences(t trail, last Facts) []string {
 			names = append(names, string(l.Instance))
 		}
 		all = append(all, fmt.Sprintf("This is a cycle: %s → %s. Each one waits for the next.", strings.Join(names, " → "), end.Target))
+	}
+	return all
+}
+
+// maxOtherWaits is how many other waits of an instance an answer names.
+const maxOtherWaits = 3
+
+// otherWaits lists for what else the orchestrations of a trail wait. It names one wait of each kind first, so
+// that a fan-out does not hide an event.
+func otherWaits(t trail, facts map[history.InstanceID]Facts) (all []string) {
+	for _, l := range t.links {
+		if l.Others == 0 || stopsCode(l.Cause) || l.Instance.IsEntity() {
+			continue
+		}
+		var first, further []string
+		kinds := map[history.WaitKind]bool{l.Cause.Kind: true}
+		for _, c := range facts[l.Instance].Causes {
+			switch {
+			case c.More > 0 || sameWait(Link{Instance: l.Instance, Cause: c}, l):
+			case kinds[c.Kind]:
+				further = append(further, c.String())
+			default:
+				first, kinds[c.Kind] = append(first, c.String()), true
+			}
+		}
+		named := slices.Concat(first, further)
+		named = named[:min(len(named), max(len(first), maxOtherWaits))]
+		if more := l.Others - int64(len(named)); more > 0 {
+			named = append(named, fmt.Sprintf("%d more", more))
+		}
+		all = append(all, fmt.Sprintf("%s also waits for: %s.", l.Instance, strings.Join(named, "; ")))
 	}
 	return all
 }
@@ -82,7 +109,9 @@ func sentence(l Link) string {
 	case history.WaitsForLock:
 		what = "the lock of " + c.Target
 	case history.WaitsForActivity:
-		what = fmt.Sprintf("activity %q (task %d)", c.Target, *c.Task)
+		if what = fmt.Sprintf("activity %q", c.Target); c.State != history.CodeBacksOff {
+			what += fmt.Sprintf(" (task %d)", *c.Task)
+		}
 	case history.WaitsForCode:
 		if c.Name == "" {
 			what = "code that can continue it"
@@ -140,7 +169,7 @@ func attempt(c history.Cause) string {
 		return "has been running on " + c.Place() + since(c.Began)
 	case c.State == history.ActivityRunning:
 		return "has been running" + since(c.Began)
-	case c.State == history.ActivityBacksOff:
+	case c.State == history.ActivityBacksOff, c.State == history.CodeBacksOff:
 		return "begins after a back-off, at " + moment(c.Until)
 	case c.State == history.ActivityByToken:
 		return "has handed its work to another system, which has not reported the result"

@@ -17,7 +17,7 @@ const (
 	outside                   // somebody outside the cluster must act
 	unexplored                // the walk has read too many instances to find out
 	throttled                 // a limit holds work back
-	failing                   // an activity fails
+	failing                   // a step fails
 	blocked                   // nothing happens until a person acts
 )
 
@@ -26,6 +26,9 @@ func urgencyOf(c history.Cause) urgency {
 	case history.WaitsForUpdate:
 		return listening
 	case history.WaitsForTimer:
+		if c.State == history.CodeBacksOff {
+			return failing
+		}
 		return sleeping
 	case history.WaitsForEvent, history.WaitsForCancel:
 		return outside
@@ -62,6 +65,11 @@ func byUrgency(a, b trail) int {
 // works reports whether a trail ends in work that the cluster does or tries.
 func (t trail) works() bool {
 	return t.urgency == moving || t.urgency == throttled || t.urgency == failing
+}
+
+// listens reports whether a trail ends in an event for which the instance itself waits.
+func (t trail) listens(id history.InstanceID) bool {
+	return t.last().Instance == id && t.last().Cause.Kind == history.WaitsForEvent
 }
 
 // stopsCode reports whether a cause keeps the code of its instance from running. Then the other causes do

@@ -67,7 +67,9 @@ type GetOverviewResponse struct {
 	Troubles     []*Trouble `protobuf:"bytes,2,rep,name=troubles,proto3" json:"troubles,omitempty"`
 	MoreTroubles int32      `protobuf:"varint,3,opt,name=more_troubles,json=moreTroubles,proto3" json:"more_troubles,omitempty"`
 	// waits has the 10 largest groups that wait for something ordinary.
-	Waits         []*WaitCount `protobuf:"bytes,4,rep,name=waits,proto3" json:"waits,omitempty"`
+	Waits []*WaitCount `protobuf:"bytes,4,rep,name=waits,proto3" json:"waits,omitempty"`
+	// node_problems say what a person must repair on the nodes.
+	NodeProblems  []string `protobuf:"bytes,5,rep,name=node_problems,json=nodeProblems,proto3" json:"node_problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,10 +132,17 @@ func (x *GetOverviewResponse) GetWaits() []*WaitCount {
 	return nil
 }
 
+func (x *GetOverviewResponse) GetNodeProblems() []string {
+	if x != nil {
+		return x.NodeProblems
+	}
+	return nil
+}
+
 // Trouble is a group of instances that need a person for the same reason.
 type Trouble struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// kind is mismatch, unbound, stuck, capacity, activity, lock, failed, suspended or unchecked.
+	// kind is mismatch, unbound, stuck, capacity, preflight, activity, lock, failed, suspended or unchecked.
 	Kind    string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Title   string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	Detail  string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
@@ -844,12 +853,13 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\n" +
 	"\x19reprise/v1/overview.proto\x12\n" +
 	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16reprise/v1/lists.proto\"\x14\n" +
-	"\x12GetOverviewRequest\"\xa1\x02\n" +
+	"\x12GetOverviewRequest\"\xc6\x02\n" +
 	"\x13GetOverviewResponse\x12J\n" +
 	"\tby_status\x18\x01 \x03(\v2-.reprise.v1.GetOverviewResponse.ByStatusEntryR\bbyStatus\x12/\n" +
 	"\btroubles\x18\x02 \x03(\v2\x13.reprise.v1.TroubleR\btroubles\x12#\n" +
 	"\rmore_troubles\x18\x03 \x01(\x05R\fmoreTroubles\x12+\n" +
-	"\x05waits\x18\x04 \x03(\v2\x15.reprise.v1.WaitCountR\x05waits\x1a;\n" +
+	"\x05waits\x18\x04 \x03(\v2\x15.reprise.v1.WaitCountR\x05waits\x12#\n" +
+	"\rnode_problems\x18\x05 \x03(\tR\fnodeProblems\x1a;\n" +
 	"\rByStatusEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa8\x03\n" +

@@ -7,7 +7,7 @@ import (
 
 // Overview reads an overview.
 func Overview(m *reprisev1.GetOverviewResponse) history.Overview {
-	o := history.Overview{ByStatus: m.GetByStatus(), MoreTroubles: int(m.GetMoreTroubles())}
+	o := history.Overview{ByStatus: m.GetByStatus(), MoreTroubles: int(m.GetMoreTroubles()), NodeProblems: m.GetNodeProblems()}
 	for _, t := range m.GetTroubles() {
 		o.Troubles = append(o.Troubles, history.Trouble{
 			Kind: t.GetKind(), Title: t.GetTitle(), Detail: t.GetDetail(), Name: t.GetName(), Version: t.GetVersion(),
@@ -24,7 +24,7 @@ func Overview(m *reprisev1.GetOverviewResponse) history.Overview {
 
 // FromOverview writes an overview.
 func FromOverview(o history.Overview) *reprisev1.GetOverviewResponse {
-	m := &reprisev1.GetOverviewResponse{ByStatus: o.ByStatus, MoreTroubles: int32(o.MoreTroubles)}
+	m := &reprisev1.GetOverviewResponse{ByStatus: o.ByStatus, MoreTroubles: int32(o.MoreTroubles), NodeProblems: o.NodeProblems}
 	for _, t := range o.Troubles {
 		m.Troubles = append(m.Troubles, &reprisev1.Trouble{
 			Kind: t.Kind, Title: t.Title, Detail: t.Detail, Name: t.Name, Version: t.Version,

@@ -19,7 +19,7 @@ func (p *program) nowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "now",
 		Short: "Show what needs you, grouped by cause",
-		Long: `Show the instances that need a person, grouped by cause, the worst first.
+		Long: `Show the instances and nodes that need a person, grouped by cause, the worst first.
 
 Give the example of a group to "reprise why", and its filter to "reprise list". The command
 is quick for any number of instances. If it could not check them all, it says so.`,
@@ -52,12 +52,19 @@ func overviewJSON(o history.Overview) any {
 		troubles = append(troubles, trouble{t, filterText(t.Filter)})
 	}
 	maps.Copy(byStatus, o.ByStatus)
-	return map[string]any{"byStatus": byStatus, "troubles": troubles, "moreTroubles": o.MoreTroubles, "waits": append([]history.WaitCount{}, o.Waits...)}
+	all := map[string]any{"byStatus": byStatus, "troubles": troubles, "moreTroubles": o.MoreTroubles, "waits": append([]history.WaitCount{}, o.Waits...)}
+	if len(o.NodeProblems) > 0 {
+		all["nodeProblems"] = o.NodeProblems
+	}
+	return all
 }
 
 func overviewText(o history.Overview) string {
 	var text strings.Builder
-	if len(o.Troubles) == 0 {
+	switch {
+	case len(o.NodeProblems) > 0:
+		fmt.Fprintf(&text, "The cluster needs you: %s. See \"reprise cluster\".\n\n", strings.Join(o.NodeProblems, "; "))
+	case len(o.Troubles) == 0:
 		text.WriteString("Nothing needs you.\n\n")
 	}
 	for _, t := range o.Troubles {

@@ -24,6 +24,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	}
 	cs.addParked(rec)
 	rd.addSlowRun(&cs)
+	cs.addBackOffs(rec.Retries)
 	cs.addNamed(history.WaitsForEvent, rec.Awaits)
 	cs.addNamed(history.WaitsForUpdate, rec.Updates)
 	if rec.StartArmed {
@@ -38,6 +39,9 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	}
 	addRows(&cs, history.WaitsForActivity, rec.Activities, partition.ReadActivities, func(c *history.Cause, a *partition.Activity) {
 		rd.describeActivity(addr, c, a)
+		if r, again := codeRetryOf(rec.Retries, *c.Task); again {
+			c.Since, c.Attempt, c.LastFailure = r.First, r.Attempt, r.LastFailure
+		}
 	})
 	addRows(&cs, history.WaitsForChild, rec.Children, partition.ReadChildren, func(c *history.Cause, child partition.Child) {
 		c.Target, c.Name = string(child.Instance), child.Name
@@ -52,7 +56,11 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 			c.Reason = fmt.Sprintf("%d of its %d entities are locked", section.Acquired, len(section.LockSet))
 		}
 	})
-	addRows(&cs, history.WaitsForTimer, rec.Timers, partition.ReadTimers, func(c *history.Cause, due time.Time) { c.Until = due })
+	addRows(&cs, history.WaitsForTimer, rec.Timers, partition.ReadTimers, func(c *history.Cause, due time.Time) {
+		if _, listed := codeRetryOf(rec.Retries, *c.Task); !listed {
+			c.Until = due
+		}
+	})
 	in.Causes = cs.all
 	for _, c := range cs.all {
 		in.Waiting = append(in.Waiting, c.String())
@@ -130,8 +138,8 @@ func (cs *causes) addNamed(kind history.WaitKind, names []string) {
 	}
 }
 
-// addRows adds the pending rows of one kind. describe fills in the cause. If there is no target then,
-// and the kind needs one, the instance does not wait for that row.
+// addRows adds the pending rows of one kind. describe fills in the cause. If there is no target and no time
+// then, the row is left out.
 func addRows[T any](cs *causes, kind history.WaitKind, count int64, read func(partition.Reader, partition.Address, func(int32, T) bool) error, describe func(*history.Cause, T)) {
 	if count == 0 || cs.err != nil {
 		return
@@ -139,7 +147,7 @@ func addRows[T any](cs *causes, kind history.WaitKind, count int64, read func(pa
 	shown := int64(0)
 	cs.err = read(cs.state, cs.addr, func(id int32, row T) bool {
 		c := history.Cause{Kind: kind, Task: &id}
-		if describe(&c, row); c.Target != "" || kind == history.WaitsForTimer {
+		if describe(&c, row); c.Target != "" || !c.Until.IsZero() {
 			cs.add(c)
 		}
 		shown++

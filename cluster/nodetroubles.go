@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// preflightTroubles returns a group for each name that nodes withhold because their check has failed. A rollout
+// stands still then, although other nodes do the work and no instance suffers.
+func preflightTroubles(d Description) (all []history.Trouble) {
+	for _, node := range d.Nodes {
+		for _, withheld := range node.Withheld {
+			quoted, reason, _ := strings.Cut(withheld, notPassed)
+			if reason == beingChecked {
+				continue
+			}
+			title := fmt.Sprintf("new code for %s has not passed preflight", quoted)
+			if i := slices.IndexFunc(all, func(t history.Trouble) bool { return t.Title == title }); i >= 0 {
+				all[i].Count++
+				continue
+			}
+			name := strings.Trim(quoted, `"`)
+			all = append(all, history.Trouble{
+				Kind: history.TroublePreflight, Title: title, Name: name, Count: 1,
+				Detail: fmt.Sprintf("Node %s does not run it, and is not ready: %s.", node.Name, reason),
+				Filter: history.Filter{Name: name, Status: []history.Status{history.Pending, history.Running, history.Suspended}},
+			})
+		}
+	}
+	return all
+}
+
+// nodeProblems says what a person must repair on the nodes.
+func nodeProblems(d Description) (all []string) {
+	for _, node := range d.Nodes {
+		if node.State == NodeDead {
+			all = append(all, fmt.Sprintf("node %s is down", node.Name))
+		}
+		if node.DiskLow {
+			all = append(all, fmt.Sprintf("the disk of node %s is nearly full", node.Name))
+		}
+		if node.ClockWrong {
+			all = append(all, fmt.Sprintf("the clock of node %s is wrong", node.Name))
+		}
+	}
+	for _, p := range d.Partitions {
+		for _, r := range p.Replicas {
+			if problem := fmt.Sprintf("node %s has a damaged replica", r.Node); r.Damage != "" && !slices.Contains(all, problem) {
+				all = append(all, problem)
+			}
+		}
+	}
+	return all
+}

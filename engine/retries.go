@@ -1,0 +1,33 @@
+package engine
+
+import "github.com/reprise-run/reprise/history"
+
+// retry is a timer or an attempt with which the code tries a step again.
+type retry struct {
+	promise *Promise
+	about   history.CodeRetry
+}
+
+// Retrying says that a decision serves to try a failed step again. Episodes report that while the decision has no
+// outcome. It does not change the history.
+func (h *Handle) Retrying(p *Promise, about history.CodeRetry) {
+	if x := h.x; x.pending[p.id] == p {
+		about.Decision = p.id
+		x.retries = append(x.retries, retry{p, about})
+	}
+}
+
+// pendingRetries returns the oldest retries that have no outcome. It forgets the others that it meets.
+func (x *Execution) pendingRetries() (oldest []history.CodeRetry) {
+	var kept []retry
+	read := 0
+	for ; read < len(x.retries) && len(kept) < history.MaxCodeRetries; read++ {
+		if r := x.retries[read]; x.pending[r.promise.id] == r.promise {
+			kept, oldest = append(kept, r), append(oldest, r.about)
+		}
+	}
+	clear(x.retries[:read])
+	x.retries = x.retries[read-len(kept):]
+	copy(x.retries, kept)
+	return oldest
+}
