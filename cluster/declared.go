@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -72,10 +71,10 @@ func (n *Node) declareSchedule(ctx context.Context, spec schedule.Spec) error {
 
 // replaceCommand returns the command that replaces a schedule.
 func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
-	words := []string{"reprise schedule create", shell.Quote(s.Name), "--replace"}
+	words := []string{"--replace"}
 	add := func(flag, value string) {
 		if value != "" {
-			words = append(words, "--"+flag, shell.Quote(value))
+			words = append(words, "--"+flag, value)
 		}
 	}
 	duration := func(flag string, d schedule.Duration) {
@@ -113,5 +112,5 @@ func replaceCommand(hub history.TaskHub, s schedule.Spec) string {
 	for _, key := range slices.Sorted(maps.Keys(s.Tags)) {
 		add("tag", key+"="+s.Tags[key])
 	}
-	return strings.Join(words, " ")
+	return shell.Command("reprise schedule create", []string{s.Name}, words...)
 }

@@ -72,9 +72,9 @@ also set AWS_ENDPOINT_URL.`,
 		if t.output == "json" {
 			return cmp.Or(err, p.printJSON(r))
 		}
-		fmt.Fprintf(p.stdout, "Backup %s: %s. %s were copied, and take %s.\n", r.ID, sizeText(r.Bytes), sizeText(r.CopiedBytes), sizeText(r.AddedBytes))
+		printf(p.stdout, "Backup %s: %s. %s were copied, and take %s.\n", r.ID, sizeText(r.Bytes), sizeText(r.CopiedBytes), sizeText(r.AddedBytes))
 		if len(r.Deleted) > 0 {
-			fmt.Fprintf(p.stdout, "Deleted because of --keep: %s\n", strings.Join(r.Deleted, ", "))
+			printf(p.stdout, "Deleted because of --keep: %s\n", strings.Join(r.Deleted, ", "))
 		}
 		if r.Postponed != "" {
 			p.note("data that no backup needs stays until the next one: %s", r.Postponed)
@@ -116,9 +116,9 @@ func (p *program) backupListCommand() *cobra.Command {
 			return p.printJSON(list)
 		}
 		w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "BACKUP\tCLUSTER\tTIME\tROWS\tSIZE\tSTORED\tPROBLEM")
+		printf(w, "BACKUP\tCLUSTER\tTIME\tROWS\tSIZE\tSTORED\tPROBLEM\n")
 		for _, b := range list {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n", b.ID, b.Cluster, writtenAt(b.Time), b.Rows, sizeText(b.Bytes), sizeText(b.StoredBytes), orDash(b.Problem))
+			printf(w, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n", b.ID, b.Cluster, writtenAt(b.Time), b.Rows, sizeText(b.Bytes), sizeText(b.StoredBytes), orDash(b.Problem))
 		}
 		return w.Flush()
 	})
@@ -143,7 +143,7 @@ code is 7, and the command names an older backup that is intact.`,
 		if output == "json" {
 			return p.printJSON(b)
 		}
-		fmt.Fprintf(p.stdout, "Backup %s is intact: %d rows, %s.\n", b.ID, b.Rows, sizeText(b.Bytes))
+		printf(p.stdout, "Backup %s is intact: %d rows, %s.\n", b.ID, b.Rows, sizeText(b.Bytes))
 		return nil
 	})
 	return cmd
@@ -161,7 +161,7 @@ func (p *program) backupDeleteCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(p.stdout, "Backup %s is deleted.\n", args[0])
+		printf(p.stdout, "Backup %s is deleted.\n", args[0])
 		if postponed != "" {
 			p.note("its data stays until the next backup: %s", postponed)
 		}

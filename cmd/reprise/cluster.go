@@ -43,9 +43,9 @@ func (p *program) clusterCommand() *cobra.Command {
 }
 
 func (p *program) printCluster(d client.Cluster) error {
-	fmt.Fprintf(p.stdout, "Cluster %s, as %s sees it\n%s\n", d.ID, d.Self, levelOf(d))
+	printf(p.stdout, "Cluster %s, as %s sees it\n%s\n", d.ID, d.Self, layout(levelOf(d)))
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tSTATE\tAPI\tPEERS\tGOSSIP\tLEADS\tRUNNING\tCLOCK\tDISK")
+	printf(w, "NODE\tSTATE\tAPI\tPEERS\tGOSSIP\tLEADS\tRUNNING\tCLOCK\tDISK\n")
 	leads := map[string]int{}
 	for _, part := range d.Partitions {
 		if len(part.Slots) > 0 {
@@ -53,15 +53,15 @@ func (p *program) printCluster(d client.Cluster) error {
 		}
 	}
 	for _, n := range d.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.Name, n.State, n.APIAddress, n.PeerAddress, n.GossipAddress, leads[n.Name], n.Running, clockOf(n), diskOf(n))
+		printf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.Name, n.State, n.APIAddress, n.PeerAddress, n.GossipAddress, leads[n.Name], n.Running, clockOf(n), diskOf(n))
 	}
-	fmt.Fprintln(w)
-	fmt.Fprintln(w, "NODE\tRELEASE\tFORMAT\tORCHESTRATIONS\tACTIVITIES\tENTITIES")
+	printf(w, "\n")
+	printf(w, "NODE\tRELEASE\tFORMAT\tORCHESTRATIONS\tACTIVITIES\tENTITIES\n")
 	for _, n := range d.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, orDash(n.Release), formatOf(n), someOf(n.Orchestrations), someOf(n.Activities), someOf(n.Entities))
+		printf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, orDash(n.Release), formatOf(n), someOf(n.Orchestrations), someOf(n.Activities), someOf(n.Entities))
 	}
-	fmt.Fprintln(w)
-	fmt.Fprintln(w, "PARTITION\tSLOTS\tLEADER\tEPOCH\tREPLICAS (APPLIED INDEX)")
+	printf(w, "\n")
+	printf(w, "PARTITION\tSLOTS\tLEADER\tEPOCH\tREPLICAS (APPLIED INDEX)\n")
 	for _, part := range d.Partitions {
 		leader := cmp.Or(part.Leader, "none")
 		var slots, replicas []string
@@ -81,7 +81,7 @@ func (p *program) printCluster(d client.Cluster) error {
 			}
 			replicas = append(replicas, text)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", groupName(raftlog.GroupID(part.ID)), orDash(strings.Join(slots, ",")), leader, part.Epoch, strings.Join(replicas, ", "))
+		printf(w, "%s\t%s\t%s\t%d\t%s\n", groupName(raftlog.GroupID(part.ID)), orDash(strings.Join(slots, ",")), leader, part.Epoch, strings.Join(replicas, ", "))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (p *program) printConsoles(d client.Cluster) {
 		}
 	}
 	if len(urls) > 0 {
-		fmt.Fprintf(p.stdout, "\nConsole: %s\n", strings.Join(urls, "  "))
+		printf(p.stdout, "\nConsole: %s\n", strings.Join(urls, "  "))
 	}
 }
 
@@ -134,7 +134,7 @@ func (p *program) printClocks(d client.Cluster) {
 		if n.ClockAhead < 0 {
 			direction = "behind"
 		}
-		fmt.Fprintf(p.stdout, `
+		printf(p.stdout, `
 CLOCK: the clock of %s is %v %s the clocks of most nodes. Until it is right, %s does not
 lead a partition that another node can lead. Timers of the partitions that it still leads
 fire at the wrong time. Set the clock of that machine, and keep it right with NTP.
@@ -156,9 +156,9 @@ func (p *program) printDamage(d client.Cluster) {
 	if len(where) == 0 {
 		return
 	}
-	fmt.Fprint(p.stdout, "\nDAMAGED REPLICAS do not run. The leader of each partition replaces them. Without a leader, see \"reprise recover --help\".\n")
+	printf(p.stdout, "\nDAMAGED REPLICAS do not run. The leader of each partition replaces them. Without a leader, see \"reprise recover --help\".\n")
 	for _, key := range slices.Sorted(maps.Keys(where)) {
-		fmt.Fprintf(p.stdout, "  %s (%s)\n", key, strings.Join(where[key], ", "))
+		printf(p.stdout, "  %s (%s)\n", key, strings.Join(where[key], ", "))
 	}
 }
 
@@ -166,10 +166,10 @@ func (p *program) printDamage(d client.Cluster) {
 func (p *program) printProblems(d client.Cluster) {
 	for _, n := range d.Nodes {
 		for _, problem := range n.Problems {
-			fmt.Fprintf(p.stdout, "\nPROBLEM: %s gives leaderships away: %s\n", n.Name, problem)
+			printf(p.stdout, "\nPROBLEM: %s gives leaderships away: %s\n", n.Name, problem)
 		}
 		for _, withheld := range n.Withheld {
-			fmt.Fprintf(p.stdout, "\nNOT READY: on %s, %s\n", n.Name, withheld)
+			printf(p.stdout, "\nNOT READY: on %s, %s\n", n.Name, withheld)
 		}
 	}
 }
@@ -219,14 +219,14 @@ func (p *program) printDown(d client.Cluster) {
 		nodes = append(nodes, missing[name])
 	}
 	if cutOff {
-		fmt.Fprintf(p.stdout, `
+		printf(p.stdout, `
 NOT REACHED: %s. %s finds no majority of these partitions. Missing: %s.
 Recover nothing yet. Ask the other nodes, with --address: if they show leaders, nothing is lost.
 Then check the certificates of all nodes and the network between them.
 `, strings.Join(down, ", "), d.Self, strings.Join(nodes, ", "))
 		return
 	}
-	fmt.Fprintf(p.stdout, `
+	printf(p.stdout, `
 DOWN: %s. These partitions have no majority of voting replicas. Missing: %s.
 Start the missing nodes with their disks. If the disks are lost or damaged, see "reprise recover --help".
 `, strings.Join(down, ", "), orDash(strings.Join(nodes, ", ")))
@@ -266,7 +266,7 @@ func (p *program) printNeeded(d client.Cluster) {
 		if len(d.Nodes) == 2 {
 			advice = "If its disk is lost, the newest data may be lost, too. A third node ends this risk."
 		}
-		fmt.Fprintf(p.stdout, "\nNEEDED: without %s, %s would stop. %s\n", n.Name, which, advice)
+		printf(p.stdout, "\nNEEDED: without %s, %s would stop. %s\n", n.Name, which, advice)
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"text/tabwriter"
 
@@ -50,17 +49,17 @@ func (p *program) printCodeUses(uses []history.CodeUse) error {
 		p.note("not all instances were read, so versions may be missing; before you remove one, run: reprise count --status pending,running,suspended --name NAME --version VERSION")
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	header, withWorkers := "NAME\tVERSION\tOPEN\tPARKED", slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Workers > 0 })
+	header, withWorkers := layout("NAME\tVERSION\tOPEN\tPARKED"), slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Workers > 0 })
 	if withWorkers {
 		header += "\tWORKERS"
 	}
-	fmt.Fprintln(w, header)
+	printf(w, "%s\n", header)
 	for _, u := range uses {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
+		printf(w, "%s\t%s\t%s\t%s", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
 		if withWorkers {
-			fmt.Fprintf(w, "\t%d", u.Workers)
+			printf(w, "\t%d", u.Workers)
 		}
-		fmt.Fprintln(w)
+		printf(w, "\n")
 	}
 	return w.Flush()
 }

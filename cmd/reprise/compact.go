@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -35,7 +34,7 @@ has up to 256 MiB, so that a node with a full disk can start.`,
 		var failed []error
 		results := map[string]client.Compacted{}
 		for _, node := range d.Nodes {
-			fmt.Fprintf(cmd.ErrOrStderr(), "compacting %s\n", node.Name)
+			printf(cmd.ErrOrStderr(), "compacting %s\n", node.Name)
 			done, err := c.CompactNode(ctx, node.Name)
 			if err != nil {
 				failed = append(failed, err)
@@ -43,7 +42,7 @@ has up to 256 MiB, so that a node with a full disk can start.`,
 			}
 			results[node.Name] = done
 			if t.output != "json" {
-				fmt.Fprintf(p.stdout, "%s: %d bytes, before %d\n", node.Name, done.After, done.Before)
+				printf(p.stdout, "%s: %d bytes, before %d\n", node.Name, done.After, done.Before)
 			}
 		}
 		if t.output == "json" {

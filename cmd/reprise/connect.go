@@ -62,7 +62,7 @@ func (t *target) asks(do func(ctx context.Context, c *client.Client, args []stri
 		if t.tokenFile != "" {
 			options = append(options, client.WithTokenFile(t.tokenFile))
 			if t.tls.ca == "" && slices.ContainsFunc(t.addresses, beyondLoopback) {
-				fmt.Fprintln(cmd.ErrOrStderr(), "reprise: the token travels unencrypted; use --tls-ca, unless the network encrypts it")
+				printf(cmd.ErrOrStderr(), "reprise: the token travels unencrypted; use --tls-ca, unless the network encrypts it\n")
 			}
 		}
 		c, err := client.Dial(t.addresses, options...)

@@ -95,9 +95,9 @@ func (p *program) demo(ctx context.Context, dir string) (err error) {
 	defer func() {
 		d.close()
 		if err != nil && ctx.Err() == nil {
-			fmt.Fprintf(p.stderr, "the data and logs of the nodes are in %s\n", d.temp)
+			printf(p.stderr, "the data and logs of the nodes are in %s\n", d.temp)
 		} else if removeErr := os.RemoveAll(d.temp); removeErr != nil {
-			fmt.Fprintf(p.stderr, "could not remove %s: %v\n", d.temp, removeErr)
+			printf(p.stderr, "could not remove %s: %v\n", d.temp, removeErr)
 		}
 	}()
 	if dir == "" {

@@ -36,7 +36,7 @@ func (p *program) printDisks(d client.Cluster) {
 	if len(low) == 0 {
 		return
 	}
-	fmt.Fprintf(p.stdout, `
+	printf(p.stdout, `
 DISK: %s: too little free space. Delete other files there, or enlarge the disk. Clients can
 start nothing new in a partition if a majority of its nodes is LOW. Nothing runs there if a
 majority is FULL. A node ends when nothing at all is free.

@@ -129,19 +129,18 @@ entities can change while it is printed. With -o json, each line is an entity.`,
 		}
 		all := c.Entities(ctx, append(options, client.WithStates())...)
 		if t.output == "json" {
-			encoder := p.encoder()
 			for e, err := range all {
 				if err != nil {
 					return err
 				}
-				if err := encoder.Encode(entityJSON(e)); err != nil {
+				if err := p.printJSONLine(entityJSON(e)); err != nil {
 					return err
 				}
 			}
 			return nil
 		}
 		w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "ID\tMODIFIED\tLOCKED BY\tSTATE")
+		printf(w, "ID\tMODIFIED\tLOCKED BY\tSTATE\n")
 		rows := 0
 		for e, err := range all {
 			if err != nil {
@@ -152,7 +151,7 @@ entities can change while it is printed. With -o json, each line is an entity.`,
 					return err
 				}
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.ID, shownTime(e.Modified), orDash(string(e.LockedBy)), shown(e.State))
+			printf(w, "%s\t%s\t%s\t%s\n", e.ID, shownTime(e.Modified), orDash(string(e.LockedBy)), shown(e.State))
 		}
 		return w.Flush()
 	})

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"text/tabwriter"
 	"time"
@@ -12,19 +11,19 @@ import (
 
 func (p *program) printEntity(e history.EntityDetail) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "ID\t%s\n", e.ID)
-	fmt.Fprintf(w, "Modified\t%s\n", shownTime(e.Modified))
+	printf(w, "ID\t%s\n", e.ID)
+	printf(w, "Modified\t%s\n", shownTime(e.Modified))
 	if e.LockedBy != "" {
-		fmt.Fprintf(w, "Locked by\t%s\n", e.LockedBy)
-		fmt.Fprintf(w, "Locked since\t%s\n", shownTime(e.LockedSince))
+		printf(w, "Locked by\t%s\n", e.LockedBy)
+		printf(w, "Locked since\t%s\n", shownTime(e.LockedSince))
 	}
 	if e.QueueLength > 0 {
-		fmt.Fprintf(w, "Waiting\t%d\n", e.QueueLength)
+		printf(w, "Waiting\t%d\n", e.QueueLength)
 	}
 	if e.ScheduledCount > 0 {
-		fmt.Fprintf(w, "Scheduled\t%d\n", e.ScheduledCount)
+		printf(w, "Scheduled\t%d\n", e.ScheduledCount)
 	}
-	fmt.Fprintf(w, "State\t%s\n", shown(e.State))
+	printf(w, "State\t%s\n", shown(e.State))
 	printOperations(w, "WAITS SINCE", e.Queue, e.QueueLength)
 	printOperations(w, "DUE", e.Scheduled, e.ScheduledCount)
 	if e.Incomplete {
@@ -37,12 +36,12 @@ func printOperations(w io.Writer, timeTitle string, first []history.QueuedOperat
 	if len(first) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\n%s\tOPERATION\tFROM\tINPUT\n", timeTitle)
+	printf(w, "\n%s\tOPERATION\tFROM\tINPUT\n", timeTitle)
 	for _, op := range first {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", shownTime(op.Time), cmp.Or(op.Operation, "(lock)"), orDash(string(op.From)), shown(history.Payload(history.Shorten(op.Input, 60))))
+		printf(w, "%s\t%s\t%s\t%s\n", shownTime(op.Time), cmp.Or(op.Operation, "(lock)"), orDash(string(op.From)), shown(history.Payload(history.Shorten(op.Input, 60))))
 	}
 	if more := total - int64(len(first)); more > 0 {
-		fmt.Fprintf(w, "and %d more\n", more)
+		printf(w, "and %d more\n", more)
 	}
 }
 

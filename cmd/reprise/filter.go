@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // filterFlags are the flags of all commands that select orchestrations.
@@ -127,10 +128,7 @@ func filterText(f client.Filter) string {
 	var flags []string
 	add := func(name, value string) {
 		if value != "" {
-			if strings.ContainsAny(value, " #'\"$`\\*?;&|<>()") { // so that a shell reads it as it is
-				value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
-			}
-			flags = append(flags, "--"+name+" "+value)
+			flags = append(flags, "--"+name+" "+shell.Quote(value))
 		}
 	}
 	var statuses []string

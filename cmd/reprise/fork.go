@@ -35,7 +35,7 @@ before that step, and the command says so.`,
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if event < 1 {
-			return usage("want --event N, from 1; \"reprise history %s\" shows the position of each event", args[0])
+			return usage("want --event N, from 1; \"%s\" shows the position of each event", hint(c, "history", args[0]))
 		}
 		if cmd.Flags().Changed("id") {
 			if err := history.ValidateOrchestrationID(history.InstanceID(as)); err != nil {
@@ -52,8 +52,7 @@ before that step, and the command says so.`,
 		if fork.Event != event {
 			p.note("event %d is within a step of the code; the fork begins after event %d", event, fork.Event)
 		}
-		_, err = fmt.Fprintln(p.stdout, fork.ID)
-		return err
+		return p.printID(fork.ID)
 	})
 	return cmd
 }

@@ -48,7 +48,7 @@ func (p *program) historyCommand() *cobra.Command {
 			case t.output == "json":
 				events = append(events, newEventJSON(position, e))
 			default:
-				if _, err := fmt.Fprintf(p.stdout, "%4d  %s  %s\n", position, shownTime(e.Time), history.Describe(e)); err != nil {
+				if err := printf(p.stdout, "%4d  %s  %s\n", position, shownTime(e.Time), history.Describe(e)); err != nil {
 					return err
 				}
 			}
@@ -75,7 +75,7 @@ func (p *program) printUntaken(ctx context.Context, c *client.Client, id, execut
 		return err
 	}
 	for _, u := range in.Untaken {
-		if _, err := fmt.Fprintf(p.stdout, "not taken yet: %s\n", u); err != nil {
+		if err := printf(p.stdout, "not taken yet: %s\n", u); err != nil {
 			return err
 		}
 	}

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -39,7 +37,7 @@ func (p *program) printHistoryLines(ctx context.Context, c *client.Client, id hi
 				text += fmt.Sprintf("  %s=%s", field[0], history.Shorten(field[1], 200))
 			}
 		}
-		if _, err := fmt.Fprintf(p.stdout, "%4d  %s  %s\n", l.Position, shownTime(l.Time), withoutControls(text)); err != nil {
+		if err := printf(p.stdout, "%4d  %s  %s\n", l.Position, shownTime(l.Time), text); err != nil {
 			return err
 		}
 	}
@@ -49,14 +47,4 @@ func (p *program) printHistoryLines(ctx context.Context, c *client.Client, id hi
 		p.note("no event of %q matches", id)
 	}
 	return nil
-}
-
-// withoutControls keeps a text on one line, and from steering the terminal.
-func withoutControls(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, text)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -261,7 +260,7 @@ func (p *program) printHubs(output string, hubs []client.TaskHub) error {
 		return p.printJSON(all)
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "TASK HUB\tOPEN\tENDED\tSTORED\tCOMPLETED STAY\tFAILED\tCANCELED\tTERMINATED\tLIMITS\tARCHIVE")
+	printf(w, "TASK HUB\tOPEN\tENDED\tSTORED\tCOMPLETED STAY\tFAILED\tCANCELED\tTERMINATED\tLIMITS\tARCHIVE\n")
 	for _, h := range hubs {
 		name := string(h.Name)
 		if name == "" {
@@ -271,7 +270,7 @@ func (p *program) printHubs(output string, hubs []client.TaskHub) error {
 			name += " (is being deleted)"
 		}
 		keep := h.Settings.Retain
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", name, h.Open, h.Ended, sizeText(uint64(h.Bytes)), stays(keep.Completed), stays(keep.Failed),
+		printf(w, "%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", name, h.Open, h.Ended, sizeText(uint64(h.Bytes)), stays(keep.Completed), stays(keep.Failed),
 			stays(keep.Canceled), stays(keep.Terminated), describeLimits(h.Settings.Limits), cmp.Or(h.Settings.Archive, "-"))
 	}
 	return w.Flush()

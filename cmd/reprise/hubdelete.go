@@ -56,7 +56,7 @@ for entities, or are scheduled, do not run any more.`,
 		if t.output == "json" {
 			return p.printJSON(map[string]string{"deleted": string(hub.Name)})
 		}
-		fmt.Fprintf(p.stdout, "Task hub %s is deleted.\n", hub.Name)
+		printf(p.stdout, "Task hub %s is deleted.\n", hub.Name)
 		return nil
 	})
 	return cmd

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -26,13 +25,13 @@ func (p *program) jobListCommand() *cobra.Command {
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, _ []string) error {
 		all := []jobJSON{}
 		w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "ID\tACTION\tSTATUS\tCREATED\tMATCHED\tDONE\tSKIPPED\tFAILED")
+		printf(w, "ID\tACTION\tSTATUS\tCREATED\tMATCHED\tDONE\tSKIPPED\tFAILED\n")
 		for job, err := range c.Jobs(ctx) {
 			if err != nil {
 				return err
 			}
 			all = append(all, jobJSONOf(job))
-			fmt.Fprintf(w, "%s\t%s\t%v\t%s\t%d\t%d\t%d\t%d\n", job.ID, job.Action, job.Status, shownTime(job.Created), job.Matched, job.Done, job.Skipped, job.Failed)
+			printf(w, "%s\t%s\t%v\t%s\t%d\t%d\t%d\t%d\n", job.ID, job.Action, job.Status, shownTime(job.Created), job.Matched, job.Done, job.Skipped, job.Failed)
 		}
 		if t.output == "json" {
 			return p.printJSON(struct {
@@ -112,7 +111,7 @@ func (p *program) printJob(j client.Job) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	row := func(name, text string) {
 		if text != "" {
-			fmt.Fprintf(w, "%s\t%s\n", name, strings.ReplaceAll(text, "\n", "\n\t")) // keeps several lines in their column
+			printf(w, "%s\t%s\n", name, indented(text, "\t"))
 		}
 	}
 	action := string(j.Action) + suffix(" ", j.Event)
@@ -143,7 +142,7 @@ func (p *program) printJob(j client.Job) error {
 		row("Failed", fmt.Sprint(j.Failed))
 	}
 	for _, text := range j.Failures {
-		fmt.Fprintf(w, "\t%s\n", text)
+		printf(w, "\t%s\n", text)
 	}
 	return w.Flush()
 }

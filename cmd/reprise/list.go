@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -140,19 +139,14 @@ func printListJSON(out io.Writer, page client.Page, line bool) error {
 	for _, in := range page.Instances {
 		list.Instances = append(list.Instances, statusJSON(in))
 	}
-	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	if !line {
-		encoder.SetIndent("", "  ")
-	}
-	return encoder.Encode(list)
+	return writeJSON(out, list, !line)
 }
 
 func printList(out io.Writer, all []client.Instance) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\tWHY")
+	printf(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\tWHY\n")
 	for _, in := range all {
-		fmt.Fprintf(w, "%s\t%s\t%v\t%s\t%s\t%s\n", in.ID, in.Name, in.Status, shownTime(in.Created), shownTime(in.Updated), briefCause(in))
+		printf(w, "%s\t%s\t%v\t%s\t%s\t%s\n", in.ID, in.Name, in.Status, shownTime(in.Created), shownTime(in.Updated), briefCause(in))
 	}
 	return w.Flush()
 }
@@ -232,7 +226,7 @@ func (p *program) printCounts(output string, counts map[string]int64) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	largest := func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) }
 	for _, group := range slices.SortedFunc(maps.Keys(counts), largest) {
-		fmt.Fprintf(w, "%s\t%d\n", group, counts[group])
+		printf(w, "%s\t%d\n", group, counts[group])
 	}
 	return w.Flush()
 }

@@ -32,12 +32,13 @@ func exitAtNextInterrupt() {
 	interrupt := make(chan os.Signal, 1)
 	signal.Notify(interrupt, os.Interrupt)
 	<-interrupt
-	fmt.Fprintln(os.Stderr, "reprise: ended at once, because of a second Ctrl-C")
+	printf(os.Stderr, "reprise: ended at once, because of a second Ctrl-C\n")
 	os.Exit(exitInterrupted)
 }
 
 // run runs the command line and returns the exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	stdout, stderr = guarded{stdout}, guarded{stderr}
 	p := &program{stdin: stdin, stdout: stdout, stderr: stderr}
 	root := p.command()
 	root.SetArgs(args)
@@ -52,12 +53,12 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if !p.began { // cobra found a mistake in the command line
 		code = exitUsage
 	}
-	fmt.Fprintln(stderr, "reprise:", err)
+	p.printError(err)
 	if code == exitUsage && !p.began {
-		fmt.Fprintln(stderr, howToUse(command))
+		printf(stderr, "%s\n", howToUse(command))
 	}
 	if code == exitUnreachable {
-		fmt.Fprintln(stderr, `Is a node running there? --address takes a node's API address, not its peer or gossip address. "reprise up" starts a local cluster.`)
+		printf(stderr, "%s\n", `Is a node running there? --address takes a node's API address, not its peer or gossip address. "reprise up" starts a local cluster.`)
 	}
 	return code
 }
@@ -81,8 +82,32 @@ type program struct {
 // note writes a remark to standard error, where programs that read the output do not see
 // it. The command has succeeded.
 func (p *program) note(format string, args ...any) {
-	fmt.Fprintf(p.stderr, "reprise: "+format+"\n", args...)
+	printf(p.stderr, "reprise: "+format+"\n", args...)
 }
+
+// printError prints why the command has failed.
+func (p *program) printError(err error) {
+	switch list, ok := err.(*listError); {
+	case !p.began: // the text is cobra's, and about the command line
+		p.note("%s", layout(err.Error()))
+	case ok:
+		p.note("%v:", list.err)
+		for _, item := range list.items {
+			printf(p.stderr, "%s\n", item)
+		}
+	default:
+		p.note("%s", indented(err.Error(), "  "))
+	}
+}
+
+// listError is an error with a list, which has an item on each line.
+type listError struct {
+	err   error
+	items []string
+}
+
+func (e *listError) Error() string { return e.err.Error() + ":\n" + strings.Join(e.items, "\n") }
+func (e *listError) Unwrap() error { return e.err }
 
 func (p *program) command() *cobra.Command {
 	root := &cobra.Command{
@@ -130,7 +155,7 @@ func (p *program) command() *cobra.Command {
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		help(cmd, args)
 		if cmd == root {
-			fmt.Fprint(cmd.OutOrStdout(), exitCodes)
+			printf(cmd.OutOrStdout(), exitCodes)
 		}
 	})
 	return root

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -36,9 +35,9 @@ whenever that changes. With -o json, each line is an object.`,
 			}
 			last = text
 			if t.output == "json" {
-				err = p.encoder().Encode(news)
+				err = p.printJSONLine(news)
 			} else {
-				_, err = fmt.Fprintf(p.stdout, "%s  %s\n", shownTime(time.Now()), text)
+				err = printf(p.stdout, "%s  %s\n", shownTime(time.Now()), text)
 			}
 			if err != nil {
 				return err

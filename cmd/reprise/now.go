@@ -35,8 +35,7 @@ is quick for any number of instances. If it could not check them all, it says so
 		if t.output == "json" {
 			return p.printJSON(overviewJSON(o))
 		}
-		_, err = fmt.Fprint(p.stdout, overviewText(o))
-		return err
+		return printf(p.stdout, "%s", layout(overviewText(o)))
 	})
 	return cmd
 }
@@ -68,30 +67,30 @@ func overviewText(o history.Overview) string {
 		text.WriteString("Nothing needs you.\n\n")
 	}
 	for _, t := range o.Troubles {
-		text.WriteString(troubleText(t) + "\n")
+		printf(&text, "%s\n", troubleText(t))
 	}
 	if o.MoreTroubles > 0 {
-		fmt.Fprintf(&text, "Groups that are not shown: %d\n", o.MoreTroubles)
+		printf(&text, "Groups that are not shown: %d\n", o.MoreTroubles)
 	}
 	var statuses, waits []string
 	for _, status := range slices.Sorted(maps.Keys(o.ByStatus)) {
 		statuses = append(statuses, fmt.Sprintf("%d %s", o.ByStatus[status], strings.ToLower(status)))
 	}
-	fmt.Fprintf(&text, "Orchestrations: %s\n", cmp.Or(strings.Join(statuses, ", "), "none"))
+	printf(&text, "Orchestrations: %s\n", cmp.Or(strings.Join(statuses, ", "), "none"))
 	for _, w := range o.Waits {
 		waits = append(waits, fmt.Sprintf("%d for %s", w.Count, w.WaitsFor))
 	}
 	if len(waits) > 0 {
-		fmt.Fprintf(&text, "Waiting: %s\n", strings.Join(waits, ", "))
+		printf(&text, "Waiting: %s\n", strings.Join(waits, ", "))
 	}
 	return text.String()
 }
 
-func troubleText(t history.Trouble) string {
-	text := fmt.Sprintf("%s × %s\n", boundedCount(t.Count, t.AtLeast), t.Title)
+func troubleText(t history.Trouble) layout {
+	text := sprintf("%s × %s\n", boundedCount(t.Count, t.AtLeast), t.Title)
 	row := func(label, value string) {
 		if value != "" {
-			text += fmt.Sprintf("  %-9s %s\n", label, withoutControls(value))
+			text += sprintf("  %-9s %s\n", label, value)
 		}
 	}
 	if t.Recorded != t.Decided {

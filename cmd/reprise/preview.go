@@ -54,10 +54,10 @@ func (p *program) showPreview(t *target, preview history.Preview) (err error) {
 func (p *program) printPreview(preview history.Preview) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	for _, sentence := range preview.Consequences {
-		fmt.Fprintln(w, sentence)
+		printf(w, "%s\n", sentence)
 	}
 	if len(preview.RunsAgain) > 0 {
-		fmt.Fprintln(w, "\nRUNS AGAIN\tINSTANCE\tTASK\tNOTE")
+		printf(w, "\nRUNS AGAIN\tINSTANCE\tTASK\tNOTE\n")
 	}
 	for _, r := range preview.RunsAgain {
 		var notes []string
@@ -67,10 +67,10 @@ func (p *program) printPreview(preview history.Preview) error {
 		if r.Conditional {
 			notes = append(notes, "if the code calls it again")
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", r.Activity, r.Instance, r.Task, orDash(strings.Join(notes, "; ")))
+		printf(w, "%s\t%s\t%d\t%s\n", r.Activity, r.Instance, r.Task, orDash(strings.Join(notes, "; ")))
 	}
 	if preview.MoreRunAgain > 0 {
-		fmt.Fprintf(w, "and %d more\n", preview.MoreRunAgain)
+		printf(w, "and %d more\n", preview.MoreRunAgain)
 	}
 	return w.Flush()
 }

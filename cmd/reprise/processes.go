@@ -86,7 +86,7 @@ func (n *nodeProcess) start(log io.Writer) error {
 		defer close(ended)
 		lines := bufio.NewScanner(stdout)
 		for first := true; lines.Scan(); first = false {
-			fmt.Fprintln(log, lines.Text())
+			printf(log, "%s\n", layout(lines.Text()))
 			if first {
 				close(serving)
 			}
@@ -159,7 +159,7 @@ func (w *prefixed) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 		w.rest = []byte(rest)
-		if _, err := fmt.Fprintf(w.out, "%s%s\n", w.prefix, line); err != nil {
+		if err := printf(w.out, "%s%s\n", w.prefix, layout(line)); err != nil {
 			return 0, err
 		}
 	}

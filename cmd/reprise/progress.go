@@ -1,12 +1,8 @@
 package main
 
 import (
-	"fmt"
 	"io"
-	"os"
 	"strings"
-
-	"golang.org/x/term"
 )
 
 // progressBar shows progress: on a terminal as a bar, elsewhere as a line for each tenth
@@ -26,8 +22,7 @@ type step struct {
 }
 
 func newProgressBar(out io.Writer) progressBar {
-	f, ok := out.(*os.File)
-	return progressBar{out: out, terminal: ok && term.IsTerminal(int(f.Fd()))}
+	return progressBar{out: out, terminal: showsOnTerminal(out)}
 }
 
 const barWidth = 40
@@ -49,16 +44,17 @@ func (b *progressBar) show(done, of int, text string) {
 	}
 	if tenth := 10 * done / of; tenth >= b.tenths {
 		b.tenths = tenth + 1
-		fmt.Fprintf(b.out, "%3d %%  %s\n", 100*done/of, text)
+		printf(b.out, "%3d %%  %s\n", 100*done/of, text)
 	}
 }
 
 func (b *progressBar) draw() {
 	full := barWidth * b.last.done / b.last.of
-	fmt.Fprintf(b.out, "\r\x1b[K[%s%s] %s", strings.Repeat("█", full), strings.Repeat("·", barWidth-full), b.last.text)
+	clearLine(b.out)
+	printf(b.out, "[%s%s] %s", strings.Repeat("█", full), strings.Repeat("·", barWidth-full), b.last.text)
 	b.drawn = true
 	if b.last.done == b.last.of {
-		fmt.Fprintln(b.out)
+		printf(b.out, "\n")
 		b.drawn = false
 	}
 }
@@ -66,9 +62,9 @@ func (b *progressBar) draw() {
 // say prints a line above the bar.
 func (b *progressBar) say(format string, args ...any) {
 	if b.drawn {
-		fmt.Fprint(b.out, "\r\x1b[K")
+		clearLine(b.out)
 	}
-	fmt.Fprintf(b.out, format+"\n", args...)
+	printf(b.out, format+"\n", args...)
 	if b.drawn {
 		b.draw()
 	}

@@ -56,7 +56,7 @@ removes it at once.`,
 		if t.output == "json" {
 			return p.printJSON(map[string]int{"purged": purged})
 		}
-		fmt.Fprintf(p.stdout, "purged %d\n", purged)
+		printf(p.stdout, "purged %d\n", purged)
 		p.noteArchive(ctx, c)
 		return nil
 	})

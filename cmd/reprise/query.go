@@ -41,8 +41,7 @@ func (p *program) askCommand(verb, short, long string, send ask) *cobra.Command 
 		if failure != nil {
 			return &answerError{fmt.Sprintf("%s %q of %q: %s", verb, args[1], args[0], failure.Message)}
 		}
-		_, err = fmt.Fprintf(p.stdout, "%s\n", asJSON(result))
-		return err
+		return p.printPayload(result)
 	})
 	return cmd
 }

@@ -252,10 +252,10 @@ func (p *program) printStopped(nodes []cluster.StoppedNode) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	for i, n := range nodes {
 		if i > 0 {
-			fmt.Fprintln(w)
+			printf(w, "\n")
 		}
-		fmt.Fprintf(w, "Node %s of cluster %s, in %s\n\n", n.Name, orDash(n.Cluster), n.DataDir)
-		fmt.Fprintln(w, "GROUP\tTERM\tLOG ENDS AT\tOF TERM\tWRITTEN\tAPPLIED\tVOTERS\tIDENTITY\tDAMAGE")
+		printf(w, "Node %s of cluster %s, in %s\n\n", n.Name, orDash(n.Cluster), n.DataDir)
+		printf(w, "GROUP\tTERM\tLOG ENDS AT\tOF TERM\tWRITTEN\tAPPLIED\tVOTERS\tIDENTITY\tDAMAGE\n")
 		for _, r := range n.Replicas {
 			var voters []string
 			for _, s := range r.Servers {
@@ -263,7 +263,7 @@ func (p *program) printStopped(nodes []cluster.StoppedNode) error {
 					voters = append(voters, string(s.ID.Node()))
 				}
 			}
-			fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", groupName(r.Group), r.Term, r.LastIndex, r.LastTerm,
+			printf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", groupName(r.Group), r.Term, r.LastIndex, r.LastTerm,
 				writtenAt(r.LastTime), r.Applied, orDash(strings.Join(voters, ",")), r.Server, orDash(r.Damage))
 		}
 	}
@@ -271,9 +271,9 @@ func (p *program) printStopped(nodes []cluster.StoppedNode) error {
 }
 
 func (p *program) printRecovery(r cluster.Recovery, done bool) error {
-	fmt.Fprintf(p.stdout, "Cluster %s\n\n", r.Cluster)
+	printf(p.stdout, "Cluster %s\n\n", r.Cluster)
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "GROUP\tCONTINUES FROM\tLOG ENDS AT\tOF TERM\tWRITTEN\tSERVERS")
+	printf(w, "GROUP\tCONTINUES FROM\tLOG ENDS AT\tOF TERM\tWRITTEN\tSERVERS\n")
 	var notes []string
 	kept, gone, damaged := names{}, names{}, names{}
 	for _, g := range r.Groups {
@@ -302,18 +302,18 @@ func (p *program) printRecovery(r cluster.Recovery, done bool) error {
 			}
 		}
 		kept[string(g.From.Server.Node())] = true
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\n", groupName(g.Group), g.From.Server.Node(), g.From.LastIndex, g.From.LastTerm, writtenAt(g.From.LastTime), strings.Join(servers, ", "))
+		printf(w, "%s\t%s\t%d\t%d\t%s\t%s\n", groupName(g.Group), g.From.Server.Node(), g.From.LastIndex, g.From.LastTerm, writtenAt(g.From.LastTime), strings.Join(servers, ", "))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	for _, note := range notes {
-		fmt.Fprintf(p.stdout, "\n%s\n", note)
+		printf(p.stdout, "\n%s\n", note)
 	}
 	p.printLoss(gone.and(damaged))
 	maps.DeleteFunc(gone, func(name string, _ bool) bool { return kept[name] }) // it has other replicas
 	if !done {
-		fmt.Fprintf(p.stdout, `
+		printf(p.stdout, `
 NOTHING WAS CHANGED. To recover these groups, repeat the command with --yes.
 `)
 		return nil
@@ -347,10 +347,10 @@ func (n names) String() string {
 // printLoss says what a recovery loses if nodes have lost data.
 func (p *program) printLoss(nodes names) {
 	if nodes.String() == "" {
-		fmt.Fprintf(p.stdout, "\nNothing is lost: these logs have everything that the damaged ones had.\n")
+		printf(p.stdout, "\nNothing is lost: these logs have everything that the damaged ones had.\n")
 		return
 	}
-	fmt.Fprintf(p.stdout, `
+	printf(p.stdout, `
 What is lost: everything that only %s had stored after the end of these logs. Callers
 have already got an answer for it. So
   - an instance that was started then does not exist ("reprise status ID" exits with 3);
@@ -363,12 +363,12 @@ The column WRITTEN shows since when that can have happened.
 // printSteps says what to do after a recovery.
 func (p *program) printSteps(kept, gone names) {
 	if len(gone) == 0 {
-		fmt.Fprintf(p.stdout, `
+		printf(p.stdout, `
 DONE. Now start %s with their data directories as they are. Damaged replicas are replaced.
 `, kept)
 		return
 	}
-	fmt.Fprintf(p.stdout, `
+	printf(p.stdout, `
 DONE. Now
   1. destroy the old data directories of %[2]s, and all copies: a majority of old
      replicas could elect a leader and serve beside the recovered cluster;

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +29,7 @@ with its old data ends with an explanation.`,
 		if err := c.RemoveNode(ctx, args[0], force); err != nil {
 			return err
 		}
-		fmt.Fprintf(p.stdout, "%s is removed. \"reprise cluster\" shows how other nodes take over its replicas.\n", args[0])
+		printf(p.stdout, "%s is removed. \"reprise cluster\" shows how other nodes take over its replicas.\n", args[0])
 		return nil
 	})
 	return cmd

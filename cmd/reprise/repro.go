@@ -66,7 +66,7 @@ The history goes to testdata/repro, with all inputs and results.`,
 		if filepath.Clean(dir) != "." {
 			run = slices.Insert(run, 2, "-C", dir)
 		}
-		_, err = fmt.Fprintf(p.stdout, "Wrote %s and %s. Run the test:\n    %s\n", testFile, historyFile, shell.Join(run))
+		err = printf(p.stdout, "Wrote %s and %s. Run the test:\n    %s\n", testFile, historyFile, shell.Join(run))
 		return err
 	})
 	return cmd

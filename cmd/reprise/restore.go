@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 
 	"github.com/spf13/cobra"
@@ -57,7 +56,7 @@ type restoredJSON struct {
 
 func (p *program) restore(ctx context.Context, store backup.Store, id string, to cluster.RestoreConfig, output string) error {
 	to.Logger = slog.New(slog.DiscardHandler) // the output says it
-	fmt.Fprintln(p.stderr, "Make sure that the old cluster does not run any more: it would do the same work a second time.")
+	printf(p.stderr, "Make sure that the old cluster does not run any more: it would do the same work a second time.\n")
 	b, made, err := backup.Restore(ctx, store, id, to, p.showProgress())
 	if err != nil {
 		return err
@@ -65,7 +64,7 @@ func (p *program) restore(ctx context.Context, store backup.Store, id string, to
 	if output == "json" {
 		return p.printJSON(restoredJSON{b, made.Cluster})
 	}
-	fmt.Fprintf(p.stdout, `Restored backup %s, made at %s: %d rows, %s.
+	printf(p.stdout, `Restored backup %s, made at %s: %d rows, %s.
 %s has the first node of the new cluster %s. Now
   1. start %s with this directory;
   2. start the other nodes with empty data directories, and with --join.

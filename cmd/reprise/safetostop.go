@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,5 +68,5 @@ until the last one is ready, and ask again.`,
 
 // mustNotStop adds the reasons to an error, one a line.
 func mustNotStop(err error, reasons []string) error {
-	return fmt.Errorf("%w:\n%s", err, strings.Join(reasons, "\n"))
+	return &listError{err, reasons}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -76,9 +77,9 @@ func (p *program) scheduleCreateCommand() *cobra.Command {
 			return err
 		}
 		p.noteObstacles(ctx, c, v)
-		p.noteSurprises(v)
+		p.noteSurprises(c, v)
 		if v.Status == schedule.Paused {
-			p.note("the schedule is still paused%s; \"reprise schedule resume %s\" lets it go on", because(v.Reason), spec.Name)
+			p.note("the schedule is still paused%s; \"%s\" lets it go on", because(v.Reason), hint(c, "schedule resume", spec.Name))
 		}
 		if t.output == "json" {
 			return p.printJSON(v)
@@ -89,7 +90,7 @@ func (p *program) scheduleCreateCommand() *cobra.Command {
 }
 
 // noteSurprises writes notes about valid settings that may not do what the user expects.
-func (p *program) noteSurprises(v schedule.View) {
+func (p *program) noteSurprises(c *client.Client, v schedule.View) {
 	s := v.Spec
 	if time.Duration(s.Every) > time.Hour && zoneOf(s) != time.UTC {
 		p.note("--every counts in UTC, also with --zone; for a fixed local time, use --cron")
@@ -98,7 +99,7 @@ func (p *program) noteSurprises(v schedule.View) {
 		p.note("each run gets --input as it is; to fill in the time, use --input-template")
 	}
 	if !s.From.IsZero() && s.From.Before(v.Created) && v.Started == 0 {
-		p.note(`past times do not run by themselves; "reprise schedule backfill %s %s" runs them`, s.Name, s.From.Format(time.RFC3339))
+		p.note(`past times do not run by themselves; "%s" runs them`, hint(c, "schedule backfill", s.Name, s.From.Format(time.RFC3339)))
 	}
 }
 
@@ -150,7 +151,7 @@ func (s *scheduleFlags) spec(name string) (spec schedule.Spec, err error) {
 	case spec.Target.Orchestration != "" && s.entity != "":
 		return spec, usage("--start and --signal do not go together; create two schedules")
 	case s.entity != "" && spec.Target.Operation == "":
-		return spec, usage("--signal needs the name of an operation: --signal %s --operation close", s.entity)
+		return spec, usage("--signal needs the name of an operation: --signal %s --operation close", shell.Quote(s.entity))
 	}
 	if s.entity != "" {
 		spec.Target.Entity = entityID(s.entity)

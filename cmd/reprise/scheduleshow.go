@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -19,7 +20,7 @@ func (p *program) printSchedule(v schedule.View, now time.Time, here *time.Locat
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	row := func(name, text string) {
 		if text != "" {
-			fmt.Fprintf(w, "%s\t%s\n", name, text)
+			printf(w, "%s\t%s\n", name, text)
 		}
 	}
 	s, zone := v.Spec, zoneOf(v.Spec)
@@ -46,7 +47,7 @@ func (p *program) printSchedule(v schedule.View, now time.Time, here *time.Locat
 		return err
 	}
 	if len(v.Next) > 0 {
-		fmt.Fprintln(p.stdout)
+		printf(p.stdout, "\n")
 		if err := p.printNext(v, now, here); err != nil {
 			return err
 		}
@@ -73,16 +74,16 @@ func (p *program) printNext(v schedule.View, now time.Time, here *time.Location)
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	if differs {
-		fmt.Fprintf(w, "%s\tYOUR TIME\tIN\n", title)
+		printf(w, "%s\tYOUR TIME\tIN\n", title)
 	} else {
-		fmt.Fprintf(w, "%s\tIN\n", title)
+		printf(w, "%s\tIN\n", title)
 	}
 	for _, t := range v.Next {
-		fmt.Fprintf(w, "%s\t", momentIn(t, zone))
+		printf(w, "%s\t", momentIn(t, zone))
 		if differs {
-			fmt.Fprintf(w, "%s\t", momentIn(t, here))
+			printf(w, "%s\t", momentIn(t, here))
 		}
-		fmt.Fprintf(w, "%s\n", lengthText(max(t.Sub(now), 0)))
+		printf(w, "%s\n", lengthText(max(t.Sub(now), 0)))
 	}
 	return w.Flush()
 }
@@ -96,7 +97,7 @@ func (p *program) printRuns(v schedule.View, now time.Time, zone *time.Location)
 		return nil
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\nLAST RUNS\tRESULT\tTOOK\tID\tNOTE")
+	printf(w, "\nLAST RUNS\tRESULT\tTOOK\tID\tNOTE\n")
 	for _, r := range slices.Concat(running, v.Recent) {
 		took := "-"
 		switch {
@@ -106,16 +107,16 @@ func (p *program) printRuns(v schedule.View, now time.Time, zone *time.Location)
 		default:
 			took = lengthText(r.Ended.Sub(r.Began))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", momentIn(r.Time, zone), r.Status, took, r.Instance, orDash(runNote(r)))
+		printf(w, "%s\t%s\t%s\t%s\t%s\n", momentIn(r.Time, zone), r.Status, took, r.Instance, orDash(runNote(r)))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	if more := len(v.Running) - len(running); more > 0 {
-		fmt.Fprintf(p.stdout, "%d more are running.\n", more)
+		printf(p.stdout, "%d more are running.\n", more)
 	}
 	if v.Started > int64(len(v.Running)+len(v.Recent)) && v.Spec.Target.Orchestration != "" {
-		fmt.Fprintf(p.stdout, "All runs: reprise list --parent %s\n", schedule.EntityID(v.Spec.Name))
+		printf(p.stdout, "All runs: reprise list --parent %s\n", shell.Quote(string(schedule.EntityID(v.Spec.Name))))
 	}
 	return nil
 }
@@ -146,20 +147,20 @@ func (p *program) printSkipped(v schedule.View, zone *time.Location) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\nSKIPPED\tWHY")
+	printf(w, "\nSKIPPED\tWHY\n")
 	for _, s := range v.Skipped {
 		times := ""
 		if s.Count > 1 {
 			times = fmt.Sprintf("%d times up to then: ", s.Count)
 		}
-		fmt.Fprintf(w, "%s\t%s%s\n", momentIn(s.Time, zone), times, shown([]byte(s.Reason)))
+		printf(w, "%s\t%s%s\n", momentIn(s.Time, zone), times, shown([]byte(s.Reason)))
 	}
 	return w.Flush()
 }
 
 func (p *program) printSchedules(all []schedule.View) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tSTATUS\tWHEN\tRUNS\tNEXT\tLAST RUN")
+	printf(w, "NAME\tSTATUS\tWHEN\tRUNS\tNEXT\tLAST RUN\n")
 	for _, v := range all {
 		next, last, zone := "-", "-", zoneOf(v.Spec)
 		if len(v.Next) > 0 && v.Status == schedule.Active {
@@ -169,7 +170,7 @@ func (p *program) printSchedules(all []schedule.View) error {
 			last = momentIn(runs[0].Time, zone) + " " + runs[0].Status
 		}
 		what := cmp.Or(v.Spec.Target.Orchestration, string(v.Spec.Target.Entity)+" "+v.Spec.Target.Operation)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", v.Spec.Name, v.Status, cmp.Or(v.Spec.Cron, "every "+v.Spec.Every.String()), what, next, last)
+		printf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", v.Spec.Name, v.Status, cmp.Or(v.Spec.Cron, "every "+v.Spec.Every.String()), what, next, last)
 	}
 	return w.Flush()
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"time"
@@ -121,7 +120,7 @@ func (p *program) serve(ctx context.Context, s serverSettings) error {
 	}
 	go func() {
 		if node.Ready(ctx) == nil {
-			fmt.Fprintf(p.stdout, "reprise: node %s serves on %s\n", config.Name, node.APIAddr())
+			printf(p.stdout, "reprise: node %s serves on %s\n", config.Name, node.APIAddr())
 		}
 	}()
 	select {

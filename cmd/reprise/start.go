@@ -123,8 +123,7 @@ instance waits until a node with the code joins.`,
 		}
 		p.noteUnbound(ctx, c, args[0], "the instance waits")
 		if !wait {
-			_, err := fmt.Fprintln(p.stdout, started.ID())
-			return err
+			return p.printID(started.ID())
 		}
 		return p.printOutcome(ctx, started.Client(), started.ID())
 	})
@@ -188,8 +187,7 @@ func (p *program) printOutcome(ctx context.Context, c *client.Client, id history
 	if err := c.Outcome(in); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s\n", asJSON(in.Output))
-	return err
+	return p.printPayload(in.Output)
 }
 
 // lastLook limits the request for the status after --timeout has passed.

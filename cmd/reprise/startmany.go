@@ -55,7 +55,7 @@ func (m *manyStarts) run(ctx context.Context, p *program, c *client.Client, outp
 	if output == "json" {
 		return p.printJSON(done)
 	}
-	_, err = fmt.Fprintf(p.stdout, "started %d instances; %d existed already; their IDs are %sLINE\n", done.Started, done.Existing, done.IDPrefix)
+	err = printf(p.stdout, "started %d instances; %d existed already; their IDs are %sLINE\n", done.Started, done.Existing, done.IDPrefix)
 	return err
 }
 
@@ -63,12 +63,12 @@ func (m *manyStarts) run(ctx context.Context, p *program, c *client.Client, outp
 // for the IDs, it makes one from the content.
 func (m *manyStarts) check() (count int, err error) {
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%s\n", m.name)
+	printf(sum, "%s\n", m.name)
 	var bad []string
 	badLines := 0
 	err = m.each(func(number int, line []byte) error {
 		count++
-		fmt.Fprintf(sum, "%d %s\n", number, line)
+		printf(sum, "%d %s\n", number, line)
 		if !json.Valid(line) {
 			if badLines++; badLines <= shownBadLines {
 				bad = append(bad, fmt.Sprintf("line %d: %v", number, json.Unmarshal(line, new(any))))
@@ -83,7 +83,7 @@ func (m *manyStarts) check() (count int, err error) {
 		bad = append(bad, fmt.Sprintf("and %d more", badLines-shownBadLines))
 		fallthrough
 	case badLines > 0:
-		return 0, usage("%s: nothing was started, because these lines are not JSON:\n%s", m.file, strings.Join(bad, "\n"))
+		return 0, &listError{usage("%s: nothing was started, because these lines are not JSON", m.file), bad}
 	case count == 0:
 		return 0, usage("%s has no inputs", m.file)
 	}

@@ -134,8 +134,7 @@ func because(reason string) string {
 func (p *program) printStatus(in client.Instance) error {
 	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
 	row := func(name, format string, args ...any) {
-		text := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "\n\t") // keeps a text of several lines in its column
-		fmt.Fprintf(w, "%s\t%s\n", name, text)
+		printf(w, "%s\t%s\n", name, indented(fmt.Sprintf(format, args...), "\t"))
 	}
 	row("ID", "%s", in.ID)
 	row("Name", "%s", in.Name)
@@ -150,7 +149,7 @@ func (p *program) printStatus(in client.Instance) error {
 	case in.OnWorker && in.Status.Ended():
 		row("Ran on", "a worker")
 	case in.OnWorker:
-		row("Runs on", "a worker; connected: %s", withoutControls(cmp.Or(strings.Join(in.Workers, ", "), "none that fits")))
+		row("Runs on", "a worker; connected: %s", cmp.Or(strings.Join(in.Workers, ", "), "none that fits"))
 	}
 	row("Execution", "%s", in.Execution)
 	row("Created", "%s", shownTime(in.Created))
@@ -230,18 +229,4 @@ func innermost(stack string) string {
 		return function
 	}
 	return fmt.Sprintf("%s (%s)", function, file)
-}
-
-// encoder returns an encoder that prints each value on one line.
-func (p *program) encoder() *json.Encoder {
-	encoder := json.NewEncoder(p.stdout)
-	encoder.SetEscapeHTML(false)
-	return encoder
-}
-
-// printJSON prints a value as indented JSON.
-func (p *program) printJSON(v any) error {
-	encoder := p.encoder()
-	encoder.SetIndent("", "  ")
-	return encoder.Encode(v)
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -81,7 +80,7 @@ old one stays as it is, and may still run.`,
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintln(p.stdout, id)
+		err = p.printID(id)
 		return err
 	})
 	return cmd

@@ -46,7 +46,7 @@ Pass the positions of such a row as --from and --to to divide it.`,
 			return nil
 		}
 		w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-		if _, err := fmt.Fprint(w, timelineTable(answer)); err != nil {
+		if err := printf(w, "%s", layout(timelineTable(answer))); err != nil {
 			return err
 		}
 		return w.Flush()
@@ -58,7 +58,7 @@ Pass the positions of such a row as --from and --to to divide it.`,
 func timelineTable(t timeline.Timeline) string {
 	var b strings.Builder
 	line := func(position, step string, begin, end time.Time, state string) {
-		fmt.Fprintf(&b, "%s\t%s\t+%v\t%v\t%s\n", position, step, begin.Sub(t.Begin).Round(time.Millisecond), end.Sub(begin).Round(time.Millisecond), state)
+		printf(&b, "%s\t%s\t+%v\t%v\t%s\n", position, step, begin.Sub(t.Begin).Round(time.Millisecond), end.Sub(begin).Round(time.Millisecond), state)
 	}
 	b.WriteString("POSITION\tSTEP\tBEGAN\tTOOK\tSTATE\n")
 	for _, r := range t.Rows {
@@ -84,7 +84,7 @@ func timelineTable(t timeline.Timeline) string {
 		totals = append(totals, fmt.Sprintf("%s %v", total.Phase, total.Took.Round(time.Millisecond)))
 	}
 	if len(totals) > 0 {
-		fmt.Fprintf(&b, "\nAll steps together: %s\n", strings.Join(totals, ", "))
+		printf(&b, "\nAll steps together: %s\n", strings.Join(totals, ", "))
 	}
 	return b.String()
 }
@@ -109,7 +109,7 @@ func rowCells(r timeline.Row) (position, step, state string) {
 	if r.OmittedAttempts > 0 {
 		state += fmt.Sprintf(" (attempts not shown: %d)", r.OmittedAttempts)
 	}
-	return position, withoutControls(step), state
+	return position, step, state
 }
 
 func segmentName(s timeline.Segment) string {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -37,14 +36,14 @@ is the hash. Without it, the output is the token, and the hash goes to standard 
 		RunE: func(*cobra.Command, []string) error {
 			token, hash := access.NewToken()
 			if file == "" {
-				fmt.Fprintln(p.stdout, token)
+				printf(p.stdout, "%s\n", token)
 				p.note("for the access file of the nodes: \"token: %s\"", hash)
 				return nil
 			}
 			if err := writeNew(file, token+"\n"); err != nil {
 				return usage("write the token: %w", err)
 			}
-			fmt.Fprintln(p.stdout, hash)
+			printf(p.stdout, "%s\n", hash)
 			return nil
 		},
 	}
@@ -79,13 +78,13 @@ mistake in it.`,
 				return usage("%w", err)
 			}
 			w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-			fmt.Fprintln(w, "CALLER\tCERTIFICATE\tTOKENS\tROLES")
+			printf(w, "CALLER\tCERTIFICATE\tTOKENS\tROLES\n")
 			for _, c := range callers {
 				var roles []string
 				for _, hub := range slices.Sorted(maps.Keys(c.Roles)) {
 					roles = append(roles, hub+": "+c.Roles[hub].String())
 				}
-				fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", c.Name, orDash(strings.Join(c.Certificates, ", ")), c.Tokens, orDash(strings.Join(roles, ", ")))
+				printf(w, "%s\t%s\t%d\t%s\n", c.Name, orDash(strings.Join(c.Certificates, ", ")), c.Tokens, orDash(strings.Join(roles, ", ")))
 			}
 			return w.Flush()
 		},

@@ -112,14 +112,14 @@ func (p *program) up(ctx context.Context, count, port int, dir string) (err erro
 	}
 	mu.Lock()
 	for _, n := range nodes {
-		fmt.Fprintf(p.stdout, "node %s is ready: %s (process %d)\n", n.name, n.api, n.cmd.Process.Pid)
+		printf(p.stdout, "node %s is ready: %s (process %d)\n", n.name, n.api, n.cmd.Process.Pid)
 	}
-	fmt.Fprintf(p.stdout, "\nConsole: http://%s/console/\n", upHTTP(port, 0))
+	printf(p.stdout, "\nConsole: http://%s/console/\n", upHTTP(port, 0))
 	address := ""
 	if port != defaultPort {
 		address = " --address " + nodes[0].api
 	}
-	fmt.Fprintf(p.stdout, "\nThe cluster is ready; Ctrl-C stops it. Now try, in another terminal:\n  reprise start hello --input '[\"Tokyo\",\"Seattle\"]' --wait%s\n\n", address)
+	printf(p.stdout, "\nThe cluster is ready; Ctrl-C stops it. Now try, in another terminal:\n  reprise start hello --input '[\"Tokyo\",\"Seattle\"]' --wait%s\n\n", address)
 	mu.Unlock()
 	var keepers sync.WaitGroup
 	down := make([]error, count)
@@ -128,7 +128,7 @@ func (p *program) up(ctx context.Context, count, port int, dir string) (err erro
 			down[i] = n.keep(ctx, logs(n), func(format string, args ...any) {
 				mu.Lock()
 				defer mu.Unlock()
-				fmt.Fprintf(p.stdout, format+"\n", args...)
+				printf(p.stdout, format+"\n", args...)
 			})
 		})
 	}

@@ -37,7 +37,7 @@ The command is refused while a node runs an older release, or is away.`,
 		if t.output == "json" {
 			return p.printJSON(map[string]int{"formatLevel": level})
 		}
-		fmt.Fprintf(p.stdout, "The cluster has format level %d.\n", level)
+		printf(p.stdout, "The cluster has format level %d.\n", level)
 		return nil
 	})
 	return cmd

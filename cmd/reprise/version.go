@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -50,7 +49,7 @@ func (p *program) versionCommand() *cobra.Command {
 			if v.Modified {
 				commit += " (modified)"
 			}
-			fmt.Fprintf(p.stdout, "Release        %s\nFormat levels  1 to %d\nCommit         %s\nGo             %s\n", v.Release, v.FormatLevel, commit, v.GoVersion)
+			printf(p.stdout, "Release        %s\nFormat levels  1 to %d\nCommit         %s\nGo             %s\n", v.Release, v.FormatLevel, commit, v.GoVersion)
 			if v.Commit == "" && v.Tag == "" {
 				p.note(`this build did not record its commit; "go build -buildvcs=true" in a clone does`)
 			}

@@ -45,10 +45,9 @@ those of "reprise wait".`,
 
 func (p *program) printChange(in client.Instance, asJSON bool) error {
 	if asJSON {
-		return p.encoder().Encode(statusJSON(in))
+		return p.printJSONLine(statusJSON(in))
 	}
-	_, err := fmt.Fprintln(p.stdout, changeLine(in))
-	return err
+	return printf(p.stdout, "%s\n", changeLine(in))
 }
 
 // maxWaits is how many waits of an instance a line shows.

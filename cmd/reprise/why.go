@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -36,19 +35,21 @@ If an instance waits for several things, it follows the one that most likely nee
 			if t.output == "json" {
 				return p.printJSON(answer)
 			}
-			text := answer.String() + "\n"
+			var text layout
+			for _, sentence := range answer.Sentences {
+				text += sprintf("%s\n", indented(sentence, "  "))
+			}
 			if len(answer.Advice) > 0 {
 				text += "\nWhat to do:\n"
 			}
 			for _, a := range answer.Advice {
 				if a.Command == nil {
-					text += fmt.Sprintf("* %s\n", a.Text)
+					text += sprintf("* %s\n", a.Text)
 				} else {
-					text += fmt.Sprintf("* %s:\n    %s\n", a.Text, shell.Join(addFlags(a.Command, connection)))
+					text += sprintf("* %s:\n    %s\n", a.Text, shell.Join(addFlags(a.Command, connection)))
 				}
 			}
-			_, err = fmt.Fprint(p.stdout, text)
-			return err
+			return printf(p.stdout, "%s", text)
 		})(cmd, args)
 	}
 	return cmd

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"text/tabwriter"
 	"time"
 
@@ -87,17 +86,17 @@ func (p *program) printWorkers(workers []history.Worker) error {
 		return nil
 	}
 	table := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tNODE\tSDK\tCONNECTED\tLAST ANSWER\tORCHESTRATORS\tACTIVITIES\tENTITIES\tRUNS")
+	printf(table, "NAME\tNODE\tSDK\tCONNECTED\tLAST ANSWER\tORCHESTRATORS\tACTIVITIES\tENTITIES\tRUNS\n")
 	for _, w := range workers {
 		connected := shownTime(w.Connected)
 		if !w.Disconnected.IsZero() {
 			connected = "disconnected " + shownTime(w.Disconnected)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t", withoutControls(w.Name), w.Node, withoutControls(cmp.Or(w.Agent, "-")), connected, shownTime(w.Answered))
+		printf(table, "%s\t%s\t%s\t%s\t%s\t", w.Name, w.Node, cmp.Or(w.Agent, "-"), connected, shownTime(w.Answered))
 		for kind, running := range w.Running {
-			fmt.Fprintf(table, "%d/%d\t", running, w.Limits[kind])
+			printf(table, "%d/%d\t", running, w.Limits[kind])
 		}
-		fmt.Fprintln(table, withoutControls(history.Shorten(w.Runs(), shownBytes)))
+		printf(table, "%s\n", history.Shorten(w.Runs(), shownBytes))
 	}
 	return table.Flush()
 }

@@ -1,22 +1,39 @@
 package eventjson
 
 import (
+	"bytes"
 	"encoding/json"
+	"slices"
+	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
 )
 
-// Payload returns a payload as JSON. An empty payload becomes null; one that is not JSON
-// becomes a string.
+// Payload returns a payload as JSON. An empty payload becomes null. One that is not JSON, or is nested too deeply
+// for parsers, becomes a string. If a string would lose bytes, it becomes an object with the field base64.
 func Payload(p history.Payload) json.RawMessage {
-	if len(p) == 0 {
+	var value any
+	switch {
+	case len(p) == 0:
 		return json.RawMessage("null")
-	}
-	if json.Valid(p) {
+	case !utf8.Valid(p):
+		value = map[string][]byte{"base64": p}
+	case nests(p):
 		return json.RawMessage(p)
+	default:
+		value = string(p)
 	}
-	text, _ := json.Marshal(string(p)) // a string always has a JSON form
+	text, _ := json.Marshal(value) // both have a JSON form
 	return text
+}
+
+// Go's parser accepts maxDepth levels. Our documents have fewer than ownDepth levels around a payload.
+const maxDepth, ownDepth = 10000, 16
+
+// nests reports whether a payload is JSON that stays valid within one of our documents.
+func nests(p []byte) bool {
+	return json.Valid(p) && (len(p) < 2*(maxDepth-ownDepth) ||
+		json.Valid(slices.Concat(bytes.Repeat([]byte("["), ownDepth), p, bytes.Repeat([]byte("]"), ownDepth))))
 }
 
 // Failure is the JSON form of a failure.
