@@ -74,7 +74,13 @@ func (l *instances) readRows(ctx context.Context, v *visit) error {
 	}
 	shown, newer := l.Filter, l.Filter
 	if !newest.IsZero() {
-		shown.Created.To, newer.Created.From = newest.Add(1), newest.Add(1)
+		edge := newest.Add(1) // it only narrows the filter
+		if shown.Created.To.IsZero() || edge.Before(shown.Created.To) {
+			shown.Created.To = edge
+		}
+		if edge.After(newer.Created.From) {
+			newer.Created.From = edge
+		}
 		if l.Newer, err = v.client.ListPage(ctx, newer, client.WithPageSize(pageRows/2)); err != nil {
 			return err
 		}

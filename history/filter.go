@@ -30,8 +30,28 @@ type Filter struct {
 	Completed Period // selects only orchestrations that have ended
 }
 
-// Period is a time from From on, and before To. A zero time is no bound.
+// Period is a time from From on, and before To. A zero time is no bound; see [Bound].
 type Period struct{ From, To time.Time }
+
+// The first and the last bound. Each release takes them for bounds, and each encoding can hold them.
+var (
+	firstBound = time.Time{}.Add(time.Nanosecond)
+	lastBound  = time.Date(9999, time.December, 31, 0, 0, 0, 0, time.UTC)
+)
+
+// Bound returns a time as a bound of a [Period]. It is never the zero time, which would be no bound. Use it
+// for times that come from outside your program:
+//
+//	filter.Created.To = history.Bound(request.Before) // selects nothing if Before was never set
+func Bound(t time.Time) time.Time {
+	switch {
+	case t.Before(firstBound):
+		return firstBound
+	case t.After(lastBound):
+		return lastBound
+	}
+	return t
+}
 
 // IsZero reports whether the period has no bounds.
 func (p Period) IsZero() bool { return p.From.IsZero() && p.To.IsZero() }
@@ -84,7 +104,8 @@ func ParseStatus(text string) (Status, error) {
 	return 0, fmt.Errorf("%q is not a status; use one of %s", text, strings.Join(names, ", "))
 }
 
-// ParsePast reads a time, a date in the zone of now, or an age. An empty text is no time.
+// ParsePast reads a time, a date in the zone of now, or an age. The result is a [Bound]. Only an empty text
+// gives the zero time.
 func ParsePast(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -98,11 +119,11 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		return now.Add(-age), nil
 	}
 	if day, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
-		return day, nil
+		return Bound(day), nil
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return at, fmt.Errorf("%q is neither a time like %s, nor a date like %s, nor an age like 90s, 2h or 7d", text, now.UTC().Format(time.RFC3339), now.Format(time.DateOnly))
 	}
-	return at, nil
+	return Bound(at), nil
 }

@@ -1,6 +1,10 @@
 package wire
 
 import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
@@ -31,8 +35,16 @@ func FromFilter(f history.Filter) *reprisev1.InstanceFilter {
 	return m
 }
 
+// Bound reads a bound. Unlike [Time], it returns the zero time only if there is no message.
+func Bound(m *timestamppb.Timestamp) time.Time {
+	if m == nil {
+		return time.Time{}
+	}
+	return history.Bound(m.AsTime())
+}
+
 func period(m *reprisev1.Period) history.Period {
-	return history.Period{From: Time(m.GetFrom()), To: Time(m.GetTo())}
+	return history.Period{From: Bound(m.GetFrom()), To: Bound(m.GetTo())}
 }
 
 func fromPeriod(p history.Period) *reprisev1.Period {

@@ -17,7 +17,7 @@ func ScheduleSpec(m *reprisev1.ScheduleSpec) schedule.Spec {
 	return schedule.Spec{
 		Name: m.GetName(), Description: m.GetDescription(), Tags: m.GetTags(),
 		Cron: m.GetCron(), Every: scheduleDuration(m.GetEvery()), Zone: m.GetZone(), Jitter: scheduleDuration(m.GetJitter()),
-		From: Time(m.GetFrom()), Until: Time(m.GetUntil()), Runs: m.GetRuns(),
+		From: Time(m.GetFrom()), Until: Bound(m.GetUntil()), Runs: m.GetRuns(),
 		Target: schedule.Target{
 			Orchestration: to.GetOrchestration(), Version: to.GetVersion(),
 			Entity: history.InstanceID(to.GetEntity()), Operation: to.GetOperation(),

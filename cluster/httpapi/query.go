@@ -55,6 +55,15 @@ func (q *query) only(names ...string) {
 	}
 }
 
+// notEmpty refuses parameters that are there without a value, perhaps from a variable that is not set.
+func (q *query) notEmpty(names ...string) {
+	for _, name := range names {
+		if given := q.list(name); len(given) > 0 && strings.Trim(strings.Join(given, ""), ", \t\r\n") == "" {
+			q.refuse(name, "a value, or no such parameter")
+		}
+	}
+}
+
 func (q *query) flag(name string, otherwise bool) bool {
 	set, err := strconv.ParseBool(cmp.Or(q.text(name), strconv.FormatBool(otherwise)))
 	if err != nil {

@@ -91,7 +91,7 @@ func (s *taskHubService) QueryEntities(ctx context.Context, m *durabletask.Query
 	q := m.GetQuery()
 	list, err := s.backend.Entities(ctx, cluster.EntitiesQuery{
 		Hub: hub, Prefix: entityPrefix(q.GetInstanceIdStartsWith().GetValue()),
-		From: wire.Time(q.GetLastModifiedFrom()), To: wire.Time(q.GetLastModifiedTo()),
+		From: wire.Time(q.GetLastModifiedFrom()), To: wire.Bound(q.GetLastModifiedTo()),
 		State: q.GetIncludeState(), Transient: q.GetIncludeTransient(),
 		Limit: int(q.GetPageSize().GetValue()), Token: q.GetContinuationToken().GetValue(),
 	})

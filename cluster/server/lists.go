@@ -78,7 +78,7 @@ func (s *taskHubService) QueryInstances(ctx context.Context, m *durabletask.Quer
 		Hub: hub, Payloads: q.GetFetchInputsAndOutputs(), Limit: int(q.GetMaxInstanceCount()), Cursor: q.GetContinuationToken().GetValue(),
 		Filter: history.Filter{
 			Status: statusesOf(q.GetRuntimeStatus()), IDPrefix: history.InstanceID(q.GetInstanceIdPrefix().GetValue()),
-			Created: history.Period{From: wire.Time(q.GetCreatedTimeFrom()), To: wire.Time(q.GetCreatedTimeTo())},
+			Created: history.Period{From: wire.Bound(q.GetCreatedTimeFrom()), To: wire.Bound(q.GetCreatedTimeTo())},
 		},
 	})
 	if err == nil && list.Incomplete {
@@ -102,7 +102,7 @@ func (s *taskHubService) ListInstanceIds(ctx context.Context, m *durabletask.Lis
 	}
 	list, err := s.backend.EndedInstances(ctx, cluster.EndedQuery{
 		Hub: hub, Status: statusesOf(m.GetRuntimeStatus()), Limit: int(m.GetPageSize()), Cursor: m.GetLastInstanceKey().GetValue(),
-		Completed: history.Period{From: wire.Time(m.GetCompletedTimeFrom()), To: wire.Time(m.GetCompletedTimeTo())},
+		Completed: history.Period{From: wire.Bound(m.GetCompletedTimeFrom()), To: wire.Bound(m.GetCompletedTimeTo())},
 	})
 	if err == nil && list.Incomplete {
 		err = errListsIncomplete

@@ -118,6 +118,9 @@ func (s *recoverSettings) config() (cluster.RecoverConfig, error) {
 	if err := s.check(); err != nil {
 		return c, err
 	}
+	if s.groups != nil && len(s.groups) == 0 { // perhaps from a variable that is not set
+		return c, usage("--group is empty; give it a value, or leave it out to recover all that need it")
+	}
 	for _, g := range s.groups {
 		if g == systemName {
 			g = "0"

@@ -39,6 +39,9 @@ activities would run twice.`,
 		if to.Name == "" || to.DataDir == "" {
 			return usage("want the --name and the --data-dir of the first node of the new cluster")
 		}
+		if id == "" && cmd.Flags().Changed("backup") { // perhaps from a variable that is not set
+			return usage("--backup is empty; give it an ID, or leave it out to restore the newest")
+		}
 		store, err := openStore(from)
 		if err != nil {
 			return err

@@ -184,7 +184,7 @@ func (s *scheduleFlags) spec(name string) (spec schedule.Spec, err error) {
 		if day {
 			until = until.AddDate(0, 0, 1)
 		}
-		spec.Until = until
+		spec.Until = history.Bound(until)
 	}
 	if err := spec.Validate(); err != nil {
 		return spec, usage("%w", err)
