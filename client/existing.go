@@ -12,7 +12,7 @@ import (
 
 // UseExisting makes a start use the instance that has the ID, live or ended, instead of
 // failing with [ErrExists]. The input and the other options of the start are then ignored. So
-// the start can be repeated safely.
+// the start can be repeated safely. If the ID of [WithID] is empty, the error is [ErrInvalid].
 //
 // Together with [ReplaceExisting], it applies to the instances that are not replaced. This
 // tries a failed order again, and otherwise returns the first result:
@@ -38,6 +38,12 @@ var (
 	endedStatuses = []history.Status{history.Completed, history.Failed, history.Canceled, history.Terminated}
 	liveStatuses  = []history.Status{history.Running, history.Pending, history.Suspended}
 )
+
+// expectsExisting reports whether an option says what to do with an instance that has the ID.
+func (s *start) expectsExisting() bool {
+	policy := s.reusePolicy()
+	return len(policy.GetUsedStatus())+len(policy.GetReplaceableStatus()) > 0
+}
 
 // reusePolicy returns what the node does if an instance has the ID. It is never nil, because
 // without a policy the node replaces an instance that has ended.

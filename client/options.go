@@ -60,6 +60,7 @@ type StartOption func(*start)
 
 type start struct {
 	id      history.InstanceID
+	emptyID bool // [WithID] has set the empty ID
 	version string
 	tags    map[string]string
 	at      time.Time
@@ -73,7 +74,11 @@ type start struct {
 
 // WithID sets the instance ID. The default is random. If an instance has the ID, live or
 // ended, the start fails with [ErrExists], unless [UseExisting] or [ReplaceExisting] is given.
-func WithID(id history.InstanceID) StartOption { return func(s *start) { s.id = id } }
+// The empty ID stands for a random one. With those two options it is [ErrInvalid], because each
+// repeated start would make a new instance.
+func WithID(id history.InstanceID) StartOption {
+	return func(s *start) { s.id, s.emptyID = id, id == "" }
+}
 
 // WithVersion sets the version of the orchestration.
 func WithVersion(version string) StartOption { return func(s *start) { s.version = version } }

@@ -84,6 +84,9 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 	for _, opt := range opts {
 		opt(&s.start)
 	}
+	if s.emptyID && s.expectsExisting() {
+		return nil, fmt.Errorf("start %q: %w: the ID is empty, so the start cannot use or replace an existing instance; give WithID an ID", name, ErrInvalid)
+	}
 	if s.id == "" {
 		s.id = history.InstanceID(newID())
 	}

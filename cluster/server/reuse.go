@@ -50,6 +50,16 @@ func reusePolicy(p *durabletask.OrchestrationIdReusePolicy) (leader.ReusePolicy,
 	return policy, nil
 }
 
+// keepsExisting reports whether a policy uses an existing instance in any status.
+func keepsExisting(policy leader.ReusePolicy) bool {
+	for _, action := range policy {
+		if action == leader.KeepExisting {
+			return true
+		}
+	}
+	return false
+}
+
 // reuseError has a text that other SDKs match; do not change it.
 type reuseError struct{ live history.Status }
 

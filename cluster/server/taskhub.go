@@ -59,6 +59,9 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 	if err != nil {
 		return req, err
 	}
+	if m.GetInstanceId() == "" && keepsExisting(reuse) {
+		return req, fmt.Errorf("%w: start %q: the ID is empty, so the start cannot use an existing instance", leader.ErrInvalid, m.GetName())
+	}
 	who, err := identity(ctx)
 	if err != nil {
 		return req, err

@@ -117,6 +117,9 @@ instance waits until a node with the code joins.`,
 		if err != nil {
 			return err
 		}
+		if len(ifExists) > 0 && !f.Changed("id") {
+			p.note("without --id, each start makes a new instance; --use-existing and --replace have no effect")
+		}
 		started, err := client.Run(ctx, c, reprise.NewOrchestrator[reprise.Raw, reprise.Raw](args[0]), reprise.Raw(payload), append(options, ifExists...)...)
 		if err != nil {
 			return withFlags(err)
