@@ -9,12 +9,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/internal/profiles"
 )
 
 // healthPatience bounds how long an answer about the health of a node may take.
@@ -35,11 +35,7 @@ func (n *Node) HTTPHandler() http.Handler {
 	mux.Handle("GET /metrics", web.Guard(reader, n.MetricsHandler()))
 	mux.Handle("GET /safe-to-stop", web.Guard(reader, http.HandlerFunc(n.serveSafeToStop)))
 	if n.cfg.Pprof {
-		for path, serve := range map[string]http.HandlerFunc{
-			"": pprof.Index, "cmdline": pprof.Cmdline, "profile": pprof.Profile, "symbol": pprof.Symbol, "trace": pprof.Trace,
-		} {
-			mux.Handle("/debug/pprof/"+path, web.Guard(admin, serve))
-		}
+		mux.Handle(profiles.Path, web.Guard(admin, http.HandlerFunc(profiles.Serve)))
 	}
 	return mux
 }

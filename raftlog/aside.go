@@ -36,7 +36,7 @@ func (h *Host) setAside(g GroupID, id ServerID) error {
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("set replica aside: %w", err)
 	}
-	if err := errors.Join(fs.RemoveAll(dir), fs.MkdirAll(dir, 0o755), h.state.Flush()); err != nil {
+	if err := errors.Join(fs.RemoveAll(dir), fs.MkdirAll(dir, dirMode), h.state.Flush()); err != nil {
 		return fmt.Errorf("set replica aside: %w", err)
 	}
 	logDir, stateDir := fs.PathJoin(dir, "log"), fs.PathJoin(dir, "state")

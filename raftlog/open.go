@@ -51,9 +51,12 @@ func Open(cfg Config) (*Host, error) {
 	return h, nil
 }
 
+// dirMode keeps other users out of new directories: the stores have the payloads.
+const dirMode = 0o700
+
 func (h *Host) openStores() error {
 	fs, dir := h.fs, h.cfg.Dir
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
+	if err := fs.MkdirAll(dir, dirMode); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
 	if err := syncDir(fs, fs.PathDir(dir)); err != nil {
@@ -63,7 +66,7 @@ func (h *Host) openStores() error {
 		return err
 	}
 	logDir, stateDir := fs.PathJoin(dir, "log"), fs.PathJoin(dir, "state")
-	if err := errors.Join(fs.MkdirAll(logDir, 0o755), fs.MkdirAll(stateDir, 0o755), syncDir(fs, dir)); err != nil {
+	if err := errors.Join(fs.MkdirAll(logDir, dirMode), fs.MkdirAll(stateDir, dirMode), syncDir(fs, dir)); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
 	desc, err := pebble.Peek(logDir, fs)
@@ -89,7 +92,7 @@ func (h *Host) openStores() error {
 	if h.state, err = pebble.Open(stateDir, stateOptions); err != nil {
 		return storeError("state store", err)
 	}
-	if err := errors.Join(fs.RemoveAll(h.spoolDir()), fs.MkdirAll(h.spoolDir(), 0o755)); err != nil {
+	if err := errors.Join(fs.RemoveAll(h.spoolDir()), fs.MkdirAll(h.spoolDir(), dirMode)); err != nil {
 		return fmt.Errorf("empty spool directory: %w", err)
 	}
 	return syncDir(fs, dir)

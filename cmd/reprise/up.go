@@ -90,7 +90,7 @@ func upNodes(count, port int, dir string) []*nodeProcess {
 }
 
 func (p *program) up(ctx context.Context, count, port int, dir string) (err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return usage("create the cluster's directory: %w", err)
 	}
 	nodes := upNodes(count, port, dir)

@@ -31,7 +31,7 @@ var layers = []layer{
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
 	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "schedule", "timeline", "why"}},
-	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/lint", "internal/nodeproc", "internal/releases", "internal/rowpage", "internal/shell", "internal/wiretest"}},
+	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/lint", "internal/nodeproc", "internal/profiles", "internal/releases", "internal/rowpage", "internal/shell", "internal/wiretest"}},
 	{packages: []string{"internal/heavy"}, imports: []string{"internal/dose"}},
 	{packages: []string{"internal/dose/testlong"}, imports: []string{"internal/dose", "internal/lint"}},
 	{packages: []string{"internal/eventjson"}, imports: []string{"history"}},
@@ -69,7 +69,7 @@ var layers = []layer{
 	{packages: []string{"cluster/internal/inspect"}, imports: []string{"cluster/internal/control", "cluster/internal/local", "cluster/internal/route", "cluster/jobs", "cluster/rpc", "cluster/workers", "history", "partition/leader", "replay"}},
 	{
 		packages: []string{"cluster/..."},
-		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "timeline", "why", "internal/shell"},
+		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/profiles", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "timeline", "why", "internal/shell"},
 		tests:    []string{"client", "otelreprise"},
 	},
 	{
@@ -120,6 +120,7 @@ var foreign = []struct {
 	{"github.com/hashicorp/cronexpr", []string{"schedule"}, "only schedule knows cron expressions"},
 	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet", "e2e/install"}, "only the analyzer and checks of the source need it"},
 	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},
+	{"net/http/pprof", []string{"internal/testcluster"}, "it adds its routes to http.DefaultServeMux of each program; use internal/profiles"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to object storage"},
 	{"github.com/johannesboyne/gofakes3", []string{"backup/s3", "cmd/...", "e2e/..."}, "it is object storage for tests"},

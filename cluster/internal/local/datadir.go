@@ -74,7 +74,8 @@ func lockDataDir(fsys vfs.FS, path string) (io.Closer, error) {
 	return lock, nil
 }
 
-// makeDir makes a directory that is still there after a power cut: it syncs the parents, too.
+// makeDir makes a directory that is still there after a power cut: it syncs the parents, too. Only this
+// user can enter a new one. Nodes of other users may share the parents.
 func makeDir(fsys vfs.FS, path string) error {
 	made := []string{path} // it may exist, but not be durable after a crash
 	for dir := fsys.PathDir(path); dir != fsys.PathDir(dir); dir = fsys.PathDir(dir) {
@@ -83,7 +84,12 @@ func makeDir(fsys vfs.FS, path string) error {
 		}
 		made = append(made, dir)
 	}
-	if err := fsys.MkdirAll(path, 0o755); err != nil {
+	if len(made) > 1 {
+		if err := fsys.MkdirAll(fsys.PathJoin(path, ".."), 0o755); err != nil {
+			return err
+		}
+	}
+	if err := fsys.MkdirAll(path, 0o700); err != nil {
 		return err
 	}
 	for _, dir := range made {
