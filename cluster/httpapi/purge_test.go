@@ -6,6 +6,8 @@ func TestPurgeRefusesUnknownParameters(t *testing.T) {
 	for more, refused := range map[string]bool{
 		"status=Failed": true,
 		"hub=staging":   true,
+		// An empty value, perhaps from a variable that is not set, must not select everything.
+		"createdTimeTo=": true, "runtimeStatus=": true, "runtimeStatus=,": true, "instanceIdPrefix=": true, "taskHub=": true,
 		"RUNTIMESTATUS=Failed&createdTimeTo=2026-02-01&instanceIdPrefix=a&taskHub=b&connection=c&code=d": false,
 	} {
 		q, err := parseQuery("createdTimeFrom=2026-01-01&" + more)
