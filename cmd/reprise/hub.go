@@ -61,7 +61,7 @@ func (p *program) hubShowCommand() *cobra.Command {
 
 func (p *program) hubSetCommand() *cobra.Command {
 	var t target
-	var others, inherit bool
+	var others, inherit, yes, dryRun bool
 	var s history.HubSettings
 	cmd := &cobra.Command{
 		Use:   "set [NAME]",
@@ -73,6 +73,9 @@ Retention is for how long ended orchestrations stay, such as 36h or 30d, or "for
 is over, the cluster purges them, with their histories. With --archive, it writes them to files before.
 Each node needs that directory, and "reprise purge" writes nothing there.
 
+A shorter retention also holds for orchestrations that have ended already. The command says how
+many it purges. On a terminal, it asks before it does that. The unit m means minutes, not months.
+
 Limits hold for the whole cluster. Beyond one, clients cannot start orchestrations, and activities
 wait. What runs goes on.`,
 		Example: `  reprise hub set orders --retain-completed 30d --retain-failed 90d
@@ -83,6 +86,8 @@ wait. What runs goes on.`,
 	t.flags(cmd)
 	cmd.Flags().BoolVar(&others, "others", false, "change the settings of all task hubs that have none of their own")
 	cmd.Flags().BoolVar(&inherit, "inherit", false, "drop the settings of the task hub: from now on, it has those of all others")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before a shorter retention purges orchestrations")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what the retention would purge")
 	f := pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	f.Var((*retentionTime)(&s.Retain.Completed), "retain-completed", "for how long completed orchestrations stay")
 	f.Var((*retentionTime)(&s.Retain.Failed), "retain-failed", "for how long failed orchestrations stay")
@@ -95,7 +100,6 @@ wait. What runs goes on.`,
 	f.IntVar(&s.Limits.ConcurrentActivities, "concurrent-activities", 0, "how many activities run at the same time, others wait; 0: no limit")
 	cmd.Flags().AddFlagSet(f)
 	cmd.RunE = t.asksHub(func(ctx context.Context, c *client.Client, args []string) error {
-		name := history.TaskHub(t.hub)
 		changed := given(f)
 		switch {
 		case others && (len(args) > 0 || inherit):
@@ -104,20 +108,25 @@ wait. What runs goes on.`,
 			return usage("--inherit drops all settings, so it cannot be combined with --%s", changed[0].Name)
 		case !inherit && len(changed) == 0:
 			return usage("name at least one setting, such as --retain-completed 30d")
-		case inherit:
-			if err := c.SetTaskHub(ctx, name, nil); err != nil {
-				return err
-			}
-			return p.showHub(ctx, c, t.output, false)
 		}
-		var fields []history.HubField
+		var change hubChange
+		if !others {
+			change.name = history.TaskHub(t.hub)
+		}
+		if !inherit {
+			change.settings = &s
+		}
 		for _, flag := range changed {
-			fields = append(fields, history.HubField(strings.ReplaceAll(flag.Name, "-", "_")))
+			change.fields = append(change.fields, history.HubField(strings.ReplaceAll(flag.Name, "-", "_")))
 		}
-		if others {
-			name = ""
+		if err := p.confirmRetention(ctx, c, change, p.attended() && !yes && !dryRun); err != nil {
+			return err
 		}
-		if err := c.SetTaskHub(ctx, name, &s, fields...); err != nil {
+		if dryRun {
+			p.note("nothing was changed")
+			return nil
+		}
+		if err := c.SetTaskHub(ctx, change.name, change.settings, change.fields...); err != nil {
 			return err
 		}
 		return p.showHub(ctx, c, t.output, others)
