@@ -19,7 +19,7 @@ import (
 
 const (
 	// attemptTimeout limits an attempt of a call that is answered at once, in case the node
-	// has stopped or is unreachable.
+	// has stopped or is unreachable. See [attemptLimit] for slow links.
 	attemptTimeout = 5 * time.Second
 	// The pauses between attempts double, from firstPause to longestPause.
 	firstPause, longestPause = 10 * time.Millisecond, time.Second
@@ -29,6 +29,9 @@ const (
 	// taken is how long an attempt must last to count as accepted by a node. After such an
 	// attempt the time of [WithPatience] starts again.
 	taken = time.Second
+	// takenAfterCheck is that time if a node has just answered at the address. It is shorter than any
+	// idle timeout of a proxy.
+	takenAfterCheck = taken / 4
 )
 
 // attempt is one try of a call on one node.
@@ -125,20 +128,25 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	}
 	r.stamped = c.stamped(ctx, what, r.id, r.since)
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		address, began := r.next(), c.config.now()
+		l, err := r.next()
+		if err != nil {
+			return what.failed(err)
+		}
 		r.token, _ = c.config.token.get() // an error comes again from the attempt
-		e := c.attempt(r.stamped, address, what, try)
+		e := r.try(l, try)
 		if e.err == nil {
 			return nil
 		}
-		if err := r.learn(ctx, address, e); err != nil {
+		if err := r.learn(ctx, l, e); err != nil {
 			return err
 		}
-		if now := c.config.now(); what.long && e.reached && now.Sub(began) >= taken && !(e.leaderless && r.leaderless) {
-			r.since, r.candidates, pause = now, nil, firstPause
+		if r.accepted(e) {
+			r.since, r.candidates, pause = c.config.now(), nil, firstPause
+		} else if !what.long && e.lasted > attemptTimeout {
+			r.since = r.since.Add(e.lasted - attemptTimeout) // a slow transfer must leave time for another one
 		}
-		r.leaderless = e.leaderless
-		if err := r.rest(ctx, pause, address, e); err != nil {
+		r.leaderless, r.cut = e.leaderless, what.long && e.unexplained && (e.reached || r.cut)
+		if err := r.rest(ctx, pause, l.address, e); err != nil {
 			return err
 		}
 	}
@@ -150,47 +158,74 @@ type repetition struct {
 	call
 	id         string          // of the request
 	stamped    context.Context // of the next attempt
-	candidates []string        // nodes to try next, best first
+	candidates []*link         // nodes to try next, best first
 	since      time.Time       // since when no node could answer
 	met        bool            // a node was reached
 	tls        bool            // so far, all nodes of this round have failed with ErrTLS
 	unsure     bool            // an attempt may have had an effect, or may still have one
 	leaderless bool            // the last node found no leader
+	cut        bool            // the last attempt of a long call ended without a word from a node
 	token      string          // of the last attempt
 }
 
-// next returns the address of the node to try.
-func (r *repetition) next() string {
-	if len(r.candidates) == 0 {
-		r.candidates, r.tls = r.nodes.candidates(r.slot), true
+// next returns the link to try.
+func (r *repetition) next() (_ *link, err error) {
+	for len(r.candidates) > 0 && r.candidates[0].learned() && !r.candidates[0].ready() {
+		r.candidates = r.candidates[1:] // it was lost during earlier attempts
 	}
-	address := r.candidates[0]
+	if len(r.candidates) == 0 {
+		r.tls = true
+		if r.candidates, err = r.nodes.candidates(r.slot); err != nil {
+			return nil, err
+		}
+	}
+	l := r.candidates[0]
 	r.candidates = r.candidates[1:]
-	return address
+	return l, nil
+}
+
+// try makes the next attempt. A proxy cuts a wait in the same way whether it is idle or no node is behind
+// the proxy. So after a cut, a node must answer before the call waits again.
+func (r *repetition) try(l *link, try attempt) ending {
+	if r.cut {
+		if e := r.attempt(r.stamped, l, call{}, checkHealth); e.again {
+			e.undone, e.lasted = true, 0
+			return e
+		}
+	}
+	return r.attempt(r.stamped, l, r.call, try)
+}
+
+// accepted reports whether a node was working on a long call until its attempt failed.
+func (r *repetition) accepted(e ending) bool {
+	if !r.long || !e.reached || e.leaderless && r.leaderless {
+		return false
+	}
+	return e.lasted >= taken || r.cut && e.unexplained && e.lasted >= takenAfterCheck
 }
 
 // learn evaluates a failed attempt. It returns an error if there must be no further attempt.
-func (r *repetition) learn(ctx context.Context, address string, e ending) error {
+func (r *repetition) learn(ctx context.Context, l *link, e ending) error {
 	r.met = r.met || e.reached
 	r.tls = r.tls && errors.Is(e.err, ErrTLS)
 	r.unsure = r.unsure || !e.undone
 	if ctx.Err() != nil && !r.met {
-		return fmt.Errorf("%s: %w: %s: %w", r.what, ErrUnavailable, address, e.err)
+		return fmt.Errorf("%s: %w: %s: %w", r.what, ErrUnavailable, l.address, e.err)
 	}
 	switch {
 	case !e.clock.IsZero() && !r.unsure:
 		// The partition's clock is ahead of ours, and no attempt had an effect. So the
 		// request can start again with the partition's time.
 		r.stamped = r.Client.stamped(ctx, r.call, r.id, e.clock)
-		r.candidates = append([]string{address}, r.candidates...)
+		r.candidates = append([]*link{l}, r.candidates...)
 	case errors.Is(e.err, ErrUnauthenticated) && r.config.token.replaced(r.token):
-		r.candidates = append([]string{address}, r.candidates...)
+		r.candidates = append([]*link{l}, r.candidates...)
 	case r.identity && r.unsure && (errors.Is(e.err, ErrDenied) || errors.Is(e.err, ErrUnauthenticated)):
 		return r.call.failed(fmt.Errorf("%w: %w", ErrExpired, e.err))
 	case !e.again, r.tls && len(r.candidates) == 0:
 		return r.call.failed(e.err)
 	default:
-		r.nodes.failed(address, r.slot)
+		r.nodes.failed(l.address, r.slot)
 	}
 	return nil
 }
@@ -236,35 +271,38 @@ func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Ti
 
 // ending is how an attempt ended.
 type ending struct {
-	reached bool // a node answered
+	reached     bool          // a node or a proxy answered
+	unexplained bool          // it failed, and no node said why
+	lasted      time.Duration // is set if it failed
 	answer
 }
 
 // attempt makes one attempt.
-func (c *Client) attempt(ctx context.Context, address string, what call, try attempt) ending {
-	conn, err := c.nodes.conn(address)
-	if err != nil {
-		return ending{answer: answer{err: err, undone: true}}
-	}
-	one, timeout := ctx, min(attemptTimeout, max(c.config.patience, time.Millisecond))
+func (c *Client) attempt(ctx context.Context, l *link, what call, try attempt) ending {
+	one, began, timeout := ctx, c.config.now(), min(attemptTimeout, max(c.config.patience, time.Millisecond))
 	if !what.long {
-		var cancel context.CancelFunc
-		one, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
+		var limit *attemptLimit
+		one, limit = limitAttempt(ctx, l, timeout)
+		defer limit.end()
 	}
 	var trailer metadata.MD
 	var node peer.Peer
-	err = try(one, conn, grpc.Trailer(&trailer), grpc.Peer(&node))
+	err := try(one, l.conn, grpc.Trailer(&trailer), grpc.Peer(&node))
 	if err == nil {
+		l.answered()
 		return ending{reached: true}
 	}
-	e := ending{node.Addr != nil, classify(ctx, err, trailer)}
-	e.undone = e.undone || !e.reached
-	if one.Err() != nil && ctx.Err() == nil {
-		e.err = &callError{fmt.Sprintf("no answer within %v", timeout), ErrUnavailable}
+	e := ending{
+		reached: node.Addr != nil, unexplained: len(trailer.Get("reprise-error")) == 0,
+		lasted: c.config.now().Sub(began), answer: classify(ctx, err, trailer),
 	}
-	if !e.reached && e.again {
-		if text := c.tlsDiffers(one, address, e.err); text != "" {
+	if one.Err() != nil && ctx.Err() == nil {
+		e.answer = answer{err: &callError{fmt.Sprintf("no answer within %v", timeout), ErrUnavailable}, again: true}
+		l.suspect.Store(true)
+	}
+	e.undone = e.undone || !e.reached
+	if !e.reached && e.again && !l.learned() {
+		if text := c.tlsDiffers(one, l.address, e.err); text != "" {
 			e.err = &callError{text, ErrTLS}
 		}
 	}

@@ -8,8 +8,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
 	reprise "github.com/reprise-run/reprise"
@@ -41,6 +39,9 @@ func (c *Client) only(run history.ExecutionID) *Client {
 // Dial returns a client for the cluster of the nodes at the given addresses (host:port, at
 // least one). It does not connect yet, so an address at which no node answers is not an
 // error here.
+//
+// The client trusts these addresses. It calls other nodes only if they prove that they belong to the
+// same cluster; see also [WithGivenAddressesOnly].
 func Dial(addresses []string, opts ...Option) (*Client, error) {
 	c := config{hub: history.DefaultTaskHub, codec: reprise.JSON, patience: 10 * time.Second, now: time.Now}
 	for _, opt := range opts {
@@ -63,31 +64,33 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 		}
 		c.dial = append(c.dial, grpc.WithPerRPCCredentials(c.token))
 	}
-	transport := insecure.NewCredentials()
-	if c.tls != nil {
-		transport = credentials.NewTLS(c.tls)
-	}
+	s := security{tls: c.tls}
 	if c.tlsFiles != nil {
 		renewed, err := newRenewedTLS(*c.tlsFiles)
 		if err != nil {
 			return nil, fmt.Errorf("dial: %w", err)
 		}
-		transport = renewed
+		s.renewed = renewed
 	}
 	dial := append([]grpc.DialOption{
-		grpc.WithTransportCredentials(transport),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		// With windows that grow, gRPC sends a ping after almost every answer, to measure the link.
 		grpc.WithStaticStreamWindowSize(4 << 20),
 		grpc.WithStaticConnWindowSize(16 << 20),
 		// This detects a dead node also during a wait of minutes.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: 2 * time.Second,
-		}),
+		connectParams(time.Second),
+		grpc.WithStatsHandler(transferObserver{}),
 	}, c.dial...)
-	return &Client{config: c, nodes: newNodes(addresses, dial, c)}, nil
+	return &Client{config: c, nodes: newNodes(addresses, dial, s, c)}, nil
+}
+
+// connectParams returns the timing of attempts to connect, with the longest pause between them.
+func connectParams(longest time.Duration) grpc.DialOption {
+	return grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: longest},
+		MinConnectTimeout: 2 * time.Second,
+	})
 }
 
 // maxMessageBytes is the largest message that nodes send and receive.

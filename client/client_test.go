@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -332,7 +333,14 @@ func TestFollowsLeaders(t *testing.T) {
 	}
 	nodes := []*fakeNode{{start: works, routes: routes}, {start: works, routes: routes}, {start: works, routes: routes}}
 	c := connect(t, nodes)
-	c.nodes.learn(routes)
+	for working := []*link{}; len(working) < len(nodes); runtime.Gosched() {
+		links, err := c.nodes.candidates(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.nodes.learn(links[0], routes)
+		working, _ = sortLinks(links)
+	}
 	for range 10 {
 		if _, err := c.Start(t.Context(), "o", nil); err != nil {
 			t.Fatal(err)

@@ -169,6 +169,9 @@ func classify(ctx context.Context, err error, trailer metadata.MD) answer {
 			return a
 		}
 	}
+	if a, ok := fromProxy(s); ok {
+		return a
+	}
 	if a, ok := byCode[s.Code()]; ok {
 		a.err = &callError{plain(s.Message()), a.err}
 		return a

@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,14 +27,22 @@ const (
 	routesTimeout = 2 * time.Second
 	// maxLearned limits how many addresses are kept besides those from the caller.
 	maxLearned = 256
+	// learnedBackoff is the longest pause between attempts to connect to a learned address. No call waits for
+	// them, and many such addresses never work.
+	learnedBackoff = 10 * time.Second
 )
 
-// nodes holds the connections to the nodes, and which node leads which slot. The leaders are
+// nodes holds the links to the nodes, and which node leads which slot. The leaders are
 // only hints for speed: any node accepts any request.
+//
+// The addresses from the caller say which cluster is meant. A learned address gets calls only on a
+// connection that has proved to lead to that cluster, and no call waits for such a connection.
 type nodes struct {
-	dial []grpc.DialOption
+	dial     []grpc.DialOption
+	security security
 	// given are the addresses from the caller. They are never dropped.
-	given []string
+	given     []string
+	givenOnly bool
 	// streams is set if small calls may share a stream, which then shows the token.
 	streams bool
 	token   *token
@@ -44,22 +54,22 @@ type nodes struct {
 
 	// knowTopLevel is set once all nodes are known to understand [Filter].TopLevel.
 	knowTopLevel atomic.Bool
+	// stale is set if a call failed or a connection was replaced since the routes were requested.
+	stale atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	closed     bool
-	conns      map[string]*grpc.ClientConn
-	learned    []string
+	links      []*link // first those of the given addresses; replaced, never changed
 	leaders    map[history.Slot]string
 	asked      time.Time     // when the routes were requested last
 	maxAge     time.Duration // of the routes
-	stale      bool          // a call failed since they were requested
 	refreshing bool
 	turn       int // spreads first attempts over the nodes
 }
 
-func newNodes(addresses []string, dial []grpc.DialOption, c config) *nodes {
+func newNodes(addresses []string, dial []grpc.DialOption, s security, c config) *nodes {
 	n := &nodes{
-		dial: dial, given: slices.Compact(slices.Clone(addresses)), conns: map[string]*grpc.ClientConn{},
+		dial: dial, security: s, given: slices.Compact(slices.Clone(addresses)), givenOnly: c.givenOnly,
 		streams: !c.unary && c.tokenFrom == nil, token: c.token, maxAge: routesAge,
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -70,68 +80,112 @@ func (n *nodes) close() error {
 	n.cancel()
 	n.mu.Lock()
 	n.closed = true
-	conns := n.conns
-	n.conns = map[string]*grpc.ClientConn{}
+	links := n.links
+	n.links = nil
 	n.mu.Unlock()
 	n.work.Wait()
 	var errs []error
-	for _, conn := range conns {
-		errs = append(errs, conn.Close())
+	for _, l := range links {
+		errs = append(errs, l.conn.Close())
 	}
 	return errors.Join(errs...)
 }
 
-// candidates returns the nodes to try for a slot, best first: the leader if it is known,
-// then all others.
-func (n *nodes) candidates(slot history.Slot) []string {
+// candidates returns the links to try for a slot, best first: of those that work, the leader and
+// then the others; then the other given addresses. There is at least one.
+func (n *nodes) candidates(slot history.Slot) ([]*link, error) {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.refreshLocked()
-	all := n.addressesLocked()
-	n.turn++
-	at := n.turn % len(all)
-	order := append(append(make([]string, 0, len(all)+1), all[at:]...), all[:at]...)
-	if leader, ok := n.leaders[slot]; ok {
-		order = slices.DeleteFunc(order, func(a string) bool { return a == leader })
-		order = slices.Insert(order, 0, leader)
-	}
-	return order
-}
-
-func (n *nodes) addressesLocked() []string {
-	all := slices.Clone(n.given)
-	for _, a := range n.learned {
-		if !slices.Contains(all, a) {
-			all = append(all, a)
-		}
-	}
-	return all
-}
-
-// conn returns the connection to an address, and creates it if necessary.
-func (n *nodes) conn(address string) (*grpc.ClientConn, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.connLocked(address)
-}
-
-func (n *nodes) connLocked(address string) (*grpc.ClientConn, error) {
-	if n.closed {
-		return nil, ErrClosed
-	}
-	if conn, ok := n.conns[address]; ok {
-		return conn, nil
-	}
-	dial := n.dial
-	if n.streams {
-		dial = append(slices.Clip(dial), grpc.WithUnaryInterceptor((&streamer{nodes: n}).intercept))
-	}
-	conn, err := grpc.NewClient("passthrough:///"+address, dial...)
-	if err != nil {
+	if err := n.openLocked(); err != nil {
+		n.mu.Unlock()
 		return nil, err
 	}
-	n.conns[address] = conn
-	return conn, nil
+	n.refreshLocked()
+	n.turn++
+	links, turn, leader := n.links, n.turn, n.leaders[slot]
+	n.mu.Unlock()
+
+	working, others := sortLinks(links)
+	rotate(working, turn)
+	rotate(others, turn)
+	if at := slices.IndexFunc(working, func(l *link) bool { return l.address == leader }); at > 0 {
+		working[0], working[at] = working[at], working[0]
+	}
+	return append(working, others...), nil
+}
+
+// sortLinks returns the links that work, and the others that may get calls.
+func sortLinks(links []*link) (working, others []*link) {
+	working = make([]*link, 0, len(links))
+	for _, l := range links {
+		switch ready := l.ready(); {
+		case ready && !l.suspect.Load():
+			working = append(working, l)
+		case ready || !l.learned():
+			others = append(others, l)
+		}
+	}
+	return working, others
+}
+
+// rotate moves the first links to the end.
+func rotate(links []*link, by int) {
+	if len(links) > 1 {
+		slices.Reverse(links[:by%len(links)])
+		slices.Reverse(links[by%len(links):])
+		slices.Reverse(links)
+	}
+}
+
+// openLocked creates the links to the given addresses, if that has not been done.
+func (n *nodes) openLocked() error {
+	if n.closed {
+		return ErrClosed
+	}
+	for len(n.links) < len(n.given) {
+		l, err := n.newLink(n.given[len(n.links)], "")
+		if err != nil {
+			return err
+		}
+		n.links = append(n.links, l)
+	}
+	return nil
+}
+
+// newLink returns a link that has not connected yet. cluster is empty for a given address.
+func (n *nodes) newLink(address, cluster string) (_ *link, err error) {
+	l := &link{address: address, cluster: cluster, created: time.Now()}
+	var dial []grpc.DialOption
+	if l.learned() {
+		dial = n.learnedOptions(l)
+	} else {
+		// The address may lead to another cluster after each new connection, such as a restored one.
+		transport := linkTransport{n.security.forGiven(), l, func() { n.stale.Store(true) }}
+		dial = append([]grpc.DialOption{grpc.WithTransportCredentials(transport)}, n.dial...)
+	}
+	if n.streams {
+		dial = append(dial, grpc.WithUnaryInterceptor((&streamer{nodes: n, link: l}).intercept))
+	}
+	if l.conn, err = grpc.NewClient("passthrough:///"+address, dial...); err != nil {
+		return nil, fmt.Errorf("address %q: %w", address, err)
+	}
+	return l, nil
+}
+
+// learnedOptions returns the options for the link to a learned address. Those of the caller cannot replace
+// the proof.
+func (n *nodes) learnedOptions(l *link) []grpc.DialOption {
+	var hosts []string
+	for _, address := range append([]string{l.address}, n.given...) {
+		if host, _, err := net.SplitHostPort(address); err == nil {
+			hosts = append(hosts, host)
+		}
+	}
+	dial := append(slices.Clone(n.dial),
+		grpc.WithTransportCredentials(linkTransport{n.security.forLearned(hosts), l, func() {}}), connectParams(learnedBackoff))
+	if !slices.ContainsFunc(n.given, behindEnvironmentProxy) {
+		dial = append(dial, grpc.WithNoProxy()) // NO_PROXY has the names of the nodes, but rarely their IP addresses
+	}
+	return dial
 }
 
 // background runs f in a goroutine that close waits for. After close it does nothing.
@@ -151,59 +205,75 @@ func (n *nodes) failed(address string, slot history.Slot) {
 	if n.leaders[slot] == address {
 		delete(n.leaders, slot)
 	}
-	n.stale = true
+	n.stale.Store(true)
 	n.refreshLocked()
 }
 
-// refreshLocked requests new routes in the background, if they are old or a call has
-// failed.
+// refreshLocked requests new routes in the background, if they are old or stale.
 func (n *nodes) refreshLocked() {
 	age := time.Since(n.asked)
-	if n.closed || n.refreshing || age < n.maxAge && !(n.stale && age > routesAge/100) {
+	if n.closed || n.refreshing || age < n.maxAge && !(n.stale.Load() && age > routesAge/100) {
 		return
 	}
-	n.refreshing, n.stale, n.asked = true, false, time.Now()
-	addresses := n.addressesLocked()
-	n.work.Add(1)
-	go func() {
-		defer n.work.Done()
-		for _, address := range addresses {
-			routes, err := n.ask(address)
-			if err == nil {
-				n.learn(routes)
-				return
-			}
-		}
+	n.refreshing, n.asked = true, time.Now()
+	n.stale.Store(false)
+	links := n.links
+	n.work.Go(func() {
+		n.refresh(links)
 		n.mu.Lock()
+		defer n.mu.Unlock()
 		n.refreshing = false
-		n.mu.Unlock()
-	}()
+	})
 }
 
-func (n *nodes) ask(address string) (*reprisev1.GetRoutesResponse, error) {
-	conn, err := n.conn(address)
-	if err != nil {
-		return nil, err
+// refresh asks for the routes, and finds out which suspect links work again.
+func (n *nodes) refresh(links []*link) {
+	for _, l := range links {
+		if l.suspect.Load() {
+			n.background(func() { n.revive(l) })
+		}
 	}
+	if n.givenOnly {
+		return
+	}
+	// A given address that works comes first: only such an answer can name another cluster.
+	working, others := sortLinks(links)
+	for _, l := range append(working, others...) {
+		ctx, cancel := context.WithTimeout(n.ctx, routesTimeout)
+		routes, err := reprisev1.NewRepriseServiceClient(l.conn).GetRoutes(ctx, &reprisev1.GetRoutesRequest{})
+		cancel()
+		if err == nil {
+			n.learn(l, routes)
+			return
+		}
+	}
+}
+
+// revive ends the suspicion against a link if a node answers there.
+func (n *nodes) revive(l *link) {
 	ctx, cancel := context.WithTimeout(n.ctx, routesTimeout)
 	defer cancel()
-	return reprisev1.NewRepriseServiceClient(conn).GetRoutes(ctx, &reprisev1.GetRoutesRequest{})
+	if err := checkHealth(ctx, l.conn); err == nil || !classify(n.ctx, err, nil).again {
+		l.answered()
+	}
 }
 
-// learn stores the routes from a node, and closes connections to nodes that are gone.
-func (n *nodes) learn(m *reprisev1.GetRoutesResponse) {
-	leaders := map[history.Slot]string{}
-	for _, r := range m.GetRoutes() {
-		for _, s := range r.GetSlots() {
-			for slot := s.GetFirst(); slot <= s.GetLast() && slot < history.Slots; slot++ {
-				leaders[history.Slot(slot)] = r.GetApiAddress()
-			}
-		}
+// learn stores the routes that came on a link. It begins to connect to new nodes, and closes the links to
+// those that are gone.
+func (n *nodes) learn(from *link, m *reprisev1.GetRoutesResponse) {
+	cluster, addresses := m.GetClusterId(), m.GetAddresses()
+	switch {
+	case from.learned():
+		cluster = from.cluster
+	case cluster == "": // the node is too old to prove it
+		addresses = nil
+	case from.handshakes.Load() == 0: // the caller's options have replaced our transport, which the proof needs
+		addresses = nil
 	}
+	leaders := leadersOf(m)
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.refreshing = false
 	if n.closed {
+		n.mu.Unlock()
 		return
 	}
 	if maps.Equal(n.leaders, leaders) {
@@ -212,15 +282,45 @@ func (n *nodes) learn(m *reprisev1.GetRoutesResponse) {
 		n.maxAge = newRoutesAge
 	}
 	n.leaders = leaders
-	n.learned = m.GetAddresses()
-	if len(n.learned) > maxLearned {
-		n.learned = n.learned[:maxLearned]
-	}
-	known := n.addressesLocked()
-	for address, conn := range n.conns {
-		if !slices.Contains(known, address) {
-			delete(n.conns, address)
-			_ = conn.Close() // its errors do not matter any more
+	old := n.links
+	links := n.linksLocked(cluster, addresses[:min(len(addresses), maxLearned)])
+	n.links = links
+	n.mu.Unlock()
+	for _, l := range old {
+		if !slices.Contains(links, l) {
+			_ = l.conn.Close() // its errors do not matter any more
 		}
 	}
+	for _, l := range links {
+		l.conn.Connect()
+	}
+}
+
+// linksLocked returns the links to the given addresses, and to the learned addresses of a cluster.
+func (n *nodes) linksLocked(cluster string, addresses []string) []*link {
+	links := slices.Clone(n.links[:len(n.given)])
+	for _, address := range addresses {
+		if slices.ContainsFunc(links, func(l *link) bool { return l.address == address }) {
+			continue
+		}
+		if at := slices.IndexFunc(n.links, func(l *link) bool { return l.address == address && l.cluster == cluster }); at >= 0 {
+			links = append(links, n.links[at])
+		} else if l, err := n.newLink(address, cluster); err == nil { // an invalid address is like one that does not answer
+			links = append(links, l)
+		}
+	}
+	return links
+}
+
+// leadersOf returns the address of the leader for each slot that has one.
+func leadersOf(m *reprisev1.GetRoutesResponse) map[history.Slot]string {
+	leaders := map[history.Slot]string{}
+	for _, r := range m.GetRoutes() {
+		for _, s := range r.GetSlots() {
+			for slot := s.GetFirst(); slot <= s.GetLast() && slot < history.Slots; slot++ {
+				leaders[history.Slot(slot)] = r.GetApiAddress()
+			}
+		}
+	}
+	return leaders
 }

@@ -28,6 +28,7 @@ type config struct {
 	now       func() time.Time
 	dial      []grpc.DialOption
 	unary     bool          // dial may have options that must see each call
+	givenOnly bool          // learn no addresses
 	around    []Interceptor // outermost first
 }
 
@@ -51,6 +52,9 @@ func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) O
 
 // WithDialOptions adds gRPC options. The client then makes a gRPC call for each request, so that
 // interceptors and credentials see them all. That takes more processor time than the usual shared stream.
+//
+// Use [WithTLS] for TLS. With transport credentials among these options, the client cannot check other
+// nodes, and calls only the addresses that [Dial] gets.
 func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(c *config) { c.dial, c.unary = append(c.dial, opts...), true }
 }

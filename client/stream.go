@@ -33,6 +33,7 @@ type stampKey struct{}
 // one, calls are unary. It is safe for concurrent use.
 type streamer struct {
 	nodes *nodes
+	link  *link
 
 	mu      sync.Mutex // guards the fields below, and the state of all streams
 	current *callStream
@@ -47,6 +48,8 @@ type callStream struct {
 	token string
 	node  peer.Peer
 	end   func()
+	// answers counts the answers that have come.
+	answers uint64
 	// open has the calls without an answer, also canceled ones. Each channel has room for the answer.
 	open map[uint64]chan *reprisev1.StreamedAnswer
 }
@@ -82,6 +85,7 @@ func (s *streamer) call(ctx context.Context, conn *grpc.ClientConn, method strin
 		return nil, nil
 	}
 	s.lastID++
+	answers := stream.answers
 	call.Id = s.lastID
 	stream.open[call.Id] = answered
 	if len(stream.open) == 1 {
@@ -98,8 +102,25 @@ func (s *streamer) call(ctx context.Context, conn *grpc.ClientConn, method strin
 		return a, &stream.node
 	case <-ctx.Done():
 		stream.out.Queue(&reprisev1.StreamedCall{Id: call.Id, Cancel: true})
+		if errors.Is(context.Cause(ctx), errNoAnswer) {
+			s.endIfSilent(stream, answers)
+		}
 		return failedAnswer(status.FromContextError(ctx.Err()).Code(), ctx.Err()), &stream.node
 	}
+}
+
+// endIfSilent ends a stream that still has the given number of answers. Behind a load balancer, the
+// stream leads to one node, and other calls may reach one that works.
+func (s *streamer) endIfSilent(stream *callStream, answers uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if stream.answers != answers {
+		return
+	}
+	if s.current == stream {
+		s.current = nil
+	}
+	stream.end()
 }
 
 // streamLocked returns the stream for new calls. If there is none, it may open one in the background.
@@ -165,22 +186,30 @@ func (s *streamer) run(conn *grpc.ClientConn, token string) {
 // read delivers answers until the stream ends.
 func (s *streamer) read(stream *callStream, rpc reprisev1.CallService_StreamCallsClient) error {
 	pieces := map[uint64][]byte{}
+	defer func() { s.link.transfers.Add(-int64(len(pieces))) }()
 	for {
 		m, err := rpc.Recv()
 		if err != nil {
 			return err
 		}
 		for _, a := range m.GetAnswers() {
-			if before, ok := pieces[a.Id]; ok {
+			before, continued := pieces[a.Id]
+			if continued {
 				a.Body = append(before, a.Body...)
-				delete(pieces, a.Id)
 			}
 			switch {
 			case len(a.Body) > maxMessageBytes || len(pieces) > wire.MaxStreamedCalls:
 				return fmt.Errorf("the node sent more than %d answers at a time, or one of more than %d bytes", wire.MaxStreamedCalls, maxMessageBytes)
 			case a.More:
 				pieces[a.Id] = a.Body
+				if !continued {
+					s.link.transfers.Add(1)
+				}
 			default:
+				if continued {
+					delete(pieces, a.Id)
+					s.link.transfers.Add(-1)
+				}
 				s.deliver(stream, a)
 			}
 		}
@@ -190,6 +219,7 @@ func (s *streamer) read(stream *callStream, rpc reprisev1.CallService_StreamCall
 func (s *streamer) deliver(stream *callStream, a *reprisev1.StreamedAnswer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	stream.answers++
 	if answered, ok := stream.open[a.Id]; ok {
 		delete(stream.open, a.Id)
 		answered <- a

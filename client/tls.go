@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/reprise-run/reprise/internal/certs"
 )
@@ -58,10 +59,41 @@ func (c *Client) tlsDiffers(ctx context.Context, address string, err error) stri
 	return address + " uses TLS, but this client does not"
 }
 
+// security says how connections are secured. At most one field is set.
+type security struct {
+	tls     *tls.Config
+	renewed *renewedTLS
+}
+
+// forGiven returns the transport for an address from the caller. The certificate there must name its host.
+func (s security) forGiven() credentials.TransportCredentials {
+	switch {
+	case s.renewed != nil:
+		return s.renewed
+	case s.tls != nil:
+		return credentials.NewTLS(s.tls)
+	}
+	return insecure.NewCredentials()
+}
+
+// forLearned returns the transport for a learned address. The certificate there must stand for a node, or
+// name one of the hosts.
+func (s security) forLearned(hosts []string) credentials.TransportCredentials {
+	switch {
+	case s.renewed != nil:
+		files := s.renewed.files
+		return &renewedTLS{s.renewed.TransportCredentials, files, func() *tls.Config { return certs.AnyNode(files.Client(), hosts...) }}
+	case s.tls != nil:
+		return credentials.NewTLS(certs.AnyNode(s.tls, append(hosts, s.tls.ServerName)...))
+	}
+	return insecure.NewCredentials()
+}
+
 // renewedTLS begins each connection with the present TLS files.
 type renewedTLS struct {
 	credentials.TransportCredentials
-	files *certs.Credentials
+	files  *certs.Credentials
+	config func() *tls.Config // for one connection
 }
 
 func newRenewedTLS(files certs.Config) (*renewedTLS, error) {
@@ -69,13 +101,13 @@ func newRenewedTLS(files certs.Config) (*renewedTLS, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &renewedTLS{credentials.NewTLS(c.Client()), c}, nil
+	return &renewedTLS{credentials.NewTLS(c.Client()), c, c.Client}, nil
 }
 
 // ClientHandshake implements [credentials.TransportCredentials].
 func (t *renewedTLS) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	_, stale := t.files.Refresh() // with an error, the old contents may still do
-	secured, info, err := credentials.NewTLS(t.files.Client()).ClientHandshake(ctx, authority, conn)
+	secured, info, err := credentials.NewTLS(t.config()).ClientHandshake(ctx, authority, conn)
 	if err != nil && stale != nil {
 		err = fmt.Errorf("%w; the changed files cannot be used: %w", err, stale)
 	}
@@ -84,5 +116,5 @@ func (t *renewedTLS) ClientHandshake(ctx context.Context, authority string, conn
 
 // Clone implements [credentials.TransportCredentials].
 func (t *renewedTLS) Clone() credentials.TransportCredentials {
-	return &renewedTLS{t.TransportCredentials.Clone(), t.files}
+	return &renewedTLS{t.TransportCredentials.Clone(), t.files, t.config}
 }

@@ -92,7 +92,7 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 	if err != nil {
 		return nil, errors.Join(err, console.close(), listener.Close())
 	}
-	options := []client.Option{client.WithCodec(registry.Codec())}
+	options := []client.Option{client.WithCodec(registry.Codec()), direct()}
 	if tls := node.ClientTLS(); tls != nil {
 		options = append(options, client.WithTLS(tls))
 	} else if node.Access().HasFile() {

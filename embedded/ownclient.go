@@ -19,6 +19,13 @@ func ownAddress(configured, listening string) string {
 	return listening
 }
 
+// direct returns the option for a client that connects as nodes do: never through the proxy of HTTPS_PROXY.
+func direct() client.Option {
+	return client.WithDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	})
+}
+
 // onlyHere returns the option for a client that shows a token that only this node knows.
 // The client learns the addresses of the other nodes, so the dialer leads them here, too.
 func onlyHere(node string) client.Option {

@@ -931,7 +931,10 @@ type GetRoutesResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Routes []*Route               `protobuf:"bytes,1,rep,name=routes,proto3" json:"routes,omitempty"`
 	// addresses are the API addresses of all nodes.
-	Addresses     []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// cluster_id is set if the node can prove its cluster to a client. From where the client is, the
+	// addresses may lead to another cluster, so do not call them without that proof.
+	ClusterId     string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -978,6 +981,13 @@ func (x *GetRoutesResponse) GetAddresses() []string {
 		return x.Addresses
 	}
 	return nil
+}
+
+func (x *GetRoutesResponse) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
 }
 
 // Route is the address for requests to some slots.
@@ -1434,10 +1444,12 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\aapplied\x18\x04 \x01(\x04R\aapplied\x12\x1c\n" +
 	"\treachable\x18\x05 \x01(\bR\treachable\x12\x16\n" +
 	"\x06damage\x18\x06 \x01(\tR\x06damage\"\x12\n" +
-	"\x10GetRoutesRequest\"\\\n" +
+	"\x10GetRoutesRequest\"{\n" +
 	"\x11GetRoutesResponse\x12)\n" +
 	"\x06routes\x18\x01 \x03(\v2\x11.reprise.v1.RouteR\x06routes\x12\x1c\n" +
-	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x8b\x01\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\x8b\x01\n" +
 	"\x05Route\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12+\n" +
 	"\x05slots\x18\x02 \x03(\v2\x15.reprise.v1.SlotRangeR\x05slots\x12\x16\n" +

@@ -72,6 +72,9 @@ func (s *repriseService) GetRoutes(ctx context.Context, _ *reprisev1.GetRoutesRe
 		return nil, err
 	}
 	m := &reprisev1.GetRoutesResponse{}
+	if member, ok := s.backend.(clusterMember); ok {
+		m.ClusterId = member.ClusterID()
+	}
 	address := map[string]string{}
 	for _, n := range d.Nodes {
 		if n.State != cluster.NodeAlive || n.APIAddr == "" {

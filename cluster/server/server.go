@@ -12,7 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
@@ -26,7 +25,8 @@ import (
 // MaxMessageBytes is the size limit for a message. The limit for a payload is lower.
 const MaxMessageBytes = 64 << 20
 
-// handshakeTimeout is how long a new connection may take for the handshakes of TLS and HTTP/2.
+// handshakeTimeout is how long a new connection may take for the handshakes of TLS and HTTP/2, and the proof
+// of the cluster between them.
 const handshakeTimeout = 10 * time.Second
 
 const (
@@ -107,9 +107,7 @@ func New(b Backend, c Config) *Server {
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.UnaryInterceptor(s.unary(c.Logger)),
 		grpc.ChainStreamInterceptor(s.metrics.stream, s.stream(c.Logger)),
-	}
-	if c.TLS != nil {
-		options = append(options, grpc.Creds(credentials.NewTLS(c.TLS)))
+		grpc.Creds(transportOf(b, c.TLS)),
 	}
 	s.grpc = grpc.NewServer(options...)
 	s.methods = map[string]unaryMethod{}

@@ -18,6 +18,7 @@ import (
 // target holds the flags of all commands that call a cluster.
 type target struct {
 	addresses []string
+	givenOnly bool
 	hub       string
 	tls       tlsFiles
 	tokenFile string
@@ -29,6 +30,7 @@ type target struct {
 func (t *target) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSliceVar(&t.addresses, "address", []string{client.DefaultAddress}, "API `addresses` of one or more nodes, comma-separated")
+	f.BoolVar(&t.givenOnly, "given-addresses-only", false, "call no other nodes than those of --address, so that a proxy there sees all calls")
 	f.StringVar(&t.hub, "task-hub", string(history.DefaultTaskHub), "task hub, a namespace for instance IDs")
 	outputFlag(cmd, &t.output)
 	f.DurationVar(&t.timeout, "timeout", 0, "give up after this time (exit code 6); 0: no limit")
@@ -59,6 +61,9 @@ func (t *target) asks(do func(ctx context.Context, c *client.Client, args []stri
 			return err
 		}
 		options = append(options, client.WithTaskHub(history.TaskHub(t.hub)))
+		if t.givenOnly {
+			options = append(options, client.WithGivenAddressesOnly())
+		}
 		if t.tokenFile != "" {
 			options = append(options, client.WithTokenFile(t.tokenFile))
 			if t.tls.ca == "" && slices.ContainsFunc(t.addresses, beyondLoopback) {

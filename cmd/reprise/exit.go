@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
@@ -73,6 +75,9 @@ func exitCode(err error) int {
 		if errors.Is(err, c.err) {
 			return c.code
 		}
+	}
+	if _, ok := status.FromError(err); ok { // the call broke, which says nothing about an orchestration
+		return exitUnreachable
 	}
 	return exitEnded
 }
