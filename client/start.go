@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -45,6 +46,10 @@ func (c *Client) start(ctx context.Context, name string, input history.Payload, 
 	return s.id, history.ExecutionID(m.GetExecutionId()), nil
 }
 
+// executeRepeats is how long [Client.Execute] repeats its call. Then it only confirms the start, and waits
+// with another call. Otherwise a proxy could cut each attempt until the cluster has forgotten the start.
+const executeRepeats = time.Minute
+
 // Execute starts an orchestration like [Client.Start], waits for its end, and returns the
 // instance; [Client.Outcome] says whether it completed. One call is faster than Start and
 // [Client.Wait]. After an error that is not [ErrRefused], the instance may be running: repeat
@@ -57,7 +62,13 @@ func (c *Client) Execute(ctx context.Context, name string, input history.Payload
 	what := s.call("execute")
 	what.long = true
 	var m *reprisev1.ExecuteInstanceResponse
+	began := time.Now()
 	err = c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+		if time.Since(began) > executeRepeats {
+			started, err := durabletask.NewTaskHubSidecarServiceClient(conn).StartInstance(ctx, s.request(), opts...)
+			m = &reprisev1.ExecuteInstanceResponse{ExecutionId: started.GetExecutionId()}
+			return err
+		}
 		m, err = reprisev1.NewOrchestrationServiceClient(conn).ExecuteInstance(ctx, &reprisev1.ExecuteInstanceRequest{Start: s.request()}, opts...)
 		return err
 	})
