@@ -21,7 +21,11 @@ func (d Orchestrator[In, Out]) With(opts ...ChildOption) Action[In, Out] {
 
 // On returns the call of the operation of an entity, for [Step].
 func (p Operation[State, In, Out]) On(e EntityRef[State], opts ...OperationOption) Action[In, Out] {
-	return Action[In, Out]{func(o *Orchestration, in In) Future[Out] { return p.Start(o, e, in, opts...) }}
+	return Action[In, Out]{func(o *Orchestration, in In) Future[Out] {
+		f := p.Start(o, e, in, opts...)
+		f.f.allOrNothing = true
+		return f
+	}}
 }
 
 func (a Action[In, Out]) do(o *Orchestration, in In) Future[Out] { return a.start(o, in) }

@@ -97,7 +97,7 @@ func (a Activity[In, Out]) bind(r *Registry, fn func(context.Context, In) (Out, 
 		var output history.Payload
 		var err error
 		engine.CallUser(func() { output, err = run(ctx, input) })
-		if errors.Is(err, ErrPending) {
+		if err = searchable(err); errors.Is(err, ErrPending) {
 			return nil, &history.Failure{Type: history.FailurePending, Message: err.Error()}
 		}
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Error is an error value that is recognized on every node. If an activity returns it on
@@ -49,6 +50,8 @@ func (e *Error) Is(target error) bool {
 //
 //	func (d *Declined) Error() string   { return "card declined: " + d.Reason }
 //	func (*Declined) ErrorCode() string { return "card.declined" }
+//
+// An exported field of type error is restored as a *[RemoteError].
 type CodedError interface {
 	error
 	ErrorCode() string
@@ -147,7 +150,7 @@ func (e *nonRetryable) Unwrap() error { return e.err }
 func IsNonRetryable(err error) bool {
 	var marked *nonRetryable
 	var remote *RemoteError
-	return errors.As(err, &marked) || errors.As(err, &remote) && remote.failure.NonRetriable
+	return !guard.Endless(err) && (errors.As(err, &marked) || errors.As(err, &remote) && remote.failure.NonRetriable)
 }
 
 func misuse(format string, args ...any) string { return "reprise: " + fmt.Sprintf(format, args...) }
@@ -180,6 +183,9 @@ type RemoteError struct {
 	codec   Codec
 	// deadline is true if a timeout is context.DeadlineExceeded; see [running.timeout].
 	deadline bool
+	// noMirrors is true if errors.As does not find errors with fields of type error; see
+	// [findsErrorFields].
+	noMirrors bool
 }
 
 // Failure returns what was recorded. Do not change it.
@@ -217,12 +223,11 @@ func (e *RemoteError) As(target any) bool {
 	if !ok || zero.Interface().(CodedError).ErrorCode() != e.failure.Code {
 		return false
 	}
-	into := reflect.New(out.Type())
-	if e.codec.Decode(e.failure.Data, into.Interface()) != nil {
-		return false
+	original, ok := e.decodeCoded(out.Type())
+	if ok {
+		out.Set(original)
 	}
-	out.Set(into.Elem())
-	return true
+	return ok
 }
 
 // zeroCoded returns a value of t whose ErrorCode method can be called.
@@ -240,10 +245,22 @@ func zeroCoded(t reflect.Type) (reflect.Value, bool) {
 func (e *RemoteError) Unwrap() []error {
 	inner := make([]error, len(e.failure.Inner))
 	for i, f := range e.failure.Inner {
-		inner[i] = &RemoteError{f, e.codec, e.deadline}
+		inner[i] = e.inner(f)
 	}
 	return inner
 }
+
+// inner returns the error for a part of the original.
+func (e *RemoteError) inner(f *history.Failure) *RemoteError {
+	inner := *e
+	inner.failure = f
+	return &inner
+}
+
+// findsErrorFields is the patch that an execution records when the first error with a field of
+// type error reaches its code. In earlier versions, errors.As did not find such an error, and
+// the code may have branched on that.
+const findsErrorFields = "reprise.errors-with-error-fields"
 
 // timeoutIsDeadline is the patch that an execution records when the first timeout reaches its
 // code. In earlier versions, a timeout was not context.DeadlineExceeded, and the code may have
@@ -267,6 +284,12 @@ func (r *running) timeout() error {
 func (r *running) errorOf(f *history.Failure) error {
 	err := &RemoteError{failure: f, codec: r.codec}
 	err.deadline = errors.Is(err, ErrTimeout) && r.timeout() == ErrTimeout
+	for one := range f.All() {
+		if isMirrored(one) {
+			err.noMirrors = !r.h.Patched(findsErrorFields)
+			break
+		}
+	}
 	return err
 }
 
@@ -276,93 +299,4 @@ func ErrorOf(c Codec, f *history.Failure) error {
 		return nil
 	}
 	return &RemoteError{failure: f, codec: c}
-}
-
-// FailureOf returns what is recorded of err: its text, its code, and the same of the
-// errors that it wraps. An error without a code gets the first code among those, so that
-// retry policies see it. If the value of a [CodedError] cannot be encoded, the text says so.
-// Failures have a maximum size; see [history.Failure.Bounded]. It returns nil for nil.
-func FailureOf(c Codec, err error) *history.Failure {
-	if err == nil {
-		return nil
-	}
-	r := failureRecorder{codec: c}
-	f := r.failureOf(err, 0)
-	if r.lost != nil {
-		f.Message += "\n" + r.lost.Error()
-	}
-	return f.Bounded()
-}
-
-// failureRecorder makes the failure of an error.
-type failureRecorder struct {
-	codec Codec
-	// lost says why the value of a [CodedError] is not recorded; nil: all values are.
-	lost error
-}
-
-func (r *failureRecorder) failureOf(err error, depth int) *history.Failure {
-	switch e := err.(type) {
-	case *RemoteError:
-		return e.failure
-	case *nonRetryable:
-		marked := *r.failureOf(e.err, depth)
-		marked.NonRetriable = true
-		return &marked
-	case *PanicError:
-		return &history.Failure{Type: history.FailurePanic, Message: e.Value, Stack: e.Stack}
-	}
-	f := &history.Failure{Type: fmt.Sprintf("%T", err), Message: err.Error()}
-	r.identify(f, err)
-	if depth == history.MaxFailureDepth {
-		return f
-	}
-	for i, inner := range unwrap(err) {
-		if i == history.MaxFailureInner {
-			break
-		}
-		if inner == nil {
-			continue
-		}
-		in := r.failureOf(inner, depth+1)
-		f.Inner = append(f.Inner, in)
-		f.NonRetriable = f.NonRetriable || in.NonRetriable
-		if f.Code == "" {
-			f.Code = in.Code
-		}
-	}
-	return f
-}
-
-// identify sets the code of err, and its encoded value if it has one.
-func (r *failureRecorder) identify(f *history.Failure, err error) {
-	for code, standard := range standardErrors {
-		if err == standard {
-			f.Code = code
-		}
-	}
-	coded, ok := err.(CodedError)
-	if !ok {
-		return
-	}
-	f.Code = coded.ErrorCode()
-	if _, sentinel := err.(*Error); sentinel {
-		return
-	}
-	data, problem := EncodePayload(r.codec, fmt.Sprintf("errors.As will not find the error %q", f.Code), err)
-	if problem != nil {
-		r.lost = problem
-		return
-	}
-	f.Data = data
-}
-
-func unwrap(err error) []error {
-	switch e := err.(type) {
-	case interface{ Unwrap() error }:
-		return []error{e.Unwrap()}
-	case interface{ Unwrap() []error }:
-		return e.Unwrap()
-	}
-	return nil
 }

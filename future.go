@@ -101,6 +101,8 @@ type future struct {
 	data bool
 	// begun is true if a decision was made, so that the work may have been done.
 	begun bool
+	// allOrNothing is true for a step of a saga that has no effect if it reports a failure.
+	allOrNothing bool
 	// ending is true after askToEnd has returned true.
 	ending bool
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // OrchestratorFunc is an orchestrator as interceptors see it, with encoded input and
@@ -118,5 +119,5 @@ func (c *OrchestrationCall) OnDecision(fn func(history.Body)) { c.h.OnDecision(f
 // continues as new.
 func IsContinueAsNew(err error) bool {
 	var next *continuation
-	return errors.As(err, &next)
+	return !guard.Endless(err) && errors.As(err, &next)
 }

@@ -49,7 +49,7 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		var err error
 		engine.CallUser(func() { output, err = run(&OrchestrationCall{o}, h.Started().Input) })
 		var next *continuation
-		if errors.As(err, &next) && next.overtaken(o.root) {
+		if err = searchable(err); errors.As(err, &next) && next.overtaken(o.root) {
 			err, next = o.root.err, nil
 		}
 		if next != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/schedule"
 )
 
@@ -264,7 +265,9 @@ func checkName(name string) error {
 // encodable returns why the codec cannot encode values of a type, or nil.
 func encodable[T any](r *Registry) error {
 	var v T
-	_, err := EncodePayload(r.codec, "", v)
+	var err error
+	// A panic says nothing about the type: the program may never encode the zero value.
+	guard.Run(func() { _, err = EncodePayload(r.codec, "", v) }, nil)
 	var unsupported *json.UnsupportedTypeError
 	var hidden *hiddenError
 	switch {

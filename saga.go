@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Saga undoes the steps of an orchestration if it fails. The zero value is ready to use.
@@ -76,7 +77,8 @@ type Undo[In, Out any] struct {
 // undo must accept that there may be nothing to undo. A step that failed with an ordinary
 // error is not undone. A step with an unknown outcome is: it timed out, was canceled or
 // terminated, panicked, or its error is also [ErrOutcomeUnknown] because of an earlier
-// attempt.
+// attempt. So is a step whose output cannot be encoded or decoded. An operation of an entity
+// that fails has no effect, so it is not undone.
 //
 // With [RetryWith], with local activities and with sub-orchestrations, only the error of
 // the last attempt counts.
@@ -122,6 +124,11 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	// that function. It also returns nil while the execution is unloaded.
 	panicked := recover()
 	goesOn := panicked == nil && len(s.steps) > 0 && engine.Panics() > s.panics && o.h.Patched(undoesAfterPanic)
+	if panicked == nil && !goesOn {
+		if broken, ok := searchable(*err).(*PanicError); ok && error(broken) != *err && o.h.Patched(undoesAfterBrokenError) {
+			*err = broken
+		}
+	}
 	if panicked == nil && !goesOn && o.succeeds(err) {
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
@@ -140,7 +147,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	}
 	switch {
 	case panicked != nil && problem != nil:
-		panic(fmt.Errorf("%v; then %w", panicked, problem))
+		panic(fmt.Errorf("%s; then %w", guard.Text(panicked), problem))
 	case panicked != nil:
 		panic(panicked)
 	case problem != nil:
@@ -151,6 +158,10 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 // undoesAfterPanic is the patch that an execution records when Compensate finds a panic that it
 // cannot recover. Earlier versions undid nothing then.
 const undoesAfterPanic = "reprise.saga-undone-after-panic"
+
+// undoesAfterBrokenError is the patch that an execution records when Compensate finds an error whose
+// method Unwrap or As panics. Earlier versions panicked too, and undid nothing.
+const undoesAfterBrokenError = "reprise.saga-undone-after-broken-error"
 
 // errUndone is the error of a function that has recovered from a panic and returns no error,
 // although its steps were undone.
@@ -230,23 +241,43 @@ func (s *Saga) compensate(o *Orchestration) error {
 func undone(o *Orchestration, step sagaStep) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = &PanicError{Value: fmt.Sprint(v), Stack: engine.PanicStack()}
+			err = &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()}
 		}
 	}()
-	return step.undo(o)
+	return searchable(step.undo(o))
 }
+
+// undoesByEffect is the patch that an execution records when it first undoes a step whose output was
+// lost, or leaves out the undo of an operation that has failed. Earlier versions did the opposite.
+const undoesByEffect = "reprise.saga-undone-by-effect"
 
 // mayHaveActed reports whether the step had an effect, or may have had one.
 func (f *future) mayHaveActed() bool {
-	if !f.begun {
-		return false
+	remote, failed := f.err.(*RemoteError)
+	if !f.begun || !failed {
+		return f.begun && (f.err == nil || isUnclear(f.err))
 	}
+	plain := *remote
+	plain.noMirrors = true
+	byError := isUnclear(&plain)
+	byEffect := byError || remote.failure.OutcomeUnclear()
+	if f.allOrNothing {
+		byEffect = errors.Is(remote, ErrOutcomeUnknown)
+	}
+	if byEffect != byError && f.o.h.Patched(undoesByEffect) {
+		return byEffect
+	}
+	return byError
+}
+
+// isUnclear reports whether err leaves open what a step has done.
+func isUnclear(err error) bool {
 	var panicked *PanicError
 	var payload *PayloadError
-	return f.err == nil || errors.As(f.err, &panicked) || errors.As(f.err, &payload) ||
+	return errors.As(err, &panicked) || errors.As(err, &payload) ||
 		slices.ContainsFunc(history.UnclearFailures, func(unclear history.UnclearFailure) bool {
 			end := systemErrors[unclear.Type]
-			return end != nil && errors.Is(f.err, end)
+			return end != nil && errors.Is(err, end)
 		})
 }
 

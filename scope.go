@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Scope runs fn with an Orchestration of a new scope. Everything that fn starts with it is
@@ -66,8 +67,11 @@ func (o *Orchestration) shielded() bool {
 // [CanceledError] that wraps cause, which may be nil. Later calls have no effect.
 func (o *Orchestration) Cancel(cause error) {
 	err := &CanceledError{cause: cause}
+	if guard.Endless(cause) {
+		err.cause = searchable(cause)
+	}
 	if cause != nil {
-		err.Reason = cause.Error()
+		err.Reason = err.cause.Error()
 	}
 	o.scope.cancel(err)
 }

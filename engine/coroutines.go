@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goroutine"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // coroutine is code of an orchestrator with its own stack. Only one coroutine runs at a
@@ -44,7 +45,7 @@ func panicFailure(v any) *history.Failure {
 	case *tooLarge:
 		return p.failure()
 	}
-	return (&history.Failure{Type: history.FailurePanic, Message: fmt.Sprint(v), Stack: stack}).Bounded()
+	return (&history.Failure{Type: history.FailurePanic, Message: guard.Text(v), Stack: stack}).Bounded()
 }
 
 // Go runs fn as a coroutine, starting at the next wait of the program. Coroutines run in
@@ -113,7 +114,7 @@ func (x *Execution) runCoroutine(c *coroutine, yield func(struct{}) bool, fn fun
 	c.goroutine = goroutine.Current()
 	defer func() {
 		if v := recover(); v != nil && !x.unwinding && x.err == nil {
-			x.panicked = &CoroutinePanic{Value: fmt.Sprint(v), Stack: PanicStack()}
+			x.panicked = &CoroutinePanic{Value: guard.Text(v), Stack: PanicStack()}
 		}
 	}()
 	CallUser(fn)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Update is an update that the code has accepted. It is replied to once.
@@ -108,7 +109,7 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 			return
 		}
 		if q.check != nil {
-			if _, failure := x.callReadOnly(q.check, b.Input); failure != nil {
+			if failure := x.checkUpdate(q.check, b.Input); failure != nil {
 				x.refuse(failure)
 				return
 			}
@@ -117,6 +118,14 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total}
 	x.updates.arrivals.total++
 	x.deliver(x.updateQueue(b.Name), u)
+}
+
+// checkUpdate returns why a check refuses an update, or nil. The check gets a goroutine of its own,
+// because runtime.Goexit would end the one that runs the episode.
+func (x *Execution) checkUpdate(check ReadOnlyHandler, input history.Payload) *history.Failure {
+	failure := &history.Failure{Type: history.FailurePanic, Message: "the check of the update called runtime.Goexit", NonRetriable: true}
+	guard.Run(func() { _, failure = x.callReadOnly(check, input) }, nil)
+	return failure
 }
 
 // refuse refuses the update that was applied last.

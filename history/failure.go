@@ -3,6 +3,7 @@ package history
 import (
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/internal/pack"
 )
@@ -160,10 +161,21 @@ var UnclearFailures = []UnclearFailure{
 // OutcomeUnclear reports whether the failed code may have had its effect, by this failure or
 // one that it wraps.
 func (f *Failure) OutcomeUnclear() bool {
+	return f.isUnclear() || slices.ContainsFunc(f.Inner, (*Failure).OutcomeUnclear)
+}
+
+// isUnclear is like [Failure.OutcomeUnclear] for this failure alone.
+func (f *Failure) isUnclear() bool {
 	for _, unclear := range UnclearFailures {
 		if f.Type == unclear.Type || f.Code != "" && f.Code == unclear.Code {
 			return true
 		}
 	}
-	return f.MayHaveActed || slices.ContainsFunc(f.Inner, (*Failure).OutcomeUnclear)
+	return f.MayHaveActed || f.lostOutput()
+}
+
+// lostOutput reports whether a function has succeeded, but its output could not be encoded or
+// decoded. The code and the text are those of the authoring API's PayloadError.
+func (f *Failure) lostOutput() bool {
+	return f.Code == "reprise.payload" && strings.HasPrefix(f.Message, "output of ")
 }

@@ -29,7 +29,7 @@ func NewOutcome(id InstanceID, status Status, f *Failure) Outcome {
 		f = &Failure{Message: fmt.Sprintf("orchestration %q ended without a reason", id)}
 	}
 	room := failureRoom{text: MaxOutcomeTextBytes, noStacks: true}
-	return Outcome{id, status, room.take(f, 0)}
+	return Outcome{id, status, room.bound(f)}
 }
 
 // outcomeJSON is the JSON form of an [Outcome].

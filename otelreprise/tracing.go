@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Tracing creates spans for clients, activities and nodes. It is safe for concurrent use.
@@ -50,7 +51,7 @@ func (t *Tracing) Client(next client.Handler) client.Handler {
 		}
 		err := next(ctx, call)
 		if err != nil {
-			span.SetStatus(codes.Error, err.Error())
+			span.SetStatus(codes.Error, guard.Text(err))
 		}
 		return err
 	}
@@ -83,7 +84,7 @@ func (t *Tracing) Activity(next reprise.ActivityHandler) reprise.ActivityHandler
 		}()
 		output, err := next(ctx, input)
 		if returned = true; err != nil {
-			span.SetStatus(codes.Error, err.Error())
+			span.SetStatus(codes.Error, guard.Text(err))
 		}
 		return output, err
 	}

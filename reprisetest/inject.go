@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -159,7 +160,7 @@ func (in *injector) callCutOff(ctx, old context.Context, n *Node, fn reprise.Act
 	defer context.AfterFunc(ctx, cancel)()
 	defer func() {
 		if v := recover(); v != nil {
-			n.log.Warn("activity panicked on the node that was cut off", "activity", reprise.Attempt(old).Name, "panic", v)
+			n.log.Warn("activity panicked on the node that was cut off", "activity", reprise.Attempt(old).Name, "panic", guard.Text(v))
 		}
 	}()
 	in.call(old, fn, input)

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -167,7 +168,7 @@ func (t *attempt) call() {
 	normal := false
 	defer func() {
 		if v := recover(); v != nil {
-			f := &history.Failure{Type: history.FailurePanic, Message: fmt.Sprint(v), Stack: engine.PanicStack()}
+			f := &history.Failure{Type: history.FailurePanic, Message: guard.Text(v), Stack: engine.PanicStack()}
 			t.outcome.failure = f.Bounded()
 		} else if !normal {
 			t.outcome.failure = &history.Failure{Type: history.FailurePanic, Message: "the activity called runtime.Goexit"}

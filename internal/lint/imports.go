@@ -26,7 +26,7 @@ var anyTest = []string{"internal/certtest", "internal/dose", "internal/freeaddr"
 // internal/sim, bench or e2e.
 var layers = []layer{
 	// data types, and packages without imports from this module
-	{packages: []string{"internal/batch", "internal/goroutine", "internal/pack"}},
+	{packages: []string{"internal/batch", "internal/goroutine", "internal/guard", "internal/pack"}},
 	{packages: []string{"history"}, imports: []string{"internal/pack"}},
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
@@ -38,11 +38,11 @@ var layers = []layer{
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 
 	// pure logic: no clock, no goroutine, no network, no disk
-	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history", "internal/goroutine"}},
+	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history", "internal/goroutine", "internal/guard"}},
 	{packages: []string{"partition"}, imports: []string{"history", "internal/pack"}},
 
 	// the authoring API
-	{packages: []string{"."}, imports: []string{"engine", "history", "schedule"}},
+	{packages: []string{"."}, imports: []string{"engine", "history", "schedule", "internal/guard"}},
 
 	// clocks, goroutines, networks, disks
 	{packages: []string{"internal/peer/..."}, imports: []string{"internal/peer/..."}},
@@ -51,7 +51,7 @@ var layers = []layer{
 	{packages: []string{"partition/leader/..."}, imports: []string{"partition/leader/...", "partition", "history", "timeline", "internal/batch"}},
 
 	// nodes and clients
-	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/batch", "internal/peer"}},
+	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/batch", "internal/guard", "internal/peer"}},
 	{packages: []string{"cluster/access"}, imports: []string{"history", "internal/certs"}},
 	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/internal/purgejob", "cluster/jobs", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer"}, tests: []string{"client"}},
 	{packages: []string{"cluster/internal/purgejob"}, imports: []string{"cluster", "cluster/access", "cluster/jobs", "history", "partition/leader"}},
@@ -78,10 +78,10 @@ var layers = []layer{
 	},
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
-	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history"}},
+	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history", "internal/guard"}},
 	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/httpapi", "cluster/server", "console", "history", "internal/certs"}, tests: []string{"internal/testworker", "schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/shell", "schedule", "timeline", "why"}, tests: []string{"reprisetest"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{"."}, tests: []string{"cluster", "engine", "history", "partition/leader"}},
