@@ -139,8 +139,9 @@ func (s *starting) request() *durabletask.CreateInstanceRequest {
 // TerminateOption configures [Client.Terminate].
 type TerminateOption func(*durabletask.TerminateRequest)
 
-// Recursive also terminates the sub-orchestrations that the instance waits for, at any
-// depth. They end soon after the call has returned.
+// Recursive also terminates all sub-orchestrations of the instance, at any depth, even if
+// it has ended or does not wait for them. They have ended when the call returns without an
+// error. Detached orchestrations continue.
 func Recursive() TerminateOption {
 	return func(r *durabletask.TerminateRequest) { r.Recursive = true }
 }
@@ -155,6 +156,7 @@ func (c *Client) Terminate(ctx context.Context, id history.InstanceID, reason hi
 		opt(req)
 	}
 	what := c.changes(id, "terminate", "terminate %q", id)
+	what.long = req.Recursive // it walks a tree
 	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.TerminateInstance, req)
 	return err
 }

@@ -148,7 +148,11 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 }
 
 func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	timeout := 30 * time.Second
+	if c.Recursive { // another attempt would walk and search the tree from its beginning
+		timeout = 10 * time.Minute
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if c.Action == history.Purge {
 		purged, err := r.node.Purge(ctx, leader.PurgeRequest{Instance: instance, Identity: identity}, c.Recursive)

@@ -125,7 +125,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	if p := inspect.Wanted(ctx); p != nil {
 		*p = inspect.Parts{
 			Data: n.data, Members: n.members, Layouts: n.layouts, Replicas: n.replicas, Router: n.router, Control: n.control,
-			RPC: n.rpc, Executor: n.executor, Changer: runner, TerminateBelow: n.terminateBelow, Fatal: n.fatal,
+			RPC: n.rpc, Executor: n.executor, Changer: runner, Fatal: n.fatal,
 			Histories: func(hub history.TaskHub) replay.Source { return allHubs{n, []TaskHub{{Name: hub}}} },
 		}
 	}

@@ -68,6 +68,9 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	if err != nil {
 		return history.Preview{}, err
 	}
+	if c.Action == history.Terminate && c.Recursive && n.layouts.AtLevel(layout.ManagementLevel) {
+		return n.previewTerminateTree(ctx, c, f)
+	}
 	if text := n.refusalOf(c, f); text != "" {
 		return history.Preview{Refusal: text}, nil
 	}

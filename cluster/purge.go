@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/history"
@@ -157,8 +158,41 @@ func (f *childFinder) purgesOfChildren(ctx context.Context, of leader.PurgeReque
 	if rewound != nil {
 		some = withKeptChildren(some, of, rewound)
 	}
+	if page.NextEpisode == 0 {
+		if some, err = f.withEarlierChildren(ctx, some, of, in); err != nil {
+			return nil, 0, unlessGone(err)
+		}
+	}
 	some = slices.DeleteFunc(some, func(child leader.PurgeRequest) bool { return child.Instance.ID == f.root })
 	return some, page.NextEpisode, nil
+}
+
+// purgeClockLag widens the time in which a purge looks for children. It is short, because a job may search for
+// each of very many instances.
+const purgeClockLag = 2 * time.Second
+
+// withEarlierChildren adds requests for the children of earlier executions, which the history does not name.
+func (f *childFinder) withEarlierChildren(ctx context.Context, some []leader.PurgeRequest, of leader.PurgeRequest, in leader.Instance) ([]leader.PurgeRequest, error) {
+	parent, err := f.node.lineageOf(ctx, in)
+	if err != nil || parent.first == parent.last {
+		return some, err
+	}
+	created := history.Period{From: in.Created.Add(-purgeClockLag), To: in.Completed.Add(purgeClockLag)}
+	children, err := f.node.searchChildren(ctx, []lineage{parent}, created)
+	found := make(map[history.InstanceID]bool)
+	for _, req := range some {
+		found[req.Instance.ID] = true
+	}
+	for _, c := range children {
+		if !found[c.id] && c.parent.Execution != parent.last {
+			earlier := of
+			if of.Identity.ID != "" {
+				earlier.Identity.ID += "/" + string(c.parent.Execution) // each execution counts its decisions anew
+			}
+			some = append(some, purgeOfChild(earlier, c.parent.TaskID, c.id))
+		}
+	}
+	return some, err
 }
 
 // withKeptChildren adds requests for the children from before a rewind, because the code may not have

@@ -2,57 +2,79 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
 
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Terminate ends an instance without running its code.
+// Terminate ends an instance without running its code. With Recurse, it returns when all sub-orchestrations
+// have ended, too, even if the instance had ended before. After an error, some may still run; repeat the call.
 func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error {
 	if req.Strict {
 		if err := n.layouts.NeedsLevel(layout.WorkerLevel, "a termination that spares critical sections"); err != nil {
 			return err
 		}
 	}
-	if _, err := route.Terminate.Invoke(ctx, n.router, req); err != nil || !req.Recurse {
+	if !req.Recurse || !n.layouts.AtLevel(layout.ManagementLevel) { // nodes below it cannot search
+		_, err := route.Terminate.Invoke(ctx, n.router, req)
 		return err
 	}
-	in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run})
-	if err != nil || !in.OnWorker || in.Status != history.Terminated {
-		return unlessGone(err)
+	run, err := n.terminateRoot(ctx, req)
+	if err != nil || run == "" {
+		return err
 	}
-	return n.terminateBelow(ctx, req)
+	// Leaders pass a termination on only to children that are awaited.
+	below := descent{node: n, ends: true, running: func(ctx context.Context, m member) error {
+		_, err := route.Terminate.Invoke(ctx, n.router, leader.TerminateRequest{Instance: m.ref, Run: leader.Run(m.first), Reason: req.Reason, Recurse: true})
+		return err
+	}}
+	if err := below.run(ctx, req.Instance, run); err != nil {
+		return fmt.Errorf("it has ended, but sub-orchestrations may still run: %w", err)
+	}
+	return nil
 }
 
-// terminateBelow terminates all that still runs below an instance that has ended. Leaders pass a termination
-// on only to children that are awaited. The Durable Task SDKs also expect it to reach those that a finished
-// child has left behind. It walks the tree as a purge does, but deletes nothing.
-func (n *Node) terminateBelow(ctx context.Context, req leader.TerminateRequest) error {
-	finder := childFinder{node: n}
-	walk := treePurge{
-		children: func(ctx context.Context, of leader.PurgeRequest, from int64) ([]leader.PurgeRequest, int64, error) {
-			if of.Parent != "" && from == 0 {
-				if err := n.terminateChild(ctx, of, req.Reason); err != nil {
-					return nil, 0, unlessGone(err)
-				}
+// terminateRoot terminates an instance, and returns which run that was. It returns none if the request is
+// repeated and the instance is gone.
+func (n *Node) terminateRoot(ctx context.Context, req leader.TerminateRequest) (leader.Run, error) {
+	for anyRun := req.Run == ""; ; {
+		if anyRun {
+			origin, err := route.Origin.Invoke(ctx, n.router, leader.OriginRequest{Instance: req.Instance})
+			if err != nil && !errors.Is(err, leader.ErrNotFound) {
+				return "", err
 			}
-			return finder.purgesOfChildren(ctx, of, from)
-		},
-		purge:   func(context.Context, leader.PurgeRequest) (int64, error) { return 0, nil },
-		helpers: make(chan struct{}, purgedAtOnce-1),
+			req.Run = origin.Replaces
+		}
+		_, err := route.Terminate.Invoke(ctx, n.router, req)
+		if !anyRun || !errors.Is(err, leader.ErrReplaced) {
+			return req.Run, err
+		}
+		req.Identity = leader.RequestIdentity{} // a start came between the two requests, and the refusal is remembered
 	}
-	_, err := walk.run(ctx, leader.PurgeRequest{Instance: req.Instance, Run: req.Run})
-	return err
 }
 
-// terminateChild terminates a child, unless another instance has its ID.
-func (n *Node) terminateChild(ctx context.Context, child leader.PurgeRequest, reason history.Payload) error {
-	in, err := n.Status(ctx, leader.StatusRequest{Instance: child.Instance})
-	if err != nil || in.Status.Ended() || !child.IsChild(in.Parent) {
-		return err
+// previewTerminateTree returns the preview of a recursive termination.
+func (n *Node) previewTerminateTree(ctx context.Context, c history.Change, f leader.Forecast) (history.Preview, error) {
+	root, err := n.lineageOf(ctx, f.Instance)
+	if err != nil {
+		return history.Preview{}, err
 	}
-	_, err = route.Terminate.Invoke(ctx, n.router, leader.TerminateRequest{Instance: child.Instance, Reason: reason, Recurse: true})
-	return err
+	var others atomic.Int64
+	below := descent{node: n, limit: maxPreviewPages, running: func(_ context.Context, m member) error {
+		if !m.awaited {
+			others.Add(1)
+		}
+		return nil
+	}}
+	err = below.run(ctx, root.ref, leader.Run(root.first))
+	if err != nil && !errors.Is(err, errEnoughPages) {
+		return history.Preview{}, err
+	}
+	return preview.TerminateTree(c, f, int(others.Load()), err != nil), nil
 }

@@ -19,7 +19,11 @@ func (p *program) terminateCommand() *cobra.Command {
 		Use:   "terminate ID | terminate FILTERS",
 		Short: "End an instance without running its code",
 		Long: `End an instance without running its code. An instance that has ended stays as it is.
-Sub-orchestrations continue, unless --recursive is given.`,
+Sub-orchestrations continue, unless --recursive is given.
+
+With --recursive, the command returns when all sub-orchestrations have ended, at any depth. That
+includes those that nothing waits for, and those of an instance that had ended before. If it fails
+or is interrupted, repeat it. Detached orchestrations continue.`,
 		Args: m.orID(oneID, noArguments),
 	}
 	t.flags(cmd)

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/replay"
 )
 
@@ -28,8 +27,6 @@ type Parts struct {
 	Changer jobs.Cluster
 	// Histories returns what preflight reads of a task hub.
 	Histories func(history.TaskHub) replay.Source
-	// TerminateBelow terminates all that still runs below an instance that has ended.
-	TerminateBelow func(context.Context, leader.TerminateRequest) error
 	// Fatal reports an error after which the node must not serve.
 	Fatal func(error)
 }

@@ -66,7 +66,7 @@ func TestRewindKeepsChildrenWithGeneratedIDs(t *testing.T) {
 		{name: "second rewind", scripts: []string{"completes bug", "bug", "step completes"}, children: 1},
 		{name: "dropped", scripts: []string{"completes detach+tell bug", "step"}, children: 2, left: 1},
 		{name: "large input", scripts: []string{"completes bug", "step completes"}, inputBytes: 9 << 20, children: 1},
-		{name: "old level", scripts: []string{"completes bug", "step completes"}, oldLevel: true, children: 2, left: 1},
+		{name: "old level", scripts: []string{"completes bug", "step completes"}, oldLevel: true, children: 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, tc *testCluster) {

@@ -226,10 +226,6 @@ func TestTerminationPassesEndedChildren(t *testing.T) {
 		if err := a.Terminate(t.Context(), req); err != nil {
 			t.Fatal(err)
 		}
-		w.untilStatus("grandchild", history.Running) // the root is Go code
-		if err := a.TerminateBelow(t.Context(), req); err != nil {
-			t.Fatal(err)
-		}
 		w.untilStatus("grandchild", history.Terminated)
 		w.untilStatus("child", history.Completed)
 	})

@@ -151,6 +151,11 @@ var (
 		instance: func(q leader.LinesRequest) leader.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).HistoryLines,
 	})
+	SentStarts = declare(Request[leader.SentStartsRequest, leader.SentStartsAnswer]{
+		method:   "instance/sent-starts",
+		instance: func(q leader.SentStartsRequest) leader.InstanceRef { return q.Instance },
+		call:     (*leader.Leader).SentStarts,
+	})
 	EntityDetail = declare(Request[leader.InstanceRef, history.EntityDetail]{
 		method:   "entity/detail",
 		instance: func(ref leader.InstanceRef) leader.InstanceRef { return ref },
