@@ -20,8 +20,8 @@ import (
 // function is bound to that name.
 const DeleteOperation = "delete"
 
-// ErrNoOperation says that no function is bound to the operation on the node that runs the
-// entity.
+// ErrNoOperation says that no node binds a function to the operation. Before it fails, the
+// operation waits for such a node; see cluster.Config.OperationWait.
 var ErrNoOperation = NewError("reprise.no_operation", "the entity has no such operation")
 
 // EntityCode is the bound code of a kind of entity. Nodes use it to run operations.
@@ -60,18 +60,21 @@ type EntityInfo struct {
 	Full []history.InstanceID
 	// MayFollow says that operations may use [TellEnd] and [EntityContext.Cancel].
 	MayFollow bool
+	// Fit says which operations the run leaves to other code; see [EntityRun.Unfit].
+	Fit history.Fit
 	// Crowded counts as Full if that is nil.
 	//
 	// Deprecated: Use Full.
 	Crowded []history.InstanceID
 }
 
-// EntityRun runs operations of one entity, one after the other. It decodes the state once,
-// and again after an operation has failed. It is not safe for concurrent use.
+// EntityRun runs operations of one entity, one after the other. Each one gets a state that
+// is freshly decoded, so it sees the same in a long run as alone. It is not safe for concurrent use.
 type EntityRun struct {
 	code  *EntityCode
 	info  EntityInfo
-	value any // pointer to the decoded state; nil if it must be decoded
+	value any // pointer to a decoded state that no operation has seen; nil: there is none
+	unfit *history.UnfitError
 	batch history.Batch
 	bytes int // size of the results, and of what is sent
 }
@@ -87,14 +90,20 @@ func (c *EntityCode) Begin(info EntityInfo, state history.Payload) *EntityRun {
 // Batch returns the outcome of the operations so far.
 func (r *EntityRun) Batch() history.Batch { return r.batch }
 
-// Full reports whether the run should end because it has much to record.
-func (r *EntityRun) Full() bool { return r.bytes >= maxRunBytes || len(r.batch.Decided) >= maxSent }
+// Full reports whether the run should end, because it has much to record or is [EntityRun.Unfit].
+func (r *EntityRun) Full() bool {
+	return r.bytes >= maxRunBytes || len(r.batch.Decided) >= maxSent || r.unfit != nil
+}
+
+// Unfit says why the last operation has no result: the code does not fit it as well as [EntityInfo].Fit
+// demands. It returns nil if all operations have results.
+func (r *EntityRun) Unfit() *history.UnfitError { return r.unfit }
 
 const maxRunBytes = 4 << 20
 
-// Do runs an operation. Its result is in [EntityRun.Batch], even if it panics or ends the
-// goroutine with runtime.Goexit; in the second case Do does not return. trace is the trace
-// of the operation; zero if it is not traced.
+// Do runs an operation. Unless the run is [EntityRun.Unfit] then, its result is in
+// [EntityRun.Batch], even if it panics or ends the goroutine with runtime.Goexit; in the second
+// case Do does not return. trace is the trace of the operation; zero if it is not traced.
 func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payload) {
 	e := &EntityContext{
 		codec: r.code.codec, logger: r.code.logger, info: r.info, operation: operation, trace: trace,
@@ -104,18 +113,24 @@ func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payl
 		e.logger = slog.Default()
 	}
 	var result history.Payload
-	err, returned := error(nil), false
+	var failure *history.Failure
+	returned := false
 	defer func() {
 		e.over = true
 		switch v := recover(); {
 		case v != nil:
-			err = &PanicError{Value: fmt.Sprint(v), Stack: engine.PanicStack()}
+			failure = FailureOf(r.code.codec, &PanicError{Value: fmt.Sprint(v), Stack: engine.PanicStack()})
 		case !returned:
-			err = &PanicError{Value: "the operation called runtime.Goexit"}
+			failure = FailureOf(r.code.codec, &PanicError{Value: "the operation called runtime.Goexit"})
 		}
-		r.settle(e, result, err)
+		r.settle(e, result, failure)
 	}()
-	engine.CallUser(func() { result, err = intercepted(r.code.around, r.try)(e, input) })
+	engine.CallUser(func() {
+		var err error
+		result, err = intercepted(r.code.around, r.try)(e, input)
+		e.over = true
+		failure = FailureOf(r.code.codec, err) // the methods of the error are the user's code, too
+	})
 	returned = true
 }
 
@@ -136,34 +151,85 @@ func (r *EntityRun) try(e *EntityContext, input history.Payload) (result history
 	return result, nil
 }
 
-// call runs the function that is bound to the operation, and encodes the new state.
+// call runs the function that is bound to the operation, and encodes the new state. It sets
+// e.unfit before each step that may fail, because the codec may also panic.
 func (r *EntityRun) call(e *EntityContext, input history.Payload) (result history.Payload, err error) {
 	fn := r.code.operations[strings.ToLower(e.operation)]
 	switch {
-	case fn == nil && strings.EqualFold(e.operation, DeleteOperation):
-		e.deleted = true
-		return nil, nil
-	case fn == nil:
+	case fn != nil:
+	case !strings.EqualFold(e.operation, DeleteOperation):
+		e.unfit = history.UnfitOperation
 		return nil, NonRetryable(fmt.Errorf("%w: %q of entity %q", ErrNoOperation, e.operation, r.code.name))
+	case r.info.Fit == history.FitBest:
+		e.unfit = history.UnfitSecondChoice
+		return nil, NonRetryable(errSecondChoice)
+	default:
+		e.unfit, e.deleted = 0, true
+		return nil, nil
 	}
-	if r.value == nil {
-		if r.value, err = r.code.decode(e.state); err != nil {
-			return nil, NonRetryable(err)
-		}
+	if err := r.takeState(e); err != nil {
+		return nil, NonRetryable(err)
 	}
-	e.value = r.value
-	if result, err = fn(e, input); err != nil || e.deleted {
+	e.unfit = history.UnfitInput // until the bound function begins
+	result, err = fn(e, input)
+	if e.unfit != 0 && r.info.Fit != history.FitAny && r.code.isUnreadable(input) {
+		e.unfit = history.UnfitCodec
+	}
+	if err != nil || e.deleted {
 		return result, err
 	}
-	e.state, err = r.code.encode(r.value)
-	return result, NonRetryable(err)
+	return result, NonRetryable(r.keepState(e))
+}
+
+// takeState gives the operation a decoded state of its own.
+func (r *EntityRun) takeState(e *EntityContext) (err error) {
+	if e.value, r.value = r.value, nil; e.value != nil {
+		return nil
+	}
+	e.unfit = history.UnfitState
+	if e.value, err = r.code.decode(e.state); err != nil {
+		return err
+	}
+	if r.info.Fit == history.FitBest && e.state != nil {
+		if e.unfit = history.UnfitSecondChoice; r.code.dropsData(e.state, e.value) {
+			return errSecondChoice
+		}
+	}
+	return nil
+}
+
+// keepState encodes the state after an operation, and decodes it for the next one. So an operation
+// fails if it leaves a state that would park the entity.
+func (r *EntityRun) keepState(e *EntityContext) error {
+	state, err := r.code.encode(e.value)
+	if err == nil && !bytes.Equal(state, e.state) {
+		r.value, err = r.code.decode(state)
+	}
+	e.state = state
+	return err
+}
+
+// leavesToOthers reports whether an operation is left to other code. An interceptor may stand in for a
+// missing function, or accept a bad input. But its success cannot stand for an operation that other
+// code would run on this state.
+func (r *EntityRun) leavesToOthers(e *EntityContext, failed bool) bool {
+	if r.info.Fit == history.FitAny || e.unfit == 0 {
+		return false
+	}
+	return failed || e.unfit == history.UnfitSecondChoice || e.unfit == history.UnfitState && !e.deleted
 }
 
 // settle records the outcome of an operation. A failed operation changes nothing.
-func (r *EntityRun) settle(e *EntityContext, result history.Payload, err error) {
-	if err != nil {
+func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *history.Failure) {
+	if r.leavesToOthers(e, failure != nil) {
+		if failure == nil {
+			failure = &history.Failure{Message: fmt.Sprintf("state of entity %q: an interceptor has dropped the error", r.code.name)}
+		}
+		r.value, r.unfit = nil, &history.UnfitError{Kind: e.unfit, Failure: failure}
+		return
+	}
+	if failure != nil {
 		r.value = nil
-		failure := FailureOf(r.code.codec, err)
 		r.batch.Results = append(r.batch.Results, history.OperationResult{Failure: failure})
 		r.bytes += failure.Bytes()
 		return
@@ -197,6 +263,8 @@ type EntityContext struct {
 	info      EntityInfo
 	operation string
 	value     any // pointer to the state
+	// unfit is why the bound function was not reached in the last try; 0 if it was.
+	unfit history.UnfitKind
 	// trace is the trace of the operation, and of everything that it sends.
 	trace  history.Trace
 	exists bool

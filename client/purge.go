@@ -20,8 +20,9 @@ func WithChildren() PurgeOption {
 // returns how many instances it has deleted. The ID can then be used again: a start with this ID starts a
 // new instance, even if it repeats an earlier one.
 //
-// An entity can be purged, too, while it is not locked and no operation waits for it. The error is
-// [ErrNotFound] if there is no such instance, and [ErrNotEnded] if it has not ended.
+// An entity can be purged, too, while it is not locked and no operation waits for it. If it is parked
+// because no node can decode its state, only the state is deleted, and the operations that wait run
+// afterwards. The error is [ErrNotFound] if there is no such instance, and [ErrNotEnded] if it has not ended.
 func (c *Client) Purge(ctx context.Context, id history.InstanceID, opts ...PurgeOption) (int, error) {
 	req := &durabletask.PurgeInstancesRequest{
 		Request: &durabletask.PurgeInstancesRequest_InstanceId{InstanceId: string(id)}, Strict: true,

@@ -55,9 +55,24 @@ func (c *code) Versions() []string {
 	return slices.DeleteFunc(c.registry.Versions(), func(v string) bool { return c.withholds(v[:strings.LastIndex(v, "@")]) })
 }
 
-// Activities and Entities return the names that are bound, sorted.
+// Activities returns the names of the activities that are bound, sorted.
 func (c *code) Activities() []string { return c.activities.Names() }
-func (c *code) Entities() []string   { return c.entities.Names() }
+
+// Entities returns the names of the entities that are bound and not withheld, sorted.
+func (c *code) Entities() []string {
+	return slices.DeleteFunc(c.entities.Names(), func(name string) bool { return c.withholds("@" + name) })
+}
+
+// operations returns their operations as "entity@operation".
+func (c *code) operations() (all []string) {
+	for _, name := range c.Entities() {
+		entity, _ := c.registry.Entity(name)
+		for _, operation := range entity.Operations() {
+			all = append(all, name+"@"+operation)
+		}
+	}
+	return all
+}
 
 // Limits returns the limits of an activity.
 func (c *code) Limits(activity string) reprise.ActivityLimits { return c.registry.Limits(activity) }
@@ -78,6 +93,9 @@ func (c *code) Abandoned() int { return c.activities.Abandoned() }
 
 // Operations implements [leader.EntityExecutor].
 func (c *code) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+	if c.withholds("@" + req.Name) {
+		return history.Batch{}, leader.ErrWithheld
+	}
 	return c.entities.Operations(ctx, req)
 }
 
@@ -89,7 +107,7 @@ func (c *code) Close(ctx context.Context) error {
 // hash returns a hash of all names that the process binds and does not withhold.
 func (c *code) hash() uint64 {
 	h := xxhash.New()
-	for _, names := range [][]string{c.Orchestrations(), c.Activities(), c.Versions(), c.Entities()} {
+	for _, names := range [][]string{c.Orchestrations(), c.Activities(), c.Versions(), c.Entities(), c.operations()} {
 		names = slices.Sorted(slices.Values(names))
 		var count [8]byte
 		binary.BigEndian.PutUint64(count[:], uint64(len(names)))
@@ -102,7 +120,7 @@ func (c *code) hash() uint64 {
 }
 
 // A node withholds an orchestrator that has not passed [preflight]: it acts as if it did not bind the name.
-// Its leaders then run the episodes on other nodes.
+// Its leaders then run the episodes on other nodes. It does the same with an entity, under the name "@name".
 
 // withheld returns the reasons for which orchestrators are withheld, by name. The map is a snapshot,
 // and callers must not change it.

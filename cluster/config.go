@@ -107,8 +107,13 @@ type Config struct {
 	Program string
 	// Preflight makes a node with a new program replay the open instances of each orchestrator, in all
 	// task hubs, before it runs that orchestrator. While some do not fit, it leaves the orchestrator to
-	// other nodes, and [Node.Serving] says why it is not ready. See docs/versions.md.
+	// other nodes, and [Node.Serving] says why it is not ready. In the same way, it decodes the states of
+	// each kind of entity. See docs/versions.md.
 	Preflight bool
+	// OperationWait is how long an operation of an entity waits, in order, while no node binds it. Then it
+	// fails with reprise.ErrNoOperation. 0 is ten minutes; with a negative value it fails at once. The
+	// node that leads the entity decides, so give all nodes the same value.
+	OperationWait time.Duration
 	// TaskHub is where the node creates the schedules of its registry; empty: [history.DefaultTaskHub].
 	TaskHub history.TaskHub
 	// KeptExecutions is how many executions stay in memory between their episodes. They use up
@@ -200,6 +205,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.WorkerActivityGrace <= 0 {
 		c.WorkerActivityGrace = time.Second
+	}
+	if c.OperationWait != 0 {
+		c.Limits.OperationWait = c.OperationWait
 	}
 	if c.Activities <= 0 {
 		c.Activities = 64 * runtime.GOMAXPROCS(0)

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -44,11 +45,21 @@ func (g *goNames) has(work history.Work) bool {
 
 // learn takes what a node says of itself.
 func (g *goNames) learn(node peer.NodeID, info local.NodeInfo) {
+	orchestrators, entities := slices.Clone(info.Orchestrations), slices.Clone(info.Entities)
+	for _, name := range info.WithheldNames {
+		if entity, ok := strings.CutPrefix(name, "@"); ok {
+			entities = append(entities, entity)
+		} else {
+			orchestrators = append(orchestrators, name)
+		}
+	}
+	slices.Sort(orchestrators)
+	slices.Sort(entities)
 	g.mu.Lock()
 	g.byNode[node] = local.BoundNames{
-		history.OrchestratorWork: slices.Sorted(slices.Values(slices.Concat(info.Orchestrations, info.WithheldNames))),
+		history.OrchestratorWork: orchestrators,
 		history.ActivityWork:     info.Activities,
-		history.EntityWork:       info.Entities,
+		history.EntityWork:       entities,
 	}
 	g.mu.Unlock()
 	g.refresh()

@@ -106,7 +106,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
-	runner, orchestrators := &jobRunner{}, registry.Orchestrators()
+	runner, checked := &jobRunner{}, preflightNames(registry)
 	registry = registry.With(jobs.Registry(runner)).With(schedules.Registry())
 	if err := registry.Err(); err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	runner.node = n
 	n.disk = control.NewDiskSpeed(n.log)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	if err := n.start(ctx, orchestrators); err != nil {
+	if err := n.start(ctx, checked); err != nil {
 		return nil, errors.Join(err, n.shutdown())
 	}
 	if p := inspect.Wanted(ctx); p != nil {
@@ -133,8 +133,8 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 }
 
 // start starts the parts from the disk up. A part may use those that were started before it.
-// Preflight checks the given orchestrators: those of the user, without the built-in ones.
-func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
+// Preflight checks the given names: those of the user, without the built-in ones.
+func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	if n.secrets, err = openSecrets(n.cfg, n.log); err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (n *Node) start(ctx context.Context, orchestrators []string) (err error) {
 		return err
 	}
 	n.connect()
-	preflight := n.newPreflight(orchestrators)
+	preflight := n.newPreflight(checked)
 	switch {
 	case record.Cluster != "":
 		n.layouts.Learn(record.Layout)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/engine"
@@ -29,7 +31,7 @@ const (
 // beingChecked is why a name is withheld until its first check has ended.
 const beingChecked = "its open instances are being checked"
 
-// preflight withholds the orchestrators of a new program until their open instances fit; see
+// preflight withholds the orchestrators and entities of a new program until their instances fit; see
 // [Config].Preflight. Only its own goroutine uses it.
 type preflight struct {
 	node    *Node
@@ -37,7 +39,16 @@ type preflight struct {
 	left    []string // the names that are still to be checked
 }
 
-// newPreflight withholds the orchestrators with the given names. It returns nil if no check is needed.
+// preflightNames returns the orchestrators of a registry, and its entities as "@name".
+func preflightNames(registry *reprise.Registry) []string {
+	names := registry.Orchestrators()
+	for _, entity := range registry.Entities() {
+		names = append(names, "@"+entity)
+	}
+	return names
+}
+
+// newPreflight withholds the code with the given names. It returns nil if no check is needed.
 //
 // A program that has passed here is not checked again. Otherwise, after a restart of all nodes, one
 // instance that does not fit would stop all others of its name.
@@ -86,7 +97,7 @@ func (p *preflight) checkAll(ctx context.Context) error {
 	}
 	var errs []error // one unreadable history must not hold up other names
 	for _, name := range slices.Clone(p.left) {
-		switch report, err := replay.Check(ctx, allHubs{n, hubs}, n.code.registry, name); {
+		switch report, err := p.check(ctx, allHubs{n, hubs}, name); {
 		case err != nil:
 			errs = append(errs, err)
 		case report.WouldPark > 0:
@@ -96,6 +107,14 @@ func (p *preflight) checkAll(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func (p *preflight) check(ctx context.Context, source allHubs, name string) (report replay.Report, err error) {
+	if entity, ok := strings.CutPrefix(name, "@"); ok && slices.Contains(p.node.code.registry.Entities(), entity) {
+		err = report.CheckStates(ctx, source, p.node.code.registry, entity)
+		return report, err
+	}
+	return replay.Check(ctx, source, p.node.code.registry, name)
 }
 
 // pass lets the node run a name.
@@ -109,7 +128,7 @@ func (p *preflight) pass(name string, report replay.Report) error {
 	}
 	p.stopChecking(name)
 	n.code.release(name)
-	n.log.Info("preflight passed", "name", name, "instances", report.Instances)
+	n.log.Info("preflight passed", "name", name, "instances", report.Instances+report.Entities)
 	n.announce()
 	for _, l := range n.replicas.Leaders() {
 		l.BindingsChanged()
@@ -122,13 +141,18 @@ func (p *preflight) fail(name string, report replay.Report) {
 	n := p.node
 	// Probes need no identity, so their reason has no data of instances.
 	reason := fmt.Sprintf("it would park %d of its open instances", report.WouldPark)
+	message := "preflight failed, so this node does not run the orchestrator"
+	if strings.HasPrefix(name, "@") {
+		reason = fmt.Sprintf("it cannot decode %d of its states", report.WouldPark)
+		message = "preflight failed, so this node does not run the entity"
+	}
 	if e, ok := errors.AsType[*history.NondeterminismError](report.Mismatches[0].Err); ok {
 		reason += ", at " + e.Site
 	}
 	reason += "; the log of the node has the differences"
 	if n.code.withheld()[name] != reason {
 		for _, m := range report.Mismatches {
-			n.log.Error("preflight failed, so this node does not run the orchestrator", "name", name, "version", m.Version,
+			n.log.Error(message, "name", name, "version", m.Version,
 				"instances", m.Instances, "parked-already", m.Parked, "taskhub", m.TaskHub, "example", m.Example, "error", m.Err, "help", history.BadReleaseRecipe)
 		}
 	}
@@ -142,7 +166,7 @@ func (p *preflight) stopChecking(name string) {
 	p.left = slices.DeleteFunc(p.left, func(other string) bool { return other == name })
 }
 
-// allHubs implements [replay.Source] for all task hubs.
+// allHubs implements [replay.Source] and [replay.StateSource] for all task hubs.
 type allHubs struct {
 	node *Node
 	hubs []TaskHub
@@ -199,4 +223,33 @@ func (s allHubs) History(ctx context.Context, in replay.Instance) iter.Seq2[hist
 			req.Execution, req.FromEpisode = page.Execution, page.NextEpisode
 		}
 	}
+}
+
+func (s allHubs) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {
+	return func(yield func(replay.State, error) bool) {
+		for _, hub := range s.hubs {
+			if hub.Name == "" { // no task hub, but the default settings
+				continue
+			}
+			q := EntitiesQuery{Hub: hub.Name, Prefix: history.EntityID(name, ""), State: true, Limit: maxEntitiesPage}
+			for more := true; more; more = q.Token != "" {
+				page, err := s.node.Entities(ctx, q)
+				if err != nil {
+					yield(replay.State{}, err)
+					return
+				}
+				for _, e := range page.Entities {
+					if !yield(replay.State{Hub: hub.Name, Entity: e.Ref.ID, Payload: e.State}, nil) {
+						return
+					}
+				}
+				q.Token = page.Token
+			}
+		}
+	}
+}
+
+func (s allHubs) Causes(ctx context.Context, of replay.State) ([]history.Cause, error) {
+	e, err := s.node.Entity(ctx, leader.EntityStatusRequest{Entity: leader.InstanceRef{Hub: of.Hub, ID: of.Entity}})
+	return e.Causes, err
 }

@@ -88,6 +88,9 @@ const (
 	CodeStuck        CauseState = "stuck"        // the code did not return
 	CodeUnrecordable CauseState = "unrecordable" // the code decided something that cannot be recorded
 	CodeLacksLocal   CauseState = "lacks-local"  // its node does not bind a local activity that it calls
+
+	CodeStateMismatch  CauseState = "state-mismatch"  // no code can decode the state of the entity
+	CodeLacksOperation CauseState = "lacks-operation" // no node binds the entity's next operation, or can read its input
 )
 
 // WithheldReason ends the reason of an instance whose code has not passed preflight on the nodes that bind it.

@@ -79,14 +79,14 @@ func (f *finder) findParked() error {
 	return share(f.Records, groups, parkedGroup.size, func(g parkedGroup, most int) error {
 		t := parkedTrouble(g.Parked, g.ids[0].IsEntity())
 		t.Count, t.AtLeast = g.size()-int64(most), g.more
-		if g.Cause == Nondeterministic {
+		if g.Cause == Nondeterministic && !t.Entities {
 			t.AtLeast = t.AtLeast || t.Count > 0
 		} else {
 			f.found.note(t) // those that are not read
 		}
 		return f.read(f.state, g.ids[:most], func(a Address, rec *Record) error {
 			t.Count, t.Example, t.Oldest, t.Detail = 1, a.ID, rec.Updated, detail(rec.Parked.Reason)
-			if g.Cause == Nondeterministic {
+			if g.Cause == Nondeterministic && !t.Entities {
 				t.Recorded, t.Decided, t.Site = history.MismatchIn(rec.Parked.Reason)
 			}
 			f.found.note(t)
@@ -113,8 +113,14 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 		t.Kind, t.Title = history.TroubleUnbound, "no node binds "+code
 	case LocalActivityUnbound:
 		t.Kind, t.Title = history.TroubleUnbound, code+" lacks a local activity"
+		if entities {
+			t.Title = code + " has an operation that no node can run"
+		}
 	case Nondeterministic:
 		t.Kind, t.Title = history.TroubleMismatch, code+" does not fit the history"
+		if entities {
+			t.Title = code + " has a state that no node can decode"
+		}
 	case Stuck:
 		t.Kind, t.Title = history.TroubleStuck, code+" is stuck"
 	case Unrecordable:

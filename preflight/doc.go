@@ -1,6 +1,6 @@
 // Package preflight checks a new program against the open instances of a running cluster, before you
-// deploy it. It replays their histories in the new program. It runs no activity, changes nothing, and needs
-// only the role read.
+// deploy it. It replays their histories in the new program, and decodes the states of its entities. It
+// runs no activity, changes nothing, and needs only the role read.
 //
 // One flag makes a command of it:
 //

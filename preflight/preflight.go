@@ -17,21 +17,35 @@ import (
 	"github.com/reprise-run/reprise/replay"
 )
 
-// ErrMismatch says that the program would park open instances.
+// ErrMismatch says that the program would park open instances or entities.
 var ErrMismatch = errors.New("this program does not fit the open instances")
 
-// Run replays the open instances in the task hub of the client whose names the registry binds. If the
-// program would park some of them, the error is [ErrMismatch], and the report says why. Any other error
-// means that the check was not finished.
+// Run replays the open instances in the task hub of the client whose names the registry binds, and
+// decodes the states of its entities. If the program would park some of them, the error is [ErrMismatch],
+// and the report says why. Any other error means that the check was not finished.
 func Run(ctx context.Context, c *client.Client, registry *reprise.Registry) (replay.Report, error) {
 	if err := registry.Err(); err != nil {
 		return replay.Report{}, err
 	}
 	report, err := replay.Check(ctx, source{c}, registry, registry.Orchestrators()...)
-	if err == nil && report.WouldPark > 0 {
-		err = fmt.Errorf("%w\nput the change behind a patch marker (o.Patched), or give the new code a version and keep the old one", ErrMismatch)
+	if err != nil {
+		return report, err
 	}
-	return report, err
+	orchestrations := report.WouldPark
+	if err := report.CheckStates(ctx, source{c}, registry, registry.Entities()...); err != nil {
+		return replay.Report{}, err
+	}
+	var hints string
+	if orchestrations > 0 {
+		hints += "\nput the change behind a patch marker (o.Patched), or give the new code a version and keep the old one"
+	}
+	if report.WouldPark > orchestrations {
+		hints += "\nlet the entity's state type decode the old form too, for example with a method UnmarshalJSON"
+	}
+	if hints != "" {
+		return report, fmt.Errorf("%w%s", ErrMismatch, hints)
+	}
+	return report, nil
 }
 
 // Command does [Run] for the cluster at the comma-separated addresses, and prints the report. It also names
@@ -61,7 +75,7 @@ func Command(ctx context.Context, out io.Writer, addresses string, registry *rep
 	return errors.Join(err, printErr)
 }
 
-// source implements [replay.Source] for the task hub of a client.
+// source implements [replay.Source] and [replay.StateSource] for the task hub of a client.
 type source struct{ client *client.Client }
 
 func (s source) List(ctx context.Context, f history.Filter) iter.Seq2[replay.Instance, error] {
@@ -86,4 +100,22 @@ func (s source) History(ctx context.Context, in replay.Instance) iter.Seq2[histo
 			}
 		}
 	}
+}
+
+func (s source) States(ctx context.Context, name string) iter.Seq2[replay.State, error] {
+	return func(yield func(replay.State, error) bool) {
+		for e, err := range s.client.Entities(ctx, client.WithEntityPrefix(history.EntityID(name, "")), client.WithStates()) {
+			if !yield(replay.State{Hub: s.client.TaskHubName(), Entity: e.ID, Payload: e.State}, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s source) Causes(ctx context.Context, of replay.State) ([]history.Cause, error) {
+	answer, err := s.client.Why(ctx, of.Entity)
+	if err != nil || len(answer.Chain) == 0 {
+		return nil, err
+	}
+	return []history.Cause{answer.Chain[0].Cause}, nil
 }

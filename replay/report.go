@@ -10,11 +10,13 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Report says which open instances do not fit a program.
+// Report says which open instances and entities do not fit a program.
 type Report struct {
 	// Instances is how many were replayed.
 	Instances int
-	// WouldPark is how many of them the program cannot continue, without those that are parked already.
+	// Entities is how many states of entities were decoded.
+	Entities int
+	// WouldPark is how many of both the program cannot continue, without those that are parked already.
 	// If it is 0, the program makes nothing worse.
 	WouldPark int
 	// Skipped is how many more were not replayed, because they are parked with code that did not return.
@@ -25,10 +27,10 @@ type Report struct {
 
 // Mismatch is one difference between a program and the histories of some instances.
 type Mismatch struct {
-	Name, Version string // of the orchestrator
+	Name, Version string // of the orchestrator, or "@name" for an entity
 	// Err is what happens to the example. A *[history.NondeterminismError] has the recorded step, the
 	// step that the code decides now, and the source line. Otherwise it is [ErrUnbound] or [ErrStuck].
-	// After ErrStuck, no more instances of the name are replayed.
+	// For an entity, it says why the state cannot be decoded. After ErrStuck, no more instances of the name are replayed.
 	Err error
 	// Instances is how many have this mismatch. Example is one of them, in TaskHub.
 	Instances int
@@ -84,13 +86,17 @@ func (r Report) String() string {
 	for _, m := range r.Mismatches {
 		fmt.Fprintf(&text, "%v\n\n", m)
 	}
-	fmt.Fprintf(&text, "Replayed %s. ", openInstances(r.Instances))
+	fmt.Fprintf(&text, "Replayed %s", openInstances(r.Instances))
+	if r.Entities > 0 {
+		fmt.Fprintf(&text, ", and checked the state of %s", entities(r.Entities))
+	}
+	text.WriteString(". ")
 	switch {
 	case r.WouldPark > 0:
 		fmt.Fprintf(&text, "This program would park %d of them.", r.WouldPark)
 	case len(r.Mismatches) > 0:
 		text.WriteString("This program fits all that are not parked already.")
-	case r.Instances == 0:
+	case r.Instances+r.Entities == 0:
 		text.WriteString("There is nothing that this program could park.")
 	default:
 		text.WriteString("This program fits all of them.")
@@ -110,7 +116,11 @@ func (m Mismatch) String() string {
 	if m.Parked {
 		fate = "would stay parked"
 	}
-	text := fmt.Sprintf("%s: %s %s, for example %s", name, openInstances(m.Instances), fate, m.Example)
+	count := openInstances(m.Instances)
+	if m.Example.IsEntity() {
+		count = entities(m.Instances)
+	}
+	text := fmt.Sprintf("%s: %s %s, for example %s", name, count, fate, m.Example)
 	if m.TaskHub != history.DefaultTaskHub {
 		text += " in task hub " + string(m.TaskHub)
 	}
@@ -127,4 +137,11 @@ func openInstances(n int) string {
 		return "1 open instance"
 	}
 	return fmt.Sprintf("%d open instances", n)
+}
+
+func entities(n int) string {
+	if n == 1 {
+		return "1 entity"
+	}
+	return fmt.Sprintf("%d entities", n)
 }

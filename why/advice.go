@@ -116,6 +116,13 @@ func (a advisor) onCode(c history.Cause) []Advice {
 			{Text: "Then deploy code that fits, with a patch marker or a version; see " + history.BadReleaseRecipe},
 			{"Write a test that fails until the code fits", a.about("repro")},
 		}
+	case c.State == history.CodeStateMismatch:
+		return []Advice{
+			{Text: "Run a release that can decode the state on at least one node, with the keys that its codec needs. The operations continue there at once"},
+			{"Or delete the state, if nobody needs it. The operations that wait then begin with the zero value", a.about("purge")},
+		}
+	case c.State == history.CodeLacksOperation:
+		return []Advice{{"Deploy a node that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", a.about("entity")}}
 	case c.State == history.CodeStuck:
 		return []Advice{{Text: "Deploy a program in which this is repaired. If the code has waited for something that works again, restart its node instead"}}
 	case c.State == history.CodeLacksLocal:

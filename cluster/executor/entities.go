@@ -67,12 +67,16 @@ func (e *Entities) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	defer e.end(t)
 	run := code.Begin(reprise.EntityInfo{
 		Hub: req.Key.Hub, Entity: req.Key.Instance, Execution: req.Key.Execution, Now: req.Now, NextID: req.NextID, Full: req.Full, MayFollow: req.MayFollow,
+		Fit: req.Fit,
 	}, req.State)
 	for ctx.Err() == nil && len(run.Batch().Results) < len(calls) && !run.Full() {
 		operate(ctx, t.label, run, calls)
 	}
 	if err := ctx.Err(); err != nil {
 		return history.Batch{}, err
+	}
+	if unfit := run.Unfit(); unfit != nil && len(run.Batch().Results) == 0 {
+		return history.Batch{}, unfit
 	}
 	for i, r := range run.Batch().Results {
 		if r.Failure != nil && calls[i].signal {

@@ -2,6 +2,7 @@ package remotecode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,10 +17,12 @@ const methodOperations = peer.Method("entity/operations")
 
 // Operations implements [leader.EntityExecutor].
 func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
-	return hereOrElsewhere(
-		func() (history.Batch, error) { return e.code.Operations(ctx, req) },
-		func() []peer.NodeID { return e.entities(req.Name) },
-		func(node peer.NodeID) (history.Batch, error) { return e.remoteOperations(ctx, node, req) })
+	batch, err := e.firstThatFits(ctx, req)
+	if weightOf(err) != int(history.UnfitSecondChoice) {
+		return batch, err
+	}
+	req.Fit, req.Operations = history.FitFully, req.Operations[:1] // there may be better code for the next one
+	return e.firstThatFits(ctx, req)
 }
 
 // operationsMessage is an EntityRequest.
@@ -32,6 +35,7 @@ type operationsMessage struct {
 	NextID     int32
 	Full       []history.InstanceID `msgpack:"Crowded,omitempty"`
 	MayFollow  bool                 `msgpack:",omitempty"`
+	Fit        history.Fit          `msgpack:",omitempty"`
 }
 
 // operationsAnswer is a Batch. The results are events: each operation completed or
@@ -40,13 +44,17 @@ type operationsAnswer struct {
 	Results []byte
 	State   history.Payload
 	Decided []byte
+	// Fit repeats that of the request. Releases before 0.4 ignore it, and do not repeat it.
+	Fit history.Fit `msgpack:",omitempty"`
+	// Unfit is the kind of a [history.UnfitError]; 0: there is none. Its failure is the only result.
+	Unfit history.UnfitKind `msgpack:",omitempty"`
 }
 
 // remoteOperations runs operations on another node.
 func (e *Executor) remoteOperations(ctx context.Context, to peer.NodeID, req leader.EntityRequest) (history.Batch, error) {
 	body, err := msgpack.Marshal(operationsMessage{
 		Key: req.Key, Name: req.Name, State: req.State, Operations: history.EncodeEvents(req.Operations), Now: req.Now, NextID: req.NextID, Full: req.Full,
-		MayFollow: req.MayFollow,
+		MayFollow: req.MayFollow, Fit: req.Fit,
 	})
 	if err != nil {
 		return history.Batch{}, fmt.Errorf("encode operations: %w", err)
@@ -59,7 +67,18 @@ func (e *Executor) remoteOperations(ctx context.Context, to peer.NodeID, req lea
 	if err := msgpack.Unmarshal(b, &answer); err != nil {
 		return history.Batch{}, fmt.Errorf("decode results of operations: %w", err)
 	}
-	return answer.batch()
+	batch, err := answer.batch()
+	switch {
+	case err != nil:
+		return history.Batch{}, err
+	case answer.Fit != req.Fit:
+		return e.upToUnfit(ctx, to, req, batch)
+	case answer.Unfit == 0:
+		return batch, nil
+	case len(batch.Results) != 1 || batch.Results[0].Failure == nil:
+		return history.Batch{}, fmt.Errorf("node %s does not say why its code does not fit", to)
+	}
+	return history.Batch{}, &history.UnfitError{Kind: answer.Unfit, Failure: batch.Results[0].Failure}
 }
 
 func (e *Executor) handleOperations(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
@@ -74,13 +93,21 @@ func (e *Executor) handleOperations(ctx context.Context, _ peer.NodeID, body []b
 	batch, err := bounded(ctx, func() (history.Batch, error) {
 		return e.code.Operations(ctx, leader.EntityRequest{
 			Key: message.Key, Name: message.Name, State: message.State, Operations: asked, Now: message.Now.UTC(), NextID: message.NextID, Full: message.Full,
-			MayFollow: message.MayFollow,
+			MayFollow: message.MayFollow, Fit: message.Fit,
 		})
 	})
-	if err != nil {
+	var answer operationsAnswer
+	switch unfit, ok := errors.AsType[*history.UnfitError](err); {
+	case ok:
+		answer = answerOf(history.Batch{Results: []history.OperationResult{{Failure: unfit.Failure}}})
+		answer.Unfit = unfit.Kind
+	case err != nil:
 		return nil, err
+	default:
+		answer = answerOf(batch)
 	}
-	return msgpack.Marshal(answerOf(batch))
+	answer.Fit = message.Fit
+	return msgpack.Marshal(answer)
 }
 
 func answerOf(b history.Batch) operationsAnswer {

@@ -24,7 +24,8 @@ Nothing brings it back, and nothing is written to the archive of the task hub: o
 that; see "reprise hub set". With filters, up to 100 need no confirmation: try --dry-run first.
 
 Sub-orchestrations stay, unless --recursive is given. An entity can be purged while it is not
-locked and no operation waits for it.
+locked and no operation waits for it. If it is parked because no node can decode its state, only
+the state is deleted, and the operations that wait run afterwards.
 
 The files of the nodes still have the deleted data for a while. "reprise cluster compact"
 removes it at once.`,

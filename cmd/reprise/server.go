@@ -59,6 +59,7 @@ overrides the environment, which overrides the file.`,
 	f.IntVar(&s.node.Activities, "activities", 0, "how many activities run here at the same time; 0: 64 for each processor")
 	f.DurationVar(&s.node.WorkerStepTimeout, "worker-step-timeout", 0, "how long a worker may take for a step of an orchestration or entity; 0: 30s")
 	f.DurationVar(&s.node.WorkerActivityTimeout, "worker-activity-timeout", 0, "how long a worker may take for an activity; 0: 1h")
+	f.DurationVar(&s.node.OperationWait, "operation-wait", 0, "how long an operation of an entity waits while no Go program binds it; 0: 10m; negative: it fails at once")
 	f.DurationVar(&s.node.WorkerActivityGrace, "worker-activity-grace", 0, "how long a worker may still finish an activity after it has disconnected; 0: 1s. Above 5s, it also prolongs the stop of a node")
 	f.StringToStringVar(&s.node.Labels, "label", nil, "`key=value` label, by which activities can choose their nodes; repeatable")
 	f.BoolVar(&s.samples, "samples", false, "offer the sample orchestrations hello and wordcount")

@@ -112,6 +112,12 @@ var codeStates = map[partition.ParkCause]history.CauseState{
 	partition.LocalActivityUnbound: history.CodeLacksLocal,
 }
 
+// entityStates replace codeStates for entities.
+var entityStates = map[partition.ParkCause]history.CauseState{
+	partition.StateMismatch:    history.CodeStateMismatch,
+	partition.OperationUnbound: history.CodeLacksOperation,
+}
+
 // addParked says why the instance is parked.
 func (cs *causes) addParked(rec *partition.Record) {
 	c := history.Cause{Kind: history.WaitsForCode, State: codeStates[rec.Parked.Cause], Reason: rec.Parked.Reason}
@@ -123,6 +129,9 @@ func (cs *causes) addParked(rec *partition.Record) {
 		_, c.Target, _ = strings.Cut(rec.Parked.Name, "/") // see [entityName]; lanes have no target
 	case partition.Unbound:
 		c.Name, c.Version = rec.Name, rec.Version
+	}
+	if state, ok := entityStates[rec.Parked.Cause]; ok && rec.Entity != nil {
+		c.State = state
 	}
 	cs.add(c)
 }

@@ -157,6 +157,9 @@ type Limits struct {
 	Stuck time.Duration
 	// AnswerWindow is how long the leader remembers its answers to requests. Default 10 minutes.
 	AnswerWindow time.Duration
+	// OperationWait is how long an operation of an entity waits for a node that binds it. Default 10
+	// minutes. With a negative value, it fails at once.
+	OperationWait time.Duration
 }
 
 func (l Limits) withDefaults() Limits {
@@ -191,5 +194,8 @@ func (l Limits) withDefaults() Limits {
 	duration(&l.StoreAfter, 20*time.Millisecond)
 	duration(&l.Stuck, time.Minute)
 	duration(&l.AnswerWindow, 10*time.Minute)
+	if l.OperationWait == 0 {
+		l.OperationWait = 10 * time.Minute
+	}
 	return l
 }

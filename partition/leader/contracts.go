@@ -150,6 +150,9 @@ type EntityRequest struct {
 	MayFollow bool
 	// Parked is as in [EpisodeRequest].
 	Parked bool
+	// Fit says how well the code must fit. The run ends before the first operation that it does not fit. If
+	// that is the first of all, and no other node has better code, the error is a *[history.UnfitError].
+	Fit history.Fit
 }
 
 // Dispatcher brings attempts of activities to nodes that have the function. It is safe for

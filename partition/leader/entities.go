@@ -19,6 +19,7 @@ type entities struct {
 	delivery     *delivery
 	backpressure *backpressure
 	tracer       *tracer
+	waits        *entityWaits
 
 	created int32 // how many executions of entities began in this leadership
 }

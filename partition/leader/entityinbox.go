@@ -26,6 +26,9 @@ type entityInbox struct {
 	unstored []*message
 	// previous is the record of the last execution, if the entry that ended it is not applied yet.
 	previous *partition.Record
+	// waitedSince is when the wait began of the last operation that has failed for lack of code. It is zero
+	// if the queues have been empty since then.
+	waitedSince time.Time
 }
 
 // holder names a critical section that holds an entity or asks for it.

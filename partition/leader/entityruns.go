@@ -1,7 +1,9 @@
 package leader
 
 import (
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -26,6 +28,7 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 	j.entity = &EntityRequest{
 		Key: j.request.Key, Name: name, State: state, Now: es.now, NextID: in.record.LastID + 1,
 		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), MayFollow: es.cfg.MayFollow(), Parked: in.record.IsParked(),
+		Fit: es.waits.fit(in.record.Name),
 	}
 	for _, m := range j.messages {
 		j.entity.Operations = append(j.entity.Operations, m.Event)
@@ -46,6 +49,12 @@ func (es *entities) runOperations(j *job) {
 
 // finishRun takes the results of a run.
 func (es *entities) finishRun(in *loadedInstance, j *job) error {
+	if unfit, ok := errors.AsType[*history.UnfitError](j.err); ok {
+		if waits, err := es.waits.wait(in, j, unfit); waits {
+			return err
+		}
+		es.failFirst(in, j, unfit.Failure)
+	}
 	if j.err == nil {
 		j.err = partition.ValidateBatch(in.record, len(j.messages), j.batch)
 	}
@@ -66,10 +75,22 @@ func (es *entities) finishRun(in *loadedInstance, j *job) error {
 	}
 	if j.err != nil {
 		in.entity.putBack(in.record, j.messages)
+		if errors.Is(j.err, ErrWithheld) {
+			return es.waits.withheld(in, j)
+		}
 		return es.episodes.handleFailure(in, j)
 	}
 	es.parking.resumed(in)
 	return es.recordRun(in, j)
+}
+
+// failFirst gives a job the result that its first operation has failed, because no node can run it.
+func (es *entities) failFirst(in *loadedInstance, j *job, f *history.Failure) {
+	j.batch, j.err = history.Batch{State: j.entity.State, Results: []history.OperationResult{{Failure: f}}}, nil
+	if signal, ok := j.messages[0].Event.Body.(*history.EntityOperationSignaled); ok {
+		es.logger.Warn("a signaled operation failed", "taskhub", string(in.ref.Hub),
+			"entity", string(in.ref.ID), "operation", signal.Operation, "error", f.Message, "stack", f.Stack)
+	}
 }
 
 // recordRun writes the results of a run. The executor may have run only some of the operations.
@@ -77,6 +98,9 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	n := len(j.batch.Results)
 	in.entity.putBack(in.record, j.messages[n:])
 	taken := j.messages[:n]
+	if in.entity.waiting == 0 {
+		in.entity.waitedSince = time.Time{}
+	}
 	execution := in.record.Execution
 	before := es.state.open.size()
 	fx, err := partition.ApplyEntityTurn(&es.state, in.addr, in.record, partition.EntityTurn{

@@ -19,6 +19,7 @@ type loop struct {
 
 	instances    instances
 	entities     entities
+	entityWaits  entityWaits
 	episodes     episodes
 	parking      parking
 	trials       trials
@@ -54,8 +55,9 @@ func newLoop(cfg Config) *loop {
 	}
 	l.entities = entities{
 		base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, timers: &l.timers, lanes: &l.lanes,
-		delivery: &l.delivery, backpressure: &l.backpressure, tracer: &l.tracer,
+		delivery: &l.delivery, backpressure: &l.backpressure, tracer: &l.tracer, waits: &l.entityWaits,
 	}
+	l.entityWaits = entityWaits{base: b, instances: &l.instances, parking: &l.parking, trials: &l.trials, mixed: make(map[string]bool)}
 	l.episodes = episodes{
 		base: b, instances: &l.instances, entities: &l.entities, parking: &l.parking, activities: &l.activities,
 		timers: &l.timers, lanes: &l.lanes, delivery: &l.delivery, answers: &l.answers, tracer: &l.tracer,
@@ -97,6 +99,8 @@ func (l *loop) choresInOrder() []chore {
 		{l.backpressure.entitiesDue, l.backpressure.askForRoom},
 		{l.parking.due, l.parking.retryPage},
 		{l.workerScan.due, l.workerScan.retryPage},
+		{l.entityWaits.due, l.entityWaits.scanPage},
+		{l.entityWaits.retryDue, l.entityWaits.retryStates},
 		{l.trials.due, l.trials.step},
 		{l.activities.due, l.activities.recoverPage},
 		{l.state.countsDue, l.state.countPage},
@@ -287,6 +291,9 @@ func (l *loop) recover() error {
 	}
 	l.state.moving, l.state.ended = true, true
 	l.instances.recover()
+	if err := l.entityWaits.recover(); err != nil {
+		return err
+	}
 	return l.parking.recover()
 }
 

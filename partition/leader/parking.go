@@ -179,7 +179,7 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 
 // parkedText says why an instance is parked. If its code does not fit, a second line names the ways out.
 func parkedText(p partition.Parked) string {
-	if p.Cause == partition.Nondeterministic {
+	if p.Cause == partition.Nondeterministic && !history.InstanceID(p.Name).IsEntity() {
 		return p.Reason + "\n" + history.WaysOut
 	}
 	return p.Reason

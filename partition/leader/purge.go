@@ -30,6 +30,9 @@ func (r *PurgeRequest) IsChild(parent *history.ParentInstance) bool {
 // Purge deletes an orchestration that has ended, or an entity that is not in use: all its rows, and the
 // answers to its requests. It returns when that is committed, with the number of purged instances. Errors:
 // [ErrNotFound], [ErrNotEnded], and those of all requests.
+//
+// If an entity is parked because no code can decode its state, and is not locked, Purge deletes only the
+// state. The operations that wait run afterwards.
 func (l *Leader) Purge(ctx context.Context, req PurgeRequest) (int64, error) {
 	validate := validateTarget
 	if req.Instance.ID.IsEntity() {
@@ -59,6 +62,11 @@ func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 	}
 	if !r.IsChild(in.record.Parent) {
 		l.answers.concludePurge(q, 0, ErrNotFound)
+		return nil
+	}
+	if in.hasUnfitState() && in.record.Entity.LockedBy == nil {
+		l.entities.dropState(in)
+		l.answers.concludePurge(q, 1, nil)
 		return nil
 	}
 	if in.entity == nil && !in.record.Status.Ended() || in.entity != nil && inUse(in) {

@@ -68,20 +68,33 @@ var codeCauses = []partition.ParkCause{partition.Nondeterministic, partition.Stu
 func (tr *trials) restart() error {
 	tr.ranges = nil
 	for _, cause := range codeCauses {
-		from, to := partition.ParkedRange(tr.cfg.Partition, cause)
-		for from != nil {
-			r, err := tr.firstRange(from, to)
-			if err != nil {
-				return err
-			}
-			from = nil
-			if r != nil {
-				tr.ranges = append(tr.ranges, r)
-				from = r.to
-			}
+		ranges, err := tr.rangesIn(partition.ParkedRange(tr.cfg.Partition, cause))
+		if err != nil {
+			return err
 		}
+		tr.ranges = append(tr.ranges, ranges...)
 	}
 	return nil
+}
+
+// add plans to try the instances of some ranges, unless that is under way.
+func (tr *trials) add(ranges []*trialRange) {
+	for _, r := range ranges {
+		if !slices.ContainsFunc(tr.ranges, func(planned *trialRange) bool { return planned.Parked == r.Parked }) {
+			tr.ranges = append(tr.ranges, r)
+		}
+	}
+}
+
+// rangesIn returns the ranges of the parked instances between two keys.
+func (tr *trials) rangesIn(from, to []byte) (all []*trialRange, err error) {
+	for {
+		r, err := tr.firstRange(from, to)
+		if err != nil || r == nil {
+			return all, err
+		}
+		all, from = append(all, r), r.to
+	}
 }
 
 // firstRange returns the range of the first parked instance between two keys, or nil.

@@ -1,0 +1,25 @@
+package partition
+
+// Entities have no history and no local activities. So two causes have another meaning for them, and
+// leaders of all releases try such entities again when other code arrives.
+const (
+	// StateMismatch is the cause of an entity whose state no code can decode.
+	StateMismatch = Nondeterministic
+	// OperationUnbound is the cause of an entity whose next operation no node binds, or no codec can read.
+	OperationUnbound = LocalActivityUnbound
+)
+
+// ParkedEntitiesRange returns the bounds of the entities that are parked for a cause that concerns their code.
+func ParkedEntitiesRange(partition uint32, cause ParkCause) (from, to []byte) {
+	from, _ = ParkedRange(partition, cause)
+	from = append(from, '@')
+	return from, prefixEnd(from)
+}
+
+// DropState deletes the state of a parked entity, and makes the entity ready for the operations that wait.
+func DropState(s Store, a Address, r *Record) {
+	unpark(s, a, r)
+	setState(s, a, r.Entity, nil)
+	resizeState(s, a, r, 0)
+	writeEntity(s, a, r)
+}
