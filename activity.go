@@ -60,6 +60,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 			Name: a.name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(),
 		}
 		if first == nil {
+			compareInput[In](o, task)
 			first = o.h.Schedule(task, settled)
 			last = first
 			return first

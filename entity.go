@@ -135,6 +135,7 @@ func (p Operation[State, In, Out]) Signal(from Sender, e EntityRef[State], in In
 	for _, opt := range opts {
 		opt(signal)
 	}
+	compareInput[In](from, signal)
 	if err := from.signal(signal); err != nil {
 		return fmt.Errorf("signal %s: %w", what, err)
 	}
@@ -167,7 +168,9 @@ func (p Operation[State, In, Out]) start(o *Orchestration, s *Section, e EntityR
 			f.settle(nil, fmt.Errorf("retry %s: the critical section has ended", f.what))
 			return nil
 		}
-		return o.h.CallEntity(&history.EntityOperationCalled{Target: e.id, Operation: p.name, Input: input, Section: s.id()}, settled)
+		call := &history.EntityOperationCalled{Target: e.id, Operation: p.name, Input: input, Section: s.id()}
+		compareInput[In](o, call)
+		return o.h.CallEntity(call, settled)
 	}
 	a.start()
 	return Future[Out]{f}

@@ -57,7 +57,9 @@ func (e Event[T]) Send(from Sender, to history.InstanceID, data T) error {
 	if err != nil {
 		return err
 	}
-	return from.sendEvent(&history.EventSent{Instance: to, Name: e.name, Input: input})
+	sent := &history.EventSent{Instance: to, Name: e.name, Input: input}
+	compareInput[T](from, sent)
+	return from.sendEvent(sent)
 }
 
 // Query declares a query: a question that callers ask an orchestration, and that it

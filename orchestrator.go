@@ -109,7 +109,9 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 	}
 	a := &attempts{o: o, future: f, next: options.retries.inCode(o), about: history.CodeRetry{Kind: history.WaitsForChild, Name: d.name}}
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
-		return o.h.StartChild(options.created(d.name, input), settled)
+		child := options.created(d.name, input)
+		compareInput[In](o, child)
+		return o.h.StartChild(child, settled)
 	}
 	a.start()
 	f.askToEnd = a.askToEnd
@@ -144,6 +146,7 @@ func (d Orchestrator[In, Out]) StartDetached(from Sender, in In, opts ...ChildOp
 		}
 	}
 	child := options.created(d.name, input)
+	compareInput[In](from, child)
 	if err := from.startDetached(child); err != nil {
 		return "", fmt.Errorf("start %s: %w", what, err)
 	}

@@ -315,7 +315,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Partition: partition, Log: log, Executor: n.executor, Entities: n.executor, Dispatcher: n.dispatcher, Programs: n.programs,
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode,
 		PartitionOf: n.layouts.PartitionOf, Transport: n.messages, Hold: n.held.hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, Spans: n.spans.taker(),
-		KeepChildIDs: n.layouts.KeepChildIDs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
+		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.Of(log.Group()) },
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,

@@ -5,7 +5,9 @@ import "github.com/reprise-run/reprise/history"
 // childIDs generates the instance IDs of children. An ID has the number of its decision, and a rewind may
 // change these numbers. So a child that the code starts again gets the ID that it had before.
 type childIDs struct {
-	// kept has the IDs that the code has not got again since the last rewind, by fingerprint.
+	// unused has the IDs that the code has not got again since the last rewind.
+	unused map[history.InstanceID]bool
+	// kept has the IDs of the last rewind that have a fingerprint, by that.
 	kept map[int64][]history.InstanceID
 	// reserved has the IDs that any rewind has kept. No other child may get one of them.
 	reserved map[history.InstanceID]bool
@@ -25,23 +27,60 @@ func (c *childIDs) noteRewinds(arrived []history.Event) {
 			c.reserved = make(map[history.InstanceID]bool)
 		}
 		// The event of a fork lists no children, so a fork gets none of the other instance.
-		c.kept, c.rewound = make(map[int64][]history.InstanceID), b.Execution
+		c.unused, c.kept, c.rewound = make(map[history.InstanceID]bool), make(map[int64][]history.InstanceID), b.Execution
 		for _, child := range b.Children {
-			c.kept[child.Fingerprint] = append(c.kept[child.Fingerprint], child.Instance)
-			c.reserved[child.Instance] = true
+			if child.Fingerprint != 0 {
+				c.kept[child.Fingerprint] = append(c.kept[child.Fingerprint], child.Instance)
+			}
+			c.unused[child.Instance], c.reserved[child.Instance] = true, true
 		}
 	}
 }
 
-// take returns the ID for the child that a decision starts.
-func (c *childIDs) take(child *history.SubOrchestrationInstanceCreated, parent history.ExecutionID, decision int32) history.InstanceID {
-	if len(c.kept) > 0 {
-		fingerprint := child.Fingerprint()
-		if ids := c.kept[fingerprint]; len(ids) > 0 {
-			c.kept[fingerprint] = ids[1:]
-			return ids[0]
+// chooseID gives the child a generated instance ID if it has none. On replay the history says whether it got a
+// kept ID. Its input cannot say that: the codec may have another key by now.
+func (h *Handle) chooseID(child *history.SubOrchestrationInstanceCreated) {
+	if child.Instance != "" {
+		return
+	}
+	x, c := h.x, &h.x.childIDs
+	var id history.InstanceID
+	if r := x.replay; r.active && r.cursor < len(r.recorded) {
+		recorded, _ := history.IntentOf(r.recorded[r.cursor].Body)
+		id = recorded.Target
+	} else if h.MayRepeat() {
+		if d := h.findKept(child, func(id history.InstanceID) bool { return c.unused[id] }); d != nil {
+			id = d.Intent.Target
 		}
 	}
+	switch {
+	case c.unused[id]:
+		delete(c.unused, id)
+		child.Instance = id
+	case x.replay.active:
+		child.Instance = c.fresh(x.self.Execution, x.nextID)
+	default:
+		child.Instance = c.take(child, x.self.Execution, x.nextID)
+	}
+}
+
+// take returns the kept ID that has the fingerprint of a child, or else a new one.
+func (c *childIDs) take(child *history.SubOrchestrationInstanceCreated, parent history.ExecutionID, decision int32) history.InstanceID {
+	if len(c.kept) > 0 {
+		for fingerprint := child.Fingerprint(); len(c.kept[fingerprint]) > 0; {
+			id := c.kept[fingerprint][0]
+			c.kept[fingerprint] = c.kept[fingerprint][1:]
+			if c.unused[id] {
+				delete(c.unused, id)
+				return id
+			}
+		}
+	}
+	return c.fresh(parent, decision)
+}
+
+// fresh returns an ID that no earlier child has.
+func (c *childIDs) fresh(parent history.ExecutionID, decision int32) history.InstanceID {
 	if id := history.ChildInstance(parent, decision); !c.reserved[id] {
 		return id
 	}

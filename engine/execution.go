@@ -66,6 +66,8 @@ type Execution struct {
 	nextID int32
 	// childIDs generates the instance IDs of children.
 	childIDs childIDs
+	// kept has the decisions from before a rewind.
+	kept keptDecisions
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// retries has the decisions that try a step again, oldest first. Some may have their outcome.
@@ -228,7 +230,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	case len(arrived) == 0 || !isOrchestratorStarted(arrived[0]):
 		return history.Episode{}, fmt.Errorf("%w: the new events do not begin with OrchestratorStarted", ErrMalformed)
 	}
-	x.decided = nil
+	x.decided, x.kept.repeats = nil, nil
 	x.runEpisode(arrived)
 	x.refusal = ""
 	if x.err != nil {
@@ -237,6 +239,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	episode := history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: x.untaken(),
 		Updates: x.updates.names, Unrecorded: x.unrecorded(arrived), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
+		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats,
 	}
 	if !episode.Empty(arrived) {
 		x.historyEvents += len(arrived) + len(x.decided) - len(episode.Unrecorded)

@@ -114,13 +114,6 @@ func (h *Handle) StartDetached(child *history.SubOrchestrationInstanceCreated) {
 	}
 }
 
-// chooseID gives the child a generated instance ID if it has none.
-func (h *Handle) chooseID(child *history.SubOrchestrationInstanceCreated) {
-	if child.Instance == "" {
-		child.Instance = h.x.childIDs.take(child, h.x.self.Execution, h.x.nextID)
-	}
-}
-
 // ContinueAsNew makes the instance continue as a new execution with this input, provided
 // that the program returns without a failure. An empty version keeps the present one.
 // Events that the code has not seen are kept; everything else that is pending is
@@ -231,6 +224,9 @@ func (h *Handle) start(body history.Body, p *Promise) *Promise {
 func (h *Handle) decide(body history.Body) int32 {
 	h.checkRoom(body)
 	h.x.prepare(body)
+	if h.MayRepeat() {
+		h.noteRepeat(body)
+	}
 	id, ok := h.x.decide(body)
 	if !ok {
 		h.x.blockForever()

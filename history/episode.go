@@ -47,6 +47,10 @@ type Episode struct {
 	Worker *WorkerState
 	// Retries are the oldest steps that the code tries again after the episode.
 	Retries []CodeRetry
+	// Compared is true if the executor has compared the decisions with those that a rewind has kept. Then Repeats
+	// has all that are the same as a [KeptDecision].
+	Compared bool
+	Repeats  []Repeat
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,
@@ -91,7 +95,7 @@ func (e Episode) Empty(arrived []Event) bool {
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0)
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	return c.W.Bytes()
@@ -131,6 +135,8 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	list(c, &e.Untaken)
 	pointer(c, &e.Worker)
 	list(c, &e.Retries)
+	c.Bool(&e.Compared)
+	list(c, &e.Repeats)
 }
 
 func (u *UnrecordedUpdate) fields(c *pack.Codec) {

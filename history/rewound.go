@@ -53,8 +53,9 @@ func (b *ExecutionRewound) describe(l *line) {
 // RewoundExecution returns the ID of the execution that follows when e is rewound.
 func RewoundExecution(e ExecutionID) ExecutionID { return derivedExecution(e, ":rewound") }
 
-// KeptChild is a child that was started before a rewind. A start with the same
-// [SubOrchestrationInstanceCreated.Fingerprint] gets its ID instead of a new one.
+// KeptChild is a child that was started before a rewind. A start with the same name and input gets its ID instead
+// of a new one. Its [KeptDecision] has the two. Older programs need their
+// [SubOrchestrationInstanceCreated.Fingerprint]; it is 0 if the cluster had none of these programs.
 type KeptChild struct {
 	Instance    InstanceID
 	Fingerprint int64

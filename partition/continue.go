@@ -21,14 +21,16 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 		case *history.TaskScheduled, *history.TaskCanceled, *history.TimerCreated, *history.TimerCanceled, *history.LocalTaskRun:
 			continue // they end with the execution
 		}
-		if err := decide(s, a, r, e, Turn{Began: t.Began}, &fx); err != nil {
+		if err := decide(s, a, r, e, Turn{Began: t.Began, Episode: t.Episode}, &fx); err != nil {
 			return fx, err
 		}
 	}
 	if r.Worker != nil {
 		t.Episode.CustomStatus = nil // as the Durable Task protocol wants it
 	}
-	setCustomStatus(s, a, r, t.Episode.CustomStatus)
+	if err := setCustomStatus(s, a, r, t.Episode.CustomStatus); err != nil {
+		return fx, err
+	}
 	setTags(r, t.Episode.Tags)
 	err = continueAsNew(s, a, r, t, end, &fx)
 	return fx, err

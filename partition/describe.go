@@ -210,10 +210,10 @@ func describeInstanceRow(t Table, key, value []byte) (string, error) {
 		}
 		text += fmt.Sprintf(" #%d", int32(binary.BigEndian.Uint32(rest)))
 	case TableKept:
-		if len(rest) != 14 {
-			return "", fmt.Errorf("key ends with %d bytes, not 14", len(rest))
+		if len(rest) != 14 && len(rest) != 22 {
+			return "", fmt.Errorf("key ends with %d bytes, not 14 or 22", len(rest))
 		}
-		return describeKept(fmt.Sprintf("%s #%d", text, int32(binary.BigEndian.Uint32(rest[8:]))), rest[12:], value)
+		return describeKept(fmt.Sprintf("%s #%d", text, keptID(rest[:len(rest)-2])), rest[len(rest)-2:], value)
 	case TableReady:
 		return text, nil
 	}

@@ -56,6 +56,7 @@ func stored() map[string][2][]byte {
 		AtMostOnce: true, Priority: -3, FairnessKey: "tenant", Nodes: map[string]string{"gpu": "true"}}
 	special.Outside, special.OutsideDeadline, special.OutsideLimit, special.MayHaveBegun = history.Fence{Epoch: 70000, N: 13}, at(6), at(8), history.Fence{Epoch: 70000, N: 14}
 	special.StartBy, special.CloseBy, special.Progress = at(7), at(9), true
+	sent := &kept{Intent: history.Intent{Kind: history.KindEventSent, Target: "order-2", Name: "paid"}, Input: history.Payload(`1`)}
 	retried := *activity
 	retried.Attempts = []history.Attempt{{Number: 2, Node: "n1", Took: time.Second, End: at(3), Error: "no", Retry: at(4)}}
 	doubtful := *activity
@@ -128,6 +129,8 @@ func stored() map[string][2][]byte {
 		"purges":      {NewAddress(7, "", "").requestKey(TableAnswers, ByMinute, at(63), "request-2", 0), purges.rows[string(NewAddress(7, "", "").requestKey(TableAnswers, ByMinute, at(63), "request-2", 0))]},
 		"purged":      {purgedKey(7, history.SlotOf(anAddress.Hub, anAddress.ID)), encodeDue(at(63))},
 		"custom":      {pieceKey(anAddress.customStatusKey(), 0), pieceValue(1, []byte(`"busy"`))},
+		"kept":        {pieceKey(keptKey(anAddress.intentPrefix(sent.Intent), 3), 0), pieceValue(1, sent.encode())},
+		"kept-tries":  {pieceKey(keptKey(anAddress.triesPrefix("ff"), 3), 0), pieceValue(1, (&kept{TaskKey: "fe/2"}).encode())},
 		"restored":    {restoredKey, restored},
 		"unfinished":  {unfinishedKey(7, anAddress.inboxKey(259)), []byte{1, 0}},
 	}

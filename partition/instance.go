@@ -1,9 +1,8 @@
 package partition
 
 import (
+	"bytes"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -53,7 +52,7 @@ func DeleteInstance(s Store, a Address, r *Record) error {
 	unpark(s, a, r)
 	disarmStart(s, a, r)
 	setReady(s, a, r)
-	setCustomStatus(s, a, r, nil)
+	deleteCustomStatus(s, a, r)
 	if err := unlist(s, a, r); err != nil {
 		return err
 	}
@@ -118,19 +117,26 @@ func ReadCustomStatus(r Reader, a Address) (history.Payload, error) {
 
 // setCustomStatus writes the custom status if it changed. It is never split in pieces, so
 // that each status overwrites the one before.
-func setCustomStatus(s Store, a Address, r *Record, status history.Payload) {
-	var sum uint64
-	if status != nil {
-		sum = xxhash.Sum64(status) | 1
-	}
-	if sum == r.CustomStatus {
-		return
-	}
-	r.CustomStatus = sum
-	key := pieceKey(a.customStatusKey(), 0)
+func setCustomStatus(s Store, a Address, r *Record, status history.Payload) error {
 	if status == nil {
-		s.Delete(key)
-		return
+		deleteCustomStatus(s, a, r)
+		return nil
 	}
+	key, size := pieceKey(a.customStatusKey(), 0), uint64(len(status))+1
+	if size == r.CustomStatus {
+		old, err := s.Get(key)
+		if err != nil || len(old) >= rowHeader && bytes.Equal(old[rowHeader:], status) {
+			return err
+		}
+	}
+	r.CustomStatus = size
 	s.Set(key, pieceValue(1, status))
+	return nil
+}
+
+func deleteCustomStatus(s Store, a Address, r *Record) {
+	if r.CustomStatus != 0 {
+		r.CustomStatus = 0
+		s.Delete(pieceKey(a.customStatusKey(), 0))
+	}
 }

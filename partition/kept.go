@@ -3,9 +3,6 @@ package partition
 import (
 	"encoding/binary"
 	"slices"
-	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -15,6 +12,7 @@ import (
 // effect: an activity has its result, a message was sent. So each of these decisions is kept in a row.
 // If the code decides the same again, it gets the outcome at once, and nothing happens a second time.
 // A child is the same only if it has the same ID; [history.KeptChild] gives it a generated one again.
+// keptsearch.go finds the row of a decision, and keptkeys.go has the keys.
 
 // kept is a decision that an instance made before it was rewound.
 type kept struct {
@@ -22,12 +20,29 @@ type kept struct {
 	Outcome []byte
 	// TaskKey is the key of an activity that must run again, see [Activity].TaskKey.
 	TaskKey string
+	// Intent and Input say what was decided. Without them, only the key of the row says that.
+	Intent history.Intent
+	Input  history.Payload
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
 
+func (k *kept) hasInput() bool { return k.Intent.Kind != 0 }
+
+// isDone reports whether the decision has had its effect, so that nothing happens when the code repeats it.
+func (k *kept) isDone() bool { return len(k.Outcome) > 0 || onlySends(k.Intent) }
+
+// onlySends reports whether a decision has no outcome.
+func onlySends(i history.Intent) bool {
+	return i.Kind == history.KindEventSent || i.Kind == history.KindEntityOperationSignaled || i.Detached
+}
+
 func (k *kept) encode() []byte {
-	c := pack.NewRecord(16+len(k.Outcome)+len(k.TaskKey), 2)
+	fields := 2
+	if k.hasInput() {
+		fields = 7
+	}
+	c := pack.NewRecord(32+len(k.Outcome)+len(k.TaskKey)+len(k.Intent.Target)+len(k.Intent.Name)+len(k.Input), fields)
 	k.fields(c)
 	return c.W.Bytes()
 }
@@ -42,47 +57,16 @@ func decodeKept(value []byte) (*kept, error) {
 func (k *kept) fields(c *pack.Codec) {
 	pack.Binary(c, &k.Outcome)
 	pack.Text(c, &k.TaskKey)
+	// Written only together:
+	pack.Number(c, &k.Intent.Kind)
+	pack.Text(c, &k.Intent.Target)
+	pack.Text(c, &k.Intent.Name)
+	c.Bool(&k.Intent.Detached)
+	pack.Binary(c, &k.Input)
 }
 
-// keptKey is the key of a kept decision, without the number of its piece. sameness is what
-// [sameness] returned. It is 0 for outcomes that came too late for the history; see keepForRewind.
-func (a Address) keptKey(sameness uint64, id int32) []byte {
-	key := binary.BigEndian.AppendUint64(a.key(TableKept, 8+4+2), sameness)
-	return binary.BigEndian.AppendUint32(key, uint32(id))
-}
-
-// sameness returns a number that two decisions share if they want the same: the same activity with
-// the same input, for example. began is the time of the decision. It returns false for decisions
-// that have no effect outside of the instance.
-func sameness(body history.Body, began time.Time) (uint64, bool) {
-	var parts []string
-	switch b := body.(type) {
-	case *history.TaskScheduled:
-		parts = []string{b.Name, string(b.Input)}
-	case *history.TimerCreated:
-		parts = []string{b.FireAt.Sub(began).String()}
-	case *history.SubOrchestrationInstanceCreated:
-		parts = []string{string(b.Instance), b.Name, string(b.Input)}
-	case *history.EventSent:
-		parts = []string{string(b.Instance), b.Name, string(b.Input)}
-	case *history.EntityOperationSignaled:
-		parts = []string{string(b.Target), b.Operation, string(b.Input)}
-	case *history.EntityOperationCalled:
-		parts = []string{string(b.Target), b.Operation, string(b.Input)}
-	default:
-		return 0, false
-	}
-	d := xxhash.New()
-	_, _ = d.Write([]byte{byte(body.Kind())})
-	for _, p := range parts {
-		_, _ = d.Write(binary.BigEndian.AppendUint64(nil, uint64(len(p))))
-		_, _ = d.WriteString(p)
-	}
-	return d.Sum64() | 1, true
-}
-
-func keep(s Store, a Address, r *Record, sameness uint64, id int32, k kept, inline int) error {
-	key := a.keptKey(sameness, id)
+// keep writes a row, which may exist.
+func keep(s Store, r *Record, key []byte, k kept, inline int) error {
 	there, err := s.Get(pieceKey(key, 0))
 	if err != nil {
 		return err
@@ -94,35 +78,66 @@ func keep(s Store, a Address, r *Record, sameness uint64, id int32, k kept, inli
 	return nil
 }
 
-// takeKept returns what an instance has kept of a decision, and deletes it. It returns nil if there
-// is nothing. Of several equal decisions it prefers the one with the same ID, and then the oldest.
-func takeKept(s Store, a Address, r *Record, e history.Event, began time.Time) (*kept, error) {
-	same, ok := sameness(e.Body, began)
-	if r.Kept == 0 || !ok {
-		return nil, nil
-	}
-	var row, data []byte
-	var pieces int
-	from := a.keptKey(same, 0)
-	err := scanRows(s, from, prefixEnd(from[:len(from)-4]), func(key, value []byte, n int) (bool, error) {
-		found := int32(binary.BigEndian.Uint32(key[len(key)-4:]))
-		if row == nil || found == e.ID {
-			row, data, pieces = append([]byte(nil), key...), value, n
+// keepBeside writes a new row. An earlier rewind may have left one with the same ID. Then the new one gets an ID
+// that no decision has: it only says which of several equal rows comes first.
+func keepBeside(s Store, r *Record, prefix []byte, id int32, k kept, inline int) error {
+	for ; ; id += maxPastEvents {
+		key := keptKey(prefix, id)
+		switch there, err := s.Get(pieceKey(key, 0)); {
+		case err != nil:
+			return err
+		case there == nil:
+			return keep(s, r, key, k, inline)
 		}
-		return found < e.ID, nil
-	})
-	if err != nil || row == nil {
+	}
+}
+
+// readKept returns a row, or nil.
+func readKept(r Reader, key []byte) (*kept, error) {
+	value, err := readRow(r, key)
+	if err != nil || value == nil {
 		return nil, err
 	}
-	deleteRow(s, row, pieces)
+	return decodeKept(value)
+}
+
+// readKeptByID returns the rows with a prefix.
+func readKeptByID(s Reader, r *Record, prefix []byte) (map[int32]*kept, error) {
+	if r.Kept == 0 {
+		return nil, nil
+	}
+	all := make(map[int32]*kept)
+	err := scanRows(s, prefix, prefixEnd(prefix), func(key, value []byte, _ int) (_ bool, err error) {
+		all[keptID(key)], err = decodeKept(value)
+		return true, err
+	})
+	return all, err
+}
+
+// deleteKept deletes a row that exists.
+func deleteKept(s Store, r *Record, key []byte) error {
+	first, err := s.Get(pieceKey(key, 0))
+	if err != nil {
+		return err
+	}
+	deleteRow(s, key, int(binary.BigEndian.Uint16(first[2:])))
 	r.Kept--
-	return decodeKept(data)
+	return nil
 }
 
 // useKept gives a decision the outcome that the same decision had before the instance was rewound. It
 // returns true if nothing else must be done for the decision.
-func useKept(s Store, a Address, r *Record, e history.Event, began time.Time, fx *Effects) (done bool, err error) {
-	if fx.again, err = takeKept(s, a, r, e, began); err != nil || fx.again == nil {
+func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects) (done bool, err error) {
+	if fx.kept == nil {
+		if fx.kept, err = newKeptSearch(s, a, r, t.Episode); err != nil {
+			return false, err
+		}
+	}
+	fx.again, err = fx.kept.take(e, t.Began)
+	if b, ok := e.Body.(*history.TaskScheduled); ok && err == nil {
+		fx.again, err = continueTries(s, a, r, e.ID, b, fx.again)
+	}
+	if err != nil || fx.again == nil {
 		return false, err
 	}
 	if len(fx.again.Outcome) > 0 {
@@ -134,13 +149,8 @@ func useKept(s Store, a Address, r *Record, e history.Event, began time.Time, fx
 		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome})
 		return true, nil
 	}
-	switch b := e.Body.(type) {
-	case *history.EventSent, *history.EntityOperationSignaled:
-		return true, nil // the receiver has it
-	case *history.SubOrchestrationInstanceCreated:
-		return b.Detached, nil
-	}
-	return false, nil
+	intent, _ := history.IntentOf(e.Body)
+	return onlySends(intent), nil // the receiver has it
 }
 
 // outcomeFor returns an outcome as that of another decision.
@@ -187,7 +197,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 			break // the other activities run again
 		}
 		id, _ := history.OutcomeOf(m.Event.Body)
-		if err := keep(s, a, r, 0, id, kept{Outcome: history.EncodeEvents([]history.Event{m.Event})}, briefCarried); err != nil {
+		if err := keep(s, r, keptKey(a.keptPrefix(lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{m.Event})}, briefCarried); err != nil {
 			return err
 		}
 	}
@@ -198,33 +208,13 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 // takes only so many pieces of large rows in a row.
 const maxCopiedBytes = 64 << 20
 
-// readLate returns the outcomes that keepForRewind has kept, by decision.
-func readLate(s Reader, a Address, r *Record) (map[int32]history.Event, error) {
-	if r.Kept == 0 {
-		return nil, nil
-	}
-	late := make(map[int32]history.Event)
-	from := a.keptKey(0, 0)
-	to := prefixEnd(from[:len(from)-4])
-	err := scanRows(s, from, to, func(key, value []byte, _ int) (bool, error) {
-		k, err := decodeKept(value)
-		if err != nil {
-			return false, err
-		}
-		late[int32(binary.BigEndian.Uint32(key[len(key)-4:]))], err = decodeEvent(k.Outcome)
-		return true, err
-	})
-	return late, err
-}
-
-// forgetLate deletes the n outcomes that readLate has returned.
-func forgetLate(s Store, a Address, r *Record, n int) error {
+// forgetGroup deletes the n rows that readKeptByID has returned.
+func forgetGroup(s Store, r *Record, prefix []byte, n int) error {
 	if n == 0 {
 		return nil
 	}
 	r.Kept -= int64(n)
-	from := a.keptKey(0, 0)
-	return deleteAll(s, from, prefixEnd(from[:len(from)-4]))
+	return deleteAll(s, prefix, prefixEnd(prefix))
 }
 
 // forgetKept deletes what an instance has kept.

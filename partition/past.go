@@ -29,6 +29,7 @@ type pastDecision struct {
 	// one in which it asked a child to end. -1: it did not.
 	canceledRow int64
 	askedRow    int64
+	tries       *tries // of an activity; see joinTries
 }
 
 // maxPastEvents and maxPastBytes bound what is read for a rewind, because the partition waits meanwhile.
@@ -256,8 +257,9 @@ func (p *past) failedAtOnce() bool {
 }
 
 // keptChildren returns the children with generated IDs whose starts the history lacks after a cut. First come
-// those that it loses now, then those of earlier rewinds that the code has not started again.
-func (p *past) keptChildren(cut int64) []history.KeptChild {
+// those that it loses now, then those of earlier rewinds that the code has not started again. hashed gives
+// the new ones a fingerprint.
+func (p *past) keptChildren(cut int64, hashed bool) []history.KeptChild {
 	var lost, earlier []history.KeptChild
 	var self history.ExecutionID // generated IDs come from it, or from the execution of their decision
 	unused := make(map[history.InstanceID]bool)
@@ -281,7 +283,11 @@ func (p *past) keptChildren(cut int64) []history.KeptChild {
 				generated := unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
-					lost = append(lost, history.KeptChild{Instance: b.Instance, Fingerprint: b.Fingerprint()})
+					child := history.KeptChild{Instance: b.Instance}
+					if hashed {
+						child.Fingerprint = b.Fingerprint()
+					}
+					lost = append(lost, child)
 				}
 				delete(unused, b.Instance)
 			}

@@ -36,7 +36,7 @@ type Record struct {
 	// StartArmed is set while the timer of a scheduled start is armed.
 	StartArmed bool
 	Parked     Parked
-	// CustomStatus is the hash of the custom status. 0: there is none.
+	// CustomStatus is 0 if there is no custom status, and otherwise 1 more than its size. Older programs write a hash.
 	CustomStatus uint64
 	Tags         map[string]string
 	Trace        history.Trace

@@ -29,25 +29,50 @@ const (
 	maxResentBytes = 16 << 20
 )
 
-// Rewind lets an instance that has ended run on from before its failure. The caller carries out the
-// effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
-// keepChildIDs says that all nodes can read [history.ExecutionRewound].Children.
+// RewindForm says what a rewind may write, so that all nodes can read it.
+type RewindForm uint8
+
+const (
+	// NoChildIDs is [HashedInputs] without [history.ExecutionRewound].Children.
+	NoChildIDs RewindForm = iota
+	// HashedInputs also stores hashes of the encoded inputs. Older programs find kept decisions only by these.
+	HashedInputs
+	// WholeInputs stores the inputs, and no hashes of them.
+	WholeInputs
+)
+
+// Rewind is [RewindAs] with the form [HashedInputs], or [NoChildIDs] if keepChildIDs is false.
 func Rewind(s Store, a Address, r *Record, reason string, now time.Time, keepChildIDs bool) (fx Effects, err error) {
-	w, err := planRewind(s, a, r)
+	if !keepChildIDs {
+		return RewindAs(NoChildIDs, s, a, r, reason, now)
+	}
+	return RewindAs(HashedInputs, s, a, r, reason, now)
+}
+
+// RewindAs lets an instance that has ended run on from before its failure. The caller carries out the
+// effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
+func RewindAs(form RewindForm, s Store, a Address, r *Record, reason string, now time.Time) (fx Effects, err error) {
+	w, err := planRewind(s, a, r, form)
 	if err != nil {
 		return fx, err
 	}
-	if !keepChildIDs {
+	if form == NoChildIDs {
 		w.children = nil
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), reason
-	if err := forgetLate(s, a, r, w.late); err != nil {
+	if err := forgetGroup(s, r, a.keptPrefix(lateGroup), w.late); err != nil {
+		return fx, err
+	}
+	if err := forgetGroup(s, r, a.triesPrefix(r.Execution), w.shared); err != nil {
 		return fx, err
 	}
 	if err := w.keepDecisions(); err != nil {
 		return fx, err
 	}
 	if err := w.shorten(); err != nil {
+		return fx, err
+	}
+	if err := w.keepTries(); err != nil {
 		return fx, err
 	}
 	w.returnMessages()
@@ -60,27 +85,39 @@ func Rewind(s Store, a Address, r *Record, reason string, now time.Time, keepChi
 
 // planRewind finds out how far an instance goes back, and what became of its decisions. The result cannot
 // write yet.
-func planRewind(s Reader, a Address, r *Record) (*rewinding, error) {
+func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, error) {
 	p, err := readPast(s, a, r)
 	if err != nil {
 		return nil, err
 	}
-	w := &rewinding{a: a, r: r, past: p, cut: p.cut()}
-	w.children = p.keptChildren(w.cut)
-	if err := w.check(); err != nil {
-		return nil, err
-	}
-	late, err := readLate(s, a, r)
+	w := &rewinding{a: a, r: r, past: p, cut: p.cut(), hashed: form != WholeInputs}
+	w.children = p.keptChildren(w.cut, w.hashed)
+	left, err := ReadKept(s, a)
 	if err != nil {
 		return nil, err
 	}
-	w.late = len(late)
-	for id, outcome := range late {
+	if err := w.check(left); err != nil {
+		return nil, err
+	}
+	late, err := readKeptByID(s, r, a.keptPrefix(lateGroup))
+	if err != nil {
+		return nil, err
+	}
+	for id, k := range late {
+		outcome, err := decodeEvent(k.Outcome)
+		if err != nil {
+			return nil, err
+		}
 		if d := p.decisions[id]; d != nil && d.outcome == nil {
 			d.outcome, d.outcomeRow = &outcome, r.Episodes
 		}
 	}
-	return w, nil
+	shared, err := readKeptByID(s, r, a.triesPrefix(r.Execution))
+	if err != nil {
+		return nil, err
+	}
+	w.late, w.shared = len(late), len(shared)
+	return w, w.joinTries(shared)
 }
 
 // rewinding is an instance that is being rewound.
@@ -91,6 +128,8 @@ type rewinding struct {
 	past   *past
 	cut    int64 // the first episode that is taken again
 	late   int   // outcomes that came too late for the history
+	shared int   // rows for the tries of activities
+	hashed bool  // see [HashedInputs]
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string
@@ -99,7 +138,9 @@ type rewinding struct {
 	children []history.KeptChild
 }
 
-func (w *rewinding) check() error {
+// check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
+// holds them in memory, together with the new ones.
+func (w *rewinding) check(left []history.KeptDecision) error {
 	repeated, resent := 0, 0
 	for _, d := range w.past.decisions {
 		if d.isOpen(w.cut) && d.isWork() {
@@ -119,7 +160,11 @@ func (w *rewinding) check() error {
 			}
 		}
 	}
-	if copied := copiedBytes(slices.Concat(w.past.rows[w.cut:]...)); copied > maxCopiedBytes {
+	copied := copiedBytes(slices.Concat(w.past.rows[w.cut:]...))
+	for _, d := range left {
+		copied += len(d.Input) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
+	}
+	if copied > maxCopiedBytes {
 		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, copied, maxCopiedBytes)
 	}
 	if resent > maxResentBytes {
@@ -145,33 +190,54 @@ func (w *rewinding) keepDecisions() error {
 		inline = briefCarried
 	}
 	for _, d := range w.inDecidedOrder() {
-		same, ok := sameness(d.Body, w.past.rows[d.row][0].Time)
-		if d.row < w.cut || !ok {
+		if d.row < w.cut {
 			continue
 		}
-		k := kept{TaskKey: d.taskKey()}
-		switch d.Body.(type) {
-		case *history.TimerCreated, *history.EntityOperationCalled:
-			if d.outcome == nil || d.failed() {
-				continue // it begins again
+		if prefix, k := w.keptRow(d); prefix != nil {
+			if err := keepBeside(w, w.r, prefix, d.ID, k, inline); err != nil {
+				return err
 			}
-		}
-		if d.outcome != nil && succeeded(d.outcome.Body) {
-			k = kept{Outcome: history.EncodeEvents([]history.Event{*d.outcome})}
-		}
-		if err := keep(w, w.a, w.r, same, d.ID, k, inline); err != nil {
-			return err
 		}
 	}
 	return nil
 }
 
+// keptRow returns what stays of a decision, and the prefix of its key; nil if nothing stays.
+func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
+	same, ok := sameness(d.Body, w.past.rows[d.row][0].Time)
+	kind, done := d.Body.Kind(), d.outcome != nil && succeeded(d.outcome.Body)
+	switch {
+	case !ok:
+		return nil, k
+	case done:
+		k.Outcome = history.EncodeEvents([]history.Event{*d.outcome})
+	case kind == history.KindTimerCreated, kind == history.KindEntityOperationCalled:
+		return nil, k // it begins again
+	default:
+		k.TaskKey = d.taskKey()
+	}
+	if t := d.tries; t != nil && t.first != d {
+		// Only older programs need a row for a further try. They need none if an earlier try gets the result.
+		if !w.hashed || done && (t.last == nil || t.last.hasResult() || d.outcome != t.result) {
+			return nil, k
+		}
+		return w.a.keptPrefix(same), k
+	}
+	if intent, ok := history.IntentOf(d.Body); ok {
+		k.Intent, k.Input = intent, history.PayloadOf(d.Body)
+		if !w.hashed {
+			return w.a.intentPrefix(intent), k
+		}
+	}
+	return w.a.keptPrefix(same), k
+}
+
 // taskKey returns the [Activity].TaskKey for an activity that runs again; for others it returns "".
 func (d *pastDecision) taskKey() string {
-	if b, ok := d.Body.(*history.TaskScheduled); ok {
-		return fmt.Sprintf("%s/%d", d.execution, d.ID-b.SinceFirst)
+	if d.tries == nil {
+		return ""
 	}
-	return ""
+	return d.tries.key
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.
@@ -229,7 +295,7 @@ func (w *rewinding) returnMessages() {
 				messages = append(messages, e)
 			}
 			if of, ok := history.OutcomeOf(e.Body); ok && w.isReturned(w.past.decisions[of]) {
-				messages = append(messages, e)
+				messages = append(messages, *w.past.decisions[of].outcome) // a later try may have replaced e
 			}
 		}
 	}

@@ -32,7 +32,7 @@ func (c WantedChild) Is(r *Record) bool {
 
 // ForecastRewind returns what [Rewind] would do, or the same [ErrNotRewindable].
 func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error) {
-	w, err := planRewind(s, a, r)
+	w, err := planRewind(s, a, r, WholeInputs)
 	if err != nil {
 		return f, err
 	}
@@ -40,7 +40,7 @@ func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
 	for _, d := range w.inDecidedOrder() {
 		again, conditional := w.runsAgain(d), d.row >= w.cut
-		if d.hasResult() && !again {
+		if t := d.tries; t != nil && t.first == d && t.result != nil || t == nil && d.hasResult() && !again {
 			f.Results++
 		}
 		switch b := d.Body.(type) {

@@ -62,6 +62,7 @@ type Effects struct {
 
 	ending map[history.InstanceID]bool // see [Effects.endingChildren]
 	again  *kept                       // what the instance has kept of the decision that is carried out
+	kept   *keptSearch                 // nil until the turn needs it
 }
 
 // Task is an activity that was scheduled.
@@ -105,7 +106,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	r.Episodes++
 	r.Events += int64(len(events))
 	if !t.ByServer {
-		setCustomStatus(s, a, r, t.Episode.CustomStatus)
+		if err := setCustomStatus(s, a, r, t.Episode.CustomStatus); err != nil {
+			return fx, err
+		}
 		setTags(r, t.Episode.Tags)
 		r.Awaits, r.Buffered = t.Episode.Awaits, int64(t.Episode.Buffered)
 		r.Updates, r.Untaken, r.Retries = t.Episode.Updates, t.Episode.Untaken, t.Episode.Retries
@@ -157,7 +160,7 @@ func takeMessages(s Store, a Address, r *Record, messages []*InboxMessage) error
 func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects) error {
 	fx.again = nil
 	if r.Kept > 0 {
-		if done, err := useKept(s, a, r, e, t.Began, fx); done || err != nil {
+		if done, err := useKept(s, a, r, e, t, fx); done || err != nil {
 			return err
 		}
 	}

@@ -100,7 +100,7 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	dial := []client.Option{client.WithDialOptions(
 		grpc.WithContextDialer(n.dial),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 1 << 62}),
-	), client.WithInterceptor(n.watchdog.around)}
+	), client.WithInterceptor(n.watchdog.around), client.WithCodec(registry.Codec())}
 	if in, ok := t.Context().Value(injectorKey{}).(*injector); ok {
 		n.injector, n.registry = in, in.attach(n)
 		// A series of crashes must not make the client give up.
@@ -119,7 +119,7 @@ func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	return n
 }
 
-// Client returns a client of the node. It is closed when the test ends.
+// Client returns a client of the node, with the codec of the registry. It is closed when the test ends.
 func (n *Node) Client() *client.Client { return n.client }
 
 // Crash ends the node like a power failure, and starts it again with the data that had

@@ -17,6 +17,8 @@ type keptExecution struct {
 	bytes    int64 // of the payloads in its history
 	counted  int64 // its size as the cache counts it
 	at       int   // its place in the cache
+
+	knowsRewind bool // it has the decisions that a rewind has kept
 }
 
 // Approximate memory of a kept execution with its coroutine, whose stack has 8 KiB, and of each

@@ -119,7 +119,7 @@ func (e *Orchestrators) Episode(ctx context.Context, req leader.EpisodeRequest) 
 	}
 	if kept != nil {
 		kept.code.SetLocalRunner(e.locals(ctx, req))
-		episode, err := run(kept, req)
+		episode, err := run(ctx, kept, req)
 		e.end(ctx, t, kept, err)
 		return episode, err
 	}
@@ -133,24 +133,35 @@ func (e *Orchestrators) Episode(ctx context.Context, req leader.EpisodeRequest) 
 	kept = e.load(t, program)
 	kept.code.SetLocalRunner(e.locals(ctx, req))
 	var episode history.Episode
-	labelled(t.label, func() { episode, err = replay(kept, past, req) })
+	labelled(t.label, func() { episode, err = replay(ctx, kept, past, req) })
 	e.end(ctx, t, kept, err)
 	return episode, err
 }
 
 // replay replays the past in a new execution, and then runs an episode.
-func replay(kept *keptExecution, past []history.Event, req leader.EpisodeRequest) (history.Episode, error) {
+func replay(ctx context.Context, kept *keptExecution, past []history.Event, req leader.EpisodeRequest) (history.Episode, error) {
 	if len(past) > 0 {
 		if err := kept.code.Replay(past); err != nil {
 			return history.Episode{}, err
 		}
 		kept.bytes += int64(history.PayloadBytes(past))
 	}
-	return run(kept, req)
+	return run(ctx, kept, req)
 }
 
 // run runs an episode.
-func run(kept *keptExecution, req leader.EpisodeRequest) (history.Episode, error) {
+func run(ctx context.Context, kept *keptExecution, req leader.EpisodeRequest) (history.Episode, error) {
+	if req.Kept != nil && !kept.knowsRewind {
+		decisions, err := req.Kept(ctx)
+		if err != nil {
+			return history.Episode{}, err
+		}
+		kept.code.SetKept(decisions)
+		kept.knowsRewind = true
+		for _, d := range decisions {
+			kept.bytes += int64(len(d.Input)) + pendingBytes
+		}
+	}
 	kept.code.RefuseStart(req.TooLarge)
 	episode, err := kept.code.Run(req.Arrived)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -32,6 +33,7 @@ type episodeMessage struct {
 	Arrived  []byte
 	Fence    history.Fence
 	TooLarge string
+	Kept     []history.KeptDecision `msgpack:",omitempty"`
 }
 
 // episodeAnswer is an encoded Episode, or why the code does not fit, or the size of an Episode
@@ -65,9 +67,15 @@ func (e *Executor) remoteEpisode(ctx context.Context, to peer.NodeID, req leader
 	if err != nil {
 		return history.Episode{}, fmt.Errorf("read history: %w", err)
 	}
+	var kept []history.KeptDecision
+	if req.Kept != nil {
+		if kept, err = req.Kept(ctx); err != nil {
+			return history.Episode{}, err
+		}
+	}
 	body, err := msgpack.Marshal(episodeMessage{
 		Key: req.Key, Name: req.Name, Version: req.Version, Episodes: req.Episodes, TooLarge: req.TooLarge,
-		Past: history.EncodeEvents(past), Arrived: history.EncodeEvents(req.Arrived), Fence: req.Fence,
+		Past: history.EncodeEvents(past), Arrived: history.EncodeEvents(req.Arrived), Fence: req.Fence, Kept: kept,
 	})
 	if err != nil {
 		return history.Episode{}, fmt.Errorf("encode episode: %w", err)
@@ -79,7 +87,38 @@ func (e *Executor) remoteEpisode(ctx context.Context, to peer.NodeID, req leader
 	if err != nil {
 		return history.Episode{}, err
 	}
-	return decodeEpisode(b, to, req.Name)
+	episode, err := decodeEpisode(b, to, req.Name)
+	if err == nil && !episode.Compared && inDoubt(episode.Decided, kept) {
+		return history.Episode{}, &history.NondeterminismError{
+			EventIndex: len(past), Recorded: "a step from before the rewind", Site: "node " + string(to),
+			Decided: "a step with that name and other bytes as its input; upgrade the node, so that it can compare their values",
+		}
+	}
+	return episode, err
+}
+
+// inDoubt reports whether a decision may repeat a kept one, although the bytes of their inputs differ. A node of an
+// older release does not compare the values, so the step would happen twice.
+func inDoubt(decided []history.Event, kept []history.KeptDecision) bool {
+	inputs := make(map[history.Intent]map[string]bool)
+	withoutChildID := func(i history.Intent) history.Intent {
+		if i.Kind == history.KindSubOrchestrationInstanceCreated {
+			i.Target = "" // a generated one depends on the input
+		}
+		return i
+	}
+	for _, d := range kept {
+		intent := withoutChildID(d.Intent)
+		if inputs[intent] == nil {
+			inputs[intent] = make(map[string]bool)
+		}
+		inputs[intent][string(d.Input)] = true
+	}
+	return slices.ContainsFunc(decided, func(e history.Event) bool {
+		intent, _ := history.IntentOf(e.Body)
+		known := inputs[withoutChildID(intent)]
+		return known != nil && !known[string(history.PayloadOf(e.Body))]
+	})
 }
 
 // decodeEpisode decodes the answer of a node that ran an episode.
@@ -115,6 +154,7 @@ func (e *Executor) handleEpisode(ctx context.Context, _ peer.NodeID, body []byte
 		return e.code.Episode(ctx, leader.EpisodeRequest{
 			Key: message.Key, Name: message.Name, Version: message.Version, Episodes: message.Episodes, Arrived: arrived, Fence: message.Fence,
 			TooLarge: message.TooLarge, History: func(context.Context) ([]history.Event, error) { return past, nil },
+			Kept: func(context.Context) ([]history.KeptDecision, error) { return message.Kept, nil },
 		})
 	})
 	var unfit *history.NondeterminismError

@@ -75,6 +75,13 @@ func (e *Executor) load(ctx context.Context, req *leader.EpisodeRequest) (*execu
 		return nil, err
 	}
 	x := newExecution(req.Key, req.Episodes)
+	if req.Kept != nil {
+		kept, err := req.Kept(ctx)
+		if err != nil {
+			return nil, err
+		}
+		x.noteKept(kept)
+	}
 	for _, event := range events {
 		if _, err := x.add(event); err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,8 +24,9 @@ type execution struct {
 	past     []byte // see [item].Past; it only grows, so items can share it
 	position position
 
-	children     map[int32]bool      // the decisions whose children have not ended
-	keptChildren []history.KeptChild // of the last rewind, as long as the code has not started them again
+	children     map[int32]bool               // the decisions whose children have not ended
+	keptChildren []history.KeptChild          // of the last rewind, as long as the code has not started them again
+	fingerprints map[history.InstanceID]int64 // of these children; the history may lack them
 	canceled     *history.ExecutionCancelRequested
 	deadline     deadline
 	unreadable   *history.Failure // why no worker can read the history
@@ -118,6 +120,9 @@ func (x *execution) follow(e history.Event, m *durabletask.HistoryEvent) {
 		x.canceled = b
 	case *history.ExecutionRewound:
 		x.keptChildren = slices.Clone(b.Children)
+		for i, c := range x.keptChildren {
+			x.keptChildren[i].Fingerprint = cmp.Or(c.Fingerprint, x.fingerprints[c.Instance])
+		}
 	case *history.TaskFailed:
 		p.Failed = append(p.Failed, x.sdk.ActionID(b.TaskID))
 	case *history.SubOrchestrationInstanceCreated:
@@ -143,6 +148,17 @@ func (p *position) advance(decision, action int32) {
 		p.Failed = slices.DeleteFunc(slices.Clone(p.Failed), func(id int32) bool { return id == action })
 	}
 	p.LastID, p.LastAction = decision, max(p.LastAction, action)
+}
+
+// noteKept notes the inputs of the children that a rewind has kept. Call it before the first event is added.
+func (x *execution) noteKept(kept []history.KeptDecision) {
+	x.fingerprints = make(map[history.InstanceID]int64)
+	for _, d := range kept {
+		if i := d.Intent; i.Kind == history.KindSubOrchestrationInstanceCreated {
+			child := history.SubOrchestrationInstanceCreated{Name: i.Name, Input: d.Input, Detached: i.Detached}
+			x.fingerprints[i.Target] = child.Fingerprint()
+		}
+	}
 }
 
 // keepChildIDs gives children the IDs that they had before a rewind, so that those which have completed do not run

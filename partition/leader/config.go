@@ -47,6 +47,8 @@ type Config struct {
 	RecordAttempts func() bool
 	// KeepChildIDs reports whether a rewind may write [history.ExecutionRewound].Children. Nil: it may.
 	KeepChildIDs func() bool
+	// WholeInputs reports whether a rewind may write the form [partition.WholeInputs]. Nil: it may.
+	WholeInputs func() bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything
 	// stays.
 	Hub func(history.TaskHub) history.HubSettings

@@ -94,6 +94,9 @@ type EpisodeRequest struct {
 	// History returns all recorded events of the execution, in order. Any goroutine may
 	// call it while the request runs.
 	History func(context.Context) ([]history.Event, error)
+	// Kept returns the decisions from before a rewind that the recorded episodes have not repeated. It may be nil
+	// if there are none. Any goroutine may call it while the request runs. See [history.Episode].Compared.
+	Kept func(context.Context) ([]history.KeptDecision, error)
 	// Arrived holds the new events. The first one is OrchestratorStarted.
 	Arrived []history.Event
 	// Fence is the fence of the local activities that run in this episode.

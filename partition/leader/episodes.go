@@ -130,7 +130,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) {
 	j.request = EpisodeRequest{
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version,
 		Episodes: in.record.Episodes, History: ep.historyOf(in), Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
-		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(),
+		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in),
 	}
 	in.tooLarge = ""
 	ep.launch(in, j)

@@ -51,7 +51,7 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
 func (ep *episodes) rewind(in *loadedInstance, reason string) error {
-	fx, err := partition.Rewind(&ep.state, in.addr, in.record, reason, ep.now, ep.cfg.KeepChildIDs())
+	fx, err := partition.RewindAs(ep.rewindForm(), &ep.state, in.addr, in.record, reason, ep.now)
 	if err != nil {
 		return err
 	}
@@ -59,6 +59,17 @@ func (ep *episodes) rewind(in *loadedInstance, reason string) error {
 	in.tail = slices.DeleteFunc(slices.Clone(in.tail), func(row tailRow) bool { return row.episode >= in.record.Episodes })
 	in.messages, in.inboxLoaded = nil, false
 	return ep.runOn(in, fx)
+}
+
+// rewindForm returns the newest form that all nodes can read.
+func (ep *episodes) rewindForm() partition.RewindForm {
+	switch {
+	case !ep.cfg.KeepChildIDs():
+		return partition.NoChildIDs
+	case ep.cfg.WholeInputs != nil && !ep.cfg.WholeInputs():
+		return partition.HashedInputs
+	}
+	return partition.WholeInputs
 }
 
 // runOn begins again what an instance waits for, and lets its code run.

@@ -113,6 +113,11 @@ func (v *view) deletedInRange(key []byte) bool {
 
 // Scan implements partition.Reader.
 func (v *view) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+	return v.scanOver(&v.applied, from, to, fn)
+}
+
+// scanOver scans an applied state, with the rows that are not applied yet on top of it.
+func (v *view) scanOver(state partition.Reader, from, to []byte, fn func(key, value []byte) bool) error {
 	keys := v.unappliedKeys(from, to)
 	more := true
 	// before hands out the unapplied rows up to a key, and reports whether key is one of them.
@@ -136,7 +141,7 @@ func (v *view) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 		}
 		return false
 	}
-	err := v.applied.Scan(from, to, func(key, value []byte) bool {
+	err := state.Scan(from, to, func(key, value []byte) bool {
 		if before(key) || !more {
 			return more
 		}

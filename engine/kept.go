@@ -1,0 +1,182 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Inputs compares encoded inputs of one type by their values.
+type Inputs interface {
+	// Type names the type. The result must be comparable.
+	Type() any
+	// Hash returns a number that equal values share. It is never stored. ok is false if the payload is no value of
+	// the type. err says that the payload cannot be read at all, so that nobody knows what it is.
+	Hash(history.Payload) (hash uint64, ok bool, err error)
+	// Equal reports whether two payloads with the same hash have the same value.
+	Equal(a, b history.Payload) bool
+}
+
+// sameBytes is the [Inputs] that needs no codec.
+type sameBytes struct{}
+
+func (sameBytes) Type() any                                    { return sameBytes{} }
+func (sameBytes) Hash(p history.Payload) (uint64, bool, error) { return xxhash.Sum64(p), true, nil }
+func (sameBytes) Equal(a, b history.Payload) bool              { return bytes.Equal(a, b) }
+
+// keptDecisions finds the decisions from before a rewind that the code makes again. The result goes to the leader
+// with the episode. It is not recorded, and replay does not need it.
+type keptDecisions struct {
+	groups map[history.Intent]*keptGroup // see groupOf
+	// inputs compares the input of the decision next.
+	next   history.Body
+	inputs Inputs
+	// repeats are those of this episode.
+	repeats []history.Repeat
+}
+
+// keptGroup has the kept decisions that may be the same as a new one, oldest first.
+type keptGroup struct {
+	all    []*keptDecision
+	byType map[any]*keptIndex
+}
+
+// keptIndex has the decisions of a group by the hashes of their inputs, so that each is decoded once.
+type keptIndex struct {
+	byHash     map[uint64][]*keptDecision
+	unreadable []*keptDecision // only those that have had their effect
+}
+
+type keptDecision struct {
+	history.KeptDecision
+	repeated bool
+	problem  error // why its input is unreadable
+}
+
+// groupOf returns the key of a group. It lacks the ID of a child, because a generated one is not known yet.
+func groupOf(i history.Intent) history.Intent {
+	if i.Kind == history.KindSubOrchestrationInstanceCreated {
+		i.Target = ""
+	}
+	return i
+}
+
+// SetKept tells the execution the decisions that a rewind has kept, and that the recorded episodes have not
+// repeated. Later episodes say which of them they repeat; see [history.Episode].Repeats.
+func (x *Execution) SetKept(all []history.KeptDecision) {
+	x.kept.groups = make(map[history.Intent]*keptGroup)
+	byID := func(a, b history.KeptDecision) int { return cmp.Compare(a.ID, b.ID) }
+	for _, d := range slices.SortedStableFunc(slices.Values(all), byID) {
+		key := groupOf(d.Intent)
+		if x.kept.groups[key] == nil {
+			x.kept.groups[key] = &keptGroup{byType: make(map[any]*keptIndex)}
+		}
+		x.kept.groups[key].all = append(x.kept.groups[key].all, &keptDecision{KeptDecision: d})
+	}
+}
+
+// MayRepeat reports whether the next decision may be one from before a rewind. Then it needs [Handle.CompareInput].
+func (h *Handle) MayRepeat() bool {
+	return len(h.x.kept.groups) > 0 && !h.x.replay.active && !h.x.unwinding
+}
+
+// CompareInput says how to compare the input of the decision that the code is about to make. Without it, only equal
+// bytes are the same input.
+func (h *Handle) CompareInput(decision history.Body, inputs Inputs) {
+	h.x.kept.next, h.x.kept.inputs = decision, inputs
+}
+
+// noteRepeat notes the kept decision that a new one repeats, if there is one.
+func (h *Handle) noteRepeat(body history.Body) {
+	intent, ok := history.IntentOf(body)
+	if task, is := body.(*history.TaskScheduled); !ok || is && task.SinceFirst > 0 {
+		return // a further try belongs to the first one
+	}
+	x := h.x
+	if d := h.findKept(body, func(target history.InstanceID) bool { return target == intent.Target }); d != nil {
+		d.repeated = true
+		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: x.nextID, Ref: d.Ref})
+	}
+}
+
+// findKept returns the kept decision that is the same as a new one, or nil. fits says which targets count. If nobody
+// can tell, the step might happen twice. Then findKept stops the execution, and does not return.
+func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID) bool) *keptDecision {
+	x := h.x
+	intent, _ := history.IntentOf(body)
+	group := x.kept.groups[groupOf(intent)]
+	if group == nil {
+		return nil
+	}
+	input := history.PayloadOf(body)
+	same, unreadable := group.find(sameBytes{}, input, x.nextID, fits)
+	if same == nil && x.kept.next == body {
+		same, unreadable = group.find(x.kept.inputs, input, x.nextID, fits)
+	}
+	if unreadable != nil {
+		x.fail(&history.NondeterminismError{
+			EventIndex: x.historyEvents,
+			Recorded: fmt.Sprintf("%q was done before the rewind, with an input that the codec cannot decode (%s); give the codec its old key, or the step a new name",
+				intent.Name, history.Shorten(unreadable.problem.Error(), 200)),
+			Decided: history.Describe(history.Event{ID: x.nextID, Body: body}),
+			Site:    cmp.Or(callSite(), endOfProgram),
+		})
+		x.blockForever()
+	}
+	return same
+}
+
+// find returns a decision with the same input: the one with the ID, or else the oldest. If there is none, it returns
+// one whose input is unreadable, if there is any.
+func (g *keptGroup) find(inputs Inputs, input history.Payload, id int32, fits func(history.InstanceID) bool) (same, unreadable *keptDecision) {
+	hash, ok, _ := inputs.Hash(input) // a codec that cannot read what it writes leaves only the bytes
+	if !ok {
+		return nil, nil
+	}
+	index := g.index(inputs)
+	list := index.byHash[hash]
+	for len(list) > 0 && list[0].repeated {
+		list = list[1:]
+		index.byHash[hash] = list
+	}
+	free := func(d *keptDecision) bool { return !d.repeated && fits(d.Intent.Target) }
+	from, _ := slices.BinarySearchFunc(list, id, func(d *keptDecision, id int32) int { return cmp.Compare(d.ID, id) })
+	to := from
+	for to < len(list) && list[to].ID == id {
+		to++
+	}
+	for _, part := range [][]*keptDecision{list[from:to], list} {
+		for _, d := range part {
+			if free(d) && inputs.Equal(d.Input, input) {
+				return d, nil
+			}
+		}
+	}
+	if i := slices.IndexFunc(index.unreadable, free); i >= 0 {
+		return nil, index.unreadable[i]
+	}
+	return nil, nil
+}
+
+func (g *keptGroup) index(inputs Inputs) *keptIndex {
+	if index := g.byType[inputs.Type()]; index != nil {
+		return index
+	}
+	index := &keptIndex{byHash: make(map[uint64][]*keptDecision)}
+	for _, d := range g.all {
+		switch hash, ok, err := inputs.Hash(d.Input); {
+		case ok:
+			index.byHash[hash] = append(index.byHash[hash], d)
+		case err != nil && d.Done:
+			d.problem = err
+			index.unreadable = append(index.unreadable, d)
+		}
+	}
+	g.byType[inputs.Type()] = index
+	return index
+}

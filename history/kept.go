@@ -1,0 +1,51 @@
+package history
+
+import "github.com/reprise-run/reprise/internal/pack"
+
+// Intent is what a decision asks for, apart from its input. After a rewind, two decisions are the same if they
+// have the same intent, and inputs with the same value.
+type Intent struct {
+	Kind     Kind
+	Target   InstanceID // the child or the receiver; empty for an activity
+	Name     string     // of the activity, orchestrator, event or operation
+	Detached bool
+}
+
+// IntentOf returns the intent of a decision that starts or sends something with an input, and false for others.
+func IntentOf(body Body) (Intent, bool) {
+	switch b := body.(type) {
+	case *TaskScheduled:
+		return Intent{Kind: b.Kind(), Name: b.Name}, true
+	case *SubOrchestrationInstanceCreated:
+		return Intent{Kind: b.Kind(), Target: b.Instance, Name: b.Name, Detached: b.Detached}, true
+	case *EventSent:
+		return Intent{Kind: b.Kind(), Target: b.Instance, Name: b.Name}, true
+	case *EntityOperationSignaled:
+		return Intent{Kind: b.Kind(), Target: b.Target, Name: b.Operation}, true
+	case *EntityOperationCalled:
+		return Intent{Kind: b.Kind(), Target: b.Target, Name: b.Operation}, true
+	}
+	return Intent{}, false
+}
+
+// KeptDecision is a decision that the history has lost in a rewind, and that the code has not made again.
+type KeptDecision struct {
+	Ref    []byte // names it in a [Repeat]
+	ID     int32  // that it had
+	Intent Intent
+	Input  Payload
+	// Done is true if it has had its effect. Otherwise it runs again when the code repeats it.
+	Done bool
+}
+
+// Repeat says that a decision of an episode is the same as a [KeptDecision].
+type Repeat struct {
+	ID  int32
+	Ref []byte
+}
+
+func (r *Repeat) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &r.ID)
+	pack.Binary(c, &r.Ref)
+}

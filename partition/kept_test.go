@@ -1,0 +1,105 @@
+package partition
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+func charge(id int32, input string) history.Event {
+	return history.Event{ID: id, Body: &history.TaskScheduled{Name: "charge", Input: history.Payload(input)}}
+}
+
+// rewoundCharges returns an instance that has charged each input, has failed, and was rewound. The result of a charge
+// is its input and its place.
+func rewoundCharges(t *testing.T, form RewindForm, inputs ...string) (*mapStore, *Record) {
+	t.Helper()
+	s, r := newMapStore(), NewRecord(&history.ExecutionStarted{Name: "order", ExecutionID: "x1"}, at(0))
+	r.Listing = ToBeListed
+	failure := &history.Failure{Message: "broken"}
+	var charges []history.Event
+	var results []*InboxMessage
+	for i, input := range inputs {
+		charges = append(charges, charge(int32(i+1), input))
+		results = append(results, &InboxMessage{Event: event(&history.TaskCompleted{TaskID: int32(i + 1), Result: history.Payload(input + string(rune('1'+i)))})})
+	}
+	end := history.Event{ID: int32(len(inputs) + 1), Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}}
+	apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{Decided: []history.Event{{Body: &history.TaskScheduled{Name: "gate", Retry: policy}}}}})
+	apply(t, s, r, Turn{Began: at(1), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{Failure: failure})}}, Episode: history.Episode{Decided: charges}})
+	apply(t, s, r, Turn{Began: at(2), Messages: results, Episode: history.Episode{Decided: []history.Event{end}}})
+	if _, err := RewindAs(form, s, anAddress, r, "", at(3)); err != nil {
+		t.Fatal(err)
+	}
+	return s, r
+}
+
+// wantResults checks which results an episode gets at once.
+func wantResults(t *testing.T, s Store, r *Record, ep history.Episode, want string) {
+	t.Helper()
+	fx, err := ApplyTurn(s, anAddress, r, Turn{Began: at(4), Episode: ep})
+	var got []string
+	for _, m := range fx.Returned {
+		got = append(got, string(history.PayloadOf(m.Event.Body)))
+	}
+	if err != nil || strings.Join(got, " ") != want || len(got)+len(fx.Tasks) != len(ep.Decided) {
+		t.Errorf("results %q and %d activities, %v; want %s", got, len(fx.Tasks), err, want)
+	}
+}
+
+// A worker cannot compare values, so bytes decide. Of equal decisions, that with the same ID comes first.
+func TestKeptDecisionsAreFoundByBytes(t *testing.T) {
+	for _, form := range []RewindForm{HashedInputs, WholeInputs} {
+		s, r := rewoundCharges(t, form, "a", "b", "a", "c", "a")
+		wantResults(t, s, r, history.Episode{Decided: []history.Event{
+			charge(1, "c"), charge(2, "new"), charge(3, "a"), charge(4, "a"), charge(6, "b"), charge(7, "a"), charge(8, "a"),
+		}}, "c4 a3 a1 b2 a5")
+	}
+}
+
+func TestExecutorNamesKeptDecisions(t *testing.T) {
+	for _, form := range []RewindForm{HashedInputs, WholeInputs} {
+		s, r := rewoundCharges(t, form, "a", "b")
+		all, err := ReadKept(s, anAddress)
+		b := slices.IndexFunc(all, func(d history.KeptDecision) bool { return string(d.Input) == "b" && d.Done })
+		if err != nil || len(all) != 2 || b < 0 {
+			t.Fatalf("%+v, %v", all, err)
+		}
+		for _, d := range all {
+			same, _ := sameness(charge(0, string(d.Input)).Body, at(0))
+			if hashed := binary.BigEndian.Uint64(d.Ref) == same; hashed != (form == HashedInputs) {
+				t.Errorf("form %d has the key %x", form, d.Ref)
+			}
+		}
+		wantResults(t, s, r, history.Episode{
+			Decided: []history.Event{charge(1, "b with another nonce")}, Compared: true, Repeats: []history.Repeat{{ID: 1, Ref: all[b].Ref}},
+		}, "b2")
+	}
+}
+
+// Release 0.3 has kept only a hash of the input. An executor cannot compare that.
+func TestKeptDecisionWithoutInput(t *testing.T) {
+	s, r := rewoundCharges(t, WholeInputs, "a")
+	outcome := history.EncodeEvents([]history.Event{event(&history.TaskCompleted{TaskID: 7, Result: history.Payload("old")})})
+	if err := keep(s, r, keptKey(anAddress.keptPrefix(0xac718f9dccd26a7f), 7), kept{Outcome: outcome}, rowBytes); err != nil {
+		t.Fatal(err)
+	}
+	wantResults(t, s, r, history.Episode{Decided: []history.Event{charge(1, "b")}, Compared: true}, "old")
+}
+
+func TestCustomStatusIsStoredWithoutAHash(t *testing.T) {
+	s, r := newMapStore(), NewRecord(&history.ExecutionStarted{Name: "order", ExecutionID: "x1"}, at(0))
+	marks := map[uint64]bool{}
+	for _, status := range []string{"paid", "sent", "sent"} {
+		apply(t, s, r, Turn{Began: at(0), Episode: history.Episode{CustomStatus: history.Payload(status)}})
+		if got, err := ReadCustomStatus(s, anAddress); err != nil || string(got) != status {
+			t.Errorf("the status is %q, %v; want %q", got, err, status)
+		}
+		marks[r.CustomStatus] = true
+	}
+	if len(marks) != 1 {
+		t.Errorf("the record tells the values apart: %v", marks)
+	}
+}

@@ -1,0 +1,72 @@
+package partition
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Behind the instance, a key of [TableKept] has a group in eight bytes. It ends with the ID of a decision.
+//
+//	group                  rows
+//	lateGroup              outcomes that came too late for the history; see keepForRewind
+//	intentGroup            decisions with an input; a hash of their intent follows the group
+//	even, below triesEnd   what the tries of an activity share; see tries.go
+//	odd                    timers, and the decisions of [HashedInputs]; the group is their sameness
+const (
+	lateGroup   = 0
+	intentGroup = 4
+	triesEnd    = 1 << 48
+)
+
+// keptPrefix is what the keys of a group begin with.
+func (a Address) keptPrefix(group uint64) []byte {
+	return binary.BigEndian.AppendUint64(a.key(TableKept, 8+8+4+2), group)
+}
+
+// intentPrefix is what the keys of the decisions with an intent begin with.
+func (a Address) intentPrefix(i history.Intent) []byte {
+	return binary.BigEndian.AppendUint64(a.keptPrefix(intentGroup), hashOf(i.Kind, string(i.Target), i.Name))
+}
+
+// triesPrefix is what the keys begin with that an execution has for the tries of its activities.
+func (a Address) triesPrefix(e history.ExecutionID) []byte {
+	return a.keptPrefix(xxhash.Sum64String(string(e))%triesEnd&^1 | 8)
+}
+
+// keptKey returns the key of a row, without the number of its piece.
+func keptKey(prefix []byte, id int32) []byte {
+	return binary.BigEndian.AppendUint32(append(make([]byte, 0, len(prefix)+4+2), prefix...), uint32(id))
+}
+
+func keptID(key []byte) int32 { return int32(binary.BigEndian.Uint32(key[len(key)-4:])) }
+
+// sameness returns a number that two decisions share if they want the same, byte for byte. began is the time
+// of the decision. It returns false for decisions that have no effect outside of the instance.
+func sameness(body history.Body, began time.Time) (uint64, bool) {
+	if b, ok := body.(*history.TimerCreated); ok {
+		return hashOf(b.Kind(), b.FireAt.Sub(began).String()) | 1, true
+	}
+	i, ok := history.IntentOf(body)
+	switch {
+	case !ok:
+		return 0, false
+	case i.Kind == history.KindTaskScheduled:
+		return hashOf(i.Kind, i.Name, string(history.PayloadOf(body))) | 1, true
+	}
+	return hashOf(i.Kind, string(i.Target), i.Name, string(history.PayloadOf(body))) | 1, true
+}
+
+// hashOf is stored in keys, so it must never change.
+func hashOf(kind history.Kind, parts ...string) uint64 {
+	d := xxhash.New() // its writes never fail
+	_, _ = d.Write([]byte{byte(kind)})
+	for _, p := range parts {
+		_, _ = d.Write(binary.BigEndian.AppendUint64(nil, uint64(len(p))))
+		_, _ = d.WriteString(p)
+	}
+	return d.Sum64()
+}

@@ -1,0 +1,173 @@
+package partition
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Only the user's code can tell whether two inputs have the same value, because a codec may encode a value
+// differently each time. So the executor gets the kept decisions, and its episode says which of them the code
+// has repeated. If it does not say so, as for a worker, equal bytes decide.
+
+// ReadKept returns the kept decisions of an instance that have their input.
+func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
+	table := a.key(TableKept, 0)
+	err = scanRows(r, a.keptPrefix(intentGroup), prefixEnd(table), func(key, value []byte, _ int) (bool, error) {
+		k, err := decodeKept(value)
+		if err == nil && k.hasInput() {
+			all = append(all, history.KeptDecision{
+				Ref: slices.Clone(key[len(table):]), ID: keptID(key), Intent: k.Intent, Input: slices.Clone(k.Input), Done: k.isDone(),
+			})
+		}
+		return true, err
+	})
+	return all, err
+}
+
+// KeptRange returns the range of the keys that [ReadKept] reads.
+func (a Address) KeptRange() (from, to []byte) {
+	return a.keptPrefix(intentGroup), prefixEnd(a.key(TableKept, 0))
+}
+
+// keptSearch finds the kept decisions that the decisions of one turn repeat.
+type keptSearch struct {
+	s Store
+	a Address
+	r *Record
+
+	compared bool             // see [history.Episode].Compared
+	repeats  map[int32][]byte // by decision
+	// hashed and whole say whether there are rows with a sameness, and with an intent, in their key. A scan costs
+	// as much as the turn has written, so a large turn must not make one in vain for each decision.
+	hashed, whole bool
+	scans         map[history.Intent]*intentScan
+}
+
+// intentScan is how far a turn has read the rows with one intent.
+type intentScan struct {
+	next []byte              // nil: it has read all
+	seen map[uint64][][]byte // the keys of the rows that it has passed, by a hash of their input
+}
+
+func newKeptSearch(s Store, a Address, r *Record, ep history.Episode) (*keptSearch, error) {
+	f := &keptSearch{s: s, a: a, r: r, compared: ep.Compared, repeats: make(map[int32][]byte, len(ep.Repeats)), scans: map[history.Intent]*intentScan{}}
+	for _, repeat := range ep.Repeats {
+		f.repeats[repeat.ID] = repeat.Ref
+	}
+	var err error
+	if f.hashed, err = hasRows(s, a.keptPrefix(triesEnd), prefixEnd(a.key(TableKept, 0))); err == nil && !f.compared {
+		f.whole, err = hasRows(s, a.keptPrefix(intentGroup), a.keptPrefix(intentGroup+1))
+	}
+	return f, err
+}
+
+func hasRows(r Reader, from, to []byte) (found bool, err error) {
+	err = r.Scan(from, to, func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found, err
+}
+
+// take returns what the instance has kept of a decision, and deletes it. It returns nil if there is nothing.
+// Of several equal decisions it prefers the one with the same ID, and then the oldest.
+func (f *keptSearch) take(e history.Event, began time.Time) (*kept, error) {
+	if ref, ok := f.repeats[e.ID]; ok {
+		intent, _ := history.IntentOf(e.Body)
+		return f.takeIf(append(f.a.key(TableKept, len(ref)), ref...), func(k *kept) bool { return k.Intent == intent })
+	}
+	// A row with an input stands for a whole activity, so a further try must not take that of another one.
+	byBytes := !f.compared && !isFurtherTry(e.Body)
+	if k, err := f.takeHashed(e, began, byBytes); k != nil || err != nil || !byBytes || !f.whole {
+		return k, err
+	}
+	return f.takeEqual(e)
+}
+
+// takeIf takes a row, if it exists and fits.
+func (f *keptSearch) takeIf(key []byte, fits func(*kept) bool) (*kept, error) {
+	k, err := readKept(f.s, key)
+	if k == nil || err != nil || !fits(k) {
+		return nil, err
+	}
+	return k, deleteKept(f.s, f.r, key)
+}
+
+// takeHashed takes a row by the sameness in its key. withInput allows rows that have their input.
+func (f *keptSearch) takeHashed(e history.Event, began time.Time, withInput bool) (*kept, error) {
+	same, ok := sameness(e.Body, began)
+	if !ok || !f.hashed && same >= triesEnd {
+		return nil, nil
+	}
+	var row []byte
+	var best *kept
+	prefix := f.a.keptPrefix(same)
+	err := scanRows(f.s, prefix, prefixEnd(prefix), func(key, value []byte, _ int) (bool, error) {
+		k, err := decodeKept(value)
+		if err == nil && (withInput || !k.hasInput()) && (best == nil || keptID(key) == e.ID) {
+			row, best = slices.Clone(key), k
+		}
+		return best == nil || keptID(key) < e.ID, err
+	})
+	if err != nil || best == nil {
+		return nil, err
+	}
+	return best, deleteKept(f.s, f.r, row)
+}
+
+// takeEqual takes a row with the intent of a decision and the bytes of its input. A turn reads no further than
+// it must, and does not scan a row twice.
+func (f *keptSearch) takeEqual(e history.Event) (*kept, error) {
+	intent, ok := history.IntentOf(e.Body)
+	if !ok {
+		return nil, nil
+	}
+	input, prefix := history.PayloadOf(e.Body), f.a.intentPrefix(intent)
+	equal := func(k *kept) bool { return k.Intent == intent && bytes.Equal(k.Input, input) }
+	if k, err := f.takeIf(keptKey(prefix, e.ID), equal); k != nil || err != nil {
+		return k, err
+	}
+	scan := f.scans[intent]
+	if scan == nil {
+		scan = &intentScan{next: prefix, seen: map[uint64][][]byte{}}
+		f.scans[intent] = scan
+	}
+	for hash := xxhash.Sum64(input); ; {
+		if len(scan.seen[hash]) == 0 {
+			if err := scan.advance(f.s, prefixEnd(prefix), hash); err != nil || len(scan.seen[hash]) == 0 {
+				return nil, err
+			}
+		}
+		key := scan.seen[hash][0]
+		scan.seen[hash] = scan.seen[hash][1:]
+		if k, err := f.takeIf(key, equal); k != nil || err != nil {
+			return k, err
+		}
+	}
+}
+
+// advance reads on to the next row whose input has a hash.
+func (scan *intentScan) advance(r Reader, to []byte, wanted uint64) error {
+	from := scan.next
+	if from == nil {
+		return nil
+	}
+	scan.next = nil
+	return scanRows(r, from, to, func(key, value []byte, _ int) (bool, error) {
+		k, err := decodeKept(value)
+		if err != nil {
+			return false, err
+		}
+		hash := xxhash.Sum64(k.Input)
+		scan.seen[hash] = append(scan.seen[hash], slices.Clone(key))
+		if hash == wanted {
+			scan.next = prefixEnd(key)
+		}
+		return hash != wanted, nil
+	})
+}

@@ -1,0 +1,44 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// keptOf returns [EpisodeRequest].Kept for an instance as it is now. The function reads the applied rows, and takes
+// the changes that are not applied yet from memory. Nothing else changes these rows while the episode runs.
+func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.KeptDecision, error) {
+	if in.record.Kept == 0 {
+		return nil
+	}
+	addr := in.addr
+	changes := view{rows: make(map[string]unapplied), deletedRanges: slices.Clone(ep.state.deletedRanges)}
+	for _, key := range ep.state.unappliedKeys(addr.KeptRange()) {
+		changes.rows[key] = ep.state.rows[key]
+	}
+	return func(context.Context) (all []history.KeptDecision, err error) {
+		err = ep.readers.state.read(func(s partition.Reader) error {
+			all, err = partition.ReadKept(changed{s, &changes}, addr)
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("load what the rewind of %s has kept: %w", addr, err)
+		}
+		return all, nil
+	}
+}
+
+// changed scans a state together with the unapplied rows of a view.
+type changed struct {
+	partition.Reader
+	by *view
+}
+
+// Scan implements partition.Reader.
+func (c changed) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+	return c.by.scanOver(c.Reader, from, to, fn)
+}
