@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// DescribeEntity is like [Client.Entity], and adds since when the entity is locked and what waits for it.
+// DescribeEntity is like [Client.Entity], and adds since when the entity is locked, what waits for it, and its
+// failed signals.
 func (c *Client) DescribeEntity(ctx context.Context, id history.InstanceID) (history.EntityDetail, error) {
 	if err := history.ValidateEntityID(id); err != nil {
 		return history.EntityDetail{}, fmt.Errorf("read entity: %w: %w", ErrInvalid, err)

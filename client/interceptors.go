@@ -17,8 +17,8 @@ type Call struct {
 	Instance history.InstanceID
 	// Name is the name of the orchestration, event, query, update or operation.
 	Name string
-	// Tags are the tags of a start. Trace is the trace of a start, a signal or an event. An
-	// interceptor may change both before it calls the next handler.
+	// Tags are the tags of a start. Trace is the trace of a start, a signal, a call of an
+	// entity or an event. An interceptor may change both before it calls the next handler.
 	Tags  map[string]string
 	Trace history.Trace
 }

@@ -206,7 +206,11 @@ func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 		return false
 	}
 	entities, err := n.Entities(ctx, EntitiesQuery{Hub: hub, Transient: true, Limit: 1})
-	return err == nil && len(entities.Entities) == 0
+	if err != nil || len(entities.Entities) > 0 {
+		return false
+	}
+	failed, err := n.FailedSignals(ctx, FailedSignalsQuery{Hub: hub})
+	return err == nil && len(failed.Signals) == 0
 }
 
 const (

@@ -318,7 +318,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.Of(log.Group()) },
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits,
-		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized,
+		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized, KeepFailedSignals: n.keepsFailedSignals,
 	}
 	if n.cfg.TuneLeader != nil {
 		n.cfg.TuneLeader(&cfg)

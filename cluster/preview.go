@@ -181,13 +181,16 @@ func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (
 		p.Refusal = fmt.Sprintf("It is locked by %q. An entity that is in use cannot be purged.", e.LockedBy)
 	case e.QueueLength+e.ScheduledCount > 0:
 		p.Refusal = "Operations wait for it. An entity that is in use cannot be purged."
-	case !e.Exists:
+	case !e.Exists && len(e.Failed) == 0:
 		return p, leader.ErrNotFound
 	default:
 		p.Refusal = n.levelRefusal(history.Purge)
 	}
 	if p.Refusal == "" {
 		p.Consequences = []string{"Its state is deleted for good. Its next operation creates it again."}
+		if len(e.Failed) > 0 {
+			p.Consequences = append(p.Consequences, "Its failed signals are deleted, with their inputs.")
+		}
 	}
 	return p, nil
 }

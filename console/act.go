@@ -29,6 +29,8 @@ type plan struct {
 	Seen string
 	// Problem is why the last confirmation failed.
 	Problem string
+	// Outcome is how a called operation has ended. The dialog shows it in place of the form.
+	Outcome *history.OperationResult
 	Back    string
 	// Hidden are the parameters that the form passes on.
 	Hidden url.Values
@@ -74,6 +76,10 @@ func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) 
 			dialog.status, p.Problem = http.StatusBadRequest, `The data is not JSON. A text needs quotes: "yes".`
 		default:
 			to, err := p.do()
+			if p.Outcome != nil {
+				dialog.status = http.StatusOK
+				break
+			}
 			if err == nil {
 				redirect(w, to)
 				return nil
@@ -102,7 +108,7 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 	case !v.query.Has("id"):
 		return planJob(ctx, v)
 	case v.id().IsEntity():
-		return planSignal(ctx, v)
+		return planEntity(ctx, v)
 	case v.Get("action") == string(history.RetryNow):
 		return planRetry(ctx, v)
 	}

@@ -52,16 +52,17 @@ type screen struct {
 // screens are by the last part of their path. All lie in one folder, so that relative URLs work wherever the
 // console is mounted.
 var screens = map[string]screen{
-	"":          {"now", "Now", loadNow},
-	"instances": {"instances", "Instances", loadInstances},
-	"instance":  {"instance", "Instances", loadInstance},
-	"jobs":      {"jobs", "Instances", loadJobs},
-	"entities":  {"entities", "Entities", loadEntities},
-	"entity":    {"entity", "Entities", loadEntity},
-	"code":      {"code", "Code", loadCode},
-	"schedules": {"schedules", "Schedules", loadSchedules},
-	"schedule":  {"schedule", "Schedules", loadSchedule},
-	"cluster":   {"cluster", "Cluster", loadCluster},
+	"":               {"now", "Now", loadNow},
+	"instances":      {"instances", "Instances", loadInstances},
+	"instance":       {"instance", "Instances", loadInstance},
+	"jobs":           {"jobs", "Instances", loadJobs},
+	"entities":       {"entities", "Entities", loadEntities},
+	"entity":         {"entity", "Entities", loadEntity},
+	"failed-signals": {"failed-signals", "Entities", loadFailedSignals},
+	"code":           {"code", "Code", loadCode},
+	"schedules":      {"schedules", "Schedules", loadSchedules},
+	"schedule":       {"schedule", "Schedules", loadSchedule},
+	"cluster":        {"cluster", "Cluster", loadCluster},
 }
 
 func (c *console) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -32,6 +32,7 @@ var (
 	goOn  = reprise.NewEvent[string]("go" + evil)
 	board = reprise.NewEntity[reprise.Raw]("board")
 	write = reprise.NewOperation[reprise.Raw, reprise.None](board, "write")
+	erase = reprise.NewOperation[reprise.Raw, reprise.None](board, "erase")
 )
 
 // site is a service that has mounted the console under a path.
@@ -48,6 +49,9 @@ func withSite(t *testing.T, test func(*site)) {
 		reprise.Bind(r, write, func(_ *reprise.EntityContext, state *reprise.Raw, text reprise.Raw) (reprise.None, error) {
 			*state = text
 			return reprise.None{}, nil
+		})
+		reprise.Bind(r, erase, func(*reprise.EntityContext, *reprise.Raw, reprise.Raw) (reprise.None, error) {
+			return reprise.None{}, errors.New(evil)
 		})
 		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (string, error) {
 			switch in {

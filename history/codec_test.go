@@ -108,6 +108,7 @@ func every() []Event {
 		{ID: 38, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Name: "shop.kid", Detached: true, ScheduledStart: at}},
 		{ID: 39, Time: at, Body: &SubOrchestrationInstanceCreated{Instance: "kid", Name: "shop.kid", Detached: true, ReplacesEnded: true}},
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "shop.kid", ExecutionID: "08ff", ReplacesEnded: true}},
+		{ID: NoID, Time: at, Body: &EntityOperationCalled{Operation: "get", Section: NoID, Request: "r1", Sent: at}},
 	}
 }
 

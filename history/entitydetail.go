@@ -19,6 +19,10 @@ type EntityDetail struct {
 	// Incomplete is set if the lists may lack some of the first operations: too much waits to read it all, or
 	// the cluster is not upgraded to release 0.3. In the second case, ScheduledCount is unknown.
 	Incomplete bool
+	// Failed has the kept signals whose operations have failed, the newest first. FailedCount includes older
+	// ones that are not kept. It begins again when none is kept.
+	Failed      []FailedSignal
+	FailedCount int64
 }
 
 // MaxQueuedOperations bounds each list of an [EntityDetail].
@@ -27,7 +31,8 @@ const MaxQueuedOperations = 50
 // QueuedOperation is an operation or a lock request that waits for an entity.
 type QueuedOperation struct {
 	Operation string     `json:"operation,omitempty"` // empty: a lock request
-	From      InstanceID `json:"from,omitempty"`      // who waits for the answer; empty for a signal
+	From      InstanceID `json:"from,omitempty"`      // the orchestration that waits for the answer
+	Client    bool       `json:"client,omitempty"`    // a client has called the operation
 	Time      time.Time  `json:"time"`                // when it arrived, or is due
 	Input     string     `json:"input,omitempty"`     // shortened
 }

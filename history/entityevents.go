@@ -32,6 +32,10 @@ type (
 		Trace   Trace
 		// Caller is where the answer goes. It is only set at the entity.
 		Caller *ParentInstance
+		// Request and Sent identify the request of a client, which gets the answer. Then Caller
+		// is nil. They are only set at the entity, from format level 5 on.
+		Request string
+		Sent    time.Time
 	}
 
 	// EntityOperationCompleted arrives when a called operation returned a result.
@@ -98,7 +102,7 @@ func (b *EntityOperationSignaled) fields(c *pack.Codec) {
 }
 
 func (b *EntityOperationCalled) fields(c *pack.Codec) {
-	c.Array(pack.Count(6, b.Trace.State != ""), 6, 7)
+	c.Array(pack.Count(6, b.Trace.State != "", b.Request != "", b.Request != ""), 6, 7, 9)
 	pack.Text(c, &b.Target)
 	pack.Text(c, &b.Operation)
 	pack.Binary(c, &b.Input)
@@ -106,6 +110,8 @@ func (b *EntityOperationCalled) fields(c *pack.Codec) {
 	pack.Text(c, &b.Trace.Parent)
 	pointer(c, &b.Caller)
 	pack.Text(c, &b.Trace.State)
+	pack.Text(c, &b.Request)
+	c.Time(&b.Sent)
 }
 
 func (b *EntityOperationCompleted) fields(c *pack.Codec) {
@@ -152,6 +158,7 @@ func (b *EntityOperationCalled) describe(l *line) {
 		l.word(fmt.Sprintf("section=#%d", b.Section))
 	}
 	l.parent("caller", b.Caller)
+	l.quoted("request", b.Request)
 }
 
 func (b *EntityOperationCompleted) describe(l *line) { l.id(b.TaskID).payload("result", b.Result) }

@@ -44,7 +44,7 @@ func (t *Tracing) Client(next client.Handler) client.Handler {
 			attribute.String("reprise.taskhub", string(call.TaskHub)), attribute.String("reprise.instance", string(call.Instance))))
 		defer span.End()
 		switch call.Operation {
-		case "start", "execute", "signal", "raise":
+		case "start", "execute", "signal", "call", "raise":
 			if call.Trace.Parent == "" {
 				call.Trace = traceOf(ctx)
 			}

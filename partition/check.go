@@ -43,6 +43,7 @@ func (v Violation) String() string {
 //
 //   - An entity has rows exactly if it has a state, is locked, or has waiting messages or
 //     scheduled operations. Then it is in the list of entities.
+//   - Each failed signal is listed by its entity. Their sums are right, and within the bounds.
 //
 // Lists:
 //
@@ -57,7 +58,7 @@ func (v Violation) String() string {
 // Check reads everything into memory, so it is only for tests and operators.
 func Check(r Reader, partition uint32) ([]Violation, error) {
 	c := checker{partition: partition, instances: make(map[string]*foundRows)}
-	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists} {
+	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals} {
 		if err := check(r); err != nil {
 			return nil, err
 		}

@@ -54,6 +54,8 @@ func describe(key, value []byte) (string, error) {
 		return describeTally(key, value)
 	case TablePurged:
 		return describePurged(key, value)
+	case TableFailedSignals:
+		return describeFailed(key, value)
 	case TableUnfinished:
 		return fmt.Sprintf("unfinished %q", key[tableHeader:]), nil
 	case TableRestored:

@@ -58,6 +58,11 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 		if call, ok := m.Event.Body.(*history.EntityOperationCalled); ok && call.Caller != nil {
 			fx.Sent = append(fx.Sent, a.replyMessage(r, call.Caller, t.Batch.Results[i]))
 		}
+		if reply := ReplyToClient(m.Event.Body, t.Batch.Results[i]); reply != nil {
+			if err := RecordReply(s, a, ByMinute, r.StartedAs(), reply, false); err != nil {
+				return fx, err
+			}
+		}
 		if err := deleteSource(s, a, r, m); err != nil {
 			return fx, err
 		}
@@ -88,6 +93,22 @@ func (a Address) replyMessage(r *Record, to *history.ParentInstance, result hist
 		body = &history.EntityOperationFailed{TaskID: to.TaskID, Failure: result.Failure}
 	}
 	return a.messageTo(r, to.Instance, to.Execution, body)
+}
+
+// acceptCall remembers that the call of a client waits in the inbox. Such a call is remembered like an [Update].
+func acceptCall(s Store, a Address, r *Record, call *history.EntityOperationCalled) {
+	if call.Request != "" {
+		setUpdate(s, a.updateKey(ByMinute, call.Sent, call.Request), Update{FirstExecution: r.StartedAs()})
+	}
+}
+
+// ReplyToClient returns the reply to a message of an entity, or nil if the message is not the call of a client.
+func ReplyToClient(message history.Body, result history.OperationResult) *history.UpdateCompleted {
+	call, ok := message.(*history.EntityOperationCalled)
+	if !ok || call.Request == "" {
+		return nil
+	}
+	return &history.UpdateCompleted{Request: call.Request, Sent: call.Sent, Name: call.Operation, Result: result.Result, Failure: result.Failure}
 }
 
 // LockEntity gives the lock of an entity, which must be free, to the sender of a request. It

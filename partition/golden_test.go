@@ -138,7 +138,7 @@ func stored() map[string][2][]byte {
 
 // TestGolden fixes the stored form of every row, so that a newer version can open old data.
 func TestGolden(t *testing.T) {
-	rows := stored()
+	rows := withFailedSignalRows(stored())
 	told := map[string]bool{}
 	datadriven.RunTest(t, "testdata/golden.txt", func(t *testing.T, d *datadriven.TestData) string {
 		row, ok := rows[d.CmdArgs[0].Key]

@@ -68,12 +68,14 @@ func storeMessage(s Store, a Address, r *Record, m *InboxMessage, number uint64,
 	m.Pieces = setRowWithin(s, a.inboxKey(number), history.EncodeEvents([]history.Event{m.Event}), inline)
 }
 
-// noteArrival remembers updates and requests to end as soon as they are in the inbox or in the
-// history.
+// noteArrival remembers updates, calls of clients and requests to end as soon as they are in the
+// inbox or in the history.
 func noteArrival(s Store, a Address, r *Record, m *InboxMessage) {
 	switch b := m.Event.Body.(type) {
 	case *history.UpdateRequested:
 		acceptUpdate(s, a, r, b)
+	case *history.EntityOperationCalled:
+		acceptCall(s, a, r, b)
 	case *history.ExecutionCancelRequested:
 		if r.CancelRequested.IsZero() {
 			r.CancelRequested, r.CancelReason = m.Event.Time, b.Reason

@@ -19,35 +19,36 @@ type Table byte
 // The tables. The numbers are stored and never reused. 0 belongs to package raftlog. 9 is
 // reserved for payloads, 27–31 for indexes.
 const (
-	TableMeta         Table = 1
-	TableInstances    Table = 2
-	TableHistory      Table = 3
-	TableInbox        Table = 4
-	TableActivities   Table = 5
-	TableTimersOf     Table = 6
-	TableCustomStatus Table = 7
-	TableEntities     Table = 8
-	TableChildren     Table = 10
-	TableEntityStates Table = 11
-	TableCalls        Table = 12
-	TableSections     Table = 13
-	TableSignals      Table = 14
-	TableUpdates      Table = 15
-	TableReady        Table = 16
-	TableTimers       Table = 17
-	TableParked       Table = 18
-	TableAnswers      Table = 19
-	TableUnfinished   Table = 20
-	TableOutbox       Table = 21
-	TableLanes        Table = 22
-	TableListed       Table = 23
-	TableWaits        Table = 24
-	TableEnded        Table = 25
-	TableTallies      Table = 26
-	TableProgress     Table = 32
-	TableKept         Table = 33
-	TablePurged       Table = 34
-	TableRestored     Table = 255 // the last one, so that a restore can write its row at the end
+	TableMeta          Table = 1
+	TableInstances     Table = 2
+	TableHistory       Table = 3
+	TableInbox         Table = 4
+	TableActivities    Table = 5
+	TableTimersOf      Table = 6
+	TableCustomStatus  Table = 7
+	TableEntities      Table = 8
+	TableChildren      Table = 10
+	TableEntityStates  Table = 11
+	TableCalls         Table = 12
+	TableSections      Table = 13
+	TableSignals       Table = 14
+	TableUpdates       Table = 15
+	TableReady         Table = 16
+	TableTimers        Table = 17
+	TableParked        Table = 18
+	TableAnswers       Table = 19
+	TableUnfinished    Table = 20
+	TableOutbox        Table = 21
+	TableLanes         Table = 22
+	TableListed        Table = 23
+	TableWaits         Table = 24
+	TableEnded         Table = 25
+	TableTallies       Table = 26
+	TableProgress      Table = 32
+	TableKept          Table = 33
+	TablePurged        Table = 34
+	TableFailedSignals Table = 35
+	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
 var tableNames = map[Table]string{
@@ -58,7 +59,7 @@ var tableNames = map[Table]string{
 	TableTimers: "timers", TableParked: "parked", TableAnswers: "answers", TableUnfinished: "unfinished",
 	TableOutbox: "outbox", TableLanes: "lanes",
 	TableListed: "listed", TableWaits: "waits", TableEnded: "ended", TableTallies: "tallies",
-	TableProgress: "progress", TablePurged: "purged", TableKept: "kept", TableRestored: "restored",
+	TableProgress: "progress", TablePurged: "purged", TableKept: "kept", TableFailedSignals: "failed", TableRestored: "restored",
 }
 
 // String returns the table's name.

@@ -30,6 +30,9 @@ func PurgeEntity(s Store, a Address, r *Record, since time.Time) (newest time.Ti
 	setState(s, a, r.Entity, nil)
 	resizeState(s, a, r, 0)
 	writeEntity(s, a, r)
+	if _, err := PurgeFailedSignals(s, a); err != nil {
+		return time.Time{}, err
+	}
 	return forgetRequests(s, a, since)
 }
 

@@ -62,6 +62,9 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 	if err := f.findStopped(stopped); err != nil {
 		return Findings{}, err
 	}
+	if err := f.findFailedSignals(); err != nil {
+		return Findings{}, err
+	}
 	if err := f.findStanding(); err != nil {
 		return Findings{}, err
 	}

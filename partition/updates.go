@@ -153,7 +153,7 @@ func ForgetUpdates(s Store, from, to []byte) (next []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if r == nil || r.Status.Ended() || !r.IsExecution(u.instance) {
+		if r == nil || r.Status.Ended() || r.Entity == nil && !r.IsExecution(u.instance) {
 			continue
 		}
 		if err := deleteAll(s, from, u.key); err != nil {

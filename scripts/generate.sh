@@ -24,6 +24,7 @@ protoc -I api/proto \
   reprise/v1/cancel.proto \
   reprise/v1/repair.proto \
   reprise/v1/preview.proto \
+  reprise/v1/entities.proto \
   reprise/v1/fork.proto \
   reprise/v1/jobs.proto \
   reprise/v1/lists.proto \

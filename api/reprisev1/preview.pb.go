@@ -355,7 +355,10 @@ type EntityDetail struct {
 	QueueLength    int64                     `protobuf:"varint,9,opt,name=queue_length,json=queueLength,proto3" json:"queue_length,omitempty"`
 	ScheduledCount int64                     `protobuf:"varint,10,opt,name=scheduled_count,json=scheduledCount,proto3" json:"scheduled_count,omitempty"`
 	// incomplete is set if the lists may lack some of the first operations.
-	Incomplete    bool `protobuf:"varint,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// failed has the kept ones, the newest first. failed_count includes older ones.
+	Failed        []*FailedSignal `protobuf:"bytes,12,rep,name=failed,proto3" json:"failed,omitempty"`
+	FailedCount   int64           `protobuf:"varint,13,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -467,6 +470,20 @@ func (x *EntityDetail) GetIncomplete() bool {
 	return false
 }
 
+func (x *EntityDetail) GetFailed() []*FailedSignal {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
+func (x *EntityDetail) GetFailedCount() int64 {
+	if x != nil {
+		return x.FailedCount
+	}
+	return 0
+}
+
 // Rerun is an activity that a rewind runs again.
 type Preview_Rerun struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -549,12 +566,14 @@ type EntityDetail_Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name is empty for a lock request.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// from waits for the answer. It is empty for a signal.
+	// from is the orchestration that waits for the answer.
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	// time is when it arrived, or is due.
 	Time *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
 	// input is shortened.
-	Input         string `protobuf:"bytes,4,opt,name=input,proto3" json:"input,omitempty"`
+	Input string `protobuf:"bytes,4,opt,name=input,proto3" json:"input,omitempty"`
+	// client is set if a client has called the operation.
+	Client        bool `protobuf:"varint,5,opt,name=client,proto3" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -617,12 +636,19 @@ func (x *EntityDetail_Operation) GetInput() string {
 	return ""
 }
 
+func (x *EntityDetail_Operation) GetClient() bool {
+	if x != nil {
+		return x.Client
+	}
+	return false
+}
+
 var File_reprise_v1_preview_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\n" +
 	"\x18reprise/v1/preview.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15reprise/v1/jobs.proto\"c\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19reprise/v1/entities.proto\x1a\x15reprise/v1/jobs.proto\"c\n" +
 	"\x14PreviewChangeRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12*\n" +
@@ -657,7 +683,7 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\x15DescribeEntityRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\"\xe3\x04\n" +
+	"instanceId\"\xd1\x05\n" +
 	"\fEntityDetail\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x16\n" +
@@ -673,12 +699,15 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	" \x01(\x03R\x0escheduledCount\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\v \x01(\bR\n" +
-	"incomplete\x1ay\n" +
+	"incomplete\x120\n" +
+	"\x06failed\x18\f \x03(\v2\x18.reprise.v1.FailedSignalR\x06failed\x12!\n" +
+	"\ffailed_count\x18\r \x01(\x03R\vfailedCount\x1a\x91\x01\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12.\n" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
-	"\x05input\x18\x04 \x01(\tR\x05inputB\b\n" +
+	"\x05input\x18\x04 \x01(\tR\x05input\x12\x16\n" +
+	"\x06client\x18\x05 \x01(\bR\x06clientB\b\n" +
 	"\x06_state2\xbd\x02\n" +
 	"\x0ePreviewService\x12F\n" +
 	"\rPreviewChange\x12 .reprise.v1.PreviewChangeRequest\x1a\x13.reprise.v1.Preview\x12D\n" +
@@ -712,6 +741,7 @@ var file_reprise_v1_preview_proto_goTypes = []any{
 	(*EntityDetail_Operation)(nil), // 9: reprise.v1.EntityDetail.Operation
 	(*Change)(nil),                 // 10: reprise.v1.Change
 	(*timestamppb.Timestamp)(nil),  // 11: google.protobuf.Timestamp
+	(*FailedSignal)(nil),           // 12: reprise.v1.FailedSignal
 }
 var file_reprise_v1_preview_proto_depIdxs = []int32{
 	10, // 0: reprise.v1.PreviewChangeRequest.change:type_name -> reprise.v1.Change
@@ -721,20 +751,21 @@ var file_reprise_v1_preview_proto_depIdxs = []int32{
 	11, // 4: reprise.v1.EntityDetail.locked_since:type_name -> google.protobuf.Timestamp
 	9,  // 5: reprise.v1.EntityDetail.queue:type_name -> reprise.v1.EntityDetail.Operation
 	9,  // 6: reprise.v1.EntityDetail.scheduled:type_name -> reprise.v1.EntityDetail.Operation
-	11, // 7: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
-	0,  // 8: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
-	1,  // 9: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
-	3,  // 10: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
-	5,  // 11: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
-	2,  // 12: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
-	2,  // 13: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
-	4,  // 14: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
-	6,  // 15: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
-	12, // [12:16] is the sub-list for method output_type
-	8,  // [8:12] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	12, // 7: reprise.v1.EntityDetail.failed:type_name -> reprise.v1.FailedSignal
+	11, // 8: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
+	0,  // 9: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
+	1,  // 10: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
+	3,  // 11: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
+	5,  // 12: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
+	2,  // 13: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
+	2,  // 14: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
+	4,  // 15: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
+	6,  // 16: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
+	13, // [13:17] is the sub-list for method output_type
+	9,  // [9:13] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_preview_proto_init() }
@@ -742,6 +773,7 @@ func file_reprise_v1_preview_proto_init() {
 	if File_reprise_v1_preview_proto != nil {
 		return
 	}
+	file_reprise_v1_entities_proto_init()
 	file_reprise_v1_jobs_proto_init()
 	file_reprise_v1_preview_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}

@@ -40,7 +40,7 @@ type PreviewServiceClient interface {
 	PreviewRetry(ctx context.Context, in *PreviewRetryRequest, opts ...grpc.CallOption) (*Preview, error)
 	// GetRefusals says which actions of jobs the status of an orchestration or the caller's role rules out.
 	GetRefusals(ctx context.Context, in *GetRefusalsRequest, opts ...grpc.CallOption) (*GetRefusalsResponse, error)
-	// DescribeEntity returns an entity with its lock and its waiting operations.
+	// DescribeEntity returns an entity with its lock, its waiting operations and its failed signals.
 	DescribeEntity(ctx context.Context, in *DescribeEntityRequest, opts ...grpc.CallOption) (*EntityDetail, error)
 }
 
@@ -105,7 +105,7 @@ type PreviewServiceServer interface {
 	PreviewRetry(context.Context, *PreviewRetryRequest) (*Preview, error)
 	// GetRefusals says which actions of jobs the status of an orchestration or the caller's role rules out.
 	GetRefusals(context.Context, *GetRefusalsRequest) (*GetRefusalsResponse, error)
-	// DescribeEntity returns an entity with its lock and its waiting operations.
+	// DescribeEntity returns an entity with its lock, its waiting operations and its failed signals.
 	DescribeEntity(context.Context, *DescribeEntityRequest) (*EntityDetail, error)
 	mustEmbedUnimplementedPreviewServiceServer()
 }

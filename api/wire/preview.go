@@ -38,6 +38,7 @@ func FromEntityDetail(d history.EntityDetail) *reprisev1.EntityDetail {
 		LockedBy: string(d.LockedBy), LockedSince: FromTime(d.LockedSince),
 		Queue: fromQueuedOperations(d.Queue), Scheduled: fromQueuedOperations(d.Scheduled),
 		QueueLength: d.QueueLength, ScheduledCount: d.ScheduledCount, Incomplete: d.Incomplete,
+		Failed: FromFailedSignals(d.Failed), FailedCount: d.FailedCount,
 	}
 }
 
@@ -48,19 +49,20 @@ func EntityDetail(m *reprisev1.EntityDetail) history.EntityDetail {
 		LockedBy: history.InstanceID(m.GetLockedBy()), LockedSince: Time(m.GetLockedSince()),
 		Queue: queuedOperations(m.GetQueue()), Scheduled: queuedOperations(m.GetScheduled()),
 		QueueLength: m.GetQueueLength(), ScheduledCount: m.GetScheduledCount(), Incomplete: m.GetIncomplete(),
+		Failed: FailedSignals(m.GetFailed()), FailedCount: m.GetFailedCount(),
 	}
 }
 
 func fromQueuedOperations(ops []history.QueuedOperation) (all []*reprisev1.EntityDetail_Operation) {
 	for _, op := range ops {
-		all = append(all, &reprisev1.EntityDetail_Operation{Name: text(op.Operation), From: string(op.From), Time: FromTime(op.Time), Input: text(op.Input)})
+		all = append(all, &reprisev1.EntityDetail_Operation{Name: text(op.Operation), From: string(op.From), Time: FromTime(op.Time), Input: text(op.Input), Client: op.Client})
 	}
 	return all
 }
 
 func queuedOperations(ms []*reprisev1.EntityDetail_Operation) (all []history.QueuedOperation) {
 	for _, m := range ms {
-		all = append(all, history.QueuedOperation{Operation: m.GetName(), From: history.InstanceID(m.GetFrom()), Time: Time(m.GetTime()), Input: m.GetInput()})
+		all = append(all, history.QueuedOperation{Operation: m.GetName(), From: history.InstanceID(m.GetFrom()), Time: Time(m.GetTime()), Input: m.GetInput(), Client: m.GetClient()})
 	}
 	return all
 }

@@ -98,6 +98,10 @@ var permissions = map[string]access.Need{
 	reprisev1.PreviewService_GetRefusals_FullMethodName:    reader,
 	reprisev1.PreviewService_DescribeEntity_FullMethodName: reader,
 
+	reprisev1.EntityService_CallEntity_FullMethodName:           operator,
+	reprisev1.EntityService_ListFailedSignals_FullMethodName:    reader,
+	reprisev1.EntityService_DismissFailedSignals_FullMethodName: operator,
+
 	reprisev1.RepairService_RetryActivity_FullMethodName:   operator,
 	reprisev1.RepairService_ResolveActivity_FullMethodName: operator,
 	reprisev1.ForkService_ForkInstance_FullMethodName:      operator,

@@ -89,6 +89,9 @@ const mayCall = `
 /reprise.v1.CompactService/CompactNode           root node
 /reprise.v1.TimelineService/GetTimeline          read operate administer root node
 /reprise.v1.TimelineService/GetHistoryLines      read operate administer root node
+/reprise.v1.EntityService/CallEntity             operate administer root node
+/reprise.v1.EntityService/DismissFailedSignals   operate administer root node
+/reprise.v1.EntityService/ListFailedSignals      read operate administer root node
 /reprise.v1.ForkService/ForkInstance             operate administer root node
 /reprise.v1.JobService/CancelJob                 operate administer root node
 /reprise.v1.JobService/GetJob                    read operate administer root node

@@ -131,6 +131,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterActivityServiceServer(services, &activityService{backend: b})
 	reprisev1.RegisterRepairServiceServer(services, &repairService{backend: b})
 	reprisev1.RegisterWhyServiceServer(services, &whyService{backend: b})
+	reprisev1.RegisterEntityServiceServer(services, &entityService{backend: b})
 	reprisev1.RegisterForkServiceServer(services, &forkService{backend: b})
 	return s
 }
@@ -179,6 +180,7 @@ var waits = map[string]bool{
 	reprisev1.OrchestrationService_ExecuteInstance_FullMethodName:              true,
 	reprisev1.OrchestrationService_QueryInstance_FullMethodName:                true,
 	reprisev1.OrchestrationService_UpdateInstance_FullMethodName:               true,
+	reprisev1.EntityService_CallEntity_FullMethodName:                          true,
 	reprisev1.OrchestrationService_WatchInstance_FullMethodName:                true,
 }
 

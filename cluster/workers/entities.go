@@ -102,6 +102,8 @@ func operationEvent(e history.Event, entity history.InstanceID) *durabletask.His
 		call := &durabletask.EntityOperationCalledEvent{RequestId: request, Operation: b.Operation, Input: unlessEmpty(b.Input), TargetInstanceId: target}
 		if c := b.Caller; c != nil {
 			call.ParentInstanceId, call.ParentExecutionId = wire.FromText(string(c.Instance)), wire.FromText(string(c.Execution))
+		} else { // a client calls; SDKs expect a caller
+			call.ParentInstanceId, call.ParentExecutionId = wire.FromText("client"), wire.FromText(request)
 		}
 		m.EventType = &durabletask.HistoryEvent_EntityOperationCalled{EntityOperationCalled: call}
 	}

@@ -26,8 +26,8 @@ func (p *program) signalCommand() *cobra.Command {
 operation runs exactly once after that. The ID of an entity is @NAME@KEY. Its first
 operation creates the entity, and the operation "delete" deletes it.
 
-If the operation fails or does not exist, only the log of the node that ran it says so.
-If no node or worker has code for the entity, the call waits.`,
+If the operation fails, "reprise now" and "reprise entity" say so. To get its result or
+its error, use "reprise call". If no node or worker has code for it, the operation waits.`,
 		Args: idAndName(oneEntity, "the ID of an entity (@NAME@KEY) and the name of an operation"),
 	}
 	t.flags(cmd)
@@ -71,9 +71,9 @@ func (p *program) entityCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "entity ENTITY",
 		Short: "Show an entity, its state and what waits for it",
-		Long: `Show an entity: its newest committed state, who has locked it, and the first 50 operations
-that wait or are scheduled. The ID of an entity is @NAME@KEY. An entity without a state
-does not exist (exit code 3), but its lock and its operations are shown.`,
+		Long: `Show an entity: its newest committed state, who has locked it, the first 50 operations
+that wait or are scheduled, and the signals that have failed. The ID of an entity is
+@NAME@KEY. An entity without a state does not exist (exit code 3), but the rest is shown.`,
 		Args: oneEntity,
 	}
 	t.flags(cmd)
@@ -83,7 +83,7 @@ does not exist (exit code 3), but its lock and its operations are shown.`,
 			return err
 		}
 		switch {
-		case !e.Exists && e.LockedBy == "" && e.QueueLength+e.ScheduledCount == 0: // there is nothing to show
+		case !e.Exists && e.LockedBy == "" && e.QueueLength+e.ScheduledCount+e.FailedCount == 0: // there is nothing to show
 		case t.output == "json":
 			err = p.printJSON(entityDetailJSON(e))
 		default:
@@ -180,6 +180,9 @@ func entityWaits(e history.EntityDetail) string {
 		if e.LockedBy == "" {
 			all = append(all, "perhaps because no node or worker has code for the entity")
 		}
+	}
+	if e.FailedCount > 0 {
+		all = append(all, fmt.Sprintf("%d failed signals", e.FailedCount))
 	}
 	if all == nil {
 		return ""

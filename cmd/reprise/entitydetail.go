@@ -23,9 +23,13 @@ func (p *program) printEntity(e history.EntityDetail) error {
 	if e.ScheduledCount > 0 {
 		printf(w, "Scheduled\t%d\n", e.ScheduledCount)
 	}
+	if e.FailedCount > 0 {
+		printf(w, "Failed signals\t%d\n", e.FailedCount)
+	}
 	printf(w, "State\t%s\n", shown(e.State))
 	printOperations(w, "WAITS SINCE", e.Queue, e.QueueLength)
 	printOperations(w, "DUE", e.Scheduled, e.ScheduledCount)
+	printFailedSignals(w, e)
 	if e.Incomplete {
 		p.note("some operations that wait may be missing: there are too many, or the cluster is not upgraded")
 	}
@@ -38,6 +42,9 @@ func printOperations(w io.Writer, timeTitle string, first []history.QueuedOperat
 	}
 	printf(w, "\n%s\tOPERATION\tFROM\tINPUT\n", timeTitle)
 	for _, op := range first {
+		if op.Client {
+			op.From = "(a client)"
+		}
 		printf(w, "%s\t%s\t%s\t%s\n", shownTime(op.Time), cmp.Or(op.Operation, "(lock)"), orDash(string(op.From)), shown(history.Payload(history.Shorten(op.Input, 60))))
 	}
 	if more := total - int64(len(first)); more > 0 {
@@ -53,11 +60,17 @@ type entityDetailForm struct {
 	Scheduled      []history.QueuedOperation `json:"scheduled,omitempty"`
 	ScheduledCount int64                     `json:"scheduledCount"`
 	Incomplete     bool                      `json:"incomplete,omitempty"`
+	Failed         []failedSignalForm        `json:"failedSignals,omitempty"`
+	FailedCount    int64                     `json:"failedSignalCount,omitempty"`
 }
 
 func entityDetailJSON(e history.EntityDetail) entityDetailForm {
+	var failed []failedSignalForm
+	for _, f := range e.Failed {
+		failed = append(failed, failedSignalJSON(f))
+	}
 	return entityDetailForm{
 		entityForm{string(e.ID), e.Modified, int(e.QueueLength), string(e.LockedBy), asJSON(e.State)},
-		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete,
+		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete, failed, e.FailedCount,
 	}
 }

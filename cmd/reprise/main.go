@@ -138,7 +138,7 @@ func (p *program) command() *cobra.Command {
 		}},
 		{"Activities that do not get on:", []*cobra.Command{p.retryCommand(), p.resolveCommand()}},
 		{"Activities that finish outside the cluster:", []*cobra.Command{p.completeCommand(), p.failCommand()}},
-		{"Entities:", []*cobra.Command{p.signalCommand(), p.entityCommand(), p.entitiesCommand()}},
+		{"Entities:", []*cobra.Command{p.signalCommand(), p.callCommand(), p.entityCommand(), p.entitiesCommand(), p.failedSignalsCommand(), p.dismissCommand()}},
 		{"Clusters:", []*cobra.Command{
 			p.serverCommand(), p.clusterCommand(), p.hubCommand(), p.accessCommand(), p.tokenCommand(),
 			p.backupCommand(), p.restoreCommand(), p.recoverCommand(),

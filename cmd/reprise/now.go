@@ -105,6 +105,8 @@ func troubleText(t history.Trouble) layout {
 	}
 	row("Example", string(t.Example))
 	switch {
+	case t.Kind == history.TroubleSignal:
+		row("Next", `"reprise failed-signals" lists them, "reprise dismiss" deletes them`)
 	case t.Exact:
 		row("Filter", filterText(t.Filter))
 	case !t.Entities:

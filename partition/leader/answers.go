@@ -70,7 +70,7 @@ func (an *answers) newMessage(q *request, body history.Body) *message {
 func (an *answers) messageWritten(q *request, in *loadedInstance) {
 	a := StartAnswer{Execution: in.record.Execution}
 	switch r := q.command.(type) {
-	case *UpdateRequest:
+	case *UpdateRequest, *CallRequest:
 		an.acceptUpdate(q)
 		return
 	case *StartRequest:

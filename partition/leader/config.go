@@ -49,6 +49,8 @@ type Config struct {
 	KeepChildIDs func() bool
 	// WholeInputs reports whether a rewind may write the form [partition.WholeInputs]. Nil: it may.
 	WholeInputs func() bool
+	// KeepFailedSignals reports whether all nodes know the rows of failed signals. Nil: they do.
+	KeepFailedSignals func() bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything
 	// stays.
 	Hub func(history.TaskHub) history.HubSettings

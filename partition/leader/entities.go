@@ -21,6 +21,8 @@ type entities struct {
 	tracer       *tracer
 	waits        *entityWaits
 
+	failedSignals *failedSignals
+
 	created int32 // how many executions of entities began in this leadership
 }
 

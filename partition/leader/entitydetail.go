@@ -16,8 +16,8 @@ const (
 	shownInput     = 256      // bytes of one input
 )
 
-// DescribeEntity reads an entity with what waits for it. The answer is linearizable. An entity that was never
-// used is not an error.
+// DescribeEntity reads an entity with what waits for it, and its failed signals. The answer is linearizable. An
+// entity that was never used is not an error.
 func (l *Leader) DescribeEntity(ctx context.Context, ref InstanceRef) (history.EntityDetail, error) {
 	d := history.EntityDetail{ID: ref.ID}
 	if err := validateEntity(ref, RequestIdentity{}); err != nil {
@@ -28,6 +28,10 @@ func (l *Leader) DescribeEntity(ctx context.Context, ref InstanceRef) (history.E
 	}
 	addr := partition.NewAddress(l.loop.cfg.Partition, ref.Hub, ref.ID)
 	err := l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
+		var err error
+		if d.Failed, d.FailedCount, err = partition.ReadFailedSignals(s, addr); err != nil {
+			return err
+		}
 		rec, err := partition.ReadRecord(s, addr)
 		if err != nil || rec == nil || rec.Entity == nil {
 			return err
@@ -103,7 +107,7 @@ func queuedOperation(e history.Event) history.QueuedOperation {
 	case *history.EntityOperationSignaled:
 		op.Operation, op.Time = b.Operation, later(e.Time, b.ScheduledTime)
 	case *history.EntityOperationCalled:
-		op.Operation, from = b.Operation, b.Caller
+		op.Operation, op.Client, from = b.Operation, b.Request != "", b.Caller
 	case *history.EntityLockRequested:
 		from = b.Holder
 	}

@@ -113,6 +113,9 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	es.state.open.ranEntity = true
 	es.tracer.operationSpans(in, execution, j)
 	es.markRecorded(in, taken...)
+	if err := es.tellOutcomes(in, j); err != nil {
+		return err
+	}
 	if err := es.lanes.send(fx.Sent); err != nil {
 		return err
 	}

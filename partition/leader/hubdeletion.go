@@ -64,7 +64,7 @@ func (d *hubDeletion) step() error {
 
 // deleteSome ends or deletes some instances, and returns how many.
 func (d *hubDeletion) deleteSome(hub history.TaskHub) (done int, err error) {
-	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities} {
+	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities, d.deleteFailedSignals} {
 		n, err := some(hub)
 		if err != nil {
 			return done, err
@@ -138,6 +138,9 @@ func (d *hubDeletion) deleteEntities(hub history.TaskHub) (int, error) {
 	return d.each(page, func(in *loadedInstance) (bool, error) {
 		if in.record == nil || in.job != nil || in.unapplied > 0 {
 			return false, nil
+		}
+		if err := d.failCalls(in); err != nil {
+			return false, err
 		}
 		if err := d.entities.empty(in); err != nil {
 			return false, err

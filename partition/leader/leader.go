@@ -128,6 +128,7 @@ type Stats struct {
 	LateEpisodes   uint64 // episodes that came back after the instance had gone on without them
 	Parked         uint64 // how often an instance was parked
 	Purged         uint64 // instances whose time of retention was over
+	FailedSignals  uint64 // signals whose operations have failed
 	HubsBlocked    int    // task hubs in which nothing is purged, because of their archives
 	// Counts are the numbers of armed timers and parked instances. They are valid if Counted
 	// is set.

@@ -37,6 +37,8 @@ type loop struct {
 	retention    retention
 	hubDeletion  hubDeletion
 
+	failedSignals failedSignals
+
 	// Other goroutines use these, too.
 	readers    readers
 	flags      flags
@@ -55,7 +57,7 @@ func newLoop(cfg Config) *loop {
 	}
 	l.entities = entities{
 		base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, timers: &l.timers, lanes: &l.lanes,
-		delivery: &l.delivery, backpressure: &l.backpressure, tracer: &l.tracer, waits: &l.entityWaits,
+		delivery: &l.delivery, backpressure: &l.backpressure, tracer: &l.tracer, waits: &l.entityWaits, failedSignals: &l.failedSignals,
 	}
 	l.entityWaits = entityWaits{base: b, instances: &l.instances, parking: &l.parking, trials: &l.trials, mixed: make(map[string]bool)}
 	l.episodes = episodes{
@@ -81,6 +83,7 @@ func newLoop(cfg Config) *loop {
 	l.backpressure = backpressure{base: b, instances: &l.instances, lanes: &l.lanes, parking: &l.parking, full: make(map[InstanceRef]*fullEntity)}
 	l.answers = answers{base: b, pending: make(map[requestKey]bool)}
 	l.tracer = tracer{base: b, activities: &l.activities}
+	l.failedSignals = failedSignals{base: b}
 	l.cuts = cuts{base: b}
 	l.lister = lister{base: b, instances: &l.instances}
 	l.retention = retention{base: b, instances: &l.instances, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
@@ -111,6 +114,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.lister.due, l.lister.step},
 		{l.retention.due, l.retention.step},
 		{l.hubDeletion.due, l.hubDeletion.step},
+		{l.failedSignals.due, l.failedSignals.step},
 		{l.answers.due, l.answers.deleteOld},
 		{l.instances.restedDue, l.instances.retryRested},
 		{l.whileSpace(l.workerLines.due), l.workerLines.advance},

@@ -57,8 +57,7 @@ func (r *PurgeRequest) known(l *loop, q *request) (bool, error) {
 
 func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
-		l.answers.concludePurge(q, 0, ErrNotFound)
-		return nil
+		return r.purgeWithoutRecord(l, q, in)
 	}
 	if !r.IsChild(in.record.Parent) {
 		l.answers.concludePurge(q, 0, ErrNotFound)

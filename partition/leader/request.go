@@ -101,6 +101,11 @@ func (q *request) handle(l *loop) error {
 			return err
 		}
 	}
+	if call, ok := q.command.(*CallRequest); ok {
+		if known, err := call.known(l, q, in); err != nil || known {
+			return err
+		}
+	}
 	if purge, ok := q.command.(*PurgeRequest); ok {
 		if known, err := purge.known(l, q); err != nil || known {
 			return err

@@ -26,27 +26,41 @@ type SignalRequest struct {
 // Signal sends an operation to an entity. It returns when the operation is committed. Errors:
 // [ErrFull], and those of all requests.
 func (l *Leader) Signal(ctx context.Context, req SignalRequest) error {
-	if err := validateEntity(req.Entity, req.Identity); err != nil {
+	if err := validateOperation(req.Entity, req.Identity, req.Operation, req.Input); err != nil {
 		return err
-	}
-	if err := history.ValidateOperationName(req.Operation); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	if len(req.Input) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Input), history.MaxPayloadBytes)
 	}
 	req.Trace = req.Trace.Clean()
 	_, err := l.call(ctx, &request{instance: req.Entity, identity: req.Identity, command: &req})
 	return err
 }
 
-// do gives an operation to an entity. If the inbox is full, the request fails. No operation
-// that was accepted is ever dropped to make room.
+// validateOperation checks a signal or a call.
+func validateOperation(entity InstanceRef, id RequestIdentity, operation string, input history.Payload) error {
+	if err := validateEntity(entity, id); err != nil {
+		return err
+	}
+	if err := history.ValidateOperationName(operation); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if len(input) > history.MaxPayloadBytes {
+		return fmt.Errorf("%w: input of %d bytes; at most %d are allowed", ErrTooLarge, len(input), history.MaxPayloadBytes)
+	}
+	return nil
+}
+
 func (r *SignalRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if r.OnlyRepeat { // a repeated request was answered before it came here
 		q.done <- outcome{err: ErrNotFound}
 		return nil
 	}
+	return l.postOperation(q, in, &history.EntityOperationSignaled{
+		Operation: r.Operation, Input: r.Input, ScheduledTime: r.ScheduledTime, Trace: r.Trace,
+	})
+}
+
+// postOperation gives the operation of a client to an entity. If the inbox is full, the request fails. No operation
+// that was accepted is ever dropped to make room.
+func (l *loop) postOperation(q *request, in *loadedInstance, operation history.Body) error {
 	if b := backlogOf(in); b.operations >= int64(l.cfg.Limits.Events) || b.bytes >= int64(l.cfg.Limits.EventBytes) {
 		q.done <- outcome{err: fmt.Errorf("%w: %s", ErrFull, b)}
 		return nil
@@ -55,7 +69,5 @@ func (r *SignalRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: ErrOverloaded}
 		return nil
 	}
-	return l.entities.post(in, l.answers.newMessage(q, &history.EntityOperationSignaled{
-		Operation: r.Operation, Input: r.Input, ScheduledTime: r.ScheduledTime, Trace: r.Trace,
-	}))
+	return l.entities.post(in, l.answers.newMessage(q, operation))
 }

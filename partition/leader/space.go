@@ -55,7 +55,7 @@ func (b *base) whileSpace(due func() time.Duration) func() time.Duration {
 func (s space) refuse(command command, exists bool) error {
 	creates := false
 	switch command.(type) {
-	case *StartRequest, *ForkRequest, *SignalRequest:
+	case *StartRequest, *ForkRequest, *SignalRequest, *CallRequest:
 		creates = !exists
 	case *RaiseRequest, *UpdateRequest:
 		if !exists {

@@ -44,6 +44,7 @@ import (
 //	fork ID as=ID episodes=N [bytes=N] [request=] [age=]
 //	raise ID NAME [data=] [request=] [age=] [strict]
 //	signal ID OPERATION [after=] [request=] [age=] [trace=], entity ID, entities [prefix=] [limit=]
+//	call ID OPERATION request= [age=] [for=], failed-signals
 //	query ID NAME [for=]
 //	update ID NAME [data=] request= [age=] [for=]
 //	complete ID#TASK [result= | failure= [type=] [code=] [final]] [fence=]
@@ -348,6 +349,10 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 		s.update(c)
 	case "signal":
 		s.signal(t, c.arg(0), c.arg(1), c.opt)
+	case "call":
+		s.callEntity(c)
+	case "failed-signals":
+		return s.failedSignals(c)
 	case "entity":
 		return s.readEntity(c.arg(0))
 	case "entities":

@@ -290,6 +290,7 @@ func added(sum, s leader.Stats) leader.Stats {
 	sum.LateEpisodes += s.LateEpisodes
 	sum.Parked += s.Parked
 	sum.Purged += s.Purged
+	sum.FailedSignals += s.FailedSignals
 	return sum
 }
 

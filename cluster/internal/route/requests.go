@@ -80,6 +80,17 @@ var (
 		identity: func(q *leader.SignalRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Signal),
 	})
+	// Call must come with an identity: [Request.Await] would give each repetition a new one.
+	Call = declare(Request[leader.CallRequest, history.OperationResult]{
+		method:   "entity/call",
+		instance: func(q leader.CallRequest) leader.InstanceRef { return q.Entity },
+		call:     (*leader.Leader).Call,
+	})
+	Dismiss = declare(Request[leader.DismissRequest, struct{}]{
+		method:   "entity/dismiss",
+		instance: func(q leader.DismissRequest) leader.InstanceRef { return q.Entity },
+		call:     noAnswer((*leader.Leader).DismissFailedSignals),
+	})
 	Entity = declare(Request[leader.EntityStatusRequest, leader.Entity]{
 		method:   "entity/status",
 		instance: func(q leader.EntityStatusRequest) leader.InstanceRef { return q.Entity },
@@ -198,6 +209,11 @@ var (
 		method:    "entity/list",
 		partition: func(q leader.EntitiesRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Entities,
+	})
+	FailedSignals = declare(Reading[leader.FailedSignalsRequest, leader.FailedSignalsPage]{
+		method:    "entity/failed-signals",
+		partition: func(q leader.FailedSignalsRequest) uint32 { return q.Partition },
+		call:      (*leader.Leader).FailedSignals,
 	})
 	Findings = declare(Reading[leader.SampleRequest, partition.Findings]{
 		method:    "instance/findings",

@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc"
+
+	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+)
+
+// CallEntity calls an operation of an entity and waits for its result. The operation runs exactly once, after the
+// signals that were committed before the call. It waits while the entity is locked or parked. If ctx is done first,
+// the operation may still run.
+//
+// If the operation returns an error, errors.Is and errors.As find it in the error of CallEntity, which then is a
+// *[reprise.RemoteError]. The operation's option [reprise.Retry] does not apply. Other errors: see [Client.AskEntity].
+func CallEntity[State, In, Out any](ctx context.Context, c *Client, e reprise.EntityRef[State], p reprise.Operation[State, In, Out], input In, opts ...CallEntityOption) (Out, error) {
+	var none Out
+	payload, err := c.encode(input, "input of operation %q", p.Name())
+	if err != nil {
+		return none, err
+	}
+	r, err := c.AskEntity(ctx, e.ID(), p.Name(), payload, opts...)
+	switch {
+	case err != nil:
+		return none, err
+	case r.Failure != nil:
+		return none, fmt.Errorf("operation %q of %s: %w", p.Name(), e.ID(), reprise.ErrorOf(c.config.codec, r.Failure))
+	}
+	out, err := reprise.DecodePayload[Out](c.config.codec, "", r.Result)
+	return out, withPayloadName(err, "result of operation %q of %s", p.Name(), e.ID())
+}
+
+// CallEntityOption configures [CallEntity].
+type CallEntityOption func(*reprisev1.CallEntityRequest)
+
+// WithCallTrace makes the operation a part of a trace. An invalid trace is ignored.
+func WithCallTrace(t history.Trace) CallEntityOption {
+	return func(r *reprisev1.CallEntityRequest) { r.ParentTraceContext = wire.FromTrace(t) }
+}
+
+// AskEntity is like [CallEntity], with names and encoded values. A nil input means that there is none. An error of
+// the operation is in the result. Errors: [ErrFull] if too many operations wait for the entity; [ErrRefused] if the
+// cluster is not upgraded to release 0.4.
+func (c *Client) AskEntity(ctx context.Context, id history.InstanceID, operation string, input history.Payload, opts ...CallEntityOption) (history.OperationResult, error) {
+	if err := history.ValidateEntityID(id); err != nil {
+		return history.OperationResult{}, fmt.Errorf("call: %w: %w", ErrInvalid, err)
+	}
+	if err := history.ValidateOperationName(operation); err != nil {
+		return history.OperationResult{}, fmt.Errorf("call %q: %w: %w", id, ErrInvalid, err)
+	}
+	req := &reprisev1.CallEntityRequest{InstanceId: string(id), Operation: operation, Input: input}
+	for _, opt := range opts {
+		opt(req)
+	}
+	what := c.changes(id, "call", "call %q of %q", operation, id)
+	what.info.Name, what.info.Trace, what.long = operation, wire.Trace(req.GetParentTraceContext()), true
+	var m *reprisev1.CallEntityResponse
+	err := c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) (err error) {
+		req.ParentTraceContext = wire.FromTrace(what.info.Trace.Clean()) // an interceptor may have changed it
+		m, err = reprisev1.NewEntityServiceClient(conn).CallEntity(ctx, req, opts...)
+		return err
+	})
+	if err != nil {
+		return history.OperationResult{}, err
+	}
+	return history.OperationResult{Result: m.GetResult(), Failure: wire.Failure(m.GetFailure())}, nil
+}

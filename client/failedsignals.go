@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
+)
+
+// FailedSignals yields the kept signals whose operations have failed, of the entities whose ID begins with the prefix.
+// Those of one entity come together, the newest first. An error ends the loop. A cluster keeps failed signals once it
+// is upgraded to release 0.4.
+func (c *Client) FailedSignals(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
+	return func(yield func(history.FailedSignal, error) bool) {
+		for cursor := ""; ; {
+			page, next, err := c.FailedSignalsPage(ctx, prefix, cursor)
+			if err != nil {
+				yield(history.FailedSignal{}, err)
+				return
+			}
+			for _, f := range page {
+				if !yield(f, nil) {
+					return
+				}
+			}
+			if cursor = next; cursor == "" {
+				return
+			}
+		}
+	}
+}
+
+// FailedSignalsPage returns a page of [Client.FailedSignals]. cursor is next of the page before, or empty; next is
+// empty after the last page.
+func (c *Client) FailedSignalsPage(ctx context.Context, prefix history.InstanceID, cursor string) (signals []history.FailedSignal, next string, err error) {
+	what := c.general("list", "list failed signals")
+	req := &reprisev1.ListFailedSignalsRequest{Prefix: string(prefix), Cursor: cursor}
+	m, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.ListFailedSignals, req)
+	return wire.FailedSignals(m.GetSignals()), m.GetNext(), err
+}
+
+// DismissFailedSignals deletes the signals of an entity that failed up to a time, so that they need nobody any more.
+// Pass the time of the newest one that you have seen: then later ones stay. The zero time is [ErrInvalid].
+func (c *Client) DismissFailedSignals(ctx context.Context, id history.InstanceID, until time.Time) error {
+	if err := history.ValidateEntityID(id); err != nil {
+		return fmt.Errorf("dismiss failed signals: %w: %w", ErrInvalid, err)
+	}
+	what := c.changes(id, "dismiss", "dismiss failed signals of %q", id)
+	req := &reprisev1.DismissFailedSignalsRequest{InstanceId: string(id), Until: wire.FromTime(until)}
+	_, err := ask(ctx, c, what, reprisev1.NewEntityServiceClient, reprisev1.EntityServiceClient.DismissFailedSignals, req)
+	return err
+}

@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// FailedSignalsQuery selects failed signals of a task hub, and a page of them.
+type FailedSignalsQuery struct {
+	Hub history.TaskHub
+	// Prefix selects entities by the beginning of their IDs.
+	Prefix history.InstanceID
+	// Token is the one of the page before; empty for the first page.
+	Token string
+}
+
+// FailedSignalsList is a page of the answer, by partition and entity. It has all kept signals of its entities, and
+// those of one entity the newest first.
+type FailedSignalsList struct {
+	Signals []history.FailedSignal
+	// Token asks for the next page, which may be empty. The last page has no token.
+	Token string
+}
+
+// FailedSignals lists the kept signals whose operations have failed. A cluster below format level 5 keeps none.
+func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list FailedSignalsList, err error) {
+	at, err := parseToken(q.Token)
+	if err != nil {
+		return list, err
+	}
+	l := n.layouts.Current()
+	if l == nil {
+		return list, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
+	}
+	if l.FormatLevel < layout.RolloutLevel {
+		return list, nil
+	}
+	size := 0
+	for _, p := range l.Partitions { // by ID
+		if p.ID < at.partition {
+			continue
+		}
+		req := leader.FailedSignalsRequest{Partition: p.ID, Hub: q.Hub, Prefix: q.Prefix}
+		if p.ID == at.partition {
+			req.After = at.after
+		}
+		if len(list.Signals) >= entitiesPage || size >= listBytes {
+			list.Token = token{partition: p.ID}.String()
+			break
+		}
+		page, err := route.FailedSignals.Read(ctx, n.router, req)
+		if err != nil {
+			return FailedSignalsList{}, fmt.Errorf("list failed signals of partition %d: %w", p.ID, err)
+		}
+		list.Signals = append(list.Signals, page.Signals...)
+		if page.Next != "" {
+			list.Token = token{p.ID, page.Next}.String()
+			break
+		}
+		for _, f := range page.Signals {
+			size += len(f.Input) + f.Failure.Bytes()
+		}
+	}
+	return list, nil
+}
+
+// DismissFailedSignals deletes the signals of an entity that failed up to a time. It returns when that is committed.
+// Errors: [ErrNeedsUpgrade], [ErrUnavailable], [leader.ErrInvalid].
+func (n *Node) DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error {
+	if err := n.needsRolloutLevel("dismissing failed signals"); err != nil {
+		return err
+	}
+	_, err := route.Dismiss.Invoke(ctx, n.router, req)
+	return err
+}
+
+// keepsFailedSignals reports whether all nodes know the rows of failed signals. An older leader would not purge them.
+func (n *Node) keepsFailedSignals() bool { return n.layouts.AtLevel(layout.RolloutLevel) }

@@ -1,0 +1,131 @@
+package nodetest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func callOfAccount(n int, by string) leader.CallRequest {
+	return leader.CallRequest{Entity: entityRef(accountOf(n).ID()), Operation: "change", Input: history.Payload(by)}
+}
+
+// failedSignals returns the first page.
+func (w *testCluster) failedSignals(by *testNode) []history.FailedSignal {
+	w.t.Helper()
+	list, err := by.FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: "default"})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return list.Signals
+}
+
+// Each call runs once and after the signal before it, and each failed signal is kept once, through the deaths of nodes.
+func TestCallsAndFailedSignalsThroughCrashes(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		for _, n := range []string{"a", "b", "c"} {
+			w.start(n, 3)
+		}
+		w.ready()
+		w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
+		const each = 10
+		by := w.nodes["a"] // which lives on
+		var wg sync.WaitGroup
+		for n := range accounts {
+			wg.Go(func() {
+				for i := range each {
+					w.signal(by, accountOf(n).ID(), "change", -1000, requestNow("fails ", n, i))
+					w.signal(by, accountOf(n).ID(), "change", 1, requestNow("adds ", n, i))
+					call, copies := callOfAccount(n, "10"), 1
+					if i%2 == 0 {
+						call.Identity, copies = requestNow("calls ", n, i), 2
+					}
+					for range copies {
+						if r, err := by.CallEntity(w.within(time.Minute), call); err != nil || string(r.Result) != fmt.Sprint(11*(i+1)) {
+							t.Errorf("call %d of account %d: %s, %+v, %v", i, n, r.Result, r.Failure, err)
+						}
+					}
+					time.Sleep(time.Duration(20*n) * time.Millisecond) // so that the crashes come at different points
+				}
+			})
+		}
+		time.Sleep(100 * time.Millisecond) // they are in the middle of it
+		w.crash("b")
+		time.Sleep(3 * time.Second) // until others lead what it led
+		w.start("b", 3)
+		w.crash("c")
+		wg.Wait()
+		if failed := w.failedSignals(w.nodes["b"]); len(failed) != accounts*each {
+			t.Errorf("%d failed signals, want %d", len(failed), accounts*each)
+		}
+	})
+}
+
+func TestFailedSignalsAreRestoredAndDeletedWithTheirHub(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		n := w.start("a", 1)
+		w.ready()
+		w.signal(n, accountOf(1).ID(), "change", -5, requestNow("s"))
+		w.until("the signal has failed", func() bool { return len(w.failedSignals(n)) == 1 })
+		backup, _, _ := w.backUp(n)
+		if got := gathered(t, n)["reprise_failed_signals_total"]; got != 1 {
+			t.Errorf("the metric is %v", got)
+		}
+		w.crash("a")
+		time.Sleep(2 * history.FailedSignalAge) // the backup gets old
+
+		n = w.restore("new", backup)
+		time.Sleep(time.Second) // until leaders have looked for old signals
+		if failed := w.failedSignals(n); len(failed) != 1 || string(failed[0].Input) != "-5" || failed[0].Failure.Code != errFunds.ErrorCode() {
+			t.Fatalf("restored %+v", failed)
+		}
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			r, err := n.CallEntity(w.within(time.Minute), leader.CallRequest{Entity: entityRef("@unbound@1"), Operation: "any"})
+			if err != nil || r.Failure == nil || !strings.Contains(r.Failure.Message, "task hub was deleted") {
+				t.Errorf("the waiting call ends with %+v, %v", r.Failure, err)
+			}
+		})
+		w.settled(n, "@unbound@1", func(e leader.Entity) bool { return e.Backlog == 1 })
+		if err := n.EmptyTaskHub(w.within(time.Minute), "default"); err != nil {
+			t.Fatal(err)
+		}
+		wg.Wait()
+		if failed := w.failedSignals(n); len(failed) > 0 {
+			t.Errorf("left are %+v", failed)
+		}
+	})
+}
+
+// Before the upgrade of the cluster, failed signals are only counted, and calls are refused.
+func TestCallsAndFailedSignalsNeedTheirLevel(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.release(layout.RolloutLevel - 1)
+		w.start("a", 1)
+		w.ready()
+		w.upgrade("a", layout.RolloutLevel)
+		n := w.nodes["a"]
+		if _, err := n.CallEntity(w.within(time.Minute), callOfAccount(1, "1")); !errors.Is(err, cluster.ErrNeedsUpgrade) {
+			t.Errorf("a call: %v", err)
+		}
+		w.signal(n, accountOf(1).ID(), "change", -5, requestNow("s"))
+		w.until("the failed signal is counted", func() bool { return gathered(t, n)["reprise_failed_signals_total"] == 1 })
+		if _, err := n.UpgradeCluster(w.within(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		if r, err := n.CallEntity(w.within(time.Minute), callOfAccount(1, "1")); err != nil || string(r.Result) != "1" {
+			t.Errorf("a call returns %s, %v", r.Result, err)
+		}
+		if failed := w.failedSignals(n); len(failed) > 0 {
+			t.Errorf("the old level has stored %+v", failed)
+		}
+	})
+}

@@ -1,0 +1,87 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// outcomeBackend is a [Backend] that tells clients how operations of entities end.
+type outcomeBackend interface {
+	CallEntity(ctx context.Context, req leader.CallRequest) (history.OperationResult, error)
+	FailedSignals(ctx context.Context, q cluster.FailedSignalsQuery) (cluster.FailedSignalsList, error)
+	DismissFailedSignals(ctx context.Context, req leader.DismissRequest) error
+}
+
+var _ outcomeBackend = (*cluster.Node)(nil)
+
+var errNoOutcomes = status.Error(codes.Unimplemented, "this backend does not tell how operations of entities end")
+
+type entityService struct {
+	reprisev1.UnimplementedEntityServiceServer
+	backend Backend
+}
+
+// CallEntity runs an operation of an entity, and waits for its outcome.
+func (s *entityService) CallEntity(ctx context.Context, m *reprisev1.CallEntityRequest) (*reprisev1.CallEntityResponse, error) {
+	b, ok := s.backend.(outcomeBackend)
+	if !ok {
+		return nil, errNoOutcomes
+	}
+	ref, err := entityRef(ctx, m.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	who, err := identity(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, err := b.CallEntity(ctx, leader.CallRequest{
+		Entity: ref, Operation: m.GetOperation(), Input: m.GetInput(), Trace: wire.Trace(m.GetParentTraceContext()), Identity: who,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("call %q of %q: %w", m.GetOperation(), ref.ID, err)
+	}
+	return &reprisev1.CallEntityResponse{Result: r.Result, Failure: wire.FromFailure(r.Failure)}, nil
+}
+
+// ListFailedSignals returns a page of the failed signals.
+func (s *entityService) ListFailedSignals(ctx context.Context, m *reprisev1.ListFailedSignalsRequest) (*reprisev1.ListFailedSignalsResponse, error) {
+	b, ok := s.backend.(outcomeBackend)
+	if !ok {
+		return nil, errNoOutcomes
+	}
+	hub, err := taskHub(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := b.FailedSignals(ctx, cluster.FailedSignalsQuery{Hub: hub, Prefix: entityPrefix(m.GetPrefix()), Token: m.GetCursor()})
+	if err != nil {
+		return nil, err
+	}
+	return &reprisev1.ListFailedSignalsResponse{Signals: wire.FromFailedSignals(list.Signals), Next: list.Token}, nil
+}
+
+// DismissFailedSignals deletes failed signals of an entity.
+func (s *entityService) DismissFailedSignals(ctx context.Context, m *reprisev1.DismissFailedSignalsRequest) (*reprisev1.DismissFailedSignalsResponse, error) {
+	b, ok := s.backend.(outcomeBackend)
+	if !ok {
+		return nil, errNoOutcomes
+	}
+	ref, err := entityRef(ctx, m.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	if err := b.DismissFailedSignals(ctx, leader.DismissRequest{Entity: ref, Until: wire.Time(m.GetUntil())}); err != nil {
+		return nil, fmt.Errorf("dismiss failed signals of %q: %w", ref.ID, err)
+	}
+	return &reprisev1.DismissFailedSignalsResponse{}, nil
+}

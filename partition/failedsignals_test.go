@@ -1,0 +1,138 @@
+package partition
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// failedStore has failed signals, and checks the partition after each change.
+type failedStore struct {
+	*mapStore
+	t *testing.T
+}
+
+func failedEntityAt(hub history.TaskHub, key any) Address {
+	return NewAddress(7, hub, history.EntityID("e", fmt.Sprint(key)))
+}
+
+func (s failedStore) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if violations, err := Check(s, 7); err != nil || len(violations) > 0 {
+		s.t.Fatal(violations, err)
+	}
+}
+
+// fail keeps n signals with the operations "0", "1" and so on.
+func (s failedStore) fail(a Address, when time.Time, n, inputBytes int) {
+	s.t.Helper()
+	var all []history.FailedSignal
+	for i := range n {
+		all = append(all, history.FailedSignal{Operation: fmt.Sprint(i), Time: when, Input: make(history.Payload, inputBytes), Failure: &history.Failure{Message: "no"}})
+	}
+	s.must(KeepFailedSignals(s, a, all))
+}
+
+func (s failedStore) expect(a Address, kept int, count int64) []history.FailedSignal {
+	s.t.Helper()
+	all, n, err := ReadFailedSignals(s, a)
+	if err != nil || len(all) != kept || n != count {
+		s.t.Fatalf("%s keeps %d and counts %d, want %d and %d: %v", a, len(all), n, kept, count, err)
+	}
+	return all
+}
+
+func TestFailedSignalsAreBounded(t *testing.T) {
+	s := failedStore{newMapStore(), t}
+	quiet, noisy, other := failedEntityAt("h", "quiet"), failedEntityAt("h", "noisy"), failedEntityAt("other", 0)
+	s.fail(other, at(0), 1, 1)
+	s.fail(quiet, at(1), 2, 1)
+	s.fail(noisy, at(2), 1500, 1)
+	if all := s.expect(noisy, 100, 1500); all[0].Operation != "1499" || all[99].Operation != "1400" {
+		t.Errorf("kept are %s to %s, not the newest", all[0].Operation, all[99].Operation)
+	}
+	s.expect(quiet, 2, 2)
+
+	for key := range 9 {
+		s.fail(failedEntityAt("h", key), at(3), 100, 1)
+	}
+	s.expect(quiet, 0, 0)
+	s.expect(noisy, 100, 1500)
+	s.fail(quiet, at(4), 3, 1)
+	s.expect(noisy, 97, 1500)
+
+	for key := range 5 {
+		s.fail(failedEntityAt("large", key), at(5), 40, history.MaxFailedInputBytes+1)
+	}
+	s.expect(failedEntityAt("large", 0), 3, 40)
+	if f := s.expect(failedEntityAt("large", 4), 31, 40)[0]; !f.InputIsCut() || len(f.Input) != history.MaxFailedInputBytes || f.InputBytes != history.MaxFailedInputBytes+1 {
+		t.Errorf("kept %d bytes of %d", len(f.Input), f.InputBytes)
+	}
+	s.expect(other, 1, 1)
+}
+
+func TestFailedSignalWithLargeError(t *testing.T) {
+	s, a := failedStore{newMapStore(), t}, failedEntityAt("h", 0)
+	large := &history.Failure{Code: "shop.no", Message: strings.Repeat("ü", 30_000), Data: make(history.Payload, 1<<20)}
+	s.must(KeepFailedSignals(s, a, []history.FailedSignal{{Operation: "op", Time: at(1), Failure: large}}))
+	if f := s.expect(a, 1, 1)[0]; f.Input != nil || f.Failure.Code != "shop.no" || f.Failure.Bytes() > maxKeptFailureBytes || !strings.HasSuffix(f.Failure.Message, "ü…") {
+		t.Errorf("kept input %q, code %q, %d bytes", f.Input, f.Failure.Code, f.Failure.Bytes())
+	}
+}
+
+func TestFailedSignalsLeaveNoRows(t *testing.T) {
+	s, a, b := failedStore{newMapStore(), t}, failedEntityAt("h", "a"), failedEntityAt("h", "ab")
+	s.fail(a, at(1), 120, 1)
+	s.fail(b, at(2), 70, 1)
+	s.fail(a, at(3), 2, 1)
+	s.must(DismissFailedSignals(s, a, at(0)))
+	s.expect(a, 100, 122)
+	s.must(DismissFailedSignals(s, a, at(1)))
+	s.expect(a, 2, 2)
+	for _, want := range []struct{ until, oldest time.Time }{{at(1), at(2)}, {at(2), at(2)}, {at(2), at(3)}, {at(3), time.Time{}}} {
+		oldest, err := ExpireFailedSignals(s, 7, "h", want.until)
+		if s.must(err); !oldest.Equal(want.oldest) {
+			t.Errorf("after those until %v, the oldest is of %v, want %v", want.until, oldest, want.oldest)
+		}
+	}
+	if len(s.rows) > 0 {
+		t.Errorf("%d rows are left", len(s.rows))
+	}
+}
+
+func TestCheckFindsLostRowsOfFailedSignals(t *testing.T) {
+	s := failedStore{newMapStore(), t}
+	s.fail(failedEntityAt("h", "a"), at(1), 2, 1)
+	var keys []string
+	for key := range s.rows {
+		keys = append(keys, key)
+	}
+	for _, key := range keys {
+		value := bytes.Clone(s.rows[key])
+		delete(s.rows, key)
+		if violations, err := Check(s, 7); err != nil || len(violations) == 0 {
+			t.Errorf("without %s: no violation, %v", Describe([]byte(key), value), err)
+		}
+		s.rows[key] = value
+	}
+}
+
+// withFailedSignalRows adds the rows of a failed signal to those for the golden file.
+func withFailedSignalRows(rows map[string][2][]byte) map[string][2][]byte {
+	s, log := newMapStore(), &failedLog{prefix: failedPrefix(7, anEntity.Hub)}
+	failed := history.FailedSignal{Operation: "withdraw", Time: at(3), Input: history.Payload("42"), Failure: &history.Failure{Type: "error", Message: "no"}}
+	if err := KeepFailedSignals(s, anEntity, []history.FailedSignal{failed}); err != nil {
+		panic(err)
+	}
+	for name, key := range map[string][]byte{"failed-log": log.key(failedLogRow), "failed-entity": log.entityKey(anEntity.ID), "failed-signal": log.signalKey(0)} {
+		rows[name] = [2][]byte{key, s.rows[string(key)]}
+	}
+	return rows
+}

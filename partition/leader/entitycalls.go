@@ -1,0 +1,93 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// CallRequest asks an entity to run an operation and to reply. It must have an identity.
+type CallRequest struct {
+	Entity    InstanceRef
+	Operation string
+	Input     history.Payload
+	history.Trace
+	Identity RequestIdentity
+}
+
+// Call sends an operation to an entity and waits for its outcome. The operation stands in the same queue as signals.
+// The leader remembers its reply as that of an update: the same request again gets the same reply. If ctx is done
+// first, the operation still runs. Errors: [ErrFull], and those of all requests.
+func (l *Leader) Call(ctx context.Context, req CallRequest) (history.OperationResult, error) {
+	if err := validateOperation(req.Entity, req.Identity, req.Operation, req.Input); err != nil {
+		return history.OperationResult{}, err
+	}
+	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {
+		return history.OperationResult{}, fmt.Errorf("%w: a call needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
+	}
+	req.Trace = req.Trace.Clean()
+	rd := &l.loop.readers
+	w := &replyWaiter{ref: req.Entity, request: req.Identity.ID, name: req.Operation, told: make(chan UpdateReply, 1)}
+	if err := rd.replies.add(w); err != nil {
+		return history.OperationResult{}, err
+	}
+	defer rd.replies.remove(w)
+	o, err := l.await(ctx, &request{instance: req.Entity, identity: req.Identity, command: &req, waiter: w})
+	var reply UpdateReply
+	switch {
+	case err != nil:
+	case o.reply != nil:
+		reply = *o.reply
+	default:
+		reply, err = receive(ctx, w.told, rd.ended)
+	}
+	return history.OperationResult{Result: reply.Result, Failure: reply.Failure}, err
+}
+
+// known answers a call that came before. It returns false for a new one.
+func (r *CallRequest) known(l *loop, q *request, in *loadedInstance) (bool, error) {
+	u, err := partition.ReadUpdate(&l.state, in.addr, q.identity.ID, q.identity.Sent)
+	switch {
+	case err != nil || u == nil:
+		return false, err
+	case u.Done:
+		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure})
+	default:
+		l.answerUpdate(q, nil)
+	}
+	return true, nil
+}
+
+func (r *CallRequest) do(l *loop, q *request, in *loadedInstance) error {
+	return l.postOperation(q, in, &history.EntityOperationCalled{
+		Operation: r.Operation, Input: r.Input, Section: history.NoID, Trace: r.Trace, Request: q.identity.ID, Sent: q.identity.Sent,
+	})
+}
+
+// tellOutcomes adds to the open entry what people and clients learn of a run that it records.
+func (es *entities) tellOutcomes(in *loadedInstance, j *job) error {
+	for i, result := range j.batch.Results {
+		if reply := partition.ReplyToClient(j.messages[i].Event.Body, result); reply != nil {
+			es.tellReply(in, reply, false)
+		}
+	}
+	return es.failedSignals.record(in, j)
+}
+
+// failCalls tells the clients that wait for an entity that their operations will not run.
+func (d *hubDeletion) failCalls(in *loadedInstance) error {
+	if err := d.instances.store(in); err != nil {
+		return err
+	}
+	deleted := history.OperationResult{Failure: &history.Failure{
+		Type: history.FailureTerminated, Message: "the task hub was deleted before the operation ran", NonRetriable: true,
+	}}
+	return partition.ScanInbox(&d.state, in.addr, func(m *partition.InboxMessage) bool {
+		if reply := partition.ReplyToClient(m.Event.Body, deleted); reply != nil {
+			d.tellReply(in, reply, true)
+		}
+		return true
+	})
+}

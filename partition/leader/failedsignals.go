@@ -1,0 +1,183 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// FailedSignalsRequest lists the failed signals of one partition, in the order of their entities' IDs.
+type FailedSignalsRequest struct {
+	Partition uint32
+	Hub       history.TaskHub
+	Prefix    history.InstanceID // of the IDs; empty: all
+	After     history.InstanceID // Next of the page before; empty: the first page
+}
+
+// FailedSignalsPage has all kept signals of some entities; those of one entity the newest first.
+type FailedSignalsPage struct {
+	Signals []history.FailedSignal
+	Next    history.InstanceID // After of the next request; empty at the end
+}
+
+// failedPerPage is the length from which a page takes no further entity.
+const failedPerPage = 100
+
+// FailedSignals lists failed signals. It sees everything that was committed before the call.
+func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (page FailedSignalsPage, err error) {
+	if err := history.ValidateTaskHub(req.Hub); err != nil {
+		return page, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if err := l.loop.readers.confirm(ctx); err != nil {
+		return page, err
+	}
+	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
+		bytes := 0
+		return partition.ListFailedEntities(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(a partition.Address) (bool, error) {
+			if n := len(page.Signals); n >= failedPerPage || bytes >= maxPageBytes {
+				page.Next = page.Signals[n-1].Entity
+				return false, nil
+			}
+			kept, _, err := partition.ReadFailedSignals(s, a)
+			for _, f := range kept {
+				bytes += len(f.Input) + f.Failure.Bytes()
+			}
+			page.Signals = append(page.Signals, kept...)
+			return true, err
+		})
+	})
+	return page, err
+}
+
+// DismissRequest deletes the signals of an entity that failed up to a time. A second copy changes nothing, so it
+// has no identity.
+type DismissRequest struct {
+	Entity InstanceRef
+	Until  time.Time
+}
+
+// DismissFailedSignals returns when the signals are deleted. It is no error if there are none.
+func (l *Leader) DismissFailedSignals(ctx context.Context, req DismissRequest) error {
+	if err := validateEntity(req.Entity, RequestIdentity{}); err != nil {
+		return err
+	}
+	if req.Until.IsZero() {
+		return fmt.Errorf("%w: the time is missing up to which failed signals are dismissed", ErrInvalid)
+	}
+	_, err := l.call(ctx, &request{instance: req.Entity, command: &req})
+	return err
+}
+
+func (r *DismissRequest) do(l *loop, q *request, in *loadedInstance) error {
+	if err := partition.DismissFailedSignals(&l.state, in.addr, r.Until); err != nil {
+		return err
+	}
+	l.answer(q, StartAnswer{}, nil)
+	return nil
+}
+
+// failedSignals counts and keeps the signals whose operations have failed, and deletes them when they are too old.
+// For that it goes through the task hubs that have any, when the leadership begins and when one is due.
+type failedSignals struct {
+	*base
+	oldest time.Time       // when the oldest kept signal failed, as far as the round has seen; zero: there is none
+	done   bool            // no round is under way
+	after  history.TaskHub // the last one that the round has finished
+	lookAt time.Duration   // the next step begins no earlier, by the loop's uptime
+}
+
+// record adds the failed signals of a run to the open entry.
+func (fs *failedSignals) record(in *loadedInstance, j *job) error {
+	var failed []history.FailedSignal
+	for i, result := range j.batch.Results {
+		if signal, ok := j.messages[i].Event.Body.(*history.EntityOperationSignaled); ok && result.Failure != nil {
+			failed = append(failed, history.FailedSignal{Operation: signal.Operation, Time: fs.now, Input: signal.Input, Failure: result.Failure})
+		}
+	}
+	if failed == nil {
+		return nil
+	}
+	n := uint64(len(failed))
+	fs.whenCommitted(func() { fs.stats.FailedSignals += n })
+	if keep := fs.cfg.KeepFailedSignals; keep != nil && !keep() {
+		return nil
+	}
+	fs.noteKept(fs.now)
+	return partition.KeepFailedSignals(&fs.state, in.addr, failed)
+}
+
+func (fs *failedSignals) noteKept(failed time.Time) {
+	if !failed.IsZero() && (fs.oldest.IsZero() || failed.Before(fs.oldest)) {
+		fs.oldest = failed
+	}
+}
+
+// keptFrom returns when the age of a signal begins. A restore begins it again, as it does for retention.
+func (fs *failedSignals) keptFrom(failed time.Time) time.Time { return later(failed, fs.restored) }
+
+func (fs *failedSignals) due() time.Duration {
+	switch {
+	case !fs.done:
+		return fs.lookAt
+	case fs.oldest.IsZero():
+		return never
+	}
+	return max(fs.lookAt, fs.uptime+fs.keptFrom(fs.oldest).Add(history.FailedSignalAge).Sub(fs.now))
+}
+
+// step deletes some old signals of the next task hub.
+func (fs *failedSignals) step() error {
+	if fs.done {
+		fs.done, fs.after, fs.oldest = false, "", time.Time{}
+	}
+	hub, err := partition.NextHubWithFailedSignals(&fs.state, fs.cfg.Partition, fs.after)
+	if err != nil {
+		return err
+	}
+	if hub == "" {
+		fs.done, fs.lookAt = true, fs.uptime+retentionPause
+		return nil
+	}
+	until := fs.now.Add(-history.FailedSignalAge)
+	if fs.restored.After(until) {
+		until = time.Time{}
+	}
+	oldest, err := partition.ExpireFailedSignals(&fs.state, fs.cfg.Partition, hub, until)
+	if err != nil {
+		return err
+	}
+	if oldest.IsZero() || oldest.After(until) {
+		fs.after = hub
+		fs.noteKept(oldest)
+	}
+	fs.lookAt = fs.uptime + purgeRest
+	return fs.proposeIfFull()
+}
+
+// deleteFailedSignals deletes the failed signals of a task hub. They count as one instance.
+func (d *hubDeletion) deleteFailedSignals(hub history.TaskHub) (int, error) {
+	found, err := partition.DeleteFailedSignals(&d.state, d.cfg.Partition, hub)
+	if !found {
+		return 0, err
+	}
+	return 1, err
+}
+
+// purgeWithoutRecord answers the purge of an instance that has no record. An entity may still have failed signals.
+func (r *PurgeRequest) purgeWithoutRecord(l *loop, q *request, in *loadedInstance) error {
+	if in.entity != nil && r.IsChild(nil) {
+		found, err := partition.PurgeFailedSignals(&l.state, in.addr)
+		if err != nil {
+			return err
+		}
+		if found {
+			l.answers.concludePurge(q, 1, nil)
+			return nil
+		}
+	}
+	l.answers.concludePurge(q, 0, ErrNotFound)
+	return nil
+}
