@@ -77,12 +77,17 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 		// With windows that grow, gRPC sends a ping after almost every answer, to measure the link.
 		grpc.WithStaticStreamWindowSize(4 << 20),
 		grpc.WithStaticConnWindowSize(16 << 20),
-		// This detects a dead node also during a wait of minutes.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
+		keepaliveParams(false),
 		connectParams(time.Second),
 		grpc.WithStatsHandler(transferObserver{}),
 	}, c.dial...)
 	return &Client{config: c, nodes: newNodes(addresses, dial, s, c)}, nil
+}
+
+// keepaliveParams returns the pings that detect a dead node, also during a wait of minutes. Nodes allow them
+// without calls, but proxies may not.
+func keepaliveParams(withoutCalls bool) grpc.DialOption {
+	return grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second, PermitWithoutStream: withoutCalls})
 }
 
 // connectParams returns the timing of attempts to connect, with the longest pause between them.

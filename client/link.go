@@ -25,7 +25,7 @@ type link struct {
 	handshakes atomic.Int64 // that succeeded
 	moved      atomic.Int64 // when bytes were last sent or received, as a duration since created
 	transfers  atomic.Int64 // large requests and answers that are on their way
-	// suspect is set from an attempt without an answer until the next answer.
+	// suspect is set from an attempt without an answer until the next answer or connection.
 	suspect atomic.Bool
 }
 
@@ -72,6 +72,7 @@ func (t linkTransport) ClientHandshake(ctx context.Context, authority string, ra
 			return nil, nil, err
 		}
 	}
+	t.link.suspect.Store(false) // the new connection gets calls only if the other side answers
 	if t.link.handshakes.Add(1) > 1 {
 		t.reconnected()
 	}

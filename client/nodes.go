@@ -181,7 +181,10 @@ func (n *nodes) learnedOptions(l *link) []grpc.DialOption {
 		}
 	}
 	dial := append(slices.Clone(n.dial),
-		grpc.WithTransportCredentials(linkTransport{n.security.forLearned(hosts), l, func() {}}), connectParams(learnedBackoff))
+		grpc.WithTransportCredentials(linkTransport{n.security.forLearned(hosts), l, func() {}}),
+		connectParams(learnedBackoff),
+		keepaliveParams(true), // so that the next call need not find out that the node has vanished
+	)
 	if !slices.ContainsFunc(n.given, behindEnvironmentProxy) {
 		dial = append(dial, grpc.WithNoProxy()) // NO_PROXY has the names of the nodes, but rarely their IP addresses
 	}

@@ -130,6 +130,16 @@ func TestSilentLearnedAddress(t *testing.T) {
 		}
 		n.raise(c, 200)
 		balancer.got(t, 301)
+
+		// An idle client finds it out without a call.
+		leading.silent.Store(false)
+		time.Sleep(time.Minute) // simulated; the client tries the address again
+		n.raise(c, 30)
+		leading.got(t, 60)
+		leading.silent.Store(true)
+		time.Sleep(time.Minute) // simulated
+		n.raise(c, 10)
+		balancer.got(t, 311)
 	})
 }
 
