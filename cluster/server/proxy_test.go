@@ -34,7 +34,7 @@ func plainHTTP2() *http.Protocols {
 
 // proxy passes calls from the address of the tunnel to the address that choose returns. After the
 // timeout, it ends a call with status 504, or with RST_STREAM if the answer has begun.
-func (n *network) proxy(timeout time.Duration, choose func(*http.Request) string) {
+func (n *network) proxy(timeout time.Duration, choose func(*http.Request) string) *httputil.ReverseProxy {
 	transport := &http.Transport{
 		Protocols:   plainHTTP2(),
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return n.dial(ctx, address) },
@@ -52,6 +52,7 @@ func (n *network) proxy(timeout time.Duration, choose func(*http.Request) string
 		defer stop()
 		p.ServeHTTP(w, r.WithContext(ctx))
 	})
+	return p
 }
 
 func toFirst(*http.Request) string { return firstAddr }
@@ -135,6 +136,21 @@ func TestWaitsOutlastProxyTimeout(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A proxy can tell a node that waits from one that does not answer.
+func TestWaitBeginsItsAnswer(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network) {
+		e := endsAfter(time.Minute)
+		n.serveWith(firstAddr, e, e.member, Config{})
+		p := n.proxy(time.Second, toFirst)
+		p.ErrorHandler = func(_ http.ResponseWriter, r *http.Request, err error) {
+			t.Errorf("%s got no headers: %v", r.URL.Path, err)
+		}
+		if _, err := n.client(tunnel, client.WithGivenAddressesOnly()).Wait(t.Context(), "i"); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A proxy that looks for a node for some seconds is not a node that waits.

@@ -186,7 +186,9 @@ var waits = map[string]bool{
 
 func (s *Server) unary(log *slog.Logger) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		stop := beginAnswerSoon(ctx, info.FullMethod)
 		answer, trailer, err := s.doUnary(ctx, log, info.FullMethod, req, handler)
+		stop()
 		if trailer != nil {
 			_ = grpc.SetTrailer(ctx, trailer) // fails only if the call has ended
 		}
