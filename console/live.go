@@ -47,6 +47,7 @@ type livePage struct {
 	w      http.ResponseWriter
 	visit  *visit
 	screen screen
+	host   string // that the browser has asked for
 
 	shown string // the content that the browser has
 	next  update
@@ -56,7 +57,7 @@ type livePage struct {
 func (c *console) stream(w http.ResponseWriter, r *http.Request, v *visit, s screen) {
 	w.Header().Set("Content-Type", eventStream)
 	w.Header().Set("X-Accel-Buffering", "no") // for nginx
-	l := &livePage{console: c, w: w, visit: v, screen: s}
+	l := &livePage{console: c, w: w, visit: v, screen: s, host: r.Host}
 	select {
 	case c.streaming <- struct{}{}:
 		defer func() { <-c.streaming }()
@@ -143,12 +144,7 @@ func (l *livePage) tell(ctx context.Context, n client.News) error {
 		return nil // a description would wait for the node that is down
 	}
 	cluster, err := l.visit.client.Cluster(ctx)
-	l.next.Consoles = map[string]string{}
-	for _, node := range cluster.Nodes {
-		if node.ConsoleURL != "" {
-			l.next.Consoles[node.Name] = node.ConsoleURL
-		}
-	}
+	l.next.Consoles = consolesFor(l.host, cluster.Nodes)
 	return err
 }
 
