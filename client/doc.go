@@ -4,11 +4,10 @@
 //	h, err := client.Run(ctx, c, shop.Fulfil, order, client.WithID("order-42"))
 //	receipt, err := h.Result(ctx) // waits for the end
 //
-// [Dial] needs the address of one node or more; the client learns the others, and calls
-// those that prove to be of the same cluster. Functions
-// such as [Run] and [Query] use the descriptors of package reprise, so the compiler checks
-// inputs and outputs. Methods such as [Client.Start] and [Client.AskQuery] take names and
-// encoded payloads.
+// [Dial] needs the address of one node or more. The client learns the others, and calls those
+// that prove to be of the same cluster. Functions such as [Run] and [Query] use the
+// descriptors of package reprise, so the compiler checks inputs and outputs. Methods such as
+// [Client.Start] and [Client.AskQuery] take names and encoded payloads.
 //
 // # Repeated calls
 //
