@@ -15,6 +15,7 @@ import (
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretext"
 )
 
 const (
@@ -254,7 +255,7 @@ func (r *repetition) rest(ctx context.Context, pause time.Duration, address stri
 // that is also a request ID and the time when the call was first sent.
 func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Time) context.Context {
 	search := max(min(leaderTimeout, c.config.patience), time.Millisecond)
-	md := append(make([]string, 0, 10), "taskhub", string(c.config.hub), "reprise-leader-timeout", search.String())
+	md := append(make([]string, 0, 10), "taskhub", wiretext.FromHub(c.config.hub), "reprise-leader-timeout", search.String())
 	if isDispensable(ctx) {
 		md = append(md, "reprise-dispensable", "true")
 	}

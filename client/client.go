@@ -73,6 +73,7 @@ func Dial(addresses []string, opts ...Option) (*Client, error) {
 		s.renewed = renewed
 	}
 	dial := append([]grpc.DialOption{
+		grpc.WithChainUnaryInterceptor(explainUnary), grpc.WithChainStreamInterceptor(explainStream),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		// With windows that grow, gRPC sends a ping after almost every answer, to measure the link.
 		grpc.WithStaticStreamWindowSize(4 << 20),

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
 )
 
 // formats are the functions of templates.
@@ -99,10 +100,10 @@ func payload(p history.Payload) string {
 	if len(p) > shownBytes {
 		return fmt.Sprintf("%s…\n\n%s in all. The command line prints all of it with -o json.", bytes.ToValidUTF8(p[:shownBytes], nil), count(len(p), "byte"))
 	}
-	var indented bytes.Buffer
-	shallow := bytes.Count(p, []byte("["))+bytes.Count(p, []byte("{")) <= 200 // indentation grows with the square of the depth
-	if shallow && json.Indent(&indented, p, "", "  ") == nil {
-		p = indented.Bytes()
+	if json.Valid(p) {
+		if indented := eventjson.Indent(p); len(indented) <= 4*shownBytes {
+			p = indented
+		}
 	}
 	return history.Shorten(strings.ToValidUTF8(string(p), "\uFFFD"), 4*shownBytes)
 }

@@ -130,7 +130,13 @@ func (instances) Brief(in client.Instance) string {
 
 // search leads to the instance with an ID, or else to all whose IDs begin like that.
 func search(ctx context.Context, w http.ResponseWriter, v *visit) error {
-	id := history.InstanceID(strings.TrimSpace(v.Get("q")))
+	typed := history.InstanceID(v.Get("q"))
+	id := history.InstanceID(strings.TrimSpace(string(typed)))
+	if id != typed { // the spaces were probably copied by mistake, but an ID can have them
+		if _, err := v.client.Status(client.Dispensable(ctx), typed); err == nil {
+			id = typed
+		}
+	}
 	if id.IsEntity() {
 		redirect(w, v.To("entities", "prefix", id))
 		return nil

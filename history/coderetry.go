@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
@@ -69,5 +70,5 @@ func (f *Failure) Brief() string {
 	default:
 		text = fmt.Sprintf("%s: %s", f.Type, f.Message)
 	}
-	return Shorten(text, 200)
+	return strings.ToValidUTF8(Shorten(text, 200), "\uFFFD") // a node of release 0.3 cannot send other texts
 }

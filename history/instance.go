@@ -35,11 +35,7 @@ type InvalidIDError struct {
 }
 
 func (e *InvalidIDError) Error() string {
-	shown := e.ID
-	if len(shown) > 64 {
-		shown = shown[:64] + "…"
-	}
-	return fmt.Sprintf("%s %q %s", e.What, shown, e.Reason)
+	return fmt.Sprintf("%s %q %s", e.What, Shorten(e.ID, 64), e.Reason)
 }
 
 // ValidateOrchestrationID reports why id cannot name an orchestration: it is

@@ -3,6 +3,7 @@ package otelreprise
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"go.opentelemetry.io/otel"
@@ -40,8 +41,8 @@ func (t *Tracing) Client(next client.Handler) client.Handler {
 		if call.Operation == "raise" {
 			kind = trace.SpanKindProducer
 		}
-		ctx, span := t.tracer.Start(ctx, name, trace.WithSpanKind(kind), trace.WithAttributes(
-			attribute.String("reprise.taskhub", string(call.TaskHub)), attribute.String("reprise.instance", string(call.Instance))))
+		ctx, span := t.tracer.Start(ctx, valid(name), trace.WithSpanKind(kind), trace.WithAttributes(
+			textAttribute("reprise.taskhub", string(call.TaskHub)), textAttribute("reprise.instance", string(call.Instance))))
 		defer span.End()
 		switch call.Operation {
 		case "start", "execute", "signal", "call", "raise":
@@ -51,7 +52,7 @@ func (t *Tracing) Client(next client.Handler) client.Handler {
 		}
 		err := next(ctx, call)
 		if err != nil {
-			span.SetStatus(codes.Error, guard.Text(err))
+			span.SetStatus(codes.Error, valid(guard.Text(err)))
 		}
 		return err
 	}
@@ -66,14 +67,14 @@ func (t *Tracing) Activity(next reprise.ActivityHandler) reprise.ActivityHandler
 		if a.Trace.Parent == "" {
 			return next(ctx, input)
 		}
-		ctx, span := t.tracer.Start(within(ctx, a.Trace), "attempt "+a.Name, trace.WithAttributes(
-			attribute.String("reprise.taskhub", string(a.TaskHub)),
-			attribute.String("reprise.instance", string(a.Instance)),
-			attribute.String("reprise.execution", string(a.Execution)),
-			attribute.String("reprise.activity", a.Name),
+		ctx, span := t.tracer.Start(within(ctx, a.Trace), "attempt "+valid(a.Name), trace.WithAttributes(
+			textAttribute("reprise.taskhub", string(a.TaskHub)),
+			textAttribute("reprise.instance", string(a.Instance)),
+			textAttribute("reprise.execution", string(a.Execution)),
+			textAttribute("reprise.activity", a.Name),
 			attribute.Int("reprise.attempt", a.Number),
-			attribute.String("reprise.fence", a.Fence.String()),
-			attribute.String("reprise.node", a.Node),
+			textAttribute("reprise.fence", a.Fence.String()),
+			textAttribute("reprise.node", a.Node),
 		))
 		returned := false
 		defer func() {
@@ -84,7 +85,7 @@ func (t *Tracing) Activity(next reprise.ActivityHandler) reprise.ActivityHandler
 		}()
 		output, err := next(ctx, input)
 		if returned = true; err != nil {
-			span.SetStatus(codes.Error, guard.Text(err))
+			span.SetStatus(codes.Error, valid(guard.Text(err)))
 		}
 		return output, err
 	}
@@ -98,14 +99,14 @@ func (t *Tracing) Record(s history.Span) {
 	own := trace.SpanContextFromContext(within(context.Background(), s.Trace)).SpanID()
 	ctx := context.WithValue(within(context.Background(), s.Parent), given{}, own)
 	attributes := []attribute.KeyValue{
-		attribute.String("reprise.taskhub", string(s.Hub)),
-		attribute.String("reprise.instance", string(s.Instance)),
-		attribute.String("reprise.execution", string(s.Execution)),
-		attribute.String("reprise."+string(s.Kind), s.Name),
-		attribute.String("reprise.status", s.Status.String()),
+		textAttribute("reprise.taskhub", string(s.Hub)),
+		textAttribute("reprise.instance", string(s.Instance)),
+		textAttribute("reprise.execution", string(s.Execution)),
+		textAttribute("reprise."+string(s.Kind), s.Name),
+		textAttribute("reprise.status", s.Status.String()),
 	}
 	if s.Version != "" {
-		attributes = append(attributes, attribute.String("reprise.version", s.Version))
+		attributes = append(attributes, textAttribute("reprise.version", s.Version))
 	}
 	name := string(s.Kind) + " " + s.Name
 	switch s.Kind {
@@ -113,7 +114,7 @@ func (t *Tracing) Record(s history.Span) {
 		attributes = append(attributes, attribute.Int("reprise.task", int(s.TaskID)), attribute.Int("reprise.attempts", s.Attempts))
 	case history.OperationSpan:
 		entity, _ := s.Instance.Entity() // without the key, because there should be few names of spans
-		attributes = append(attributes, attribute.String("reprise.entity", entity))
+		attributes = append(attributes, textAttribute("reprise.entity", entity))
 		name += " of " + entity
 	}
 	options := []trace.SpanStartOption{trace.WithTimestamp(s.Began), trace.WithAttributes(attributes...)}
@@ -123,7 +124,7 @@ func (t *Tracing) Record(s history.Span) {
 	if link := trace.SpanContextFromContext(within(context.Background(), s.Link)); link.IsValid() {
 		options = append(options, trace.WithLinks(trace.Link{SpanContext: link}))
 	}
-	_, span := t.tracer.Start(ctx, name, options...)
+	_, span := t.tracer.Start(ctx, valid(name), options...)
 	if span.IsRecording() && span.SpanContext().SpanID() != own {
 		t.warn.Do(func() { otel.Handle(errIDs) })
 	}
@@ -132,10 +133,15 @@ func (t *Tracing) Record(s history.Span) {
 		if s.Failure != nil {
 			text = s.Failure.Message
 		}
-		span.SetStatus(codes.Error, text)
+		span.SetStatus(codes.Error, valid(text))
 	}
 	span.End(trace.WithTimestamp(s.Ended))
 }
+
+// valid returns a text as UTF-8. An exporter drops a whole batch of spans if one has another text.
+func valid(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
+
+func textAttribute(key, text string) attribute.KeyValue { return attribute.String(key, valid(text)) }
 
 // The headers of W3C Trace Context.
 const (

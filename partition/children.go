@@ -280,7 +280,7 @@ func terminatedFailure(a Address, reason history.Payload) *history.Failure {
 	switch {
 	case len(reason) == 0:
 	case len(reason) > shown:
-		text += fmt.Sprintf(": %s… (%d bytes)", reason[:shown], len(reason))
+		text += fmt.Sprintf(": %s (%d bytes)", history.Shorten(string(reason[:shown+1]), shown), len(reason))
 	default:
 		text += ": " + string(reason)
 	}

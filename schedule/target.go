@@ -3,6 +3,7 @@ package schedule
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -34,13 +35,19 @@ type plainTarget Target
 func (t Target) MarshalJSON() ([]byte, error) {
 	out := targetJSON{plainTarget: plainTarget(t)}
 	// Encoding removes spaces and escapes some characters. The bytes of another codec may look like JSON.
-	if encoded, err := json.Marshal(json.RawMessage(t.Input)); err == nil && len(t.Input) > 0 && len(encoded) <= MaxInputBytes {
+	if encoded, err := json.Marshal(json.RawMessage(t.Input)); err == nil && len(t.Input) > 0 && len(encoded) <= MaxInputBytes && nests(encoded) {
 		out.Input = encoded
 	}
 	if !bytes.Equal(out.Input, t.Input) {
 		out.InputBytes = t.Input
 	}
 	return json.Marshal(out)
+}
+
+// nests reports whether JSON stays valid within a schedule, and within a list of them. Parsers limit the depth.
+func nests(value []byte) bool {
+	const levels = 16
+	return json.Valid(slices.Concat(bytes.Repeat([]byte("["), levels), value, bytes.Repeat([]byte("]"), levels)))
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretext"
 )
 
 // format is the version of the files.
@@ -66,6 +67,9 @@ func encode(e history.Event, of history.InstanceID) ([]byte, error) {
 		return nil, err
 	}
 	text, err := protojson.Marshal(m)
+	if err != nil {
+		text, err = protojson.Marshal(wiretext.Repaired(m))
+	}
 	if err != nil {
 		return nil, err
 	}

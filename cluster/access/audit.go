@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -104,7 +105,7 @@ func (a *auditLog) add(r Record) {
 		return
 	}
 	for _, text := range []*string{&r.Call, &r.TaskHub, &r.Instance, &r.Node, &r.Job} {
-		*text = (*text)[:min(len(*text), maxAuditText)]
+		*text = strings.ToValidUTF8((*text)[:min(len(*text), maxAuditText)], "")
 	}
 	if a.path == "" {
 		a.log.Info("audit", "caller", r.Caller, "address", r.Address, "call", r.Call, "task-hub", r.TaskHub,

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
@@ -69,14 +68,8 @@ func (h *Handler) send(w http.ResponseWriter, a answer) {
 	}
 }
 
-// valueOf returns a payload for an answer. One that is not JSON becomes a string, or an object with the
-// field base64 if a string would lose bytes.
-func valueOf(p history.Payload) any {
-	if !utf8.Valid(p) {
-		return map[string][]byte{"base64": p}
-	}
-	return eventjson.Payload(p)
-}
+// valueOf returns a payload for an answer.
+func valueOf(p history.Payload) any { return eventjson.Payload(p) }
 
 // textPayload returns a text as a JSON string. An empty text is no payload.
 func textPayload(text string) history.Payload {

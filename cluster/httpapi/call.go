@@ -51,13 +51,22 @@ func newCall(r *http.Request) (_ *call, err error) {
 	c.ref.Hub = cmp.Or(history.TaskHub(c.query.text("taskHub")), history.DefaultTaskHub)
 	switch key := c.path["entityKey"]; key {
 	case "":
-		c.setID(history.InstanceID(c.path["instanceId"]))
+		c.setID(history.InstanceID(c.part("instanceId")))
 	case emptyKey:
-		c.setID(history.EntityID(c.path["entityName"], ""))
+		c.setID(history.EntityID(c.part("entityName"), ""))
 	default:
-		c.setID(history.EntityID(c.path["entityName"], key))
+		c.setID(history.EntityID(c.part("entityName"), c.part("entityKey")))
 	}
 	return c, nil
+}
+
+// part returns a variable of the path that is an ID, or a part of one.
+func (c *call) part(name string) string {
+	text := c.path[name]
+	if literal, ok := strings.CutPrefix(text, literalMark); ok && (isDots(literal) || literal == emptyKey) {
+		return literal
+	}
+	return text
 }
 
 // setID says which instance the call is about.

@@ -36,7 +36,7 @@ func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
 	if c.query.err != nil {
 		return answer{}, c.query.err
 	}
-	if name := c.path["entityName"]; name != "" {
+	if name := c.part("entityName"); name != "" {
 		q.Prefix = history.EntityID(name, "")
 	}
 	list, err := h.node.Entities(ctx, q)

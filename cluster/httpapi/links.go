@@ -52,5 +52,19 @@ func (c *call) instanceURL() string {
 	if sent, err := url.ParseRequestURI(r.RequestURI); err == nil && strings.HasSuffix(sent.EscapedPath(), rest) {
 		path = sent.EscapedPath() // it still has the path under which the handler is mounted
 	}
-	return scheme + r.Host + strings.TrimSuffix(path, rest) + "/instances/" + url.PathEscape(string(c.ref.ID))
+	return scheme + r.Host + strings.TrimSuffix(path, rest) + "/instances/" + segmentOf(c.ref.ID)
 }
+
+// literalMark stands in a path before a text that would mean something else there. No ID has this character.
+const literalMark = "?"
+
+// segmentOf returns an ID as a part of a path.
+func segmentOf(id history.InstanceID) string {
+	if isDots(string(id)) {
+		id = literalMark + id
+	}
+	return url.PathEscape(string(id))
+}
+
+// isDots reports whether clients and proxies remove a text from a path. Browsers do so even if it is escaped.
+func isDots(text string) bool { return text == "." || text == ".." }

@@ -12,7 +12,7 @@ x-shared:
   - &instanceId {name: instanceId, in: path, required: true, schema: {type: string}, description: The ID of the instance.}
   - &eventName {name: eventName, in: path, required: true, schema: {type: string}, description: The name of the event.}
   - &entityName {name: entityName, in: path, required: true, schema: {type: string}, description: The name of the entity.}
-  - &entityKey {name: entityKey, in: path, required: true, schema: {type: string}, description: The key of the entity; $ is the empty key.}
+  - &entityKey {name: entityKey, in: path, required: true, schema: {type: string}, description: 'The key of the entity; $ is the empty key. Write %3F before a key that is one dot, two dots or $.'}
   - &taskHub {name: taskHub, in: query, schema: {type: string, default: default}, description: The task hub.}
   - &connection {name: connection, in: query, schema: {type: string}, description: Has no effect.}
   - &version {name: version, in: query, schema: {type: string}, description: The version of the orchestrator.}

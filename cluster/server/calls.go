@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/internal/wiretext"
 )
 
 // callStreamAge is how long a stream takes new calls. Without a limit, it would outlive [connectionAge].
@@ -177,7 +178,7 @@ func (s *callStream) reply(ctx context.Context, a *reprisev1.StreamedAnswer) {
 // invoke does a call with the checks, records and metrics of a unary call.
 func (c *callService) invoke(ctx context.Context, call *reprisev1.StreamedCall) *reprisev1.StreamedAnswer {
 	read := func(req any) error {
-		if err := proto.Unmarshal(call.GetRequest(), req.(proto.Message)); err != nil {
+		if err := wiretext.Unmarshal(call.GetRequest(), req.(proto.Message)); err != nil {
 			return status.Errorf(codes.Internal, "decode the request: %v", err)
 		}
 		return nil
@@ -190,7 +191,7 @@ func (c *callService) invoke(ctx context.Context, call *reprisev1.StreamedCall) 
 	})
 	a := &reprisev1.StreamedAnswer{Id: call.GetId()}
 	if err == nil {
-		if a.Body, err = proto.Marshal(response.(proto.Message)); err == nil {
+		if a.Body, err = wiretext.Append(nil, response.(proto.Message)); err == nil {
 			return a
 		}
 		err = status.Errorf(codes.Internal, "encode the response: %v", err)

@@ -11,12 +11,14 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/internal/wiretext"
 )
 
 // maxParts bounds the memory of a decoded request. 64 MiB of empty actions would take gigabytes.
 const maxParts = 1 << 20
 
-// codec is the codec for protobuf. It refuses a request with too many parts, and has short cuts for workers.
+// codec is the codec for protobuf. It refuses a request with too many parts, repairs texts that are not UTF-8, and
+// has short cuts for workers.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(grpcproto.Name)} }
@@ -31,18 +33,24 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 			return mem.BufferSlice{mem.SliceBuffer(m.ProtoReflect().GetUnknown())}, nil
 		}
 	}
-	return c.CodecV2.Marshal(v)
+	data, err := c.CodecV2.Marshal(v)
+	if m, ok := v.(proto.Message); ok && err != nil {
+		return c.CodecV2.Marshal(wiretext.Repaired(m))
+	}
+	return data, err
 }
 
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, ok := v.(proto.Message)
-	if !ok || data.Len() <= 2*maxParts { // a part has at least two bytes
+	if !ok {
 		return c.CodecV2.Unmarshal(data, v)
 	}
 	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer whole.Free()
-	if n := wire.CountParts(whole.ReadOnlyData(), m.ProtoReflect().Descriptor()); n > maxParts {
-		return fmt.Errorf("the request has %d nested messages and list elements; at most %d are allowed", n, maxParts)
+	if whole.Len() > 2*maxParts { // a part has at least two bytes
+		if n := wire.CountParts(whole.ReadOnlyData(), m.ProtoReflect().Descriptor()); n > maxParts {
+			return fmt.Errorf("the request has %d nested messages and list elements; at most %d are allowed", n, maxParts)
+		}
 	}
-	return proto.Unmarshal(whole.ReadOnlyData(), m)
+	return wiretext.Unmarshal(whole.ReadOnlyData(), m)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -31,7 +32,7 @@ func instanceRef(ctx context.Context, id string) (leader.InstanceRef, error) {
 func taskHub(ctx context.Context) (history.TaskHub, error) {
 	hub := history.DefaultTaskHub
 	if named := first(ctx, "taskhub"); named != "" {
-		hub = history.TaskHub(named)
+		hub = wiretext.Hub(named)
 	}
 	if hub == jobs.Hub {
 		return hub, fmt.Errorf("%w: the task hub %q belongs to the cluster; use \"reprise job\" to see jobs", leader.ErrInvalid, hub)

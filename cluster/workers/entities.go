@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -76,7 +77,7 @@ func entityItem(work history.Work, req leader.EntityRequest) (*item, error) {
 		}
 		m.OperationRequests = append(m.OperationRequests, operationEvent(e, req.Key.Instance))
 	}
-	request, err := proto.Marshal(m)
+	request, err := wiretext.Append(nil, m)
 	if err != nil {
 		return nil, fmt.Errorf("encode the work item: %w", err)
 	}

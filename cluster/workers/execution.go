@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/wiretext"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -78,7 +78,7 @@ func (x *execution) add(e history.Event) (encoded []byte, err error) {
 		if !x.adapt(m) {
 			return nil, nil
 		}
-		past.message(pastEventsField, func() { past.data, err = proto.MarshalOptions{}.MarshalAppend(past.data, m) })
+		past.message(pastEventsField, func() { past.data, err = wiretext.Append(past.data, m) })
 		if err != nil {
 			return nil, fmt.Errorf("encode an event of type %v: %w", e.Body.Kind(), err)
 		}

@@ -30,7 +30,8 @@ var layers = []layer{
 	{packages: []string{"history"}, imports: []string{"internal/pack"}},
 	{packages: []string{"schedule"}, imports: []string{"history"}},
 	{packages: []string{"timeline", "why"}, imports: []string{"history"}},
-	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "schedule", "timeline", "why"}},
+	{packages: []string{"api/..."}, imports: []string{"api/...", "history", "internal/wiretext", "schedule", "timeline", "why"}},
+	{packages: []string{"internal/wiretext"}, imports: []string{"api/durabletask", "history"}, tests: []string{"api/reprisev1"}},
 	{packages: []string{"internal/certs", "internal/dose", "internal/freeaddr", "internal/lint", "internal/nodeproc", "internal/profiles", "internal/releases", "internal/rowpage", "internal/shell", "internal/wiretest"}},
 	{packages: []string{"internal/heavy"}, imports: []string{"internal/dose"}},
 	{packages: []string{"internal/dose/testlong"}, imports: []string{"internal/dose", "internal/lint"}},
@@ -53,14 +54,14 @@ var layers = []layer{
 	// nodes and clients
 	{packages: []string{"cluster/executor/..."}, imports: []string{".", "cluster/executor/...", "engine", "history", "partition/leader", "internal/batch", "internal/guard", "internal/peer"}},
 	{packages: []string{"cluster/access"}, imports: []string{"history", "internal/certs"}},
-	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/internal/purgejob", "cluster/jobs", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer"}, tests: []string{"client"}},
+	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/internal/purgejob", "cluster/jobs", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer", "internal/wiretext"}, tests: []string{"client"}},
 	{packages: []string{"cluster/internal/purgejob"}, imports: []string{"cluster", "cluster/access", "cluster/jobs", "history", "partition/leader"}},
 	{packages: []string{"cluster/httpapi"}, imports: []string{"cluster", "cluster/access", "cluster/internal/purgejob", "cluster/jobs", "history", "internal/eventjson", "partition/leader"}, tests: []string{".", "embedded"}},
 	{packages: []string{"cluster/layout"}, imports: []string{"history", "internal/peer"}},
 	{packages: []string{"cluster/gossip"}, imports: []string{"cluster/layout", "internal/peer"}},
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader"}},
 	{packages: []string{"cluster/activities"}, imports: []string{".", "cluster/rpc", "history", "internal/peer", "partition/leader"}},
-	{packages: []string{"cluster/workers"}, imports: []string{".", "api/...", "cluster/rpc", "history", "internal/batch", "internal/peer", "partition", "partition/leader", "schedule"}},
+	{packages: []string{"cluster/workers"}, imports: []string{".", "api/...", "cluster/rpc", "history", "internal/batch", "internal/peer", "internal/wiretext", "partition", "partition/leader", "schedule"}},
 	{packages: []string{"cluster/remotecode"}, imports: []string{"cluster/rpc", "history", "internal/peer", "partition/leader"}},
 	{packages: []string{"cluster/internal/preview"}, imports: []string{"history", "partition", "partition/leader"}},
 	{packages: []string{"cluster/internal/local"}, imports: []string{"cluster/gossip", "cluster/jobs", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition/leader", "raftlog"}},
@@ -74,13 +75,13 @@ var layers = []layer{
 	},
 	{
 		packages: []string{"client/..."},
-		imports:  []string{".", "api/...", "client/...", "history", "schedule", "timeline", "why", "internal/certs"},
+		imports:  []string{".", "api/...", "client/...", "history", "schedule", "timeline", "why", "internal/certs", "internal/wiretext"},
 	},
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history", "internal/guard"}},
 	{packages: []string{"embedded"}, imports: []string{".", "client", "cluster", "cluster/access", "cluster/httpapi", "cluster/server", "console", "history", "internal/certs"}, tests: []string{"internal/testworker", "schedule"}},
-	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/shell", "schedule", "timeline", "why"}, tests: []string{"reprisetest"}},
+	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/eventjson", "internal/shell", "schedule", "timeline", "why"}, tests: []string{"reprisetest"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"schedule"}},
 
 	// built only on the authoring API
@@ -112,7 +113,7 @@ var foreign = []struct {
 	packages []string
 	why      string
 }{
-	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/testworker"}, "only the network API uses protobuf"},
+	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/testworker", "internal/wiretext"}, "only the network API uses protobuf"},
 	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/sim/...", "internal/testworker"}, "only the network API uses gRPC"},
 	{"github.com/hashicorp/raft", []string{"raftlog/...", "internal/sim/..."}, "only raftlog may depend on the Raft library"},
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},

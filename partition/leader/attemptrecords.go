@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -39,7 +40,7 @@ func (ac *activities) noteFailed(a *attempt, f *history.Failure, retry time.Time
 }
 
 func attemptError(f *history.Failure) string {
-	return history.Shorten(cmp.Or(f.Text(), f.Type, "no message"), 200)
+	return strings.ToValidUTF8(history.Shorten(cmp.Or(f.Text(), f.Type, "no message"), 200), "\uFFFD")
 }
 
 // noteLost adds an attempt whose node or worker is gone. [activities.dispatchAgain] must follow: it writes the row
