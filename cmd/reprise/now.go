@@ -62,7 +62,7 @@ func overviewText(o history.Overview) string {
 	var text strings.Builder
 	switch {
 	case len(o.NodeProblems) > 0:
-		fmt.Fprintf(&text, "The cluster needs you: %s. See \"reprise cluster\".\n\n", strings.Join(o.NodeProblems, "; "))
+		printf(&text, "The cluster needs you: %s. See \"reprise cluster\".\n\n", strings.Join(o.NodeProblems, "; "))
 	case len(o.Troubles) == 0:
 		text.WriteString("Nothing needs you.\n\n")
 	}

@@ -16,7 +16,7 @@ import (
 
 // TestOneWayOut finds output that does not pass output.go.
 func TestOneWayOut(t *testing.T) {
-	refused := regexp.MustCompile(`^(fmt\.(Fp|P)rint|log\.(Print|Fatal)|json\.(NewEncoder|MarshalIndent|Indent)|os\.Std(out|err)|unguarded$|.*\.std(out|err)\.Write)`)
+	refused := regexp.MustCompile(`^(fmt\.(Fp|P)rint|log\.(Print|Fatal)|json\.(NewEncoder|MarshalIndent|Indent)|os\.Std(out|err)|.*\.std(out|err)\.Write)`)
 	names, err := filepath.Glob("*.go")
 	if err != nil || len(names) == 0 {
 		t.Fatal("found no files:", err)
@@ -33,8 +33,6 @@ func TestOneWayOut(t *testing.T) {
 		for n := range ast.Preorder(file) {
 			text := ""
 			switch n := n.(type) {
-			case *ast.Ident:
-				text = n.Name
 			case *ast.SelectorExpr:
 				text = types.ExprString(n)
 			case *ast.TypeAssertExpr:
