@@ -89,14 +89,18 @@ type Replica struct {
 	Damage string `json:"damage,omitempty"`
 }
 
-// StopCost is what a cluster would lose if a node stopped now. Each string is one reason not to
-// stop it. It is safe if there are none.
+// StopCost is what a cluster would lose if a node stopped now. Each string of Partitions and Code is
+// one reason not to stop it. It is safe if there are none.
 type StopCost struct {
 	// Partitions are about partitions that would stop, or would have no complete copy of their
 	// data.
 	Partitions []string `json:"partitions"`
 	// Code is what only this node can run. Instances that need it would wait.
 	Code []string `json:"code"`
+	// Activities and AtMostOnce name the attempts that the stop cuts off unless they end in time. The former
+	// would run again, and the latter would fail. A busy node always has some.
+	Activities []string `json:"activities,omitempty"`
+	AtMostOnce []string `json:"atMostOnce,omitempty"`
 }
 
 // SafeToStop returns what the cluster would lose if a node stopped now. The answer is true for one
@@ -104,7 +108,10 @@ type StopCost struct {
 func (c *Client) SafeToStop(ctx context.Context, node string) (StopCost, error) {
 	what := c.general("safe-to-stop", "check whether %s can stop", node)
 	m, err := ask(ctx, c, what, reprisev1.NewRepriseServiceClient, reprisev1.RepriseServiceClient.SafeToStop, &reprisev1.SafeToStopRequest{Node: node})
-	return StopCost{Partitions: append([]string{}, m.GetPartitions()...), Code: append([]string{}, m.GetCode()...)}, err
+	return StopCost{
+		Partitions: append([]string{}, m.GetPartitions()...), Code: append([]string{}, m.GetCode()...),
+		Activities: m.GetActivities(), AtMostOnce: m.GetAtMostOnce(),
+	}, err
 }
 
 // RemoveNode removes a node from the cluster for good. It returns when that is committed; the

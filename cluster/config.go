@@ -93,13 +93,16 @@ type Config struct {
 	// Activities is how many activities run here at a time; 0 is 64 for each
 	// processor that Go uses.
 	Activities int
+	// StopGrace is how long [Node.Stop] waits for running activities; 0 is [DefaultStopGrace], and with a negative
+	// value it does not wait. Activities that take longer run again, or fail if they may run at most once.
+	StopGrace time.Duration
 	// WorkerStepTimeout is how long a worker of the Durable Task protocol may take for a step of an
 	// orchestration or an entity; 0 is 30 seconds. WorkerActivityTimeout is the same for an activity; 0 is an
 	// hour. After that, the work is given out again.
 	WorkerStepTimeout, WorkerActivityTimeout time.Duration
 	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity; 0 is a second.
 	// A worker that shuts down needs that time. The activities of one that has died wait as long.
-	// A node that stops waits for the activities of its workers up to this long or 5 seconds, whichever is longer.
+	// A node that stops waits for the activities of its workers up to this long or StopGrace, whichever is longer.
 	WorkerActivityGrace time.Duration
 	// Program identifies the code that this process runs. When a node comes with a new
 	// program, or with the same one that binds other functions, it tries the instances once that
@@ -208,6 +211,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.OperationWait != 0 {
 		c.Limits.OperationWait = c.OperationWait
+	}
+	if c.StopGrace == 0 {
+		c.StopGrace = DefaultStopGrace
 	}
 	if c.Activities <= 0 {
 		c.Activities = 64 * runtime.GOMAXPROCS(0)

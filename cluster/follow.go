@@ -29,9 +29,7 @@ func (n *Node) follow(ctx context.Context) {
 			n.fatal(err)
 			return
 		case errors.Is(err, ErrRemoved):
-			drain, cancel := context.WithTimeout(ctx, drainPatience)
-			n.runner.Drain(drain)
-			cancel()
+			n.finishActivities(ctx)
 			n.fatal(err)
 			return
 		case err != nil && ctx.Err() == nil:
@@ -99,11 +97,12 @@ func (n *Node) learnCode(name peer.NodeID) {
 	if !ok {
 		return // observe asks again
 	}
-	if !leaving {
-		n.dispatcher.SetTarget(name, activities.Offer{
-			Process: info.Process, Activities: info.Activities, Labels: info.Labels, Capacity: info.Capacity,
-		})
+	if leaving {
+		info.Capacity = 0 // it takes no attempts, but those that it runs count towards the limits of the cluster
 	}
+	n.dispatcher.SetTarget(name, activities.Offer{
+		Process: info.Process, Activities: info.Activities, Labels: info.Labels, Capacity: info.Capacity,
+	})
 	n.bindingsChanged()
 	n.goNames.learn(name, info)
 }

@@ -51,7 +51,7 @@ func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveSafeToStop says whether this node can stop now. With ?ignore-code, code that only this node
-// has is no reason against it.
+// has is no reason against it. With ?protect-at-most-once, running activities that a stop could fail are one.
 func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 	health(func(ctx context.Context) error {
 		cost, err := n.SafeToStop(ctx, string(n.self))
@@ -61,7 +61,11 @@ func (n *Node) serveSafeToStop(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("ignore-code") {
 			cost.Code = nil
 		}
-		if reasons := cost.Reasons(); len(reasons) > 0 {
+		reasons := cost.Reasons()
+		if r.URL.Query().Has("protect-at-most-once") {
+			reasons = append(reasons, cost.AtMostOnce...)
+		}
+		if len(reasons) > 0 {
 			return errors.New(strings.Join(reasons, "\n"))
 		}
 		return nil

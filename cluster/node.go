@@ -89,7 +89,7 @@ type Node struct {
 	addrs      addresses
 	announcing sync.Mutex // held while the others are told about this node
 
-	leaving atomic.Bool // a graceful stop has begun
+	stopBegan atomic.Pointer[time.Time] // nil: no graceful stop has begun
 
 	mu       sync.Mutex // guards the fields below
 	stopping bool
@@ -290,7 +290,7 @@ func (n *Node) connect() {
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.code, Leaders: n.router,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
-		Measure: n.metrics.byName.attemptEnded, Clock: n.control.Clocks.Fastest,
+		Measure: n.metrics.byName.attemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.cfg.workerStopGrace(),
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.pool.TakeActivity, HasWorkers: n.directory.AnyAt,
 	})
 	n.messages = route.NewMessages(n.ctx, n.relay, n.router)

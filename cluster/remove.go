@@ -45,10 +45,14 @@ const deathPatience = 5 * time.Second
 // describeSettled describes the cluster. People stop a node and remove it right after, so it first
 // waits until the cluster has adapted to that.
 func (n *Node) describeSettled(ctx context.Context, name peer.NodeID) (Description, error) {
-	for deadline := time.Now().Add(deathPatience); ; {
+	began := time.Now()
+	for deadline := began.Add(deathPatience); ; {
 		changed, stops := n.changed.Wait(), n.stopsNow(ctx, name)
 		d, err := n.Describe(ctx)
 		unled := slices.ContainsFunc(d.Partitions, func(p PartitionDescription) bool { return p.Leader == "" })
+		if m, alive := n.members.Get(name); err == nil && alive && m.Leaving && time.Since(began) < n.cfg.stopGrace() && !n.layouts.Current().HasRemoved(name) {
+			deadline = time.Now().Add(deathPatience) // it waits for its activities
+		}
 		if err != nil || !unled && !stops || time.Now().After(deadline) {
 			return d, err
 		}
@@ -87,6 +91,8 @@ func checkRemoval(d Description, name string, force bool) error {
 		return fmt.Errorf("%w: %q; the nodes are %s", ErrNoNode, name, strings.Join(names, ", "))
 	case others == 0:
 		return fmt.Errorf("%w: no node except %s is alive and can take over its replicas", ErrRemovalRefused, name)
+	case d.Nodes[i].State == NodeLeaving && !force:
+		return fmt.Errorf("%w: %s is still stopping; try again when its process has ended", ErrRemovalRefused, name)
 	case d.Nodes[i].State != NodeDead && !force:
 		return fmt.Errorf("%w: %s is alive; stop it first. Or force the removal: the node then ends by itself when other nodes have its replicas", ErrRemovalRefused, name)
 	}

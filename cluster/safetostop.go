@@ -22,13 +22,16 @@ const (
 	stopPause    = 100 * time.Millisecond
 )
 
-// StopCost says what the cluster would lose if a node stopped now. Each string is one reason not
-// to stop it.
+// StopCost says what the cluster would lose if a node stopped now, one sentence in each string.
 type StopCost struct {
 	// Partitions are about partitions that would stop, or would have no complete copy of their data.
 	Partitions []string
 	// Code is what only this node can run. Instances that need it would wait.
 	Code []string
+	// Activities and AtMostOnce name the attempts that the stop cuts off unless they end within [Config].StopGrace.
+	// The former would run again, and the latter would fail. A busy node always has some, so they are not
+	// among the [StopCost.Reasons].
+	Activities, AtMostOnce []string
 }
 
 // Reasons returns all reasons not to stop the node; none if it is safe.
@@ -52,6 +55,7 @@ func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
 		if ctx.Err() != nil { // some had no time to answer
 			return StopCost{}, fmt.Errorf("ask all nodes: %w", ctx.Err())
 		}
+		info := told[c.node] // also if it is stopping
 		c.stopping = nil
 		for name := range told {
 			m, alive := n.members.Get(name)
@@ -63,15 +67,17 @@ func (n *Node) SafeToStop(ctx context.Context, node string) (StopCost, error) {
 			}
 		}
 		cost := c.cost(told)
-		if len(cost.Partitions) == 0 || time.Now().After(deadline) {
-			return cost, nil
+		if len(cost.Partitions) > 0 && !time.Now().After(deadline) {
+			c.learn(told)
+			select {
+			case <-time.After(stopPause):
+				continue
+			case <-ctx.Done():
+			}
 		}
-		c.learn(told)
-		select {
-		case <-time.After(stopPause):
-		case <-ctx.Done():
-			return cost, nil
-		}
+		cost.Code = n.codeCost(ctx, node, c.boundOnlyThere(told), len(cost.Partitions) == 0)
+		cost.Activities, cost.AtMostOnce = n.activityCost(ctx, c.node, info)
+		return cost, nil
 	}
 }
 
@@ -97,7 +103,7 @@ func (c *stopCheck) learn(told map[peer.NodeID]*local.NodeInfo) {
 	}
 }
 
-// cost returns what would be lost, by what the nodes say that will be left.
+// cost returns what the partitions would lose, by what the nodes say that will be left.
 func (c *stopCheck) cost(told map[peer.NodeID]*local.NodeInfo) StopCost {
 	because := make(map[string][]uint32)
 	for _, g := range c.groups {
@@ -108,13 +114,6 @@ func (c *stopCheck) cost(told map[peer.NodeID]*local.NodeInfo) StopCost {
 	var cost StopCost
 	for _, why := range slices.SortedFunc(maps.Keys(because), func(a, b string) int { return int(because[a][0]) - int(because[b][0]) }) {
 		cost.Partitions = append(cost.Partitions, local.GroupNames(because[why])+" "+why)
-	}
-	if info := told[c.node]; info != nil {
-		for _, name := range functionsOf(info) {
-			if !c.boundElsewhere(name, told) {
-				cost.Code = append(cost.Code, fmt.Sprintf("only %s can run the %s", c.node, name))
-			}
-		}
 	}
 	return cost
 }
@@ -173,22 +172,28 @@ func problemOf(info *local.NodeInfo, leading local.ReplicaInfo, id raftlog.Serve
 	return ""
 }
 
-func (c *stopCheck) boundElsewhere(function string, told map[peer.NodeID]*local.NodeInfo) bool {
+// boundOnlyThere returns the functions of the node that no other one binds.
+func (c *stopCheck) boundOnlyThere(told map[peer.NodeID]*local.NodeInfo) []function {
+	if told[c.node] == nil {
+		return nil
+	}
+	only := functionsOf(told[c.node])
 	for name, info := range told {
-		if name != c.node && slices.Contains(functionsOf(info), function) {
-			return true
+		if name != c.node {
+			elsewhere := functionsOf(info)
+			only = slices.DeleteFunc(only, func(f function) bool { return slices.Contains(elsewhere, f) })
 		}
 	}
-	return false
+	return only
 }
 
-func functionsOf(info *local.NodeInfo) (all []string) {
+func functionsOf(info *local.NodeInfo) (all []function) {
 	for _, f := range []struct {
 		kind  string
 		names []string
 	}{{"orchestration", info.Orchestrations}, {"orchestration", info.Versions}, {"activity", info.Activities}, {"entity", info.Entities}} {
 		for _, name := range f.names {
-			all = append(all, f.kind+" "+name)
+			all = append(all, function{f.kind, name})
 		}
 	}
 	return all

@@ -3,40 +3,65 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
+
+	"github.com/reprise-run/reprise/cluster/activities"
+	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// How long the steps of a graceful stop may take, if the context allows as much.
+// DefaultStopGrace is the default of [Config].StopGrace. With it, a stop fits the 30 seconds of Kubernetes.
+const DefaultStopGrace = 15 * time.Second
+
+// How long the other steps of a graceful stop may take, if the context allows as much.
 const (
 	handOverPatience = 3 * time.Second
-	drainPatience    = 5 * time.Second
 	leavePatience    = time.Second
 	unloadPatience   = time.Second
+	// recordTimeout is for the last results, which may need an election. Only recordOvertime of it lies
+	// beyond the grace.
+	recordTimeout  = 5 * time.Second
+	recordOvertime = 2 * time.Second
+	// stopTogether is how much later than this node another one may begin to stop, and still get its results recorded.
+	stopTogether = 2 * time.Second
+	othersPause  = 50 * time.Millisecond
 )
 
-// PrepareStop tells the others that the node leaves, and waits until its workers have ended their activities.
-// The limit is [Config].WorkerActivityGrace or 5 seconds, whichever is longer. Call it before the server stops,
-// because their answers need it. Then call [Node.Stop].
+// stopGrace is how long a stop waits for activities in Go, and workerStopGrace for those of workers.
+func (c Config) stopGrace() time.Duration       { return max(c.StopGrace, 0) }
+func (c Config) workerStopGrace() time.Duration { return max(c.StopGrace, c.WorkerActivityGrace) }
+
+// PrepareStop begins a graceful stop while the node still serves clients. The node takes no new attempts, tells
+// the others that it leaves, and waits for its running activities; see [Config].StopGrace. Call it before the
+// server stops, because workers answer through that, and activities may call it. Then call [Node.Stop].
 func (n *Node) PrepareStop(ctx context.Context) {
-	n.leaving.Store(true)
-	n.announce()
-	running := n.pool.RefuseActivities()
-	if running == 0 {
+	began := n.beginStop()
+	running := n.runner.Load() + n.pool.RefuseActivities()
+	if running == 0 || ctx.Err() != nil {
 		return
 	}
-	limit := max(drainPatience, n.cfg.WorkerActivityGrace)
-	n.log.Info("waiting for the activities of workers before the stop", "activities", running, "limit", limit)
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+	n.log.Info("waiting for activities before the stop", "activities", running, "stop-grace", n.cfg.stopGrace(), "for-workers", n.cfg.workerStopGrace())
 	n.HandOver(ctx) // now, because the process may be killed before the wait is over
-	n.pool.AwaitActivities(ctx)
+	n.awaitActivities(ctx, began)
 }
 
-func (n *Node) isLeaving() bool { return n.leaving.Load() || n.isStopping() }
+// beginStop makes the node take no new work. It returns the time of its first call, from which the grace counts.
+func (n *Node) beginStop() time.Time {
+	now := time.Now()
+	n.stopBegan.CompareAndSwap(nil, &now)
+	n.runner.BeginStop()
+	n.pool.RefuseActivities()
+	n.announce()
+	return *n.stopBegan.Load()
+}
 
-// Stop ends the node gracefully: it takes no new work, hands leadership over, gives running
-// activities a moment to end, and tells the others that it leaves. When ctx is done, Stop waits
-// for nothing more: if ctx is done from the start, the node ends as if it crashed.
+func (n *Node) isLeaving() bool { return n.stopBegan.Load() != nil || n.isStopping() }
+
+// Stop ends the node gracefully. It takes no new work, hands leadership over, waits for running activities
+// and the record of their results, and tells the others that it leaves. If other nodes stop, too, and need this
+// one for a majority, it also waits for their activities. [Config].StopGrace limits these waits.
+//
+// When ctx is done, Stop waits for nothing more: if ctx is done from the start, the node ends as if it crashed.
 func (n *Node) Stop(ctx context.Context) error {
 	n.mu.Lock()
 	if n.stopping {
@@ -45,11 +70,24 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.stopping = true
 	n.mu.Unlock()
-	n.announce()
+	if ctx.Err() != nil {
+		n.announce()
+		n.runner.Drain(ctx)
+		return n.shutdown()
+	}
+	began := n.beginStop()
 	n.HandOver(ctx)
-	drain, cancel := context.WithTimeout(ctx, drainPatience)
-	n.runner.Drain(drain)
-	cancel()
+	handedOver := time.Now()
+	n.finishActivities(ctx)
+	n.serveOthers(ctx, began)
+	if time.Since(handedOver) > time.Second { // long enough to win an election
+		n.HandOver(ctx)
+	}
+	var holding sync.WaitGroup
+	for _, l := range n.replicas.Leaders() { // which no other node has taken
+		holding.Go(func() { l.HoldAtMostOnce(ctx) })
+	}
+	holding.Wait()
 	if ctx.Err() == nil {
 		leave, cancel := context.WithTimeout(ctx, leavePatience)
 		if err := n.members.Leave(leave); err != nil {
@@ -58,6 +96,107 @@ func (n *Node) Stop(ctx context.Context) error {
 		cancel()
 	}
 	return n.shutdown()
+}
+
+// awaitActivities returns when no activity runs here, or the grace is over.
+func (n *Node) awaitActivities(ctx context.Context, began time.Time) {
+	inGo, cancel := context.WithDeadline(ctx, began.Add(n.cfg.stopGrace()))
+	defer cancel()
+	onWorkers, cancel := context.WithDeadline(ctx, began.Add(n.cfg.workerStopGrace()))
+	defer cancel()
+	n.runner.AwaitAttempts(inGo, onWorkers)
+}
+
+// finishActivities waits for the activities of this node and the record of their results. The others are lost.
+func (n *Node) finishActivities(ctx context.Context) {
+	began := n.beginStop()
+	n.awaitActivities(ctx, began)
+	left := max(time.Until(began.Add(n.cfg.workerStopGrace())), 0)
+	ctx, cancel := context.WithTimeout(ctx, min(recordTimeout, left+recordOvertime))
+	defer cancel()
+	n.runner.AwaitResults(ctx)
+	if lost := n.runner.GiveUp(); lost > 0 {
+		n.log.Warn("cut off activities; they run again, or fail if they run at most once", "activities", lost, "stop-grace", n.cfg.stopGrace())
+	}
+}
+
+// serveOthers keeps this node's votes in the cluster while other stopping nodes need them to record results.
+// A node says that it stops before it asks. So of two that stop together, at least one learns of the other.
+func (n *Node) serveOthers(ctx context.Context, began time.Time) {
+	ctx, cancel := context.WithDeadline(ctx, latest(began.Add(n.cfg.workerStopGrace()+recordOvertime), time.Now().Add(describePatience)))
+	defer cancel()
+	for logged := false; ; logged = true {
+		others, busy := n.tellLeaving(ctx), 0
+		for _, o := range others {
+			if o.Stopping || time.Since(began) < stopTogether {
+				busy += o.Unrecorded
+			}
+		}
+		if busy == 0 || !n.neededForMajority(others) {
+			return
+		}
+		if !logged {
+			n.log.Info("waiting for the activities of other nodes, which need this one for a majority", "activities", busy)
+		}
+		select {
+		case <-time.After(othersPause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// tellLeaving tells all other nodes that this one stops. Those that do not answer in time are missing in the result.
+func (n *Node) tellLeaving(ctx context.Context) map[peer.NodeID]activities.PeerState {
+	ctx, cancel := context.WithTimeout(ctx, describePatience)
+	defer cancel()
+	var (
+		wg     sync.WaitGroup
+		mu     sync.Mutex // guards states
+		states = make(map[peer.NodeID]activities.PeerState)
+	)
+	for _, m := range n.members.Others() {
+		wg.Go(func() {
+			state, err := n.runner.TellLeaving(ctx, m.Name)
+			if err != nil && !errors.Is(err, peer.ErrNoHandler) { // which is the answer of an older release
+				return
+			}
+			state.Stopping = state.Stopping || m.Leaving
+			mu.Lock()
+			defer mu.Unlock()
+			states[m.Name] = state
+		})
+	}
+	wg.Wait()
+	return states
+}
+
+// neededForMajority reports whether a group in which this node votes has no majority among the nodes that stay.
+func (n *Node) neededForMajority(others map[peer.NodeID]activities.PeerState) bool {
+	for _, r := range n.replicas.All() {
+		voters, staying, votes := 0, 0, false
+		for _, s := range r.Group.Configuration() {
+			if !s.Voter {
+				continue
+			}
+			voters++
+			votes = votes || s.ID.Node() == n.self
+			if o, answered := others[s.ID.Node()]; answered && !o.Stopping {
+				staying++
+			}
+		}
+		if votes && staying <= voters/2 {
+			return true
+		}
+	}
+	return false
 }
 
 // HandOver gives away the leadership of every group that this node leads. It returns when the

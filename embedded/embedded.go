@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/server"
 )
 
-// StopPatience is the time limit of [Node.Stop], unless [cluster.Config].WorkerActivityGrace adds to it.
+// StopPatience is the time limit of [Node.Stop], not counting the wait for running activities.
 const StopPatience = 15 * time.Second
 
 // callPatience is how long [Node.Stop] waits for running calls. A frozen client would leave no time for the hand-over.
@@ -35,12 +36,12 @@ const wantedProcs = 8
 // concurrent use.
 type Node struct {
 	*cluster.Node
-	client      *client.Client
-	server      *server.Server
-	console     *nodeConsole
-	api         *httpapi.Handler
-	addr        string
-	workerGrace time.Duration
+	client  *client.Client
+	server  *server.Server
+	console *nodeConsole
+	api     *httpapi.Handler
+	addr    string
+	grace   time.Duration // the longest wait for activities
 	// served is closed when the server has ended; err is its error.
 	served chan struct{}
 	err    error
@@ -110,7 +111,8 @@ func Start(ctx context.Context, config cluster.Config, registry *reprise.Registr
 		api = httpapi.New(node, log)
 	}
 	n := &Node{
-		Node: node, client: c, console: console, api: api, addr: config.APIAddr, workerGrace: max(config.WorkerActivityGrace, 0), served: make(chan struct{}),
+		Node: node, client: c, console: console, api: api, addr: config.APIAddr, served: make(chan struct{}),
+		grace:  max(cmp.Or(config.StopGrace, cluster.DefaultStopGrace), config.WorkerActivityGrace, 0),
 		server: server.New(node, server.Config{TLS: node.ServerTLS(), Logger: log, Ready: node.Serving, Metrics: node.Metrics()}),
 	}
 	go func() {
@@ -170,11 +172,11 @@ func (n *Node) APIAddr() string { return n.addr }
 // Stop, or because its listener failed. Stop returns the error.
 func (n *Node) Served() <-chan struct{} { return n.served }
 
-// Stop stops the node within [StopPatience], plus WorkerActivityGrace if that is set. The node waits for the
-// activities of its workers. Then it refuses new requests, gives running ones 2 seconds, hands its partitions over to
-// other nodes, and waits for its own activities. If ctx is done first, it stops at once.
+// Stop stops the node. It hands its partitions over to other nodes, and waits for running activities: 15 seconds
+// at most, unless [cluster.Config].StopGrace or WorkerActivityGrace say otherwise. Then it refuses new requests,
+// gives running ones 2 seconds, and ends. An idle node stops at once. So does any node when ctx is done.
 func (n *Node) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StopPatience+n.workerGrace)
+	ctx, cancel := context.WithTimeout(ctx, StopPatience+n.grace)
 	defer cancel()
 	n.PrepareStop(ctx)
 	n.api.Stop(ctx)

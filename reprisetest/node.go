@@ -170,7 +170,8 @@ func (n *Node) start() error {
 	ctx := context.Background()
 	cfg := cluster.Config{
 		Name: nodeName, DataDir: "/data", APIAddr: address, Partitions: 1, BootstrapExpect: 1,
-		OperationWait: -1, // no other code will come, so a misspelt name fails at once
+		OperationWait: -1,              // no other code will come, so a misspelt name fails at once
+		StopGrace:     5 * time.Second, // a test may end while an activity blocks for ever
 		Labels:        n.options.labels, KeptExecutions: n.options.kept, Logger: n.log,
 		FS: disk, Network: n.network.Node(nodeName), Members: &alone{}, TuneRaft: tuneRaft,
 		OnFatal: func(err error) { n.watchdog.fail(fmt.Errorf("the node has failed: %w", err)) },

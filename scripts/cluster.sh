@@ -22,13 +22,13 @@ join=127.0.0.1:4003,127.0.0.1:4013,127.0.0.1:4023
 # Stop all nodes when this script ends.
 nodes=
 stop() {
-  trap "" INT TERM
+  trap "" HUP INT TERM
   trap - EXIT
   kill $nodes 2>/dev/null || : # some may have ended already
   wait
   exit
 }
-trap stop INT TERM EXIT
+trap stop HUP INT TERM EXIT
 
 "$reprise" server --name n1 --data-dir "$data/n1" \
   --api-addr 127.0.0.1:4001 --peer-addr 127.0.0.1:4002 --gossip-addr 127.0.0.1:4003 \

@@ -390,7 +390,11 @@ type SafeToStopResponse struct {
 	// partitions are about partitions that would stop, or would have no complete copy of their data.
 	Partitions []string `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// code is what only this node can run. Instances that need it would wait.
-	Code          []string `protobuf:"bytes,2,rep,name=code,proto3" json:"code,omitempty"`
+	Code []string `protobuf:"bytes,2,rep,name=code,proto3" json:"code,omitempty"`
+	// activities and at_most_once name the attempts that the stop cuts off unless they end in time. The former would
+	// run again, and the latter would fail. A busy node always has some, so they are no reasons.
+	Activities    []string `protobuf:"bytes,3,rep,name=activities,proto3" json:"activities,omitempty"`
+	AtMostOnce    []string `protobuf:"bytes,4,rep,name=at_most_once,json=atMostOnce,proto3" json:"at_most_once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,6 +439,20 @@ func (x *SafeToStopResponse) GetPartitions() []string {
 func (x *SafeToStopResponse) GetCode() []string {
 	if x != nil {
 		return x.Code
+	}
+	return nil
+}
+
+func (x *SafeToStopResponse) GetActivities() []string {
+	if x != nil {
+		return x.Activities
+	}
+	return nil
+}
+
+func (x *SafeToStopResponse) GetAtMostOnce() []string {
+	if x != nil {
+		return x.AtMostOnce
 	}
 	return nil
 }
@@ -1389,12 +1407,17 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x11next_format_level\x18\a \x01(\x05R\x0fnextFormatLevel\x12*\n" +
 	"\x11upgrade_waits_for\x18\b \x03(\tR\x0fupgradeWaitsFor\"'\n" +
 	"\x11SafeToStopRequest\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"H\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\x8a\x01\n" +
 	"\x12SafeToStopResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
 	"partitions\x12\x12\n" +
-	"\x04code\x18\x02 \x03(\tR\x04code\"\xef\x05\n" +
+	"\x04code\x18\x02 \x03(\tR\x04code\x12\x1e\n" +
+	"\n" +
+	"activities\x18\x03 \x03(\tR\n" +
+	"activities\x12 \n" +
+	"\fat_most_once\x18\x04 \x03(\tR\n" +
+	"atMostOnce\"\xef\x05\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +

@@ -42,6 +42,8 @@ type Config struct {
 	HubLimit func(history.TaskHub) int
 	// Clock returns a time that is about the same on all nodes, even if some of their clocks are wrong.
 	Clock func() time.Time
+	// StopGrace is how long a stop of this node waits for attempts in Go, and WorkerStopGrace for those of workers.
+	StopGrace, WorkerStopGrace time.Duration
 	// Measure gets each attempt that has ended here. It may be nil.
 	Measure func(activity string, result leader.ActivityResult)
 	// Ctx ends with the node. Tasks counts the goroutines and attempts that run under it.
@@ -106,6 +108,8 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodSurvey, w.handleSurvey)
 	r.Handle(methodMissing, w.handleMissing)
 	r.Handle(methodShares, w.handleShares)
+	r.Handle(methodRunning, w.handleRunning)
+	r.Handle(methodLeaving, d.handleLeaving)
 	r.Handle(methodResults, d.handleResults)
 	r.Handle(methodHeartbeats, d.handleHeartbeats)
 	r.Handle(methodRoom, d.handleRoom)

@@ -53,6 +53,21 @@ func (c Config) insist(to peer.NodeID, method peer.Method, body []byte) (answer 
 	}
 }
 
+// ask makes one call, and decodes its answer.
+func (c Config) ask(ctx context.Context, to peer.NodeID, method peer.Method, request, answer any) error {
+	body, err := msgpack.Marshal(request)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", method, err)
+	}
+	if body, err = c.RPC.Call(ctx, to, method, body); err != nil {
+		return err
+	}
+	if err := msgpack.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("decode answer to %s: %w", method, err)
+	}
+	return nil
+}
+
 // cancellation says that an attempt's result is not wanted, and why.
 type cancellation struct {
 	Attempt leader.AttemptID

@@ -147,7 +147,6 @@ func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, cod
 		p.resend = true
 	}
 	w.mu.Unlock()
-	signal(w.idle)
 	if pause {
 		w.cfg.Tasks.Go(func() {
 			select {

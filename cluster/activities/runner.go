@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
@@ -15,8 +16,9 @@ import (
 // result until a leader says that it is recorded or not wanted. It is safe for concurrent use.
 type Runner struct {
 	cfg        Config
-	dispatcher *Dispatcher   // the other side on this node
-	idle       chan struct{} // capacity 1: an attempt ended or was forgotten
+	dispatcher *Dispatcher     // the other side on this node
+	stopBegan  chan struct{}   // closed when stopping is set
+	ctx        context.Context // of all attempts
 
 	mu         sync.Mutex // guards all below
 	attempts   map[leader.AttemptID]*attempt
@@ -36,6 +38,7 @@ type Runner struct {
 // attempt is an attempt that runs, or whose result waits to be recorded.
 type attempt struct {
 	task   leader.ActivityTask
+	began  time.Time
 	cancel context.CancelCauseFunc
 	result *leader.ActivityResult // nil while it runs
 	limits [2]*allowance          // in which it counts: of its activity, and of its task hub
@@ -72,8 +75,9 @@ const (
 const heldFactor = 4
 
 func newRunner(cfg Config) *Runner {
+	stopBegan := make(chan struct{})
 	return &Runner{
-		cfg: cfg, idle: make(chan struct{}, 1), attempts: make(map[leader.AttemptID]*attempt),
+		cfg: cfg, stopBegan: stopBegan, ctx: reprise.ContextWithStopping(cfg.Ctx, stopBegan), attempts: make(map[leader.AttemptID]*attempt),
 		partitions: make(map[uint32]*workPartition), refused: make(map[peer.NodeID]bool),
 		beating: make(map[leader.AttemptID]*attempt), beats: make(chan struct{}, 1),
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
@@ -116,12 +120,13 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 		return refusal
 	}
 	w.running++
-	ctx, cancel := context.WithCancelCause(w.cfg.Ctx)
+	ctx, cancel := context.WithCancelCause(w.ctx)
 	a := &attempt{task: task, cancel: cancel, limits: limits}
 	w.begin(p, a)
 	w.cfg.Code.Start(ctx, task, func(progress history.Payload) { w.beat(a, progress) },
 		func(result leader.ActivityResult, returned <-chan struct{}) {
 			cancel(nil)
+			w.giveBack(&result)
 			w.finish(a, result, returned)
 		})
 	return verdictTaken
@@ -129,6 +134,7 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 
 // begin adds an attempt. The caller starts it, and calls finish at its end. Call with mu held.
 func (w *Runner) begin(p *workPartition, a *attempt) {
+	a.began = time.Now()
 	w.attempts[a.task.Attempt] = a
 	p.spend(a.task)
 	w.cfg.Tasks.Add(1)
@@ -203,7 +209,6 @@ func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 		w.refused = make(map[peer.NodeID]bool)
 	}
 	w.mu.Unlock()
-	signal(w.idle)
 	w.deliver(a.task.Attempt.Partition)
 	for who := range told {
 		w.tellRoom(who, "")
@@ -283,27 +288,6 @@ func (w *Runner) othersLoad(node peer.NodeID) int {
 		}
 	}
 	return count
-}
-
-// Drain takes no new work and returns when all results are recorded, or ctx is done. After
-// that the runner sends nothing.
-func (w *Runner) Drain(ctx context.Context) {
-	w.mu.Lock()
-	w.stopping = true
-	w.mu.Unlock()
-	for {
-		w.mu.Lock()
-		if len(w.attempts) == 0 || ctx.Err() != nil {
-			w.stopped = true
-			w.mu.Unlock()
-			return
-		}
-		w.mu.Unlock()
-		select {
-		case <-w.idle:
-		case <-ctx.Done():
-		}
-	}
 }
 
 // signal wakes the goroutine that reads from a channel of capacity 1.

@@ -19,6 +19,8 @@ func TestWireNames(t *testing.T) {
 		"answer to results":    resultsAnswer{},
 		"heartbeats":           heartbeatsMessage{},
 		"answer to heartbeats": heartbeatsAnswer{},
+		"answer to leaving":    PeerState{},
+		"running":              []Running{},
 		"shares request":       sharesRequest{},
 	}, nil)
 }

@@ -51,7 +51,7 @@ func (s *repriseService) DescribeCluster(ctx context.Context, _ *reprisev1.Descr
 // SafeToStop says what the cluster would lose if a node stopped now.
 func (s *repriseService) SafeToStop(ctx context.Context, m *reprisev1.SafeToStopRequest) (*reprisev1.SafeToStopResponse, error) {
 	cost, err := s.backend.SafeToStop(ctx, m.GetNode())
-	return &reprisev1.SafeToStopResponse{Partitions: cost.Partitions, Code: cost.Code}, err
+	return &reprisev1.SafeToStopResponse{Partitions: cost.Partitions, Code: cost.Code, Activities: cost.Activities, AtMostOnce: cost.AtMostOnce}, err
 }
 
 // RemoveNode removes a node from the cluster.

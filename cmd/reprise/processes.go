@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 )
@@ -129,7 +130,7 @@ func stopAll(nodes []*nodeProcess) {
 			if n.cmd.Process.Signal(syscall.SIGTERM) != nil {
 				_ = n.stdin.Close() // for systems without signals; the node may have ended
 			}
-			patience := time.NewTimer(embedded.StopPatience + 5*time.Second)
+			patience := time.NewTimer(cluster.DefaultStopGrace + embedded.StopPatience + 5*time.Second)
 			defer patience.Stop()
 			select {
 			case <-n.ended:

@@ -15,6 +15,8 @@ func (b *backend) SafeToStop(_ context.Context, node string) (cluster.StopCost, 
 		return cluster.StopCost{}, nil
 	case "n2":
 		return cluster.StopCost{Code: []string{"only n2 can run the activity a"}}, nil
+	case "n4":
+		return cluster.StopCost{Activities: []string{"mail runs again"}, AtMostOnce: []string{"charge fails"}}, nil
 	case "n3":
 		return cluster.StopCost{Partitions: []string{"group 1 has no majority", "group 2 has none, too"}}, nil
 	}
@@ -32,6 +34,9 @@ func TestSafeToStop(t *testing.T) {
 		"n3 --ignore-code":          {code: 5, stderr: ":\ngroup 1 has no majority\ngroup 2 has none, too\n"},
 		"n3 -o json":                {code: 5, stderr: "group 1", stdout: `{"partitions":["group 1 has no majority","group 2 has none, too"],"code":[]}`},
 		"n3 --wait --timeout 100ms": {code: 6, stderr: "(--timeout):\ngroup 1 has no majority\n"},
+		"n4 --wait":                 {code: 0, stderr: "reprise: warning: charge fails\nreprise: warning: mail runs again\n"},
+		"n4 -o json":                {code: 0, stdout: `{"partitions":[],"code":[],"activities":["mail runs again"],"atMostOnce":["charge fails"]}`},
+		"n4 --protect-at-most-once": {code: 5, stderr: "warning: mail runs again\nreprise: the node must not stop now:\ncharge fails\n"},
 		"n9 --wait":                 {code: 3, stderr: `no such node: "n9"`},
 		"n1 --address 127.0.0.1:1 --wait --timeout 100ms": {code: 4, stderr: "not reachable"},
 	} {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,8 +34,8 @@ func (p *program) serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run one node of a cluster",
-		Long: `Run one node of a cluster until Ctrl-C or SIGTERM. If the stop takes too long, a second
-Ctrl-C ends the node as a crash would.
+		Long: `Run one node of a cluster until Ctrl-C, SIGTERM or SIGHUP. The node then hands its
+partitions over, and waits for running activities. A second Ctrl-C ends it as a crash would.
 
 To create a cluster of three nodes, start each of them with --bootstrap-expect 3 and the
 same --join. Nodes that join later need only --join. A node with neither flag is a
@@ -57,10 +59,11 @@ overrides the environment, which overrides the file.`,
 	f.IntVar(&s.node.BootstrapExpect, "bootstrap-expect", 0, "create a new cluster when this many nodes have met; 0: only join")
 	f.IntVar(&s.node.Partitions, "partitions", 0, "number of partitions of a new cluster, which cannot change later; 0: at least 6, and more with more nodes and cores")
 	f.IntVar(&s.node.Activities, "activities", 0, "how many activities run here at the same time; 0: 64 for each processor")
+	f.DurationVar(&s.node.StopGrace, "stop-grace", cluster.DefaultStopGrace, "how long a node that stops waits for running activities; 0: not at all")
 	f.DurationVar(&s.node.WorkerStepTimeout, "worker-step-timeout", 0, "how long a worker may take for a step of an orchestration or entity; 0: 30s")
 	f.DurationVar(&s.node.WorkerActivityTimeout, "worker-activity-timeout", 0, "how long a worker may take for an activity; 0: 1h")
 	f.DurationVar(&s.node.OperationWait, "operation-wait", 0, "how long an operation of an entity waits while no Go program binds it; 0: 10m; negative: it fails at once")
-	f.DurationVar(&s.node.WorkerActivityGrace, "worker-activity-grace", 0, "how long a worker may still finish an activity after it has disconnected; 0: 1s. Above 5s, it also prolongs the stop of a node")
+	f.DurationVar(&s.node.WorkerActivityGrace, "worker-activity-grace", 0, "how long a worker may still finish an activity after it has disconnected; 0: 1s. Above --stop-grace, it also prolongs the stop of a node")
 	f.StringToStringVar(&s.node.Labels, "label", nil, "`key=value` label, by which activities can choose their nodes; repeatable")
 	f.BoolVar(&s.samples, "samples", false, "offer the sample orchestrations hello and wordcount")
 	s.http.flags(cmd)
@@ -86,9 +89,18 @@ overrides the environment, which overrides the file.`,
 				return err
 			}
 		}
-		return p.serve(cmd.Context(), s)
+		ctx, stop := untilStopSignal(cmd.Context())
+		defer stop()
+		return p.serve(ctx, s)
 	}
 	return cmd
+}
+
+// untilStopSignal returns a context that also ends with SIGHUP. A closed terminal may end the reader of the log,
+// too, so from now on a write to a broken pipe only fails.
+func untilStopSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGPIPE)
+	return signal.NotifyContext(ctx, embedded.StopSignals()...)
 }
 
 // serve runs a node until ctx ends.
@@ -144,6 +156,9 @@ func (p *program) nodeConfig(s serverSettings) (config cluster.Config, err error
 		return config, usage("--log-level %q: want debug, info, warn or error", s.logLevel)
 	}
 	config = s.node
+	if config.StopGrace == 0 {
+		config.StopGrace = -1 // in a Config, 0 is the default
+	}
 	config.Logger = slog.New(slog.NewTextHandler(p.stderr, &slog.HandlerOptions{Level: level}))
 	config.TLSCert, config.TLSKey, config.TLSCA = s.tls.cert, s.tls.key, s.tls.ca
 	return config, s.tls.forServer()

@@ -42,7 +42,9 @@ you kill a node, the others take over its work, and it starts again after a few 
 		if last := port + 10*(maxUpNodes-1) + 3; port < 1 || last > 65535 {
 			return usage("--port %d: the cluster uses the ports from there up to %d, and all must be from 1 to 65535", port, last)
 		}
-		return p.up(cmd.Context(), count, port, dir)
+		ctx, stop := untilStopSignal(cmd.Context())
+		defer stop()
+		return p.up(ctx, count, port, dir)
 	}
 	return cmd
 }

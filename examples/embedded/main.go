@@ -10,7 +10,6 @@ import (
 	"os/signal"
 	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -19,11 +18,11 @@ import (
 	"github.com/reprise-run/reprise/preflight"
 )
 
-// stopPatience is the time limit for an orderly stop.
-const stopPatience = 15 * time.Second
+// stopPatience is how long a stop waits for HTTP requests. With the stop of the node, it fits 30 seconds.
+const stopPatience = 3 * time.Second
 
 func main() {
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	ctx, cancel := signal.NotifyContext(context.Background(), embedded.StopSignals()...)
 	defer cancel()
 	if err := run(ctx, os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "orders:", err)
@@ -74,11 +73,6 @@ func run(ctx context.Context, args []string) (err error) {
 
 	// Each write to disk blocks one of Go's processors, so there should be some more.
 	runtime.GOMAXPROCS(max(runtime.NumCPU(), 8))
-	stop := func(part func(context.Context) error) {
-		ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
-		defer cancel()
-		err = errors.Join(err, part(ctx))
-	}
 
 	// Start the node. It runs no orders while its code does not fit the open ones.
 	s.node.Preflight = true
@@ -86,7 +80,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer stop(node.Stop) // the other copies take over its orders
+	defer func() { err = errors.Join(err, node.Stop(context.Background())) }() // the other copies take over its orders
 
 	// Start the HTTP API, which is a client of the node.
 	mux := http.NewServeMux()
@@ -95,7 +89,11 @@ func run(ctx context.Context, args []string) (err error) {
 	orders := &http.Server{Addr: s.http, Handler: mux}
 	ended := make(chan error, 1)
 	go func() { ended <- orders.ListenAndServe() }()
-	defer stop(orders.Shutdown)
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
+		defer cancel()
+		err = errors.Join(err, orders.Shutdown(ctx))
+	}()
 
 	go func() {
 		if node.Ready(ctx) == nil {

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"os/signal"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -32,7 +30,7 @@ func RunNode(bind func(*reprise.Registry), tune ...func(*cluster.Config)) {
 }
 
 func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Config)) error {
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	ctx, cancel := signal.NotifyContext(context.Background(), embedded.StopSignals()...)
 	defer cancel()
 	registry := reprise.NewRegistry()
 	bind(registry)
@@ -40,6 +38,7 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 		Name: spec.Name, DataDir: spec.Dir,
 		APIAddr: spec.APIAddr, PeerAddr: spec.PeerAddr, GossipAddr: spec.GossipAddr, HTTPAddr: spec.HTTPAddr,
 		BootstrapExpect: len(spec.Peers), Partitions: spec.Partitions,
+		StopGrace: 5 * time.Second, // tests stop nodes whose activities block for ever
 	}
 	if len(spec.Peers) > 1 {
 		for _, p := range spec.Peers {
@@ -69,7 +68,8 @@ func runNode(spec Spec, bind func(*reprise.Registry), tune []func(*cluster.Confi
 	case err := <-served:
 		return fmt.Errorf("serve requests: %w", err)
 	}
-	patience, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	node.PrepareStop(context.Background())
+	patience, cancel := context.WithTimeout(context.Background(), embedded.StopPatience)
 	defer cancel()
 	api.Stop(patience)
 	return node.Stop(patience)

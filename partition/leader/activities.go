@@ -33,6 +33,8 @@ type activities struct {
 	nextPending []byte           // where the next page of them begins; nil: all were read once
 	refilling   []*activityQueue // queues that have room again for what was left in the state
 	released    [][2][]byte      // ranges of them whose instances were resumed
+
+	intentHolds intentHolds
 }
 
 // attempt is a pending activity in memory. Its id is that of the newest attempt.

@@ -21,7 +21,7 @@ func (a *attempt) hasIntent() bool { return !a.row.MayHaveBegun.IsZero() }
 // is committed. It returns false and records nothing if no node would take the attempt now.
 func (ac *activities) recordIntent(a *attempt) bool {
 	q := ac.queueOf(a.id.Hub, a.row)
-	if !ac.cfg.Dispatcher.HasRoom(activityWork(a.id.Hub, a.row), a.row.Options, q.recordingIntent+1) {
+	if !ac.intentHolds.allow() || !ac.cfg.Dispatcher.HasRoom(activityWork(a.id.Hub, a.row), a.row.Options, q.recordingIntent+1) {
 		return false
 	}
 	q.recordingIntent++

@@ -240,7 +240,7 @@ type ActivityResult struct {
 	Failure *history.Failure
 	// OnWorker is set if the attempt was meant for a worker.
 	OnWorker bool `msgpack:",omitempty"`
-	// Lost is set if a worker got the attempt, and will not answer. See [Leader.AttemptsLost].
+	// Lost is set if a worker got the attempt and will not answer, or a stopping node gives it back. See [Leader.AttemptsLost].
 	Lost bool `msgpack:",omitempty"`
 	// Pending is set if the function has returned and the attempt will be completed by its
 	// token. Ran is how long the function ran.

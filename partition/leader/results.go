@@ -33,8 +33,17 @@ func (r *result) handle(l *loop) error {
 		return nil
 	}
 	if r.Lost {
-		r.recorded(nil) // if the node forgets the attempt, the next leader finds it lost, too
-		return l.activities.replaceLost(r.Node, []AttemptID{id}, "its worker was lost, or gave it back")
+		why := "its worker was lost, or gave it back"
+		if !r.OnWorker {
+			why = "its node is stopping"
+		}
+		if r.Progress == nil || len(r.Progress) > history.MaxProgressBytes {
+			r.recorded(nil) // if the node forgets the attempt, the next leader finds it lost, too
+		} else {
+			l.activities.saveProgress(a, r.Progress)
+			l.state.open.recorded = append(l.state.open.recorded, resultNotice{r.recorded, nil})
+		}
+		return l.activities.replaceLost(r.Node, []AttemptID{id}, why)
 	}
 	a.node, a.began = r.Node, l.now.Add(-r.Ran)
 	if in.record.Worker != nil {

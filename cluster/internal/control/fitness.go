@@ -200,7 +200,7 @@ func (f *Fitness) offer(ctx context.Context, group *raftlog.Group) bool {
 			continue
 		}
 		reason := f.reason(g)
-		if err := group.TransferLeadership(ctx, s.ID); err != nil {
+		if err := f.replicas.Transfer(ctx, group, s.ID); err != nil {
 			f.log.Warn("could not give leadership away", "group", g, "to", m.Name, "reason", reason, "error", err)
 			continue
 		}

@@ -280,5 +280,5 @@ func (r *reconciler) prefer(ctx context.Context, replicas []layout.Replica, ids 
 
 func (r *reconciler) handOver(ctx context.Context, to raftlog.ServerID) error {
 	r.log.Info("handing leadership over", "group", r.g, "to", to.Node())
-	return r.group.TransferLeadership(ctx, to)
+	return r.fitness.replicas.Transfer(ctx, r.group, to)
 }

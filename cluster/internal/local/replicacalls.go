@@ -186,11 +186,20 @@ func (rs *Replicas) handOverGroup(ctx context.Context, g *raftlog.Group, first i
 			return false
 		}
 		to := voters[(first+i)%len(voters)]
-		err := g.TransferLeadership(ctx, to)
+		err := rs.Transfer(ctx, g, to)
 		if err == nil {
 			return true
 		}
 		rs.log.Debug("could not hand leadership over", "group", g.ID(), "to", to, "error", err)
 	}
 	return false
+}
+
+// Transfer gives the leadership of a group to another voter. No activity that runs at most once fails because of that.
+func (rs *Replicas) Transfer(ctx context.Context, g *raftlog.Group, to raftlog.ServerID) error {
+	if l, _ := rs.Leader(uint32(g.ID())); l != nil {
+		release := l.HoldAtMostOnce(ctx)
+		defer release()
+	}
+	return g.TransferLeadership(ctx, to)
 }

@@ -316,7 +316,7 @@ func TestGracefulStop(t *testing.T) {
 		}
 		w.network.Crash("a")
 		delete(w.nodes, "a")
-		if took := time.Since(start); took > drainPatience {
+		if took := time.Since(start); took > 5*time.Second {
 			t.Errorf("stopping took %v", took)
 		}
 		// Leadership was handed over: the next request waits for no election.

@@ -44,10 +44,9 @@ const (
 	awayAtJoin   = 30 * time.Second // the same when a new node joins
 	maxLeadPause = 10 * time.Minute // for which a node leaves a group that it has failed to lead
 
-	drainPatience = 5 * time.Second // for which a node that stops waits for its activities
-	heldPatience  = 5 * time.Minute // for which the state of a backup is held without a reader
-	maxHeld       = 4               // states of a partition for backups
-	bytesFor      = time.Second     // until the size of a task hub is read again
+	heldPatience = 5 * time.Minute // for which the state of a backup is held without a reader
+	maxHeld      = 4               // states of a partition for backups
+	bytesFor     = time.Second     // until the size of a task hub is read again
 
 	pulsePause  = 80 * time.Millisecond // between two questions for the pulse of a node
 	pulseRest   = 5 * time.Second       // until a node answers although nothing has changed

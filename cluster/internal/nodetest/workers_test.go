@@ -241,7 +241,7 @@ func TestNodeThatWaitsForItsWorkersCountsAsStopping(t *testing.T) {
 		stopping.Go(func() { w.nodes["n1"].PrepareStop(t.Context()) })
 		defer stopping.Wait()
 
-		time.Sleep(drainPatience / 2) // of simulated time, in which the others hear of it
+		time.Sleep(cluster.DefaultStopGrace / 6) // of simulated time, in which the others hear of it
 		if err := w.nodes["n1"].Serving(w.within(time.Second)); err == nil {
 			t.Error("n1 is still ready")
 		}

@@ -22,7 +22,7 @@ import (
 // the node. It prints the requests to the outside world. After an error the process ends
 // with exit code 1.
 func Run(bind func(*reprise.Registry, outside.World), use func(context.Context, *client.Client) error) {
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, cancel := signal.NotifyContext(context.Background(), embedded.StopSignals()...)
 	defer cancel()
 	if err := run(ctx, bind, use); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,0 +1,71 @@
+package leader
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// An intent is committed before a node has its attempt; see atmostonce.go. If the leadership ends in between,
+// the next leader must fail an activity that has never begun. A planned change of the leader avoids that.
+
+// intentHolds says whether new intents may be recorded. Any goroutine may use it.
+type intentHolds struct {
+	count  atomic.Int32
+	needed atomic.Bool // this leader has activities that run at most once
+}
+
+// allow reports whether the loop may record an intent now.
+func (h *intentHolds) allow() bool {
+	h.needed.Store(true)
+	return h.count.Load() == 0
+}
+
+const (
+	// settleTimeout bounds the wait for intents. A slow log or a silent node must not keep a bad leader in place.
+	settleTimeout = 500 * time.Millisecond
+	settlePause   = 2 * time.Millisecond
+)
+
+// HoldAtMostOnce begins no attempt of an activity that runs at most once, until release is called. It waits a
+// moment until each such attempt either runs on a node, or is recorded as not begun. Call it before a planned
+// end of the leadership.
+func (l *Leader) HoldAtMostOnce(ctx context.Context) (release func()) {
+	holds := &l.loop.activities.intentHolds
+	holds.count.Add(1)
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	for holds.needed.Load() && l.hasOpenIntents(ctx) {
+		time.Sleep(settlePause) // no input tells the loop that a node has taken an attempt
+	}
+	return func() {
+		holds.count.Add(-1)
+		l.CapacityFreed()
+	}
+}
+
+// hasOpenIntents reports whether it is worth waiting for an intent. It is not if ctx or the leadership has ended.
+func (l *Leader) hasOpenIntents(ctx context.Context) bool {
+	check := make(intentCheck, 1)
+	if l.loop.inputs.push(check, requestInputs) != nil {
+		return ctx.Err() == nil // the queue is full
+	}
+	open, err := receive(ctx, check, l.loop.readers.ended)
+	return err == nil && open
+}
+
+// intentCheck is an input. It gets true if an attempt has an intent, and no node has taken it yet.
+type intentCheck chan bool
+
+func (c intentCheck) fail() { c <- false }
+
+func (c intentCheck) handle(l *loop) error {
+	open := false
+	for _, in := range l.instances.loaded {
+		for _, a := range in.attempts {
+			open = open || a.recordingIntent || a.state == attemptRunning && a.hasIntent() && l.cfg.Dispatcher.Node(a.id) == ""
+		}
+	}
+	l.whenCommitted(func() { c <- open }) // also an intent that was withdrawn
+	return nil
+}
