@@ -108,6 +108,7 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodSurvey, w.handleSurvey)
 	r.Handle(methodMissing, w.handleMissing)
 	r.Handle(methodShares, w.handleShares)
+	r.Handle(methodBorrow, w.handleBorrow)
 	r.Handle(methodRunning, w.handleRunning)
 	r.Handle(methodLeaving, d.handleLeaving)
 	r.Handle(methodResults, d.handleResults)

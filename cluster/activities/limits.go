@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A limit holds for a scope: an activity, by its name, or all activities of a task hub.
@@ -32,8 +33,9 @@ type allowance struct {
 	// share is the part of the cluster's limits that this node may use; see shares.go.
 	share  share
 	view   uint64 // the hash of the view from which share was computed
-	views  uint64 // how often view has changed
+	views  uint64 // how often view has changed, or a part of share was lent
 	shared bucket // for this node's share of the cluster's rate
+	loans
 	// refused are the nodes that wait for room. waking is true while a timer runs that will
 	// tell them.
 	refused map[peer.NodeID]bool
@@ -68,6 +70,16 @@ func (b *bucket) wait(r reprise.Rate, now time.Time) time.Duration {
 	return max(time.Duration((1-b.tokens)*per), time.Millisecond)
 }
 
+// settleRate adds the tokens that this node has earned so far with its part of the cluster's rate. Call it before
+// that part grows or is lent, so that no token is earned twice.
+func (g *allowance) settleRate(now time.Time) {
+	r := reprise.Rate{Count: g.held().rate, Per: g.limits.RatePerCluster.Per}
+	if r.Count == 0 {
+		g.shared = bucket{since: now}
+	}
+	g.shared.wait(r, now)
+}
+
 // allowance returns the limits of a scope. Call with mu held.
 func (w *Runner) allowance(scope string) *allowance {
 	g := w.allowances[scope]
@@ -95,12 +107,12 @@ func (g *allowance) sharedByCluster() bool {
 
 // admit decides whether another attempt may begin, and returns the limits in which it counts from now on.
 // If it must not begin, refusal says why, and the node that asked is told when it may. Call with mu held.
-func (w *Runner) admit(activity string, hub history.TaskHub, from peer.NodeID) (limits [2]*allowance, refusal verdict) {
-	limits = [2]*allowance{w.allowance(activity), w.allowance(hubScope(hub))}
+func (w *Runner) admit(activity string, task *leader.ActivityTask, from peer.NodeID) (limits [2]*allowance, refusal verdict) {
+	limits = [2]*allowance{w.allowance(activity), w.allowance(hubScope(task.Attempt.Hub))}
 	switch {
-	case !w.hasRoom(limits[0], from):
+	case !w.hasRoom(limits[0], task, from):
 		return limits, verdictLimited
-	case !w.hasRoom(limits[1], from):
+	case !w.hasRoom(limits[1], task, from):
 		return limits, verdictHubFull
 	}
 	for _, g := range limits {
@@ -113,9 +125,10 @@ func (w *Runner) admit(activity string, hub history.TaskHub, from peer.NodeID) (
 
 // hasRoom reports whether the limits of a scope allow another attempt. If not, the node that asked is told
 // when they do. Call with mu held.
-func (w *Runner) hasRoom(g *allowance, from peer.NodeID) bool {
+func (w *Runner) hasRoom(g *allowance, task *leader.ActivityTask, from peer.NodeID) bool {
 	l, now := g.limits, time.Now()
 	g.used = now
+	var usable share
 	if g.sharedByCluster() {
 		if want := g.lower(w.view(g), w.cfg.Self); !want.within(g.share) {
 			signal(w.moreShares)
@@ -124,13 +137,22 @@ func (w *Runner) hasRoom(g *allowance, from peer.NodeID) bool {
 			g.refused[from] = true
 			return false
 		}
+		usable = g.usable(now)
 	}
-	if l.AtOnce > 0 && g.running >= l.AtOnce || l.AtOncePerCluster > 0 && g.running >= g.share.atOnce {
+	if l.AtOnce > 0 && g.running >= l.AtOnce {
 		g.refused[from] = true
 		return false
 	}
-	rate := reprise.Rate{Count: g.share.rate, Per: l.RatePerCluster.Per}
-	if wait := max(g.begun.wait(l.Rate, now), g.shared.wait(rate, now)); wait > 0 {
+	if l.AtOncePerCluster > 0 && g.running >= usable.atOnce {
+		w.noteShortage(g, task, now)
+		g.refused[from] = true
+		return false
+	}
+	forShare := g.shared.wait(reprise.Rate{Count: usable.rate, Per: l.RatePerCluster.Per}, now)
+	if forShare > 0 {
+		w.noteShortage(g, task, now)
+	}
+	if wait := max(g.begun.wait(l.Rate, now), forShare); wait > 0 {
 		g.refused[from] = true
 		if !g.waking {
 			g.waking = true

@@ -115,7 +115,7 @@ func (w *Runner) takeOne(from peer.NodeID, task leader.ActivityTask) verdict {
 		w.refused[from] = true
 		return verdictFull
 	}
-	limits, refusal := w.admit(task.Name, task.Attempt.Hub, from)
+	limits, refusal := w.admit(task.Name, &task, from)
 	if refusal != 0 {
 		return refusal
 	}

@@ -19,7 +19,7 @@ import (
 // sees: its view. It begins to use a smaller share at once. It uses a larger one only after all others in its view
 // have confirmed that they see the same nodes and keep to their own shares. So the shares in use never
 // exceed the limit together, as long as nodes that are alive see each other. A node that the others
-// believe to be dead, but that still runs, is not counted.
+// believe to be dead, but that still runs, is not counted. Nodes lend each other their shares; see loans.go.
 
 const (
 	methodShares = peer.Method("activity/shares")
@@ -39,6 +39,8 @@ func (s share) within(other share) bool { return s.atOnce <= other.atOnce && s.r
 func (s share) meet(other share) share {
 	return share{min(s.atOnce, other.atOnce), min(s.rate, other.rate)}
 }
+
+func (s share) plus(other share) share { return share{s.atOnce + other.atOnce, s.rate + other.rate} }
 
 // part returns the part of a limit that belongs to the node at a place among n.
 func part(limit, n, place int) int {
@@ -157,6 +159,7 @@ func (w *Runner) keepShares(ctx context.Context) {
 	for {
 		for _, g := range w.sharedLimits() {
 			w.keepShare(ctx, g)
+			w.borrow(ctx, g)
 		}
 		select {
 		case <-ctx.Done():
@@ -177,7 +180,7 @@ func (w *Runner) sharedLimits() (shared []*allowance) {
 	defer w.mu.Unlock()
 	for scope, g := range w.allowances {
 		if _, ofHub := hubOf(scope); ofHub {
-			if g.running == 0 && time.Since(g.used) > hubIdle {
+			if g.running == 0 && time.Since(g.used) > hubIdle && time.Since(g.asked) > hubIdle {
 				delete(w.allowances, scope)
 				continue
 			}
@@ -194,13 +197,16 @@ func (w *Runner) sharedLimits() (shared []*allowance) {
 func (w *Runner) keepShare(ctx context.Context, g *allowance) {
 	complete := w.knowsAllPeers() // before the view is taken, which may be newer
 	view, want, views := w.lowerShare(g.scope)
-	if w.uses(g, want) || !complete || !w.agreed(ctx, g.scope, view) {
+	if !w.lacks(g, want) || !complete || !w.agreed(ctx, g.scope, view) {
 		return
 	}
 	w.mu.Lock()
 	if g.views != views { // the others agreed to an older view
 		w.mu.Unlock()
 		return
+	}
+	if g.moved = time.Now(); !g.shared.since.IsZero() { // otherwise its bucket begins full
+		g.settleRate(g.moved)
 	}
 	g.share = want
 	w.mu.Unlock()
@@ -235,11 +241,11 @@ func (w *Runner) lowerShare(scope string) (view sharersView, want share, views u
 	return view, want, g.views
 }
 
-// uses reports whether the share in use is as large as it may be.
-func (w *Runner) uses(g *allowance, want share) bool {
+// lacks reports whether the share in use is smaller than it may be, and the rest is not lent on purpose.
+func (w *Runner) lacks(g *allowance, want share) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return want.within(g.share)
+	return !g.keepsLending(time.Now()) && !want.within(g.share)
 }
 
 // lower lowers the share to the one in a view, which it returns. Call with the runner's mu
@@ -248,6 +254,7 @@ func (g *allowance) lower(view sharersView, self peer.NodeID) (want share) {
 	if g.view != view.hash {
 		g.view = view.hash
 		g.views++
+		g.endLoans()
 	}
 	want = g.entitled(view, self)
 	g.share = g.share.meet(want)
@@ -285,19 +292,22 @@ func (w *Runner) agreed(ctx context.Context, scope string, view sharersView) boo
 	return against.Load() == 0
 }
 
-func (w *Runner) handleShares(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+func (w *Runner) handleShares(_ context.Context, from peer.NodeID, body []byte) ([]byte, error) {
 	var req sharesRequest
 	if err := msgpack.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode question about shares: %w", err)
 	}
 	view, _, _ := w.lowerShare(req.Activity)
-	return msgpack.Marshal(view.hash == req.View && w.keepsToShare(req.Activity, view))
+	return msgpack.Marshal(view.hash == req.View && w.keepsToShare(req.Activity, view, from))
 }
 
-// keepsToShare reports whether this node runs no more of a scope than its share in a view.
-func (w *Runner) keepsToShare(scope string, view sharersView) bool {
+// keepsToShare ends the loan of the node that asks. It reports whether this node runs no more of a scope than its
+// share in a view, and its other loans.
+func (w *Runner) keepsToShare(scope string, view sharersView, asker peer.NodeID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g := w.allowance(scope)
-	return g.limits.AtOncePerCluster == 0 || g.running <= g.entitled(view, w.cfg.Self).atOnce
+	delete(g.borrowed, asker)
+	g.recalls++
+	return g.limits.AtOncePerCluster == 0 || g.running <= g.entitled(view, w.cfg.Self).plus(g.allBorrowed()).atOnce
 }

@@ -20,6 +20,8 @@ func TestWireNames(t *testing.T) {
 		"heartbeats":           heartbeatsMessage{},
 		"answer to heartbeats": heartbeatsAnswer{},
 		"answer to leaving":    PeerState{},
+		"borrow request":       borrowRequest{},
+		"answer to borrow":     borrowAnswer{},
 		"running":              []Running{},
 		"shares request":       sharesRequest{},
 	}, nil)

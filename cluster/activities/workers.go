@@ -105,7 +105,7 @@ type lentAttempts struct {
 
 // lend passes an attempt on to a worker. Call with mu held.
 func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTask) verdict {
-	limits, refusal := w.admit(workersScope, task.Attempt.Hub, from)
+	limits, refusal := w.admit(workersScope, &task, from)
 	if refusal != 0 {
 		return refusal
 	}
