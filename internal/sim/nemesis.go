@@ -99,6 +99,7 @@ var faults = []fault{
 	{"deposed leader", 2, (*nemesis).strikeDeposedLeader},
 	{"cut link", 1, (*nemesis).strikeCutLink},
 	{"failing leader", 1, (*nemesis).strikeFailingLeader},
+	{"two releases", 1, (*nemesis).strikeReleases},
 }
 
 // strike injects a random fault and returns its name.

@@ -189,6 +189,9 @@ func Run(o Options) Report {
 	clients.Go(func() { load.client(700, o.Seed).keepSchedules(ctx) })
 	clients.Go(func() { load.client(800, o.Seed).keepAsking(ctx) })
 	clients.Go(func() { load.client(900, o.Seed).startErrands(ctx) })
+	for i := range journals {
+		clients.Go(func() { load.client(950+i, o.Seed).keepJournal(ctx) })
+	}
 	clients.Go(func() { load.raiseLevel(ctx) })
 	clients.Go(func() { load.endEarly(ctx, cancel) })
 	var saved *backup
@@ -216,6 +219,7 @@ func Run(o Options) Report {
 		{"schedules", func() { load.checkSchedules(book.timesheet) }},
 		{"collections", load.checkCollections},
 		{"bank", load.checkBank},
+		{"journals", load.checkJournals},
 		{"canceled", func() { load.checkCanceled(book) }},
 		{"books", load.checkBooks},
 		{"repaired", load.checkRepaired},

@@ -64,6 +64,7 @@ type workload struct {
 	repaired  []repairing
 	freed     []*freeing
 	errands   []startedErrand
+	journals  []journaling
 	schedules []*scheduled
 	onTime    int // scheduled times that ran
 	problems  []string

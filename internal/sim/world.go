@@ -82,6 +82,7 @@ type node struct {
 	process *cluster.Node
 	port    *port // nil until a worker connects to the process
 	level   int   // the newest format level that the process knows
+	oldCode bool  // it has the old release of the user's code; see [journalCode]
 	paused  bool
 	failing atomic.Bool // it cannot write what it decides as a leader
 }
@@ -113,8 +114,9 @@ func newWorld(seed uint64, nodes int, registry func(peer.NodeID) *reprise.Regist
 	w.bug.Replica.OfferSnapshot = func(raftlog.GroupID) bool { return happens(w.offers.Load()) }
 	for i := range nodes {
 		w.nodes = append(w.nodes, &node{
-			name: peer.NodeID(fmt.Sprintf("n%d", i+1)),
-			disk: vfs.NewCrashableMem(),
+			name:    peer.NodeID(fmt.Sprintf("n%d", i+1)),
+			disk:    vfs.NewCrashableMem(),
+			oldCode: i%2 == 1,
 		})
 	}
 	return w
@@ -162,6 +164,7 @@ func (w *World) start(n *node) error {
 		DataDir:         "/data",
 		BootstrapExpect: len(w.nodes),
 		Partitions:      simPartitions,
+		OperationWait:   operationWait,
 		FS:              disk,
 		Clock:           n.clock.read,
 		Network:         w.network.Node(n.name),
@@ -178,7 +181,7 @@ func (w *World) start(n *node) error {
 		// Two entries in flight, so that one can be lost and the next one accepted. Few messages in a
 		// lane, so that senders are held back while a partition is unreachable.
 		Limits: leader.Limits{InFlight: 2, LaneMessages: 12},
-	}, w.registry(n.name))
+	}, w.registry(n.name).With(journalCode(n.oldCode)))
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
