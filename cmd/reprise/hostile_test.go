@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net/http/httptest"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/schedule"
@@ -46,6 +49,14 @@ func oddRegistry() *reprise.Registry {
 		reprise.Bind(r, activity, func(context.Context, string) (string, error) { return "", errors.New(oddError) })
 	}
 	reprise.Bind(r, reprise.NewOrchestrator[reprise.Raw, reprise.Raw]("echo"), func(_ *reprise.Orchestration, in reprise.Raw) (reprise.Raw, error) { return in, nil })
+	write := reprise.NewOperation[reprise.Raw, reprise.None](reprise.NewEntity[reprise.Raw]("board"), "write"+oddName)
+	reprise.Bind(r, write, func(_ *reprise.EntityContext, state *reprise.Raw, text reprise.Raw) (reprise.None, error) {
+		if len(*state) > 0 {
+			return reprise.None{}, errors.New(oddError)
+		}
+		*state = text
+		return reprise.None{}, nil
+	})
 	reprise.Bind(r, reprise.NewOrchestrator[string, string](oddName), func(o *reprise.Orchestration, in string) (string, error) {
 		if err := o.SetCustomStatus(oddText); err != nil {
 			return "", err
@@ -97,6 +108,8 @@ func openOddHub(t *testing.T) (c *client.Client, address string) {
 		c.Suspend(ctx, "rests"+oddName, oddText),
 		c.RaiseEvent(ctx, "waits"+oddName, "other"+oddText, []byte(oddError)),
 		c.SignalEntity(ctx, "@unbound@"+oddName, oddText, []byte(oddError)),
+		c.SignalEntity(ctx, "@board@"+oddName, "write"+oddName, []byte(oddError)),
+		c.SignalEntity(ctx, "@board@"+oddName, "write"+oddName, []byte(oddError)), // fails
 		c.Schedules().Create(ctx, schedule.Spec{
 			Name: "-" + oddName, Description: oddText, Cron: "0 0 29 2 *", Target: schedule.Target{Orchestration: oddName, Input: []byte(nestedArrays(9000))},
 		}),
@@ -137,6 +150,8 @@ func TestOddTexts(t *testing.T) {
 			args []string
 		}
 		all := []command{
+			{exitRefused, []string{"call", "@board@" + oddName, "write" + oddName}}, // it runs after both signals
+			{exitOK, []string{"entity", "@board@" + oddName}},
 			{exitEnded, []string{"wait", "fails" + oddName}},
 			{exitEnded, []string{"watch", "fails" + oddName}},
 			{exitOK, []string{"watch", "text"}},
@@ -156,7 +171,7 @@ func TestOddTexts(t *testing.T) {
 		}
 		all = append(ofInstances, all...)
 		for _, line := range []string{
-			"list", "list --payloads", "count --by name", "count --by cause", "count --by failure", "now", "code", "workers", "entities",
+			"list", "list --payloads", "count --by name", "count --by cause", "count --by failure", "now", "code", "workers", "entities", "failed-signals",
 			"schedule list", "hub list", "cluster", "job list", "terminate --status suspended --dry-run", "wait binary", "wait deep",
 		} {
 			all = append(all, command{exitOK, strings.Fields(line)})
@@ -199,6 +214,20 @@ func TestOddTexts(t *testing.T) {
 			t.Errorf("the ID is %q", got)
 		}
 		reprise(t, exitOK, "history", "retries"+oddName, "--export", filepath.Join(t.TempDir(), "history.json"))
+	})
+
+	t.Run("console", func(t *testing.T) {
+		pages := console.New(c)
+		for page, id := range map[string]string{
+			"": "", "instances": "", "jobs": "", "entities": "", "code": "", "schedules": "", "entity": "@board@" + oddName, "instance": "retries" + oddName,
+		} {
+			r, w := httptest.NewRequest("GET", "http://localhost/"+page+"?id="+url.QueryEscape(id), nil), httptest.NewRecorder()
+			r.RemoteAddr = "127.0.0.1:1"
+			pages.ServeHTTP(w, r)
+			if text := w.Body.String(); w.Code != 200 || !utf8.ValidString(text) || strings.Contains(text, "could not be rendered") {
+				t.Errorf("page %q has the status %d: %.3000q", page, w.Code, text)
+			}
+		}
 	})
 
 	t.Run("hints", func(t *testing.T) {
