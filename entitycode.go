@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // DeleteOperation is the operation that every entity has. It deletes the entity, unless a
@@ -119,7 +120,7 @@ func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payl
 		e.over = true
 		switch v := recover(); {
 		case v != nil:
-			failure = FailureOf(r.code.codec, &PanicError{Value: fmt.Sprint(v), Stack: engine.PanicStack()})
+			failure = FailureOf(r.code.codec, &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()})
 		case !returned:
 			failure = FailureOf(r.code.codec, &PanicError{Value: "the operation called runtime.Goexit"})
 		}

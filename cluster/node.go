@@ -202,7 +202,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		n.tasks.Go(func() { preflight.run(n.ctx) })
 	}
 	if n.spans != nil {
-		n.tasks.Go(func() { n.spans.run(n.ctx) })
+		n.tasks.Go(func() { n.spans.run(n.ctx, n.log) })
 	}
 	if len(n.secrets.followed) > 0 {
 		n.tasks.Go(func() { n.secrets.run(n.ctx) })

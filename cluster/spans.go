@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // spans passes spans from the leaders on this node to [Config].Spans. Leaders must not wait,
@@ -13,6 +15,7 @@ type spans struct {
 	tell    func(history.Span)
 	queue   chan history.Span
 	dropped atomic.Uint64
+	warned  bool // a panic of tell was logged; only run uses it
 }
 
 // spanQueue is how many spans may wait.
@@ -52,20 +55,33 @@ func (s *spans) taker() func(history.Span) {
 }
 
 // run passes spans on until ctx is done, and then the waiting ones.
-func (s *spans) run(ctx context.Context) {
+func (s *spans) run(ctx context.Context, log *slog.Logger) {
 	for {
 		select {
 		case span := <-s.queue:
-			s.tell(span)
+			s.pass(span, log)
 		case <-ctx.Done():
 			for {
 				select {
 				case span := <-s.queue:
-					s.tell(span)
+					s.pass(span, log)
 				default:
 					return
 				}
 			}
 		}
+	}
+}
+
+// pass passes a span on. If the user's function panics, the span counts as dropped.
+func (s *spans) pass(span history.Span, log *slog.Logger) {
+	problem := "it called runtime.Goexit"
+	if guard.Run(func() { s.tell(span) }, func(v any) { problem = guard.Text(v) }) {
+		return
+	}
+	s.dropped.Add(1)
+	if !s.warned {
+		s.warned = true
+		log.Error("dropped a span, because Config.Spans panicked", "instance", string(span.Instance), "panic", problem)
 	}
 }

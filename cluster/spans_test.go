@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -16,7 +17,7 @@ func TestSpansAreBounded(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if s.run(ctx); told != spanQueue || s.dropped.Load() != 3 {
+	if s.run(ctx, slog.Default()); told != spanQueue || s.dropped.Load() != 3 {
 		t.Errorf("%d told, %d dropped", told, s.dropped.Load())
 	}
 	if newSpans(nil).taker() != nil {

@@ -112,7 +112,7 @@ func newSender(cfg Config) (*sender, error) {
 	}
 	transport := &http.Transport{
 		DialContext:            g.dial,
-		TLSClientConfig:        cfg.TLS.Clone(),
+		TLSClientConfig:        recovering(cfg.TLS),
 		ForceAttemptHTTP2:      true,
 		TLSHandshakeTimeout:    connectPatience,
 		IdleConnTimeout:        idlePatience,

@@ -19,7 +19,7 @@ type guard struct {
 }
 
 func newGuard(cfg Config) (*guard, error) {
-	g := &guard{resolver: cfg.Resolver}
+	g := &guard{resolver: recoveringResolver(cfg.Resolver)}
 	if len(cfg.AllowedHosts) == 0 {
 		return nil, errors.New(`AllowedHosts is empty: name the allowed hosts, or "*" for all hosts with public addresses`)
 	}

@@ -165,6 +165,9 @@ func TestTLS(t *testing.T) {
 		{"no roots", nil, "Config.TLS sets the root certificates"},
 		{"no client certificate", &tls.Config{RootCAs: servers}, "tls: handshake failure"},
 		{"too old a version", &tls.Config{RootCAs: servers, Certificates: []tls.Certificate{client}, MinVersion: tls.VersionTLS13}, "tls: protocol version"},
+		{"a callback that panics", &tls.Config{RootCAs: servers, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			panic("no key")
+		}}, "Config.TLS.GetClientCertificate panicked: no key"},
 		{"all there", &tls.Config{RootCAs: servers, Certificates: []tls.Certificate{client}}, ""},
 	} {
 		cfg := allowed(s)

@@ -70,7 +70,7 @@ var layers = []layer{
 	{packages: []string{"cluster/internal/inspect"}, imports: []string{"cluster/internal/control", "cluster/internal/local", "cluster/internal/route", "cluster/jobs", "cluster/rpc", "cluster/workers", "history", "partition/leader", "replay"}},
 	{
 		packages: []string{"cluster/..."},
-		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/peer/...", "internal/profiles", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "timeline", "why", "internal/shell"},
+		imports:  []string{".", "api/...", "cluster/...", "engine", "history", "internal/certs", "internal/eventjson", "internal/guard", "internal/peer/...", "internal/profiles", "internal/rowpage", "partition", "partition/leader", "raftlog/...", "replay", "schedule", "timeline", "why", "internal/shell"},
 		tests:    []string{"client", "otelreprise"},
 	},
 	{
