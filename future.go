@@ -103,6 +103,8 @@ type future struct {
 	begun bool
 	// allOrNothing is true for a step of a saga that has no effect if it reports a failure.
 	allOrNothing bool
+	// queued is true once a [queue] has the future, and relies on it to stay done.
+	queued bool
 	// ending is true after askToEnd has returned true.
 	ending bool
 }
@@ -331,7 +333,7 @@ func enqueue(o *Orchestration, cases []Awaitable) *queue {
 	q := &queue{o: o, futures: make([]*future, len(cases))}
 	for i, c := range cases {
 		f := c.of(o)
-		q.futures[i] = f
+		q.futures[i], f.queued = f, true
 		if f.done {
 			q.done = append(q.done, i)
 		} else {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Event declares an external event: its name and the type of its data. The name is
@@ -13,10 +14,27 @@ import (
 type Event[T any] struct {
 	name string
 	what string // names it in errors
+	skip bool
 }
 
 // NewEvent declares an event.
-func NewEvent[T any](name string) Event[T] { return Event[T]{name, fmt.Sprintf("event %q", name)} }
+func NewEvent[T any](name string) Event[T] {
+	return Event[T]{name: name, what: fmt.Sprintf("event %q", name)}
+}
+
+// SkipInvalid returns the event for waits that skip data that cannot be decoded as a T. Such a wait
+// goes on until valid data arrive, and its timeout keeps running. Use it for events from outside your
+// program:
+//
+//	var Approved = reprise.NewEvent[bool]("approved").SkipInvalid()
+//
+// Without it, the wait returns a *[PayloadError]. The status of the instance shows the newest skipped
+// events. You may add SkipInvalid while instances run. Do not remove it while instances run that have
+// skipped an event.
+func (e Event[T]) SkipInvalid() Event[T] {
+	e.skip = true
+	return e
+}
 
 // Name returns the name.
 func (e Event[T]) Name() string { return e.name }
@@ -35,7 +53,32 @@ func (e Event[T]) Receive(o *Orchestration) Future[T] {
 	}
 	f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
 	f.cancel = func(reason string) { o.h.Cancel(f.arrival, reason) }
+	if e.skip {
+		skipInvalid[T](f, "data of "+f.what)
+	}
 	return Future[T]{f}
+}
+
+// skipInvalid makes the future of an event or an update skip what cannot be decoded as a T. what names
+// the value in errors.
+func skipInvalid[T any](f *future, what string) {
+	cancel := f.cancel
+	f.o.h.SetFilter(f.arrival, engine.Filter{
+		Check: func(input history.Payload) *history.Failure {
+			err := error(&PayloadError{what, errors.New("the codec called runtime.Goexit")})
+			guard.Run(func() { _, err = DecodePayload[T](f.o.codec, what, input) }, func(v any) {
+				err = &PayloadError{what, fmt.Errorf("decode %T: panic: %s", *new(T), guard.Text(v))}
+			})
+			return FailureOf(f.o.codec, err)
+		},
+		Reopen: func() bool {
+			if f.queued || f.o.scope.err != nil {
+				return false
+			}
+			f.done, f.result, f.value, f.cancel = false, nil, nil, cancel
+			return true
+		},
+	})
 }
 
 // Await waits for the next event of this name; see [Event.Receive].
@@ -101,10 +144,21 @@ func payloadHandler[In, Out any](c Codec, what string, fn func(In) (Out, error))
 
 // Update declares an update: a request to a running orchestration, which changes it and
 // gets a reply.
-type Update[In, Out any] struct{ name string }
+type Update[In, Out any] struct {
+	name string
+	skip bool
+}
 
 // NewUpdate declares an update.
-func NewUpdate[In, Out any](name string) Update[In, Out] { return Update[In, Out]{name} }
+func NewUpdate[In, Out any](name string) Update[In, Out] { return Update[In, Out]{name: name} }
+
+// SkipInvalid returns the update for waits of [Update.Receive] that skip an input that cannot be
+// decoded; see [Event.SkipInvalid]. The caller of such an update gets a *[PayloadError] in any case.
+// [Update.Handle] and [Update.Check] never see such an input.
+func (u Update[In, Out]) SkipInvalid() Update[In, Out] {
+	u.skip = true
+	return u
+}
 
 // Name returns the name.
 func (u Update[In, Out]) Name() string { return u.name }
@@ -157,6 +211,9 @@ func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
 		f.settle(p.Result, nil)
 	})
 	f.cancel = func(reason string) { o.h.Cancel(f.arrival, reason) }
+	if u.skip {
+		skipInvalid[In](f, "input of "+f.what)
+	}
 	return Future[Asked[In, Out]]{f}
 }
 

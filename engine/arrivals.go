@@ -129,10 +129,15 @@ func (x *Execution) receive(q *queue, p *Promise) {
 		q.setWaiting(append(q.waiting, p))
 		return
 	}
+	x.settleWith(p, q.takeOldest())
+}
+
+// takeOldest removes and returns the oldest arrival of the queue.
+func (q *queue) takeOldest() arrival {
 	a := q.arrived[0]
 	q.arrived = q.arrived[1:]
 	q.arrivals.drop(a)
-	x.settleWith(p, a)
+	return a
 }
 
 // cancelReceive ends a wait. If the wait has received something that the code has not

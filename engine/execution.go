@@ -76,6 +76,8 @@ type Execution struct {
 	settled []*Promise
 	// events has the external events and the waits for them.
 	events arrivals
+	// skips has the events and updates that waits have skipped.
+	skips skips
 	// tracedEvents are the events with a trace that the code has seen in this episode.
 	tracedEvents []history.TakenEvent
 	// locals runs local activities.
@@ -239,7 +241,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	episode := history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: x.untaken(),
 		Updates: x.updates.names, Unrecorded: x.unrecorded(arrived), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
-		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats,
+		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest,
 	}
 	if !episode.Empty(arrived) {
 		x.historyEvents += len(arrived) + len(x.decided) - len(episode.Unrecorded)

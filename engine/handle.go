@@ -31,6 +31,8 @@ type Promise struct {
 	// received.
 	queue *queue
 	got   arrival
+	// filter says what such a promise skips; nil: nothing.
+	filter *Filter
 	// released is true once the critical section was left or its request withdrawn.
 	released bool
 }
@@ -173,7 +175,11 @@ func (h *Handle) Wait(ready func() bool) {
 			runtime.Goexit()
 		}
 		x.failIfForeign()
+		h.skipUnread()
 		for len(x.settled) > 0 {
+			if h.skipSettled() {
+				continue
+			}
 			p := x.settled[0]
 			x.settled = x.settled[1:]
 			x.work++

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// Untaken is an external event or an update that has arrived, and that the code has not taken yet.
+// Untaken is an external event or an update that has arrived, and that the code has not taken.
 type Untaken struct {
 	Name    string    `json:"name,omitempty"`
 	Update  bool      `json:"update,omitempty"` // else it is an event
@@ -15,10 +15,15 @@ type Untaken struct {
 	Bytes   int       `json:"bytes"` // the size of its payload
 	// More is only set in the last one, alone: so many more are not listed.
 	More int64 `json:"more,omitempty"`
+	// Skipped says why the code cannot decode it and has skipped it for good. Empty: it still waits.
+	Skipped string `json:"skipped,omitempty"`
 }
 
 // MaxUntaken is how many events and updates that the code has not taken are listed.
 const MaxUntaken = 20
+
+// MaxSkipped is how many skipped events and updates are listed besides: the newest ones.
+const MaxSkipped = 5
 
 // UntakenOf describes an event of the history. ok is false if it is neither an external event nor an
 // update.
@@ -34,19 +39,26 @@ func UntakenOf(e Event) (u Untaken, ok bool) {
 
 // String describes it in a few words.
 func (u Untaken) String() string {
-	switch {
-	case u.More > 0:
+	if u.More > 0 {
 		return fmt.Sprintf("%d more", u.More)
-	case u.Update:
-		return fmt.Sprintf("update %q of %s, %d bytes", u.Name, shortTime(u.Arrived), u.Bytes)
 	}
-	return fmt.Sprintf("event %q of %s, %d bytes", u.Name, shortTime(u.Arrived), u.Bytes)
+	what := "event"
+	if u.Update {
+		what = "update"
+	}
+	text := fmt.Sprintf("%s %q of %s, %d bytes", what, u.Name, shortTime(u.Arrived), u.Bytes)
+	if u.Skipped != "" {
+		text += ", skipped: " + u.Skipped
+	}
+	return text
 }
 
+// fields has Skipped only in lists of skipped ones, which earlier releases do not read.
 func (u *Untaken) fields(c *pack.Codec) {
-	c.Array(4)
+	c.Array(pack.Count(4, u.Skipped != ""), 4, 5)
 	pack.Text(c, &u.Name)
 	c.Bool(&u.Update)
 	c.Time(&u.Arrived)
 	pack.Number(c, &u.Bytes)
+	pack.Text(c, &u.Skipped)
 }

@@ -45,6 +45,7 @@ func stored() map[string][2][]byte {
 	rewound := &Record{Execution: "fe", Name: "o", LastID: history.NoID, HistoryOf: "ff"}
 	followed := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Parent: &history.ParentInstance{Name: "@q", Instance: "@q@1", Execution: "fe", TaskID: 5, Operation: "ended"}}
 	untaken := &Record{Execution: "ff", Name: "o", LastID: history.NoID, Buffered: 9, Untaken: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 300}, {Name: "raise", Update: true}}}
+	skipped := &Record{Execution: "ff", Name: "o", LastID: 0, Skipped: []history.Untaken{{Name: "paid", Arrived: at(2), Bytes: 6, Skipped: "no number"}}}
 	retrying := &Record{Execution: "ff", Name: "o", LastID: 3, Retries: []history.CodeRetry{
 		{Kind: history.WaitsForActivity, Name: "charge", Decision: 3, Attempt: 3, First: at(1), Due: at(9), LastFailure: "no"},
 	}}
@@ -89,6 +90,7 @@ func stored() map[string][2][]byte {
 		"retrying":    {anAddress.RecordKey(), retrying.Encode()},
 		"followed":    {anAddress.RecordKey(), followed.Encode()},
 		"locked":      {anAddress.RecordKey(), locked.Encode()},
+		"skipped":     {anAddress.RecordKey(), skipped.Encode()},
 		"untaken":     {anAddress.RecordKey(), untaken.Encode()},
 		"in-list":     {anAddress.listKey(listed, listed.Listing), encodeWaits(waits)},
 		"wait":        {anAddress.waitKey(listed, waits[0]), emptyValue},

@@ -111,6 +111,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		}
 		setTags(r, t.Episode.Tags)
 		r.Awaits, r.Buffered = t.Episode.Awaits, int64(t.Episode.Buffered)
+		r.Skipped = t.Episode.Skipped
 		r.Updates, r.Untaken, r.Retries = t.Episode.Updates, t.Episode.Untaken, t.Episode.Retries
 	}
 	if fx.Ended {

@@ -19,11 +19,15 @@ func atRest(a advisor, f Facts) Answer {
 		if f.OnWorker { // repro needs Go code
 			examine = Advice{"See which steps led to the failure", a.about("history")}
 		}
+		repair := "When the cause is repaired, run the failed steps again, unless a saga has undone earlier ones"
+		if hasInvalidMessage(f.Failure) {
+			repair = "Deploy code that declares the event or update with SkipInvalid. Then rewind, and send valid data"
+		}
 		return Answer{
 			Sentences: failed(a.id, f.Failure),
 			Advice: []Advice{
 				examine,
-				{"When the cause is repaired, run the failed steps again, unless a saga has undone earlier ones", a.about("rewind")},
+				{repair, a.about("rewind")},
 			},
 		}
 	}

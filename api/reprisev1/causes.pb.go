@@ -135,7 +135,9 @@ type Untaken struct {
 	// bytes is the size of its payload.
 	Bytes int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// more is only set in the last one, alone: so many more are not listed.
-	More          int64 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	More int64 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// skipped says why the code cannot decode it and has skipped it for good. Empty: it still waits.
+	Skipped       string `protobuf:"bytes,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -203,6 +205,13 @@ func (x *Untaken) GetMore() int64 {
 		return x.More
 	}
 	return 0
+}
+
+func (x *Untaken) GetSkipped() string {
+	if x != nil {
+		return x.Skipped
+	}
+	return ""
 }
 
 // Cause is one reason why an instance stands still.
@@ -420,13 +429,14 @@ var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\n" +
 	"\x17reprise/v1/causes.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x95\x01\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaf\x01\n" +
 	"\aUntaken\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06update\x18\x02 \x01(\bR\x06update\x124\n" +
 	"\aarrived\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aarrived\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\x03R\x04more\"\xbb\x04\n" +
+	"\x04more\x18\x05 \x01(\x03R\x04more\x12\x18\n" +
+	"\askipped\x18\x06 \x01(\tR\askipped\"\xbb\x04\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +

@@ -47,7 +47,7 @@ func cause(c *reprisev1.Cause) history.Cause {
 func FromUntaken(untaken []history.Untaken) []*reprisev1.Untaken {
 	var all []*reprisev1.Untaken
 	for _, u := range untaken {
-		all = append(all, &reprisev1.Untaken{Name: u.Name, Update: u.Update, Arrived: FromTime(u.Arrived), Bytes: int64(u.Bytes), More: u.More})
+		all = append(all, &reprisev1.Untaken{Name: u.Name, Update: u.Update, Arrived: FromTime(u.Arrived), Bytes: int64(u.Bytes), More: u.More, Skipped: u.Skipped})
 	}
 	return all
 }
@@ -56,7 +56,7 @@ func FromUntaken(untaken []history.Untaken) []*reprisev1.Untaken {
 func Untaken(m []*reprisev1.Untaken) []history.Untaken {
 	var all []history.Untaken
 	for _, u := range m {
-		all = append(all, history.Untaken{Name: u.GetName(), Update: u.GetUpdate(), Arrived: Time(u.GetArrived()), Bytes: int(u.GetBytes()), More: u.GetMore()})
+		all = append(all, history.Untaken{Name: u.GetName(), Update: u.GetUpdate(), Arrived: Time(u.GetArrived()), Bytes: int(u.GetBytes()), More: u.GetMore(), Skipped: u.GetSkipped()})
 	}
 	return all
 }

@@ -75,6 +75,9 @@ func (p *program) printUntaken(ctx context.Context, c *client.Client, id, execut
 		return err
 	}
 	for _, u := range in.Untaken {
+		if u.Skipped != "" {
+			continue // the history shows it
+		}
 		if err := printf(p.stdout, "not taken yet: %s\n", u); err != nil {
 			return err
 		}

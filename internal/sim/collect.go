@@ -13,14 +13,14 @@ import (
 )
 
 // collection is the input of an orchestration that waits for some events and returns their data, in
-// the order of arrival. It continues as new after every third event.
+// the order of arrival. It continues as new after every third event, and skips those that are no numbers.
 type collection struct {
 	Want int
 	Have []int
 }
 
 var (
-	item    = reprise.NewEvent[int]("sim.item")
+	item    = reprise.NewEvent[int]("sim.item").SkipInvalid()
 	collect = reprise.NewOrchestrator[collection, []int]("sim.collect")
 )
 
@@ -62,6 +62,11 @@ func (c *client) collect(ctx context.Context) {
 		return err
 	})
 	for i := 0; err == nil && i < want; i++ {
+		if i%4 == 1 {
+			invalid := leader.RaiseRequest{Instance: req.Instance, Name: item.Name(), Data: history.Payload(`"no number"`), Identity: c.identity()}
+			// The collection skips this event, so it does not matter whether it has arrived.
+			_, _ = c.ask(&invalid.Identity, func(ctx context.Context, node caller) error { return node.Raise(ctx, invalid) })
+		}
 		raise := leader.RaiseRequest{Instance: req.Instance, Name: "SIM.Item", Data: history.Payload(fmt.Sprint(i)), Identity: c.identity()}
 		err, _ = c.ask(&raise.Identity, func(ctx context.Context, node caller) error { return node.Raise(ctx, raise) })
 		if errors.Is(err, leader.ErrNotFound) {

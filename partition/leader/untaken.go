@@ -1,14 +1,17 @@
 package leader
 
 import (
+	"slices"
+
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // addUntaken adds the events and updates that have arrived and that the code has not taken. Some are
-// in its history, others are stored until it runs.
+// in its history, others are stored until it runs. Those that it has skipped follow, also after its end.
 func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
 	if rec.Status.Ended() || rec.Buffered+rec.Stored == 0 {
+		in.Untaken = rec.Skipped
 		return nil
 	}
 	in.Untaken = rec.Untaken
@@ -25,6 +28,7 @@ func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Recor
 			return len(in.Untaken) < history.MaxUntaken && read < maxInboxRead
 		})
 	}
+	in.Untaken = slices.Concat(in.Untaken, rec.Skipped)
 	if more > 0 {
 		in.Untaken = append(in.Untaken, history.Untaken{More: more})
 	}

@@ -1,0 +1,164 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Filter makes a wait for an event or an update skip what it cannot use.
+type Filter struct {
+	// Check returns why an input is skipped, or nil. It must not use the handle. The failure is
+	// also the reply to an update.
+	Check func(input history.Payload) *history.Failure
+	// Reopen takes back what the callback of the promise has done, so that it can run again. It
+	// returns false if that is not possible. It is called only if the code has not looked at what
+	// the promise has received.
+	Reopen func() bool
+}
+
+// skips has what the execution knows of skipped events and updates.
+type skips struct {
+	// newest are the newest of them, the newest first.
+	newest []history.Untaken
+	// unchecked is true if replay has given something to a wait with a filter. The code that has
+	// written the history may have had none.
+	unchecked bool
+}
+
+// SetFilter sets the filter for the promise of an event or an update. Call it before the next wait.
+//
+// Each skip is recorded as a patch, and replay follows these alone. So a history replays in the same
+// way if the filter was added later, or if it accepts other inputs now.
+func (h *Handle) SetFilter(p *Promise, f Filter) { p.filter = &f }
+
+// skipped begins the name of the patch that records a skip.
+const skipped = "reprise.skipped-"
+
+// skipName returns how the patch for what the promise has received begins. The reason follows.
+func skipName(p *Promise) string {
+	what := "event"
+	if p.kind == updatePromise {
+		what = "update"
+	}
+	return fmt.Sprintf("%s%s-%d: ", skipped, what, p.got.order()+1)
+}
+
+// nextSkip returns the name of the next recorded decision if that is a skip, and otherwise "".
+func (x *Execution) nextSkip() string {
+	if r := &x.replay; r.cursor < len(r.recorded) {
+		if p, ok := r.recorded[r.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, skipped) {
+			return p.Patch
+		}
+	}
+	return ""
+}
+
+// whySkip returns why the promise must skip what it has received, and the name of the patch that
+// records that. The failure is nil if it must not.
+func (x *Execution) whySkip(p *Promise) (_ *history.Failure, patch string) {
+	name := skipName(p)
+	if x.replay.active {
+		patch = x.nextSkip()
+		if reason, ok := strings.CutPrefix(patch, name); ok {
+			return &history.Failure{Message: reason}, patch
+		}
+		x.skips.unchecked = true
+		return nil, ""
+	}
+	failure := p.filter.Check(p.Result)
+	if failure == nil {
+		return nil, ""
+	}
+	cause := failure
+	if len(failure.Inner) == 1 { // the outer text only adds the name, which may fill the patch
+		cause = failure.Inner[0]
+	}
+	return failure, history.Shorten(name+cause.Text(), history.MaxPatchNameBytes-len("…"))
+}
+
+// recordSkip records that the promise skips what it has received, and replies to an update.
+func (h *Handle) recordSkip(p *Promise, failure *history.Failure, patch string) {
+	h.decide(&history.PatchApplied{Patch: patch})
+	one := p.got.untaken()
+	one.Skipped = strings.TrimPrefix(patch, skipName(p))
+	s := &h.x.skips // earlier episodes keep the old slice
+	s.newest = append([]history.Untaken{one}, s.newest[:min(len(s.newest), history.MaxSkipped-1)]...)
+	if u, ok := p.got.(*Update); ok {
+		h.reply(u, nil, failure)
+	}
+}
+
+// skipSettled reports whether the first settled promise has skipped what it has received. It then
+// has the next arrival of its queue, or waits again.
+func (h *Handle) skipSettled() bool {
+	x := h.x
+	p := x.settled[0]
+	if p.filter == nil {
+		return false
+	}
+	failure, patch := x.whySkip(p)
+	if failure == nil {
+		return false
+	}
+	h.recordSkip(p, failure, patch)
+	// Each wait gets what the one behind it has received, so that they keep their order.
+	q, last := p.queue, 0
+	for i, behind := range x.settled {
+		if i > 0 && behind.queue == q && q.handle == nil {
+			p.got, p.Result = behind.got, behind.Result
+			p, last = behind, i
+		}
+	}
+	if len(q.arrived) > 0 {
+		p.got = q.takeOldest()
+		p.Result = p.got.input()
+		return true
+	}
+	x.settled = slices.Delete(x.settled, last, last+1)
+	q.undelivered--
+	q.waitFirst(p)
+	return true
+}
+
+// skipUnread skips what waits with a filter have received in the history, where the code had none, if
+// the code has not looked at it yet.
+func (h *Handle) skipUnread() {
+	x := h.x
+	if !x.skips.unchecked || x.replay.active && x.nextSkip() == "" {
+		return
+	}
+	x.skips.unchecked = x.replay.active
+	for _, all := range []*arrivals{&x.events, &x.updates.arrivals} {
+		var unread []*Promise
+		for p := range all.unread {
+			if p.filter != nil {
+				unread = append(unread, p)
+			}
+		}
+		slices.SortFunc(unread, func(a, b *Promise) int { return byOrder(a.got, b.got) })
+		for _, p := range unread {
+			failure, patch := x.whySkip(p)
+			if failure == nil || !p.filter.Reopen() {
+				continue
+			}
+			h.recordSkip(p, failure, patch)
+			delete(all.unread, p)
+			q := all.queue(p.queue.key) // the old one may have been dropped
+			q.name, p.queue = p.queue.name, q
+			if len(q.arrived) > 0 {
+				x.receive(q, p)
+			} else {
+				q.waitFirst(p)
+			}
+		}
+	}
+}
+
+// waitFirst lets a promise wait again, before all others.
+func (q *queue) waitFirst(p *Promise) {
+	p.got, p.Result = nil, nil
+	q.setWaiting(slices.Insert(q.waiting, 0, p))
+}
