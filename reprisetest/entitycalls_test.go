@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -167,6 +168,33 @@ func TestPagesOfFailedSignals(t *testing.T) {
 		}
 		if len(all) != n || len(inputs) != n {
 			t.Errorf("listed %d with %d inputs, want %d", len(all), len(inputs), n)
+		}
+	})
+}
+
+func TestCallOfEntityIsTracedAndIntercepted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		trace := history.Trace{Parent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}
+		r, traced := reprise.NewRegistry(), reprise.NewOperation[reprise.None, string](purse, "traced")
+		reprise.Bind(r, traced, func(e *reprise.EntityContext, _ *int, _ reprise.None) (string, error) { return e.Trace().Parent, nil })
+		call := func(c *client.Client) (string, error) {
+			return client.CallEntity(t.Context(), c, purse.Key("a"), traced, reprise.None{}, client.WithCallTrace(trace))
+		}
+		if got, err := call(reprisetest.Start(t, r).Client()); err != nil || !strings.HasPrefix(got, trace.Parent[:36]) {
+			t.Errorf("the operation has the trace %q: %v", got, err)
+		}
+
+		c, err := client.Dial([]string{"127.0.0.1:1"}, client.WithInterceptor(func(client.Handler) client.Handler {
+			return func(_ context.Context, call *client.Call) error { // it sends nothing
+				return fmt.Errorf("%s %s %s %s", call.Operation, call.Name, call.Instance, call.Trace.Parent)
+			}
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := call(c); err == nil || err.Error() != "call traced @purse@a "+trace.Parent {
+			t.Errorf("the interceptor saw %v", err)
 		}
 	})
 }

@@ -146,6 +146,8 @@ func (c *client) run(ctx context.Context) {
 			c.cancel(ctx)
 		case n == 13:
 			c.keep(ctx)
+		case n == 12 && c.managed.Load() && c.rng.IntN(2) == 0:
+			c.callCounter()
 		case n >= 10:
 			c.bank(ctx)
 		case n == 9 && c.managed.Load() && c.rng.IntN(2) == 0:

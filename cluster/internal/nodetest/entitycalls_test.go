@@ -8,8 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/reprise-run/reprise"
+	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -126,6 +131,54 @@ func TestCallsAndFailedSignalsNeedTheirLevel(t *testing.T) {
 		}
 		if failed := w.failedSignals(n); len(failed) > 0 {
 			t.Errorf("the old level has stored %+v", failed)
+		}
+	})
+}
+
+func TestCallsAndFailedSignalsOnWorkers(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		p, by := w.puppet("n1", workers.Hello{}), w.nodes["n2"]
+		answer := func(r *dt.OperationResult) *dt.HistoryEvent {
+			it := p.next()
+			p.must(p.say(history.EntityWork, it.CompletionToken, &dt.EntityBatchResult{Results: []*dt.OperationResult{r}}))
+			return it.GetEntityRequestV2().GetOperationRequests()[0]
+		}
+		w.signal(by, "@box@a", "put", 1, requestNow("s"))
+		answer(&dt.OperationResult{ResultType: &dt.OperationResult_Failure{Failure: &dt.OperationResultFailure{
+			FailureDetails: &dt.TaskFailureDetails{ErrorType: "BoxError", ErrorMessage: "closed"},
+		}}})
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			if r, err := by.CallEntity(w.within(time.Minute), leader.CallRequest{Entity: entityRef("@box@a"), Operation: "get"}); err != nil || string(r.Result) != "5" {
+				t.Errorf("the call returns %s, %v", r.Result, err)
+			}
+		})
+		call := answer(&dt.OperationResult{ResultType: &dt.OperationResult_Success{Success: &dt.OperationResultSuccess{Result: wrapperspb.Bytes([]byte("5"))}}})
+		if call.GetEntityOperationCalled().GetParentInstanceId().GetValue() == "" {
+			t.Errorf("the worker gets a call without a caller: %v", call)
+		}
+		wg.Wait()
+		if failed := w.failedSignals(by); len(failed) != 1 || string(failed[0].Input) != "1" || failed[0].Failure.Type != "BoxError" {
+			t.Errorf("failed are %+v", failed)
+		}
+	})
+}
+
+// An operation that nobody binds fails after its wait. A signal is listed with its input, and a call has the error.
+func TestUnboundOperationsAreListedOrAnswered(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		n := w.start("a", 1)
+		w.ready()
+		w.signal(n, accountOf(1).ID(), "chnage", 42, requestNow("s"))
+		call := callOfAccount(1, "1")
+		call.Operation = "chnage"
+		r, err := n.CallEntity(w.within(time.Hour), call)
+		if err != nil || !errors.Is(reprise.ErrorOf(reprise.JSON, r.Failure), reprise.ErrNoOperation) {
+			t.Errorf("the call ends with %+v, %v", r.Failure, err)
+		}
+		failed := w.failedSignals(n)
+		if len(failed) != 1 || string(failed[0].Input) != "42" || !errors.Is(reprise.ErrorOf(reprise.JSON, failed[0].Failure), reprise.ErrNoOperation) {
+			t.Errorf("failed are %+v", failed)
 		}
 	})
 }
