@@ -83,7 +83,7 @@ type EntityReference interface {
 
 // Operation declares an operation of an entity: its name, input type and output type. An
 // orchestration calls it ([Operation.Call]) or signals it ([Operation.Signal]). Entities
-// and clients signal it. The function bound to it gets the state and may change it:
+// signal it, and clients do both. The function bound to it gets the state and may change it:
 //
 //	func withdraw(e *reprise.EntityContext, a *Acct, m Money) (Balance, error)
 //
@@ -121,10 +121,11 @@ func (p Operation[State, In, Out]) Call(o *Orchestration, e EntityRef[State], in
 	return p.Start(o, e, in, opts...).Await(o)
 }
 
-// Signal calls the operation of an entity without waiting for it. The outcome is not
-// reported. The operation runs exactly once. Signals from one sender to one entity run in
-// the order in which they were sent. The error says that the entity's ID or the input is
-// invalid, or that the critical section does not allow the signal.
+// Signal calls the operation of an entity without waiting for it. The operation runs
+// exactly once. If it fails, the sender is not told, and "reprise now" shows that. Signals
+// from one sender to one entity run in the order in which they were sent. The error says
+// that the entity's ID or the input is invalid, or that the critical section does not allow
+// the signal.
 func (p Operation[State, In, Out]) Signal(from Sender, e EntityRef[State], in In, opts ...SignalOption) error {
 	what := p.what(e)
 	input, err := p.input(from.payloads(), what, e, in)
