@@ -54,6 +54,9 @@ type OperationHandler func(e *EntityContext, input history.Payload) (history.Pay
 //
 // If next returns an error or panics, the state is restored, and nothing that next sent is
 // delivered. The interceptor may then call next again, or return a success.
+//
+// next also returns an error if the code of this node does not fit the operation. The operation
+// then moves to another node or waits, so interceptors may see it several times.
 type EntityInterceptor func(next OperationHandler) OperationHandler
 
 // WithOrchestratorInterceptor adds interceptors for all orchestrators of the registry. The

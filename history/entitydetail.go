@@ -23,6 +23,9 @@ type EntityDetail struct {
 	// ones that are not kept. It begins again when none is kept.
 	Failed      []FailedSignal
 	FailedCount int64
+	// Parked says why the entity runs no operations. It is empty if the entity is not parked, or if a node
+	// before release 0.4 answers.
+	Parked string
 }
 
 // MaxQueuedOperations bounds each list of an [EntityDetail].

@@ -357,8 +357,10 @@ type EntityDetail struct {
 	// incomplete is set if the lists may lack some of the first operations.
 	Incomplete bool `protobuf:"varint,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// failed has the kept ones, the newest first. failed_count includes older ones.
-	Failed        []*FailedSignal `protobuf:"bytes,12,rep,name=failed,proto3" json:"failed,omitempty"`
-	FailedCount   int64           `protobuf:"varint,13,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
+	Failed      []*FailedSignal `protobuf:"bytes,12,rep,name=failed,proto3" json:"failed,omitempty"`
+	FailedCount int64           `protobuf:"varint,13,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
+	// parked says why the entity runs no operations; empty: it is not parked.
+	Parked        string `protobuf:"bytes,14,opt,name=parked,proto3" json:"parked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +484,13 @@ func (x *EntityDetail) GetFailedCount() int64 {
 		return x.FailedCount
 	}
 	return 0
+}
+
+func (x *EntityDetail) GetParked() string {
+	if x != nil {
+		return x.Parked
+	}
+	return ""
 }
 
 // Rerun is an activity that a rewind runs again.
@@ -683,7 +692,7 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\x15DescribeEntityRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\"\xd1\x05\n" +
+	"instanceId\"\xe9\x05\n" +
 	"\fEntityDetail\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x16\n" +
@@ -701,7 +710,8 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"incomplete\x18\v \x01(\bR\n" +
 	"incomplete\x120\n" +
 	"\x06failed\x18\f \x03(\v2\x18.reprise.v1.FailedSignalR\x06failed\x12!\n" +
-	"\ffailed_count\x18\r \x01(\x03R\vfailedCount\x1a\x91\x01\n" +
+	"\ffailed_count\x18\r \x01(\x03R\vfailedCount\x12\x16\n" +
+	"\x06parked\x18\x0e \x01(\tR\x06parked\x1a\x91\x01\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12.\n" +

@@ -16,7 +16,8 @@ func TestPreviewAndEntityDetailRoundTrip(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, p)
 	}
 	d := history.EntityDetail{
-		ID: "@a@b", Exists: true, State: history.Payload("1"), Modified: at, LockedBy: "i", LockedSince: at.Add(1), QueueLength: 2, ScheduledCount: 3,
+		Parked: "no node binds the name",
+		ID:     "@a@b", Exists: true, State: history.Payload("1"), Modified: at, LockedBy: "i", LockedSince: at.Add(1), QueueLength: 2, ScheduledCount: 3,
 		Queue: []history.QueuedOperation{{From: "j", Time: at}}, Scheduled: []history.QueuedOperation{{Operation: "add", Input: "4"}}, Incomplete: true,
 	}
 	if got := EntityDetail(FromEntityDetail(d)); !reflect.DeepEqual(got, d) {

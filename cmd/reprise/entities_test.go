@@ -72,6 +72,7 @@ func TestEntityCommands(t *testing.T) {
 		{args: "signal @counter@A add --data {", code: 2, stderr: "--data is not JSON"},
 		{args: "entity @Counter@A", code: 0, stdout: `{"N": 7}`},
 		{args: "entity @counter@A", code: 0, stdout: "order-42"},
+		{args: "entity @counter@locked", code: 3, stdout: `no node binds operation "ad"`, stderr: "has no state"},
 		{args: "entity @counter@none", code: 3, stderr: "has no state: no such instance"},
 		{args: "entity @counter@locked", code: 3, stderr: `has no state (is locked by "order-42", 1 waiting operations)`},
 		{args: "entity", code: 2, stderr: "want the ID of one entity"},

@@ -17,6 +17,9 @@ func (p *program) printEntity(e history.EntityDetail) error {
 		printf(w, "Locked by\t%s\n", e.LockedBy)
 		printf(w, "Locked since\t%s\n", shownTime(e.LockedSince))
 	}
+	if e.Parked != "" {
+		printf(w, "Parked\t%s\n", e.Parked)
+	}
 	if e.QueueLength > 0 {
 		printf(w, "Waiting\t%d\n", e.QueueLength)
 	}
@@ -62,6 +65,7 @@ type entityDetailForm struct {
 	Incomplete     bool                      `json:"incomplete,omitempty"`
 	Failed         []failedSignalForm        `json:"failedSignals,omitempty"`
 	FailedCount    int64                     `json:"failedSignalCount,omitempty"`
+	Parked         string                    `json:"parked,omitempty"`
 }
 
 func entityDetailJSON(e history.EntityDetail) entityDetailForm {
@@ -71,6 +75,6 @@ func entityDetailJSON(e history.EntityDetail) entityDetailForm {
 	}
 	return entityDetailForm{
 		entityForm{string(e.ID), e.Modified, int(e.QueueLength), string(e.LockedBy), asJSON(e.State)},
-		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete, failed, e.FailedCount,
+		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete, failed, e.FailedCount, e.Parked,
 	}
 }

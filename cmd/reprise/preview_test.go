@@ -13,6 +13,9 @@ import (
 func (b *backend) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
 	e, err := b.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
 	d := history.EntityDetail{ID: ref.ID, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog)}
+	if ref.ID == "@counter@locked" {
+		d.Parked = `no node binds operation "ad"`
+	}
 	if e.LockedBy != "" {
 		d.LockedSince, d.Queue = time.Unix(2, 0), []history.QueuedOperation{{From: "order-43"}}
 		d.ScheduledCount, d.Scheduled = 8, []history.QueuedOperation{{Operation: "expire", Input: "12345"}}

@@ -36,7 +36,7 @@ func (l *Leader) DescribeEntity(ctx context.Context, ref InstanceRef) (history.E
 		if err != nil || rec == nil || rec.Entity == nil {
 			return err
 		}
-		d.Exists, d.Modified = rec.Entity.State != 0, rec.Entity.Modified
+		d.Exists, d.Modified, d.Parked = rec.Entity.State != 0, rec.Entity.Modified, rec.Parked.Reason
 		if by := rec.Entity.LockedBy; by != nil {
 			d.LockedBy, d.LockedSince = by.Instance, rec.LockedSince
 		}

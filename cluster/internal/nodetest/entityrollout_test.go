@@ -44,15 +44,17 @@ type diaries struct {
 	release   map[string]string // by node
 	preflight bool
 	wait      time.Duration
+	level     int
 	sent      int
 }
 
 func newDiaries(w *testCluster, a, b, c string) *diaries {
 	d := &diaries{testCluster: w, release: map[string]string{"a": a, "b": b, "c": c}}
+	d.level = layout.RolloutLevel - 1 // only the list of failed signals needs an upgrade of the cluster
 	w.bind = d.bindRelease
 	w.configure = func(c *cluster.Config) {
 		c.Program, c.Preflight, c.OperationWait = d.release[c.Name], d.preflight, d.wait
-		c.FormatLevel = layout.RolloutLevel - 1 // all this needs no upgrade of the cluster
+		c.FormatLevel = d.level
 	}
 	return d
 }
@@ -152,12 +154,15 @@ func (d *diaries) has(id history.InstanceID, waiting int, lines ...string) (stat
 	return state
 }
 
-// explains fails unless "why" and "now" name the wait of an entity.
+// explains fails unless "why", "entity" and "now" name the wait of an entity.
 func (d *diaries) explains(id history.InstanceID, state history.CauseState, reason, advice, title string) {
 	d.t.Helper()
 	a, err := d.nodes["b"].Why(d.within(time.Minute), entityRef(id))
 	if err != nil || len(a.Chain) == 0 || a.Chain[len(a.Chain)-1].Cause.State != state || !strings.Contains(a.String(), reason) || !strings.Contains(fmt.Sprint(a.Advice), advice) {
 		d.t.Errorf("why %s: %+v, %v", id, a.Chain, err)
+	}
+	if e, err := d.nodes["b"].DescribeEntity(d.within(time.Minute), entityRef(id)); err != nil || !strings.Contains(e.Parked, reason) {
+		d.t.Errorf("%s is parked for %q, %v", id, e.Parked, err)
 	}
 	o, err := d.nodes["b"].Overview(d.within(time.Minute), history.DefaultTaskHub)
 	if err != nil || !slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return t.Title == title && strings.Contains(t.Detail, reason) }) {
@@ -215,7 +220,7 @@ func TestUnboundOperationsFailAfterOneWait(t *testing.T) {
 	dose.FullOnly(t, "three nodes run for more than two minutes of simulated time")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		d := newDiaries(w, "v1", "v1", "v1")
-		d.wait = time.Minute
+		d.wait, d.level = time.Minute, layout.RolloutLevel
 		d.begin()
 		id, began := d.ledBy("c"), time.Now()
 		until := func(seconds time.Duration) { time.Sleep(time.Until(began.Add(seconds * time.Second))) }
@@ -235,6 +240,10 @@ func TestUnboundOperationsFailAfterOneWait(t *testing.T) {
 		d.has(id, 2, "write 1") // the new leader has not begun the wait again, and the late signal has its own minute
 		until(82)
 		d.has(id, 0, "write 1", "write 2")
+		e, err := w.nodes["b"].DescribeEntity(w.within(time.Minute), entityRef(id))
+		if err != nil || e.FailedCount != 101 || e.Parked != "" || e.Failed[0].Operation != "wirte" || string(e.Failed[0].Input) != "100" {
+			t.Errorf("failed signals: %+v, %v", e, err)
+		}
 		in, err := w.nodes["a"].Status(w.within(time.Minute), leader.StatusRequest{Instance: call.Instance, Payloads: true})
 		if err != nil || string(in.Output) != `["false true","true false"]` {
 			t.Errorf("the caller is %v with %s, %v", in.Status, in.Output, err)
