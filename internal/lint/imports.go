@@ -62,7 +62,7 @@ var layers = []layer{
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader"}},
 	{packages: []string{"cluster/activities"}, imports: []string{".", "cluster/rpc", "history", "internal/peer", "partition/leader"}},
 	{packages: []string{"cluster/workers"}, imports: []string{".", "api/...", "cluster/rpc", "history", "internal/batch", "internal/peer", "internal/wiretext", "partition", "partition/leader", "schedule"}},
-	{packages: []string{"cluster/remotecode"}, imports: []string{"cluster/rpc", "history", "internal/peer", "partition/leader"}},
+	{packages: []string{"cluster/remotecode"}, imports: []string{"cluster/rpc", "history", "internal/peer", "partition/leader"}, tests: []string{".", "cluster/executor"}},
 	{packages: []string{"cluster/internal/preview"}, imports: []string{"history", "partition", "partition/leader"}},
 	{packages: []string{"cluster/internal/local"}, imports: []string{"cluster/gossip", "cluster/jobs", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition/leader", "raftlog"}},
 	{packages: []string{"cluster/internal/route"}, imports: []string{"cluster/internal/local", "cluster/layout", "cluster/rpc", "history", "internal/peer", "partition", "partition/leader", "timeline"}, tests: []string{"cluster/gossip"}},
