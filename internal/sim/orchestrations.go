@@ -271,5 +271,5 @@ func (l *ledger) registry(node peer.NodeID) *reprise.Registry {
 		l.note(ctx, node, true)
 		return 0, errFatal
 	})
-	return r
+	return r.With(l.workshop.vault.registry())
 }

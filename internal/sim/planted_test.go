@@ -47,6 +47,7 @@ func TestPlantedBugs(t *testing.T) {
 		{"a count of a list is not written", func() Bug { return losingWrites(someTallies) }},
 		{"a purge leaves an answer", func() Bug { return losingWrites(deletedAnswers) }},
 		{"a rewind that runs a successful activity again", func() Bug { return losingWrites(keptResults) }},
+		{"a rewind that compares encoded inputs", func() Bug { return Bug{Leader: func(c *leader.Config) { c.Executor = blindExecutor{c.Executor} }} }},
 		{"a wake-up of a schedule is not recorded", func() Bug { return losingWrites(wakeUps) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

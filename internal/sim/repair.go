@@ -79,6 +79,8 @@ type workshop struct {
 	deeds  map[uint64][]deed
 	// settled has the highest attempt of each activity whose success was recorded before a rewind.
 	settled map[uint64]reprise.Fence
+
+	vault vault // has its own mutex
 }
 
 // deed is an attempt of a delicate activity that succeeded.
@@ -88,7 +90,10 @@ type deed struct {
 }
 
 func newWorkshop() *workshop {
-	return &workshop{broken: map[uint64]bool{}, deeds: map[uint64][]deed{}, settled: map[uint64]reprise.Fence{}}
+	return &workshop{
+		broken: map[uint64]bool{}, deeds: map[uint64][]deed{}, settled: map[uint64]reprise.Fence{},
+		vault: vault{repairs: map[history.InstanceID]int{}, steps: map[history.InstanceID]map[int]*sealedTries{}},
+	}
 }
 
 // work is the delicate activity.
@@ -206,8 +211,12 @@ func (c *client) randomFragile(depth int) *fragile {
 	return f
 }
 
-// repair starts a fragile orchestration, and rewinds it as often as it fails.
+// repair starts a fragile or a sealed orchestration, and rewinds it as often as it fails.
 func (c *client) repair() {
+	if c.rng.IntN(2) == 0 {
+		c.seal()
+		return
+	}
 	plan := c.randomFragile(2)
 	for f := plan; f != nil; f = f.Child {
 		c.workshop.breakAll(f.Broken...)

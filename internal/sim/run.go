@@ -223,6 +223,7 @@ func Run(o Options) Report {
 		{"canceled", func() { load.checkCanceled(book) }},
 		{"books", load.checkBooks},
 		{"repaired", load.checkRepaired},
+		{"sealed", load.checkSealed},
 		{"freed", load.checkFreed},
 		{"errands", func() { load.checkErrands(); stopWorkers() }},
 		{"histories", func() { load.checkHistories(book) }},

@@ -20,6 +20,7 @@ type manager interface {
 	Restart(context.Context, cluster.RestartRequest) (leader.StartAnswer, error)
 	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
 	Rewind(context.Context, leader.RewindRequest) error
+	Fork(context.Context, cluster.ForkRequest) (int64, error)
 	RetryNow(context.Context, leader.RetryNowRequest) error
 	Resolve(context.Context, leader.ResolveRequest) error
 	Instances(context.Context, cluster.InstancesQuery) (cluster.InstancesList, error)
