@@ -63,7 +63,7 @@ func (n *Node) declareSchedule(ctx context.Context, spec schedule.Spec) error {
 			known, err = n.Schedule(ctx, hub, spec.Name)
 		}
 	}
-	if err == nil && !spec.Equal(known.Spec) {
+	if err == nil && !sameSchedule(n.code.registry.Codec(), spec, known.Spec) {
 		n.log.Warn("a schedule differs from that which the program declares, and stays as it is", "schedule", spec.Name, "replace", replaceCommand(hub, spec))
 	}
 	return err
