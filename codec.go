@@ -11,8 +11,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Codec encodes values as payloads and decodes them. It must be safe for concurrent use,
-// and must encode equal values in the same way on every node.
+// Codec encodes values as payloads and decodes them. It must be safe for concurrent use.
+// It may encode a value differently each time, for example with a random nonce. Every node
+// must decode what any other has encoded, also with an older key.
 type Codec interface {
 	// Encode returns the payload of v. These bytes must not change later, so they must not
 	// be a part of v.

@@ -30,6 +30,7 @@ type pastDecision struct {
 	canceledRow int64
 	askedRow    int64
 	tries       *tries // of an activity; see joinTries
+	skipped     bool   // it does not run again, because another try has the result; see skipRetried
 }
 
 // maxPastEvents and maxPastBytes bound what is read for a rewind, because the partition waits meanwhile.
@@ -175,10 +176,7 @@ func (p *past) cut() int64 {
 		text = p.end.Failure.Message
 	}
 	for _, d := range slices.Backward(failures) {
-		message := ""
-		if f := history.FailureIn(d.outcome.Body); f != nil {
-			message = f.Message
-		}
+		message := d.failureText()
 		named := message != "" && strings.Contains(text, message)
 		if named {
 			text = strings.Replace(text, message, "", 1)
@@ -257,10 +255,10 @@ func (p *past) failedAtOnce() bool {
 }
 
 // keptChildren returns the children with generated IDs whose starts the history lacks after a cut. First come
-// those that it loses now, then those of earlier rewinds that the code has not started again. hashed gives
-// the new ones a fingerprint.
-func (p *past) keptChildren(cut int64, hashed bool) []history.KeptChild {
-	var lost, earlier []history.KeptChild
+// those that it loses now, then those of earlier rewinds that the code has not started again. starts are the
+// decisions of the first ones, which have no fingerprints yet.
+func (p *past) keptChildren(cut int64) (lost []history.KeptChild, starts []*pastDecision) {
+	var earlier []history.KeptChild
 	var self history.ExecutionID // generated IDs come from it, or from the execution of their decision
 	unused := make(map[history.InstanceID]bool)
 	for row := p.forkedIn; row < int64(len(p.rows)); row++ {
@@ -283,11 +281,7 @@ func (p *past) keptChildren(cut int64, hashed bool) []history.KeptChild {
 				generated := unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {
-					child := history.KeptChild{Instance: b.Instance}
-					if hashed {
-						child.Fingerprint = b.Fingerprint()
-					}
-					lost = append(lost, child)
+					lost, starts = append(lost, history.KeptChild{Instance: b.Instance}), append(starts, p.decisions[e.ID])
 				}
 				delete(unused, b.Instance)
 			}
@@ -298,5 +292,5 @@ func (p *past) keptChildren(cut int64, hashed bool) []history.KeptChild {
 			lost = append(lost, c)
 		}
 	}
-	return lost
+	return lost, starts
 }

@@ -91,7 +91,8 @@ func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, er
 		return nil, err
 	}
 	w := &rewinding{a: a, r: r, past: p, cut: p.cut(), hashed: form != WholeInputs}
-	w.children = p.keptChildren(w.cut, w.hashed)
+	var lost []*pastDecision
+	w.children, lost = p.keptChildren(w.cut)
 	left, err := ReadKept(s, a)
 	if err != nil {
 		return nil, err
@@ -117,7 +118,16 @@ func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, er
 		return nil, err
 	}
 	w.late, w.shared = len(late), len(shared)
-	return w, w.joinTries(shared)
+	if err := w.joinTries(shared); err != nil {
+		return nil, err
+	}
+	w.skipRetried()
+	for i, d := range lost {
+		if w.hashed && !d.skipped {
+			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
+		}
+	}
+	return w, nil
 }
 
 // rewinding is an instance that is being rewound.
@@ -190,7 +200,7 @@ func (w *rewinding) keepDecisions() error {
 		inline = briefCarried
 	}
 	for _, d := range w.inDecidedOrder() {
-		if d.row < w.cut {
+		if d.row < w.cut || d.skipped {
 			continue
 		}
 		if prefix, k := w.keptRow(d); prefix != nil {

@@ -39,6 +39,9 @@ func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
 	for _, d := range w.inDecidedOrder() {
+		if d.skipped {
+			continue
+		}
 		again, conditional := w.runsAgain(d), d.row >= w.cut
 		if t := d.tries; t != nil && t.first == d && t.result != nil || t == nil && d.hasResult() && !again {
 			f.Results++

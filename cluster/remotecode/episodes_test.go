@@ -46,3 +46,22 @@ func TestDecisionsTooLongToSend(t *testing.T) {
 		}
 	}
 }
+
+// A node of release 0.3 ignores what a rewind has kept. Its episode counts only if bytes are enough to decide.
+func TestDoubtAboutAnOlderNode(t *testing.T) {
+	kept := []history.KeptDecision{
+		{Intent: history.Intent{Kind: history.KindTaskScheduled, Name: "charge"}, Input: history.Payload("1")},
+		{Intent: history.Intent{Kind: history.KindSubOrchestrationInstanceCreated, Target: "x:01", Name: "ship"}, Input: history.Payload("1")},
+	}
+	for body, want := range map[history.Body]bool{
+		&history.TaskScheduled{Name: "charge", Input: history.Payload("1")}:                                   false,
+		&history.TaskScheduled{Name: "charge", Input: history.Payload("2")}:                                   true,
+		&history.TaskScheduled{Name: "mail", Input: history.Payload("2")}:                                     false,
+		&history.SubOrchestrationInstanceCreated{Instance: "y:01", Name: "ship", Input: history.Payload("2")}: true,
+		&history.TimerCreated{}: false,
+	} {
+		if e := (history.Event{Body: body}); inDoubt([]history.Event{e}, kept) != want {
+			t.Errorf("%s: want doubt: %t", history.Describe(e), want)
+		}
+	}
+}

@@ -189,13 +189,13 @@ func (v *vault) work(ctx context.Context, s sealedStep) (int, error) {
 	return s.Place, nil
 }
 
-// repair is called when an order has failed. It has awaited all steps, so those that were not broken have their
+// repair is called when an order has failed. It has awaited all steps, so those that are never broken have their
 // success recorded.
 func (v *vault) repair(r sealedRun) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, s := range r.steps {
-		if t := v.steps[r.ref.ID][s.Place]; t != nil && t.success != (reprise.Fence{}) {
+		if t := v.steps[r.ref.ID][s.Place]; t != nil && s.Repairs == 0 {
 			t.settled = true
 		}
 	}

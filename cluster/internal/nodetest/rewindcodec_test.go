@@ -68,13 +68,14 @@ type till struct {
 	codec   keyRing
 	scripts []string // the steps at first, and after each rewind
 	release atomic.Int32
-	without string              // a node that has no code for orders
-	done    map[string]int      // successes by step; guarded by mu, like keys
+	without string         // a node that has no code for orders
+	done    map[string]int // successes by step; guarded by mu, like the fields below
+	tries   map[string]int
 	keys    map[string][]string // of the tries of activities, by step
 }
 
 func newTill(c *testCluster, scripts ...string) *till {
-	w := &till{testCluster: c, scripts: scripts, done: map[string]int{}, keys: map[string][]string{}}
+	w := &till{testCluster: c, scripts: scripts, done: map[string]int{}, tries: map[string]int{}, keys: map[string][]string{}}
 	w.options, w.bind = []reprise.RegistryOption{reprise.WithCodec(&w.codec)}, w.bindTill
 	return w
 }
@@ -96,11 +97,7 @@ func (w *till) bindTill(r *reprise.Registry, node string) {
 		defer w.mu.Unlock()
 		step := fmt.Sprint(s.What, ":", s.Amount)
 		w.keys[step] = append(w.keys[step], reprise.Attempt(ctx).Key)
-		if tries := len(w.keys[step]); s.What == "flaky" && tries == 1 || s.What == "down" && tries < s.Amount {
-			return errors.New(step + " has failed")
-		}
-		w.done[step]++
-		return nil
+		return w.try(s)
 	}))
 	reprise.Bind(r, tillChild, func(o *reprise.Orchestration, s tillStep) (reprise.None, error) { return tillCharge.Call(o, s) })
 	reprise.Bind(r, tillClerk, func(o *reprise.Orchestration, _ reprise.None) (none reprise.None, err error) {
@@ -115,9 +112,20 @@ func (w *till) bindTill(r *reprise.Registry, node string) {
 	reprise.Bind(r, tillEnter, func(_ *reprise.EntityContext, _ *int, s tillStep) (none reprise.None, _ error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.done[fmt.Sprint(s.What, ":", s.Amount)]++
-		return none, nil
+		return none, w.try(s)
 	})
+}
+
+// try counts a success. A flaky step fails once; one that is down succeeds at the try that its amount names. Call
+// it with mu held.
+func (w *till) try(s tillStep) error {
+	step := fmt.Sprint(s.What, ":", s.Amount)
+	w.tries[step]++
+	if strings.HasPrefix(s.What, "flaky") && w.tries[step] == 1 || s.What == "down" && w.tries[step] < s.Amount {
+		return errors.New(step + " has failed")
+	}
+	w.done[step]++
+	return nil
 }
 
 func (w *till) order(o *reprise.Orchestration, _ reprise.None) (none reprise.None, _ error) {
@@ -139,6 +147,10 @@ func (w *till) order(o *reprise.Orchestration, _ reprise.None) (none reprise.Non
 			_, err = tillCharge.Call(o, s)
 		case "flaky", "down":
 			started = append(started, tillCharge.Start(o, s, twice))
+		case "flakychild":
+			started = append(started, tillChild.Start(o, s, twice))
+		case "flakycall":
+			started = append(started, tillEnter.Start(o, tillBook.Key("k"), s, twice))
 		case "child":
 			_, err = tillChild.Call(o, s)
 		case "named":
@@ -182,6 +194,13 @@ func (w *till) wantEnd(ref leader.InstanceRef, want history.Status) {
 // rewind deploys the next script and the next key, and rewinds the order.
 func (w *till) rewind(ref leader.InstanceRef) {
 	w.t.Helper()
+	p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if others := slices.DeleteFunc(p.RunsAgain, func(r history.Rerun) bool { return r.Activity == tillGate.Name() }); len(others) != strings.Count(w.scripts[0], "down") {
+		w.t.Errorf("the preview says that these run again: %+v", others)
+	}
 	w.codec.newest.Add(1)
 	if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Identity: requestNow("rewind", w.release.Add(1))}); err != nil {
 		w.t.Fatal(err)
@@ -201,6 +220,9 @@ func (w *till) wantDone(steps string) {
 		w.t.Errorf("these steps have succeeded: %v\nwant %v", w.done, want)
 	}
 	for step, keys := range w.keys {
+		if strings.HasPrefix(step, "flakychild") {
+			keys = keys[1:] // each try of a child is a new execution
+		}
 		if different := slices.Compact(slices.Sorted(slices.Values(keys))); len(different) != want[step] {
 			w.t.Errorf("%s has the keys %q, want %d different ones", step, keys, want[step])
 		}
@@ -229,6 +251,7 @@ func TestRewindWithARandomNonce(t *testing.T) {
 		},
 		// These begin before the first failure, or after it.
 		{"tries", []string{"flaky:1 down:5 gate down:6 flaky:2", "flaky:1 down:5 gate sleep down:6 flaky:2", "flaky:1 down:5 gate down:6 flaky:2"}, "flaky:1 flaky:2 down:5 down:6"},
+		{"tries of children and calls", slices.Repeat([]string{"flakychild:1 flakycall:1 gate flakychild:2 flakycall:2"}, 3), "flakychild:1 flakychild:2 flakycall:1 flakycall:2"},
 		{"between tries", []string{"flaky:1 down:3 sleep gate", "flaky:1 down:3 sleep gate"}, "flaky:1 down:3"},
 	} {
 		for _, level := range []int{layout.RolloutLevel - 1, layout.RolloutLevel} {
@@ -316,5 +339,23 @@ func TestRewindWaitsForALostKey(t *testing.T) {
 		w.restart()
 		w.wantEnd(ref, history.Completed)
 		w.wantDone("charge:1")
+	})
+}
+
+func TestDeclaredScheduleWithARandomNonce(t *testing.T) {
+	bubble(t, func(t *testing.T, tc *testCluster) {
+		w := newTill(tc)
+		for i, amount := range []int{1, 1, 2} {
+			w.bind = func(r *reprise.Registry, _ string) {
+				reprise.Schedule(r, "daily", tillChild, tillStep{Amount: amount}, reprise.Every(24*time.Hour))
+			}
+			w.start("a", 1)
+			w.ready()
+			time.Sleep(time.Minute) // of the bubble's time: the node declares it in the background
+			if log := w.logged(); strings.Contains(log, "a schedule differs") != (amount == 2) {
+				t.Errorf("start %d has logged:\n%s", i, log)
+			}
+			w.crash("a")
+		}
 	})
 }
