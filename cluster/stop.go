@@ -27,9 +27,14 @@ const (
 	othersPause  = 50 * time.Millisecond
 )
 
+// longestGrace keeps sums of times from overflowing if the setting means "for ever".
+const longestGrace = 365 * 24 * time.Hour
+
 // stopGrace is how long a stop waits for activities in Go, and workerStopGrace for those of workers.
-func (c Config) stopGrace() time.Duration       { return max(c.StopGrace, 0) }
-func (c Config) workerStopGrace() time.Duration { return max(c.StopGrace, c.WorkerActivityGrace) }
+func (c Config) stopGrace() time.Duration { return min(max(c.StopGrace, 0), longestGrace) }
+func (c Config) workerStopGrace() time.Duration {
+	return min(max(c.StopGrace, c.WorkerActivityGrace), longestGrace)
+}
 
 // PrepareStop begins a graceful stop while the node still serves clients. The node takes no new attempts, tells
 // the others that it leaves, and waits for its running activities; see [Config].StopGrace. Call it before the
@@ -72,7 +77,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.mu.Unlock()
 	if ctx.Err() != nil {
 		n.announce()
-		n.runner.Drain(ctx)
+		n.runner.GiveUp()
 		return n.shutdown()
 	}
 	began := n.beginStop()

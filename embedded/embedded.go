@@ -176,7 +176,7 @@ func (n *Node) Served() <-chan struct{} { return n.served }
 // at most, unless [cluster.Config].StopGrace or WorkerActivityGrace say otherwise. Then it refuses new requests,
 // gives running ones 2 seconds, and ends. An idle node stops at once. So does any node when ctx is done.
 func (n *Node) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StopPatience+n.grace)
+	ctx, cancel := context.WithTimeout(ctx, max(StopPatience+n.grace, n.grace)) // the sum may overflow
 	defer cancel()
 	n.PrepareStop(ctx)
 	n.api.Stop(ctx)

@@ -17,7 +17,7 @@ import (
 type Runner struct {
 	cfg        Config
 	dispatcher *Dispatcher     // the other side on this node
-	stopBegan  chan struct{}   // closed when stopping is set
+	stopBegan  chan struct{}   // closed when a planned stop begins
 	ctx        context.Context // of all attempts
 
 	mu         sync.Mutex // guards all below

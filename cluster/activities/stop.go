@@ -64,11 +64,11 @@ func (w *Runner) Drain(ctx context.Context) {
 	w.GiveUp()
 }
 
-// GiveUp makes the runner send nothing any more. It returns how many attempts have no recorded result.
+// GiveUp makes the runner take and send nothing any more. It returns how many attempts have no recorded result.
 func (w *Runner) GiveUp() (lost int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stopped = true
+	w.stopping, w.stopped = true, true
 	return len(w.attempts)
 }
 

@@ -243,6 +243,9 @@ func Run(o Options) Report {
 	for _, end := range world.fatal {
 		load.complain("a node ended itself: %s", end)
 	}
+	if err := book.stops.first.Load(); err != nil {
+		load.complain("%v", *err)
+	}
 	if err := panics.first.Load(); err != nil {
 		load.complain("%v", *err)
 	}

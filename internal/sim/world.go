@@ -165,6 +165,7 @@ func (w *World) start(n *node) error {
 		BootstrapExpect: len(w.nodes),
 		Partitions:      simPartitions,
 		OperationWait:   operationWait,
+		StopGrace:       stopGrace,
 		FS:              disk,
 		Clock:           n.clock.read,
 		Network:         w.network.Node(n.name),

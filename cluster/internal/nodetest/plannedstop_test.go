@@ -3,6 +3,7 @@ package nodetest
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -96,6 +97,7 @@ func TestStopWaitsOnlyAsLongAsItMay(t *testing.T) {
 		"longer":   {time.Minute, time.Hour, time.Minute, 1},
 		"negative": {-1, time.Hour, 0, 1},
 		"context":  {0, 3 * time.Second, 3 * time.Second, 1},
+		"for ever": {math.MaxInt64, 40 * time.Second, 40 * time.Second, 1},
 		"idle":     {0, time.Hour, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
