@@ -86,6 +86,11 @@ var newForms = []struct {
 	}},
 	{"an entity that follows an orchestration", 4, useFollower},
 	{"a worker", 4, useWorker},
+	{"a call of an entity", 5, useEntityCall},
+	{"a list of failed signals", 5, func(ctx context.Context, api *client.Client) error {
+		_, _, err := api.FailedSignalsPage(ctx, "", "")
+		return err
+	}},
 	{"a schedule", 4, func(ctx context.Context, api *client.Client) error {
 		spec := schedule.Spec{Name: "upgrade", Cron: "@yearly", Target: schedule.Target{Orchestration: "nobody-binds-this"}}
 		if err := api.Schedules().Create(ctx, spec); err != nil {
@@ -101,6 +106,12 @@ var newForms = []struct {
 			}
 		}
 	}},
+}
+
+// useEntityCall calls the operation that every entity has.
+func useEntityCall(ctx context.Context, api *client.Client) error {
+	_, err := api.AskEntity(ctx, "@e2e.follower@upgrade", "delete", nil)
+	return err
 }
 
 // useWorker connects a worker to the first node, which is the first to be upgraded, and waits for a work item.

@@ -71,6 +71,9 @@ func (t *target) connectionFlags(cmd *cobra.Command) (words []string) {
 // addFlags adds flags to a command, before its "--" if it has one.
 func addFlags(command, flags []string) []string {
 	at := slices.Index(command, "--")
+	if at > 0 && command[at-1] == "--task-hub" { // it is the name of a task hub
+		return slices.Concat(command[:at+1], addFlags(command[at+1:], flags))
+	}
 	if at < 0 {
 		at = len(command)
 	}
