@@ -148,6 +148,7 @@ func TestStoppingNodeLendsItsShare(t *testing.T) {
 		var stopping sync.WaitGroup
 		defer stopping.Wait()
 		stopping.Go(func() { c.PrepareStop(t.Context()) })
+		w.until("c is stopping", func() bool { return c.says().Leaving })
 		w.place("more", make([]string, 12)...)
 		time.Sleep(8 * time.Second) // of simulated time: no attempt has ended yet
 		if m.max("all") != 6 || m.max("c") != 1 {
