@@ -103,3 +103,17 @@ func TestCustomStatusIsStoredWithoutAHash(t *testing.T) {
 		t.Errorf("the record tells the values apart: %v", marks)
 	}
 }
+
+// Kept inputs are written ahead, so that the entry of the rewind stays small.
+func TestManyKeptInputsFitIntoAnEntry(t *testing.T) {
+	s, r := rewoundCharges(t, WholeInputs, slices.Repeat([]string{strings.Repeat("x", 600)}, 10_000)...)
+	inline := 0
+	for key, value := range s.rows {
+		if TableOf([]byte(key)) == TableKept && firstPiece([]byte(key)) {
+			inline += len(value)
+		}
+	}
+	if r.Kept != 10_000 || inline > 2*littleCarried {
+		t.Errorf("%d rows with %d bytes in the entry", r.Kept, inline)
+	}
+}

@@ -196,8 +196,8 @@ func (w *rewinding) inDecidedOrder() []*pastDecision {
 // keepDecisions keeps the decisions that the history loses.
 func (w *rewinding) keepDecisions() error {
 	inline := rowBytes
-	if copiedBytes(slices.Concat(w.past.rows[w.cut:]...)) > littleCarried {
-		inline = briefCarried
+	if lost := slices.Concat(w.past.rows[w.cut:]...); copiedBytes(lost) > littleCarried {
+		inline = min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
 	}
 	for _, d := range w.inDecidedOrder() {
 		if d.row < w.cut || d.skipped {
