@@ -178,23 +178,25 @@ func TestRolloutFailsNoActivityThatRunsAtMostOnce(t *testing.T) {
 	dose.FullOnly(t, "it keeps a whole cluster busy for long")
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.network.SetUsual(peer.Fault{MinDelay: 5 * time.Millisecond, MaxDelay: 15 * time.Millisecond})
-		const steps = 250
+		const steps = 200
 		var began ledger
+		w.configure = labelByName
 		w.bind = func(r *reprise.Registry, node string) {
 			reprise.Bind(r, job, func(ctx context.Context, in string) (string, error) {
 				return takes(20*time.Millisecond, &began)(ctx, node, in)
 			})
-			reprise.Bind(r, tasks, func(o *reprise.Orchestration, _ int) (_ []string, err error) {
+			reprise.Bind(r, tasks, func(o *reprise.Orchestration, n int) (_ []string, err error) {
+				on := reprise.OnNodes("node=" + []string{"a", "b", "c"}[n%3]) // so that a stop refuses attempts that have an intent
 				for i := 0; i < steps && err == nil; i++ {
-					_, err = job.Call(o, "", reprise.AtMostOnce())
+					_, err = job.Call(o, "", on, reprise.AtMostOnce())
 				}
 				return nil, err
 			})
 		}
 		w.three()
 		var refs []leader.InstanceRef
-		for i := range 12 {
-			refs = append(refs, w.launch(w.nodes["a"], startOf("jobs", fmt.Sprint("x", i), 0)))
+		for i := range 18 {
+			refs = append(refs, w.launch(w.nodes["a"], startOf("jobs", fmt.Sprint("x", i), i)))
 		}
 		for _, node := range []string{"a", "b", "c"} {
 			w.stoppable(w.nodes[node], node)
