@@ -13,7 +13,7 @@ import (
 
 // FailedSignals yields the kept signals whose operations have failed, of the entities whose ID begins with the prefix.
 // Those of one entity come together, the newest first. An error ends the loop. A cluster keeps failed signals once it
-// is upgraded to release 0.4.
+// is upgraded to release 0.4. Before, it refuses the call.
 func (c *Client) FailedSignals(ctx context.Context, prefix history.InstanceID) iter.Seq2[history.FailedSignal, error] {
 	return func(yield func(history.FailedSignal, error) bool) {
 		for cursor := ""; ; {

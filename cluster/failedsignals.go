@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -28,21 +27,18 @@ type FailedSignalsList struct {
 	Token string
 }
 
-// FailedSignals lists the kept signals whose operations have failed. A cluster below format level 5 keeps none.
+// FailedSignals lists the kept signals whose operations have failed. A cluster below format level 5 keeps none,
+// so the error is [ErrNeedsUpgrade].
 func (n *Node) FailedSignals(ctx context.Context, q FailedSignalsQuery) (list FailedSignalsList, err error) {
 	at, err := parseToken(q.Token)
 	if err != nil {
 		return list, err
 	}
-	l := n.layouts.Current()
-	if l == nil {
-		return list, fmt.Errorf("%w: %w", ErrUnavailable, rpc.ErrNotReady)
-	}
-	if l.FormatLevel < layout.RolloutLevel {
-		return list, nil
+	if err := n.needsRolloutLevel("keeping failed signals"); err != nil {
+		return list, fmt.Errorf("they are only in the logs of the nodes: %w", err)
 	}
 	size := 0
-	for _, p := range l.Partitions { // by ID
+	for _, p := range n.layouts.Current().Partitions { // by ID
 		if p.ID < at.partition {
 			continue
 		}

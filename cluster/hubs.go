@@ -210,7 +210,7 @@ func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
 		return false
 	}
 	failed, err := n.FailedSignals(ctx, FailedSignalsQuery{Hub: hub})
-	return err == nil && len(failed.Signals) == 0
+	return errors.Is(err, ErrNeedsUpgrade) || err == nil && len(failed.Signals) == 0
 }
 
 const (

@@ -123,6 +123,9 @@ func TestCallsAndFailedSignalsNeedTheirLevel(t *testing.T) {
 		}
 		w.signal(n, accountOf(1).ID(), "change", -5, requestNow("s"))
 		w.until("the failed signal is counted", func() bool { return gathered(t, n)["reprise_failed_signals_total"] == 1 })
+		if list, err := n.FailedSignals(w.within(time.Minute), cluster.FailedSignalsQuery{Hub: "default"}); !errors.Is(err, cluster.ErrNeedsUpgrade) {
+			t.Errorf("the list looks complete: %+v, %v", list, err)
+		}
 		if _, err := n.UpgradeCluster(w.within(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
