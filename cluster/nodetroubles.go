@@ -23,11 +23,14 @@ func preflightTroubles(d Description) (all []history.Trouble) {
 				continue
 			}
 			name := strings.Trim(quoted, `"`)
-			all = append(all, history.Trouble{
-				Kind: history.TroublePreflight, Title: title, Name: name, Count: 1,
+			t := history.Trouble{
+				Kind: history.TroublePreflight, Title: title, Name: name, Count: 1, Entities: strings.HasPrefix(name, "@"),
 				Detail: fmt.Sprintf("Node %s does not run it, and is not ready: %s.", node.Name, reason),
-				Filter: history.Filter{Name: name, Status: []history.Status{history.Pending, history.Running, history.Suspended}},
-			})
+			}
+			if !t.Entities {
+				t.Filter = history.Filter{Name: name, Status: []history.Status{history.Pending, history.Running, history.Suspended}}
+			}
+			all = append(all, t)
 		}
 	}
 	return all

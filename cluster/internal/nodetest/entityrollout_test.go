@@ -329,6 +329,10 @@ func TestPreflightChecksStates(t *testing.T) {
 		if err := w.nodes["a"].Serving(t.Context()); err == nil || !strings.Contains(err.Error(), `"@diary" has not passed preflight: it cannot decode 1 of its states`) {
 			t.Errorf("a serves: %v", err)
 		}
+		w.until("the overview names the entity, and no list of orchestrations", func() bool {
+			o, err := w.nodes["b"].Overview(w.within(time.Minute), "default")
+			return err == nil && len(o.Troubles) == 1 && o.Troubles[0].Name == "@diary" && o.Troubles[0].Entities && o.Troubles[0].Filter.Name == ""
+		})
 		w.eventually(w.nodes["b"], "a leads again", spreadAsPreferred)
 		fresh := history.InstanceID(w.idLedBy("a", "@diary@fresh"))
 		d.send(fresh, "write 1") // the broken release would write a state that the others cannot read
