@@ -56,12 +56,13 @@ func (n *Node) addHolder(ctx context.Context, hub history.TaskHub, t *history.Tr
 	switch {
 	case err != nil && !errors.Is(err, leader.ErrNotFound):
 		return fmt.Errorf("read entity %s: %w", t.Name, err)
-	case len(e.Causes) > 0 && e.Causes[0].Kind == history.WaitsForCode:
-		t.Detail = fmt.Sprintf("%s is parked: %s.", t.Name, e.Causes[0].Reason)
 	case e.LockedBy != "":
 		t.Detail = fmt.Sprintf("%s is locked by %s.", t.Name, e.LockedBy)
 	default:
 		t.Kind, t.Detail = history.TroubleCapacity, fmt.Sprintf("%s is not locked. It has a backlog of %d.", t.Name, e.Backlog)
+	}
+	if len(e.Causes) > 0 && e.Causes[0].Kind == history.WaitsForCode {
+		t.Detail += fmt.Sprintf(" It is parked: %s.", e.Causes[0].Reason)
 	}
 	return nil
 }
