@@ -172,14 +172,16 @@ func (r *EntityRun) call(e *EntityContext, input history.Payload) (result histor
 		return nil, NonRetryable(err)
 	}
 	e.unfit = history.UnfitInput // until the bound function begins
-	result, err = fn(e, input)
-	if e.unfit != 0 && r.info.Fit != history.FitAny && r.code.isUnreadable(input) {
-		e.unfit = history.UnfitCodec
+	if result, err = fn(e, input); err == nil && !e.deleted {
+		err = NonRetryable(r.keepState(e))
 	}
-	if err != nil || e.deleted {
+	if err == nil || r.info.Fit == history.FitAny || r.code.codec == JSON {
 		return result, err
 	}
-	return result, NonRetryable(r.keepState(e))
+	if e.unfit != 0 && r.code.isUnreadable(input) || r.code.isOutOfOrder(err, r.batch.State) {
+		e.unfit = history.UnfitCodec
+	}
+	return result, err
 }
 
 // takeState gives the operation a decoded state of its own.
@@ -264,7 +266,7 @@ type EntityContext struct {
 	info      EntityInfo
 	operation string
 	value     any // pointer to the state
-	// unfit is why the bound function was not reached in the last try; 0 if it was.
+	// unfit is why this code could not run the operation in the last try; 0 if it could.
 	unfit history.UnfitKind
 	// trace is the trace of the operation, and of everything that it sends.
 	trace  history.Trace

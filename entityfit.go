@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // Operations returns the names of the bound operations, in lower case and sorted.
@@ -75,10 +76,28 @@ func isEmpty(v any) bool {
 // isUnreadable reports whether the user's codec cannot decode a payload as any type. Then the codec may
 // lack something, such as a key. It reports false for a codec that always needs a type.
 func (c *EntityCode) isUnreadable(p history.Payload) bool {
-	var v any
-	if c.codec == JSON || c.codec.Decode(p, &v) == nil {
+	if c.codec.Decode(p, new(any)) == nil {
 		return false
 	}
 	sample, err := c.codec.Encode(true)
 	return err == nil && c.codec.Decode(sample, new(any)) == nil
+}
+
+// isOutOfOrder reports whether an operation has failed because the user's codec does not work at the moment, for
+// example without the service that has its keys. Then it also fails for the state from before the operation.
+func (c *EntityCode) isOutOfOrder(failed error, state history.Payload) bool {
+	if _, ok := errors.AsType[*PayloadError](searchable(failed)); !ok {
+		return false
+	}
+	var err error
+	guard.Run(func() { // a panic says nothing: the codec may never get the zero value otherwise
+		var value any
+		if value, err = c.decode(state); err == nil {
+			state, err = c.encode(value)
+		}
+		if err == nil {
+			_, err = c.decode(state)
+		}
+	}, nil)
+	return err != nil
 }

@@ -138,6 +138,11 @@ func (sealedCodec) Decode(data []byte, v any) error {
 	return json.Unmarshal([]byte(plain), v)
 }
 
+// readOnlyCodec has lost the service that encrypts.
+type readOnlyCodec struct{ sealedCodec }
+
+func (readOnlyCodec) Encode(any) ([]byte, error) { return nil, errors.New("the key service is down") }
+
 func TestUnfitOperationsHaveNoResult(t *testing.T) {
 	sealed := reprise.WithCodec(sealedCodec{})
 	forgiving := reprise.WithEntityInterceptor(func(next reprise.OperationHandler) reprise.OperationHandler {
@@ -167,6 +172,7 @@ func TestUnfitOperationsHaveNoResult(t *testing.T) {
 		{"unknown field under a codec", sealed, history.FitBest, `k1:{"N":1}`, "touch", "k1:1", history.UnfitSecondChoice},
 		{"no key for the state", sealed, history.FitFully, `k2:{}`, "touch", "k1:1", history.UnfitState},
 		{"no key for the input", sealed, history.FitFully, `k1:{}`, "touch", "k2:1", history.UnfitCodec},
+		{"codec encodes nothing", reprise.WithCodec(readOnlyCodec{}), history.FitFully, `k1:{}`, "touch", "k1:1", history.UnfitCodec},
 		{"other input under a codec", sealed, history.FitFully, `k1:{}`, "touch", `k1:"1"`, history.UnfitInput},
 		{"codec panics at the state", sealed, history.FitFully, `panic`, "touch", "k1:1", history.UnfitState},
 		{"interceptor stands in", forgiving, history.FitFully, `{}`, "tuoch", "1", 0},

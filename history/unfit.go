@@ -17,19 +17,20 @@ const (
 )
 
 // UnfitKind says what keeps the code of an entity from running an operation. The numbers are sent. If
-// nodes answer with several kinds, the highest one counts.
+// nodes answer with several kinds, the highest one counts: that code has got furthest.
 type UnfitKind uint8
 
 // The kinds.
 const (
 	// UnfitOperation says that no function is bound to the operation.
 	UnfitOperation UnfitKind = 1
-	// UnfitInput says that the input does not have the type that the function takes.
-	UnfitInput UnfitKind = 2
-	// UnfitCodec says that the codec cannot read the input at all, for example because it lacks a key.
-	UnfitCodec UnfitKind = 3
 	// UnfitState says that the state cannot be decoded.
-	UnfitState UnfitKind = 4
+	UnfitState UnfitKind = 2
+	// UnfitInput says that the input does not have the type that the function takes.
+	UnfitInput UnfitKind = 3
+	// UnfitCodec says that the codec cannot read the input at all, for example because it lacks a key. Or it
+	// fails for every value at the moment.
+	UnfitCodec UnfitKind = 4
 	// UnfitSecondChoice says that the code could run the operation. But it would drop fields of the state
 	// that it does not know, or use the built-in "delete".
 	UnfitSecondChoice UnfitKind = 5

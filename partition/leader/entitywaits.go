@@ -109,7 +109,7 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 	case history.UnfitOperation:
 		text = fmt.Sprintf("no node binds operation %q", operationName(j.messages[0].Event.Body))
 	case history.UnfitCodec:
-		text = "the codec of no node can read the " + text
+		text = "the codec fails on every node for the " + text
 	default:
 		if ew.nextRetry == never {
 			ew.nextRetry = ew.uptime + ew.retryPause

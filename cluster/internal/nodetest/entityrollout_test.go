@@ -265,7 +265,7 @@ func TestUndecodableStateParksTheEntity(t *testing.T) {
 			d.send(id, "write 1")
 		}
 		d.deploy("broken", "a", "b")
-		d.send(kept, "write 2")
+		d.send(kept, `write "for no release"`, "write 2") // c decodes the state, so a bad input must not park the entity
 		d.has(kept, 0, "write 1", "write 2")
 
 		d.deploy("broken", "c")
@@ -305,16 +305,19 @@ func TestEntityContinuesWhenItsCodecWorksAgain(t *testing.T) {
 		var down atomic.Bool
 		w.options = []reprise.RegistryOption{reprise.WithCodec(outageCodec{reprise.JSON, &down})}
 		d := newDiaries(w, "v1", "", "")
+		d.wait = 30 * time.Second
 		w.start("a", 1)
 		w.ready()
 		d.send("@diary@a", "write 1")
 		down.Store(true)
 		d.send("@diary@a", "write 2")
+		d.send("@diary@new", "write 1") // it has no state, so the input is the first thing to be decoded
 		time.Sleep(10 * time.Second)
 		d.has("@diary@a", 1, "write 1")
 		down.Store(false)
 		time.Sleep(30 * time.Second)
 		d.has("@diary@a", 0, "write 1", "write 2")
+		d.has("@diary@new", 0, "write 1")
 	})
 }
 
