@@ -32,7 +32,7 @@ func (sameBytes) Equal(a, b history.Payload) bool              { return bytes.Eq
 // keptDecisions finds the decisions from before a rewind that the code makes again. The result goes to the leader
 // with the episode. It is not recorded, and replay does not need it.
 type keptDecisions struct {
-	groups map[history.Intent]*keptGroup // see groupOf
+	groups map[history.Intent]*keptGroup // by [history.Intent.Group]
 	// inputs compares the input of the decision next.
 	next   history.Body
 	inputs Inputs
@@ -58,21 +58,13 @@ type keptDecision struct {
 	problem  error // why its input is unreadable
 }
 
-// groupOf returns the key of a group. It lacks the ID of a child, because a generated one is not known yet.
-func groupOf(i history.Intent) history.Intent {
-	if i.Kind == history.KindSubOrchestrationInstanceCreated {
-		i.Target = ""
-	}
-	return i
-}
-
 // SetKept tells the execution the decisions that a rewind has kept, and that the recorded episodes have not
 // repeated. Later episodes say which of them they repeat; see [history.Episode].Repeats.
 func (x *Execution) SetKept(all []history.KeptDecision) {
 	x.kept.groups = make(map[history.Intent]*keptGroup)
 	byID := func(a, b history.KeptDecision) int { return cmp.Compare(a.ID, b.ID) }
 	for _, d := range slices.SortedStableFunc(slices.Values(all), byID) {
-		key := groupOf(d.Intent)
+		key := d.Intent.Group()
 		if x.kept.groups[key] == nil {
 			x.kept.groups[key] = &keptGroup{byType: make(map[any]*keptIndex)}
 		}
@@ -109,7 +101,7 @@ func (h *Handle) noteRepeat(body history.Body) {
 func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID) bool) *keptDecision {
 	x := h.x
 	intent, _ := history.IntentOf(body)
-	group := x.kept.groups[groupOf(intent)]
+	group := x.kept.groups[intent.Group()]
 	if group == nil {
 		return nil
 	}

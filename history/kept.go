@@ -11,6 +11,15 @@ type Intent struct {
 	Detached bool
 }
 
+// Group returns the intent without the ID of a child, which may be generated. Decisions can be the same only if they
+// are in one group.
+func (i Intent) Group() Intent {
+	if i.Kind == KindSubOrchestrationInstanceCreated {
+		i.Target = ""
+	}
+	return i
+}
+
 // IntentOf returns the intent of a decision that starts or sends something with an input, and false for others.
 func IntentOf(body Body) (Intent, bool) {
 	switch b := body.(type) {

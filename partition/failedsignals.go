@@ -134,17 +134,8 @@ func ExpireFailedSignals(s Store, partition uint32, hub history.TaskHub, until t
 
 // NextHubWithFailedSignals returns the task hub after another one that has failed signals; "" if there is none.
 // The empty name comes before all.
-func NextHubWithFailedSignals(r Reader, partition uint32, after history.TaskHub) (next history.TaskHub, err error) {
-	from, to := TableRange(partition, TableFailedSignals)
-	if after != "" {
-		from = prefixEnd(failedPrefix(partition, after))
-	}
-	err = Scan(r, from, to, func(key, _ []byte) (bool, error) {
-		hub, _, err := cutText(key[tableHeader:])
-		next = history.TaskHub(hub)
-		return false, err
-	})
-	return next, err
+func NextHubWithFailedSignals(r Reader, partition uint32, after history.TaskHub) (history.TaskHub, error) {
+	return nextHub(r, partition, TableFailedSignals, after)
 }
 
 // ReadFailedSignals returns the kept signals of an entity, the newest first. count includes those that were

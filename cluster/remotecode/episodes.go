@@ -101,14 +101,8 @@ func (e *Executor) remoteEpisode(ctx context.Context, to peer.NodeID, req leader
 // older release does not compare the values, so the step would happen twice.
 func inDoubt(decided []history.Event, kept []history.KeptDecision) bool {
 	inputs := make(map[history.Intent]map[string]bool)
-	withoutChildID := func(i history.Intent) history.Intent {
-		if i.Kind == history.KindSubOrchestrationInstanceCreated {
-			i.Target = "" // a generated one depends on the input
-		}
-		return i
-	}
 	for _, d := range kept {
-		intent := withoutChildID(d.Intent)
+		intent := d.Intent.Group()
 		if inputs[intent] == nil {
 			inputs[intent] = make(map[string]bool)
 		}
@@ -116,7 +110,7 @@ func inDoubt(decided []history.Event, kept []history.KeptDecision) bool {
 	}
 	return slices.ContainsFunc(decided, func(e history.Event) bool {
 		intent, _ := history.IntentOf(e.Body)
-		known := inputs[withoutChildID(intent)]
+		known := inputs[intent.Group()]
 		return known != nil && !known[string(history.PayloadOf(e.Body))]
 	})
 }
