@@ -179,7 +179,7 @@ func (s *callStream) reply(ctx context.Context, a *reprisev1.StreamedAnswer) {
 func (c *callService) invoke(ctx context.Context, call *reprisev1.StreamedCall) *reprisev1.StreamedAnswer {
 	read := func(req any) error {
 		if err := wiretext.Unmarshal(call.GetRequest(), req.(proto.Message)); err != nil {
-			return status.Errorf(codes.Internal, "decode the request: %v", err)
+			return undecodable(err)
 		}
 		return nil
 	}

@@ -3,9 +3,11 @@ package server
 import (
 	"fmt"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
 	grpcproto "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -40,7 +42,32 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return data, err
 }
 
+// decoding takes the error of a request past gRPC, which would answer INTERNAL.
+type decoding struct {
+	request any
+	err     error
+}
+
+// refusingInvalid wraps a function of gRPC that reads a request. One that cannot be decoded is then the caller's fault.
+func refusingInvalid(read func(any) error) func(any) error {
+	return func(request any) error {
+		d := decoding{request: request}
+		if err := read(&d); err != nil || d.err == nil {
+			return err
+		}
+		return undecodable(d.err)
+	}
+}
+
+func undecodable(err error) error {
+	return status.Errorf(codes.InvalidArgument, "decode the request: %v", err)
+}
+
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	if d, ok := v.(*decoding); ok {
+		d.err = c.Unmarshal(data, d.request)
+		return nil
+	}
 	m, ok := v.(proto.Message)
 	if !ok {
 		return c.CodecV2.Unmarshal(data, v)

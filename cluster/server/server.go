@@ -210,15 +210,17 @@ func (s *Server) doUnary(ctx context.Context, log *slog.Logger, method string, r
 func (s *Server) stream(log *slog.Logger) grpc.StreamServerInterceptor {
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 		var req any
+		read := refusingInvalid(stream.RecvMsg)
 		if info.FullMethod == durabletask.TaskHubSidecarService_StreamInstanceHistory_FullMethodName {
 			if req, stream, err = (doorman{s, log}).peekHistoryRequest(stream); err != nil {
 				return err
 			}
+			read = stream.RecvMsg
 		}
 		call := s.callOf(stream.Context(), info.FullMethod, req)
 		call.Long = true
 		_, trailer, err := s.do(stream.Context(), log, call, nil, func(ctx context.Context) (any, error) {
-			in := streamWith{stream, ctx, stream.RecvMsg}
+			in := streamWith{stream, ctx, read}
 			if permissions[info.FullMethod] == public {
 				in.read = s.readPublic(in.read)
 			}

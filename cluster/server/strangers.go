@@ -46,6 +46,7 @@ func (d doorman) RegisterService(desc *grpc.ServiceDesc, service any) {
 			if err := d.meet(ctx, method); err != nil {
 				return nil, err
 			}
+			read = refusingInvalid(read)
 			if permissions[method] == public {
 				read = d.readPublic(read)
 			}

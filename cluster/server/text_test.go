@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -64,8 +66,14 @@ func TestRequestWithInvalidText(t *testing.T) {
 	_, conn := dial(t, &fake{})
 	req := &durabletask.GetInstanceRequest{}
 	req.ProtoReflect().SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), "M\xc3"))
-	_, err := durabletask.NewTaskHubSidecarServiceClient(conn).GetInstance(t.Context(), req)
-	if !strings.Contains(fmt.Sprint(err), `"M\xc3" in the field instance_id is not UTF-8`) {
-		t.Error(err)
+	for _, method := range []string{
+		durabletask.TaskHubSidecarService_GetInstance_FullMethodName,
+		durabletask.TaskHubSidecarService_StreamInstanceHistory_FullMethodName,
+		reprisev1.OrchestrationService_WatchInstance_FullMethodName,
+	} {
+		err := conn.Invoke(t.Context(), method, req, &durabletask.GetInstanceResponse{})
+		if status.Code(err) != codes.InvalidArgument || !strings.Contains(fmt.Sprint(err), `"M\xc3" in the field instance_id is not UTF-8`) {
+			t.Errorf("%s: %v", method, err)
+		}
 	}
 }

@@ -102,7 +102,7 @@ func (d doorman) peekHistoryRequest(stream grpc.ServerStream) (any, grpc.ServerS
 		return nil, nil, err
 	}
 	req := &durabletask.StreamInstanceHistoryRequest{}
-	err := stream.RecvMsg(req)
+	err := refusingInvalid(stream.RecvMsg)(req)
 	return req, streamWith{stream, stream.Context(), func(m any) error {
 		proto.Merge(m.(proto.Message), req)
 		return nil
