@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/shell"
 )
 
 func (p *program) terminateCommand() *cobra.Command {
@@ -51,7 +52,25 @@ or is interrupted, repeat it. Detached orchestrations continue.`,
 			opts = append(opts, client.Recursive())
 		}
 		id := history.InstanceID(args[0])
-		return p.steer(ctx, c, id, func() error { return c.Terminate(ctx, id, payload, opts...) })
+		if err := p.steer(ctx, c, id, func() error { return c.Terminate(ctx, id, payload, opts...) }); err != nil {
+			return err
+		}
+		if recursive {
+			p.noteEarlierChildren(ctx, c, id)
+		}
+		return nil
 	})
 	return cmd
+}
+
+// noteEarlierChildren says if children of an earlier instance with the ID still run. They are not in the tree.
+func (p *program) noteEarlierChildren(ctx context.Context, c *client.Client, id history.InstanceID) {
+	open := []history.Status{history.Pending, history.Running, history.Suspended}
+	switch n, err := c.Count(ctx, client.Filter{Parent: id, Status: open}); {
+	case err != nil:
+		p.note("could not look for children of an earlier instance with this ID: %v", err)
+	case n > 0:
+		p.note("children of %q that still run, for example from before a restart: %d; to end them: %s",
+			id, n, hint(c, "terminate --recursive --parent "+shell.Quote(string(id))))
+	}
 }
