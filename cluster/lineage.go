@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -91,26 +92,42 @@ const maxSingleSearches = 8
 // searchChildren returns the children of runs in one task hub. It looks at each orchestration that was
 // created in the period. Errors: as for [Node.Instances].
 func (n *Node) searchChildren(ctx context.Context, parents []lineage, created history.Period) (own []child, err error) {
-	found := make(map[history.InstanceID][]child)
-	var searches []history.InstanceID
+	hub := parents[0].ref.Hub
+	wanted := make(wantedChildren)
 	for _, p := range parents {
-		if _, ok := found[p.ref.ID]; !ok {
-			found[p.ref.ID], searches = nil, append(searches, p.ref.ID)
-		}
+		wanted[p.ref.ID] = created
 	}
-	if len(searches) > maxSingleSearches {
-		searches = []history.InstanceID{""}
-	}
-	for _, parent := range searches {
-		q := InstancesQuery{Hub: parents[0].ref.Hub, Filter: history.Filter{Parent: parent, Created: created}, Limit: maxListPage}
-		if err := n.collectChildren(ctx, q, found); err != nil {
-			return nil, fmt.Errorf("search for sub-orchestrations: %w", err)
-		}
+	found, err := n.childSearches.do(ctx, hub, wanted, n.findChildren)
+	if err != nil {
+		return nil, fmt.Errorf("search for sub-orchestrations: %w", err)
 	}
 	for _, p := range parents {
-		own = append(own, p.own(found[p.ref.ID])...)
+		inPeriod := slices.DeleteFunc(slices.Clone(found[p.ref.ID]), func(c child) bool { return !created.Contains(c.created) })
+		own = append(own, p.own(inPeriod)...)
 	}
 	return own, nil
+}
+
+// findChildren is a [childSearch].
+func (n *Node) findChildren(ctx context.Context, hub history.TaskHub, wanted wantedChildren) (map[history.InstanceID][]child, error) {
+	found := make(map[history.InstanceID][]child)
+	for parent := range wanted {
+		found[parent] = nil
+	}
+	if len(wanted) > maxSingleSearches {
+		all := make(wantedChildren)
+		for _, created := range wanted {
+			all.add("", created)
+		}
+		wanted = all
+	}
+	for parent, created := range wanted {
+		q := InstancesQuery{Hub: hub, Filter: history.Filter{Parent: parent, Created: created}, Limit: maxListPage}
+		if err := n.collectChildren(ctx, q, found); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
 // collectChildren adds each orchestration of a list to its parent, if the map has that.

@@ -80,6 +80,8 @@ type Node struct {
 	http       *http.Server // nil: none
 	console    http.Handler // nil: none
 
+	childSearches childSearches
+
 	ctx     context.Context // ends when the node stops
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup  // everything that runs under ctx

@@ -212,7 +212,11 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 		}
 	}
 	var all sync.WaitGroup
-	for share := range slices.Chunk(in.IDs, max((len(in.IDs)+atOnce-1)/atOnce, 1)) {
+	each := max((len(in.IDs)+atOnce-1)/atOnce, 1)
+	if in.Change.Recursive { // changes at the same time share their search for children
+		each = 1
+	}
+	for share := range slices.Chunk(in.IDs, each) {
 		all.Go(func() {
 			for _, id := range share {
 				apply(id)
