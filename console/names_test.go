@@ -24,3 +24,17 @@ func TestOddNames(t *testing.T) {
 		}
 	})
 }
+
+func TestMarksForTheDirection(t *testing.T) {
+	withSite(t, func(s *site) {
+		const id = "a\u202eb"
+		_, err := s.client.Start(s.t.Context(), order.Name(), []byte(`"wait"`), client.WithID(id), client.WithTags(map[string]string{"is": "\u2067"}))
+		s.must(err)
+		page := s.ask("instance?hub=shop&id="+url.QueryEscape(id), nil)
+		s.expect(page, http.StatusOK, `a\u202eb`)
+		s.expect(page, http.StatusOK, `is=\u2067`)
+		if form := s.ask("instances?hub=shop&name="+url.QueryEscape(id), nil).Body.String(); !strings.Contains(form, `value="`+id+`"`) {
+			s.t.Errorf("the form would send another name:\n%s", form)
+		}
+	})
+}

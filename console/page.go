@@ -67,7 +67,7 @@ func (p *page) serve(w http.ResponseWriter) {
 	_ = p.out.SetWriteDeadline(time.Now().Add(2 * patience)) // not every server has deadlines
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(p.status)
-	if err := templates()[p.template].Execute(w, p); err != nil {
+	if err := templates()[p.template].Execute(&visibleMarks{out: w}, p); err != nil {
 		if _, gone := fmt.Fprint(w, "The rest of this page could not be rendered."); gone == nil {
 			slog.Error("could not render a page of the console", "page", p.template, "error", err)
 		}
@@ -77,7 +77,7 @@ func (p *page) serve(w http.ResponseWriter) {
 // main returns the part of the page that can change.
 func (p *page) main() (string, error) {
 	var html strings.Builder
-	err := templates()[p.template].ExecuteTemplate(&html, "main", p)
+	err := templates()[p.template].ExecuteTemplate(&visibleMarks{out: &html}, "main", p)
 	return html.String(), err
 }
 
