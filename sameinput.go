@@ -2,13 +2,15 @@ package reprise
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"hash/maphash"
 	"math"
 	"reflect"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
@@ -32,24 +34,28 @@ func (c inputsOf[In]) Hash(p history.Payload) (hash uint64, ok bool, err error) 
 	if len(p) == 0 {
 		return 0, false, nil
 	}
-	if err = c.decode(p, &v); err == nil {
-		return hashValue(reflect.ValueOf(&v).Elem(), hashDepth), true, nil
+	err = c.decode(p, &v)
+	if err != nil && (c.codec == JSON || c.decode(p, new(any)) == nil) {
+		// It has another type, unless the codec has only failed for a moment.
+		if v = *new(In); c.decode(p, &v) != nil {
+			return 0, false, nil
+		}
+	} else if err != nil {
+		return 0, false, err
 	}
-	if c.codec == JSON || c.decode(p, new(any)) == nil {
-		err = nil // it has another type
-	}
-	return 0, false, err
+	return hashValue(reflect.ValueOf(&v).Elem(), hashDepth), true, nil
 }
 
-func (c inputsOf[In]) Equal(a, b history.Payload) bool {
+func (c inputsOf[In]) Equal(a, b history.Payload) (bool, error) {
 	var x, y In
-	return c.decode(a, &x) == nil && c.decode(b, &y) == nil && comparison{}.equal(reflect.ValueOf(&x).Elem(), reflect.ValueOf(&y).Elem())
+	err := cmp.Or(c.decode(a, &x), c.decode(b, &y))
+	return err == nil && comparison{}.equal(reflect.ValueOf(&x).Elem(), reflect.ValueOf(&y).Elem()), err
 }
 
 func (c inputsOf[In]) decode(p history.Payload, into any) (err error) {
 	defer func() {
 		if v := recover(); v != nil { // the codec may not expect the payload or the type
-			err = fmt.Errorf("panic: %v", v)
+			err = errors.New("panic: " + guard.Text(v))
 		}
 	}()
 	if c.codec != JSON {

@@ -41,7 +41,8 @@ func wantSameInput[In any](t *testing.T, c Codec, a, b string, want bool) {
 	inputs := inputsOf[In]{c}
 	x, okX, _ := inputs.Hash(history.Payload(a))
 	y, okY, _ := inputs.Hash(history.Payload(b))
-	if got := okX && okY && x == y && inputs.Equal(history.Payload(a), history.Payload(b)); got != want {
+	equal, _ := inputs.Equal(history.Payload(a), history.Payload(b))
+	if got := okX && okY && x == y && equal; got != want {
 		t.Errorf("%q and %q as %v: same is %t", a, b, inputs.Type(), got)
 	}
 }
@@ -99,5 +100,26 @@ func TestUnreadableInputIsNotAnotherType(t *testing.T) {
 		if _, ok, err := (inputsOf[int]{c.codec}).Hash(history.Payload(c.payload)); ok || (err != nil) != c.unreadable {
 			t.Errorf("%T, %s: %t, %v", c.codec, c.payload, ok, err)
 		}
+	}
+}
+
+// flakyCodec fails for its first payload.
+type flakyCodec struct {
+	paddedCodec
+	failed bool
+}
+
+func (c *flakyCodec) Decode(data []byte, v any) error {
+	if !c.failed {
+		c.failed = true
+		return errors.New("the key service is busy")
+	}
+	return c.paddedCodec.Decode(data, v)
+}
+
+func TestOneFailureOfTheCodecIsNoDifference(t *testing.T) {
+	wantSameInput[int](t, &flakyCodec{}, "17", "27", true)
+	if _, err := (inputsOf[int]{&flakyCodec{}}).Equal(history.Payload("17"), history.Payload("27")); err == nil {
+		t.Error("Equal hides the error of the codec")
 	}
 }

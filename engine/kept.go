@@ -18,8 +18,9 @@ type Inputs interface {
 	// Hash returns a number that equal values share. It is never stored. ok is false if the payload is no value of
 	// the type. err says that the payload cannot be read at all, so that nobody knows what it is.
 	Hash(history.Payload) (hash uint64, ok bool, err error)
-	// Equal reports whether two payloads with the same hash have the same value.
-	Equal(a, b history.Payload) bool
+	// Equal reports whether two payloads with the same hash have the same value. An error says that one of them
+	// cannot be read now.
+	Equal(a, b history.Payload) (bool, error)
 }
 
 // sameBytes is the [Inputs] that needs no codec.
@@ -27,7 +28,7 @@ type sameBytes struct{}
 
 func (sameBytes) Type() any                                    { return sameBytes{} }
 func (sameBytes) Hash(p history.Payload) (uint64, bool, error) { return xxhash.Sum64(p), true, nil }
-func (sameBytes) Equal(a, b history.Payload) bool              { return bytes.Equal(a, b) }
+func (sameBytes) Equal(a, b history.Payload) (bool, error)     { return bytes.Equal(a, b), nil }
 
 // keptDecisions finds the decisions from before a rewind that the code makes again. The result goes to the leader
 // with the episode. It is not recorded, and replay does not need it.
@@ -126,7 +127,14 @@ func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID
 // find returns a decision with the same input: the one with the ID, or else the oldest. If there is none, it returns
 // one whose input is unreadable, if there is any.
 func (g *keptGroup) find(inputs Inputs, input history.Payload, id int32, fits func(history.InstanceID) bool) (same, unreadable *keptDecision) {
-	hash, ok, _ := inputs.Hash(input) // a codec that cannot read what it writes leaves only the bytes
+	free := func(d *keptDecision) bool { return !d.repeated && fits(d.Intent.Target) }
+	hash, ok, err := inputs.Hash(input)
+	if err != nil { // the codec cannot read what it has just written, so any of them may be the same
+		if i := slices.IndexFunc(g.all, func(d *keptDecision) bool { return d.Done && free(d) }); i >= 0 {
+			g.all[i].problem = err
+			return nil, g.all[i]
+		}
+	}
 	if !ok {
 		return nil, nil
 	}
@@ -136,7 +144,6 @@ func (g *keptGroup) find(inputs Inputs, input history.Payload, id int32, fits fu
 		list = list[1:]
 		index.byHash[hash] = list
 	}
-	free := func(d *keptDecision) bool { return !d.repeated && fits(d.Intent.Target) }
 	from, _ := slices.BinarySearchFunc(list, id, func(d *keptDecision, id int32) int { return cmp.Compare(d.ID, id) })
 	to := from
 	for to < len(list) && list[to].ID == id {
@@ -144,7 +151,14 @@ func (g *keptGroup) find(inputs Inputs, input history.Payload, id int32, fits fu
 	}
 	for _, part := range [][]*keptDecision{list[from:to], list} {
 		for _, d := range part {
-			if free(d) && inputs.Equal(d.Input, input) {
+			if !free(d) {
+				continue
+			}
+			switch equal, err := inputs.Equal(d.Input, input); {
+			case err != nil:
+				d.problem = err
+				return nil, d
+			case equal:
 				return d, nil
 			}
 		}

@@ -327,19 +327,23 @@ func TestRewindAndForkThroughACrash(t *testing.T) {
 
 // Without the old key, nobody can tell whether a charge is the same. The order waits until the key is back.
 func TestRewindWaitsForALostKey(t *testing.T) {
-	bubble(t, func(t *testing.T, tc *testCluster) {
-		w := newTill(tc, "gate charge:1", "gate charge:1")
-		w.start("a", 1)
-		w.ready()
-		ref := w.open("order")
-		w.codec.oldest.Store(1)
-		w.rewind(ref)
-		w.until("the order is parked", func() bool { return strings.Contains(w.status(w.nodes["a"], ref).Parked, "no key 0") })
-		w.codec.oldest.Store(0)
-		w.restart()
-		w.wantEnd(ref, history.Completed)
-		w.wantDone("charge:1")
-	})
+	for name, oldest := range map[string]int32{"the old key": 1, "all keys": 100} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, tc *testCluster) {
+				w := newTill(tc, "gate charge:1", "gate charge:1")
+				w.start("a", 1)
+				w.ready()
+				ref := w.open("order")
+				w.codec.oldest.Store(oldest)
+				w.rewind(ref)
+				w.until("the order is parked", func() bool { return strings.Contains(w.status(w.nodes["a"], ref).Parked, "no key") })
+				w.codec.oldest.Store(0)
+				w.restart()
+				w.wantEnd(ref, history.Completed)
+				w.wantDone("charge:1")
+			})
+		})
+	}
 }
 
 func TestDeclaredScheduleWithARandomNonce(t *testing.T) {
