@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -26,5 +27,29 @@ func TestForkWithLargeTags(t *testing.T) {
 	}
 	if err := read(1500); !errors.Is(err, ErrNotForkable) {
 		t.Errorf("1500 children: %v, want %v", err, ErrNotForkable)
+	}
+}
+
+// The clock of the other instance's partition may be ahead of that of the fork's.
+func TestForkFromTheFuture(t *testing.T) {
+	now := time.Unix(1000, 0).UTC()
+	ahead := now.Add(time.Hour)
+	row := history.EncodeEvents([]history.Event{arrivedEvent(ahead, history.OrchestratorStarted{}), arrivedEvent(ahead, &history.ExecutionStarted{Name: "o"})})
+	f, err := ReadFork([][]byte{row}, "other")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, r := newMapStore(), NewRecord(f.Started("ff", now), now)
+	if _, err := f.Write(s, anAddress, r, now); err != nil {
+		t.Fatal(err)
+	}
+	if row, err = Suspend(s, anAddress, r, "", nil, now); err != nil {
+		t.Fatal(err)
+	}
+	if events, err := history.DecodeEvents(row); err != nil || !events[0].Time.Equal(ahead) {
+		t.Errorf("the next episode is %v, %v; want it at %v", events, err, ahead)
+	}
+	if later := ahead.Add(time.Second); !r.TimeAt(later).Equal(later) {
+		t.Errorf("its time is %v when the partition's is %v", r.TimeAt(later), later)
 	}
 }
