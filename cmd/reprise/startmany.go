@@ -55,20 +55,19 @@ func (m *manyStarts) run(ctx context.Context, p *program, c *client.Client, outp
 	if output == "json" {
 		return p.printJSON(done)
 	}
-	err = printf(p.stdout, "started %d instances; %d existed already; their IDs are %sLINE\n", done.Started, done.Existing, done.IDPrefix)
-	return err
+	return printf(p.stdout, "started %d instances; %d existed already; their IDs are %sLINE\n", done.Started, done.Existing, done.IDPrefix)
 }
 
 // check reads the file, counts its inputs, and names the lines that are none. If there is no prefix
 // for the IDs, it makes one from the content.
 func (m *manyStarts) check() (count int, err error) {
-	sum := sha256.New()
-	printf(sum, "%s\n", m.name)
+	sum := sha256.New() // of the exact bytes: with another prefix, a repeated command starts everything again
+	sum.Write([]byte(m.name + "\n"))
 	var bad []string
 	badLines := 0
 	err = m.each(func(number int, line []byte) error {
 		count++
-		printf(sum, "%d %s\n", number, line)
+		sum.Write(fmt.Appendf(nil, "%d %s\n", number, line))
 		if !json.Valid(line) {
 			if badLines++; badLines <= shownBadLines {
 				bad = append(bad, fmt.Sprintf("line %d: %v", number, json.Unmarshal(line, new(any))))
