@@ -40,9 +40,12 @@ func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error
 	return nil
 }
 
-// terminateRoot terminates an instance, and returns which run that was. It returns none if the request is
-// repeated and the instance is gone.
+// terminateRoot terminates an instance, and returns which run that was, if that is known. Leaders below
+// [layout.RolloutLevel] do not say so. Then it is the present run, also if the request is repeated after a restart.
 func (n *Node) terminateRoot(ctx context.Context, req leader.TerminateRequest) (leader.Run, error) {
+	if n.layouts.AtLevel(layout.RolloutLevel) {
+		return route.TerminateRun.Invoke(ctx, n.router, req)
+	}
 	for anyRun := req.Run == ""; ; {
 		if anyRun {
 			origin, err := route.Origin.Invoke(ctx, n.router, leader.OriginRequest{Instance: req.Instance})
@@ -52,10 +55,9 @@ func (n *Node) terminateRoot(ctx context.Context, req leader.TerminateRequest) (
 			req.Run = origin.Replaces
 		}
 		_, err := route.Terminate.Invoke(ctx, n.router, req)
-		if !anyRun || !errors.Is(err, leader.ErrReplaced) {
+		if !anyRun || !errors.Is(err, leader.ErrReplaced) { // otherwise a start came between the two requests
 			return req.Run, err
 		}
-		req.Identity = leader.RequestIdentity{} // a start came between the two requests, and the refusal is remembered
 	}
 }
 

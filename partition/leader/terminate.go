@@ -23,18 +23,29 @@ type TerminateRequest struct {
 
 // Terminate ends an instance. It returns when the end is committed.
 func (l *Leader) Terminate(ctx context.Context, req TerminateRequest) error {
+	_, err := l.TerminateRun(ctx, req)
+	return err
+}
+
+// TerminateRun is like [Leader.Terminate]. With Recurse, it returns which run has ended. A repeated request
+// returns the same one, even if another start has replaced it since.
+func (l *Leader) TerminateRun(ctx context.Context, req TerminateRequest) (Run, error) {
 	if len(req.Reason) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Reason), history.MaxPayloadBytes)
+		return "", fmt.Errorf("%w: reason of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Reason), history.MaxPayloadBytes)
 	}
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
-		return err
+		return "", err
 	}
-	_, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
-	return err
+	a, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	return Run(a.Execution), err
 }
 
 func (r *TerminateRequest) do(l *loop, q *request, in *loadedInstance) error {
 	var refusal error
+	var ended StartAnswer
+	if r.Recurse && in.record != nil {
+		ended.Execution = in.record.StartedAs()
+	}
 	switch {
 	case in.record == nil:
 		refusal = ErrNotFound
@@ -47,7 +58,7 @@ func (r *TerminateRequest) do(l *loop, q *request, in *loadedInstance) error {
 			return err
 		}
 	}
-	l.answers.conclude(q, StartAnswer{}, refusal)
+	l.answers.conclude(q, ended, refusal)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -234,4 +235,27 @@ func TestPurgeTreeOfEarlierExecutions(t *testing.T) {
 		}
 		w.expectListed(history.Filter{}, "old runs")
 	})
+}
+
+// The first attempt has ended only the root. Before the caller repeats it, somebody starts the ID again.
+func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
+	for name, again := range map[string]kin{"runs": {Children: kids("new")}, "has ended": {Children: kids("new"), Ends: true}} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.bind = bindAncestor
+				a := w.start("a", 1)
+				w.ready()
+				w.found("root", kin{Children: kids("old"), Next: &kin{}})
+				req := leader.TerminateRequest{Instance: refOf("root"), Recurse: true, Identity: requestNow("terminate")}
+				if _, err := route.Terminate.Invoke(w.within(time.Minute), a.Router, req); err != nil {
+					t.Fatal(err)
+				}
+				w.found("root", again)
+				if err := a.Terminate(w.within(time.Minute), req); err != nil {
+					t.Fatal(err)
+				}
+				w.expectListed(history.Filter{Status: stillOpen.Status, Parent: "root"}, "new")
+			})
+		})
+	}
 }

@@ -30,6 +30,12 @@ var (
 		identity: func(q *leader.TerminateRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).Terminate),
 	})
+	TerminateRun = declare(Request[leader.TerminateRequest, leader.Run]{
+		method:   "instance/terminate-run",
+		instance: Terminate.instance,
+		identity: Terminate.identity,
+		call:     (*leader.Leader).TerminateRun,
+	})
 	Raise = declare(Request[leader.RaiseRequest, struct{}]{
 		method:   "instance/raise",
 		instance: func(q leader.RaiseRequest) leader.InstanceRef { return q.Instance },
