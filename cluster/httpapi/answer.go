@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/eventjson"
 )
 
 // answer is the answer to a request.
@@ -67,9 +66,6 @@ func (h *Handler) send(w http.ResponseWriter, a answer) {
 		h.log.Debug("failed to send an HTTP answer", "error", err)
 	}
 }
-
-// valueOf returns a payload for an answer.
-func valueOf(p history.Payload) any { return eventjson.Payload(p) }
 
 // textPayload returns a text as a JSON string. An empty text is no payload.
 func textPayload(text string) history.Payload {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -25,7 +26,7 @@ func (h *Handler) entity(ctx context.Context, c *call) (answer, error) {
 	if err == nil && !e.Exists {
 		err = leader.ErrNotFound
 	}
-	return found(valueOf(e.State)), err
+	return found(eventjson.Payload(e.State)), err
 }
 
 func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
@@ -48,7 +49,7 @@ func (h *Handler) listEntities(ctx context.Context, c *call) (answer, error) {
 		s := entityStatus{Modified: e.Modified.UTC()}
 		s.ID.Name, s.ID.Key = e.Ref.ID.Entity()
 		if q.State {
-			s.State = valueOf(e.State)
+			s.State = eventjson.Payload(e.State)
 		}
 		all = append(all, s)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -136,5 +137,5 @@ func (c *condenser) payload(p history.Payload, wanted bool) any {
 		return nil
 	}
 	c.sizeBytes += len(p)
-	return valueOf(bytes.Clone(p)) // or it could keep its whole page in memory
+	return eventjson.Payload(bytes.Clone(p)) // or it could keep its whole page in memory
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -65,7 +66,7 @@ func (h *Handler) started(c *call, run leader.Run, timeout time.Duration, v view
 		case err != nil:
 			return answer{}, err
 		case ended && in.Status == history.Completed:
-			return found(valueOf(in.Output)), nil
+			return found(eventjson.Payload(in.Output)), nil
 		case ended:
 			ctx, cancel := context.WithTimeout(c.admitted, patience)
 			defer cancel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -39,11 +40,11 @@ type instanceStatus struct {
 
 func statusOf(in leader.Instance, showInput bool) instanceStatus {
 	s := instanceStatus{
-		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: valueOf(in.CustomStatus), Output: valueOf(in.Output),
+		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: eventjson.Payload(in.CustomStatus), Output: eventjson.Payload(in.Output),
 		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339),
 	}
 	if showInput {
-		s.Input = valueOf(in.Input)
+		s.Input = eventjson.Payload(in.Input)
 	}
 	if in.Failure != nil {
 		s.Output = in.Failure.Message

@@ -118,11 +118,14 @@ func unguarded(w io.Writer) io.Writer {
 	return w
 }
 
-// showsOnTerminal reports whether an output is a terminal.
-func showsOnTerminal(w io.Writer) bool {
-	f, ok := unguarded(w).(*os.File)
+// isTerminal reports whether a stream is a terminal. Tests replace it.
+var isTerminal = func(stream any) bool {
+	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
+
+// showsOnTerminal reports whether an output is a terminal.
+func showsOnTerminal(w io.Writer) bool { return isTerminal(unguarded(w)) }
 
 // clearLine empties the line of a terminal that has the cursor.
 func clearLine(w io.Writer) { fmt.Fprint(unguarded(w), "\r\x1b[K") }

@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
-
-	"golang.org/x/term"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
@@ -142,14 +139,8 @@ func stayInWords(d time.Duration) string {
 	return words
 }
 
-// isTerminal reports whether a stream is a terminal. Tests replace it.
-var isTerminal = func(stream any) bool {
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
 // attended reports whether a person can read a question and answer it.
-func (p *program) attended() bool { return isTerminal(p.stdin) && isTerminal(unguarded(p.stderr)) }
+func (p *program) attended() bool { return isTerminal(p.stdin) && showsOnTerminal(p.stderr) }
 
 // askToGoOn returns nil if the person answers yes.
 func (p *program) askToGoOn(ctx context.Context, question string) error {
