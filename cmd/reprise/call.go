@@ -34,7 +34,7 @@ The call waits while the entity is locked, or while no node or worker has code f
 		r, err := c.AskEntity(ctx, id, args[1], payload)
 		switch {
 		case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable):
-			return fmt.Errorf("%w; the operation may still run; to see why it waits: %s", err, hint(c, "why", string(id)))
+			return fmt.Errorf("%w; the operation may still run; to see why it waits: %s", err, p.hint(c, "why", string(id)))
 		case err != nil:
 			return err
 		case r.Failure != nil:

@@ -35,7 +35,7 @@ before that step, and the command says so.`,
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if event < 1 {
-			return usage("want --event N, from 1; \"%s\" shows the position of each event", hint(c, "history", args[0]))
+			return usage("want --event N, from 1; \"%s\" shows the position of each event", p.hint(c, "history", args[0]))
 		}
 		if cmd.Flags().Changed("id") {
 			if err := history.ValidateOrchestrationID(history.InstanceID(as)); err != nil {

@@ -1,16 +1,37 @@
 package main
 
 import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/shell"
 )
 
-// hint returns a command for the task hub of a client, which a person can paste into a shell.
-func hint(c *client.Client, command string, args ...string) string {
-	var flags []string
+// hint returns a command for the cluster and the task hub of a client, which a person can paste into a shell.
+func (p *program) hint(c *client.Client, command string, args ...string) string {
+	flags := slices.Clone(p.connection)
 	if hub := c.TaskHubName(); hub != history.DefaultTaskHub {
-		flags = []string{"--task-hub", string(hub)}
+		flags = append(flags, "--task-hub", string(hub))
 	}
 	return shell.Command("reprise "+command, args, flags...)
+}
+
+// connectionFlags returns the flags of a command line that another command needs to reach the same cluster.
+func connectionFlags(flags *pflag.FlagSet) (words []string) {
+	for _, name := range []string{"address", "given-addresses-only", "tls-ca", "tls-cert", "tls-key", "token-file"} {
+		switch f := flags.Lookup(name); {
+		case f == nil || !f.Changed:
+		case name == "address":
+			words = append(words, "--address", strings.Join(f.Value.(pflag.SliceValue).GetSlice(), ","))
+		case f.NoOptDefVal != "":
+			words = append(words, "--"+name+"="+f.Value.String())
+		default:
+			words = append(words, "--"+name, f.Value.String())
+		}
+	}
+	return words
 }

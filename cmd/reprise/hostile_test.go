@@ -232,7 +232,7 @@ func TestOddTexts(t *testing.T) {
 
 	t.Run("hints", func(t *testing.T) {
 		got := reprise(t, exitUsage, "fork", "--", "-"+oddName).stderr
-		if want := `"reprise history --task-hub 'münchen' -- $'-ü\342\200\256 $(x)\''"`; !strings.Contains(got, want) {
+		if want := `"reprise history --address ` + address + ` --task-hub 'münchen' -- $'-ü\342\200\256 $(x)\''"`; !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s", got, want)
 		}
 	})

@@ -77,6 +77,8 @@ type program struct {
 	stdout, stderr io.Writer
 	// began is set when the command line is valid and the command starts.
 	began bool
+	// connection has the [connectionFlags] of the command line.
+	connection []string
 }
 
 // note writes a remark to standard error, where programs that read the output do not see
@@ -119,8 +121,9 @@ func (p *program) command() *cobra.Command {
 		SilenceUsage:  true,
 		// Args stays unset. With it, cobra would complain about the flags of an unknown command
 		// before it says that the command is unknown.
-		PersistentPreRun: func(*cobra.Command, []string) {
+		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
 			p.began = true
+			p.connection = connectionFlags(cmd.Flags()) // before the environment sets more
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

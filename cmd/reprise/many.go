@@ -131,7 +131,7 @@ func (m *many) change(ctx context.Context, p *program, c *client.Client, t *targ
 	p.note("job %s: %s %d orchestrations%s", id, change.Action, matched, lost)
 	job, err := p.awaitJob(ctx, c, id)
 	if err != nil {
-		return fmt.Errorf("the job goes on in the cluster; \"%s\" says how far it is: %w", hint(c, "job show", id), err)
+		return fmt.Errorf("the job goes on in the cluster; \"%s\" says how far it is: %w", p.hint(c, "job show", id), err)
 	}
 	if t.output == "json" {
 		err = p.printJSON(jobJSONOf(job))
@@ -176,7 +176,7 @@ func (m *many) preview(ctx context.Context, p *program, c *client.Client, t *tar
 	}
 	p.note("would %s %d orchestrations; nothing was changed", action, total)
 	if n := len(page.Instances); int64(n) < total {
-		p.note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, hint(c, "list"), total, filterText(f))
+		p.note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.hint(c, "list"), total, filterText(f))
 	}
 	if action == history.Purge {
 		p.noteArchive(ctx, c)

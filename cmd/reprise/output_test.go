@@ -62,3 +62,11 @@ func TestEscapes(t *testing.T) {
 		}
 	}
 }
+
+// A pasted hint must not go to the cluster at the default address.
+func TestHintNamesTheCluster(t *testing.T) {
+	got := try(t, "", "fork", "o 1", "--address", "127.0.0.1:1,127.0.0.1:2", "--given-addresses-only", "--task-hub", "orders")
+	if want := "reprise history 'o 1' --address 127.0.0.1:1,127.0.0.1:2 --given-addresses-only=true --task-hub orders"; !strings.Contains(got.stderr, want) {
+		t.Errorf("got %+v, want %q", got, want)
+	}
+}

@@ -93,7 +93,7 @@ func (p *program) noteObstacles(ctx context.Context, c *client.Client, v schedul
 	}
 	p.noteUnbound(ctx, c, v.Spec.Target.Orchestration, "runs wait")
 	if len(v.Running) > 0 && len(v.Skipped) > 0 && v.Skipped[0].Time.After(v.Running[0].Began) {
-		p.note(`a run has not ended, and later times were skipped; "%s" shows what it waits for`, hint(c, "status", string(v.Running[0].Instance)))
+		p.note(`a run has not ended, and later times were skipped; "%s" shows what it waits for`, p.hint(c, "status", string(v.Running[0].Instance)))
 	}
 }
 
@@ -146,7 +146,7 @@ the run before still runs, --overlap of the schedule says what happens.`,
 			return err
 		}
 		if id == "" {
-			p.note("no orchestration has started: an entity got a signal, or the run waits for the one before; see \"%s\"", hint(c, "schedule show", args[0]))
+			p.note("no orchestration has started: an entity got a signal, or the run waits for the one before; see \"%s\"", p.hint(c, "schedule show", args[0]))
 		}
 		if t.output == "json" {
 			return p.printJSON(struct {
@@ -234,7 +234,7 @@ the schedule (2026-12-24T08:00), or a time in any zone (2026-12-24T08:00:00Z).`,
 		case times == 0 && !again:
 			p.note("times that have run are left out, even if they failed; --again runs them too")
 		case times > 0 && v.Status == schedule.Paused:
-			p.note(`the schedule is paused, so these times wait for "%s"`, hint(c, "schedule resume", name))
+			p.note(`the schedule is paused, so these times wait for "%s"`, p.hint(c, "schedule resume", name))
 		}
 		return p.printCounts(t.output, map[string]int64{"times": times})
 	})

@@ -79,7 +79,7 @@ func (p *program) scheduleCreateCommand() *cobra.Command {
 		p.noteObstacles(ctx, c, v)
 		p.noteSurprises(c, v)
 		if v.Status == schedule.Paused {
-			p.note("the schedule is still paused%s; \"%s\" lets it go on", because(v.Reason), hint(c, "schedule resume", spec.Name))
+			p.note("the schedule is still paused%s; \"%s\" lets it go on", because(v.Reason), p.hint(c, "schedule resume", spec.Name))
 		}
 		if t.output == "json" {
 			return p.printJSON(v)
@@ -99,7 +99,7 @@ func (p *program) noteSurprises(c *client.Client, v schedule.View) {
 		p.note("each run gets --input as it is; to fill in the time, use --input-template")
 	}
 	if !s.From.IsZero() && s.From.Before(v.Created) && v.Started == 0 {
-		p.note(`past times do not run by themselves; "%s" runs them`, hint(c, "schedule backfill", s.Name, s.From.Format(time.RFC3339)))
+		p.note(`past times do not run by themselves; "%s" runs them`, p.hint(c, "schedule backfill", s.Name, s.From.Format(time.RFC3339)))
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,47 +24,31 @@ If an instance waits for several things, it follows the one that most likely nee
 		Args:    cobra.ExactArgs(1),
 	}
 	t.flags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		connection := t.connectionFlags(cmd) // before the environment sets more
-		return t.asks(func(ctx context.Context, c *client.Client, args []string) error {
-			answer, err := c.Why(ctx, history.InstanceID(args[0]))
-			if err != nil {
-				return err
-			}
-			if t.output == "json" {
-				return p.printJSON(answer)
-			}
-			var text layout
-			for _, sentence := range answer.Sentences {
-				text += sprintf("%s\n", indented(sentence, "  "))
-			}
-			if len(answer.Advice) > 0 {
-				text += "\nWhat to do:\n"
-			}
-			for _, a := range answer.Advice {
-				if a.Command == nil {
-					text += sprintf("* %s\n", a.Text)
-				} else {
-					text += sprintf("* %s:\n    %s\n", a.Text, shell.Join(addFlags(a.Command, connection)))
-				}
-			}
-			return printf(p.stdout, "%s", text)
-		})(cmd, args)
-	}
-	return cmd
-}
-
-// connectionFlags returns the flags of the command line that another command needs to reach the same cluster.
-func (t *target) connectionFlags(cmd *cobra.Command) (words []string) {
-	if cmd.Flags().Changed("address") {
-		words = append(words, "--address", strings.Join(t.addresses, ","))
-	}
-	for _, name := range []string{"tls-ca", "tls-cert", "tls-key", "token-file"} {
-		if f := cmd.Flag(name); f.Changed {
-			words = append(words, "--"+name, f.Value.String())
+	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		answer, err := c.Why(ctx, history.InstanceID(args[0]))
+		if err != nil {
+			return err
 		}
-	}
-	return words
+		if t.output == "json" {
+			return p.printJSON(answer)
+		}
+		var text layout
+		for _, sentence := range answer.Sentences {
+			text += sprintf("%s\n", indented(sentence, "  "))
+		}
+		if len(answer.Advice) > 0 {
+			text += "\nWhat to do:\n"
+		}
+		for _, a := range answer.Advice {
+			if a.Command == nil {
+				text += sprintf("* %s\n", a.Text)
+			} else {
+				text += sprintf("* %s:\n    %s\n", a.Text, shell.Join(addFlags(a.Command, p.connection)))
+			}
+		}
+		return printf(p.stdout, "%s", text)
+	})
+	return cmd
 }
 
 // addFlags adds flags to a command, before its "--" if it has one.
