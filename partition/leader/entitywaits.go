@@ -29,7 +29,7 @@ type entityWaits struct {
 	firstEnd time.Duration // of the waits that are known
 	restEnd  time.Duration // no scan begins before
 
-	// States are also tried again after pauses: the codec may have needed a service that is back now.
+	// The entities are also tried again after pauses: the codec may have needed a service that is back now.
 	nextRetry  time.Duration
 	retryPause time.Duration
 
@@ -42,7 +42,7 @@ const (
 	// maxStartGrace is how long a new leader lets no wait end. After a restart of the cluster, the node with
 	// the code may come a little later.
 	maxStartGrace = 30 * time.Second
-	// The pauses between the tries of states double from minRetryPause to maxRetryPause.
+	// The pauses between these tries double from minRetryPause to maxRetryPause.
 	minRetryPause, maxRetryPause = 5 * time.Second, 10 * time.Minute
 	// maxMixedNames bounds [entityWaits].mixed.
 	maxMixedNames = 1024
@@ -60,7 +60,7 @@ func (ew *entityWaits) recover() error {
 		return err
 	}
 	if first != nil {
-		ew.firstEnd = ew.grace()
+		ew.firstEnd, ew.nextRetry = ew.grace(), minRetryPause
 	}
 	if first, err = ew.trials.firstRange(partition.ParkedEntitiesRange(ew.cfg.Partition, partition.StateMismatch)); first != nil {
 		ew.nextRetry = minRetryPause
@@ -110,6 +110,9 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 		text = fmt.Sprintf("no node binds operation %q", operationName(j.messages[0].Event.Body))
 	case history.UnfitCodec:
 		text = "the codec fails on every node for the " + text
+		if !in.record.IsParked() || ew.nextRetry == never { // an outage has begun, and may be short
+			ew.nextRetry, ew.retryPause = min(ew.nextRetry, ew.uptime+minRetryPause), minRetryPause
+		}
 	default:
 		if ew.nextRetry == never {
 			ew.nextRetry = ew.uptime + ew.retryPause
@@ -209,17 +212,21 @@ func (ew *entityWaits) scanPage() error {
 
 func (ew *entityWaits) retryDue() time.Duration { return ew.nextRetry }
 
-// retryStates plans trials of the entities whose state no code could decode.
-func (ew *entityWaits) retryStates() error {
-	from, to := partition.ParkedEntitiesRange(ew.cfg.Partition, partition.StateMismatch)
-	ranges, err := ew.trials.rangesIn(from, to)
-	if err != nil || len(ranges) == 0 {
-		ew.nextRetry, ew.retryPause = never, minRetryPause
-		return err
+// retryParked plans trials of the entities that may wait for their codec. Their rows do not tell them from
+// those that wait for code.
+func (ew *entityWaits) retryParked() error {
+	pause := min(2*ew.retryPause, maxRetryPause)
+	ew.nextRetry, ew.retryPause = never, minRetryPause
+	for _, cause := range []partition.ParkCause{partition.StateMismatch, partition.OperationUnbound} {
+		ranges, err := ew.trials.rangesIn(partition.ParkedEntitiesRange(ew.cfg.Partition, cause))
+		if err != nil {
+			return err
+		}
+		if len(ranges) > 0 {
+			ew.trials.add(ranges)
+			ew.nextRetry, ew.retryPause = ew.uptime+pause, pause
+		}
 	}
-	ew.trials.add(ranges)
-	ew.retryPause = min(2*ew.retryPause, maxRetryPause)
-	ew.nextRetry = ew.uptime + ew.retryPause
 	return nil
 }
 

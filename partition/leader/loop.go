@@ -103,7 +103,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.parking.due, l.parking.retryPage},
 		{l.workerScan.due, l.workerScan.retryPage},
 		{l.entityWaits.due, l.entityWaits.scanPage},
-		{l.entityWaits.retryDue, l.entityWaits.retryStates},
+		{l.entityWaits.retryDue, l.entityWaits.retryParked},
 		{l.trials.due, l.trials.step},
 		{l.activities.due, l.activities.recoverPage},
 		{l.state.countsDue, l.state.countPage},

@@ -305,7 +305,6 @@ func TestEntityContinuesWhenItsCodecWorksAgain(t *testing.T) {
 		var down atomic.Bool
 		w.options = []reprise.RegistryOption{reprise.WithCodec(outageCodec{reprise.JSON, &down})}
 		d := newDiaries(w, "v1", "", "")
-		d.wait = 30 * time.Second
 		w.start("a", 1)
 		w.ready()
 		d.send("@diary@a", "write 1")
