@@ -31,6 +31,7 @@ func TestCallersShareTheNextSearch(t *testing.T) {
 		}
 		at := func(second int64) time.Time { return time.Unix(second, 0) }
 		impatient, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
 		call(t.Context(), "a", history.Period{}, nil)
 		call(impatient, "b", history.Period{}, context.Canceled)
 		call(t.Context(), "c", history.Period{From: at(1), To: at(3)}, nil)

@@ -71,6 +71,6 @@ func (p *program) noteEarlierChildren(ctx context.Context, c *client.Client, id 
 		p.note("could not look for children of an earlier instance with this ID: %v", err)
 	case n > 0:
 		p.note("children of %q that still run, for example from before a restart: %d; to end them: %s",
-			id, n, hint(c, "terminate --recursive --parent "+shell.Quote(string(id))))
+			id, n, p.hint(c, "terminate --recursive --parent "+shell.Quote(string(id))))
 	}
 }
