@@ -174,11 +174,18 @@ func (d *dryPurge) count(ctx context.Context, req leader.PurgeRequest) (int64, e
 
 func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {
 	e, err := n.DescribeEntity(ctx, ref)
+	var status leader.Entity
+	if err == nil && e.Parked != "" {
+		status, err = n.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	}
 	switch {
 	case err != nil:
 		return p, err
 	case e.LockedBy != "":
 		p.Refusal = fmt.Sprintf("It is locked by %q. An entity that is in use cannot be purged.", e.LockedBy)
+	case slices.ContainsFunc(status.Causes, func(c history.Cause) bool { return c.State == history.CodeStateMismatch }):
+		p.Consequences = []string{"Its state, which no node can decode, is deleted for good.", "The operations that wait for it then run on the zero value."}
+		return p, nil
 	case e.QueueLength+e.ScheduledCount > 0:
 		p.Refusal = "Operations wait for it. An entity that is in use cannot be purged."
 	case !e.Exists && len(e.Failed) == 0:

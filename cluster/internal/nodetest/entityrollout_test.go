@@ -277,6 +277,9 @@ func TestUndecodableStateParksTheEntity(t *testing.T) {
 		d.has(deleted, 0)
 		d.explains(kept, history.CodeStateMismatch, `no node can decode the state of entity "diary": decode nodetest.diaryBroken`, "purge",
 			`entity "diary" has a state that no node can decode`)
+		if p, err := w.nodes["b"].Preview(w.within(time.Minute), entityRef(purged), history.Change{Action: history.Purge}); err != nil || p.Refusal != "" || len(p.Consequences) != 2 {
+			t.Errorf("the preview of a purge that deletes the state is %+v, %v", p, err)
+		}
 		if n, err := w.nodes["b"].Purge(w.within(time.Minute), leader.PurgeRequest{Instance: entityRef(purged), Identity: requestNow("purge")}, false); n != 1 || err != nil {
 			t.Errorf("purged %d, %v", n, err)
 		}
