@@ -21,8 +21,8 @@ func (p *program) signalCommand() *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use:   "signal ENTITY OPERATION",
-		Short: "Call an operation of an entity, without waiting for it",
-		Long: `Call an operation of an entity. The command returns when the call is committed; the
+		Short: "Send an operation to an entity, without waiting for it",
+		Long: `Send an operation to an entity. The command returns when the signal is stored; the
 operation runs exactly once after that. The ID of an entity is @NAME@KEY. Its first
 operation creates the entity, and the operation "delete" deletes it.
 
@@ -177,7 +177,7 @@ func entityWaits(e history.EntityDetail) string {
 	}
 	if e.QueueLength > 0 {
 		all = append(all, fmt.Sprintf("%d waiting operations", e.QueueLength))
-		if e.LockedBy == "" {
+		if e.LockedBy == "" && e.Parked == "" { // the row "Parked" has the true reason
 			all = append(all, "perhaps because no node or worker has code for the entity")
 		}
 	}
