@@ -50,6 +50,6 @@ func recoveringResolver(r *net.Resolver) *net.Resolver {
 // recoverAs turns a panic of a callback into its error. Call it with defer.
 func recoverAs(err *error, callback string) {
 	if v := recover(); v != nil {
-		*err = fmt.Errorf("Config.%s panicked: %v", callback, v)
+		*err = fmt.Errorf("the callback Config.%s panicked: %v", callback, v)
 	}
 }
