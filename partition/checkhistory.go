@@ -9,6 +9,7 @@ import (
 // historyCheck follows the events of an execution in their order.
 type historyCheck struct {
 	*foundRows
+	fork    bool
 	open    map[int32]history.Event // decisions that wait for an outcome
 	entered map[int32]bool          // critical sections
 	updates map[string]bool         // by request: whether there is a reply
@@ -61,7 +62,7 @@ func (h *historyCheck) event(i int, e history.Event) {
 	}
 	switch body := e.Body.(type) {
 	case history.OrchestratorStarted:
-		if e.Time.Before(h.began) {
+		if e.Time.Before(h.began) && !h.fork { // a fork has times of two partitions
 			h.bad("time runs backward at event %d", i)
 		}
 		h.began = e.Time
@@ -69,6 +70,7 @@ func (h *historyCheck) event(i int, e history.Event) {
 		if i != 1 {
 			h.bad("started again at event %d", i)
 		}
+		h.fork = body.ForkOf != ""
 	case *history.UpdateRequested:
 		if _, ok := h.updates[body.Request]; ok {
 			h.bad("update %q arrives twice", body.Request)

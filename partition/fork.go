@@ -93,21 +93,10 @@ func (f *Fork) Started(e history.ExecutionID, now time.Time) *history.ExecutionS
 	return &s
 }
 
-// pause returns for how long the timers of the fork stood still: since its last episode.
+// pause returns for how long the timers of the fork stood still: since its last episode. It is negative if the
+// clock of the other instance's partition is ahead.
 func (f *Fork) pause(now time.Time) time.Duration {
-	return max(now.Sub(f.lastTime()), 0)
-}
-
-// lastTime returns when the last episode began, by the clock of the other instance's partition.
-func (f *Fork) lastTime() time.Time { return f.past.rows[len(f.Rows)-1][0].Time }
-
-// TimeAt returns the time of the instance when the partition's clock shows now. The two differ only for a fork
-// from a partition whose clock is ahead. Its time stands still then, so that it never runs backward.
-func (r *Record) TimeAt(now time.Time) time.Time {
-	if r.Updated.After(now) {
-		return r.Updated
-	}
-	return now
+	return now.Sub(f.past.rows[len(f.Rows)-1][0].Time)
 }
 
 // Write writes the fork. The record is new and not written yet. The caller carries out the effects, and
@@ -122,8 +111,7 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	}
 	r.Bytes = size
 	s.Delete(marker)
-	r.Status, r.Updated = history.Running, f.lastTime()
-	r.Updated = r.TimeAt(now)
+	r.Status = history.Running
 	r.measure(f.past.rows)
 	if f.cancel != nil {
 		r.CancelRequested, r.CancelReason = f.cancel.Time, f.cancel.Body.(*history.ExecutionCancelRequested).Reason

@@ -31,25 +31,18 @@ func TestForkWithLargeTags(t *testing.T) {
 }
 
 // The clock of the other instance's partition may be ahead of that of the fork's.
-func TestForkFromTheFuture(t *testing.T) {
+func TestForkFromAClockThatIsAhead(t *testing.T) {
 	now := time.Unix(1000, 0).UTC()
 	ahead := now.Add(time.Hour)
-	row := history.EncodeEvents([]history.Event{arrivedEvent(ahead, history.OrchestratorStarted{}), arrivedEvent(ahead, &history.ExecutionStarted{Name: "o"})})
-	f, err := ReadFork([][]byte{row}, "other")
+	f, err := ReadFork([][]byte{history.EncodeEvents([]history.Event{
+		arrivedEvent(ahead, history.OrchestratorStarted{}), arrivedEvent(ahead, &history.ExecutionStarted{Name: "o"}),
+		{ID: 0, Time: ahead, Body: &history.TimerCreated{FireAt: ahead.Add(time.Minute)}},
+	})}, "other")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, r := newMapStore(), NewRecord(f.Started("ff", now), now)
-	if _, err := f.Write(s, anAddress, r, now); err != nil {
-		t.Fatal(err)
-	}
-	if row, err = Suspend(s, anAddress, r, "", nil, now); err != nil {
-		t.Fatal(err)
-	}
-	if events, err := history.DecodeEvents(row); err != nil || !events[0].Time.Equal(ahead) {
-		t.Errorf("the next episode is %v, %v; want it at %v", events, err, ahead)
-	}
-	if later := ahead.Add(time.Second); !r.TimeAt(later).Equal(later) {
-		t.Errorf("its time is %v when the partition's is %v", r.TimeAt(later), later)
+	fx, err := f.Write(newMapStore(), anAddress, NewRecord(f.Started("ff", now), now), now)
+	if err != nil || len(fx.Armed) != 1 || !fx.Armed[0].Due.Equal(now.Add(time.Minute)) {
+		t.Errorf("timers %v, %v; want one for the minute that was left", fx.Armed, err)
 	}
 }

@@ -73,7 +73,7 @@ func Park(s Store, a Address, r *Record, p Parked, tried []string, waiting []*In
 	unpark(s, a, r)
 	disarmStart(s, a, r)
 	r.Parked = p
-	r.Updated = r.TimeAt(now)
+	r.Updated = now
 	s.Set(a.parkedKey(p), encodeTried(tried))
 	setReady(s, a, r)
 	return StoreMessages(s, a, r, waiting)

@@ -260,7 +260,7 @@ func (w *rewinding) shorten() error {
 		return err
 	}
 	r.HistoryOf, r.FirstExecution, r.Execution = r.StoredAs(), r.StartedAs(), history.RewoundExecution(r.Execution)
-	r.Status, r.Completed, r.Updated = history.Running, time.Time{}, r.TimeAt(w.now)
+	r.Status, r.Completed, r.Updated = history.Running, time.Time{}, w.now
 	if !r.Deadline.IsZero() {
 		r.Deadline = r.Deadline.Add(w.pause)
 	}

@@ -27,7 +27,6 @@ func Resume(s Store, a Address, r *Record, reason string, now time.Time) (row []
 
 // recordSteering adds an event to the history that the code does not see.
 func recordSteering(s Store, a Address, r *Record, body history.Body, now time.Time) (row []byte) {
-	now = r.TimeAt(now)
 	r.Updated = now
 	if r.Episodes == 0 {
 		return nil

@@ -122,7 +122,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) {
 	j := &job{line: line, messages: in.messages[:n:n]}
 	in.messages = in.messages[n:]
 	arrived := make([]history.Event, 0, 1+len(j.messages))
-	arrived = append(arrived, history.Event{ID: history.NoID, Time: in.record.TimeAt(ep.now), Body: history.OrchestratorStarted{}})
+	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}})
 	for _, m := range j.messages {
 		arrived = append(arrived, m.Event)
 	}
@@ -138,7 +138,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) {
 
 // launch starts a job. Run does not wait for it, because the code of an orchestrator may never yield.
 func (ep *episodes) launch(in *loadedInstance, j *job) {
-	j.instance, j.began, j.since, j.bindings = in, in.record.TimeAt(ep.now), ep.uptime, ep.parking.bindingsChanges
+	j.instance, j.began, j.since, j.bindings = in, ep.now, ep.uptime, ep.parking.bindingsChanges
 	in.job = j
 	ep.jobs = append(ep.jobs, j)
 	if j.line != nil {

@@ -95,7 +95,7 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 	if end.Status == history.Terminated {
 		episode.Decided[0].ID = in.record.LastID + 1 // on replay, the engine decides this when it sees the message
 	}
-	return ep.recordTurn(in, partition.Turn{Began: in.record.TimeAt(ep.now), ByServer: true, Episode: episode}, taken)
+	return ep.recordTurn(in, partition.Turn{Began: ep.now, ByServer: true, Episode: episode}, taken)
 }
 
 // endEpisode returns an episode in which the server ends an execution. The end has no ID,
