@@ -93,6 +93,10 @@ func (w *till) bindTill(r *reprise.Registry, node string) {
 		return nil
 	}))
 	reprise.Bind(r, tillCharge, reprise.NoOutput(func(ctx context.Context, s tillStep) error {
+		if s.What == "down" {
+			// Of the bubble's time: the gate must fail first, or a rewind would repeat fewer tries.
+			time.Sleep(time.Second / 10)
+		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		step := fmt.Sprint(s.What, ":", s.Amount)
