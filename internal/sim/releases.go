@@ -125,6 +125,7 @@ func (l *workload) checkJournals() {
 func (c *client) awaitJournal(ref leader.InstanceRef) ([]int, error) {
 	var e leader.Entity
 	var err error
+	// It asks once in a simulated second, because nothing tells a caller that an inbox is empty.
 	for deadline := time.Now().Add(5 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
 		err, _ = c.ask(nil, func(ctx context.Context, node caller) (err error) {
 			e, err = node.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})

@@ -143,7 +143,7 @@ func (d *diaries) send(id history.InstanceID, lines ...string) {
 // has fails unless a diary has these lines after two seconds, and so many operations wait.
 func (d *diaries) has(id history.InstanceID, waiting int, lines ...string) (state diaryV2) {
 	d.t.Helper()
-	time.Sleep(2 * time.Second)
+	time.Sleep(2 * time.Second) // of simulated time, in which all that can run has run
 	e, err := d.nodes["a"].Entity(d.within(time.Minute), leader.EntityStatusRequest{Entity: entityRef(id), State: true})
 	if err == nil && e.Exists {
 		err = json.Unmarshal(e.State, &state)
@@ -223,7 +223,7 @@ func TestUnboundOperationsFailAfterOneWait(t *testing.T) {
 		d.wait, d.level = time.Minute, layout.RolloutLevel
 		d.begin()
 		id, began := d.ledBy("c"), time.Now()
-		until := func(seconds time.Duration) { time.Sleep(time.Until(began.Add(seconds * time.Second))) }
+		until := func(seconds time.Duration) { time.Sleep(time.Until(began.Add(seconds * time.Second))) } // in simulated time
 		call := startOf(callDiary.Name(), "caller", diaryCall{"called", []string{"wirte", "write"}, false})
 		w.launch(w.nodes["a"], call)
 		for i := range 100 {
@@ -272,7 +272,7 @@ func TestUndecodableStateParksTheEntity(t *testing.T) {
 		d.send(kept, "write 3", "write 4")
 		d.send(purged, "write 2", "delete 0")
 		d.send(deleted, "delete 0")
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // of simulated time: the operations must still wait after some tries
 		d.has(kept, 2, "write 1", "write 2")
 		d.has(deleted, 0)
 		d.explains(kept, history.CodeStateMismatch, `no node can decode the state of entity "diary": decode nodetest.diaryBroken`, "purge",
@@ -314,10 +314,10 @@ func TestEntityContinuesWhenItsCodecWorksAgain(t *testing.T) {
 		down.Store(true)
 		d.send("@diary@a", "write 2")
 		d.send("@diary@new", "write 1") // it has no state, so the input is the first thing to be decoded
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // of simulated time: the outage
 		d.has("@diary@a", 1, "write 1")
 		down.Store(false)
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // of simulated time, until the next try
 		d.has("@diary@a", 0, "write 1", "write 2")
 		d.has("@diary@new", 0, "write 1")
 	})
