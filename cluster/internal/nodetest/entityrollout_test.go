@@ -314,7 +314,7 @@ func TestEntityContinuesWhenItsCodecWorksAgain(t *testing.T) {
 		down.Store(true)
 		d.send("@diary@a", "write 2")
 		d.send("@diary@new", "write 1") // it has no state, so the input is the first thing to be decoded
-		time.Sleep(10 * time.Second) // of simulated time: the outage
+		time.Sleep(10 * time.Second)    // of simulated time: the outage
 		d.has("@diary@a", 1, "write 1")
 		down.Store(false)
 		time.Sleep(30 * time.Second) // of simulated time, until the next try
