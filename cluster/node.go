@@ -368,6 +368,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized, KeepFailedSignals: n.keepsFailedSignals,
 		CountBuffered: n.layouts.CountBuffered, StoreOnce: n.layouts.StoreOnce, Paused: n.paused, Freeze: n.freezeState, FlowControl: n.layouts.FlowControl,
+		FormatLevel: n.layouts.FormatLevel,
 	}
 	if n.cfg.TuneLeader != nil {
 		n.cfg.TuneLeader(&cfg)

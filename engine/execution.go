@@ -114,6 +114,8 @@ type Execution struct {
 	inHandler bool
 	// patches has the answers that the code got from [Handle.Patched].
 	patches map[string]bool
+	// level is the format level of the cluster.
+	level int
 	// denied has the steps for which [Handle.Recorded] said false in this episode, with nextID at that time.
 	denied map[Step]int32
 

@@ -6,7 +6,10 @@ import "github.com/reprise-run/reprise/history"
 // for a patch every time. If the code asks for the first time beyond the recorded history,
 // the answer is true and is recorded as a decision. During replay, the answer is true only
 // if the history has that decision here.
-func (h *Handle) Patched(patch string) bool {
+func (h *Handle) Patched(patch string) bool { return h.PatchedFrom(0, patch) }
+
+// PatchedFrom is [Handle.Patched] for code that needs a format level. Below it, a new answer is false.
+func (h *Handle) PatchedFrom(level int, patch string) bool {
 	h.checkUse("ask for a patch")
 	x := h.x
 	if told, ok := x.patches[patch]; ok || x.unwinding {
@@ -15,13 +18,20 @@ func (h *Handle) Patched(patch string) bool {
 	if x.patches == nil {
 		x.patches = make(map[string]bool)
 	}
-	told := !x.replay.active || x.nextIsPatch(patch)
+	told := !x.replay.active && x.level >= level || x.nextIsPatch(patch)
 	if told {
 		h.decide(&history.PatchApplied{Patch: patch})
 	}
 	x.patches[patch] = told
 	return told
 }
+
+// SetFormatLevel says which forms later episodes may decide.
+func (x *Execution) SetFormatLevel(level int) { x.level = level }
+
+// FormatLevel returns what [Execution.SetFormatLevel] has set. It differs on replay, so use it only for the parts
+// of a decision that replay does not compare.
+func (h *Handle) FormatLevel() int { return h.x.level }
 
 // DeprecatePatch skips the decision that [Handle.Patched] recorded here, if there is one.
 func (h *Handle) DeprecatePatch(patch string) {

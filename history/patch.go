@@ -14,3 +14,6 @@ func (b *PatchApplied) fields(c *pack.Codec) {
 }
 
 func (b *PatchApplied) describe(l *line) { l.quoted("", b.Patch) }
+
+// EffectsLevel is the first format level with the forms that say which steps have begun, returned or were undone.
+const EffectsLevel = 6

@@ -3,16 +3,18 @@ package layout
 import (
 	"errors"
 	"fmt"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // Release is the release of this program. docs/releases.md has the commit of each one.
-const Release = "0.4"
+const Release = "0.5"
 
 // FormatLevel is the newest level of stored and sent forms that this program knows: 1 is that of
-// release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3, 5 that of 0.4. The level of a cluster is
+// release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3, 5 that of 0.4, 6 that of 0.5. The level of a cluster is
 // [Layout].FormatLevel. It rises to a new level only when every node knows that. CONTRIBUTING.md says when
 // to raise this number.
-const FormatLevel = 5
+const FormatLevel = 6
 
 // BackupLevel is the first format level with backups: partitions take part in cuts, and leaders know
 // that their partition was restored. An older node would execute requests of the old cluster again.
@@ -40,6 +42,9 @@ const WorkerLevel = 4
 
 // RolloutLevel is the first format level with the forms that carry work through a rollout of the user's code.
 const RolloutLevel = 5
+
+// EffectsLevel is [history.EffectsLevel].
+const EffectsLevel = history.EffectsLevel
 
 // firstLevel is the level of the programs that do not name one.
 const firstLevel = 1

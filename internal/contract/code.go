@@ -68,6 +68,8 @@ type EpisodeRequest struct {
 	Parked bool
 	// Marks are zero unless the leader is in another process.
 	Marks Marks
+	// FormatLevel is that of the cluster. Leaders before [history.EffectsLevel] leave it 0.
+	FormatLevel int
 }
 
 // Marks tell apart the states in which a process may keep an execution for a leader in another one. The number of

@@ -165,6 +165,7 @@ func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contra
 			kept.rewindBytes += int64(len(d.Input)) + pendingBytes
 		}
 	}
+	kept.code.SetFormatLevel(req.FormatLevel)
 	kept.code.RefuseStart(req.TooLarge)
 	kept.code.SetLocalRunner(e.locals(ctx, req))
 	episode, err := kept.code.Run(req.Arrived)

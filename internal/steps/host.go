@@ -78,7 +78,7 @@ func (h *Host) episode(ctx context.Context, r *Request) (Answer, error) {
 	}
 	req, end := h.begin(ctx, r)
 	defer end()
-	req.Arrived, req.Fence, req.TooLarge = arrived, r.Fence, r.TooLarge
+	req.Arrived, req.Fence, req.TooLarge, req.FormatLevel = arrived, r.Fence, r.TooLarge, r.Level
 	episode, err := h.orchestrators.Episode(ctx, req)
 	if err != nil {
 		return refusal(err)

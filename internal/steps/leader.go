@@ -26,7 +26,7 @@ func (e *TooLongError) Error() string {
 // Errors: those of the host's code and of call, *[ReadError], *[TooLongError].
 func Episode(ctx context.Context, call Call, req *contract.EpisodeRequest, from Mark) (history.Episode, Mark, error) {
 	r := requestOf(req, from)
-	r.Arrived, r.Fence, r.TooLarge = history.EncodeEvents(req.Arrived), req.Fence, req.TooLarge
+	r.Arrived, r.Fence, r.TooLarge, r.Level = history.EncodeEvents(req.Arrived), req.Fence, req.TooLarge, req.FormatLevel
 	a, err := step(ctx, call, MethodEpisode, r, req)
 	if err != nil {
 		return history.Episode{}, 0, err

@@ -54,6 +54,7 @@ type Request struct {
 	Arrived  []byte `msgpack:",omitempty"`
 	Fence    history.Fence
 	TooLarge string `msgpack:",omitempty"`
+	Level    int    `msgpack:",omitempty"`
 
 	Query string          `msgpack:",omitempty"`
 	Input history.Payload // nil differs from empty

@@ -73,6 +73,8 @@ type Config struct {
 	KeepFailedSignals func() bool
 	// FlowControl reports whether all nodes know queues, limiters, receipts and streams. Nil: they do.
 	FlowControl func() bool
+	// FormatLevel returns that of the cluster, for the forms from [history.EffectsLevel] on. Nil: that level.
+	FormatLevel func() int
 	// RetryJitter lengthens the waits before retries as their [history.Jitter] allows. Without it, they are exact.
 	RetryJitter bool
 	// Hub returns the settings of a task hub. The loop calls it, so it must not block. Nil: everything
@@ -246,3 +248,14 @@ func (l Limits) withDefaults() Limits {
 
 // flowControl is [Config].FlowControl with its default.
 func (c *Config) flowControl() bool { return c.FlowControl == nil || c.FlowControl() }
+
+// formatLevel is [Config].FormatLevel with its default.
+func (c *Config) formatLevel() int {
+	if c.FormatLevel == nil {
+		return history.EffectsLevel
+	}
+	return c.FormatLevel()
+}
+
+// atLevel reports whether all nodes know the forms of a format level.
+func (c *Config) atLevel(level int) bool { return c.formatLevel() >= level }

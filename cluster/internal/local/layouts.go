@@ -53,6 +53,14 @@ func (ls *Layouts) AtLevel(level int) bool {
 	return l != nil && l.FormatLevel >= level
 }
 
+// FormatLevel returns the format level of the cluster; 0 if it is not known yet.
+func (ls *Layouts) FormatLevel() int {
+	if l := ls.Current(); l != nil {
+		return l.FormatLevel
+	}
+	return 0
+}
+
 // HaveLists reports whether all nodes know the lists of instances.
 func (ls *Layouts) HaveLists() bool { return ls.AtLevel(layout.ManagementLevel) }
 
