@@ -253,9 +253,9 @@ func limit(what string, d time.Duration, set func(*activityOptions)) ActivityOpt
 // activities of an episode are recorded by the commit that ends it. Use it for steps that
 // take milliseconds.
 //
-// If the node dies before that commit, all local activities of the episode run again, with
-// the same Key and a higher Fence in their [AttemptInfo]. For long steps, use normal
-// activities.
+// If the node dies before that commit, these local activities run again. One that calls [Attempt], or belongs to
+// a [Saga], first waits until all that led to it is committed. So it runs again with the same input and Key, and a
+// higher Fence. For long steps, use normal activities.
 //
 // The function must be bound on the nodes that run the orchestrator. [Retry] waits with
 // durable timers. Set a [Timeout]: without one, a function that does not return blocks the

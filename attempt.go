@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/keygate"
 )
 
 // AttemptInfo describes the attempt that an activity function runs in.
@@ -51,8 +52,20 @@ type attemptKey struct{}
 
 // Attempt returns the attempt that a context belongs to, or the zero value if ctx is not
 // the context of an activity.
+//
+// A [Local] activity that calls Attempt costs a commit, which makes its key safe. The first calls in a process wait
+// for that here. If their turn is lost meanwhile, Attempt ends the goroutine with [runtime.Goexit], and the activity
+// runs again. So call it first, or release locks with defer.
 func Attempt(ctx context.Context) AttemptInfo {
+	keygate.Pass(ctx)
 	a, _ := ctx.Value(attemptKey{}).(AttemptInfo)
+	return a
+}
+
+// AttemptWithoutKey is [Attempt] with an empty Key. It never waits or costs a commit, so use it for logs and metrics.
+func AttemptWithoutKey(ctx context.Context) AttemptInfo {
+	a, _ := ctx.Value(attemptKey{}).(AttemptInfo)
+	a.Key = ""
 	return a
 }
 

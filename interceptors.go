@@ -98,7 +98,7 @@ func (c *OrchestrationCall) Version() string { return c.h.Started().Version }
 // Trace returns the trace of the execution, or zero if it is not traced. Each execution
 // has its own span, which is the same on replay.
 func (c *OrchestrationCall) Trace() history.Trace {
-	return c.h.Started().Trace.Execution(c.ExecutionID())
+	return c.h.Started().Trace.Execution(c.h.Self().Execution)
 }
 
 // Once calls fn, but not during replay. Use it for effects such as metrics and log lines.

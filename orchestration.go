@@ -86,7 +86,10 @@ func (o *Orchestration) InstanceID() InstanceID { return o.h.Self().Instance }
 
 // ExecutionID returns the ID of this execution. An instance that continues as new gets a
 // new one.
-func (o *Orchestration) ExecutionID() history.ExecutionID { return o.h.Self().Execution }
+func (o *Orchestration) ExecutionID() history.ExecutionID {
+	o.h.CommitBeforeLocal() // it may become an idempotency key, as may new IDs and random numbers
+	return o.h.Self().Execution
+}
 
 // TaskHub returns the task hub of the instance.
 func (o *Orchestration) TaskHub() history.TaskHub { return o.h.Identity().Hub }
@@ -233,6 +236,7 @@ type guarded struct {
 
 func (g *guarded) Uint64() uint64 {
 	g.h.RefuseReadOnly("draw a random number")
+	g.h.CommitBeforeLocal()
 	if e := g.h.Self().Execution; g.source == nil || g.of != e {
 		g.source, g.of = rand.NewChaCha8(seedOf(e)), e
 	}

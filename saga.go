@@ -83,6 +83,7 @@ type Undo[In, Out any] struct {
 // With [RetryWith], with local activities and with sub-orchestrations, only the error of
 // the last attempt counts.
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
+	o.h.CommitBeforeLocal()
 	f := do.do(o, in)
 	in = unshared(in)
 	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error { return undo.undo(o, in) }})
@@ -91,6 +92,7 @@ func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[
 
 // StepWithOutput is like [Step], but undo also gets the output of the step.
 func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[Undo[In, Out]], in In) Future[Out] {
+	o.h.CommitBeforeLocal()
 	f := do.do(o, in)
 	in = unshared(in)
 	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error {
@@ -244,6 +246,7 @@ func undone(o *Orchestration, step sagaStep) (err error) {
 			err = &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()}
 		}
 	}()
+	o.h.CommitBeforeLocal()
 	return searchable(step.undo(o))
 }
 

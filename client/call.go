@@ -278,7 +278,7 @@ func (c *Client) stamped(ctx context.Context, what call, id string, sent time.Ti
 	if isDispensable(ctx) {
 		md = append(md, "reprise-dispensable", "true")
 	}
-	if c.borrowed || reprise.Attempt(ctx).TaskHub != "" {
+	if c.borrowed || reprise.AttemptWithoutKey(ctx).TaskHub != "" {
 		md = append(md, "reprise-by-activity", "true")
 	}
 	if c.run != "" {

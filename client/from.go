@@ -22,7 +22,7 @@ func From(ctx context.Context) *Client {
 		panic("client.From: the context has no client; use the context of an activity, or add a client with client.ContextWith")
 	}
 	lent := *c
-	if hub := reprise.Attempt(ctx).TaskHub; hub != "" {
+	if hub := reprise.AttemptWithoutKey(ctx).TaskHub; hub != "" {
 		lent = *c.InTaskHub(hub)
 	}
 	lent.borrowed = true

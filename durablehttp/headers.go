@@ -85,7 +85,7 @@ func (p *pollTagger) tag(decision history.Body) {
 
 // applyPollTag returns what the activity of ctx sends for its input.
 func (x exchange) applyPollTag(ctx context.Context) exchange {
-	if reprise.Attempt(ctx).Tags[pollTag] != "" {
+	if reprise.AttemptWithoutKey(ctx).Tags[pollTag] != "" {
 		x.Header = maps.Clone(x.Header)
 		maps.DeleteFunc(x.Header, func(name string, _ []string) bool { return ofOneRequest(name) })
 	}

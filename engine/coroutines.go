@@ -158,6 +158,12 @@ func (x *Execution) resumeCoroutine(c *coroutine) {
 	}
 	defer func() { x.current = &x.main }() // also if the coroutine calls Goexit
 	_, waiting := c.next()
+	for x.pause.active { // the program pauses with it
+		x.current = &x.main
+		x.block()
+		x.current = c
+		_, waiting = c.next()
+	}
 	x.current = &x.main
 	c.ended = !waiting
 	if x.err != nil {

@@ -12,14 +12,17 @@ import (
 func (x *Execution) runEpisode(arrived []history.Event) {
 	x.applied, x.tracedEvents, x.denied = 0, nil, nil
 	x.childIDs.noteRewinds(arrived)
-	for _, e := range arrived {
-		if x.err != nil || x.ended {
+	if x.pause.active {
+		x.endPause(arrived)
+	}
+	for _, e := range arrived[x.applied:] {
+		if x.err != nil || x.ended || x.pause.active && !isUnnoticed(e) {
 			return
 		}
 		x.applied++
 		x.work++
 		x.apply(e)
-		if x.next != nil && len(x.settled) > 0 {
+		if x.next != nil && len(x.settled) > 0 && !x.pause.active {
 			x.resume()
 		}
 	}

@@ -84,6 +84,7 @@ type Execution struct {
 	tracedEvents []history.TakenEvent
 	// locals runs local activities.
 	locals LocalRunner
+	pause  pause
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
 	// place is what it knows of its place in a queue.

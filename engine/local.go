@@ -20,12 +20,22 @@ type LocalTask struct {
 	Trace history.Trace
 	// Publish adds an item to the episode. The runner calls it before it returns, if the attempt has succeeded.
 	Publish func(history.Published)
+	// Uncommitted is set if a crash could give the ID to another call. The runner must not hand the key out then,
+	// but return [ErrCommitFirst].
+	Uncommitted bool
+	// Announced is set if the history says that this attempt begins.
+	Announced bool
+
+	commitsFirst bool // each attempt waits for a commit
 }
 
 // LocalRunner runs an attempt of a local activity and returns its outcome. An error says
 // that the activity cannot run here: the episode ends with that error, and nothing is
 // recorded.
 type LocalRunner func(LocalTask) (history.Payload, *history.Failure, error)
+
+// ErrCommitFirst is what a [LocalRunner] returns to get the attempt again when all that led to it is committed.
+var ErrCommitFirst = errors.New("the local activity waits for a commit")
 
 // errNoLocalRunner says that nothing can run the local activity that the code called.
 var errNoLocalRunner = errors.New("local activities cannot run here")
@@ -47,11 +57,13 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	h.keepDenial(&task.LocalTaskRun)
 	if task.Attempt <= 1 {
 		task.Attempt, task.ID = 1, x.nextID
+		task.commitsFirst, x.pause.wanted = x.pause.wanted, false
 	}
 	run := task.LocalTaskRun
-	if !x.replay.active {
-		task.Trace = x.started.Trace.Task(x.self.Execution, task.ID)
-		x.runLocal(*task, &run)
+	task.Announced = false
+	for !h.localEnds(*task, &run) {
+		h.pauseBefore(task.Name)
+		task.commitsFirst, task.Announced = true, x.pause.committed
 	}
 	h.decide(&run)
 	if x.replay.active {
@@ -60,15 +72,35 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	return run.Result, run.Failure
 }
 
-// runLocal runs an attempt. If that is not possible here, runLocal does not return.
-func (x *Execution) runLocal(task LocalTask, run *history.LocalTaskRun) {
+// localEnds reports whether the attempt gets its outcome in this episode.
+func (h *Handle) localEnds(task LocalTask, run *history.LocalTaskRun) bool {
+	if h.x.replay.active {
+		return !h.x.nextBeginsLocal(task.Name)
+	}
+	return h.tryLocal(task, run)
+}
+
+// nextBeginsLocal reports whether the next recorded decision is a pause before this activity.
+func (x *Execution) nextBeginsLocal(activity string) bool {
+	return x.nextIsPatch(history.LocalBegins(activity))
+}
+
+// tryLocal runs an attempt, or returns false if that must wait for a commit. If it cannot run here, tryLocal does
+// not return.
+func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
+	x := h.x
+	task.Uncommitted = !task.Announced && x.level >= history.EffectsLevel
+	if task.Uncommitted && task.commitsFirst {
+		return false
+	}
 	err := errNoLocalRunner
 	if x.locals != nil {
-		task.Publish = x.publish
+		task.Trace, task.Publish = x.started.Trace.Task(x.self.Execution, task.ID), x.publish
 		run.Result, run.Failure, err = x.locals(task)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrCommitFirst) {
 		x.fail(err)
 		x.blockForever()
 	}
+	return err == nil
 }

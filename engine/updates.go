@@ -202,12 +202,12 @@ func (x *Execution) carriedUpdates() []*history.UpdateRequested {
 }
 
 // unrecorded returns the updates of the episode that must not be recorded: those that were
-// refused, and those that arrived after the end.
+// refused, and those that arrived after the end. After a pause, it adds all events that were not applied.
 func (x *Execution) unrecorded(arrived []history.Event) []history.UnrecordedUpdate {
 	out := x.updates.refused
 	x.updates.refused = nil
 	for i, e := range arrived[x.applied:] {
-		if _, ok := e.Body.(*history.UpdateRequested); ok {
+		if _, ok := e.Body.(*history.UpdateRequested); ok || x.pause.active {
 			out = append(out, history.UnrecordedUpdate{Index: x.applied + i - 1})
 		}
 	}

@@ -39,7 +39,7 @@ type Episode struct {
 	// duplicates.
 	Updates []string
 	// Unrecorded are the updates among the arrived events that must not be recorded, in
-	// their order.
+	// their order. If the episode is [Episode.Paused], the events that the code has not reached are among them.
 	Unrecorded []UnrecordedUpdate
 	// Refused is true if the execution had exceeded a limit, and may now undo its steps.
 	Refused bool

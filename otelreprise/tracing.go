@@ -64,7 +64,7 @@ func (t *Tracing) Client(next client.Handler) client.Handler {
 // error; the attribute reprise.outcome says which it is.
 func (t *Tracing) Activity(next reprise.ActivityHandler) reprise.ActivityHandler {
 	return func(ctx context.Context, input history.Payload) (history.Payload, error) {
-		a := reprise.Attempt(ctx)
+		a := reprise.AttemptWithoutKey(ctx)
 		if a.Trace.Parent == "" {
 			return next(ctx, input)
 		}

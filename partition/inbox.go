@@ -28,6 +28,12 @@ type InboxMessage struct {
 	omitted int // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
 }
 
+// EndsPause reports whether the message only asks for the episode after one that was [history.Episode.Paused]. It is
+// the first in the inbox, gets a turn of its own, and is not recorded.
+func (m *InboxMessage) EndsPause() bool {
+	return m.Event.Body.Kind() == history.KindOrchestratorStarted
+}
+
 // middleNumber is the lowest number that messages of an inbox get when they arrive. When an
 // instance continues as new, some messages must come before those that are stored. They get
 // numbers below middleNumber, so that the stored ones need not be written again. Older

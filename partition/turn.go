@@ -47,6 +47,8 @@ type Effects struct {
 	// Returned are outcomes that the instance has kept since it was rewound, and the failures of
 	// invalid calls. They are in its inbox now. The caller puts them behind the waiting messages.
 	Returned []*InboxMessage
+	// EndOfPause is in the inbox now if the episode has paused. The caller puts it before the waiting messages.
+	EndOfPause *InboxMessage
 
 	// The second group happens after the commit. These are only hints: a new leader finds all
 	// of it in the state.
@@ -136,6 +138,10 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	for _, m := range fx.Returned {
 		storeMessage(s, a, r, m, r.nextNumber(), rowBytes)
 	}
+	if t.Episode.Paused() {
+		fx.EndOfPause = &InboxMessage{Event: arrivedEvent(t.Began, history.OrchestratorStarted{})}
+		storeFirst(s, a, r, []*InboxMessage{fx.EndOfPause}, rowBytes)
+	}
 	setReady(s, a, r)
 	return fx, writeRecord(s, a, r)
 }
@@ -146,7 +152,9 @@ func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
 	for _, m := range t.Messages {
-		events = append(events, m.Event)
+		if !m.EndsPause() {
+			events = append(events, m.Event)
+		}
 	}
 	for _, e := range t.Episode.Decided {
 		e.Time = t.Began

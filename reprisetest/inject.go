@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/keygate"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -58,7 +59,7 @@ func (in *injector) attach(n *Node) *reprise.Registry {
 
 // attempt runs an attempt of an activity, with the fault that the plan has for it.
 func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFunc, input history.Payload) (history.Payload, *history.Failure) {
-	a := reprise.Attempt(ctx)
+	a := peek(ctx)
 	rank := fmt.Sprintf("activity %s %010d", in.places.rank(a.Instance, &history.ExecutionStarted{}), a.TaskID)
 	wait := func(d time.Duration) bool { return sleep(ctx, d) && in.gate.pass(ctx, rank) }
 	if !wait(0) {
@@ -93,6 +94,9 @@ func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFun
 	return output, failure
 }
 
+// peek returns the attempt without the commit that a local activity pays for its key, which would hide mistakes.
+func peek(ctx context.Context) reprise.AttemptInfo { return reprise.Attempt(keygate.With(ctx, nil)) }
+
 // choose returns the fault of an attempt, and records it.
 func (in *injector) choose(ctx context.Context, place string) fault {
 	in.mu.Lock()
@@ -108,7 +112,7 @@ func (in *injector) choose(ctx context.Context, place string) fault {
 		}
 	}
 	var longest time.Duration // a local activity has no queue and no network to wait in
-	task, dispatched := in.tasks[reprise.Attempt(ctx).Key]
+	task, dispatched := in.tasks[peek(ctx).Key]
 	if dispatched {
 		longest = in.longestDelay(task)
 	}
@@ -160,7 +164,7 @@ func (in *injector) callCutOff(ctx, old context.Context, n *Node, fn reprise.Act
 	defer context.AfterFunc(ctx, cancel)()
 	defer func() {
 		if v := recover(); v != nil {
-			n.log.Warn("activity panicked on the node that was cut off", "activity", reprise.Attempt(old).Name, "panic", guard.Text(v))
+			n.log.Warn("activity panicked on the node that was cut off", "activity", peek(old).Name, "panic", guard.Text(v))
 		}
 	}()
 	in.call(old, fn, input)
@@ -168,7 +172,7 @@ func (in *injector) callCutOff(ctx, old context.Context, n *Node, fn reprise.Act
 
 // call calls the function of an activity, and measures it.
 func (in *injector) call(ctx context.Context, fn reprise.ActivityFunc, input history.Payload) (history.Payload, *history.Failure) {
-	name, began := reprise.Attempt(ctx).Name, time.Now()
+	name, began := peek(ctx).Name, time.Now()
 	in.mu.Lock()
 	in.running++
 	in.mu.Unlock()

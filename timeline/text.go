@@ -40,6 +40,9 @@ func textOf(body history.Body, about topic) string {
 	case *history.UpdateCompleted:
 		return "update " + b.Name + " " + ending(b)
 	case *history.PatchApplied:
+		if activity, ok := history.BeginsLocal(b); ok {
+			return "local activity " + activity + " begins"
+		}
 		return "patch " + b.Patch + " applied"
 	case *history.PlaceReleased:
 		return "place in the queue given up"

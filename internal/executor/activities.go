@@ -66,11 +66,7 @@ func (a *Activities) Start(ctx context.Context, task contract.ActivityTask, beat
 // Run is like Start, but waits for the outcome. The function gets a goroutine of its own, with the caller's labels.
 func (a *Activities) Run(ctx context.Context, task contract.ActivityTask, beat func(history.Payload)) (_ contract.ActivityResult, returned <-chan struct{}) {
 	t := a.newAttempt(task)
-	t.begin(ctx, beat)
-	go func() {
-		batch.GrowStack()
-		t.call()
-	}()
+	t.start(ctx, beat)
 	return t.await()
 }
 
@@ -93,6 +89,15 @@ func (a *Activities) newAttempt(task contract.ActivityTask) *attempt {
 	t := &attempt{activities: a, task: task, input: task.Input}
 	t.task.Input = nil
 	return t
+}
+
+// start calls the function on a goroutine of its own.
+func (t *attempt) start(ctx context.Context, beat func(history.Payload)) {
+	t.begin(ctx, beat)
+	go func() {
+		batch.GrowStack()
+		t.call()
+	}()
 }
 
 func (t *attempt) begin(ctx context.Context, beat func(history.Payload)) {

@@ -19,6 +19,9 @@ type keptExecution struct {
 
 	received, largestSent int64 // bytes of payload; see [keptExecution.mayHold]
 
+	paused bool       // it has run its last episode itself, and that was [history.Episode.Paused]
+	local  *localCall // waits for its key; nil: none does
+
 	knowsRewind bool  // it has the decisions that a rewind has kept
 	rewindBytes int64 // their memory
 

@@ -9,23 +9,27 @@ import (
 	"github.com/reprise-run/reprise/internal/contract"
 )
 
-// locals returns the function that runs the local activities of an episode. Each has its
-// own goroutine, so that a panic or a timeout becomes an outcome.
-func (e *Orchestrators) locals(ctx context.Context, req contract.EpisodeRequest) engine.LocalRunner {
+// locals returns the function that runs the local activities of an episode.
+func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req contract.EpisodeRequest) engine.LocalRunner {
 	return func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
 		if _, ok := e.registry.Activity(task.Name); !ok {
 			return nil, nil, fmt.Errorf("%w: orchestrator %q calls the local activity %q, for which %s %s has no code",
 				contract.ErrNoLocal, req.Name, task.Name, e.options.host(), e.options.Node)
 		}
-		key := req.Key
-		result, _ := e.activities.Run(ctx, contract.ActivityTask{
-			Attempt: contract.AttemptID{
-				Partition: key.Partition, Hub: key.Hub, Instance: key.Instance, Execution: key.Execution,
-				TaskID: task.ID, Fence: req.Fence,
-			},
-			Number: int(task.Attempt), Name: task.Name, Input: task.Input,
-			Key: contract.IdempotencyKey(key, task.ID), Timeout: task.Timeout, Trace: task.Trace,
-		}, func(history.Payload) {}) // progress is useless, because nothing is recorded before the outcome
+		if _, usesKey := e.useKeys.Load(task.Name); usesKey && task.Uncommitted {
+			return nil, nil, engine.ErrCommitFirst
+		}
+		call := kept.local
+		kept.local = nil
+		if call == nil || !call.release() {
+			call = e.activities.startLocal(ctx, localAttempt(req, task), task.Uncommitted)
+		}
+		result, asks := call.await(ctx)
+		if asks {
+			e.useKeys.Store(task.Name, true)
+			kept.local = call
+			return nil, nil, engine.ErrCommitFirst
+		}
 		if ctx.Err() != nil {
 			return nil, nil, ctx.Err() // the episode is discarded
 		}
@@ -33,13 +37,29 @@ func (e *Orchestrators) locals(ctx context.Context, req contract.EpisodeRequest)
 			return nil, &history.Failure{Type: history.FailurePending, NonRetriable: true,
 				Message: fmt.Sprintf("the local activity %q wants to be completed from outside the cluster; only activities that are not local can do that", task.Name)}, nil
 		}
-		if result.Failure == nil {
-			for _, s := range result.Written.Streams {
-				for _, item := range s.Items {
-					task.Publish(history.Published{Stream: s.Stream, Value: item})
-				}
+		if result.Failure != nil {
+			failure := *result.Failure
+			// A copy of the execution that has not paused itself cannot know what another one has run since.
+			failure.MayHaveActed = failure.MayHaveActed || task.Announced && !kept.paused
+			return nil, &failure, nil
+		}
+		for _, s := range result.Written.Streams {
+			for _, item := range s.Items {
+				task.Publish(history.Published{Stream: s.Stream, Value: item})
 			}
 		}
-		return result.Result, result.Failure, nil
+		return result.Result, nil, nil
+	}
+}
+
+func localAttempt(req contract.EpisodeRequest, task engine.LocalTask) contract.ActivityTask {
+	key := req.Key
+	return contract.ActivityTask{
+		Attempt: contract.AttemptID{
+			Partition: key.Partition, Hub: key.Hub, Instance: key.Instance, Execution: key.Execution,
+			TaskID: task.ID, Fence: req.Fence,
+		},
+		Number: int(task.Attempt), Name: task.Name, Input: task.Input,
+		Key: contract.IdempotencyKey(key, task.ID), Timeout: task.Timeout, Trace: task.Trace,
 	}
 }

@@ -31,7 +31,8 @@ type Options struct {
 	// stuck. The default is 10 seconds.
 	TurnLimit time.Duration
 	// KeptExecutions limits how many executions stay in memory between episodes. The default is 10,000. Without
-	// Memory, it is less if they would need more than an eighth of Go's memory limit. A negative number keeps none.
+	// Memory, it is less if they would need more than an eighth of Go's memory limit. A negative number keeps
+	// only those that wait for the commit before a local activity.
 	KeptExecutions int
 	// KeptBytes limits the memory of these executions. The default is their share of Memory, or else 16 KiB for each
 	// of KeptExecutions.
@@ -46,6 +47,9 @@ type Options struct {
 
 // keptBytesEach is the memory for a kept execution with a history of a few kilobytes.
 const keptBytesEach = 16 << 10
+
+// maxOnlyPaused is how many paused executions stay in memory if no others do.
+const maxOnlyPaused = 1024
 
 // host returns the word for the process that runs the code.
 func (o *Options) host() string {
@@ -84,6 +88,7 @@ type Orchestrators struct {
 	watch      *watch
 	heap       *memory.Heap
 	misses     atomic.Uint64 // episodes that replayed a history
+	useKeys    sync.Map      // the names of the local activities that have asked for their key
 
 	mu        sync.Mutex // guards the fields below
 	kept      *cache
@@ -109,13 +114,17 @@ func executionOf(key contract.ExecutionKey) execution {
 // NewOrchestrators returns an executor for the registry's orchestrators.
 func NewOrchestrators(registry *reprise.Registry, options Options) *Orchestrators {
 	options.fill()
+	kept := newCache(options.KeptExecutions, options.KeptBytes)
+	if options.KeptExecutions < 0 {
+		kept = newCache(maxOnlyPaused, cmp.Or(options.KeptBytes, maxOnlyPaused*keptBytesEach))
+	}
 	return &Orchestrators{
 		registry:   registry,
 		options:    options,
 		activities: NewActivities(registry, options),
 		watch:      newWatch(options),
 		heap:       options.Memory.Heap,
-		kept:       newCache(options.KeptExecutions, options.KeptBytes),
+		kept:       kept,
 		busy:       make(map[execution]*turn),
 		unloading:  make(map[*turn]struct{}),
 	}
@@ -167,7 +176,7 @@ func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contra
 	}
 	kept.code.SetFormatLevel(req.FormatLevel)
 	kept.code.RefuseStart(req.TooLarge)
-	kept.code.SetLocalRunner(e.locals(ctx, req))
+	kept.code.SetLocalRunner(e.locals(ctx, kept, req))
 	episode, err := kept.code.Run(req.Arrived)
 	kept.code.SetLocalRunner(nil) // it holds the request with its payloads
 	if err != nil {
@@ -176,9 +185,19 @@ func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contra
 	if episode.Empty(req.Arrived) {
 		return episode, nil // it is not recorded
 	}
-	kept.episodes = req.Episodes + 1
-	e.heap.Received(kept.note(req.Arrived) + kept.note(episode.Decided))
+	kept.episodes, kept.paused = req.Episodes+1, episode.Paused()
+	e.heap.Received(kept.note(recorded(req.Arrived, episode)) + kept.note(episode.Decided))
 	return episode, nil
+}
+
+// recorded returns the events of an episode without those that a pause gives back, which arrive again.
+func recorded(arrived []history.Event, episode history.Episode) []history.Event {
+	for _, u := range episode.Unrecorded {
+		if u.Failure == nil {
+			return arrived[:u.Index+1]
+		}
+	}
+	return arrived
 }
 
 // load creates an execution.
@@ -250,7 +269,7 @@ func (e *Orchestrators) weightFor(kept *keptExecution) int64 {
 
 // keepLocked keeps an execution if it is useful, and otherwise unloads it. Call with mu held.
 func (e *Orchestrators) keepLocked(t *turn, kept *keptExecution, weight int64, useful bool) {
-	if !useful || t.abandoned || e.closed {
+	if !useful || t.abandoned || e.closed || e.options.KeptExecutions < 0 && !kept.paused {
 		e.unloadLocked(kept)
 		return
 	}
@@ -333,6 +352,9 @@ func (e *Orchestrators) Close(ctx context.Context) error {
 // without any effect on the orchestration. Call with mu held.
 func (e *Orchestrators) unloadLocked(kept *keptExecution) {
 	e.heap.Released(kept.mayHold())
+	if kept.local != nil {
+		kept.local.drop()
+	}
 	if kept.code.Returned() {
 		return
 	}

@@ -26,7 +26,7 @@ var anyTest = []string{"internal/certtest", "internal/dose", "internal/freeaddr"
 // internal/sim, bench or e2e.
 var layers = []layer{
 	// data types, and packages without imports from this module
-	{packages: []string{"internal/batch", "internal/batchbuf", "internal/longjson", "internal/delta", "internal/fairclock", "internal/freeze", "internal/goroutine", "internal/guard", "internal/memory", "internal/pack", "internal/parse", "internal/userfile"}},
+	{packages: []string{"internal/batch", "internal/batchbuf", "internal/longjson", "internal/delta", "internal/fairclock", "internal/freeze", "internal/goroutine", "internal/guard", "internal/keygate", "internal/memory", "internal/pack", "internal/parse", "internal/userfile"}},
 	{packages: []string{"history"}, imports: []string{"internal/pack", "internal/parse"}},
 	{packages: []string{"internal/cron"}},
 	{packages: []string{"schedule"}, imports: []string{"history", "internal/cron", "internal/parse"}},
@@ -48,7 +48,7 @@ var layers = []layer{
 	{packages: []string{"partition"}, imports: []string{"internal/freeze", "history", "internal/decision", "internal/delta", "internal/pack"}},
 
 	// the authoring API
-	{packages: []string{"."}, imports: []string{"internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard"}},
+	{packages: []string{"."}, imports: []string{"internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard", "internal/keygate"}},
 	{packages: []string{"encryption"}, imports: []string{".", "internal/envelope", "internal/userfile"}, tests: []string{"history"}},
 
 	// clocks, goroutines, networks, disks
@@ -60,7 +60,7 @@ var layers = []layer{
 
 	// nodes and clients
 	{packages: []string{"internal/streambuf"}, imports: []string{".", "history", "internal/contract"}},
-	{packages: []string{"internal/executor"}, imports: []string{"internal/streambuf", ".", "engine", "history", "internal/batch", "internal/contract", "internal/envelope", "internal/fairclock", "internal/guard", "internal/memory"}},
+	{packages: []string{"internal/executor"}, imports: []string{"internal/streambuf", ".", "engine", "history", "internal/batch", "internal/contract", "internal/envelope", "internal/fairclock", "internal/guard", "internal/keygate", "internal/memory"}},
 	{packages: []string{"internal/steps"}, imports: []string{"history", "internal/contract"}, tests: []string{".", "internal/executor"}},
 	{packages: []string{"internal/tether"}, imports: []string{"api/reprisev1", "internal/batch"}},
 	{packages: []string{"internal/workerwire"}, imports: []string{".", "history", "internal/contract", "internal/tether"}},
@@ -109,7 +109,7 @@ var layers = []layer{
 	{packages: []string{"internal/flowview"}, imports: []string{"history", "internal/parse"}},
 	{packages: []string{"internal/units"}, imports: []string{"schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"reprisetest"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"preflight", "schedule", "timeline", "worker"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"preflight", "schedule", "timeline", "worker"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{".", "history"}, tests: []string{"cluster", "engine", "partition/leader"}},

@@ -123,6 +123,8 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 		return ep.entities.startNext(in, line)
 	case len(in.messages) == 0:
 		ep.afterQueries(in)
+	case in.paused() && in.unapplied > 0:
+		in.wantsTurn = true // it is queued again when its last turn is applied
 	case line != nil && !ep.workerLines.hasPlace(line):
 		return ep.workerLines.wait(line, in)
 	case !ep.mayStart(in):
@@ -137,6 +139,9 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 // start starts an episode with the messages of an instance.
 func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	n := in.limitMessages(portion(in.messages))
+	if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
+		n = max(i, 1)
+	}
 	j := &job{line: line, messages: slices.Clone(in.messages[:n])}
 	if admitted, err := ep.memoryLines.admit(in, j, 0); err != nil {
 		return err
@@ -148,7 +153,9 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	arrived := make([]history.Event, 0, 1+len(j.messages))
 	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}})
 	for _, m := range j.messages {
-		arrived = append(arrived, m.Event)
+		if !m.EndsPause() {
+			arrived = append(arrived, m.Event)
+		}
 	}
 	ep.requested++
 	j.request = EpisodeRequest{

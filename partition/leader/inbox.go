@@ -227,6 +227,9 @@ func untaken(in *loadedInstance) int {
 	return n
 }
 
+// paused reports whether the next turn runs a local activity that has waited for a commit.
+func (in *loadedInstance) paused() bool { return len(in.messages) > 0 && in.messages[0].EndsPause() }
+
 // startOf returns the index of the message that starts the execution, or -1.
 func startOf(all []*message) int {
 	for i, m := range all {

@@ -10,13 +10,18 @@ import (
 
 // validUnrecorded reports whether the episode of a job leaves out nothing but updates that it
 // was given, in their order. An update without a failure may be left out only behind the end.
+// A pause may leave out any message that the code has not reached.
 func validUnrecorded(j *job) bool {
 	last := -1
 	for _, u := range j.episode.Unrecorded {
-		if u.Index <= last || u.Index >= len(j.messages) || u.Failure == nil && j.episode.Completion() == nil {
+		if u.Index <= last || u.Index >= len(j.messages) {
 			return false
 		}
-		if _, ok := j.messages[u.Index].Event.Body.(*history.UpdateRequested); !ok {
+		switch kind := j.messages[u.Index].Event.Body.Kind(); {
+		case kind == history.KindExecutionStarted || kind == history.KindOrchestratorStarted:
+			return false
+		case u.Failure == nil && j.episode.Paused(): // the code has not reached it
+		case kind != history.KindUpdateRequested || u.Failure == nil && j.episode.Completion() == nil:
 			return false
 		}
 		last = u.Index

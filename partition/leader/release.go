@@ -29,7 +29,7 @@ func (l *loop) advance() error {
 			in.trimTail()
 			if in.unapplied == 0 {
 				in.previous = nil
-				if len(in.queries) > 0 {
+				if len(in.queries) > 0 || in.wantsTurn {
 					l.instances.queue(in)
 				}
 				if in.entity != nil {

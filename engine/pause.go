@@ -1,0 +1,55 @@
+package engine
+
+import "github.com/reprise-run/reprise/history"
+
+// An episode runs before its events are committed. After a crash, the code may get them in another order, and decide
+// something else. So the execution pauses before a local activity whose effect must stay tied to its call: the episode
+// ends there. No coroutine runs and no event is applied until it goes on, so the code notices only a later time.
+
+// pause is the state of these pauses.
+type pause struct {
+	active bool
+	// wanted is set from [Handle.CommitBeforeLocal] until the next local activity.
+	wanted bool
+	// committed is set if the last pause has ended in an episode in which nothing arrived. A leader asks for that
+	// only after the commit. A rewind and a fork end a pause, too, but may not be committed themselves.
+	committed bool
+}
+
+// CommitBeforeLocal makes each attempt of the next local activity wait until all that led to it is committed.
+func (h *Handle) CommitBeforeLocal() {
+	if !h.x.readOnly {
+		h.x.pause.wanted = true
+	}
+}
+
+// pauseBefore ends the episode before a local activity, and returns in a later one.
+func (h *Handle) pauseBefore(activity string) {
+	h.decide(&history.PatchApplied{Patch: history.LocalBegins(activity)})
+	h.x.pause.active = true
+	h.x.block()
+}
+
+// endPause lets paused code go on, unless the episode only suspends, resumes or terminates it. It first applies the
+// events that the code does not notice.
+func (x *Execution) endPause(arrived []history.Event) {
+	goesOn := len(arrived) == 1
+	for x.applied < len(arrived) && isUnnoticed(arrived[x.applied]) {
+		goesOn = goesOn || arrived[x.applied].Body.Kind() == history.KindExecutionRewound
+		x.apply(arrived[x.applied])
+		x.applied++
+	}
+	if (goesOn || x.applied < len(arrived)) && x.err == nil && !x.ended {
+		x.pause.active, x.pause.committed = false, len(arrived) == 1
+		x.resume()
+	}
+}
+
+// isUnnoticed reports whether an event that arrives runs no code.
+func isUnnoticed(e history.Event) bool {
+	switch e.Body.(type) {
+	case history.OrchestratorStarted, *history.ExecutionRewound, *history.ExecutionSuspended, *history.ExecutionResumed, *history.ExecutionTerminated:
+		return true
+	}
+	return false
+}
