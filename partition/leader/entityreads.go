@@ -65,7 +65,7 @@ func (l *Leader) Entity(ctx context.Context, req EntityStatusRequest) (Entity, e
 		return Entity{}, err
 	}
 	var e Entity
-	err := l.loop.readers.readWithin(ctx, func(s partition.Reader) (err error) {
+	err := l.loop.readers.snapshotWithin(ctx, func(s partition.Reader) (err error) {
 		e, _, err = l.loop.readers.readEntity(s, partition.NewAddress(l.loop.cfg.Partition, req.Entity.Hub, req.Entity.ID), req.State)
 		return err
 	})
@@ -94,7 +94,7 @@ func (l *Leader) Entities(ctx context.Context, req EntitiesRequest) (EntitiesPag
 		return EntitiesPage{}, err
 	}
 	var page EntitiesPage
-	err := l.loop.readers.readWithin(ctx, func(s partition.Reader) error {
+	err := l.loop.readers.snapshotWithin(ctx, func(s partition.Reader) error {
 		page = EntitiesPage{}
 		bytes, read, last := 0, 0, history.InstanceID("")
 		return partition.ListEntities(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(addr partition.Address) (bool, error) {

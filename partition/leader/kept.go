@@ -21,7 +21,7 @@ func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.
 		changes.rows[key] = ep.state.rows[key]
 	}
 	return func(context.Context) (all []history.KeptDecision, err error) {
-		err = ep.readers.state.read(func(s partition.Reader) error {
+		err = ep.readers.state.readSnapshot(func(s partition.Reader) error {
 			all, err = partition.ReadKept(changed{s, &changes}, addr)
 			return err
 		})

@@ -113,10 +113,3 @@ func (rd *readers) snapshotWithin(ctx context.Context, fn func(partition.Reader)
 		return rd.state.readSnapshot(func(s partition.Reader) error { return fn(m.on(s)) })
 	})
 }
-
-// readWithin is the same for [stateReader.read].
-func (rd *readers) readWithin(ctx context.Context, fn func(partition.Reader) error) error {
-	return rd.readPayloads(ctx, func(m *rowMeter) error {
-		return rd.state.read(func(s partition.Reader) error { return fn(m.on(s)) })
-	})
-}

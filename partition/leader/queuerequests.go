@@ -138,7 +138,7 @@ func (l *Leader) Queues(ctx context.Context, req QueuesRequest) (page QueuesPage
 	if err := l.loop.readers.confirm(ctx); err != nil {
 		return page, err
 	}
-	err = l.loop.readers.state.read(func(s partition.Reader) error {
+	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
 		return partition.ScanQueues(s, l.loop.queueOwners.address(req.Hub, req.After), func(q partition.ListedQueue) bool {
 			if q.Address.Hub == req.Hub {
 				page.Queues = append(page.Queues, q.State)
@@ -154,7 +154,7 @@ func (l *Leader) Queues(ctx context.Context, req QueuesRequest) (page QueuesPage
 
 // OwnedQueues returns at most so many queues of all task hubs, for metrics. It does not confirm the leadership.
 func (l *Leader) OwnedQueues(most int) (all []partition.ListedQueue, err error) {
-	err = l.loop.readers.state.read(func(s partition.Reader) error {
+	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
 		return partition.ScanQueues(s, l.loop.queueOwners.address("", ""), func(q partition.ListedQueue) bool {
 			all = append(all, q)
 			return len(all) < most

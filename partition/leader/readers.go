@@ -92,7 +92,7 @@ type stateReader struct {
 }
 
 // read calls fn with the applied state, or returns [ErrNotLeading]. Entries may be applied
-// while fn runs.
+// while fn runs, so whatever needs more than one row uses [stateReader.readSnapshot].
 func (r *stateReader) read(fn func(partition.Reader) error) error {
 	r.gate.RLock()
 	defer r.gate.RUnlock()

@@ -94,7 +94,7 @@ func (r *pastReader) read(ctx context.Context, bytes int64, omit func(history.Ev
 	}
 	for _, row := range r.tail {
 		var page []history.Event
-		err := r.state.read(func(s partition.Reader) (err error) {
+		err := r.state.readSnapshot(func(s partition.Reader) (err error) {
 			page, _, err = h.Decode(s, row.episode, row.data)
 			return err
 		})
@@ -114,7 +114,7 @@ func (r *pastReader) page(ctx context.Context, h *partition.HistoryReader, from 
 		return nil, 0, err
 	}
 	next, size := from, 0
-	err = r.state.read(func(s partition.Reader) error {
+	err = r.state.readSnapshot(func(s partition.Reader) error {
 		return h.Read(s, from, r.stored, func(episode int64, more []history.Event, bytes int) (bool, error) {
 			if episode != next {
 				return false, nil

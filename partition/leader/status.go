@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -97,10 +96,9 @@ func (rd *readers) status(req StatusRequest) (Instance, error) {
 // addDetails adds to the description of an instance what its record does not tell.
 type addDetails func(partition.Reader, partition.Address, *partition.Record, *Instance) error
 
-// readInstance reads an instance from the applied state; add fills in details. Entries may be
-// applied meanwhile, but whatever adds or removes a row of the instance also changes its record.
-// So if the record is the same before and after, the rows fit together. Otherwise the read is
-// repeated with a snapshot, which costs more.
+// readInstance reads an instance from the applied state; add fills in details. The rows of an instance that has
+// ended change only with its record. So if that is the same before and after, they fit together. Any other read
+// takes a snapshot, which costs more: attempts change rows without the record.
 func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, err error) {
 	addr := partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID)
 	unchanged := false
@@ -109,8 +107,15 @@ func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, e
 		if err != nil {
 			return err
 		}
+		if unchanged = before == nil; unchanged {
+			return ErrNotFound
+		}
+		rec, err := partition.DecodeRecord(before)
+		if err != nil || !rec.Status.Ended() {
+			return err
+		}
 		var readErr error
-		in, readErr = rd.instanceOf(s, addr, ref, before, add)
+		in, readErr = rd.instanceOf(s, addr, ref, rec, add)
 		after, err := s.Get(addr.RecordKey())
 		unchanged = bytes.Equal(before, after)
 		return errors.Join(readErr, err)
@@ -119,7 +124,7 @@ func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, e
 		return in, err
 	}
 	err = rd.state.readSnapshot(func(s partition.Reader) error {
-		record, err := s.Get(addr.RecordKey())
+		record, err := partition.ReadRecord(s, addr)
 		if err == nil {
 			in, err = rd.instanceOf(s, addr, ref, record, add)
 		}
@@ -128,16 +133,9 @@ func (rd *readers) readInstance(ref InstanceRef, add addDetails) (in Instance, e
 	return in, err
 }
 
-// instanceOf describes the instance with the given record in its stored form.
-func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref InstanceRef, record []byte, add addDetails) (Instance, error) {
-	if record == nil {
-		return Instance{}, ErrNotFound
-	}
-	rec, err := partition.DecodeRecord(record)
-	if err != nil {
-		return Instance{}, fmt.Errorf("read %s: %w", addr, err)
-	}
-	if rec.Entity != nil {
+// instanceOf describes the instance with the given record, which may be nil.
+func (rd *readers) instanceOf(s partition.Reader, addr partition.Address, ref InstanceRef, rec *partition.Record, add addDetails) (Instance, error) {
+	if rec == nil || rec.Entity != nil {
 		return Instance{}, ErrNotFound
 	}
 	in, err := rd.withDetails(s, addr, ref, rec, add)
