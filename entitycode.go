@@ -64,6 +64,9 @@ type EntityInfo struct {
 	MayFollow bool
 	// Fit says which operations the run leaves to other code; see [EntityRun.Unfit].
 	Fit history.Fit
+	// Older says that a newer release has written the state. Unless Fit is [history.FitAny], the run leaves
+	// an operation to other code if it would lose fields of that release.
+	Older bool
 	// Crowded counts as Full if that is nil.
 	//
 	// Deprecated: Use Full.
@@ -79,6 +82,8 @@ type EntityRun struct {
 	unfit *history.UnfitError
 	batch history.Batch
 	bytes int // size of the results, and of what is sent
+	// rewritten is set once this code has encoded the state.
+	rewritten bool
 }
 
 // Begin begins a run. state is nil if the entity does not exist.
@@ -142,7 +147,7 @@ func (r *EntityRun) try(e *EntityContext, input history.Payload) (result history
 	before, happened := *e, false
 	defer func() {
 		if !happened {
-			e.state, e.deleted, e.sent, e.sentBytes = before.state, before.deleted, before.sent, before.sentBytes
+			e.state, e.deleted, e.encoded, e.sent, e.sentBytes = before.state, before.deleted, before.encoded, before.sent, before.sentBytes
 			r.value = nil
 		}
 	}()
@@ -175,7 +180,7 @@ func (r *EntityRun) call(e *EntityContext, input history.Payload) (result histor
 		return nil, NonRetryable(err)
 	}
 	e.unfit = history.UnfitInput // until the bound function begins
-	if result, err = fn(e, input); err == nil && !e.deleted {
+	if result, err = fn(e, input); err == nil {
 		err = NonRetryable(r.keepState(e))
 	}
 	if e.unfit != 0 && envelope.MissingKey(r.code.codec, input) != nil {
@@ -189,34 +194,6 @@ func (r *EntityRun) call(e *EntityContext, input history.Payload) (result histor
 		e.unfit = history.UnfitCodec
 	}
 	return result, err
-}
-
-// takeState gives the operation a decoded state of its own.
-func (r *EntityRun) takeState(e *EntityContext) (err error) {
-	if e.value, r.value = r.value, nil; e.value != nil {
-		return nil
-	}
-	e.unfit = history.UnfitState
-	if e.value, err = r.code.decode(e.state); err != nil {
-		return err
-	}
-	if r.info.Fit == history.FitBest && e.state != nil {
-		if e.unfit = history.UnfitSecondChoice; r.code.dropsData(e.state, e.value) {
-			return errSecondChoice
-		}
-	}
-	return nil
-}
-
-// keepState encodes the state after an operation, and decodes it for the next one. So an operation
-// fails if it leaves a state that would park the entity.
-func (r *EntityRun) keepState(e *EntityContext) error {
-	state, err := r.code.encode(e.value)
-	if err == nil && !bytes.Equal(state, e.state) {
-		r.value, err = r.code.decode(state)
-	}
-	e.state = state
-	return err
 }
 
 // leavesToOthers reports whether an operation is left to other code. An interceptor may stand in for a
@@ -248,6 +225,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 	r.batch.Decided = append(r.batch.Decided, e.sent...)
 	r.info.NextID += int32(len(e.sent))
 	r.bytes += len(result) + e.sentBytes
+	r.rewritten = r.rewritten || e.encoded
 	switch {
 	case e.deleted || e.state == nil:
 		r.value = nil
@@ -281,6 +259,9 @@ type EntityContext struct {
 	// state is the encoded state after the operation, unless deleted is true.
 	state   history.Payload
 	deleted bool
+	encoded bool  // by this operation
+	rewrite bool  // see [EntityContext.Rewrite]
+	loss    error // says what the encoding would lose, in an older release
 	over    bool
 	rand    *rand.Rand
 	// sent has what the operation sends. The IDs continue those of the run.
@@ -318,6 +299,15 @@ func (e *EntityContext) Delete() {
 		panic(misuse("operation %q of %s has ended, and its context was used to delete the entity", e.operation, e.info.Entity))
 	}
 	e.deleted = true
+}
+
+// Rewrite stores the state when the operation succeeds, even if the operation has not changed it. Use it to
+// complete a migration that happens in decoding, or after the codec has got a new key.
+func (e *EntityContext) Rewrite() {
+	if e.over {
+		panic(misuse("operation %q of %s has ended, and its context was used to rewrite the state", e.operation, e.info.Entity))
+	}
+	e.rewrite = true
 }
 
 // Now returns the time of the partition's clock when the entity began to run its present

@@ -1,10 +1,8 @@
 package reprise
 
 import (
-	"bytes"
 	"errors"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -23,55 +21,6 @@ func (c *EntityCode) CheckState(state history.Payload) error {
 
 // errSecondChoice is the error that interceptors see for a [history.UnfitSecondChoice].
 var errSecondChoice = errors.New("another node may have better code for the operation")
-
-// dropsData reports whether the encoding of value lacks something of the state from which it was decoded.
-// That happens to a field that only another release knows. It reports false if it cannot tell.
-func (c *EntityCode) dropsData(state history.Payload, value any) bool {
-	again, err := c.encode(value)
-	if err != nil || again == nil || bytes.Equal(again, state) {
-		return false
-	}
-	var before, after any
-	if c.codec.Decode(state, &before) != nil || c.codec.Decode(again, &after) != nil {
-		return false
-	}
-	return lacks(after, before)
-}
-
-// lacks reports whether before has a field with a value that after does not have. Both are decoded
-// without a type.
-func lacks(after, before any) bool {
-	switch before := before.(type) {
-	case map[string]any:
-		fields, _ := after.(map[string]any)
-		for name, value := range before {
-			if kept, ok := fields[name]; ok && lacks(kept, value) || !ok && !isEmpty(value) {
-				return true
-			}
-		}
-	case []any:
-		items, _ := after.([]any)
-		for i := range min(len(before), len(items)) {
-			if lacks(items[i], before[i]) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// isEmpty reports whether a value that was decoded without a type says as much as a missing one.
-func isEmpty(v any) bool {
-	switch v := v.(type) {
-	case nil:
-		return true
-	case []any:
-		return len(v) == 0
-	case map[string]any:
-		return !lacks(nil, v)
-	}
-	return reflect.ValueOf(v).IsZero()
-}
 
 // isUnreadable reports whether the user's codec cannot decode a payload as any type. Then the codec may
 // lack something, such as a key. It reports false for a codec that always needs a type.

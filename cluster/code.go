@@ -29,6 +29,7 @@ type code struct {
 	registry   *reprise.Registry
 	guard      *crashes.Guard                    // nil until the data directory is open
 	program    string                            // as the guard knows it
+	entityCode string                            // see [local.NodeInfo]
 	reasons    atomic.Pointer[map[string]string] // see [code.withheld]
 }
 
@@ -41,6 +42,7 @@ func newCode(registry *reprise.Registry, cfg Config, budget memory.Budget) *code
 		registry:      registry,
 	}
 	c.reasons.Store(&map[string]string{})
+	c.entityCode = local.CodeID(programOf(cfg), xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
 	return c
 }
 

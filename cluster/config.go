@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -107,10 +108,13 @@ type Config struct {
 	// value it does not wait. Activities that take longer run again, or fail if they may run at most once.
 	StopGrace time.Duration
 	// WorkerStepTimeout is how long a worker of the Durable Task protocol may take for a step of an
-	// orchestration or an entity; 0 is 30 seconds. WorkerActivityTimeout is the same for an activity; 0 is an
+	// orchestration; 0 is 30 seconds. WorkerActivityTimeout is the same for an activity; 0 is an
 	// hour. After that, the work is given out again.
 	WorkerStepTimeout, WorkerActivityTimeout time.Duration
-	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity; 0 is a second.
+	// WorkerOperationTimeout is the same for each operation of an entity. Within it, no other worker gets the operation.
+	// 0 is ten minutes, or ten times WorkerStepTimeout if that is longer.
+	WorkerOperationTimeout time.Duration
+	// WorkerActivityGrace is how long a worker that has disconnected may still finish an activity or operation; 0 is a second.
 	// A worker that shuts down needs that time. The activities of one that has died wait as long.
 	// A node that stops waits for the activities of its workers up to this long or StopGrace, whichever is longer.
 	WorkerActivityGrace time.Duration
@@ -127,6 +131,11 @@ type Config struct {
 	// fails with reprise.ErrNoOperation. 0 is ten minutes; with a negative value it fails at once. The
 	// node that leads the entity decides, so give all nodes the same value.
 	OperationWait time.Duration
+	// ReleaseWait is how long an entity waits for the release that has written its state, or a newer one, after that was
+	// last seen. Then an older release drops the fields that it does not know. 0 is ten minutes; with a negative value
+	// it does so at once. With KeepEntityFields, the entity waits without end. Give all nodes the same values.
+	ReleaseWait      time.Duration
+	KeepEntityFields bool
 	// TaskHub is where the node creates the schedules of its registry; empty: [history.DefaultTaskHub].
 	TaskHub history.TaskHub
 	// Memory is the node's memory budget in bytes: caches, replays, payloads and requests together stay within it.
@@ -235,6 +244,11 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.OperationWait != 0 {
 		c.Limits.OperationWait = c.OperationWait
+	}
+	if c.KeepEntityFields {
+		c.Limits.ReleaseWait = math.MaxInt64
+	} else if c.ReleaseWait != 0 {
+		c.Limits.ReleaseWait = c.ReleaseWait
 	}
 	if c.StopGrace == 0 {
 		c.StopGrace = DefaultStopGrace

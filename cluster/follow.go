@@ -83,6 +83,7 @@ func (n *Node) observe() {
 	}
 	if c.Any() {
 		n.code.guard.Wake()
+		n.observeNodes()
 		n.directory.NodesChanged()
 		n.goNames.refresh()
 		n.changed.Fire()
@@ -103,6 +104,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 	if !ok {
 		return // observe asks again
 	}
+	n.observeNodes()
 	if leaving {
 		info.Capacity = 0 // it takes no attempts, but those that it runs count towards the limits of the cluster
 	}

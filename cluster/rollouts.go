@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -15,7 +16,7 @@ import (
 // prepareRollouts uses the directory and the gateway only later.
 func (n *Node) prepareRollouts() {
 	n.goIndex = rollout.OpenIndex(rollout.IndexConfig{
-		FS: n.cfg.FS, Dir: n.cfg.DataDir, RPC: n.rpc, Log: n.log, Freed: n.bindingsChanged, Drained: n.drains.has,
+		FS: n.cfg.FS, Dir: n.cfg.DataDir, Replace: n.data.ReplaceFile, RPC: n.rpc, Log: n.log, Freed: n.bindingsChanged, Drained: n.drains.has,
 		Workers: func() []history.Worker { return n.directory.GoWorkers() },
 	})
 	n.goPreflight = rollout.NewPreflight(rollout.PreflightConfig{
@@ -50,6 +51,36 @@ func (n *Node) workersChanged() {
 func (n *Node) observeGoWorkers() {
 	n.bindingsChanged()
 	n.goIndex.Observe()
+}
+
+// observeNodes notes which releases of the users' entities the nodes run.
+func (n *Node) observeNodes() {
+	n.goIndex.ObserveNodes(func() map[string][]string {
+		codes := make(map[string][]string)
+		add := func(entities []string, code string) {
+			for _, name := range entities {
+				if name != schedule.EntityName && code != "" {
+					codes[name] = append(codes[name], code)
+				}
+			}
+		}
+		add(n.code.entities.Names(), n.code.entityCode)
+		for _, m := range n.members.Others() {
+			add(n.members.EntitiesOf(m.Name))
+		}
+		return codes
+	})
+}
+
+// releaseOf identifies the code of the entities on a Go worker, or else on a node.
+func (n *Node) releaseOf(w *history.Worker, node peer.NodeID) uint64 {
+	code := n.code.entityCode
+	if w != nil {
+		code = w.Go.Code
+	} else if node != n.self {
+		_, code = n.members.EntitiesOf(node)
+	}
+	return rollout.ReleaseID(code)
 }
 
 // goWorkerProgram stands for the releases of the Go workers that run some work.

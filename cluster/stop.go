@@ -43,7 +43,7 @@ func (n *Node) PrepareStop(ctx context.Context) {
 	began := n.beginStop()
 	n.gateway.SendAway(ctx)
 	running := n.runner.Load() + n.pool.RefuseActivities()
-	if running == 0 || ctx.Err() != nil {
+	if running == 0 && !n.pool.HoldsEntities() || ctx.Err() != nil {
 		return
 	}
 	n.log.Info("waiting for activities before the stop", "activities", running, "stop-grace", n.cfg.stopGrace(), "for-workers", n.cfg.workerStopGrace())
@@ -108,13 +108,14 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.shutdown()
 }
 
-// awaitActivities returns when no activity runs here, or the grace is over.
+// awaitActivities returns when no activity runs here and no operation on a worker, or the grace is over.
 func (n *Node) awaitActivities(ctx context.Context, began time.Time) {
 	inGo, cancel := context.WithDeadline(ctx, began.Add(n.cfg.stopGrace()))
 	defer cancel()
 	onWorkers, cancel := context.WithDeadline(ctx, began.Add(n.cfg.workerStopGrace()))
 	defer cancel()
 	n.runner.AwaitAttempts(inGo, onWorkers)
+	n.pool.FinishOperations(onWorkers)
 }
 
 // finishActivities waits for the activities of this node and the record of their results. The others are lost.

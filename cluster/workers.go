@@ -51,9 +51,9 @@ func (n *Node) prepareWorkers() {
 	n.goNames = &goNames{log: n.log, data: n.data, members: n.members, layouts: n.layouts, changed: n.bindingsChanged, byNode: make(map[peer.NodeID]local.BoundNames)}
 	maps.Copy(n.goNames.byNode, n.data.Record().Bound)
 	n.pool, n.directory, n.executor = workers.New(workers.Config{
-		Self: n.self, Process: n.process, Guard: n.code.guard, Memory: n.memory,
+		Self: n.self, Process: n.process, Guard: n.code.guard, Memory: n.memory, OperationTimeout: n.cfg.WorkerOperationTimeout,
 		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
-		Processes: n.members.Processes, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
+		Processes: n.members.Processes, Gone: n.members.Gone, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		GoWorkers: n.gateway.Workers, GoWorkerOf: n.gateway.WorkerOf, Changed: n.workersChanged, Room: func() { n.runner.WorkersHaveRoom() },
 		Retry: func() {
 			for _, l := range n.replicas.Leaders() {

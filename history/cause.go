@@ -101,6 +101,7 @@ const (
 	CodeEndsProcess  CauseState = "ends-process" // the code is held, because processes have ended while it ran
 
 	CodeStateMismatch  CauseState = "state-mismatch"  // no code can decode the state of the entity
+	CodeAwaitsRelease  CauseState = "awaits-release"  // only older code runs, which would drop fields of the entity's state
 	CodeLacksOperation CauseState = "lacks-operation" // no node binds the entity's next operation, or can read its input
 )
 

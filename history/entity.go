@@ -59,6 +59,8 @@ type Batch struct {
 	// sequence numbers: *[EntityOperationSignaled], *[EventSent], detached
 	// *[SubOrchestrationInstanceCreated], and *[SubOrchestrationInstanceCanceled] with an Instance.
 	Decided []Event
+	// Writer identifies the release of the Go code that has run. 0: it is not known.
+	Writer uint64
 }
 
 // OperationResult is how an operation ended. Failure is nil if it succeeded.

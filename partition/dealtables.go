@@ -48,6 +48,8 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotOfRequest, deal: (*Dealer).dealAnswer, gather: joinWith(keepFirst)}
 	case TableUnfinished:
 		return dealing{deal: (*Dealer).dealMarker}
+	case TableDropped:
+		return dealing{slot: slotOfEntity}
 	case TableFailedSignals:
 		return dealing{deal: (*Dealer).dealFailed, gather: gatherFailed}
 

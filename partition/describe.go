@@ -56,6 +56,8 @@ func describe(key, value []byte) (string, error) {
 		return describeTally(key, value)
 	case TablePurged:
 		return describePurged(key, value)
+	case TableDropped:
+		return describeDropped(key, value)
 	case TableFailedSignals:
 		return describeFailed(key, value)
 	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns:

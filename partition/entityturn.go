@@ -78,6 +78,7 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 	}
 	if t.Batch.State == nil || r.Entity.State == 0 || !bytes.Equal(t.Batch.State, t.OldState) {
 		setState(s, a, r.Entity, t.Batch.State)
+		r.Writer = t.Batch.Writer
 		if t.Counted || r.Bytes > 0 {
 			resizeState(s, a, r, int64(len(t.Batch.State)))
 		}

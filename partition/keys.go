@@ -59,6 +59,7 @@ const (
 	TableStreams       Table = 44
 	TableStreamItems   Table = 45
 	TableStreamWriters Table = 46
+	TableDropped       Table = 47
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -73,7 +74,7 @@ var tableNames = map[Table]string{
 	TableProgress: "progress", TablePurged: "purged", TableKept: "kept", TableFailedSignals: "failed", TableRestored: "restored",
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts",
-	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers",
+	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
 }
 
 // String returns the table's name.

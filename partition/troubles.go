@@ -81,6 +81,9 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 	if err := f.findFailedSignals(); err != nil {
 		return Findings{}, err
 	}
+	if err := f.findDropped(); err != nil {
+		return Findings{}, err
+	}
 	if err := f.findStanding(); err != nil {
 		return Findings{}, err
 	}
@@ -139,6 +142,10 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 	code := fmt.Sprintf("orchestrator %q", p.Name)
 	if entities {
 		code = fmt.Sprintf("entity %q", strings.TrimPrefix(p.Name, "@"))
+	}
+	if p.AwaitsRelease() {
+		t.Kind, t.Title, t.Version, t.Filter.Version = history.TroubleMismatch, code+" waits for the newer release that has written its state", "", ""
+		return t
 	}
 	if p.Version != "" {
 		code += fmt.Sprintf(" in version %q", p.Version)

@@ -100,6 +100,8 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 		return []Advice{a.seeWorkers("Wait, or start another worker; the instance is tried again by itself. Python and Java run steps behind their activities")}
 	case c.Kind == history.WaitsForCode:
 		return []Advice{a.seeWorkers("Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself")}
+	case a.id.IsEntity() && (waitsInWorker(c) || episodeRuns(c)):
+		return []Advice{a.seeWorkers("Wait until its worker answers. No other one gets the operation before --worker-operation-timeout, unless you stop that worker")}
 	case waitsInWorker(c):
 		return []Advice{a.seeWorkers("Wait until those activities return, or start another worker, which gets the step after --worker-step-timeout. To avoid the wait, run orchestrators and entities on workers without activities")}
 	case episodeRuns(c):

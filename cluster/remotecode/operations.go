@@ -2,31 +2,73 @@ package remotecode
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
 
+	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // Operations implements [leader.EntityExecutor].
 func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
-	batch, err := e.firstThatFits(ctx, req)
+	older, absent := e.olderReleases(&req)
+	batch, err := e.firstThatFits(ctx, req, older)
 	if weightOf(err) != int(history.UnfitSecondChoice) {
 		return batch, err
 	}
+	if isDelete(req.Operations[0]) { // which is meant to lose all fields
+		older = nil
+	}
 	req.Fit, req.Operations = history.FitFully, req.Operations[:1] // there may be better code for the next one
-	return e.firstThatFits(ctx, req)
+	batch, err = e.firstThatFits(ctx, req, older)
+	if unfit, ok := errors.AsType[*history.UnfitError](err); ok && unfit.Kind == history.UnfitSecondChoice && older != nil {
+		err = &contract.OlderReleaseError{UnfitError: unfit, Absent: absent}
+	}
+	return batch, err
+}
+
+func (e *Executor) olderReleases(req *leader.EntityRequest) ([]uint64, time.Duration) {
+	if req.Writer == 0 || e.Cluster.Older == nil {
+		return nil, 0
+	}
+	return e.Cluster.Older(workOfEntity(req), req.Writer, req.Created)
+}
+
+func workOfEntity(req *leader.EntityRequest) history.Work {
+	return history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}
+}
+
+func isDelete(operation history.Event) bool {
+	switch b := operation.Body.(type) {
+	case *history.EntityOperationSignaled:
+		return strings.EqualFold(b.Operation, reprise.DeleteOperation)
+	case *history.EntityOperationCalled:
+		return strings.EqualFold(b.Operation, reprise.DeleteOperation)
+	}
+	return false
 }
 
 // firstThatFits runs operations on the first host whose code fits the first of them, here if possible. If
-// there is none, the error is the one that says most.
-func (e *Executor) firstThatFits(ctx context.Context, req leader.EntityRequest) (history.Batch, error) {
+// there is none, the error is the one that says most. The older releases must not drop fields.
+func (e *Executor) firstThatFits(ctx context.Context, req leader.EntityRequest, older []uint64) (history.Batch, error) {
+	release := e.Cluster.ReleaseOf(nil, e.self)
+	req.Older = slices.Contains(older, release)
 	batch, err := e.code.Operations(ctx, req)
-	if err == nil || weightOf(err) == passing {
-		return batch, err
+	if err != nil && weightOf(err) != passing {
+		s := &search{work: workOfEntity(&req), nodes: e.entities(req.Name)}
+		batch, err = elsewhere(ctx, e.hosts, s, err, func(v *visit) (history.Batch, error) {
+			release = e.Cluster.ReleaseOf(v.worker, v.node)
+			req.Older = slices.Contains(older, release)
+			return e.watchedOperations(v, req)
+		})
 	}
-	s := &search{work: history.Work{Hub: req.Key.Hub, Kind: history.EntityWork, Name: req.Name}, nodes: e.entities(req.Name)}
-	return elsewhere(ctx, e.hosts, s, err, func(v *visit) (history.Batch, error) { return e.watchedOperations(v, req) })
+	batch.Writer = release
+	return batch, err
 }
 
 func (e *Executor) operationsOn(v *visit, req leader.EntityRequest) (history.Batch, error) {

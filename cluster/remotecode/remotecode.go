@@ -3,6 +3,7 @@ package remotecode
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -36,6 +37,11 @@ type cluster struct {
 	Guard    *crashes.Guard
 	// Recovered is called when a worker answers again that was silent.
 	Recovered func()
+	// ReleaseOf identifies the code of the entities on a Go worker, or else on a node.
+	ReleaseOf func(*history.Worker, peer.NodeID) uint64
+	// Older returns the releases before the writer of an entity's state, and for how long all others have been absent.
+	// It may be nil.
+	Older func(work history.Work, writer uint64, created time.Time) ([]uint64, time.Duration)
 	// KeptBytes is the memory for knowing where executions are. 0: a default.
 	KeptBytes int64
 }
@@ -71,6 +77,7 @@ var (
 func New(self peer.NodeID, code Code, r *rpc.Endpoint, orchestrations, entities Binders) *Executor {
 	e := &Executor{self: self, code: code, rpc: r, orchestrations: orchestrations, entities: entities, host: steps.NewHost(code, code)}
 	e.Cluster.KnowsSteps = func(peer.NodeID) bool { return false }
+	e.Cluster.ReleaseOf = func(*history.Worker, peer.NodeID) uint64 { return 0 }
 	e.hosts = newHosts(&e.Cluster)
 	return e
 }

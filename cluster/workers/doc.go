@@ -11,7 +11,8 @@
 //   - The [Executor] turns what a leader asks for into a work item, and the answer into decisions.
 //
 // An episode or a run of operations is one call from the leader's node to the worker's node. If anything fails,
-// or the worker is late, the executor asks the next worker. Activities take the way of all activities (package
+// or the worker is late, the executor asks the next worker. Operations may have effects, so only one worker has them
+// at a time, also when the leader changes (holders.go). Activities take the way of all activities (package
 // activities) and end in [Pool.TakeActivity], so they survive a change of leader.
 //
 // Nothing here is stored. A work item that is lost is made again from the state of its partition.

@@ -110,7 +110,7 @@ func (p *Pool) CountSteps() (n int) {
 	defer p.mu.Unlock()
 	for _, l := range p.allLinks() {
 		for le := range l.leases {
-			if le.activity == nil && le.wanted() {
+			if le.activity == nil && le.wanted() || le.holds() {
 				n++
 			}
 		}

@@ -48,7 +48,10 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 		return failFirst(notText("the input of the operation", history.PayloadOf(req.Operations[0].Body)))
 	}
 	it.run = crashes.OfOperations(crashes.Workers, &req)
-	r, err := await(ctx, func(done func(reply, error)) { e.startSearch(ctx, it, req.Parked, done) })
+	r, err := e.takeOver(ctx, it, &req)
+	if err == nil && r.answer == nil {
+		r, err = await(ctx, func(done func(reply, error)) { e.startSearch(ctx, it, req.Parked, done) })
+	}
 	switch {
 	case err != nil:
 		return history.Batch{}, err
@@ -100,6 +103,7 @@ func entityItem(work history.Work, req leader.EntityRequest) (*item, error) {
 	}
 	return &item{
 		Work: work, Request: request, Operations: len(m.OperationRequests),
+		Partition: req.Key.Partition, Digest: digestOf(&req, len(m.OperationRequests)),
 		Position: position{Instance: req.Key.Instance, Execution: req.Key.Execution, LastID: req.NextID - 1},
 	}, nil
 }

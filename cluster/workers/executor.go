@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
@@ -25,6 +26,7 @@ type Executor struct {
 	pool      *Pool
 	directory *Directory
 	kept      *keptExecutions
+	surveys   sync.Map    // surveyKey → *survey
 	waiters   *batch.Pool // for a worker on another node, or for room at one on this node
 }
 
@@ -55,6 +57,7 @@ func (e *Executor) Forget(key leader.ExecutionKey) {
 
 // ForgetEpoch implements [leader.Executor].
 func (e *Executor) ForgetEpoch(partition uint32, epoch uint64) {
+	e.forgetSurveys(partition, epoch)
 	e.kept.forgetEpoch(partition, epoch)
 	e.code.ForgetEpoch(partition, epoch)
 }

@@ -81,7 +81,7 @@ func (p *Pool) workerHere(key itemKey) *history.Worker {
 	for _, l := range p.allLinks() {
 		for le := range l.leases {
 			sameTask := le.activity == nil || le.activity.Attempt.TaskID == key.TaskID
-			if l.Hub == key.Hub && le.Work.Kind == key.Kind && le.Position.Instance == key.Instance && sameTask && le.wanted() {
+			if l.Hub == key.Hub && le.Work.Kind == key.Kind && le.Position.Instance == key.Instance && sameTask && (le.wanted() || le.holds()) {
 				w := l.describe()
 				if le.activity == nil && l.backlog.mayWait(le) || l.waits(le, l.heldStep(time.Now())) {
 					w.Ahead = l.backlog.ahead(le)

@@ -27,6 +27,9 @@ type item struct {
 	Number     uint64 `msgpack:",omitempty"`
 	TaskID     int32  `msgpack:",omitempty"` // of an activity, as its worker knows it
 	Operations int    `msgpack:",omitempty"` // of an entity
+	// Partition is that of an entity, and Digest identifies its operations; see [digestOf].
+	Partition uint32 `msgpack:",omitempty"`
+	Digest    uint64 `msgpack:",omitempty"`
 
 	// activity stands in for Request. It is encoded when it leaves, because that may take long.
 	activity *leader.ActivityTask

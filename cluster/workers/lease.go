@@ -64,6 +64,10 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		go p.end(le, l.refusal("has disconnected"))
 		return le
 	}
+	if it.Work.Kind == history.EntityWork && (p.closing || p.draining && p.directory.wantedElsewhere(it.Work)) {
+		go p.end(le, l.refusal("is connected to a node that stops"))
+		return le
+	}
 	l.queue = append(l.queue, le)
 	signal(l.wake)
 	return le
@@ -87,6 +91,7 @@ func (p *Pool) withdraw(le *lease) {
 // end ends a lease, unless it has ended.
 func (p *Pool) end(le *lease, r reply) {
 	p.mu.Lock()
+	p.keepAnswer(le, r)
 	p.release(le)
 	p.unlockAndReply(le, r)
 }

@@ -2,13 +2,14 @@ package workers
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
-// The time of an item counts from when the worker may have begun it. An activity is given up when its time is over.
-// A step or a run of operations is overdue then, but its answer counts as long as its [search] goes on.
+// The time of an item counts from when the worker may have begun it. An activity or a run of operations is given up
+// when its time is over. A step is overdue then, but its answer counts as long as its [search] goes on.
 const (
 	// After repeatAfter times its limit, the worker gets the item once more, because it may have lost it.
 	repeatAfter = 2
@@ -16,10 +17,26 @@ const (
 	giveUpAfter = 10
 )
 
+// limitOf returns the time for a step or a run of operations. A worker answers only after the last operation.
+func (c *Config) limitOf(it *item) time.Duration {
+	if it.Work.Kind == history.EntityWork {
+		return times(max(it.Operations, 1), c.OperationTimeout)
+	}
+	return c.StepTimeout
+}
+
+// times multiplies without overflow: a setting may mean "for ever".
+func times(n int, d time.Duration) time.Duration {
+	return time.Duration(n) * min(d, math.MaxInt64/time.Duration(n))
+}
+
+// mayAct reports whether an item may have effects. A replay has none, so several workers may have it.
+func (it *item) mayAct() bool { return it.Work.Kind != history.OrchestratorWork }
+
 // watch ends a worker's overdue leases. It returns when the worker has disconnected.
 func (p *Pool) watch(l *link) {
 	// A lease may end late, by a tenth of its limit or by a second, whichever is less.
-	interval := min(p.cfg.StepTimeout/10, p.cfg.ActivityTimeout/10, time.Second)
+	interval := min(p.cfg.StepTimeout/10, p.cfg.ActivityTimeout/10, p.cfg.OperationTimeout/10, time.Second)
 	tick := time.Tick(max(interval, time.Millisecond))
 	for {
 		select {
@@ -51,7 +68,7 @@ func (p *Pool) endOverdue(l *link) {
 }
 
 // overdueLeases advances the clocks of the leases, and returns those whose time is over. working says whether an
-// activity is within its time. Call with the pool's mutex held.
+// activity or operation is within its time. Call with the pool's mutex held.
 func (l *link) overdueLeases(now time.Time) (overdue []*lease, working bool) {
 	b := &l.backlog
 	for le := range l.leases {
@@ -65,7 +82,7 @@ func (l *link) overdueLeases(now time.Time) (overdue []*lease, working bool) {
 		}
 		switch {
 		case now.Sub(le.since) < le.patience:
-			working = working || le.activity != nil
+			working = working || le.activity != nil || le.mayAct() && le.sent
 		case le.activity != nil || !b.mayWait(le):
 			overdue = append(overdue, le)
 		}
@@ -73,18 +90,14 @@ func (l *link) overdueLeases(now time.Time) (overdue []*lease, working bool) {
 	return overdue, working
 }
 
-// mayHaveLost reports whether a worker should get an item once more. A second replay does no harm. But operations
-// may have effects, so a worker that may have them in its queue does not. Call with the pool's mutex held.
+// mayHaveLost reports whether a worker should get a step once more. Call with the pool's mutex held.
 func (l *link) mayHaveLost(le *lease, now time.Time) bool {
-	if le.activity != nil || !l.sendsTokens || !le.sent || le.repeated || !le.wanted() || now.Sub(le.since)/le.patience < repeatAfter {
-		return false
-	}
-	return le.Work.Kind == history.OrchestratorWork || l.window.pace == concurrentPace || !l.backlog.mayWait(le)
+	return !le.mayAct() && l.sendsTokens && le.sent && !le.repeated && le.wanted() && now.Sub(le.since)/le.patience >= repeatAfter
 }
 
 // handleOverdue handles a lease whose time is over. A worker that has never sent a token either answers nothing at
 // all, or its late answer could be taken for that of the next item. So the lease lasts until that worker is
-// disconnected, which happens as soon as it has no activity that is within its time.
+// disconnected, which happens as soon as it has no activity or operation that is within its time.
 func (p *Pool) handleOverdue(le *lease, now time.Time, working bool) {
 	l := le.link
 	p.mu.Lock()
@@ -97,7 +110,7 @@ func (p *Pool) handleOverdue(le *lease, now time.Time, working bool) {
 		defer p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub),
 			"instance", string(le.Position.Instance), "name", le.Work.Name, "limit", le.patience)
 	}
-	switch over := le.activity != nil || now.Sub(le.since)/le.patience >= giveUpAfter; {
+	switch over := le.mayAct() || now.Sub(le.since)/le.patience >= giveUpAfter; {
 	case !l.sendsTokens && !working:
 		l.disconnect(fmt.Errorf("%w within %v for %v of instance %q", ErrSilent, le.patience, le.Work, le.Position.Instance))
 		p.release(le)

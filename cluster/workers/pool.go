@@ -27,7 +27,9 @@ type Pool struct {
 	former       []string // the connections of the last workers that have left
 	byToken      map[string]*lease
 	byKey        map[itemKey][]*lease
-	draining     bool              // workers get no more activities
+	draining     bool // workers get no more activities
+	closing      bool // nor operations
+	answers      keptAnswers
 	sentAway     []history.TaskHub // whose workers this node has sent away since it was drained
 	starvedWork  []history.Work    // activities that have found no room
 

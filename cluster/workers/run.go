@@ -42,7 +42,7 @@ func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	}
 	replies := make(chan reply, 1)
 	p.mu.Lock()
-	le := p.lend(ctx, l, req.Item, p.cfg.StepTimeout, func(r reply) { replies <- r })
+	le := p.lend(ctx, l, req.Item, p.cfg.limitOf(req.Item), func(r reply) { replies <- r })
 	p.mu.Unlock()
 	select {
 	case r := <-replies:
@@ -66,7 +66,7 @@ func (p *Pool) tryStart(ctx context.Context, req runRequest, done func(reply)) b
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lend(ctx, l, req.Item, p.cfg.StepTimeout, done)
+	p.lend(ctx, l, req.Item, p.cfg.limitOf(req.Item), done)
 	return true
 }
 

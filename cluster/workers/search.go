@@ -15,7 +15,7 @@ import (
 
 // search offers an item to one worker after another, until one answers. A worker that is late keeps the item while
 // the next one is asked, and the first answer counts. The instance cannot move before the search has ended, and no
-// answer counts after that.
+// answer counts after that. Operations go to the next worker only when the node of the last one has given them up.
 type search struct {
 	executor *Executor
 	ctx      context.Context // ends with the search, which withdraws the item from all workers
@@ -62,6 +62,10 @@ func (e *Executor) startSearch(ctx context.Context, it *item, parked bool, done 
 func (s *search) askNextAndUnlock() {
 	if err := s.ctx.Err(); err != nil || s.ended {
 		s.endAndUnlock(reply{}, err)
+		return
+	}
+	if s.item.mayAct() && len(s.open) > 0 {
+		s.mu.Unlock()
 		return
 	}
 	c, busy := s.executor.directory.choose(s.item, s.asked, len(s.open) > 0)
@@ -164,6 +168,11 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	defer cancel()
 	defer context.AfterFunc(c.node, cancel)()
 	r, err := call[reply](whileAlive, e.cfg, peer.NodeID(c.Node), methodRun, req, longestRun)
+	if err != nil && req.Item.mayAct() { // the worker may have the operations
+		if h := e.awaitHolder(whileAlive, peer.NodeID(c.Node), entityOf(req.Item), e.cfg.limitOf(req.Item)); h.Digest == req.Item.Digest {
+			r, err = reply{Encoded: h.Answer}, nil
+		}
+	}
 	if err == nil && r.Refusal == "" && r.Limit == 0 {
 		r.answer, err = decodeAnswer(req.Item.Work.Kind, r.Encoded)
 	}

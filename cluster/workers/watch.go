@@ -11,7 +11,7 @@ import (
 )
 
 // A worker that stops closes its stream first, and then answers what it has. Most items get stopGrace for that.
-// An activity gets [Config].ActivityGrace, and at least lastWorkerGrace while no other worker could run it.
+// An activity or operation gets [Config].ActivityGrace, and at least lastWorkerGrace while no other worker could run it.
 const (
 	stopGrace       = time.Second
 	lastWorkerGrace = 30 * time.Second
@@ -57,7 +57,7 @@ func (p *Pool) grace(le *lease) time.Duration {
 	switch {
 	case !le.sent, le.Work.Kind == history.OrchestratorWork && othersWantIt && !le.link.omitsTokens:
 		return 0
-	case le.Work.Kind != history.ActivityWork || !le.wanted():
+	case !le.mayAct(), le.activity != nil && !le.wanted(): // the next leader wants the answer to operations
 		return stopGrace
 	case othersWantIt:
 		return p.cfg.ActivityGrace

@@ -16,5 +16,7 @@ func TestWireNames(t *testing.T) {
 		"forwarded answer": forwardedAnswer{},
 		"item key":         itemKey{},
 		"past":             past{},
+		"survey key":       surveyKey{},
+		"holding":          holding{},
 	}, nil)
 }

@@ -22,13 +22,17 @@ type Config struct {
 	Self peer.NodeID
 	// Process is the random number of this process of the node.
 	Process uint64
-	// StepTimeout is how long a worker may take for an episode or a run of operations, and ActivityTimeout how
+	// StepTimeout is how long a worker may take for an episode, and ActivityTimeout how
 	// long for an attempt without a timeout of its own.
 	StepTimeout, ActivityTimeout time.Duration
-	// ActivityGrace is how long a worker may still answer for an activity after it has disconnected.
+	// OperationTimeout is the same for each operation of an entity. 0: ten minutes, or as long as a worker keeps an episode.
+	OperationTimeout time.Duration
+	// ActivityGrace is how long a worker may still answer for an activity or operation after it has disconnected.
 	ActivityGrace time.Duration
 	// Processes returns the nodes that are alive, including this one, each with the number of its process.
 	Processes func() map[peer.NodeID]uint64
+	// Gone reports whether the process of a node that did not answer has ended. It may be nil.
+	Gone func(peer.NodeID) bool
 	// BoundInGo reports whether a Go program binds a name, or may do so. Workers without filters do not get it.
 	BoundInGo func(history.Work) bool
 	// Drained reports whether the workers of a node get no new items. It may be nil.
@@ -62,6 +66,9 @@ const (
 	methodRun      = peer.Method("workers/run")
 	methodAnswer   = peer.Method("workers/answer")
 	methodPast     = peer.Method("workers/past")
+	// Nodes before release 0.5 do not have these.
+	methodHeld   = peer.Method("workers/held")
+	methodHolder = peer.Method("workers/holder")
 )
 
 // callPatience is how long a call to another node may take if it waits for no worker.
@@ -69,6 +76,9 @@ const callPatience = 2 * time.Second
 
 // New returns the parts of a node. The executor prefers the code of Go programs.
 func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
+	if cfg.OperationTimeout <= 0 {
+		cfg.OperationTimeout = max(10*time.Minute, times(giveUpAfter, cfg.StepTimeout))
+	}
 	d := newDirectory(&cfg)
 	p := newPool(&cfg, d)
 	kept := newKeptExecutions()
@@ -86,6 +96,8 @@ func (p *Pool) Serve() {
 	handle(p.cfg, methodRun, p.handleRun)
 	handle(p.cfg, methodAnswer, p.handleAnswer)
 	handle(p.cfg, methodPast, p.handlePast)
+	handle(p.cfg, methodHeld, p.handleHeld)
+	handle(p.cfg, methodHolder, p.handleHolder)
 }
 
 // wants reports whether a worker asks for some work.

@@ -121,4 +121,24 @@ type EntityRequest struct {
 	// Fit says how well the code must fit. The run ends before the first operation that it does not fit. If
 	// that is the first of all, and no other node has better code, the error is a *[history.UnfitError].
 	Fit history.Fit
+	// Created is when the entity began, and Modified when its last recorded run did.
+	Created, Modified time.Time
+	// Writer is the [history.Batch].Writer of the state. Older releases must not drop its fields; see
+	// [OlderReleaseError]. 0: any release may.
+	Writer uint64
+	// Older is set for a host whose release is older than Writer.
+	Older bool
+}
+
+// OlderReleaseError says that only older releases than the writer of a state could run an operation, and that they
+// would drop fields.
+type OlderReleaseError struct {
+	*history.UnfitError
+	// Absent is how long ago the writer or a newer release was last seen. 0: one is there, but has not run the operation.
+	Absent time.Duration
+}
+
+// Unwrap returns what the older release has answered.
+func (e *OlderReleaseError) Unwrap() error {
+	return e.UnfitError
 }

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ type OperationsRequest struct {
 	Full       []history.InstanceID `msgpack:"Crowded,omitempty"`
 	MayFollow  bool                 `msgpack:",omitempty"`
 	Fit        history.Fit          `msgpack:",omitempty"`
+	// OlderFit replaces Fit for a host that must not drop fields. Fit is FitBest then, so that release 0.4 does not, either.
+	OlderFit history.Fit `msgpack:",omitempty"`
 }
 
 // OperationsAnswer is a Batch. The results are events: each operation completed or
@@ -37,10 +40,14 @@ type OperationsAnswer struct {
 
 // Operations runs operations on a host. ignoredFit is set if that has failed those that its code does not fit.
 func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (_ history.Batch, ignoredFit bool, _ error) {
-	a, err := ask[OperationsAnswer](ctx, call, MethodOperations, &OperationsRequest{
+	r := &OperationsRequest{
 		Key: req.Key, Name: req.Name, State: req.State, Operations: history.EncodeEvents(req.Operations), Now: req.Now, NextID: req.NextID, Full: req.Full,
 		MayFollow: req.MayFollow, Fit: req.Fit,
-	})
+	}
+	if req.Older {
+		r.Fit, r.OlderFit = history.FitBest, req.Fit
+	}
+	a, err := ask[OperationsAnswer](ctx, call, MethodOperations, r)
 	if err != nil {
 		return history.Batch{}, false, err
 	}
@@ -49,7 +56,7 @@ func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (_ 
 	case err != nil:
 		return history.Batch{}, false, err
 	case a.Unfit == 0:
-		return batch, a.Fit != req.Fit, nil
+		return batch, a.Fit != r.Fit, nil
 	case a.Unfit > history.UnfitSecondChoice || len(batch.Results) != 1 || batch.Results[0].Failure == nil:
 		return history.Batch{}, false, errors.New("the host does not say why its code does not fit")
 	}
@@ -63,7 +70,7 @@ func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a Operatio
 	}
 	batch, err := h.entities.Operations(ctx, contract.EntityRequest{
 		Key: r.Key, Name: r.Name, State: r.State, Operations: asked, Now: r.Now.UTC(), NextID: r.NextID, Full: r.Full,
-		MayFollow: r.MayFollow, Fit: r.Fit,
+		MayFollow: r.MayFollow, Fit: cmp.Or(r.OlderFit, r.Fit), Older: r.OlderFit != 0,
 	})
 	switch unfit, ok := errors.AsType[*history.UnfitError](err); {
 	case ok:

@@ -158,6 +158,9 @@ func (cs *causes) addParked(rec *partition.Record) {
 	if state, ok := entityStates[rec.Parked.Cause]; ok && rec.Entity != nil {
 		c.State = state
 	}
+	if rec.Parked.AwaitsRelease() {
+		c.State = history.CodeAwaitsRelease
+	}
 	cs.add(c)
 }
 

@@ -204,6 +204,9 @@ type Limits struct {
 	// OperationWait is how long an operation of an entity waits for a node that binds it. Default 10
 	// minutes. With a negative value, it fails at once.
 	OperationWait time.Duration
+	// ReleaseWait is how long an entity waits for the release that has written its state, before an older one may drop
+	// fields. Default 10 minutes; negative: not at all; [math.MaxInt64]: without end.
+	ReleaseWait time.Duration
 }
 
 func (l Limits) withDefaults() Limits {
@@ -240,6 +243,9 @@ func (l Limits) withDefaults() Limits {
 	duration(&l.Backlog, 2*time.Second)
 	duration(&l.Stuck, time.Minute)
 	duration(&l.AnswerWindow, 10*time.Minute)
+	if l.ReleaseWait == 0 {
+		l.ReleaseWait = 10 * time.Minute
+	}
 	if l.OperationWait == 0 {
 		l.OperationWait = 10 * time.Minute
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -35,7 +36,7 @@ func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
 	j.entity = &EntityRequest{
 		Key: j.request.Key, Name: name, State: state, Now: es.now, NextID: in.record.LastID + 1,
 		Full: es.backpressure.fullEntitiesIn(in.ref.Hub), MayFollow: es.cfg.MayFollow(), Parked: in.record.IsParked(),
-		Fit: es.waits.fit(in.record.Name),
+		Fit: es.waits.fit(in.record.Name), Created: in.record.Created, Modified: in.record.Entity.Modified, Writer: es.waits.writerOf(in),
 	}
 	for _, m := range j.messages {
 		j.entity.Operations = append(j.entity.Operations, m.Event)
@@ -56,6 +57,9 @@ func (es *entities) runOperations(j *job) {
 
 // finishRun takes the results of a run.
 func (es *entities) finishRun(in *loadedInstance, j *job) error {
+	if older, ok := errors.AsType[*contract.OlderReleaseError](j.err); ok {
+		return es.waits.awaitRelease(in, j, older)
+	}
 	if unfit, ok := errors.AsType[*history.UnfitError](j.err); ok {
 		if waits, err := es.waits.wait(in, j, unfit); waits {
 			return err
@@ -111,6 +115,12 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	}
 	execution := in.record.Execution
 	before := es.state.open.size()
+	if !es.cfg.atLevel(history.EffectsLevel) {
+		j.batch.Writer = 0
+	}
+	if err := es.waits.noteDrop(in, j); err != nil {
+		return err
+	}
 	fx, err := partition.ApplyEntityTurn(&es.state, in.addr, in.record, partition.EntityTurn{
 		Began: j.began, Messages: inboxMessages(taken), Batch: j.batch, OldState: j.entity.State, Counted: es.cfg.Lists(),
 	})

@@ -3,6 +3,7 @@ package leader
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,7 +61,7 @@ func (ew *entityWaits) recover() error {
 		return err
 	}
 	if first != nil {
-		ew.firstEnd, ew.nextRetry = ew.grace(), minRetryPause
+		ew.firstEnd, ew.nextRetry = startGrace(min(ew.cfg.Limits.OperationWait, ew.cfg.Limits.ReleaseWait)), minRetryPause
 	}
 	if first, err = ew.trials.firstRange(partition.ParkedEntitiesRange(ew.cfg.Partition, partition.StateMismatch)); first != nil {
 		ew.nextRetry = minRetryPause
@@ -68,9 +69,7 @@ func (ew *entityWaits) recover() error {
 	return err
 }
 
-func (ew *entityWaits) grace() time.Duration {
-	return min(max(ew.cfg.Limits.OperationWait/10, 0), maxStartGrace)
-}
+func startGrace(wait time.Duration) time.Duration { return min(max(wait/10, 0), maxStartGrace) }
 
 // fit returns how well code must fit the operations of an entity ("@name"). The search for the best code
 // takes time, and is of no use while all nodes run the same program.
@@ -124,11 +123,12 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 	if err != nil {
 		return true, err
 	}
-	if ew.endOf(since) <= ew.uptime {
+	end := ew.endOf(since, ew.cfg.Limits.OperationWait)
+	if end <= ew.uptime {
 		in.entity.waitedSince = since
 		return false, nil
 	}
-	ew.firstEnd = min(ew.firstEnd, ew.endOf(since))
+	ew.firstEnd = min(ew.firstEnd, end)
 	in.entity.putBack(in.record, j.messages)
 	text += "; the operation fails at " + since.Add(ew.cfg.Limits.OperationWait).UTC().Format(time.RFC3339) + " unless code for it arrives"
 	return true, ew.parking.park(in, partition.OperationUnbound, text, []string{waitNote + since.UTC().Format(time.RFC3339Nano)})
@@ -137,7 +137,7 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 // waitsSince returns when an operation began to wait for code. The time behind another such operation counts,
 // so that their waits do not add up. The time behind a lock or a backlog does not: the code may have been there.
 func (ew *entityWaits) waitsSince(in *loadedInstance, m *message) (time.Time, error) {
-	if p := in.record.Parked; p.Cause == partition.OperationUnbound {
+	if p := in.record.Parked; p.Cause == partition.OperationUnbound && !p.AwaitsRelease() {
 		notes, err := partition.ReadTried(&ew.state, in.addr, p)
 		if since, ok := sinceIn(notes); ok || err != nil {
 			return since, err
@@ -151,7 +151,7 @@ func (ew *entityWaits) waitsSince(in *loadedInstance, m *message) (time.Time, er
 
 // sinceIn returns the beginning of the wait from the row of a parked entity.
 func sinceIn(notes []string) (time.Time, bool) {
-	for _, note := range notes {
+	for _, note := range slices.Backward(notes) {
 		if text, ok := strings.CutPrefix(note, waitNote); ok {
 			since, err := time.Parse(time.RFC3339Nano, text)
 			return since, err == nil
@@ -161,9 +161,9 @@ func sinceIn(notes []string) (time.Time, bool) {
 }
 
 // endOf returns the uptime at which a wait is over.
-func (ew *entityWaits) endOf(since time.Time) time.Duration {
-	left := since.Add(ew.cfg.Limits.OperationWait).Sub(ew.now)
-	return max(ew.uptime+min(left, never-1-ew.uptime), ew.grace())
+func (ew *entityWaits) endOf(since time.Time, wait time.Duration) time.Duration {
+	left := since.Add(wait).Sub(ew.now)
+	return max(ew.uptime+min(left, never-1-ew.uptime), startGrace(wait))
 }
 
 // due: few entities are tried at a time, so that others need not wait behind them.
@@ -182,9 +182,17 @@ func (ew *entityWaits) scanPage() error {
 	}
 	var over [][]byte
 	next, err := ew.state.page(ew.from, to, func(key, value []byte) (bool, error) {
+		_, p, err := partition.ParseParkedKey(key)
+		if err != nil {
+			return false, err
+		}
+		wait := ew.cfg.Limits.OperationWait
+		if p.AwaitsRelease() {
+			wait = ew.cfg.Limits.ReleaseWait
+		}
 		notes, err := partition.DecodeTried(value)
-		if since, ok := sinceIn(notes); ok && ew.endOf(since) > ew.uptime {
-			ew.firstEnd = min(ew.firstEnd, ew.endOf(since))
+		if since, ok := sinceIn(notes); ok && ew.endOf(since, wait) > ew.uptime {
+			ew.firstEnd = min(ew.firstEnd, ew.endOf(since, wait))
 		} else {
 			over = append(over, bytes.Clone(key))
 		}

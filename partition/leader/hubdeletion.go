@@ -65,7 +65,7 @@ func (d *hubDeletion) step() error {
 
 // deleteSome ends or deletes some instances, and returns how many.
 func (d *hubDeletion) deleteSome(hub history.TaskHub) (done int, err error) {
-	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities, d.deleteFailedSignals, d.limiters.deleteSome, d.deleteQueues} {
+	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues} {
 		n, err := some(hub)
 		if err != nil {
 			return done, err

@@ -187,6 +187,9 @@ func (d *DataDir) TryUpdate(change func(*Record)) error {
 	return nil
 }
 
+// ReplaceFile replaces a file of the directory, at once and durably.
+func (d *DataDir) ReplaceFile(name string, b []byte) error { return replaceFile(d.fs, d.path, name, b) }
+
 // replaceFile replaces a file of a data directory, at once and durably.
 func replaceFile(fsys vfs.FS, dir, name string, b []byte) error {
 	path := fsys.PathJoin(dir, name)

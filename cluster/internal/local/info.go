@@ -17,6 +17,8 @@ type NodeInfo struct {
 	Versions       []string `json:",omitempty"`
 	Entities       []string `json:",omitempty"`
 	Program        string   `json:",omitempty"`
+	// EntityCode identifies the program with all its operations, also those that are withheld. Empty before release 0.5.
+	EntityCode string `json:",omitempty"`
 	// Withheld says which orchestrators have not passed preflight, and why.
 	Withheld      []string `json:",omitempty"`
 	WithheldNames []string `json:",omitempty"`

@@ -277,6 +277,16 @@ func (ms *Members) CodeOf(name peer.NodeID) string {
 	return ""
 }
 
+// EntitiesOf returns the entities that a node binds, and its [NodeInfo].EntityCode.
+func (ms *Members) EntitiesOf(name peer.NodeID) (entities []string, code string) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if k := ms.known[name]; k != nil {
+		return k.info.Entities, k.info.EntityCode
+	}
+	return nil, ""
+}
+
 // CodeID identifies what a process can run: its program and the functions that it binds. One program
 // can bind different ones, for example because of its arguments.
 func CodeID(program string, functions uint64) string { return fmt.Sprintf("%s+%x", program, functions) }

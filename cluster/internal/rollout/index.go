@@ -27,6 +27,8 @@ const (
 // Index knows the names of the Go workers of all nodes. It ignores the versions in the work that it is asked about.
 // It is safe for concurrent use.
 type Index struct {
+	Releases Releases
+
 	cfg     IndexConfig
 	unsaved chan struct{} // capacity 1
 
@@ -66,6 +68,7 @@ func (x *Index) Observe() {
 	x.observing.Lock()
 	defer x.observing.Unlock()
 	present, now := x.bindersOf(x.cfg.Workers()), time.Now()
+	x.Releases.observe(present, false)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	changed := false

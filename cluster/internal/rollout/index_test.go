@@ -75,4 +75,6 @@ func TestAReleaseThatStopsIsNoPartOfTheProgram(t *testing.T) {
 	}
 }
 
-func TestWireNames(t *testing.T) { wiretest.CheckNames(t, map[string]any{"use": use{}}, nil) }
+func TestWireNames(t *testing.T) {
+	wiretest.CheckNames(t, map[string]any{"use": use{}, "sightings": sightings{}}, nil)
+}

@@ -39,6 +39,8 @@ type IndexConfig struct {
 	Dir string // the locked data directory
 	RPC *rpc.Endpoint
 	Log *slog.Logger
+	// Replace replaces a file of Dir durably.
+	Replace func(file string, content []byte) error
 	// Workers returns the Go workers of all nodes.
 	Workers func() []history.Worker
 	// Drained reports whether a node is drained. It may be nil.
@@ -50,14 +52,22 @@ type IndexConfig struct {
 // OpenIndex returns an index with the names that the previous process knew.
 func OpenIndex(cfg IndexConfig) *Index {
 	x := &Index{cfg: cfg, unsaved: make(chan struct{}, 1), known: make(map[name]use)}
-	b, err := lastwords.Load(cfg.FS, x.path())
-	if err == nil && len(b) > 0 {
-		err = x.merge(b)
-	}
-	if err != nil {
+	x.Releases.known, x.Releases.changed = make(map[name][]sighting), x.saveSoon
+	if err := x.load(namesFile, x.merge); err != nil {
 		cfg.Log.Warn("could not read which names Go workers bind", "error", err)
 	}
+	if err := x.load(releasesFile, x.Releases.merge); err != nil {
+		cfg.Log.Warn("could not read the order of releases", "error", err)
+	}
 	return x
+}
+
+func (x *Index) load(file string, merge func([]byte) error) error {
+	b, err := lastwords.Load(x.cfg.FS, x.cfg.FS.PathJoin(x.cfg.Dir, file))
+	if err != nil || len(b) == 0 {
+		return err
+	}
+	return merge(b)
 }
 
 func (x *Index) path() string { return x.cfg.FS.PathJoin(x.cfg.Dir, namesFile) }
@@ -65,11 +75,16 @@ func (x *Index) path() string { return x.cfg.FS.PathJoin(x.cfg.Dir, namesFile) }
 // Serve answers the calls of other nodes.
 func (x *Index) Serve() {
 	x.cfg.RPC.Handle(methodNames, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.encode() })
+	x.cfg.RPC.Handle(methodReleases, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.Releases.encode() })
 }
 
-// Learn adds the names that another node knows.
+// Learn adds the names and releases that another node knows.
 func (x *Index) Learn(ctx context.Context, from peer.NodeID) error {
-	b, err := x.cfg.RPC.Call(ctx, from, methodNames, nil)
+	return errors.Join(x.learn(ctx, from, methodReleases, x.Releases.merge), x.learn(ctx, from, methodNames, x.merge))
+}
+
+func (x *Index) learn(ctx context.Context, from peer.NodeID, method peer.Method, merge func([]byte) error) error {
+	b, err := x.cfg.RPC.Call(ctx, from, method, nil)
 	switch {
 	case errors.Is(err, peer.ErrNoHandler):
 		return nil
@@ -77,7 +92,7 @@ func (x *Index) Learn(ctx context.Context, from peer.NodeID) error {
 		return err
 	}
 	defer x.saveSoon()
-	return x.merge(b)
+	return merge(b)
 }
 
 // LearnPatiently is for a node for which [Index.Learn] has failed. It gives up when wanted reports false.
@@ -150,6 +165,9 @@ func (x *Index) Run(ctx context.Context) {
 		case <-prune.C:
 			x.Observe()
 			x.free(isOld)
+		}
+		if err := x.Releases.save(x.cfg.Replace); err != nil {
+			x.cfg.Log.Warn("could not store the order of releases", "error", err)
 		}
 		b, err := x.encode()
 		if err == nil {

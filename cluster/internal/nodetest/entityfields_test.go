@@ -1,0 +1,129 @@
+package nodetest
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/goworker"
+)
+
+const releaseWait = 40 * time.Second
+
+func diariesWithFields(w *testCluster, release string, keep bool) *diaries {
+	d := newDiaries(w, release, release, release)
+	d.level = layout.EffectsLevel
+	configure := w.configure
+	w.configure = func(c *cluster.Config) {
+		configure(c)
+		c.ReleaseWait, c.KeepEntityFields = releaseWait, keep
+	}
+	return d
+}
+
+// worker starts a Go worker with the code of a release, which also binds "read".
+func (d *diaries) worker(program, release string) *testGoWorker {
+	r := reprise.NewRegistry()
+	(&diaries{release: map[string]string{"": release}}).bindRelease(r, "")
+	if release == "v1" {
+		bindDiary(r, "read", func(*diaryV1, int) {})
+	}
+	return d.goWorker(program, "a", r, func(c *goworker.Config) { c.Program = program })
+}
+
+func (d *diaries) hasStars(id history.InstanceID, stars, waiting int, dropped bool, lines ...string) {
+	d.t.Helper()
+	got := d.has(id, waiting, lines...).Stars
+	o, err := d.nodes["a"].Overview(d.within(time.Minute), history.DefaultTaskHub)
+	told := slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return t.Kind == history.TroubleDropped && t.Example == id })
+	if got != stars || err != nil || told != dropped {
+		d.t.Fatalf("%s has %d stars, want %d; troubles %+v, %v", id, got, stars, o.Troubles, err)
+	}
+}
+
+func TestFieldsWaitForTheWorkerThatKnowsThem(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d := diariesWithFields(w, "none", false).begin()
+		id, idle := d.ledBy("c"), history.InstanceID(w.idLedBy("b", "@diary@idle"))
+		d.worker("1", "v1")
+		newer := d.worker("2", "v2")
+		d.send(id, "star 1")
+		d.send(idle, "star 1")
+		d.has(id, 0, "star 1")
+		newer.stop()
+		d.send(id, "read 0", "write 2")
+		d.hasStars(id, 1, 1, false, "star 1")
+		d.explains(id, history.CodeAwaitsRelease, `field "Stars"`, "Run the newer release", `entity "diary" waits for the newer release that has written its state`)
+		newer = d.worker("2", "v2")
+		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+
+		newer.stop()
+		end := time.Now().Add(releaseWait)
+		time.Sleep(10 * time.Second) // of simulated time, as all waits in this file
+		d.send(id, "write 3")
+		w.crash("c")
+		time.Sleep(time.Until(end) - 5*time.Second)
+		d.hasStars(id, 1, 1, false, "star 1", "write 2")
+		time.Sleep(time.Until(end))
+		d.hasStars(id, 0, 0, true, "star 1", "write 2", "write 3")
+		d.send(idle, "write 2") // the wait is over for all entities
+		d.has(idle, 0, "star 1", "write 2")
+	})
+}
+
+func TestFieldsWaitForTheNodeThatKnowsThem(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d := diariesWithFields(w, "v1", true).begin()
+		id, deleted := d.ledBy("a"), history.EntityID("diary", "deleted")
+		d.send(id, "write 1")
+		d.deploy("v2", "c")
+		d.send(id, "star 2")
+		d.send(deleted, "star 1")
+		d.has(id, 0, "write 1", "star 2")
+		d.deploy("v1", "a", "b", "c") // only the disks remember the newer release
+		d.send(id, "write 3")
+		d.send(deleted, "delete 0")
+		time.Sleep(releaseWait) // of simulated time
+		d.has(deleted, 0)
+		d.hasStars(id, 1, 1, false, "write 1", "star 2")
+		d.deploy("v2", "b")
+		d.hasStars(id, 1, 0, false, "write 1", "star 2", "write 3")
+	})
+}
+
+func TestANewerReleaseRemovesAFieldAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id := diariesWithFields(w, "none", true), history.EntityID("diary", "a")
+		w.start("a", 1)
+		w.ready()
+		first := d.worker("1", "v2")
+		d.send(id, "star 1")
+		d.has(id, 0, "star 1")
+		d.worker("2", "v1")
+		d.send(id, "write 2")
+		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+		first.stop()
+		d.worker("3", "v2").stop() // a rollback of a later release, which has not written this state
+		d.send(id, "write 3")
+		d.hasStars(id, 0, 0, false, "star 1", "write 2", "write 3")
+	})
+}
+
+func TestFieldsSurviveTheRollbackOfTheOnlyNode(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id := diariesWithFields(w, "v1", false), history.EntityID("diary", "a")
+		for _, step := range [][2]string{{"v1", "write 1"}, {"v2", "star 2"}, {"v1", "write 3"}} {
+			if d.release["a"] = step[0]; w.nodes["a"] != nil {
+				w.crash("a")
+			}
+			w.start("a", 1)
+			w.ready()
+			d.send(id, step[1])
+		}
+		d.hasStars(id, 1, 1, false, "write 1", "star 2")
+	})
+}

@@ -1,0 +1,110 @@
+package nodetest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+const operationTimeout = 30 * time.Second
+
+// heldEntity is led by n1. A worker on n2 has its operation, and one on n3 is idle.
+type heldEntity struct {
+	*testCluster
+	id            history.InstanceID
+	holder, other *puppet
+	item          *dt.WorkItem
+}
+
+func withHeldEntity(t *testing.T, f func(*heldEntity)) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		w.configure = func(c *cluster.Config) {
+			c.WorkerStepTimeout, c.WorkerOperationTimeout, c.WorkerActivityGrace = time.Second, operationTimeout, 12*time.Second
+		}
+		for _, name := range []string{"n1", "n2", "n3"} {
+			w.start(name, 3)
+		}
+		w.ready()
+		w.eventually(w.nodes["n1"], "all nodes lead", spreadAsPreferred)
+		h := &heldEntity{testCluster: w, id: history.InstanceID(w.idLedBy("n1", "@agent@")), holder: w.puppet("n2", workers.Hello{})}
+		h.send("first")
+		h.item = h.holder.next()
+		h.other = w.puppet("n3", workers.Hello{})
+		f(h)
+	})
+}
+
+func (h *heldEntity) send(request string) {
+	h.signal(h.nodes["n3"], h.id, "run", 1, requestNow(request))
+}
+
+func (p *puppet) operate(it *dt.WorkItem, state string) {
+	m := &dt.EntityBatchResult{EntityState: wrapperspb.Bytes([]byte(state))}
+	for range it.GetEntityRequestV2().GetOperationRequests() {
+		m.Results = append(m.Results, &dt.OperationResult{ResultType: &dt.OperationResult_Success{Success: &dt.OperationResultSuccess{}}})
+	}
+	p.must(p.say(history.EntityWork, it.CompletionToken, m))
+}
+
+func (h *heldEntity) endsWith(state string, waiting int) {
+	h.t.Helper()
+	h.until("the state is "+state, func() bool {
+		e, err := h.nodes["n3"].Entity(h.within(time.Minute), leader.EntityStatusRequest{Entity: entityRef(h.id), State: true})
+		return err == nil && string(e.State) == state && e.Backlog == waiting
+	})
+}
+
+func TestASlowOperationHasOneHolder(t *testing.T) {
+	for name, event := range map[string]func(*heldEntity){
+		"nothing happens":  func(*heldEntity) {},
+		"its worker stops": func(h *heldEntity) { h.holder.leave() },
+		"its leader moves": func(h *heldEntity) { h.nodes["n1"].HandOver(h.t.Context()) },
+		"its leader dies":  func(h *heldEntity) { h.crash("n1") },
+		"its node stops":   func(h *heldEntity) { go h.holder.node.Stop(h.t.Context()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHeldEntity(t, func(h *heldEntity) {
+				h.send("second") // the next leader has both in one run
+				event(h)
+				h.other.getsNothing()
+				if len(h.holder.items) > 0 {
+					h.t.Fatal("the holder has got the operation again")
+				}
+				if a, err := h.nodes["n3"].Why(h.within(time.Minute), entityRef(h.id)); err != nil || !strings.Contains(fmt.Sprint(a.Advice), "--worker-operation-timeout") {
+					h.t.Errorf("why: %v, %v, %v", a, a.Advice, err)
+				}
+				h.holder.operate(h.item, "1")
+				h.endsWith("1", 1)
+			})
+		})
+	}
+}
+
+func TestAnOperationMovesOnWhenItsTimeIsOver(t *testing.T) {
+	withHeldEntity(t, func(h *heldEntity) {
+		time.Sleep(operationTimeout - 10*time.Second) // of simulated time
+		h.other.getsNothing()
+		again := h.other.next()
+		h.holder.operate(h.item, "1")
+		h.other.operate(again, "2")
+		h.endsWith("2", 0)
+
+		h.send("second") // a later leader must not take the kept answer for this one
+		h.other.next()
+		h.other.leave()
+		last := h.puppet("n3", workers.Hello{})
+		h.crash("n1")
+		last.getsNothing()
+		last.operate(last.next(), "3")
+		h.endsWith("3", 0)
+	})
+}

@@ -1,0 +1,226 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+const (
+	releasesFile = "entity-releases"
+	// methodReleases returns all sightings that a node knows. Nodes before release 0.5 do not have it.
+	methodReleases = peer.Method("entities/releases")
+	// Beyond these bounds, what has been absent longest is forgotten.
+	maxReleases    = 32 // of one name
+	maxEntityNames = 4096
+	// together is the time within which the order of two releases may be chance, as in a new cluster.
+	together = 10 * time.Second
+)
+
+// Releases knows in which order the releases of each entity's code have appeared, on nodes and Go workers, and when
+// each was last seen. Nodes store and exchange that with the names of an [Index]. It is safe for concurrent use.
+type Releases struct {
+	changed func()
+
+	mu      sync.RWMutex        // guards the fields below
+	known   map[name][]sighting // the oldest first; those of nodes have no task hub
+	unsaved bool
+}
+
+// sighting is what is remembered of a release. It is stored and sent.
+type sighting struct {
+	ID          uint64
+	First, Last time.Time
+	Present     bool // then Last is now
+}
+
+// sightings are those of one name. They are stored and sent.
+type sightings struct {
+	Name     name
+	Releases []sighting
+}
+
+// ReleaseID returns the number under which the code of a node or Go worker is known. It is stored with entities.
+func ReleaseID(code string) uint64 { return xxhash.Sum64String(code) }
+
+// Older returns the releases that appeared before the writer of an entity's state, and for how long all others have
+// been absent. One that appeared together with the writer, and before the entity was created, counts as older.
+func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (older []uint64, absent time.Duration) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	all := slices.Concat(r.known[nameOf(work)], r.known[name{Kind: work.Kind, Name: work.Name}])
+	i := indexOf(all, writer)
+	if i < 0 {
+		return nil, 0
+	}
+	absent = all[i].absent()
+	for _, s := range all {
+		if later := s.First.Sub(all[i].First); s.ID != writer && (later < 0 || later < together && s.First.Before(created)) {
+			older = append(older, s.ID)
+		} else {
+			absent = min(absent, s.absent())
+		}
+	}
+	return older, absent
+}
+
+func (s sighting) absent() time.Duration {
+	if s.Present {
+		return 0
+	}
+	return max(time.Since(s.Last), 1)
+}
+
+func indexOf(all []sighting, id uint64) int {
+	return slices.IndexFunc(all, func(s sighting) bool { return s.ID == id })
+}
+
+// ObserveNodes is called after the code of nodes has changed. read returns their codes by the names of entities.
+func (x *Index) ObserveNodes(read func() map[string][]string) {
+	x.observing.Lock()
+	defer x.observing.Unlock()
+	present := make(map[name]*binders)
+	for entity, codes := range read() {
+		present[name{Kind: history.EntityWork, Name: entity}] = &binders{running: codes}
+	}
+	x.Releases.observe(present, true)
+}
+
+// observe notes what all nodes run now, or else all Go workers.
+func (r *Releases) observe(present map[name]*binders, ofNodes bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now().Round(0)
+	for n, all := range r.known {
+		for i, s := range all {
+			is := func(code string) bool { return ReleaseID(code) == s.ID }
+			if s.Present && (n.Hub == "") == ofNodes && (present[n] == nil || !slices.ContainsFunc(present[n].running, is)) {
+				all[i].Present, all[i].Last, r.unsaved = false, now, true
+			}
+		}
+	}
+	for n, b := range present {
+		if n.Kind != history.EntityWork {
+			continue
+		}
+		for _, code := range b.running {
+			all, s := r.known[n], sighting{ID: ReleaseID(code), First: now, Last: now, Present: true}
+			if i := indexOf(all, s.ID); i >= 0 && all[i].Present {
+				continue
+			}
+			if len(all) > 0 && !now.After(all[len(all)-1].First) { // this clock may be behind
+				s.First = all[len(all)-1].First.Add(1)
+			}
+			r.add(n, s)
+		}
+	}
+	r.settle()
+}
+
+// add joins a sighting with what is known. Call with mu held.
+func (r *Releases) add(n name, s sighting) {
+	all := r.known[n]
+	if i := indexOf(all, s.ID); i < 0 {
+		all = append(all, s)
+	} else {
+		known := &all[i]
+		if s.First.Before(known.First) {
+			known.First = s.First
+		}
+		if s.Last.After(known.Last) {
+			known.Last = s.Last
+		}
+		known.Present = known.Present || s.Present
+	}
+	if len(all) > maxReleases {
+		slices.SortFunc(all, byAbsence)
+		all = all[:maxReleases]
+	}
+	slices.SortFunc(all, func(a, b sighting) int { return a.First.Compare(b.First) })
+	r.known[n], r.unsaved = all, true
+}
+
+func byAbsence(a, b sighting) int { return cmp.Compare(a.absent(), b.absent()) }
+
+// settle keeps the bound of the names, and has changes saved. The gateway bounds the names of connected workers.
+// Call with mu held.
+func (r *Releases) settle() {
+	if !r.unsaved {
+		return
+	}
+	defer r.changed()
+	if len(r.known) <= maxEntityNames {
+		return
+	}
+	latest := func(n name) sighting { return slices.MinFunc(r.known[n], byAbsence) }
+	for _, n := range slices.SortedFunc(maps.Keys(r.known), func(a, b name) int { return byAbsence(latest(a), latest(b)) })[maxEntityNames:] {
+		if !latest(n).Present {
+			delete(r.known, n)
+		}
+	}
+}
+
+// encode returns nothing if there are no names.
+func (r *Releases) encode() ([]byte, error) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if len(r.known) == 0 {
+		return nil, nil
+	}
+	var all []sightings
+	for n, releases := range r.known {
+		all = append(all, sightings{n, releases})
+	}
+	return msgpack.Marshal(all)
+}
+
+// merge adds what another process has known. What was present for it counts as seen now, so the time in which
+// the cluster was down does not count as an absence.
+func (r *Releases) merge(encoded []byte) error {
+	var all []sightings
+	if err := msgpack.Unmarshal(encoded, &all); err != nil {
+		return fmt.Errorf("decode the releases of entities: %w", err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, of := range all {
+		for _, s := range of.Releases {
+			if s.Present {
+				s.Present, s.Last = false, time.Now()
+			}
+			r.add(of.Name, s)
+		}
+	}
+	r.settle()
+	return nil
+}
+
+// save stores what has changed, so that it survives a power cut.
+func (r *Releases) save(replace func(file string, content []byte) error) error {
+	mark := func(unsaved bool) (was bool) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		was, r.unsaved = r.unsaved, unsaved
+		return was
+	}
+	if !mark(false) {
+		return nil
+	}
+	b, err := r.encode()
+	if err == nil {
+		err = replace(releasesFile, b)
+	}
+	if err != nil {
+		mark(true)
+	}
+	return err
+}

@@ -1,0 +1,151 @@
+package workers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// holderPause is the time between two questions to the node of a worker that holds an entity.
+const holderPause = 500 * time.Millisecond
+
+// surveyKey names the entities of one task hub in one leadership.
+type surveyKey struct {
+	Partition uint32
+	Epoch     uint64
+	Hub       history.TaskHub
+}
+
+// survey finds the entities that workers have from earlier leaders. A leader makes it before its first operation.
+type survey struct {
+	done chan struct{} // closed when all nodes have answered, or are given up
+
+	mu    sync.Mutex // guards nodes
+	nodes map[history.InstanceID][]peer.NodeID
+}
+
+// takeOver waits while a worker has operations of the entity from an earlier leader. The reply has the answer of that
+// worker, if it is for the first operations of the request.
+func (e *Executor) takeOver(ctx context.Context, it *item, req *leader.EntityRequest) (r reply, err error) {
+	s := e.surveyOf(surveyKey{req.Key.Partition, req.Key.Epoch, req.Key.Hub})
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+		return r, ctx.Err()
+	}
+	s.mu.Lock()
+	nodes := s.nodes[req.Key.Instance]
+	delete(s.nodes, req.Key.Instance)
+	s.mu.Unlock()
+	for _, node := range nodes {
+		h := e.awaitHolder(ctx, node, entityOf(it), e.cfg.limitOf(it))
+		if h.Operations > 0 && h.Operations <= it.Operations && h.Digest == digestOf(req, h.Operations) {
+			r.answer, err = decodeAnswer(history.EntityWork, h.Answer)
+			return r, err
+		}
+	}
+	return r, ctx.Err()
+}
+
+// surveyOf returns a survey, which it begins if it is new.
+func (e *Executor) surveyOf(key surveyKey) *survey {
+	if s, ok := e.surveys.Load(key); ok {
+		return s.(*survey)
+	}
+	s := &survey{done: make(chan struct{}), nodes: make(map[history.InstanceID][]peer.NodeID)}
+	if other, ok := e.surveys.LoadOrStore(key, s); ok {
+		return other.(*survey)
+	}
+	e.waiters.Go(func() {
+		defer close(s.done)
+		var wg sync.WaitGroup
+		for node := range e.cfg.Processes() {
+			wg.Go(func() {
+				held := insist(e.cfg.Ctx, e, node, key.Hub, e.cfg.OperationTimeout, methodHeld, e.pool.handleHeld, key)
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				for _, id := range held {
+					s.nodes[id] = append(s.nodes[id], node)
+				}
+			})
+		}
+		wg.Wait()
+	})
+	return s
+}
+
+func (e *Executor) forgetSurveys(partition uint32, epoch uint64) {
+	for key := range e.surveys.Range {
+		if k := key.(surveyKey); k.Partition == partition && k.Epoch <= epoch {
+			e.surveys.Delete(key)
+		}
+	}
+}
+
+// awaitHolder returns when no worker of a node has operations of an entity any more. limit is as for [insist].
+func (e *Executor) awaitHolder(ctx context.Context, node peer.NodeID, entity itemKey, limit time.Duration) holding {
+	for {
+		if h := insist(ctx, e, node, entity.Hub, limit, methodHolder, e.pool.handleHolder, entity); !h.Running || !pauseForHolder(ctx) {
+			return h
+		}
+	}
+}
+
+// insist asks a node, which may be this one, until it answers. The reply is empty if that takes longer than limit, or
+// if the node is dead or has no workers of the task hub.
+func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.NodeID, hub history.TaskHub, limit time.Duration,
+	method peer.Method, here func(context.Context, Request) (Reply, error), req Request) (none Reply) {
+	ask := here
+	if node != e.cfg.Self {
+		ask = func(ctx context.Context, req Request) (Reply, error) {
+			return call[Reply](ctx, e.cfg, node, method, req, callPatience)
+		}
+	}
+	for began := time.Now(); ; {
+		reply, err := ask(ctx, req)
+		if err == nil {
+			return reply
+		}
+		if errors.Is(err, peer.ErrNoHandler) || !e.directory.AnyAt(node, hub) || e.cfg.Gone != nil && e.cfg.Gone(node) || time.Since(began) > limit || !pauseForHolder(ctx) {
+			e.cfg.Log.Debug("node did not say which entities its workers hold", "peer", node, "error", err)
+			return none
+		}
+	}
+}
+
+func pauseForHolder(ctx context.Context) bool {
+	select {
+	case <-time.After(holderPause):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// digestOf identifies a run of the first n operations of a request. Each leader gets the same digest, until a run
+// is recorded.
+func digestOf(req *leader.EntityRequest, n int) uint64 {
+	h := xxhash.New()
+	fmt.Fprintln(h, req.Key.Execution, req.NextID, req.Modified.UnixMicro(), xxhash.Sum64(req.State))
+	for _, e := range req.Operations[:n] {
+		fmt.Fprintln(h, e.Time.UnixMicro(), xxhash.Sum64(history.PayloadOf(e.Body)))
+		switch b := e.Body.(type) {
+		case *history.EntityOperationSignaled:
+			fmt.Fprintln(h, b.Operation)
+		case *history.EntityOperationCalled:
+			fmt.Fprintln(h, b.Operation, b.Request)
+			if c := b.Caller; c != nil {
+				fmt.Fprintln(h, c.Execution, c.TaskID)
+			}
+		}
+	}
+	return h.Sum64()
+}

@@ -1,0 +1,169 @@
+package reprise
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/envelope"
+)
+
+// takeState gives the operation a decoded state of its own.
+func (r *EntityRun) takeState(e *EntityContext) (err error) {
+	if e.value, r.value = r.value, nil; e.value != nil {
+		return nil
+	}
+	e.unfit = history.UnfitState
+	if e.value, err = r.code.decode(e.state); err != nil {
+		return err
+	}
+	best, older := r.info.Fit == history.FitBest, r.info.Older && r.info.Fit != history.FitAny
+	if e.state == nil || r.rewritten || !best && !older {
+		return nil
+	}
+	e.unfit = history.UnfitSecondChoice
+	var renamed bool
+	if renamed, e.loss = r.code.lossOf(e.state, e.value, older); best || renamed {
+		return e.loss // after a renaming, even an operation that only reads would see a wrong value
+	}
+	return nil
+}
+
+// keepState encodes the state after an operation, and decodes it for the next one. So an operation
+// fails if it leaves a state that would park the entity.
+func (r *EntityRun) keepState(e *EntityContext) error {
+	if e.deleted {
+		return e.refuseLoss()
+	}
+	state, err := r.code.encode(e.value)
+	if err != nil || e.state != nil && bytes.Equal(state, e.state) {
+		return err
+	}
+	if r.value, err = r.code.decode(state); err != nil {
+		return err
+	}
+	// Other bytes need not be another value: the codec may encrypt, or the stored ones have unknown fields.
+	if e.state != nil && !r.rewritten && !e.rewrite {
+		e.unfit = history.UnfitState
+		before, err := r.code.decode(e.state)
+		if err != nil {
+			return err
+		}
+		if e.unfit = 0; reflect.DeepEqual(before, r.value) || reflect.DeepEqual(before, e.value) {
+			if r.value = nil; e.loss == nil { // or this release would count as the writer of fields that it does not know
+				e.state = r.code.underPresentKey(e.state)
+			}
+			return nil
+		}
+	}
+	e.state, e.encoded = state, true
+	return e.refuseLoss()
+}
+
+// refuseLoss is called when an operation replaces the state.
+func (e *EntityContext) refuseLoss() error {
+	if e.loss != nil {
+		e.unfit = history.UnfitSecondChoice
+	}
+	return e.loss
+}
+
+// underPresentKey returns the same state with the key that package encryption uses now. So any operation helps
+// to retire an old key.
+func (c *EntityCode) underPresentKey(state history.Payload) history.Payload {
+	keys, _ := envelope.Split(c.codec)
+	if keys == nil || envelope.KeyID(state) == keys.Encrypting() {
+		return state
+	}
+	plain, err := keys.Open(state)
+	if err != nil { // the type does not use the codec
+		return state
+	}
+	return keys.Seal(plain)
+}
+
+// lossOf says what the encoding of value lacks of the state from which it was decoded; nil if nothing. That happens
+// to a field that only another release knows. renamed is set if the state also lacks a field of the encoding.
+// With wary, it assumes a loss where it cannot be sure.
+func (c *EntityCode) lossOf(state history.Payload, value any, wary bool) (renamed bool, loss error) {
+	again, err := c.encode(value)
+	if err == nil && bytes.Equal(again, state) {
+		return false, nil
+	}
+	var before, after any
+	what := fmt.Sprintf("state of entity %q", c.name)
+	if err == nil {
+		before, err = DecodePayload[any](c.codec, what, state)
+	}
+	if err == nil {
+		after, err = DecodePayload[any](c.codec, what, again)
+	}
+	if err != nil || again == nil {
+		if wary && len(again) < len(state) { // all that a codec tells if it needs a type, as gob does
+			return false, errors.New("the code does not know a part of the state")
+		}
+		return false, nil
+	}
+	field, lost := missingField(after, before, func(v any) bool { return !isEmpty(v, wary) })
+	if !lost {
+		return false, nil
+	}
+	_, renamed = missingField(before, after, func(any) bool { return true })
+	return renamed, fmt.Errorf("the code does not know field %q of the state", field)
+}
+
+// missingField looks for a field at any depth of whole that part lacks, and whose value counts. Both are decoded
+// without a type. It returns the first by name, and no path, because the keys of maps may be secret.
+func missingField(part, whole any, counts func(any) bool) (first string, found bool) {
+	kept := fieldsOf(part)
+	for name, value := range fieldsOf(whole) {
+		inner, ok := kept[name]
+		missing := !ok && (kept == nil || counts(value)) // an unknown case of a oneof becomes null
+		if ok {
+			name, missing = missingField(inner, value, counts)
+		}
+		if missing && (!found || name < first) {
+			first, found = name, true
+		}
+	}
+	return first, found
+}
+
+// fieldsOf returns the parts of a value that was decoded without a type.
+func fieldsOf(v any) map[string]any {
+	switch v := v.(type) {
+	case map[string]any:
+		return v
+	case map[any]any:
+		fields := make(map[string]any, len(v))
+		for name, value := range v {
+			fields[fmt.Sprint(name)] = value
+		}
+		return fields
+	case []any:
+		fields := make(map[string]any, len(v))
+		for i, value := range v {
+			fields[fmt.Sprint(i)] = value
+		}
+		return fields
+	}
+	return nil
+}
+
+// isEmpty reports whether a value that was decoded without a type says as much as a missing one. With wary,
+// the keys of an object say something: it may be a set.
+func isEmpty(v any, wary bool) bool {
+	fields := fieldsOf(v)
+	if fields == nil {
+		return v == nil || reflect.ValueOf(v).IsZero()
+	}
+	_, list := v.([]any)
+	for _, value := range fields {
+		if wary || list || !isEmpty(value, wary) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,105 @@
+package reprise_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/gob"
+	"testing"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/envelope"
+)
+
+type punchCard struct {
+	Visits int
+	Trips  map[string][]struct{ To string }
+}
+
+// saltedGob needs a type, and encodes a value differently each time.
+type saltedGob struct{}
+
+func (saltedGob) Encode(v any) ([]byte, error) {
+	b := bytes.NewBufferString(rand.Text()[:8])
+	err := gob.NewEncoder(b).Encode(v)
+	return b.Bytes(), err
+}
+
+func (saltedGob) Decode(data []byte, v any) error {
+	return gob.NewDecoder(bytes.NewReader(data[8:])).Decode(v)
+}
+
+func punch(c reprise.Codec, older bool, state []byte, operations ...string) *reprise.EntityRun {
+	r := reprise.NewRegistry(reprise.WithCodec(c))
+	for _, name := range []string{"read", "visit", "rewrite", "close"} {
+		op := reprise.NewOperation[reprise.None, int](reprise.NewEntity[punchCard]("card"), name)
+		reprise.Bind(r, op, func(e *reprise.EntityContext, s *punchCard, _ reprise.None) (int, error) {
+			switch name {
+			case "visit":
+				s.Visits++
+			case "rewrite":
+				e.Rewrite()
+			case "close":
+				e.Delete()
+			}
+			return s.Visits, nil
+		})
+	}
+	code, _ := r.Entity("card")
+	run := code.Begin(reprise.EntityInfo{Entity: "@card@a", Fit: history.FitFully, Older: older}, state)
+	for _, name := range operations {
+		if !run.Full() {
+			doAlone(run, name, "")
+		}
+	}
+	return run
+}
+
+func TestAnUnchangedStateKeepsItsBytes(t *testing.T) {
+	for _, c := range []reprise.Codec{reprise.JSON, saltedGob{}} {
+		state, _ := c.Encode(struct {
+			Visits, Points int
+			Trips          map[string][]struct{ To string }
+			Note           string
+		}{Visits: 1, Points: 500, Note: "a customer since the first day"})
+		if b := punch(c, false, state, "read", "read").Batch(); !bytes.Equal(b.State, state) || len(b.Results) != 2 {
+			t.Errorf("%T: reads have left %q", c, b.State)
+		}
+		for _, write := range []string{"visit", "rewrite", "close"} {
+			if b := punch(c, false, state, "read", write).Batch(); bytes.Equal(b.State, state) {
+				t.Errorf("%T: %s has kept the bytes", c, write)
+			}
+			if run := punch(c, true, state, "read", write); run.Unfit() == nil || len(run.Batch().Results) != 1 || !bytes.Equal(run.Batch().State, state) {
+				t.Errorf("%T: %s of an older release: %+v", c, write, run.Batch())
+			}
+		}
+	}
+}
+
+func TestAnOlderReleaseDropsNoField(t *testing.T) {
+	for state, results := range map[string]int{
+		`{"Visits":1,"Trips":null,"Points":0,"Tags":[]}`:      2,
+		`{"Visits":1,"Trips":{"May":[{"To":"x","Miles":3}]}}`: 1,
+		`{"Visits":1,"Trips":null,"Set":{"a":{}}}`:            1,
+		`{"Calls":1,"Trips":null}`:                            0, // the read would say 0
+	} {
+		if b := punch(reprise.JSON, true, []byte(state), "read", "visit").Batch(); len(b.Results) != results || results < 2 && string(b.State) != state {
+			t.Errorf("%s: %d results, want %d; state %s", state, len(b.Results), results, b.State)
+		}
+	}
+}
+
+func TestAnUnchangedStateGetsThePresentKey(t *testing.T) {
+	keys, err := envelope.Parse("encrypt " + envelope.NewKey())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, plain := &envelope.Codec{Keys: keys, Plain: reprise.JSON}, `{"Points":500}`
+	sealed := punch(c, false, []byte(plain), "read").Batch().State
+	if opened, err := keys.Open(sealed); err != nil || !sealed.Encrypted() || string(opened) != plain {
+		t.Errorf("the state is %q, %v", sealed, err)
+	}
+	if again := punch(c, false, sealed, "read").Batch().State; !bytes.Equal(again, sealed) {
+		t.Error("the next read has encrypted the state again")
+	}
+}

@@ -1,0 +1,107 @@
+package partition
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
+)
+
+// droppedShown is for how long the overview shows that fields were dropped.
+const droppedShown = 24 * time.Hour
+
+// dropped counts the states of one kind of entity from which an older release has dropped fields. Its key is like
+// that of the first such entity in the list of entities. A name has one row, or several after a restore.
+type dropped struct {
+	count       int64
+	first, last time.Time
+	reason      string
+	example     history.InstanceID // the last entity
+}
+
+func (d *dropped) fields(c *pack.Codec) {
+	pack.Number(c, &d.count)
+	c.Time(&d.first)
+	c.Time(&d.last)
+	pack.Text(c, &d.reason)
+	pack.Text(c, &d.example)
+}
+
+func droppedPrefix(partition uint32, hub history.TaskHub, id history.InstanceID) []byte {
+	return append(tableKey(partition, TableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
+}
+
+func (a Address) droppedKey() []byte { return append(droppedPrefix(a.Partition, a.Hub, a.ID), 0) }
+
+// NoteDropped records that an older release has dropped fields of an entity's state.
+func NoteDropped(s Store, a Address, reason string, now time.Time) error {
+	name, _ := a.ID.Entity()
+	row, sum := a, dropped{}
+	err := scanDropped(s, droppedPrefix(a.Partition, a.Hub, history.EntityID(name, "")), func(of Address, d dropped) { row, sum = of, d })
+	if err != nil {
+		return err
+	}
+	if now.Sub(sum.last) >= droppedShown {
+		sum = dropped{first: now}
+	}
+	sum.count, sum.last, sum.reason, sum.example = sum.count+1, now, reason, a.ID
+	c := pack.NewRecord(32+len(reason)+len(a.ID), 5)
+	sum.fields(c)
+	s.Set(row.droppedKey(), c.W.Bytes())
+	return nil
+}
+
+// DeleteDropped deletes what [NoteDropped] has recorded in a task hub, and returns the number of rows.
+func DeleteDropped(s Store, partition uint32, hub history.TaskHub) (rows int, err error) {
+	prefix := droppedPrefix(partition, hub, "")
+	if err := scanDropped(s, prefix, func(Address, dropped) { rows++ }); err != nil || rows == 0 {
+		return 0, err
+	}
+	return rows, deleteAll(s, prefix, prefixEnd(prefix))
+}
+
+func (f *finder) findDropped() error {
+	return scanDropped(f.state, droppedPrefix(f.Partition, f.Hub, ""), func(a Address, d dropped) {
+		if name, _ := a.ID.Entity(); f.Now.Sub(d.last) < droppedShown {
+			f.found.note(history.Trouble{
+				Kind: history.TroubleDropped, Title: fmt.Sprintf("an older release has dropped fields of entity %q", name), Name: "@" + name, Detail: d.reason,
+				Count: d.count, Oldest: d.first, Example: d.example, Entities: true, Filter: history.Filter{IDPrefix: history.EntityID(name, "")},
+			})
+		}
+	})
+}
+
+func (c *checker) checkDropped(r Reader) error {
+	return scanDropped(r, tableKey(c.partition, TableDropped, 0), func(a Address, d dropped) {
+		if !a.ID.IsEntity() || d.count < 1 {
+			c.bad("%s has %d states with dropped fields", a, d.count)
+		}
+	})
+}
+
+func describeDropped(key, value []byte) (string, error) {
+	a, d, err := decodeDropped(key, value)
+	return fmt.Sprintf("dropped %s count=%d last=%s %q", a, d.count, clockText(d.last), d.reason), err
+}
+
+func scanDropped(r Reader, prefix []byte, fn func(Address, dropped)) error {
+	return Scan(r, prefix, prefixEnd(prefix), func(key, value []byte) (bool, error) {
+		a, d, err := decodeDropped(key, value)
+		if err != nil {
+			return false, fmt.Errorf("read which fields were dropped: %w", err)
+		}
+		fn(a, d)
+		return true, nil
+	})
+}
+
+func decodeDropped(key, value []byte) (a Address, d dropped, err error) {
+	if a, err = parseEntityKey(key); err != nil || value == nil {
+		return a, d, err
+	}
+	c := pack.OpenRecord(value)
+	d.fields(c)
+	err = c.Close()
+	return a, d, err
+}
