@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/roster"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -52,7 +53,7 @@ type Node struct {
 	// the token. With a mutex, simulated time would stand still while a second crash waits.
 	up chan struct{}
 
-	roster roster
+	roster *roster.Roster
 	hosts  []*host
 	mu     sync.Mutex     // guards the disks and processes of the hosts
 	ended  sync.WaitGroup // processes that have crashed
@@ -70,7 +71,7 @@ type process struct {
 	node    *cluster.Node
 	server  *server.Server
 	door    *bufconn.Listener
-	members *membership
+	members cluster.Membership
 	conns   []net.Conn // the clients' ends
 }
 
@@ -103,7 +104,7 @@ func Labels(labels map[string]string) Option { return func(o *options) { o.label
 func Start(t testing.TB, registry *reprise.Registry, opts ...Option) *Node {
 	t.Helper()
 	n := &Node{
-		t: t, registry: registry, network: peer.NewMemory(1), roster: roster{alive: map[peer.NodeID]*membership{}},
+		t: t, registry: registry, network: peer.NewMemory(1), roster: roster.New(),
 		options: options{patience: 30 * 24 * time.Hour, kept: -1, nodes: 1}, up: make(chan struct{}, 1),
 	}
 	for _, opt := range opts {
@@ -247,7 +248,7 @@ func (n *Node) launch(h *host) error {
 	n.mu.Lock()
 	disk := h.disk
 	n.mu.Unlock()
-	members := &membership{roster: &n.roster}
+	members := n.roster.Process()
 	cfg := cluster.Config{
 		Name: h.name, DataDir: "/data", APIAddr: h.address, Partitions: len(n.hosts), BootstrapExpect: len(n.hosts),
 		OperationWait: -1,              // no other code will come, so a misspelt name fails at once

@@ -109,7 +109,8 @@ var layers = []layer{
 	{packages: []string{"internal/flowview"}, imports: []string{"history", "internal/parse"}},
 	{packages: []string{"internal/units"}, imports: []string{"schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"reprisetest"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "partition/leader", "raftlog", "replay"}, tests: []string{"preflight", "schedule", "timeline", "worker"}},
+	{packages: []string{"internal/roster"}, imports: []string{"cluster", "internal/peer"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"preflight", "schedule", "timeline", "worker"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{".", "history"}, tests: []string{"cluster", "engine", "partition/leader"}},
@@ -130,6 +131,7 @@ var layers = []layer{
 	{packages: []string{"internal/samples/..."}, imports: []string{".", "internal/samples/...", "internal/userfile"}},
 	{packages: []string{"internal/testcluster"}, imports: []string{".", "cluster", "cluster/server", "embedded", "internal/freeaddr", "internal/nodeproc"}},
 	{packages: []string{"internal/testworker"}, imports: []string{"api/durabletask"}},
+	{packages: []string{"internal/outcomes"}, imports: []string{".", "client", "cluster", "cluster/server", "history", "internal/peer", "internal/roster", "outbox", "raftlog", "worker"}},
 	{packages: []string{"internal/sim/..."}, imports: []string{"...", "!bench/...", "!e2e/...", "!cmd/..."}},
 	{packages: []string{"bench/..."}, imports: []string{"...", "!internal/sim/...", "!e2e/...", "!cmd/..."}},
 	{packages: []string{"e2e/..."}, imports: []string{"...", "!internal/sim/...", "!bench/...", "!cmd/..."}},
@@ -144,7 +146,7 @@ var foreign = []struct {
 	why      string
 }{
 	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/testworker", "internal/wiretext"}, "only the network API uses protobuf"},
-	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/sim/...", "internal/testworker"}, "only the network API uses gRPC"},
+	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/outcomes", "internal/sim/...", "internal/testworker"}, "only the network API uses gRPC"},
 	{"github.com/hashicorp/raft", []string{"raftlog/...", "internal/sim/..."}, "only raftlog may depend on the Raft library"},
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},
 	{"go.opentelemetry.io", []string{"otelreprise", "cluster/internal/nodetest"}, "programs that do not use OpenTelemetry must not depend on it"},
@@ -156,6 +158,7 @@ var foreign = []struct {
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to object storage"},
 	{"github.com/johannesboyne/gofakes3", []string{"backup/s3", "cmd/...", "e2e/..."}, "it is object storage for tests"},
 	{"github.com/chromedp", []string{"e2e/journeys"}, "only the tests of the console drive a browser"},
+	{"pgregory.net/rapid", []string{"internal/outcomes"}, "it adds flags to each program"},
 	{"github.com/anishathalye/porcupine", []string{"internal/sim/...", "e2e/..."}, "only tests of the whole use the checker"},
 }
 

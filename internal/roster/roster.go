@@ -1,4 +1,4 @@
-package reprisetest
+package roster
 
 import (
 	"context"
@@ -10,15 +10,21 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// roster replaces gossip: all nodes learn of a change at once. It is safe for concurrent use.
-type roster struct {
+// Roster is the members of one cluster. It is safe for concurrent use.
+type Roster struct {
 	mu    sync.Mutex // guards alive, and the fields of its members
 	alive map[peer.NodeID]*membership
 }
 
+// New returns a roster without members.
+func New() *Roster { return &Roster{alive: map[peer.NodeID]*membership{}} }
+
+// Process returns the membership for a new process. Close it when the process crashes.
+func (r *Roster) Process() cluster.Membership { return &membership{Roster: r} }
+
 // membership is the [cluster.Membership] of one process. Once that has crashed, it changes nothing.
 type membership struct {
-	*roster
+	*Roster
 	self    cluster.Member
 	changed func()
 }

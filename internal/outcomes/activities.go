@@ -1,0 +1,207 @@
+package outcomes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	reflection "google.golang.org/grpc/reflection/grpc_reflection_v1"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+)
+
+var (
+	act         = reprise.NewActivity[call, receipt]("act")
+	actProtobuf = reprise.NewActivity[call, *message]("act.protobuf")
+	refund      = reprise.NewActivity[call, reprise.None]("refund")
+	recall      = reprise.NewActivity[job, reprise.None]("recall") // undoes a child
+	receipts    = reprise.NewStream[receipt]("receipts")
+
+	errRefused  = reprise.NewError("outcomes.refused", "the service refuses")
+	errBusy     = reprise.NewError("outcomes.busy", "the service is busy")
+	errNoAnswer = reprise.NewError("outcomes.no_answer", "the service has not answered")
+	errHalfDone = reprise.NewError("outcomes.half_done", "only one of two accounts was changed")
+	errDead     = errors.New("the process is dead")
+)
+
+// message is any protobuf message that has a text in a oneof.
+type message = reflection.ServerReflectionRequest
+
+// call is the input of an activity.
+type call struct {
+	Path  string
+	After receipt `json:",omitempty"`
+	Time  int64   `json:",omitempty"`
+}
+
+func heldLimiter(path string) reprise.Limiter {
+	return reprise.NewLimiter("held-"+programOf(path), reprise.AtMost(100, time.Second))
+}
+
+// activity is the orchestrator's side of a step.
+func (f frame) activity(o *reprise.Orchestration, s Step) (receipt, error) {
+	in := call{Path: s.Path}
+	if s.has(Chained) {
+		in.After = f.last
+	}
+	if s.has(Dated) {
+		in.Time = o.Now().UnixMicro()
+	}
+	if s.has(Protobuf) {
+		m, err := callActivity(o, f.saga, s, actProtobuf, in)
+		return receipt(m.GetFileByFilename()), err
+	}
+	return callActivity(o, f.saga, s, act, in)
+}
+
+func callActivity[Out any](o *reprise.Orchestration, g *saga, s Step, a reprise.Activity[call, Out], in call) (Out, error) {
+	var opts []reprise.ActivityOption
+	for _, f := range s.With {
+		if opt := activityOption(s, f); opt != nil {
+			opts = append(opts, opt)
+		}
+	}
+	if s.has(NoUndo, Check) {
+		return a.Call(o, in, opts...)
+	}
+	undo := refund.With()
+	if s.has(LocalUndo) {
+		undo = refund.With(reprise.Local())
+	}
+	return reprise.Step(o, g.with(s), a.With(opts...), undo, in).Await(o)
+}
+
+func activityOption(s Step, f Feature) reprise.ActivityOption {
+	switch f {
+	case Local:
+		return reprise.Local()
+	case AtMostOnce:
+		return reprise.AtMostOnce()
+	case Retry, RetryWith:
+		return retries(s)
+	case Timeout, Hangs:
+		return reprise.Timeout(shortLimit)
+	case ScheduleToStart:
+		return reprise.ScheduleToStart(longLimit)
+	case ScheduleToClose:
+		return reprise.ScheduleToClose(longLimit)
+	case Heartbeat:
+		return reprise.HeartbeatTimeout(longLimit)
+	case Limited:
+		return reprise.Uses(reprise.NewLimiter("shared", reprise.AtMost(4, time.Second)))
+	case Held:
+		return reprise.Uses(heldLimiter(s.Path))
+	}
+	return nil
+}
+
+func (c code) bindActivities(r *reprise.Registry) {
+	reprise.Bind(r, act, c.act)
+	reprise.Bind(r, actProtobuf, func(ctx context.Context, in call) (*message, error) {
+		r, err := c.act(ctx, in)
+		return &message{MessageRequest: &reflection.ServerReflectionRequest_FileByFilename{FileByFilename: string(r)}}, err
+	})
+	reprise.Bind(r, refund, reprise.NoOutput(c.refund))
+	reprise.Bind(r, recall, reprise.NoOutput(func(ctx context.Context, j job) error { return c.refund(ctx, call{Path: j.Path}) }))
+}
+
+// begin writes down a request to a service. It returns nil if the process is dead.
+func (c code) begin(ctx context.Context, in call, undo bool) *request {
+	o := c.order(in.Path)
+	q := request{call: in, undo: undo, host: c.process.host.name}
+	if o.steps[in.Path].Do != Check { // a local activity that never asks for its key takes another way
+		a := reprise.Attempt(ctx)
+		q.key, q.instance = a.Key, a.Instance
+	}
+	if c.process.dead() {
+		return nil
+	}
+	return o.ledger.begin(q)
+}
+
+// act is the activity of all steps.
+func (c code) act(ctx context.Context, in call) (r receipt, err error) {
+	o := c.order(in.Path)
+	s, q := o.steps[in.Path], c.begin(ctx, in, false)
+	if q == nil {
+		return "", errDead
+	}
+	defer func() { o.ledger.end(q, err) }()
+	c.at(Began, s.Path)
+	if s.has(Heartbeat) {
+		if err := reprise.Heartbeat(ctx, s.Path); err != nil {
+			return "", err
+		}
+	}
+	if r, err = c.serve(ctx, s, q); err != nil {
+		return "", err
+	}
+	if s.has(Streamed) {
+		if err := receipts.Write(ctx, r); err != nil {
+			return "", unknown(err)
+		}
+	}
+	if s.has(Callback) {
+		token, result := reprise.Attempt(ctx).Token(), r
+		c.trial.spawn(func() {
+			time.Sleep(lag / 4)
+			o.tolerate("complete "+s.Path, client.CompleteActivity(c.trial.ctx, c.trial.client, token, result))
+		})
+		return "", reprise.ErrPending
+	}
+	return r, nil
+}
+
+// serve is the service of a step, as its caller sees it.
+func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err error) {
+	first := q.number == 1
+	if s.has(Stubborn) {
+		time.Sleep(lag)
+	} else if ctx.Err() != nil {
+		return "", context.Cause(ctx)
+	}
+	switch {
+	case c.process.dead():
+		return "", errDead
+	case first && s.has(AnswerLost, Hangs):
+	case first && s.has(Busy):
+		return "", errBusy
+	case s.has(Declined), s.has(Down) && q.life == 0, s.has(DeclinedLater) && !first:
+		return "", errRefused
+	}
+	lost, book := first && s.has(AnswerLost), &c.order(s.Path).ledger
+	switch s.Do {
+	case Check:
+		r = q.receipt(0)
+	case Debit:
+		r, err = c.debit(ctx, s, q, lost)
+	default:
+		if r = book.act(q, 0, s.Do == Charge); lost {
+			err = unknown(errNoAnswer)
+		}
+	}
+	c.at(Acted, s.Path)
+	if first && (s.has(Hangs) && !pause(ctx, time.Minute) || s.has(Slow) && !pause(ctx, lag)) {
+		return "", unknown(context.Cause(ctx))
+	}
+	return r, err
+}
+
+func (c code) refund(ctx context.Context, in call) (err error) {
+	o, q := c.order(in.Path), c.begin(ctx, in, true)
+	if q == nil {
+		return errDead
+	}
+	defer func() { o.ledger.end(q, err) }()
+	if o.steps[in.Path].has(UndoFails) && q.life == 0 {
+		return errRefused
+	}
+	o.ledger.undo(q)
+	c.at(Undone, in.Path)
+	return nil
+}
+
+// unknown marks an error that follows an effect, as the documentation asks.
+func unknown(err error) error { return fmt.Errorf("%w: %w", reprise.ErrOutcomeUnknown, err) }

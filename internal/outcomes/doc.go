@@ -1,0 +1,19 @@
+// Package outcomes runs programs that a seed writes, and judges them by what the outside world has seen.
+//
+// A [Case] is a few programs on one cluster of three real nodes, in simulated time. A [Program] is a tree of steps.
+// Each step has its path in the tree as its name, such as "p2.0.1", and passes it as its input. Services write down
+// path, key and time. The program reports what it saw. The judge compares the two, so it needs no second engine.
+//
+//	features.go     all that a seed can choose, in one table
+//	generate.go     from a seed to a case
+//	interpret.go    the orchestrator, which uses only the public API; also activities.go and account.go
+//	ledger.go       the outside world; also database.go
+//	world.go        nodes and Go workers
+//	order.go        what callers and operators do with one program
+//	fates.go        faults, aimed at moments of a step
+//	judge.go        the rules, which read only evidence.go
+//	shrink.go       from a failure to a small case
+//	newest.go       the only uses of API that the previous release lacks
+//
+// A seed fixes the case, but not the order of goroutines. So a failure may need several runs.
+package outcomes

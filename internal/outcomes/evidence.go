@@ -1,0 +1,176 @@
+package outcomes
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// report is what the code of one instance saw, by path. The path of its job has its own end.
+type report map[string]*sight
+
+// sight is what the code saw of one step.
+type sight struct {
+	Receipt receipt `json:",omitempty"`
+	Error   string  `json:",omitempty"` // for people
+	Causes  cause   `json:",omitempty"` // 0 after a success
+	// SagaFailed says that the step belongs to a saga that has failed, and ToCheck that its error calls for a person.
+	SagaFailed bool `json:",omitempty"`
+	ToCheck    bool `json:",omitempty"`
+}
+
+// cause is a set of things that code can find in an error.
+type cause uint
+
+const (
+	failed cause = 1 << iota // any error
+	refused
+	passing // trouble of a service that the next request does not have
+	timedOut
+	canceled
+	terminated
+	unknownOutcome
+	neverBegan
+	broken // a panic, or an error of the codec
+)
+
+func (r report) of(path string) *sight {
+	if r[path] == nil {
+		r[path] = &sight{}
+	}
+	return r[path]
+}
+
+func (s *sight) end(err error) {
+	if err == nil {
+		return
+	}
+	s.Error, s.Causes = err.Error(), failed
+	s.Error = s.Error[:min(len(s.Error), 200)]
+	add := func(c cause, found bool) {
+		if found {
+			s.Causes |= c
+		}
+	}
+	add(refused, errors.Is(err, errRefused) || errors.Is(err, errGivenUp) || errors.Is(err, errHalfDone))
+	add(passing, errors.Is(err, errBusy) || errors.Is(err, errNoAnswer))
+	add(timedOut, errors.Is(err, reprise.ErrTimeout))
+	add(canceled, errors.Is(err, reprise.ErrCanceled))
+	add(terminated, errors.Is(err, reprise.ErrTerminated))
+	add(unknownOutcome, errors.Is(err, reprise.ErrOutcomeUnknown))
+	add(neverBegan, saysNeverBegan(err))
+	add(broken, errors.As(err, new(*reprise.PanicError)) || errors.As(err, new(*reprise.PayloadError)))
+}
+
+func (s *sight) is(c cause) bool { return s.Causes&c != 0 }
+
+// mayHaveActed reports whether the code must reckon with an effect.
+func (s *sight) mayHaveActed() bool {
+	return !s.is(failed) || s.is(unknownOutcome) || s.is(timedOut|canceled|terminated|broken) && !s.is(neverBegan)
+}
+
+// evidence is all that the judge knows of a program that has ended. Each repair begins another life of the program.
+type evidence struct {
+	steps        tree
+	began, ended time.Time
+	repairs      []Feature
+	met          []Feature
+	troubles     []trouble
+
+	requests []request
+	effects  []effect // of services, and then those of booked
+	booked   []effect // of the entity
+	points   int
+	root     reprise.InstanceID
+	runs     map[reprise.InstanceID]run
+	replies  map[string][]receipt
+}
+
+// run is what callers are told about an instance.
+type run struct {
+	client.Instance
+	life     int // in which it has ended
+	job      job
+	seen     report // nil if the code has not come to its end
+	kept     []receipt
+	streamed []receipt
+}
+
+func (e *evidence) life() int { return len(e.repairs) }
+
+// gather brings the evidence up to date, and reports whether it could.
+func (o *order) gather(e *evidence) bool {
+	o.mu.Lock()
+	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
+	o.mu.Unlock()
+	var ids []reprise.InstanceID
+	e.requests, e.effects, ids = o.ledger.read()
+	e.troubles = o.troublesSince(e.began)
+	problem := o.readAccount(e)
+	before := e.runs
+	e.runs = map[reprise.InstanceID]run{}
+	for _, id := range ids {
+		r, err := o.readRun(id)
+		if errors.Is(err, client.ErrNotFound) && id != e.root { // a fork that was refused
+			continue
+		}
+		if r.life = e.life(); r.Completed.Equal(before[id].Completed) {
+			r.life = before[id].life
+		} else {
+			o.note("%s is %v, and saw %s", id, r.Status, []byte(r.CustomStatus))
+		}
+		e.runs[id], problem = r, errors.Join(problem, err)
+	}
+	if e.ended = e.runs[e.root].Completed; problem != nil {
+		o.complain(callsSucceed, "read the outcome: %v", problem)
+	}
+	return problem == nil
+}
+
+func (o *order) readRun(id reprise.InstanceID) (r run, err error) {
+	if r.Instance, err = o.client.Status(o.ctx, id); err != nil {
+		return r, err
+	}
+	err = json.Unmarshal(r.Input, &r.job)
+	if len(r.CustomStatus) > 0 && r.Status != history.Terminated {
+		err = errors.Join(err, json.Unmarshal(r.CustomStatus, &r.seen))
+	}
+	if r.Status == history.Completed {
+		err = errors.Join(err, json.Unmarshal(r.Output, &r.kept))
+	}
+	if slices.Contains(o.program.features(), Streamed) {
+		for item, problem := range client.Read(o.ctx, o.client, id, receipts, client.FinalOnly(), client.NoWait()) {
+			if _, ended := errors.AsType[*client.EndedError](problem); !ended {
+				r.streamed, err = append(r.streamed, item.Value), errors.Join(err, problem)
+			}
+		}
+	}
+	return r, err
+}
+
+func (o *order) readAccount(e *evidence) error {
+	if !o.usesAccount() {
+		return nil
+	}
+	a, _, err := client.ReadEntity(o.ctx, o.client, accountOf(o.name))
+	o.note("the account has %v, and %d points", a.Entries, a.Profile.Points)
+	before := e.booked
+	e.booked, e.points = nil, a.Profile.Points
+	for i, entry := range a.Entries {
+		f := effect{request: request{call: call{Path: entry.Path}, instance: entry.Instance, life: e.life()}, receipt: entry.Receipt, void: entry.Void, voided: e.life()}
+		if i < len(before) {
+			if f.life = before[i].life; before[i].void {
+				f.voided = before[i].voided
+			}
+		}
+		e.booked = append(e.booked, f)
+	}
+	e.effects = append(e.effects, e.booked...)
+	return err
+}

@@ -1,0 +1,160 @@
+package outcomes
+
+// Feature is something that a seed can choose. Its value is its name in Go, so that a case prints as code.
+type Feature string
+
+// Kinds of steps. A step with an effect belongs to the saga around it; each execution has one.
+const (
+	Charge   Feature = "Charge"   // an activity calls a bank that honours keys
+	Debit    Feature = "Debit"    // an activity changes a database with outbox.Once
+	Mail     Feature = "Mail"     // an activity calls a service without keys
+	Check    Feature = "Check"    // an activity without an effect
+	Book     Feature = "Book"     // calls an entity
+	Award    Feature = "Award"    // the same, with a field that only release 2 knows; one process has that release
+	Peek     Feature = "Peek"     // calls an operation that only reads
+	Signal   Feature = "Signal"   // signals an entity
+	Sleep    Feature = "Sleep"    // waits for a timer
+	Event    Feature = "Event"    // waits for an event
+	Update   Feature = "Update"   // waits for an update, and replies
+	Fail     Feature = "Fail"     // returns an error
+	Continue Feature = "Continue" // continues as new with the remaining steps
+
+	Sequence Feature = "Sequence"
+	Parallel Feature = "Parallel"
+	Race     Feature = "Race" // the first step that ends cancels the others
+	Saga     Feature = "Saga"
+	Child    Feature = "Child"
+)
+
+// Options of steps: what the code asks for.
+const (
+	Local           Feature = "Local"
+	AtMostOnce      Feature = "AtMostOnce"
+	Retry           Feature = "Retry"
+	RetryWith       Feature = "RetryWith"
+	Timeout         Feature = "Timeout"
+	ScheduleToStart Feature = "ScheduleToStart"
+	ScheduleToClose Feature = "ScheduleToClose"
+	Within          Feature = "Within"
+	Heartbeat       Feature = "Heartbeat"
+	Callback        Feature = "Callback" // the activity is completed from outside
+	Limited         Feature = "Limited"
+	Held            Feature = "Held" // an operator holds its limiter for a while
+	Queued          Feature = "Queued"
+	Locked          Feature = "Locked" // in a critical section
+	Streamed        Feature = "Streamed"
+	Chained         Feature = "Chained"  // the input has the result of the step before
+	Dated           Feature = "Dated"    // the input has the time
+	Protobuf        Feature = "Protobuf" // the result is a protobuf message
+	Large           Feature = "Large"    // the state of the entity needs several rows
+	Twice           Feature = "Twice"    // the activity calls its helper for two accounts
+	Caught          Feature = "Caught"   // the program goes on after an error
+	NoUndo          Feature = "NoUndo"
+	LocalUndo       Feature = "LocalUndo"
+	Buggy           Feature = "Buggy" // a bad release panics before the step, until it is replaced
+)
+
+// Options of steps: how the service behaves.
+const (
+	Declined      Feature = "Declined"      // it refuses
+	Down          Feature = "Down"          // it refuses until an operator repairs the order
+	DeclinedLater Feature = "DeclinedLater" // it refuses all requests but the first
+	Busy          Feature = "Busy"          // it turns the first request away
+	AnswerLost    Feature = "AnswerLost"    // it acts on the first request, and the answer is lost
+	Hangs         Feature = "Hangs"         // it acts on the first request, and never answers
+	Slow          Feature = "Slow"          // it answers the first request late
+	Stubborn      Feature = "Stubborn"      // it acts late, even if the attempt was canceled
+	UndoFails     Feature = "UndoFails"
+)
+
+// Fates, which strike at a [Moment] of a step.
+const (
+	Crash       Feature = "Crash"     // of the node or worker that runs the code
+	CrashNode   Feature = "CrashNode" // of any node
+	Blackout    Feature = "Blackout"  // all nodes crash
+	Isolate     Feature = "Isolate"   // a node is cut off from the others
+	Stop        Feature = "Stop"      // a planned restart of the node or worker that runs the code
+	Rolling     Feature = "Rolling"   // a planned restart of all nodes
+	CodecFails  Feature = "CodecFails"
+	CodecOutage Feature = "CodecOutage" // for a while, with errors that are marked as transient
+	Cancel      Feature = "Cancel"
+	Terminate   Feature = "Terminate"
+	Suspend     Feature = "Suspend"
+	Read        Feature = "Read" // callers read the entity
+)
+
+// Repairs: what an operator does when the program has ended.
+const (
+	Rewind     Feature = "Rewind"
+	RewindRedo Feature = "RewindRedo" // undone steps run again
+	RewindKeep Feature = "RewindKeep" // the operator answers for undone steps
+	Restart    Feature = "Restart"
+	Fork       Feature = "Fork"
+	ForkRedo   Feature = "ForkRedo"
+)
+
+// Settings of a cluster.
+const (
+	Workers Feature = "Workers" // Go workers have the code
+	Replays Feature = "Replays" // nodes keep no execution in memory
+)
+
+// role says where a feature stands in a case.
+type role int
+
+const (
+	asLeaf role = iota
+	asBlock
+	asOption
+	asFate
+	asRepair
+	asSetting
+)
+
+type features = []Feature
+
+var (
+	services   = features{Charge, Debit, Mail}
+	activities = features{Charge, Debit, Mail, Check}
+	retriable  = features{Charge, Debit, Mail, Check, Child}
+	operations = features{Book, Award}
+)
+
+// catalog has all features. Simple ones come first, because a case shrinks towards them.
+var catalog = []struct {
+	role    role
+	percent int // of the seeds that switch each feature on
+	all     features
+	on      features // the kinds of steps that take the option; nil: all
+	without features // options that rule it out
+}{
+	{role: asLeaf, percent: 100, all: features{Charge}},
+	{role: asLeaf, percent: 35, all: features{Fail, Check, Debit}},
+	{role: asLeaf, percent: 18, all: features{Sleep, Mail, Book, Award, Peek, Signal, Event, Update, Continue}},
+	{role: asBlock, percent: 40, all: features{Sequence, Parallel, Child}},
+	{role: asBlock, percent: 20, all: features{Saga, Race}},
+
+	{role: asOption, percent: 45, all: features{Local}, on: activities},
+	{role: asOption, percent: 25, all: features{Retry, Timeout}, on: retriable},
+	{role: asOption, percent: 25, all: features{RetryWith}, on: retriable, without: features{Retry}},
+	{role: asOption, percent: 15, all: features{AtMostOnce, ScheduleToStart, ScheduleToClose, Heartbeat, Held}, on: activities, without: features{Local}},
+	{role: asOption, percent: 15, all: features{Limited}, on: activities, without: features{Local, Held}},
+	{role: asOption, percent: 10, all: features{Callback}, on: services, without: features{Local, Protobuf, Streamed}},
+	{role: asOption, percent: 20, all: features{Caught, Within}},
+	{role: asOption, percent: 8, all: features{Buggy}},
+	{role: asOption, percent: 25, all: features{Queued}, on: features{Child}},
+	{role: asOption, percent: 20, all: features{Locked, Large}, on: operations},
+	{role: asOption, percent: 15, all: features{Chained, Dated, Streamed, LocalUndo, Stubborn}, on: services},
+	{role: asOption, percent: 8, all: features{Protobuf, UndoFails, Hangs}, on: services},
+	{role: asOption, percent: 15, all: features{Twice}, on: features{Debit}},
+	{role: asOption, percent: 30, all: features{NoUndo}, on: features{Charge, Debit, Mail, Book, Award, Child}},
+	{role: asOption, percent: 22, all: features{Declined, Down, DeclinedLater, Busy, Slow}, on: activities},
+	{role: asOption, percent: 30, all: features{AnswerLost}, on: services},
+
+	{role: asFate, percent: 25, all: features{Crash, Cancel, Stop}},
+	{role: asFate, percent: 12, all: features{CodecFails, CodecOutage, Terminate, Suspend, Read, Rolling}},
+	{role: asFate, percent: 8, all: features{CrashNode, Blackout, Isolate}},
+	{role: asRepair, percent: 25, all: features{Rewind, RewindRedo}},
+	{role: asRepair, percent: 12, all: features{RewindKeep, Restart, Fork, ForkRedo}},
+	{role: asSetting, percent: 35, all: features{Workers, Replays}},
+}

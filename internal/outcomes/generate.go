@@ -1,0 +1,106 @@
+package outcomes
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"pgregory.net/rapid"
+)
+
+const (
+	programsPerCase = 40
+	maxDepth        = 2
+)
+
+// Generator writes the case of a seed. Each seed switches most features off, so that the others meet often.
+type Generator struct {
+	seed int
+	on   map[role][]Feature
+}
+
+// NewGenerator returns the generator of a positive seed. The features in with are always on, those in without never.
+func NewGenerator(seed int, with, without []Feature) Generator {
+	g := Generator{seed, map[role][]Feature{}}
+	dice := rand.New(rand.NewPCG(uint64(seed), 0))
+	for _, row := range catalog {
+		for _, f := range row.all {
+			if dice.IntN(100) < row.percent && (row.percent == 100 || !slices.Contains(without, f)) || slices.Contains(with, f) {
+				g.on[row.role] = append(g.on[row.role], f)
+			}
+		}
+	}
+	return g
+}
+
+// Case returns the case.
+func (g Generator) Case() Case {
+	c := Case{With: g.on[asSetting]}
+	for i := range programsPerCase {
+		c.Programs = append(c.Programs, g.program().Example(g.seedOf(i)))
+	}
+	return c
+}
+
+// seedOf gives each program a seed of its own, so that it can shrink alone.
+func (g Generator) seedOf(program int) int { return g.seed*programsPerCase + program }
+
+func (g Generator) program() *rapid.Generator[Program] {
+	return rapid.Custom(func(t *rapid.T) Program {
+		p := Program{Steps: rapid.SliceOfN(g.step(nil), 1, 6).Draw(t, "steps")}
+		p.Then = some(t, g.on[asRepair], 3, func(t *rapid.T, f Feature) Repair {
+			if back := rapid.IntRange(0, 9).Draw(t, "back"); f == Fork || f == ForkRedo {
+				return Repair{f, back}
+			}
+			return Repair{Do: f}
+		})
+		p.Queued = rapid.Bool().Draw(t, "queued") && slices.Contains(g.on[asOption], Queued)
+		return p
+	})
+}
+
+// step returns the generator of a step inside the given blocks.
+func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
+	kinds := slices.DeleteFunc(slices.Clone(g.on[asLeaf]), func(f Feature) bool {
+		return f == Continue && len(inside) > 0 && inside[len(inside)-1] != Child ||
+			(f == Event || f == Update) && slices.Contains(inside, Child) // callers know only the root
+	})
+	if len(inside) < maxDepth {
+		kinds = append(kinds, g.on[asBlock]...)
+	}
+	return rapid.Custom(func(t *rapid.T) Step {
+		s := Step{Do: rapid.SampledFrom(kinds).Draw(t, "kind")}
+		s.With = fitting(s.Do, some(t, g.on[asOption], 6, func(_ *rapid.T, f Feature) Feature { return f }))
+		s.Fates = some(t, g.on[asFate], 1, func(t *rapid.T, f Feature) Fate {
+			moments := []Moment{Reached, Passed}
+			if s.has(activities...) || s.has(operations...) {
+				moments = []Moment{Acted, Reached, Passed, Began, Undone}
+			}
+			return Fate{f, rapid.SampledFrom(moments).Draw(t, "moment"), rapid.IntRange(0, len(delays)-1).Draw(t, "n")}
+		})
+		if slices.Contains(g.on[asBlock], s.Do) {
+			s.Steps = rapid.SliceOfN(g.step(append(slices.Clone(inside), s.Do)), 1, 4).Draw(t, "steps")
+		}
+		return s
+	})
+}
+
+// some draws up to most features, and makes a value of each.
+func some[T any](t *rapid.T, from []Feature, most int, value func(*rapid.T, Feature) T) []T {
+	if len(from) == 0 {
+		return nil
+	}
+	one := rapid.Custom(func(t *rapid.T) T { return value(t, rapid.SampledFrom(from).Draw(t, "feature")) })
+	return rapid.SliceOfN(one, 0, most).Draw(t, "features")
+}
+
+// fitting returns those of the options that a step of the kind can have together.
+func fitting(kind Feature, options []Feature) (fit []Feature) {
+	for _, row := range catalog {
+		for _, f := range row.all {
+			if slices.Contains(options, f) && kind != Continue && (row.on == nil || slices.Contains(row.on, kind)) && !overlap(row.without, options) {
+				fit = append(fit, f)
+			}
+		}
+	}
+	return fit
+}

@@ -1,0 +1,234 @@
+package outcomes
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise"
+)
+
+const (
+	attempts = 3
+	// A service that is Slow or Stubborn takes lag: more than shortLimit, and less than longLimit.
+	shortLimit, lag, longLimit = 700 * time.Millisecond, time.Second, 2 * time.Second
+)
+
+var (
+	interpret = reprise.NewOrchestrator[job, []receipt]("interpret")
+	// queues has one queue for each depth, because a child cannot wait in that of its parent.
+	queues = [maxDepth + 1]reprise.Queue{
+		reprise.NewQueue("roots", reprise.PerKey(4)), reprise.NewQueue("children", reprise.PerKey(1)), reprise.NewQueue("inner", reprise.PerKey(1)),
+	}
+	errGivenUp = reprise.NewError("outcomes.given_up", "the program gives up")
+)
+
+// job is the input of the orchestrator. Its output is the receipts of the effects that it relies on.
+type job struct {
+	Path  string
+	Steps []Step
+	// Seen and Kept come from the executions before a continue-as-new.
+	Seen report    `json:",omitempty"`
+	Kept []receipt `json:",omitempty"`
+}
+
+// frame is what the interpreter knows at a step.
+type frame struct {
+	code
+	seen report
+	saga *saga
+	last receipt // of the step before
+}
+
+// saga is a saga with the paths of its steps.
+type saga struct {
+	reprise.Saga
+	paths []string
+}
+
+// interpret runs the steps of a job, and leaves its report as the custom status.
+func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
+	c.order(j.Path).enrol(o.InstanceID(), o.Parent())
+	f := frame{code: c, seen: j.Seen}
+	if f.seen == nil {
+		f.seen = report{}
+	}
+	kept, err := f.inSaga(o, func(f frame) ([]receipt, error) {
+		end := slices.IndexFunc(j.Steps, func(s Step) bool { return s.Do == Continue })
+		if end < 0 {
+			return f.sequence(o, j.Steps)
+		}
+		kept, err := f.sequence(o, j.Steps[:end])
+		if err != nil {
+			return nil, err
+		}
+		f.at(Reached, j.Steps[end].Path)
+		f.at(Passed, j.Steps[end].Path)
+		return nil, interpret.ContinueAsNew(o, job{j.Path, j.Steps[end+1:], f.seen, append(j.Kept, kept...)})
+	})
+	if reprise.IsContinueAsNew(err) {
+		return nil, err
+	}
+	f.seen.of(j.Path).end(err)
+	text, problem := json.Marshal(f.seen)
+	return append(j.Kept, kept...), cmp.Or(problem, o.SetCustomStatus(reprise.Raw(text)), err)
+}
+
+func (f frame) inSaga(o *reprise.Orchestration, body func(frame) ([]receipt, error)) (kept []receipt, err error) {
+	f.saga = &saga{}
+	func() {
+		defer f.saga.Compensate(o, &err)
+		kept, err = body(f)
+	}()
+	if err != nil && !reprise.IsContinueAsNew(err) {
+		_, named := errors.AsType[*reprise.CompensationError](err)
+		for _, path := range f.saga.paths {
+			f.seen.of(path).SagaFailed, f.seen.of(path).ToCheck = true, named
+		}
+	}
+	return kept, err
+}
+
+func (f frame) sequence(o *reprise.Orchestration, steps []Step) (kept []receipt, _ error) {
+	for _, s := range steps {
+		more, err := f.step(o, s)
+		if err != nil {
+			return nil, err
+		}
+		kept, f.last = append(kept, more...), f.seen.of(s.Path).Receipt
+	}
+	return kept, nil
+}
+
+// step runs a step with the options that all kinds have, and notes its outcome.
+func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error) {
+	f.at(Reached, s.Path)
+	if s.has(Buggy) && f.process.release == badRelease {
+		panic("a bug in the release")
+	}
+	if s.has(Within) {
+		err = o.Within(shortLimit, func(o *reprise.Orchestration) (err error) {
+			kept, err = f.do(o, s)
+			return err
+		})
+	} else {
+		kept, err = f.do(o, s)
+	}
+	f.seen.of(s.Path).end(err)
+	f.at(Passed, s.Path)
+	if err == nil {
+		return kept, nil
+	}
+	if s.has(Caught) {
+		return nil, nil
+	}
+	return nil, err
+}
+
+func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
+	switch s.Do {
+	case Charge, Debit, Mail, Check:
+		return f.keep(o, s, f.activity)
+	case Book, Award, Peek, Signal:
+		return f.keep(o, s, f.operation)
+	case Event, Update:
+		return f.keep(o, s, f.message)
+	case Sleep:
+		return nil, o.Sleep(lag / 2)
+	case Fail:
+		return nil, errGivenUp
+	case Sequence:
+		return f.sequence(o, s.Steps)
+	case Parallel, Race:
+		return f.parallel(o, s)
+	case Saga:
+		return f.inSaga(o, func(f frame) ([]receipt, error) { return f.sequence(o, s.Steps) })
+	case Child:
+		return f.child(o, s)
+	}
+	return nil, fmt.Errorf("step %s cannot be a %s", s.Path, s.Do)
+}
+
+// keep notes the result of a step, and returns it if it stands for an effect.
+func (f frame) keep(o *reprise.Orchestration, s Step, do func(*reprise.Orchestration, Step) (receipt, error)) ([]receipt, error) {
+	r, err := do(o, s)
+	if f.seen.of(s.Path).Receipt = r; s.has(services...) || s.has(operations...) {
+		return []receipt{r}, err
+	}
+	return nil, err
+}
+
+func (f frame) parallel(o *reprise.Orchestration, s Step) (kept []receipt, _ error) {
+	err := o.Scope(func(scope *reprise.Orchestration) error {
+		var group reprise.WaitGroup
+		var errs []error
+		for _, branch := range s.Steps {
+			group.Go(scope, func(o *reprise.Orchestration) {
+				more, err := f.step(o, branch)
+				if kept, errs = append(kept, more...), append(errs, err); s.Do == Race {
+					scope.Cancel(nil)
+				}
+			})
+		}
+		if err := o.Shielded(group.Wait); err != nil || s.Do == Parallel {
+			return errors.Join(append(errs, err)...)
+		}
+		return errs[0]
+	})
+	return kept, err
+}
+
+func (f frame) child(o *reprise.Orchestration, s Step) ([]receipt, error) {
+	var opts []reprise.ChildOption
+	if s.has(Retry, RetryWith) {
+		opts = append(opts, retries(s))
+	}
+	if s.has(Timeout) {
+		opts = append(opts, reprise.Timeout(shortLimit))
+	}
+	if s.has(Queued) {
+		opts = append(opts, reprise.InQueue(queues[strings.Count(s.Path, ".")], programOf(s.Path)))
+	}
+	in := job{Path: s.Path, Steps: s.Steps}
+	if s.has(NoUndo) {
+		return interpret.Call(o, in, opts...)
+	}
+	return reprise.Step(o, f.saga.with(s), interpret.With(opts...), recall, in).Await(o)
+}
+
+// with notes that a step belongs to the saga.
+func (g *saga) with(s Step) *reprise.Saga {
+	g.paths = append(g.paths, s.Path)
+	return &g.Saga
+}
+
+func retries(s Step) reprise.Retries {
+	const wait = 100 * time.Millisecond
+	if s.has(Retry) {
+		return reprise.Retry(attempts, wait)
+	}
+	return reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return wait, c.Attempt < attempts })
+}
+
+func eventOf(s Step) reprise.Event[receipt] { return reprise.NewEvent[receipt](s.Path) }
+
+func updateOf(s Step) reprise.Update[receipt, receipt] {
+	return reprise.NewUpdate[receipt, receipt](s.Path)
+}
+
+func (f frame) message(o *reprise.Orchestration, s Step) (receipt, error) {
+	if s.Do == Event {
+		return eventOf(s).Await(o)
+	}
+	asked, err := updateOf(s).Receive(o).Await(o)
+	if err != nil {
+		return "", err
+	}
+	reply := receipt(fmt.Sprint(s.Path, "#", o.Now().UnixMicro())) // another turn would give another one
+	asked.Reply(reply, nil)
+	return reply, nil
+}

@@ -1,0 +1,273 @@
+package outcomes
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+)
+
+// Rule is something that must hold for each program.
+type Rule string
+
+// A key stands for one call, and a call has one key.
+const (
+	keyHasOneCall  Rule = "a key stands for one call"
+	callActsOnce   Rule = "a call has its effect once"
+	successIsReal  Rule = "a step that succeeded has had its own effect"
+	effectIsKnown  Rule = "the code knows of each effect that may exist"
+	stateIsKept    Rule = "an entity loses nothing"
+	callersAreTold Rule = "callers are told what the code saw"
+)
+
+// A saga ends whole or undone.
+const (
+	completedIsWhole Rule = "a run that completed has its effects in force"
+	failedIsUndone   Rule = "a saga that failed has no effect in force"
+	undoComesLast    Rule = "a step does not act after its undo"
+	undoIsNeeded     Rule = "no undo runs for a step that cannot have acted"
+)
+
+// Transient trouble changes when a run ends, not how.
+const (
+	errorIsAskedFor Rule = "each error comes from a service, an operator or a limit of the code"
+	runsEnd         Rule = "each run ends"
+	callsSucceed    Rule = "a patient caller gets an answer"
+)
+
+// judge applies the rules to the present life of a program.
+type judge struct {
+	*evidence
+	complain func(r Rule, format string, args ...any)
+}
+
+// judge complains of causes before their consequences.
+func (e *evidence) judge(complain func(Rule, string, ...any)) {
+	j := judge{e, complain}
+	j.keys()
+	j.repetitions()
+	j.ends()
+	j.eachSight(j.cause)
+	j.eachSight(j.success)
+	j.eachSight(j.answers)
+	j.unknownEffects()
+	j.state()
+	if !slices.Contains(e.repairs, RewindKeep) { // the operator has taken the saga over
+		j.whole()
+		j.eachSight(j.undone)
+		j.eachSight(j.needlessUndo)
+	}
+}
+
+func (j judge) eachSight(rule func(run, Step, *sight)) {
+	for _, id := range slices.Sorted(maps.Keys(j.runs)) {
+		r := j.runs[id]
+		for _, path := range slices.Sorted(maps.Keys(r.seen)) {
+			if r.life == j.life() && path != r.job.Path {
+				rule(r, j.steps[path], r.seen[path])
+			}
+		}
+	}
+}
+
+func (j judge) keys() {
+	first := map[string]request{}
+	for _, q := range j.requests {
+		if p, known := first[q.key]; !known {
+			first[q.key] = q
+		} else if q.key != "" && (p.call != q.call || p.undo != q.undo || p.instance != q.instance || j.startedAnew(p.life, q.life)) {
+			j.complain(keyHasOneCall, "%v and %v have the key %s", p.call, q.call, q.key)
+		}
+	}
+}
+
+func (j judge) repetitions() {
+	for i, b := range j.effects {
+		for _, a := range j.effects[:i] {
+			s := j.steps[a.Path]
+			switch {
+			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
+			case a.life < b.life && (a.call != b.call || a.void && a.voided < b.life): // a rewind has made it another call
+			case s.Do == Mail && a.key == b.key && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || a.life < b.life):
+			default:
+				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)
+			}
+		}
+	}
+}
+
+// ends checks that each instance has ended as its code has decided, or as an operator has.
+func (j judge) ends() {
+	for id, r := range j.runs {
+		switch end := r.seen[r.job.Path]; {
+		case r.Status == history.Terminated && slices.Contains(j.met, Terminate):
+		case end == nil && r.Status == history.Canceled && j.allowed(r.job.Path)&canceled != 0: // before it began
+		case end == nil || end.is(broken) || end.is(failed) == (r.Status == history.Completed):
+			j.complain(errorIsAskedFor, "%s is %v: %v", id, r.Status, reprise.ErrorOf(reprise.JSON, r.Failure))
+		}
+	}
+}
+
+func (j judge) cause(r run, s Step, saw *sight) {
+	allowed := j.allowed(s.Path)
+	for _, inner := range flat(s.Steps) {
+		allowed |= j.allowed(inner.Path)
+		if inner.has(UndoFails) {
+			allowed |= refused
+		}
+	}
+	if saw.is(broken) || saw.is(failed) && !saw.is(allowed) {
+		j.complain(errorIsAskedFor, "%s of %s failed: %s", s.Path, r.ID, saw.Error)
+	}
+}
+
+// allowed returns the causes for which a step may fail.
+func (j judge) allowed(path string) (all cause) {
+	s := j.steps[path]
+	allow := func(c cause, asked bool) {
+		if asked {
+			all |= c
+		}
+	}
+	allow(refused, s.has(Fail, Declined, Down, DeclinedLater, Twice))
+	allow(passing, s.has(Busy, AnswerLost) && (!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || j.troubles != nil))
+	allow(timedOut|canceled, j.steps.around(path, Within, Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat))
+	allow(canceled, j.steps.around(path, Race) || slices.Contains(j.met, Cancel))
+	allow(terminated, slices.Contains(j.met, Terminate))
+	allow(unknownOutcome, s.has(AtMostOnce) && (j.troubles != nil || slices.Contains(j.met, CodecOutage)))
+	return all
+}
+
+func (j judge) success(r run, s Step, saw *sight) {
+	real := true
+	switch {
+	case saw.is(failed):
+	case s.has(services...) || s.has(operations...) || s.Do == Signal:
+		real = slices.ContainsFunc(j.effects, func(f effect) bool {
+			return f.Path == s.Path && f.part == 0 && (f.receipt == saw.Receipt || s.Do == Signal)
+		})
+	case s.has(Check, Peek, Event, Update):
+		real = strings.HasPrefix(string(saw.Receipt), s.Path+"#")
+	}
+	if !real {
+		j.complain(successIsReal, "%s of %s got %q", s.Path, r.ID, saw.Receipt)
+	}
+}
+
+func (j judge) answers(r run, s Step, saw *sight) {
+	for _, reply := range j.replies[s.Path] {
+		if reply != saw.Receipt {
+			j.complain(callersAreTold, "the caller of %s got %q, and the code replied %q", s.Path, reply, saw.Receipt)
+		}
+	}
+	if s.has(Streamed) && !saw.is(failed) && j.life() == 0 {
+		items := slices.DeleteFunc(slices.Clone(r.streamed), func(item receipt) bool { return !strings.HasPrefix(string(item), s.Path+"#") })
+		if !slices.Equal(items, []receipt{saw.Receipt}) {
+			j.complain(callersAreTold, "the stream of %s has %q, and the code saw %q", r.ID, items, saw.Receipt)
+		}
+	}
+}
+
+func (j judge) unknownEffects() {
+	for _, f := range j.effects {
+		r := j.runs[f.instance]
+		if saw := r.seen[f.Path]; f.life == j.life() && r.Status != history.Terminated && (saw == nil || !saw.mayHaveActed()) {
+			j.complain(effectIsKnown, "%s exists, and %s saw %+v", f.receipt, f.instance, saw)
+		}
+	}
+}
+
+func (j judge) state() {
+	awards := 0
+	for _, f := range j.booked {
+		if j.steps[f.Path].Do == Award {
+			awards++
+		}
+	}
+	if awards != j.points {
+		j.complain(stateIsKept, "%d awards have made %d points", awards, j.points)
+	}
+}
+
+func (j judge) whole() {
+	for _, f := range j.effects {
+		if f.void && slices.Contains(j.runs[j.root].kept, f.receipt) && !j.undoneByOthers(f) {
+			j.complain(completedIsWhole, "%s relies on %s, which was undone", j.root, f.receipt)
+		}
+	}
+}
+
+// undoneByOthers reports whether the receipt came in the input of a restart, from before a continue-as-new.
+func (j judge) undoneByOthers(f effect) bool {
+	return slices.Contains(j.repairs, Restart) && slices.Contains(j.runs[j.root].job.Kept, f.receipt)
+}
+
+func (j judge) undone(r run, s Step, saw *sight) {
+	if !saw.SagaFailed || saw.ToCheck && s.has(UndoFails) {
+		return
+	}
+	for _, f := range j.effects {
+		if f.void || f.receipt != saw.Receipt && (j.startedAnew(f.life, j.life()) || !j.answersFor(r, s, f)) {
+			continue
+		}
+		late := slices.ContainsFunc(j.requests, func(q request) bool {
+			return q.undo && q.instance == r.ID && q.Path == s.Path && q.life == f.life && !q.from.After(f.at)
+		})
+		if !late {
+			j.complain(failedIsUndone, "%s is in force, and %s saw %+v", f.receipt, r.ID, saw)
+		} else if !j.crashed(f.from, f.at) { // nobody can wait for an attempt that is lost
+			j.complain(undoComesLast, "%s came after the undo of %s, which saw %+v", f.receipt, s.Path, saw)
+		}
+	}
+}
+
+// answersFor reports whether the undo of a step must take an effect back. A child that fails with an ordinary error
+// answers for its effects itself.
+func (j judge) answersFor(r run, s Step, f effect) bool {
+	if s.Do != Child {
+		return f.Path == s.Path && f.instance == r.ID
+	}
+	child := j.runs[f.instance]
+	end := child.seen[s.Path]
+	return j.steps[f.Path].has(services...) && child.Parent == r.ID && child.job.Path == s.Path && end != nil && end.mayHaveActed()
+}
+
+// needlessUndo checks steps that only waited for a limiter, or were refused. After a crash, the cluster may not know that.
+func (j judge) needlessUndo(r run, s Step, saw *sight) {
+	var undo time.Time
+	began := false
+	for _, q := range j.requests {
+		switch {
+		case q.Path != s.Path || q.instance != r.ID:
+		case q.undo:
+			undo = q.from
+		case errors.Is(q.err, errRefused) || errors.Is(q.err, errBusy):
+			began = true
+		default:
+			return
+		}
+	}
+	if undo.IsZero() || j.life() > 0 || j.crashed(j.began, undo) || s.has(Local) && j.troubles != nil {
+		return
+	}
+	waited := !began && s.has(Held) && undo.Before(j.began.Add(holdTime))
+	if waited || began && saw.is(refused|passing) && !s.has(Timeout, Hangs, Heartbeat) || s.Do != Child && !saw.mayHaveActed() {
+		j.complain(undoIsNeeded, "%s of %s was undone after: %s", s.Path, r.ID, saw.Error)
+	}
+}
+
+// startedAnew reports whether an operator has asked for new effects between two lives.
+func (j judge) startedAnew(from, to int) bool {
+	return from < to && overlap(j.repairs[from:to], features{Restart, Fork, ForkRedo})
+}
+
+// crashed reports whether a host had unplanned trouble between two times.
+func (j judge) crashed(from, to time.Time) bool {
+	return slices.ContainsFunc(j.troubles, func(t trouble) bool {
+		return t.fate != Stop && t.fate != Rolling && !t.from.After(to) && (t.to.IsZero() || t.to.After(from))
+	})
+}

@@ -1,0 +1,231 @@
+package outcomes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// holdTime is how long the limiter of steps that are Held stays closed after the start.
+const holdTime = 8 * time.Second
+
+// order is one run of a program, with its callers and its operator. It is safe for concurrent use.
+type order struct {
+	*trial
+	number  int
+	name    string
+	program Program
+	steps   tree
+	ledger  ledger
+	asking  atomic.Int32 // requests of fates that are under way
+
+	mu       sync.Mutex // guards the fields below
+	root     reprise.InstanceID
+	come     map[string]bool // moments
+	met      []Feature
+	keys     keyService
+	replies  map[string][]receipt // to the updates of the present life, by path
+	notes    []note
+	problems []Problem
+}
+
+// tree has the steps of a program by their paths.
+type tree map[string]Step
+
+// around reports whether a step, or a block around it, has one of the features.
+func (t tree) around(path string, some ...Feature) bool {
+	for end := range len(path) + 1 {
+		if under(path, path[:end]) && t[path[:end]].has(some...) {
+			return true
+		}
+	}
+	return false
+}
+
+func newOrder(r *trial, number int, p Program) *order {
+	o := &order{trial: r, number: number, name: programName(number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
+	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
+	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
+	for _, s := range flat(o.program.Steps) {
+		o.steps[s.Path] = s
+	}
+	return o
+}
+
+// run starts the program, and has it judged whenever it has ended: at first, and after each repair.
+func (o *order) run() {
+	e := &evidence{steps: o.steps, began: time.Now()}
+	if err := o.place(); err != nil {
+		o.complain(callsSucceed, "start: %v", err)
+	}
+	for repairs := o.program.Then; o.sound(); {
+		if o.await() && o.gather(e) {
+			e.judge(o.complain)
+		}
+		for len(repairs) > 0 && o.sound() && !o.repair(repairs[0], e) {
+			repairs = repairs[1:]
+		}
+		if len(repairs) == 0 {
+			break
+		}
+		repairs = repairs[1:]
+	}
+	for _, t := range o.troublesSince(e.began) {
+		o.mu.Lock()
+		if e.ended.IsZero() || t.from.Before(e.ended) {
+			o.met = append(o.met, t.fate)
+		}
+		o.notes = append(o.notes, note{t.from, fmt.Sprint(t.fate, " of ", t.host)})
+		o.mu.Unlock()
+	}
+}
+
+func (o *order) place() error {
+	if slices.Contains(o.program.features(), Held) {
+		l := heldLimiter(o.name)
+		if _, err := o.client.Limiters().Change(o.ctx, history.LimiterChange{Limiter: l.Name(), Set: history.RateSettings{Calls: new(l.Rates().Calls)}}); err != nil {
+			return err
+		}
+		if _, err := o.client.Limiters().Change(o.ctx, history.LimiterChange{Limiter: l.Name(), Hold: true, HoldFor: holdTime}); err != nil {
+			return err
+		}
+	}
+	opts := []client.StartOption{client.WithID(o.currentRoot())}
+	if o.program.Queued {
+		o.meet(Queued)
+		opts = append(opts, client.InQueue(queues[0], "all"))
+	}
+	_, err := client.Run(o.ctx, o.client, interpret, job{Path: o.name, Steps: o.program.Steps}, opts...)
+	return err
+}
+
+// await sends the messages that the program needs, and reports whether all its instances and requests have ended.
+func (o *order) await() bool {
+	ctx, cancel := context.WithTimeout(o.ctx, patience)
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	defer cancel()
+	o.mu.Lock()
+	o.replies = map[string][]receipt{}
+	o.mu.Unlock()
+	for _, s := range o.steps {
+		if s.has(Event, Update) {
+			callers.Go(func() { o.send(ctx, s) })
+		}
+	}
+	for {
+		before, _, ids := o.ledger.read()
+		for _, id := range ids {
+			if _, err := o.client.Wait(ctx, id); err != nil && !errors.Is(err, client.ErrNotFound) {
+				why, problem := o.client.Why(o.ctx, id)
+				o.complain(runsEnd, "%s: %v: %q", id, errors.Join(err, problem), why.Sentences)
+				return false
+			}
+		}
+		quiet := time.Now()
+		time.Sleep(longLimit) // signals, late attempts and delayed fates arrive
+		after, _, more := o.ledger.read()
+		if len(after) == len(before) && len(more) == len(ids) && o.asking.Load() == 0 && o.troublesSince(quiet) == nil && !o.accountIsBusy() {
+			return true
+		}
+	}
+}
+
+func (o *order) usesAccount() bool {
+	return overlap(o.program.features(), features{Book, Award, Signal})
+}
+
+func (o *order) accountIsBusy() bool {
+	if !o.usesAccount() {
+		return false
+	}
+	why, err := o.client.Why(o.ctx, accountOf(o.name).ID())
+	return err == nil && len(why.Chain) > 0
+}
+
+// send sends the message of a step. It repeats an update that was not taken, for example before a continue-as-new.
+func (o *order) send(ctx context.Context, s Step) {
+	root, value := o.currentRoot(), receipt(s.Path+"#0")
+	for wait := lag / 2; pause(ctx, wait); wait = min(2*wait, 10*lag) {
+		if s.Do == Event {
+			if err := client.Raise(ctx, o.client, root, eventOf(s), value); ctx.Err() == nil {
+				o.tolerate("raise "+s.Path, err)
+			}
+			return
+		}
+		reply, err := client.Update(ctx, o.client, root, updateOf(s), value)
+		if o.note("update %s: %q, %v", s.Path, reply, err); err == nil {
+			o.mu.Lock()
+			o.replies[s.Path] = append(o.replies[s.Path], reply)
+			o.mu.Unlock()
+			return
+		}
+	}
+}
+
+// repair reports whether the cluster has accepted a repair, which begins a new life of the program.
+func (o *order) repair(r Repair, e *evidence) bool {
+	old := o.currentRoot()
+	o.ledger.setLife(e.life() + 1)
+	var err error
+	switch r.Do {
+	case Rewind, RewindRedo, RewindKeep:
+		err = rewind(o.ctx, o.client, old, r.Do)
+	case Restart:
+		_, err = o.client.Restart(o.ctx, old)
+	case Fork, ForkRedo:
+		id := old + "f"
+		o.ledger.own(id, old)
+		o.enrol(id, nil)
+		o.setRoot(id)
+		err = fork(o.ctx, o.client, old, max(1, int(e.runs[old].HistoryEvents-1)*(10-r.Back)/10), id, r.Do)
+	}
+	if o.tolerate(string(r.Do), err); err != nil {
+		o.setRoot(old)
+		return false
+	}
+	o.meet(r.Do)
+	e.repairs = append(e.repairs, r.Do)
+	return true
+}
+
+// enrol notes an instance of the program.
+func (o *order) enrol(id reprise.InstanceID, parent *history.ParentInstance) {
+	if o.ledger.own("", id); parent != nil {
+		o.ledger.own(parent.Instance, id)
+	}
+}
+
+func (o *order) currentRoot() reprise.InstanceID {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.root
+}
+
+func (o *order) setRoot(id reprise.InstanceID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.root = id
+}
+
+func (o *order) meet(f Feature) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.met = append(o.met, f)
+}
+
+// tolerate notes the answer to a request that the cluster may refuse. Any other error is a problem.
+func (o *order) tolerate(request string, err error) {
+	o.note("%s: error %v", request, err)
+	if err != nil && o.ctx.Err() == nil && !errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrNotFound) {
+		o.complain(callsSucceed, "%s: %v", request, err)
+	}
+}

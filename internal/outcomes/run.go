@@ -1,0 +1,129 @@
+package outcomes
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/outbox"
+)
+
+const (
+	// stagger is the time between the starts of two programs.
+	stagger = 70 * time.Millisecond
+	// patience is the time in which a program must end.
+	patience = 8 * time.Minute
+)
+
+// Result is the verdict on a case.
+type Result struct {
+	// Problems begins with those of the smallest programs.
+	Problems []Problem
+	// Met has the features that each program has met.
+	Met [][]Feature
+}
+
+// trial is one run of a case. It is safe for concurrent use.
+type trial struct {
+	*world
+	client *client.Client
+	box    *outbox.Outbox
+	orders map[string]*order // by name; it does not change
+	blows  blows
+}
+
+// Run runs a case in a synctest bubble of its own. Nodes and workers write to log.
+func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		r := &trial{world: &world{t: t, ctx: ctx, with: c.With, log: log}, orders: map[string]*order{}}
+		r.code = r.registry
+		var orders []*order
+		for i, p := range c.Programs {
+			orders = append(orders, newOrder(r, i, p))
+			r.orders[orders[i].name] = orders[i]
+		}
+		defer r.close()
+		defer cancel()
+		r.prepare(c)
+		var running sync.WaitGroup
+		for _, o := range orders {
+			running.Go(o.run)
+			time.Sleep(stagger)
+		}
+		if c.has(Buggy) {
+			time.Sleep(downtime)
+			r.deploy(release2, r.codeHosts()...)
+		}
+		running.Wait()
+		for _, o := range orders {
+			o.addTo(&result)
+		}
+	})
+	slices.SortStableFunc(result.Problems, func(a, b Problem) int { return len(a.features) - len(b.features) })
+	return result
+}
+
+// prepare starts the cluster, the client and the database.
+func (r *trial) prepare(c Case) {
+	must := func(err error) {
+		if err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	if c.has(Buggy) {
+		r.open(badRelease)
+	} else if r.open(release1); c.has(Award) {
+		r.deploy(release2, r.codeHosts()[0])
+	}
+	var err error
+	r.client, err = r.connect(&process{alive: r.ctx})
+	must(err)
+	r.t.Cleanup(func() { must(r.client.Close()) })
+	if c.has(Queued) {
+		for _, q := range queues {
+			must(r.client.Queues().Declare(r.ctx, q.Name(), q.Limits()))
+		}
+	}
+	if c.has(Debit) {
+		db, err := openDatabase()
+		must(err)
+		r.t.Cleanup(func() { must(db.Close()) })
+		r.box, err = outbox.New(db, outbox.SQLite, r.client.UsingCodec(codec{r}), append(outboxOptions(), outbox.WithLogger(r.log))...)
+		must(err)
+		must(r.box.CreateTables(r.ctx))
+	}
+}
+
+// code is the user's code in one process.
+type code struct {
+	trial   *trial
+	process *process
+}
+
+func (r *trial) registry(p *process) *reprise.Registry {
+	registry := reprise.NewRegistry(append(registryOptions(), reprise.WithCodec(codec{r}), reprise.WithLogger(r.log))...)
+	c := code{r, p}
+	reprise.Bind(registry, interpret, c.interpret)
+	c.bindActivities(registry)
+	c.bindAccount(registry)
+	return registry
+}
+
+func programName(number int) string { return fmt.Sprint("p", number) }
+
+// programOf returns the name of the program that a path belongs to.
+func programOf(path string) string {
+	name, _, _ := strings.Cut(path, ".")
+	return name
+}
+
+func (c code) order(path string) *order { return c.trial.orders[programOf(path)] }

@@ -1,0 +1,2 @@
+// Package roster replaces gossip for nodes in the process of a test: all of them learn of a change at once.
+package roster
