@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long compat race exact sim quiet planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo dist proto compare
+.PHONY: help check fmt test test-long compat race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo dist proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -42,6 +42,13 @@ quiet: ## check that all work ends in 1,000 quiet clusters with little room
 
 planted: ## plant known bugs, and check that the simulation finds each
 	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/sim -sim.planted
+
+TIME ?= 10m
+outcomes: outcomes-planted ## run generated programs with new seeds for TIME; failures go to outcomes-failures/
+	$(GO) test -count=1 -timeout 0 -run TestHunt -v ./internal/outcomes -outcomes.hunt=$(TIME) -outcomes.keep='$(CURDIR)/outcomes-failures' $(value ARGS)
+
+outcomes-planted: ## plant bugs that give wrong effects, and check that generated programs find each
+	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/outcomes -outcomes.planted
 
 fuzz: ## run each fuzz test for two minutes; ARGS are another time and a pattern for the names
 	scripts/fuzz.sh $(value ARGS)

@@ -88,7 +88,7 @@ func (o *order) strike(f Fate, p *process) {
 }
 
 func (o *order) strikeHosts(f Fate, p *process) {
-	if p.dead() || (f.Do == Stop || f.Do == Rolling) && len(o.planned) > 0 || !o.blows.allow(o.number) {
+	if p.dead() || (f.Do == Stop || f.Do == Rolling) && len(o.planned) > 0 || !o.blows.allow(o.program.Number) {
 		return
 	}
 	node := o.nodes[f.N%nodeCount]

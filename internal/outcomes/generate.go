@@ -36,7 +36,7 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 func (g Generator) Case() Case {
 	c := Case{With: g.on[asSetting]}
 	for i := range programsPerCase {
-		c.Programs = append(c.Programs, g.program().Example(g.seedOf(i)))
+		c.Programs = append(c.Programs, g.program(i).Example(g.seedOf(i)))
 	}
 	return c
 }
@@ -44,9 +44,9 @@ func (g Generator) Case() Case {
 // seedOf gives each program a seed of its own, so that it can shrink alone.
 func (g Generator) seedOf(program int) int { return g.seed*programsPerCase + program }
 
-func (g Generator) program() *rapid.Generator[Program] {
+func (g Generator) program(number int) *rapid.Generator[Program] {
 	return rapid.Custom(func(t *rapid.T) Program {
-		p := Program{Steps: rapid.SliceOfN(g.step(nil), 1, 6).Draw(t, "steps")}
+		p := Program{Number: number, Steps: rapid.SliceOfN(g.step(nil), 1, 6).Draw(t, "steps")}
 		p.Then = some(t, g.on[asRepair], 3, func(t *rapid.T, f Feature) Repair {
 			if back := rapid.IntRange(0, 9).Draw(t, "back"); f == Fork || f == ForkRedo {
 				return Repair{f, back}

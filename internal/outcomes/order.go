@@ -20,7 +20,6 @@ const holdTime = 8 * time.Second
 // order is one run of a program, with its callers and its operator. It is safe for concurrent use.
 type order struct {
 	*trial
-	number  int
 	name    string
 	program Program
 	steps   tree
@@ -50,8 +49,8 @@ func (t tree) around(path string, some ...Feature) bool {
 	return false
 }
 
-func newOrder(r *trial, number int, p Program) *order {
-	o := &order{trial: r, number: number, name: programName(number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
+func newOrder(r *trial, p Program) *order {
+	o := &order{trial: r, name: fmt.Sprint("p", p.Number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
@@ -62,6 +61,7 @@ func newOrder(r *trial, number int, p Program) *order {
 
 // run starts the program, and has it judged whenever it has ended: at first, and after each repair.
 func (o *order) run() {
+	time.Sleep(time.Duration(o.program.Number) * stagger)
 	e := &evidence{steps: o.steps, began: time.Now()}
 	if err := o.place(); err != nil {
 		o.complain(callsSucceed, "start: %v", err)

@@ -14,6 +14,8 @@ type Case struct {
 
 // Program is an orchestration, and what happens to it.
 type Program struct {
+	// Number gives the program its name, its partition and the time of its start. Each of a case has another one.
+	Number int
 	Queued bool
 	Steps  []Step
 	Then   []Repair
@@ -118,7 +120,7 @@ func (c Case) String() string {
 
 // String returns the program as an element of a Go slice.
 func (p Program) String() string {
-	return literal(field("Queued", p.Queued), inline("Then: []Repair", p.Then), lines("Steps: []Step", p.Steps))
+	return literal(field("Number", p.Number), field("Queued", p.Queued), inline("Then: []Repair", p.Then), lines("Steps: []Step", p.Steps))
 }
 
 // String returns the step as an element of a Go slice.

@@ -2,7 +2,6 @@ package outcomes
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -48,7 +47,7 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		r.code = r.registry
 		var orders []*order
 		for i, p := range c.Programs {
-			orders = append(orders, newOrder(r, i, p))
+			orders = append(orders, newOrder(r, p))
 			r.orders[orders[i].name] = orders[i]
 		}
 		defer r.close()
@@ -57,10 +56,9 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 		var running sync.WaitGroup
 		for _, o := range orders {
 			running.Go(o.run)
-			time.Sleep(stagger)
 		}
 		if c.has(Buggy) {
-			time.Sleep(downtime)
+			time.Sleep(programsPerCase*stagger + lag)
 			r.deploy(release2, r.codeHosts()...)
 		}
 		running.Wait()
@@ -88,6 +86,13 @@ func (r *trial) prepare(c Case) {
 	r.client, err = r.connect(&process{alive: r.ctx})
 	must(err)
 	r.t.Cleanup(func() { must(r.client.Close()) })
+	for { // so that no leader moves without a fate
+		d, err := r.client.Cluster(r.ctx)
+		if must(err); !slices.ContainsFunc(d.Partitions, func(p client.Partition) bool { return p.Leader == "" || p.Leader != p.Preferred }) {
+			break
+		}
+		time.Sleep(raftPace / 2)
+	}
 	if c.has(Queued) {
 		for _, q := range queues {
 			must(r.client.Queues().Declare(r.ctx, q.Name(), q.Limits()))
@@ -117,8 +122,6 @@ func (r *trial) registry(p *process) *reprise.Registry {
 	c.bindAccount(registry)
 	return registry
 }
-
-func programName(number int) string { return fmt.Sprint("p", number) }
 
 // programOf returns the name of the program that a path belongs to.
 func programOf(path string) string {

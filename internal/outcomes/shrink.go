@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// repeats is how often a case runs to learn how reliably it fails.
-const repeats = 3
+// A case runs repeats times to learn how reliably it fails. With more than fewPrograms, that takes too long.
+const repeats, fewPrograms = 3, 4
 
 // Failure is a case that has broken a rule.
 type Failure struct {
@@ -55,7 +55,7 @@ func (g Generator) Shrink(t testing.TB, p Problem, patience time.Duration, run f
 		return s.best
 	}
 	kept := s.dropPrograms(whole, p)
-	if s.tries = 1; len(kept) == 1 && s.repeat() < repeats {
+	if s.tries = 1; len(kept) <= fewPrograms && s.repeat() < repeats {
 		s.tries = 2
 	}
 	for _, setting := range whole.With {
@@ -71,12 +71,12 @@ func (g Generator) Shrink(t testing.TB, p Problem, patience time.Duration, run f
 		}
 		rapid.Check(silent{t}, func(t *rapid.T) {
 			c := Case{s.best.Case.With, slices.Clone(s.best.Case.Programs)}
-			if c.Programs[place] = g.program().Draw(t, "program"); s.fails(c) {
+			if c.Programs[place] = g.program(i).Draw(t, "program"); s.fails(c) {
 				t.Fatal(p.Rule)
 			}
 		})
 	}
-	if len(kept) <= repeats { // a large case takes too long
+	if len(kept) <= fewPrograms {
 		s.best.Runs, s.best.Repeated = repeats, s.repeat()
 	}
 	return s.best

@@ -12,7 +12,7 @@ import (
 // Problem is a broken rule.
 type Problem struct {
 	Rule    Rule
-	Program int // its place in the case
+	Program int // its number
 	Text    string
 	// Story has what happened to the program, and its histories. It is for people; the judge does not read it.
 	Story    string
@@ -40,7 +40,7 @@ func (o *order) note(format string, args ...any) {
 func (o *order) complain(r Rule, format string, args ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.problems = append(o.problems, Problem{Rule: r, Program: o.number, Text: fmt.Sprintf(format, args...)})
+	o.problems = append(o.problems, Problem{Rule: r, Program: o.program.Number, Text: fmt.Sprintf(format, args...)})
 }
 
 // sound reports whether there is no problem so far.

@@ -108,7 +108,6 @@ func (w *world) open(first release) {
 		}
 		starts.Wait()
 	}
-	pause(w.ctx, raftPace) // partitions move to their preferred leaders
 }
 
 // close ends all processes, after ctx has ended.
