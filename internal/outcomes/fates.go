@@ -19,6 +19,8 @@ var delays = []time.Duration{0, 300 * time.Millisecond, time.Millisecond, 0, 3 *
 
 // at lets the fates strike that wait for a moment of a step. It takes no simulated time and tells the code nothing,
 // so orchestrators and entities may call it.
+//
+//reprisevet:ignore no decision depends on it
 func (c code) at(m Moment, path string) {
 	if c.process.dead() {
 		return

@@ -198,6 +198,8 @@ func (o *order) repair(r Repair, e *evidence) bool {
 }
 
 // enrol notes an instance of the program.
+//
+//reprisevet:ignore no decision depends on it
 func (o *order) enrol(id reprise.InstanceID, parent *history.ParentInstance) {
 	if o.ledger.own("", id); parent != nil {
 		o.ledger.own(parent.Instance, id)

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A case runs repeats times to learn how reliably it fails. With more than fewPrograms, that takes too long.
-const repeats, fewPrograms = 3, 4
+// A case runs repeats times to learn how reliably it fails. With more than fewPrograms, it is too slow to shrink further.
+const repeats, fewPrograms = 3, maxBlows + 1
 
 // Failure is a case that has broken a rule.
 type Failure struct {
@@ -55,8 +55,11 @@ func (g Generator) Shrink(t testing.TB, p Problem, patience time.Duration, run f
 		return s.best
 	}
 	kept := s.dropPrograms(whole, p)
-	if s.tries = 1; len(kept) <= fewPrograms && s.repeat() < repeats {
-		s.tries = 2
+	if len(kept) > fewPrograms {
+		return s.best
+	}
+	if s.tries = 1; s.repeat() < repeats {
+		s.tries = repeats
 	}
 	for _, setting := range whole.With {
 		s.fails(Case{slices.DeleteFunc(slices.Clone(s.best.Case.With), func(f Feature) bool { return f == setting }), s.best.Case.Programs})
@@ -76,9 +79,10 @@ func (g Generator) Shrink(t testing.TB, p Problem, patience time.Duration, run f
 			}
 		})
 	}
-	if len(kept) <= fewPrograms {
-		s.best.Runs, s.best.Repeated = repeats, s.repeat()
+	for place := len(kept) - 1; place >= 0 && len(s.best.Case.Programs) > 1; place-- {
+		s.fails(Case{s.best.Case.With, slices.Delete(slices.Clone(s.best.Case.Programs), place, place+1)})
 	}
+	s.best.Runs, s.best.Repeated = repeats, s.repeat()
 	return s.best
 }
 
