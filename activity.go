@@ -73,7 +73,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 		return last
 	}
 	if options.local {
-		beginLocal(o, all, a.name, input, options)
+		beginLocal[In](o, all, a.name, input, options)
 	}
 	all.start()
 	return Future[Out]{f}
@@ -265,8 +265,8 @@ func Local() ActivityOption {
 }
 
 // beginLocal makes the attempts of an activity run inside the episode.
-func beginLocal(o *Orchestration, all *attempts, name string, input history.Payload, options activityOptions) {
-	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, Timeout: options.timeout}
+func beginLocal[In any](o *Orchestration, all *attempts, name string, input history.Payload, options activityOptions) {
+	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, Timeout: options.timeout, Compare: inputsOf[In]{o.codec}}
 	all.next = options.retries.inCode(o)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++

@@ -107,6 +107,8 @@ type future struct {
 	queued bool
 	// ending is true after askToEnd has returned true.
 	ending bool
+	// step has the decisions of a step of a saga.
+	step *engine.SagaStep
 }
 
 // promise returns a future of the scope of o. If the scope is canceled, the future is done

@@ -84,7 +84,7 @@ type Undo[In, Out any] struct {
 // the last attempt counts.
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
 	o.h.CommitBeforeLocal()
-	f := do.do(o, in)
+	f := startStep(o, do, in)
 	in = unshared(in)
 	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error { return undo.undo(o, in) }})
 	return f
@@ -93,7 +93,7 @@ func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[
 // StepWithOutput is like [Step], but undo also gets the output of the step.
 func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[Undo[In, Out]], in In) Future[Out] {
 	o.h.CommitBeforeLocal()
-	f := do.do(o, in)
+	f := startStep(o, do, in)
 	in = unshared(in)
 	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error {
 		out, err := f.outcome()
@@ -213,7 +213,7 @@ func (o *Orchestration) succeeds(err *error) bool {
 }
 
 func (s *Saga) compensate(o *Orchestration) error {
-	steps := s.steps
+	steps, undoing := s.steps, o.h.BeginUndo()
 	s.steps = nil
 	for _, step := range steps {
 		if f := step.future; f != nil {
@@ -228,7 +228,7 @@ func (s *Saga) compensate(o *Orchestration) error {
 		if steps[i].future != nil && !steps[i].future.mayHaveActed() {
 			continue
 		}
-		if err := undone(o, steps[i]); err != nil {
+		if err := undoStep(o, undoing, steps[i]); err != nil {
 			failed.Steps = append(failed.Steps, steps[i].what)
 			failed.errs = append(failed.errs, fmt.Errorf("undo %s: %w", steps[i].what, err))
 		}

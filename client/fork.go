@@ -23,13 +23,30 @@ type Forked struct {
 //
 // A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
 // and [Forked].Event says where. The error is [ErrExists] if the ID of the fork is in use, [ErrRefused] if a
-// fork cannot begin there, for example in a critical section, and [ErrNotFound] if there is no such
-// orchestration.
+// fork cannot begin there, for example in a critical section or behind a step that a saga has undone, and
+// [ErrNotFound] if there is no such orchestration.
 func (c *Client) Fork(ctx context.Context, id history.InstanceID, event int, fork history.InstanceID) (Forked, error) {
+	return c.ForkWith(ctx, id, event, ForkOptions{ID: fork})
+}
+
+// ForkOptions are the options of [Client.ForkWith].
+type ForkOptions struct {
+	ID history.InstanceID // of the fork; empty: a random one
+	// Undone says what happens to steps that a saga has undone after the event. To redo them, the fork begins before
+	// the first of their results.
+	Undone history.Undone
+}
+
+// ForkWith is [Client.Fork] with a choice for undone steps.
+func (c *Client) ForkWith(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (Forked, error) {
+	if err := c.checkRedo(ctx, id, o.Undone); err != nil {
+		return Forked{}, err
+	}
+	fork := o.ID
 	if fork == "" {
 		fork = history.InstanceID(newID())
 	}
-	req := &reprisev1.ForkInstanceRequest{InstanceId: string(id), Event: int64(event), NewInstanceId: string(fork)}
+	req := &reprisev1.ForkInstanceRequest{InstanceId: string(id), Event: int64(event), NewInstanceId: string(fork), Undone: string(o.Undone)}
 	what := c.changes(fork, "fork", "fork %q at event %d", id, event)
 	m, err := ask(ctx, c, what, reprisev1.NewForkServiceClient, reprisev1.ForkServiceClient.ForkInstance, req)
 	if err != nil {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
@@ -12,16 +13,71 @@ import (
 // activities that failed run again, once, and so do sub-orchestrations. It returns when that is
 // committed, not when the orchestration has ended. The reason is for people: the history shows it.
 //
-// The error is [ErrRefused] if the instance has not failed, or if it failed in a critical section, and
-// [ErrNotFound] if there is no such instance.
+// The error is [ErrRefused] if the instance has not failed, if it failed in a critical section, or if a saga
+// has undone steps; see [Client.RewindWith]. It is [ErrNotFound] if there is no such instance.
 func (c *Client) Rewind(ctx context.Context, id history.InstanceID, reason string) error {
-	req := &durabletask.RewindInstanceRequest{InstanceId: string(id), Reason: wire.FromText(reason)}
+	return c.RewindWith(ctx, id, RewindOptions{Reason: reason})
+}
+
+// RewindOptions are the options of [Client.RewindWith].
+type RewindOptions struct {
+	Reason string
+	// Undone says what happens to steps that a saga has undone, also in sub-orchestrations. [Client.Preview] lists them.
+	Undone history.Undone
+}
+
+// RewindWith is [Client.Rewind] with a choice for undone steps.
+func (c *Client) RewindWith(ctx context.Context, id history.InstanceID, o RewindOptions) error {
+	if err := c.checkRedo(ctx, id, o.Undone); err != nil {
+		return err
+	}
+	req := &durabletask.RewindInstanceRequest{InstanceId: string(id), Reason: wire.FromText(o.Reason), Undone: string(o.Undone)}
 	what := c.changes(id, "rewind", "rewind %q", id)
 	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.RewindInstance, req)
+	return err
+}
+
+// checkRedo fails if the node is of a release that would ignore the choice, and keep the undone steps. Such a node
+// refuses the preview.
+func (c *Client) checkRedo(ctx context.Context, id history.InstanceID, choice history.Undone) (err error) {
+	if choice == history.RedoUndone {
+		_, err = c.Preview(ctx, id, Change{Action: history.Rewind, Undone: choice})
+	}
 	return err
 }
 
 // Rewind lets the instance run on from before its failure; see [Client.Rewind].
 func (h Handle[Out]) Rewind(ctx context.Context, reason string) error {
 	return h.client.Rewind(ctx, h.id, reason)
+}
+
+// UndoneCount is the answer of [Client.CountUndone].
+type UndoneCount struct {
+	Checked int64 `json:"checked"`
+	// Undone counts the orchestrations with undone steps, and Refused those of them whose rewind would be refused.
+	Undone  int64 `json:"undone"`
+	Refused int64 `json:"refused"`
+}
+
+// CountUndone previews the rewind of each orchestration that fits a filter, the newest first, and counts those in which
+// a saga has undone steps. It stops after limit orchestrations; 0: no limit.
+func (c *Client) CountUndone(ctx context.Context, f Filter, choice history.Undone, limit int64) (n UndoneCount, err error) {
+	for in, err := range c.List(ctx, f) {
+		if err != nil {
+			return n, err
+		}
+		p, err := c.Preview(ctx, in.ID, Change{Action: history.Rewind, Undone: choice})
+		if err != nil && !errors.Is(err, ErrNotFound) { // otherwise it was purged meanwhile
+			return n, err
+		}
+		if len(p.Undone) > 0 {
+			if n.Undone++; len(p.Consequences) == 0 { // a caller who only lacks the role gets them
+				n.Refused++
+			}
+		}
+		if n.Checked++; n.Checked == limit {
+			break
+		}
+	}
+	return n, nil
 }

@@ -168,7 +168,7 @@ func (a archive) writeInstance(ctx context.Context, w io.Writer, ref leader.Inst
 		}
 		for _, e := range page.Events {
 			position++
-			event, err := json.Marshal(archivedEvent{position, e.ID, e.Time, e.Body.Kind().String(), eventjson.Fields(e.Body)})
+			event, err := json.Marshal(archivedEvent{position, e.ID, e.Time, e.Body.Kind().String(), eventjson.FieldsOf(e)})
 			if err != nil {
 				return err
 			}

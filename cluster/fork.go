@@ -20,12 +20,17 @@ type ForkRequest struct {
 	As        history.InstanceID // the ID of the fork
 	Execution history.ExecutionID
 	Identity  leader.RequestIdentity
+	// Undone says what happens to steps that a saga has undone after Event.
+	Undone history.Undone
 }
 
 // Fork starts a fork. It returns the position of the last event that the fork has, when all of it is
 // committed. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.History] and [leader.Leader.Fork].
 func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err error) {
 	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a fork"); err != nil {
+		return 0, err
+	}
+	if err := n.checkChoice(ctx, req.Undone); err != nil {
 		return 0, err
 	}
 	fork := leader.ForkRequest{
@@ -51,17 +56,29 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 const maxForkBytes = 32 << 20
 
 // past gives a fork the episodes with which it begins, and returns the position of their last event.
-// These are all that end at req.Event or before, without the end of the orchestration.
+// These are all that end at req.Event or before, without the end of the orchestration. To redo undone steps, they
+// may be fewer.
 func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *leader.ForkRequest) (events int64, err error) {
 	if req.Event < 1 {
 		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
 	}
+	var point partition.ForkPoint
+	checks := req.Undone != history.KeepUndone
 	switch in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run}); {
 	case err != nil:
 		return 0, err
 	case in.OnWorker:
 		return 0, fmt.Errorf("%w: it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead", leader.ErrNotForkable)
+	case checks && in.Status.Ended():
+		if point.Notes, _, err = n.missingNotes(ctx, req.Instance); err != nil {
+			return 0, err
+		}
 	}
+	type end struct {
+		events   int64
+		payloads int
+	}
+	var ends []end // of each episode that is copied
 	size, seen := 0, int64(0)
 	next := leader.HistoryRequest{Instance: req.Instance, Run: req.Run, Stored: n.layouts.StoreOnce()}
 	for {
@@ -83,7 +100,11 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		}
 		for i, episode := range episodes {
 			seen += int64(len(episode))
-			if seen > req.Event || episode[len(episode)-1].Body.Kind() == history.KindExecutionCompleted {
+			copied := seen <= req.Event && episode[len(episode)-1].Body.Kind() != history.KindExecutionCompleted
+			if err := point.Add(episode, copied); err != nil {
+				return 0, err
+			}
+			if !copied {
 				continue
 			}
 			stored := page.Stored[i]
@@ -91,8 +112,9 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 				return 0, fmt.Errorf("%w: the history up to event %d has more than %d MiB; choose an earlier event", leader.ErrNotForkable, req.Event, maxForkBytes>>20)
 			}
 			fork.Past, fork.Payloads, events = append(fork.Past, stored.Row), append(fork.Payloads, stored.Payloads...), seen
+			ends = append(ends, end{seen, len(fork.Payloads)})
 		}
-		if seen >= req.Event {
+		if seen >= req.Event && (!checks || page.NextEpisode == 0) {
 			break
 		}
 		if page.NextEpisode == 0 {
@@ -106,7 +128,13 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 	if events == 0 {
 		return 0, fmt.Errorf("%w: event %d is in the first step; restart the orchestration under a new ID instead", leader.ErrNotForkable, req.Event)
 	}
-	return events, nil
+	episodes, err := point.Episodes(req.Undone)
+	if err != nil {
+		return 0, err
+	}
+	last := ends[episodes-1]
+	fork.Past, fork.Payloads = fork.Past[:episodes], fork.Payloads[:last.payloads]
+	return last.events, nil
 }
 
 // byEpisode divides the events of whole episodes.

@@ -44,6 +44,9 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil {
 		return 0, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
+	if err := n.checkChoice(ctx, r.Change.Undone); err != nil {
+		return 0, err
+	}
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
 		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
 	}
@@ -132,7 +135,7 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 	case history.Resume:
 		return n.Resume(ctx, leader.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Rewind:
-		return n.Rewind(ctx, leader.RewindRequest{Instance: of, Reason: c.Reason, Identity: who})
+		return n.Rewind(ctx, leader.RewindRequest{Instance: of, Undone: c.Undone, Reason: c.Reason, Identity: who})
 	case history.Restart:
 		execution := history.ExecutionID(who.ID) // the same if the request is repeated
 		as := of.ID

@@ -23,7 +23,7 @@ func (n *Node) Preview(ctx context.Context, ref leader.InstanceRef, c history.Ch
 	if ref.ID.IsEntity() && c.Action == history.Purge {
 		return n.previewEntityPurge(ctx, ref)
 	}
-	return n.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs})
+	return n.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone})
 }
 
 // PreviewRetry says what [Node.RetryNow] would do. Error: [leader.ErrNotFound].
@@ -64,7 +64,7 @@ func validatePreview(c history.Change) error {
 }
 
 func (n *Node) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
-	if err := n.router.AwaitLayout(ctx); err != nil {
+	if err := n.checkChoice(ctx, c.Undone); err != nil {
 		return history.Preview{}, err
 	}
 	exact, read := n.layouts.AtLevel(layout.ConsoleLevel), n.forecast
@@ -82,7 +82,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 		return n.previewTerminateTree(ctx, c, f)
 	}
 	if text := n.refusalOf(c, f); text != "" {
-		return history.Preview{Refusal: text}, nil
+		return history.Preview{Refusal: text, Undone: f.Rewind.Undone}, nil
 	}
 	switch {
 	case c.Action == history.Purge:
@@ -90,7 +90,8 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
 		return preview.Rough(c.Action), nil
 	case c.Action == history.Rewind:
-		return preview.Rewind(ctx, f, n.forecast)
+		plan, err := preview.Rewind(ctx, f, c.Undone, preview.Source{Forecast: n.forecast, Notes: n.missingNotes})
+		return plan.Preview, err
 	}
 	return preview.Of(c, f), nil
 }

@@ -64,13 +64,6 @@ func (n *Node) Restart(ctx context.Context, req RestartRequest) (leader.StartAns
 	return a, err
 }
 
-// Rewind lets an instance that has failed run on from before its failure. It returns when that is
-// committed. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.Rewind].
-func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) error {
-	_, err := route.Rewind.Invoke(ctx, n.router, req)
-	return err
-}
-
 // RetryNow lets the next attempt of an activity begin now. It returns when that is committed.
 // Errors: [ErrNeedsUpgrade], and those of [leader.Leader.RetryNow].
 func (n *Node) RetryNow(ctx context.Context, req leader.RetryNowRequest) error {

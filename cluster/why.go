@@ -25,6 +25,9 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
 			return why.Facts{Missing: true}, nil
 		}
+		if id == ref.ID && facts.Status == history.Failed {
+			facts.Undone = n.undoneSteps(ctx, ref)
+		}
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return n.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)
 		}

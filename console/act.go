@@ -27,6 +27,8 @@ type plan struct {
 	Asks   bool
 	// Variant leads to another form of the action, with other consequences.
 	Variant *link
+	// Choices lead to the forms of the action among which the person must choose.
+	Choices []link
 	// Seen stands for what the person confirms. If it has changed by then, they are asked again.
 	Seen string
 	// Problem is why the last confirmation failed.

@@ -53,8 +53,13 @@ func withSite(t *testing.T, test func(*site)) {
 		reprise.Bind(r, erase, func(*reprise.EntityContext, *reprise.Raw, reprise.Raw) (reprise.None, error) {
 			return reprise.None{}, errors.New(evil)
 		})
-		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (string, error) {
+		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (_ string, err error) {
 			switch in {
+			case "saga":
+				var saga reprise.Saga
+				defer saga.Compensate(o, &err)
+				reprise.Step(o, &saga, write.On(board.Key("1")), write.On(board.Key("2")), reprise.Raw("1"))
+				return step.Call(o, evil)
 			case "fail":
 				return step.Call(o, evil)
 			case "parent":

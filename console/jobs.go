@@ -77,6 +77,11 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		}
 		p.Consequences = slices.Insert(p.Consequences, 1, describeFailures(failures)...)
 	}
+	if change.Action == history.Rewind {
+		if err := p.countUndone(ctx, v, fitting, change.Undone, n); err != nil {
+			return nil, err
+		}
+	}
 	if n == 0 {
 		p.Refusal = fmt.Sprintf("There is no instance with %s.", selects)
 	}
@@ -109,7 +114,7 @@ var effects = map[history.Action]string{
 	history.Resume:    "Their code runs again, with all that has arrived meanwhile.",
 	history.Cancel:    "Their code is asked to end, and can clean up first.",
 	history.Terminate: "They end at once. Their code cannot clean up.",
-	history.Rewind:    "Their failed activities and children run again, which may have acted before. All results stay.",
+	history.Rewind:    "Their failed activities and children run again, which may have acted before. Other results stay.",
 	history.Restart:   "Each one runs again from its beginning, with all effects.",
 	history.Purge:     "They are deleted with their histories, and their IDs can be used again.",
 }

@@ -55,6 +55,8 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 		if p.Danger, p.Fields = !change.NewIDs, nil; change.NewIDs {
 			p.Verb += " under a new ID"
 		}
+	case history.Rewind:
+		change.Undone = history.Undone(v.Get("undone"))
 	case history.Cancel:
 		p.Danger = true
 	}
@@ -77,6 +79,9 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	}
 	p.do = func() (string, error) { return carryOut(ctx, v, change) }
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
+	if len(p.Undone) > 0 {
+		p.offerUndone(v, change.Undone)
+	}
 	return p, err
 }
 
@@ -99,7 +104,7 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 		}
 		err = c.Terminate(ctx, id, reason, only(change.Recursive, client.Recursive())...)
 	case history.Rewind:
-		err = c.Rewind(ctx, id, change.Reason)
+		err = c.RewindWith(ctx, id, client.RewindOptions{Reason: change.Reason, Undone: change.Undone})
 	case history.Restart:
 		id, err = c.Restart(ctx, id, only(change.NewIDs, client.AsNew(""))...)
 	case history.Purge:

@@ -21,6 +21,8 @@ type coroutine struct {
 	// ready reports whether the coroutine can continue; nil until it has waited.
 	ready func() bool
 	ended bool
+
+	purpose purpose
 }
 
 // CoroutinePanic is the value with which the orchestrator panics, where it waits, after
@@ -64,7 +66,7 @@ func (h *Handle) Go(fn func()) {
 	if h.checkUse("begin a coroutine"); h.x.unwinding {
 		return
 	}
-	x, c := h.x, &coroutine{}
+	x, c := h.x, &coroutine{purpose: h.x.current.purpose}
 	c.next, c.stop = iter.Pull(func(yield func(struct{}) bool) { x.runCoroutine(c, yield, fn) })
 	x.coroutines = append(x.coroutines, c)
 }

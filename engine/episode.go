@@ -131,8 +131,10 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 			x.diverge(e)
 			return 0, false
 		}
+		x.annotate(&e)
 		x.replay.cursor++
 	} else {
+		x.annotate(&e)
 		x.decided = append(x.decided, e)
 	}
 	x.nextID++

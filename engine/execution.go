@@ -70,6 +70,8 @@ type Execution struct {
 	childIDs childIDs
 	// kept has the decisions from before a rewind.
 	kept keptDecisions
+	// notes is for the notes of decisions.
+	notes notes
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// retries has the decisions that try a step again, oldest first. Some may have their outcome.

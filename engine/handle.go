@@ -35,6 +35,7 @@ type Promise struct {
 	filter *Filter
 	// released is true once the critical section was left or its request withdrawn.
 	released bool
+	purpose  purpose
 }
 
 // promiseKind is what a promise stands for.
@@ -190,7 +191,7 @@ func (h *Handle) Wait(ready func() bool) {
 			if p.queue != nil {
 				x.received(p)
 			}
-			p.settled(p)
+			x.with(p.purpose, func() { p.settled(p) })
 		}
 		if ready() {
 			return
@@ -220,7 +221,7 @@ func (h *Handle) Wait(ready func() bool) {
 func (h *Handle) start(body history.Body, p *Promise) *Promise {
 	h.checkUse("start something")
 	if !h.x.unwinding {
-		p.id = h.decide(body)
+		p.id, p.purpose = h.decide(body), h.x.current.purpose
 		h.x.pending[p.id] = p
 	}
 	return p

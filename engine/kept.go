@@ -100,16 +100,24 @@ func (h *Handle) noteRepeat(body history.Body) {
 // findKept returns the kept decision that is the same as a new one, or nil. fits says which targets count. If nobody
 // can tell, the step might happen twice. Then findKept stops the execution, and does not return.
 func (h *Handle) findKept(body history.Body, fits func(target history.InstanceID) bool) *keptDecision {
-	x := h.x
 	intent, _ := history.IntentOf(body)
+	var inputs Inputs
+	if h.x.kept.next == body {
+		inputs = h.x.kept.inputs
+	}
+	return h.findSame(body, h.x.nextID, intent, history.PayloadOf(body), inputs, fits)
+}
+
+// findSame is findKept for any intent and input. inputs may be nil.
+func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, input history.Payload, inputs Inputs, fits func(history.InstanceID) bool) *keptDecision {
+	x := h.x
 	group := x.kept.groups[intent.Group()]
 	if group == nil {
 		return nil
 	}
-	input := history.PayloadOf(body)
-	same, unreadable := group.find(sameBytes{}, input, x.nextID, fits)
-	if same == nil && x.kept.next == body {
-		same, unreadable = group.find(x.kept.inputs, input, x.nextID, fits)
+	same, unreadable := group.find(sameBytes{}, input, id, fits)
+	if same == nil && inputs != nil {
+		same, unreadable = group.find(inputs, input, id, fits)
 	}
 	if unreadable != nil {
 		x.fail(&history.NondeterminismError{

@@ -25,7 +25,12 @@ type LocalTask struct {
 	Uncommitted bool
 	// Announced is set if the history says that this attempt begins.
 	Announced bool
+	// Key is the [history.TaskKey] for its idempotency key. RunLocal sets it.
+	Key string
+	// Compare recognizes Input after a rewind. Nil: only equal bytes are the same input.
+	Compare LocalInput
 
+	call         localCall
 	commitsFirst bool // each attempt waits for a commit
 }
 
@@ -59,9 +64,10 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 		task.Attempt, task.ID = 1, x.nextID
 		task.commitsFirst, x.pause.wanted = x.pause.wanted, false
 	}
+	x.nameLocal(task)
 	run := task.LocalTaskRun
 	task.Announced = false
-	for !h.localEnds(*task, &run) {
+	for !h.localEnds(task, &run) {
 		h.pauseBefore(task.Name)
 		task.commitsFirst, task.Announced = true, x.pause.committed
 	}
@@ -73,11 +79,11 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 }
 
 // localEnds reports whether the attempt gets its outcome in this episode.
-func (h *Handle) localEnds(task LocalTask, run *history.LocalTaskRun) bool {
+func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	if h.x.replay.active {
 		return !h.x.nextBeginsLocal(task.Name)
 	}
-	return h.tryLocal(task, run)
+	return h.keptLocal(task, run) || h.tryLocal(*task, run)
 }
 
 // nextBeginsLocal reports whether the next recorded decision is a pause before this activity.

@@ -58,6 +58,8 @@ func (x *Execution) Query(name string, input history.Payload) (history.Payload, 
 		return nil, nil, fmt.Errorf("%w: %s", ErrNotStarted, x.endReason)
 	case x.started == nil:
 		return nil, nil, ErrNotStarted
+	case name == history.NotesQuery:
+		return x.missingNotes()
 	}
 	answer := x.queries[name]
 	if answer == nil {

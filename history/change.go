@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,8 @@ type Change struct {
 	Data  Payload `json:",omitempty"`
 	// NewIDs starts the orchestrations again under new IDs. It is for [Restart].
 	NewIDs bool `json:",omitempty"`
+	// Undone says what happens to steps that a saga has undone. It is for [Rewind].
+	Undone Undone `json:",omitempty" msgpack:",omitempty"`
 }
 
 // Action is the kind of a [Change]: the name of the command that does the same to one orchestration. The
@@ -90,8 +93,10 @@ func (c Change) Validate() error {
 		return fmt.Errorf("%s cannot change sub-orchestrations", c.Action)
 	case !uses.newIDs && c.NewIDs:
 		return fmt.Errorf("%s takes no new IDs", c.Action)
+	case c.Action != Rewind && c.Undone != "":
+		return fmt.Errorf("%s takes no choice for undone steps", c.Action)
 	}
-	return ValidateReason(c.Reason)
+	return cmp.Or(c.Undone.Validate(), ValidateReason(c.Reason))
 }
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,

@@ -20,7 +20,7 @@ type Event struct {
 	// Body says what happened.
 	Body Body
 	// Extra holds the fields of a Durable Task message that this version does not know.
-	// They are returned unchanged.
+	// They are returned unchanged. A [Note] is such a field, too.
 	Extra []byte
 }
 

@@ -37,6 +37,12 @@ func IntentOf(body Body) (Intent, bool) {
 	return Intent{}, false
 }
 
+// LocalIntent returns the intent of a local activity. mark tells calls apart if their inputs do not: it is a digest of
+// the input, or a [TaskKey].
+func LocalIntent(name, mark string) Intent {
+	return Intent{Kind: KindLocalTaskRun, Name: name, Target: InstanceID(mark)}
+}
+
 // KeptDecision is a decision that the history has lost in a rewind, and that the code has not made again.
 type KeptDecision struct {
 	Ref    []byte // names it in a [Repeat]
@@ -45,6 +51,11 @@ type KeptDecision struct {
 	Input  Payload
 	// Done is true if it has had its effect. Otherwise it runs again when the code repeats it.
 	Done bool
+	// Key and Outcome are set for a local activity: its [TaskKey], and its encoded [LocalTaskRun] if it is done.
+	Key     string `msgpack:",omitempty"`
+	Outcome []byte `msgpack:",omitempty"`
+	// Unclear says that it may have acted under Key.
+	Unclear bool `msgpack:",omitempty"`
 }
 
 // Repeat says that a decision of an episode is the same as a [KeptDecision].

@@ -12,6 +12,8 @@ type Preview struct {
 	MoreRunAgain int     `json:"moreRunAgain,omitempty"`
 	// Incomplete is set if the action may reach more than is listed and counted. A consequence says why.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Undone are steps for which a rewind needs a [Change].Undone; at most [MaxReruns]. A refusal has them, too.
+	Undone []UndoneStep `json:"undone,omitempty"`
 }
 
 // MaxReruns is how many activities a [Preview] lists.

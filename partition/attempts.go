@@ -22,7 +22,7 @@ func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskSc
 		Episode: episode, Attempt: 1, First: now, Retry: b.Retry, Options: withQueueKey(r, b.Options),
 	}
 	if fx.again != nil {
-		activity.TaskKey = fx.again.TaskKey
+		activity.TaskKey, activity.MayHaveActed = fx.again.TaskKey, fx.again.Unclear
 	}
 	activity.setLimits(now)
 	s.Set(a.ActivityKey(taskID), activity.Encode())

@@ -128,7 +128,11 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	if fx.again != nil { // the child may exist
 		start = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}
 	}
-	fx.Sent = append(fx.Sent, a.messageTo(r, child.Instance, child.Execution, start))
+	m := a.messageTo(r, child.Instance, child.Execution, start)
+	if fx.again != nil && r.Undone != "" {
+		m.Event.Extra = history.Note{Undone: r.Undone}.Extra()
+	}
+	fx.Sent = append(fx.Sent, m)
 }
 
 // tooDeep is the message that an instance sends to itself instead of starting a child that

@@ -59,6 +59,7 @@ func stored() map[string][2][]byte {
 	special.Outside, special.OutsideDeadline, special.OutsideLimit, special.MayHaveBegun = history.Fence{Epoch: 70000, N: 13}, at(6), at(8), history.Fence{Epoch: 70000, N: 14}
 	special.StartBy, special.CloseBy, special.Progress = at(7), at(9), true
 	sent := &kept{Intent: history.Intent{Kind: history.KindEventSent, Target: "order-2", Name: "paid"}, Input: history.Payload(`1`)}
+	local := &kept{Intent: history.LocalIntent("pay", "ff/3"), TaskKey: "fe/2", Unclear: true}
 	retried := *activity
 	retried.Attempts = []history.Attempt{{Number: 2, Node: "n1", Took: time.Second, End: at(3), Error: "no", Retry: at(4)}}
 	doubtful := *activity
@@ -92,6 +93,8 @@ func stored() map[string][2][]byte {
 		"frozen":      {MetaKey(7), Meta{Clock: at(1.5), Freeze: freeze.State{Stage: freeze.Frozen, Since: 9}, Thawed: at(1)}.Encode()},
 		"listed":      {anAddress.RecordKey(), listed.Encode()},
 		"rewound":     {anAddress.RecordKey(), rewound.Encode()},
+		"redone":      {anAddress.RecordKey(), (&Record{Execution: "fe", Name: "o", Undone: history.RedoUndone}).Encode()},
+		"kept-local":  {keptKey(anAddress.intentPrefix(local.Intent), 3), local.encode()},
 		"retrying":    {anAddress.RecordKey(), retrying.Encode()},
 		"followed":    {anAddress.RecordKey(), followed.Encode()},
 		"locked":      {anAddress.RecordKey(), locked.Encode()},

@@ -23,6 +23,8 @@ type kept struct {
 	// Intent and Input say what was decided. Without them, only the key of the row says that.
 	Intent history.Intent
 	Input  history.Payload
+	// Unclear says that an activity may have acted under TaskKey. It needs [WithNotes].
+	Unclear bool
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
@@ -39,7 +41,9 @@ func onlySends(i history.Intent) bool {
 
 func (k *kept) encode() []byte {
 	fields := 2
-	if k.hasInput() {
+	if k.Unclear {
+		fields = 8
+	} else if k.hasInput() {
 		fields = 7
 	}
 	c := pack.NewRecord(32+len(k.Outcome)+len(k.TaskKey)+len(k.Intent.Target)+len(k.Intent.Name)+len(k.Input), fields)
@@ -63,6 +67,7 @@ func (k *kept) fields(c *pack.Codec) {
 	pack.Text(c, &k.Intent.Name)
 	c.Bool(&k.Intent.Detached)
 	pack.Binary(c, &k.Input)
+	c.Bool(&k.Unclear)
 }
 
 // keep writes a row, which may exist.
@@ -137,7 +142,7 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 	if b, ok := e.Body.(*history.TaskScheduled); ok && err == nil {
 		fx.again, err = continueTries(s, a, r, e.ID, b, fx.again)
 	}
-	if err != nil || fx.again == nil {
+	if err != nil || fx.again == nil || e.Body.Kind() == history.KindLocalTaskRun {
 		return false, err
 	}
 	if len(fx.again.Outcome) > 0 {
@@ -164,6 +169,12 @@ func outcomeFor(body history.Body, id int32) history.Body {
 		return &history.SubOrchestrationInstanceCompleted{TaskID: id, Result: b.Result}
 	case *history.EntityOperationCompleted:
 		return &history.EntityOperationCompleted{TaskID: id, Result: b.Result}
+	case *history.TaskFailed:
+		return &history.TaskFailed{TaskID: id, Failure: b.Failure}
+	case *history.SubOrchestrationInstanceFailed:
+		return &history.SubOrchestrationInstanceFailed{TaskID: id, Failure: b.Failure}
+	case *history.EntityOperationFailed:
+		return &history.EntityOperationFailed{TaskID: id, Failure: b.Failure}
 	}
 	return body
 }

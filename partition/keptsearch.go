@@ -23,6 +23,9 @@ func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 			all = append(all, history.KeptDecision{
 				Ref: slices.Clone(key[len(table):]), ID: keptID(key), Intent: k.Intent, Input: slices.Clone(k.Input), Done: k.isDone(),
 			})
+			if d := &all[len(all)-1]; k.Intent.Kind == history.KindLocalTaskRun {
+				d.Key, d.Outcome, d.Unclear = k.TaskKey, slices.Clone(k.Outcome), k.Unclear
+			}
 		}
 		return true, err
 	})
@@ -79,7 +82,12 @@ func hasRows(r Reader, from, to []byte) (found bool, err error) {
 func (f *keptSearch) take(e history.Event, began time.Time) (*kept, error) {
 	if ref, ok := f.repeats[e.ID]; ok {
 		intent, _ := history.IntentOf(e.Body)
-		return f.takeIf(append(f.a.key(TableKept, len(ref)), ref...), func(k *kept) bool { return k.Intent == intent })
+		return f.takeIf(append(f.a.key(TableKept, len(ref)), ref...), func(k *kept) bool {
+			if run, ok := e.Body.(*history.LocalTaskRun); ok {
+				intent = history.LocalIntent(run.Name, string(k.Intent.Target))
+			}
+			return k.Intent == intent
+		})
 	}
 	// A row with an input stands for a whole activity, so a further try must not take that of another one.
 	byBytes := !f.compared && !isFurtherTry(e.Body)

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,6 +17,11 @@ type past struct {
 	decisions map[int32]*pastDecision
 	end       *history.ExecutionCompleted
 	forkedIn  int64 // the episode with which a fork began; 0: it is no fork
+
+	notes   history.Notes // those that the rows lack
+	locals  []*localCall
+	undos   []*undo
+	undoing map[int32]*undo // the newest of each saga, by [history.UndoNote].Since
 }
 
 // pastDecision is a decision that an instance has made, with what became of it.
@@ -33,6 +39,12 @@ type pastDecision struct {
 	inputSum    uint64 // xxhash of its payload, if that is large
 	tries       *tries // of an activity; see joinTries
 	skipped     bool   // it does not run again, because another try has the result; see skipRetried
+
+	decidedBy history.ExecutionID // unlike execution, a fork does not change it
+	local     *localCall          // to which it belongs
+	undo      *undo               // to which it belongs
+	void      bool                // nothing is kept of it; see voidUndone
+	settled   bool                // the code gets its failure again; see keepSettled
 }
 
 // maxPastEvents and maxPastBytes bound what is read for a rewind, because the partition waits meanwhile.
@@ -43,19 +55,23 @@ const (
 
 // readPast reads the history of an instance. Of its large payloads, it reads only those that a rewind writes again.
 // The others may be far more than what is stored.
-func readPast(r Reader, a Address, rec *Record) (*past, error) {
+func readPast(r Reader, a Address, rec *Record, o RewindOptions) (*past, error) {
 	if rec.Events > maxPastEvents {
 		return nil, fmt.Errorf("%w: its history has %d events; at most %d are allowed; restart it instead", ErrNotRewindable, rec.Events, maxPastEvents)
 	}
-	p, err := readPastWith(r, a, rec, func(int64, history.Event) bool { return true })
+	p, err := readPastWith(r, a, rec, o.Notes, func(int64, history.Event) bool { return true })
 	if err != nil || !p.omits {
 		return p, err
 	}
-	cut := p.cut()
+	way, refusal := p.wayBack(o.Undone)
+	if refusal != nil {
+		return p, nil // the caller finds that, too, and needs no payloads
+	}
+	cut := way.cut
 	if err := refuseCopies(copiedBytes(slices.Concat(p.rows[cut:]...))); err != nil {
 		return nil, err
 	}
-	return readPastWith(r, a, rec, func(row int64, e history.Event) bool { return row < cut && !p.isResent(e.ID, cut) })
+	return readPastWith(r, a, rec, o.Notes, func(row int64, e history.Event) bool { return row < cut && !p.isResent(e.ID, cut) })
 }
 
 // isResent reports whether a decision sends its input again if the instance goes on before an episode. The input of
@@ -66,8 +82,8 @@ func (p *past) isResent(id int32, cut int64) bool {
 }
 
 // readPastWith reads the history without the large payloads that omit selects.
-func readPastWith(r Reader, a Address, rec *Record, omit func(row int64, e history.Event) bool) (*past, error) {
-	p, size, total := &past{decisions: make(map[int32]*pastDecision), sizes: make([]historySize, 1)}, 0, historySize{}
+func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit func(row int64, e history.Event) bool) (*past, error) {
+	p, size, total := &past{decisions: make(map[int32]*pastDecision), sizes: make([]historySize, 1), notes: notes}, 0, historySize{}
 	execution := rec.StoredAs()
 	h := HistoryReader{Address: a, Execution: execution, Omit: func(e history.Event) bool { return omit(int64(len(p.rows)), e) }}
 	err := scanEpisodes(r, a, rec.StoredAs(), 0, rec.Episodes, func(_ int64, data []byte) (bool, error) {
@@ -98,6 +114,9 @@ func readPastWith(r Reader, a Address, rec *Record, omit func(row int64, e histo
 				p.end = b
 			}
 			p.add(e, row, execution)
+			if err := p.addNote(e); err != nil {
+				return false, err
+			}
 		}
 		for _, ref := range stored.refs {
 			if d := p.decisions[events[ref.event].ID]; d != nil {
@@ -131,7 +150,7 @@ func (p *past) fork(row int64, e history.ExecutionID) {
 
 func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 	if e.ID != history.NoID {
-		p.decisions[e.ID] = &pastDecision{Event: e, row: row, execution: execution, canceledRow: -1, askedRow: -1}
+		p.decisions[e.ID] = &pastDecision{Event: e, row: row, execution: execution, decidedBy: execution, canceledRow: -1, askedRow: -1}
 	}
 	if of, ok := history.OutcomeOf(e.Body); ok && p.decisions[of] != nil {
 		if k := e.Body.Kind(); k != history.KindEntityLockGranted && k != history.KindPlaceGranted { // grants are not given again
@@ -161,6 +180,34 @@ func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 	if d := p.decisions[of]; d != nil {
 		d.canceledRow = row
 	}
+}
+
+// addNote follows the note of an event that was added.
+func (p *past) addNote(e history.Event) error {
+	d := p.decisions[e.ID]
+	if d == nil {
+		return nil
+	}
+	note, err := p.noteOf(e)
+	if note.Undo != nil {
+		p.addUndo(d, note.Undo)
+	}
+	if note.Local != nil {
+		p.addLocal(d, note.Local)
+	}
+	return err
+}
+
+func (p *past) noteOf(e history.Event) (history.Note, error) {
+	if !e.HasNote() {
+		e.Extra = p.notes[e.ID]
+	}
+	return e.Note()
+}
+
+// inDecidedOrder returns the decisions in their order.
+func (p *past) inDecidedOrder() []*pastDecision {
+	return slices.SortedFunc(maps.Values(p.decisions), func(x, y *pastDecision) int { return int(x.ID) - int(y.ID) })
 }
 
 // isOpen reports whether the instance waited for the outcome of a decision before an episode.
@@ -202,13 +249,13 @@ func (d *pastDecision) failed() bool {
 // else ran, and the error with which it ended does not contain the failure. For example, the code has
 // paid in another way. If the instance went back to before that, the customer would pay twice.
 func (p *past) cut() int64 {
-	last := int64(len(p.rows) - 1)
+	last := p.gaveUpIn()
 	failures, canceled := p.failures()
-	settled := p.settled()
+	settled := p.settled(last)
 	if p.failedAtOnce() {
 		settled = 0
 	}
-	first := last
+	first, matters := last, false
 	text := ""
 	if p.end.Failure != nil {
 		text = p.end.Failure.Message
@@ -219,9 +266,12 @@ func (p *past) cut() int64 {
 		if named {
 			text = strings.Replace(text, message, "", 1)
 		}
-		if named || d.outcomeRow >= settled {
-			first = min(first, d.failedIn())
+		if named || d.endedIn() >= settled {
+			first, matters = min(first, d.failedIn()), true
 		}
+	}
+	if !matters && len(failures) > 0 && p.undidInVain() {
+		first = min(first, failures[0].failedIn())
 	}
 	return max(min(first, canceled), p.forkedIn) // what was before belongs to another instance, too
 }
@@ -244,6 +294,10 @@ func (p *past) failures() (all []*pastDecision, canceled int64) {
 				all = append(all, p.decisions[of])
 			}
 			switch e.Body.(type) {
+			case *history.LocalTaskRun:
+				if d := p.decisions[e.ID]; d.local != nil && d.local.last == d && !d.hasResult() {
+					all = append(all, d)
+				}
 			case *history.ExecutionCancelRequested, *history.ExecutionTerminated:
 				canceled = min(canceled, int64(row))
 			}
@@ -252,8 +306,9 @@ func (p *past) failures() (all []*pastDecision, canceled int64) {
 	return all, canceled
 }
 
-// settled returns the episode after the last one in which the code went on while nothing ran.
-func (p *past) settled() int64 {
+// settled returns the episode after the last one in which the code went on while nothing ran. It has failed in
+// the episode last.
+func (p *past) settled(last int64) int64 {
 	rows := int64(len(p.rows))
 	begin := make([]int, rows+2) // how many more run when the code decides in an episode than in the one before
 	for _, d := range p.decisions {
@@ -271,7 +326,7 @@ func (p *past) settled() int64 {
 		begin[max(end, d.row+1)]--
 	}
 	settled, running := int64(0), 0
-	for row := range rows - 1 { // in the last episode, the code did not go on
+	for row := range last {
 		if running += begin[row]; running == 0 {
 			settled = row + 1
 		}
@@ -285,6 +340,9 @@ func (p *past) failedAtOnce() bool {
 	rewound := false
 	for _, e := range p.rows[len(p.rows)-1] {
 		if of, ok := history.OutcomeOf(e.Body); ok && p.decisions[of] != nil && p.decisions[of].failed() {
+			return false
+		}
+		if d := p.decisions[e.ID]; d != nil && d.local != nil && (d.undo != nil || p.isNamed(d.local)) {
 			return false
 		}
 		rewound = rewound || e.Body.Kind() == history.KindExecutionRewound
@@ -315,7 +373,7 @@ func (p *past) keptChildren(cut int64) (lost []history.KeptChild, starts []*past
 			case *history.SubOrchestrationInstanceCreated:
 				execution := p.decisions[e.ID].execution
 				// A worker names a child after its action. Extra is set if that has another ID than the decision.
-				namedAfterAction := len(e.Extra) > 0 && strings.HasPrefix(string(b.Instance), string(execution)+":")
+				namedAfterAction := len(e.Extra) > 0 && !e.HasNote() && strings.HasPrefix(string(b.Instance), string(execution)+":")
 				generated := unused[b.Instance] || namedAfterAction ||
 					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
 				if generated && row >= cut {

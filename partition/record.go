@@ -112,6 +112,8 @@ type Record struct {
 	Saved, SavedSent int64
 	// Writer is the [history.Batch].Writer of an entity's state. It is 0 below format level 6.
 	Writer uint64
+	// Undone is the choice of the last rewind. It holds for the children that are rewound with the instance.
+	Undone history.Undone
 
 	bases []payloadBase // see payloadbases.go
 
@@ -127,7 +129,7 @@ func (r *Record) Encode() []byte {
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
-			r.Streams != StreamUse{}, r.Writer != 0))
+			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != ""))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -215,6 +217,7 @@ func (r *Record) fields(c *pack.Codec) {
 	basesField(c, &r.bases)
 	r.Streams.fields(c)
 	pack.Number(c, &r.Writer)
+	pack.Text(c, &r.Undone)
 }
 
 // RecordKey is the key of the instance's record.

@@ -21,7 +21,7 @@ func refusedCall(r *Record, e history.Event) *InboxMessage {
 // failedIn returns the episode to which a rewind goes back to repair a failure. An invalid call would fail again, so
 // the code must make it anew.
 func (d *pastDecision) failedIn() int64 {
-	if decision.RefusedCall(d.Event) != nil {
+	if d.local != nil || decision.RefusedCall(d.Event) != nil {
 		return d.row
 	}
 	return d.outcomeRow

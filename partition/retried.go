@@ -21,7 +21,7 @@ func (w *rewinding) skipRetried() {
 	var chains [][]*pastDecision // each from the success back to the first try
 	overcome := make(map[*pastDecision]bool)
 	for _, d := range all {
-		if earlier[d] == nil || !d.hasResult() {
+		if earlier[d] == nil || !d.hasResult() || d.void {
 			continue
 		}
 		chain := []*pastDecision{d}
@@ -115,8 +115,16 @@ func (p *past) unexplained(all []*pastDecision, overcome map[*pastDecision]bool)
 
 // failureText returns the message with which a decision has failed, or "".
 func (d *pastDecision) failureText() string {
-	if f := history.FailureIn(d.outcome.Body); f != nil {
+	if f := d.failure(); f != nil {
 		return f.Message
 	}
 	return ""
+}
+
+// failure returns how a decision has failed, or nil.
+func (d *pastDecision) failure() *history.Failure {
+	if d.outcome == nil {
+		return history.FailureIn(d.Body) // that of a local activity
+	}
+	return history.FailureIn(d.outcome.Body)
 }

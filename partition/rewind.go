@@ -3,7 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -39,7 +38,18 @@ const (
 	HashedInputs
 	// WholeInputs stores the inputs, and no hashes of them.
 	WholeInputs
+	// WithNotes also writes a [history.Note], and keeps local activities.
+	WithNotes
 )
+
+// RewindOptions say how an instance is rewound.
+type RewindOptions struct {
+	Form   RewindForm
+	Reason string
+	// Undone and Notes need the form [WithNotes]. Notes are those that the history lacks.
+	Undone history.Undone
+	Notes  history.Notes
+}
 
 // Rewind is [RewindAs] with the form [HashedInputs], or [NoChildIDs] if keepChildIDs is false.
 func Rewind(s Store, a Address, r *Record, reason string, now time.Time, keepChildIDs bool) (fx Effects, err error) {
@@ -49,17 +59,23 @@ func Rewind(s Store, a Address, r *Record, reason string, now time.Time, keepChi
 	return RewindAs(HashedInputs, s, a, r, reason, now)
 }
 
-// RewindAs lets an instance that has ended run on from before its failure. The caller carries out the
-// effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
+// RewindAs is [RewindWith] with only a form and a reason.
 func RewindAs(form RewindForm, s Store, a Address, r *Record, reason string, now time.Time) (fx Effects, err error) {
-	w, err := planRewind(s, a, r, form)
+	return RewindWith(RewindOptions{Form: form, Reason: reason}, s, a, r, now)
+}
+
+// RewindWith lets an instance that has ended run on from before its failure. The caller carries out the
+// effects, and then gives the instance a turn. If the error is an [ErrNotRewindable], nothing is written.
+func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (fx Effects, err error) {
+	w, err := planRewind(s, a, r, o)
 	if err != nil {
 		return fx, err
 	}
-	if form == NoChildIDs {
+	if o.Form == NoChildIDs {
 		w.children = nil
 	}
-	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), reason
+	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
+	r.Undone = o.Undone
 	if err := forgetGroup(s, r, a.keptPrefix(lateGroup), w.late); err != nil {
 		return fx, err
 	}
@@ -84,13 +100,16 @@ func RewindAs(form RewindForm, s Store, a Address, r *Record, reason string, now
 }
 
 // planRewind finds out how far an instance goes back, and what became of its decisions. The result cannot
-// write yet.
-func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, error) {
-	p, err := readPast(s, a, r)
+// write yet. If the history could be read, a refusal comes with a result that has the way.
+func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, error) {
+	p, err := readPast(s, a, r, o)
 	if err != nil {
 		return nil, err
 	}
-	w := &rewinding{a: a, r: r, past: p, cut: p.cut(), hashed: form != WholeInputs}
+	w := &rewinding{a: a, r: r, past: p, hashed: o.Form < WholeInputs}
+	if w.way, err = p.wayBack(o.Undone); err != nil {
+		return w, err
+	}
 	var lost []*pastDecision
 	w.children, lost = p.keptChildren(w.cut)
 	left, err := ReadKept(s, a)
@@ -98,7 +117,7 @@ func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, er
 		return nil, err
 	}
 	if err := w.check(left); err != nil {
-		return nil, err
+		return w, err
 	}
 	late, err := readKeptByID(s, r, a.keptPrefix(lateGroup))
 	if err != nil {
@@ -118,10 +137,20 @@ func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, er
 		return nil, err
 	}
 	w.late, w.shared = len(late), len(shared)
+	if o.Form >= WithNotes {
+		note, err := w.note(o.Undone)
+		if err != nil {
+			return nil, err
+		}
+		w.extra = note.Extra()
+	}
+	w.voidUndone(o.Undone)
 	if err := w.joinTries(shared); err != nil {
 		return nil, err
 	}
 	w.skipRetried()
+	w.keepSettled()
+	w.settleLocals()
 	for i, d := range lost {
 		if w.hashed && !d.skipped {
 			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
@@ -133,13 +162,14 @@ func planRewind(s Reader, a Address, r *Record, form RewindForm) (*rewinding, er
 // rewinding is an instance that is being rewound.
 type rewinding struct {
 	Store
-	a      Address
-	r      *Record
-	past   *past
-	cut    int64 // the first episode that is taken again
-	late   int   // outcomes that came too late for the history
-	shared int   // rows for the tries of activities
-	hashed bool  // see [HashedInputs]
+	a    Address
+	r    *Record
+	past *past
+	way
+	extra  []byte // of the event of the rewind; nil below [WithNotes]
+	late   int    // outcomes that came too late for the history
+	shared int    // rows for the tries of activities
+	hashed bool   // see [HashedInputs]
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string
@@ -172,7 +202,7 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	}
 	copied := copiedBytes(slices.Concat(w.past.rows[w.cut:]...))
 	for _, d := range left {
-		copied += len(d.Input) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
+		copied += len(d.Input) + len(d.Outcome) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
 	}
 	if err := refuseCopies(copied); err != nil {
 		return err
@@ -194,11 +224,7 @@ func refuseCopies(bytes int) error {
 }
 
 // inDecidedOrder returns the past decisions in their order.
-func (w *rewinding) inDecidedOrder() []*pastDecision {
-	all := slices.Collect(maps.Values(w.past.decisions))
-	slices.SortFunc(all, func(x, y *pastDecision) int { return int(x.ID) - int(y.ID) })
-	return all
-}
+func (w *rewinding) inDecidedOrder() []*pastDecision { return w.past.inDecidedOrder() }
 
 // keepDecisions keeps the decisions that the history loses.
 func (w *rewinding) keepDecisions() error {
@@ -207,11 +233,15 @@ func (w *rewinding) keepDecisions() error {
 		inline = min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
 	}
 	for _, d := range w.inDecidedOrder() {
-		if d.row < w.cut || d.skipped {
+		if d.row < w.cut || d.skipped || d.void {
 			continue
 		}
 		if prefix, k := w.keptRow(d); prefix != nil {
-			if err := keepBeside(w, w.r, prefix, d.ID, k, inline); err != nil {
+			id := d.ID
+			if d.local != nil {
+				id = d.local.first.ID
+			}
+			if err := keepBeside(w, w.r, prefix, id, k, inline); err != nil {
 				return err
 			}
 		}
@@ -221,17 +251,22 @@ func (w *rewinding) keepDecisions() error {
 
 // keptRow returns what stays of a decision, and the prefix of its key; nil if nothing stays.
 func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
+	if c := d.local; c != nil && c.last == d {
+		return w.keptLocal(c)
+	}
 	same, ok := sameness(d.Body, w.past.rows[d.row][0].Time)
 	kind, done := d.Body.Kind(), d.outcome != nil && succeeded(d.outcome.Body)
 	switch {
 	case !ok:
 		return nil, k
-	case done:
+	case d.settled && d.tries != nil:
+		k.TaskKey, k.Outcome = d.taskKey(), history.EncodeEvents([]history.Event{*d.tries.failure})
+	case done, d.settled:
 		k.Outcome = history.EncodeEvents([]history.Event{*d.outcome})
 	case kind == history.KindTimerCreated, kind == history.KindEntityOperationCalled:
 		return nil, k // it begins again
 	default:
-		k.TaskKey = d.taskKey()
+		k.TaskKey, k.Unclear = d.taskKey(), w.mayHaveActed(d)
 	}
 	if t := d.tries; t != nil && t.first != d {
 		// Only older programs need a row for a further try. They need none if an earlier try gets the result.
@@ -255,6 +290,11 @@ func (d *pastDecision) taskKey() string {
 		return ""
 	}
 	return d.tries.key
+}
+
+// mayHaveActed returns [kept].Unclear for a decision that runs again.
+func (w *rewinding) mayHaveActed(d *pastDecision) bool {
+	return w.extra != nil && d.tries != nil && d.tries.unclear
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.
@@ -291,6 +331,7 @@ func (r *Record) measure(rows [][]history.Event) {
 // returnMessages puts what had arrived back into the inbox, without the failures.
 func (w *rewinding) returnMessages() {
 	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.past.failureText(), Children: w.children})
+	rewound.Extra = w.extra
 	messages := []history.Event{rewound}
 	for _, events := range w.past.rows[w.cut:] {
 		for _, e := range events {
@@ -325,18 +366,18 @@ func (w *rewinding) returnMessages() {
 	}
 }
 
-// copiedBytes returns the size of the payloads and recorded attempts in events.
+// copiedBytes returns the size of the payloads, notes and recorded attempts in events.
 func copiedBytes(events []history.Event) int {
 	n := history.PayloadBytes(events)
 	for _, e := range events {
-		n += history.AttemptBytes(e.Body)
+		n += history.AttemptBytes(e.Body) + len(e.Extra)
 	}
 	return n
 }
 
 // isReturned reports whether the instance gets the outcome of a decision once more.
 func (w *rewinding) isReturned(d *pastDecision) bool {
-	return d != nil && d.isOpen(w.cut) && d.outcome != nil && !d.failed()
+	return d != nil && d.isOpen(w.cut) && d.outcome != nil && (!d.failed() || d.settled)
 }
 
 // isResumed reports whether what a decision started is pending again.
@@ -363,7 +404,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			continue
 		}
 		if !w.forked {
-			fx.again = &kept{TaskKey: d.taskKey(), Reason: w.reason}
+			fx.again = &kept{TaskKey: d.taskKey(), Unclear: w.mayHaveActed(d), Reason: w.reason}
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:

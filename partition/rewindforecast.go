@@ -13,6 +13,10 @@ type RewindForecast struct {
 	MoreChildren int
 	// Calls counts the calls of entities that are sent again, and Results the results that stay.
 	Calls, Results int
+	// Undone are the first steps that need a [history.Undone]. They are set even if the rewind is refused.
+	Undone []history.UndoneStep `msgpack:",omitempty"`
+	// LacksNotes is set if Go code of an earlier release may have undone steps, or run local activities.
+	LacksNotes bool `msgpack:",omitempty"`
 }
 
 // MaxWantedChildren is how many children a [RewindForecast] lists.
@@ -32,31 +36,40 @@ func (c WantedChild) Is(r *Record) bool {
 
 // ForecastRewind returns what [Rewind] would do, or the same [ErrNotRewindable].
 func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error) {
-	w, err := planRewind(s, a, r, WholeInputs)
+	return ForecastRewindWith(RewindOptions{}, s, a, r)
+}
+
+// ForecastRewindWith is [ForecastRewind] for [RewindWith].
+func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f RewindForecast, err error) {
+	o.Form = WholeInputs
+	w, err := planRewind(s, a, r, o)
+	if w != nil {
+		f.Undone, f.LacksNotes = undoneSteps(a.ID, w.undone), r.Worker == nil && w.past.mayLackNotes()
+	}
 	if err != nil {
 		return f, err
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
 	for _, d := range w.inDecidedOrder() {
-		if d.skipped || refusedCall(r, d.Event) != nil {
+		if d.skipped || d.void && d.undo != nil || refusedCall(r, d.Event) != nil {
 			continue
 		}
 		again, conditional := w.runsAgain(d), d.row >= w.cut
-		if t := d.tries; t != nil && t.first == d && t.result != nil || t == nil && d.hasResult() && !again {
+		if t := d.tries; t != nil && t.first == d && t.result != nil && !d.void || t == nil && d.hasResult() && !again {
 			f.Results++
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:
-			reruns.addAttempt(d.ID-b.SinceFirst, again, history.Rerun{Activity: b.Name, Task: d.ID, MayHaveActed: d.isUnclear(), Conditional: conditional})
+			reruns.addAttempt(d.ID-b.SinceFirst, again, history.Rerun{Activity: b.Name, Task: d.ID, MayHaveActed: d.isUnclear() && !d.void, Conditional: conditional})
 		case *history.LocalTaskRun:
-			reruns.addLocal(d.ID, b, again)
+			reruns.addLocal(d.ID, b, again, d.isUnclear() && !d.void)
 		case *history.EntityOperationCalled:
 			if again {
 				f.Calls++
 			}
 		case *history.SubOrchestrationInstanceCreated:
-			if again && !wanted[b.Instance] {
+			if again && !d.void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
 				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional})
 			}
@@ -71,9 +84,11 @@ func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error
 // runsAgain reports whether the work of a decision is done a second time, if the code decides the same again.
 func (w *rewinding) runsAgain(d *pastDecision) bool {
 	switch {
+	case d.void:
+		return true
 	case d.Body.Kind() == history.KindLocalTaskRun:
-		return d.row >= w.cut // its result is not kept
-	case !d.isWork():
+		return d.row >= w.cut && (d.local == nil || !d.local.last.hasResult() && !d.local.last.settled)
+	case !d.isWork(), d.settled:
 		return false
 	case d.row < w.cut:
 		return w.isResumed(d)
@@ -91,10 +106,22 @@ func (d *pastDecision) hasResult() bool {
 
 // isUnclear reports whether an attempt may have had its effect. Only a clear failure rules that out.
 func (d *pastDecision) isUnclear() bool {
-	return d.outcome == nil || mayHaveActed(history.FailureIn(d.outcome.Body))
+	f := d.failure()
+	return f == nil || f.OutcomeUnclear()
 }
 
-func mayHaveActed(f *history.Failure) bool { return f == nil || f.OutcomeUnclear() }
+// mayLackNotes reports whether anything may have acted whose note is missing.
+func (p *past) mayLackNotes() bool {
+	if last := p.rows[len(p.rows)-1]; last[len(last)-1].HasNote() {
+		return false
+	}
+	for _, d := range p.decisions {
+		if _, acts := history.IntentOf(d.Body); !d.HasNote() && (acts && d.row > 0 || d.Body.Kind() == history.KindLocalTaskRun) {
+			return true
+		}
+	}
+	return false
+}
 
 // rerunList collects the activities that run again. If the code retries an activity, each attempt is a decision.
 // The list has the activity once, and knows it by the ID of its first attempt.
@@ -117,7 +144,7 @@ func (l *rerunList) addAttempt(first int32, again bool, r history.Rerun) {
 
 // addLocal adds an attempt of a local activity. It does not name its first attempt, so it counts for the newest
 // one with its name that has failed.
-func (l *rerunList) addLocal(id int32, b *history.LocalTaskRun, again bool) {
+func (l *rerunList) addLocal(id int32, b *history.LocalTaskRun, again, unclear bool) {
 	first, failed := id, l.failedLocals[b.Name]
 	if n := len(failed); b.Attempt > 1 && n > 0 {
 		first, failed = failed[n-1], failed[:n-1]
@@ -126,7 +153,7 @@ func (l *rerunList) addLocal(id int32, b *history.LocalTaskRun, again bool) {
 		failed = append(failed, first)
 	}
 	l.failedLocals[b.Name] = failed
-	l.addAttempt(first, again, history.Rerun{Activity: b.Name, Task: id, MayHaveActed: mayHaveActed(b.Failure), Conditional: true})
+	l.addAttempt(first, again, history.Rerun{Activity: b.Name, Task: id, MayHaveActed: unclear, Conditional: true})
 }
 
 func (l *rerunList) addTo(f *RewindForecast) {

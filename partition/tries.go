@@ -1,10 +1,6 @@
 package partition
 
-import (
-	"fmt"
-
-	"github.com/reprise-run/reprise/history"
-)
+import "github.com/reprise-run/reprise/history"
 
 // If the code retries an activity, each try is a decision. For a rewind they are one step: it has one idempotency
 // key, and it has succeeded if any try has.
@@ -21,7 +17,9 @@ type tries struct {
 	key  string // see [Activity].TaskKey
 	// inherited is true if the key comes from before an earlier rewind.
 	inherited bool
+	unclear   bool           // a try may have acted
 	result    *history.Event // nil: no try has succeeded
+	failure   *history.Event // that all tries get; see keepSettled
 }
 
 func isFurtherTry(body history.Body) bool {
@@ -48,8 +46,9 @@ func (w *rewinding) joinTries(shared map[int32]*kept) error {
 		}
 		t := d.tries
 		if !t.inherited {
-			t.key = fmt.Sprintf("%s/%d", d.execution, t.first.ID)
+			t.key = history.TaskKey(d.execution, t.first.ID)
 		}
+		t.unclear = t.unclear || d.isUnclear()
 		if d.row < w.cut {
 			t.last = d
 		}
@@ -82,7 +81,9 @@ func (t *tries) inherit(k *kept) error {
 		return nil
 	}
 	result, err := decodeEvent(k.Outcome)
-	t.result = &result
+	if succeeded(result.Body) {
+		t.result = &result
+	}
 	return err
 }
 
@@ -101,13 +102,15 @@ func (w *rewinding) keepTries() error {
 		if t == nil || t.last != d || d.hasResult() {
 			continue
 		}
-		mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.isResumed(d) || d.failed() && waits[d.outcomeRow])
+		mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.isResumed(d) || d.settled || d.failed() && waits[d.outcomeRow])
 		if !mayRetry && !t.inherited {
 			continue
 		}
 		k := kept{TaskKey: t.key}
 		if t.result != nil {
 			k.Outcome = history.EncodeEvents([]history.Event{*t.result})
+		} else if t.failure != nil {
+			k.Outcome = history.EncodeEvents([]history.Event{*t.failure})
 		}
 		if err := keep(w, w.r, keptKey(w.a.triesPrefix(w.r.Execution), t.first.ID), k, briefCarried); err != nil {
 			return err
@@ -127,13 +130,16 @@ func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskSched
 			return nil, err
 		case shared == nil:
 		case len(shared.Outcome) > 0:
+			if outcome, err := decodeEvent(shared.Outcome); err != nil || !succeeded(outcome.Body) {
+				return shared, err // more tries may follow
+			}
 			return shared, deleteKept(s, r, key)
 		case own == nil || len(own.Outcome) == 0:
 			return shared, nil
 		}
 	}
-	if own == nil || len(own.Outcome) > 0 {
+	if own == nil || len(own.Outcome) > 0 && own.TaskKey == "" { // a settled failure has both
 		return own, nil
 	}
-	return own, keep(s, r, key, kept{TaskKey: own.TaskKey}, rowBytes)
+	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome}, rowBytes)
 }

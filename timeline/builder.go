@@ -79,6 +79,7 @@ func (b *Builder) Add(e history.Event) {
 		b.abandon(body.TaskID, body.Attempts)
 		b.settle(e)
 	case *history.ExecutionRewound:
+		b.addRemoved(e)
 		for task, s := range b.open {
 			s.rewound = e.Time
 			s.rewind(task, body)

@@ -35,7 +35,8 @@ type Lines struct {
 	Next int `json:"next,omitempty"`
 }
 
-// Line is an event. [history.OrchestratorStarted] has no line.
+// Line is an event. [history.OrchestratorStarted] has no line. The steps that a rewind has removed have
+// lines with the position of that rewind.
 type Line struct {
 	Position int       `json:"position"`
 	Time     time.Time `json:"time"`
@@ -86,22 +87,30 @@ func (p *Pager) Add(e history.Event) bool {
 		return true
 	}
 	about := p.follow(e)
-	if p.position < p.query.From || p.query.Failures && history.FailureIn(e.Body) == nil {
+	if p.position < p.query.From {
 		return true
 	}
-	l := lineOf(p.position, e, about)
-	if !p.matches(l.Text, string(l.Target), l.Failure, about.kind, e.Body.Kind().String()) {
-		return true
+	lines := p.removedLines(e)
+	if !p.query.Failures || history.FailureIn(e.Body) != nil {
+		if l := lineOf(p.position, e, about); p.selects(l, e, about) {
+			lines = append(lines, l)
+		}
 	}
-	if len(p.page.Lines) == p.query.Limit {
+	if over := min(len(p.page.Lines)+len(lines)-p.query.Limit, len(p.page.Lines)); over > 0 {
 		if p.query.From >= 0 {
 			p.page.Next = p.position
 			return false
 		}
-		p.page.Lines, p.omitted = p.page.Lines[1:], p.omitted[1:]
+		p.page.Lines, p.omitted = p.page.Lines[over:], p.omitted[over:]
 	}
-	p.page.Lines, p.omitted = append(p.page.Lines, l), append(p.omitted, [2]int{about.omitted, p.positionIfOmitted(e)})
+	for _, l := range lines {
+		p.page.Lines, p.omitted = append(p.page.Lines, l), append(p.omitted, [2]int{about.omitted, p.positionIfOmitted(e)})
+	}
 	return true
+}
+
+func (p *Pager) selects(l Line, e history.Event, about topic) bool {
+	return (!p.query.Failures || l.Failure != "") && p.matches(l.Text, string(l.Target), l.Failure, about.kind, e.Body.Kind().String())
 }
 
 func (p *Pager) positionIfOmitted(e history.Event) int {
@@ -181,7 +190,7 @@ func lineOf(position int, e history.Event, about topic) Line {
 		}
 	case *history.ExecutionTerminated:
 		l.Input = shorten(b.Reason, longBytes)
-	case *history.LocalTaskRun: // its input is not recorded
+	case *history.LocalTaskRun: // its payload is its result
 		l.Input, l.Output = "", shorten(b.Result, longBytes)
 	case *history.TaskCompleted, *history.SubOrchestrationInstanceCompleted, *history.EntityOperationCompleted,
 		*history.UpdateCompleted, *history.ExecutionCompleted:

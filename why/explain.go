@@ -12,6 +12,8 @@ type Facts struct {
 	Missing bool
 	Status  history.Status
 	Failure *history.Failure
+	// Undone are the steps of a failed orchestration for which a rewind needs a choice.
+	Undone []history.UndoneStep
 	// Causes has at least one element, unless the orchestration has ended or the entity has nothing to do.
 	Causes  []history.Cause
 	Untaken []history.Untaken

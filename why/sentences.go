@@ -23,9 +23,12 @@ func atRest(a advisor, f Facts) Answer {
 			restart := Advice{"Deploy code that writes less to the stream. Then run it again from the beginning", a.about("restart")}
 			return Answer{Sentences: failed(a.id, f.Failure), Advice: []Advice{examine, restart}}
 		}
-		repair := "When the cause is repaired, run the failed steps again, unless a saga has undone earlier ones"
+		repair := "When the cause is repaired, run the failed steps again"
 		if hasInvalidMessage(f.Failure) {
 			repair = "Deploy code that declares the event or update with SkipInvalid. Then rewind, and send valid data"
+		}
+		if len(f.Undone) > 0 {
+			return a.onUndone(f, examine, repair)
 		}
 		return Answer{
 			Sentences: failed(a.id, f.Failure),

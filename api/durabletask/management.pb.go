@@ -687,9 +687,11 @@ func (x *ResumeRequest) GetReason() *wrapperspb.StringValue {
 
 // RewindInstanceRequest retries a failed instance from its last successful step.
 type RewindInstanceRequest struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	InstanceId    string                  `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Reason        *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	state      protoimpl.MessageState  `protogen:"open.v1"`
+	InstanceId string                  `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Reason     *wrapperspb.StringValue `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Reprise only: redo or keep, for steps that a saga has undone. Empty: refuse.
+	Undone        string `protobuf:"bytes,50001,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +738,13 @@ func (x *RewindInstanceRequest) GetReason() *wrapperspb.StringValue {
 		return x.Reason
 	}
 	return nil
+}
+
+func (x *RewindInstanceRequest) GetUndone() string {
+	if x != nil {
+		return x.Undone
+	}
+	return ""
 }
 
 // RestartInstanceRequest starts an instance again with its old input.
@@ -2370,11 +2379,12 @@ const file_reprise_durabletask_v1_management_proto_rawDesc = "" +
 	"\rResumeRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +
-	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"n\n" +
+	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"\x88\x01\n" +
 	"\x15RewindInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x124\n" +
-	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\"\xa3\x01\n" +
+	"\x06reason\x18\x02 \x01(\v2\x1c.google.protobuf.StringValueR\x06reason\x12\x18\n" +
+	"\x06undone\x18ц\x03 \x01(\tR\x06undone\"\xa3\x01\n" +
 	"\x16RestartInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12>\n" +

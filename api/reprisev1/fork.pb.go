@@ -30,6 +30,8 @@ type ForkInstanceRequest struct {
 	Event int64 `protobuf:"varint,2,opt,name=event,proto3" json:"event,omitempty"`
 	// new_instance_id is the ID of the fork. Empty: a random one.
 	NewInstanceId string `protobuf:"bytes,3,opt,name=new_instance_id,json=newInstanceId,proto3" json:"new_instance_id,omitempty"`
+	// undone is redo or keep, for steps that a saga has undone. Empty: refuse.
+	Undone        string `protobuf:"bytes,4,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,6 +83,13 @@ func (x *ForkInstanceRequest) GetEvent() int64 {
 func (x *ForkInstanceRequest) GetNewInstanceId() string {
 	if x != nil {
 		return x.NewInstanceId
+	}
+	return ""
+}
+
+func (x *ForkInstanceRequest) GetUndone() string {
+	if x != nil {
+		return x.Undone
 	}
 	return ""
 }
@@ -144,12 +153,13 @@ var File_reprise_v1_fork_proto protoreflect.FileDescriptor
 const file_reprise_v1_fork_proto_rawDesc = "" +
 	"\n" +
 	"\x15reprise/v1/fork.proto\x12\n" +
-	"reprise.v1\"t\n" +
+	"reprise.v1\"\x8c\x01\n" +
 	"\x13ForkInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x14\n" +
 	"\x05event\x18\x02 \x01(\x03R\x05event\x12&\n" +
-	"\x0fnew_instance_id\x18\x03 \x01(\tR\rnewInstanceId\"M\n" +
+	"\x0fnew_instance_id\x18\x03 \x01(\tR\rnewInstanceId\x12\x16\n" +
+	"\x06undone\x18\x04 \x01(\tR\x06undone\"M\n" +
 	"\x14ForkInstanceResponse\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x14\n" +

@@ -160,7 +160,9 @@ type Change struct {
 	Event string                 `protobuf:"bytes,4,opt,name=event,proto3" json:"event,omitempty"`
 	Data  *wrapperspb.BytesValue `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"`
 	// new_ids: under new IDs. For restart.
-	NewIds        bool `protobuf:"varint,6,opt,name=new_ids,json=newIds,proto3" json:"new_ids,omitempty"`
+	NewIds bool `protobuf:"varint,6,opt,name=new_ids,json=newIds,proto3" json:"new_ids,omitempty"`
+	// undone is redo or keep, for steps that a saga has undone. For rewind.
+	Undone        string `protobuf:"bytes,7,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +237,13 @@ func (x *Change) GetNewIds() bool {
 		return x.NewIds
 	}
 	return false
+}
+
+func (x *Change) GetUndone() string {
+	if x != nil {
+		return x.Undone
+	}
+	return ""
 }
 
 type Job struct {
@@ -616,14 +625,15 @@ const file_reprise_v1_jobs_proto_rawDesc = "" +
 	"\bexpected\x18\x04 \x01(\x03R\bexpected\"C\n" +
 	"\x10StartJobResponse\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x18\n" +
-	"\amatched\x18\x02 \x01(\x03R\amatched\"\xb6\x01\n" +
+	"\amatched\x18\x02 \x01(\x03R\amatched\"\xce\x01\n" +
 	"\x06Change\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\x12\x14\n" +
 	"\x05event\x18\x04 \x01(\tR\x05event\x12/\n" +
 	"\x04data\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x04data\x12\x17\n" +
-	"\anew_ids\x18\x06 \x01(\bR\x06newIds\"\xd4\x03\n" +
+	"\anew_ids\x18\x06 \x01(\bR\x06newIds\x12\x16\n" +
+	"\x06undone\x18\a \x01(\tR\x06undone\"\xd4\x03\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06filter\x18\x02 \x01(\v2\x1a.reprise.v1.InstanceFilterR\x06filter\x12*\n" +

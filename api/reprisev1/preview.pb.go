@@ -138,7 +138,9 @@ type Preview struct {
 	RunsAgain    []*Preview_Rerun `protobuf:"bytes,3,rep,name=runs_again,json=runsAgain,proto3" json:"runs_again,omitempty"`
 	MoreRunAgain int64            `protobuf:"varint,4,opt,name=more_run_again,json=moreRunAgain,proto3" json:"more_run_again,omitempty"`
 	// incomplete is set if the action may reach more than is listed and counted.
-	Incomplete    bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// undone has up to 100 steps that a saga has undone, and for which a rewind needs a choice.
+	Undone        []*Preview_UndoneStep `protobuf:"bytes,6,rep,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +208,13 @@ func (x *Preview) GetIncomplete() bool {
 		return x.Incomplete
 	}
 	return false
+}
+
+func (x *Preview) GetUndone() []*Preview_UndoneStep {
+	if x != nil {
+		return x.Undone
+	}
+	return nil
 }
 
 type GetRefusalsRequest struct {
@@ -571,6 +580,58 @@ func (x *Preview_Rerun) GetConditional() bool {
 	return false
 }
 
+type Preview_UndoneStep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Step          string                 `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Preview_UndoneStep) Reset() {
+	*x = Preview_UndoneStep{}
+	mi := &file_reprise_v1_preview_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Preview_UndoneStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Preview_UndoneStep) ProtoMessage() {}
+
+func (x *Preview_UndoneStep) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_preview_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Preview_UndoneStep.ProtoReflect.Descriptor instead.
+func (*Preview_UndoneStep) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_preview_proto_rawDescGZIP(), []int{2, 1}
+}
+
+func (x *Preview_UndoneStep) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *Preview_UndoneStep) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
 type EntityDetail_Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name is empty for a lock request.
@@ -589,7 +650,7 @@ type EntityDetail_Operation struct {
 
 func (x *EntityDetail_Operation) Reset() {
 	*x = EntityDetail_Operation{}
-	mi := &file_reprise_v1_preview_proto_msgTypes[9]
+	mi := &file_reprise_v1_preview_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +662,7 @@ func (x *EntityDetail_Operation) String() string {
 func (*EntityDetail_Operation) ProtoMessage() {}
 
 func (x *EntityDetail_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_preview_proto_msgTypes[9]
+	mi := &file_reprise_v1_preview_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +726,7 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x13PreviewRetryRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x17\n" +
-	"\atask_id\x18\x02 \x01(\x05R\x06taskId\"\xef\x02\n" +
+	"\atask_id\x18\x02 \x01(\x05R\x06taskId\"\xea\x03\n" +
 	"\aPreview\x12\x18\n" +
 	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\"\n" +
 	"\fconsequences\x18\x02 \x03(\tR\fconsequences\x128\n" +
@@ -674,14 +735,20 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x0emore_run_again\x18\x04 \x01(\x03R\fmoreRunAgain\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x05 \x01(\bR\n" +
-	"incomplete\x1a\xa5\x01\n" +
+	"incomplete\x126\n" +
+	"\x06undone\x18\x06 \x03(\v2\x1e.reprise.v1.Preview.UndoneStepR\x06undone\x1a\xa5\x01\n" +
 	"\x05Rerun\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\tR\bactivity\x12\x17\n" +
 	"\atask_id\x18\x03 \x01(\x05R\x06taskId\x12$\n" +
 	"\x0emay_have_acted\x18\x04 \x01(\bR\fmayHaveActed\x12 \n" +
-	"\vconditional\x18\x05 \x01(\bR\vconditional\"5\n" +
+	"\vconditional\x18\x05 \x01(\bR\vconditional\x1aA\n" +
+	"\n" +
+	"UndoneStep\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\tR\x04step\"5\n" +
 	"\x12GetRefusalsRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\"\x9d\x01\n" +
@@ -737,7 +804,7 @@ func file_reprise_v1_preview_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_preview_proto_rawDescData
 }
 
-var file_reprise_v1_preview_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_reprise_v1_preview_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_reprise_v1_preview_proto_goTypes = []any{
 	(*PreviewChangeRequest)(nil),   // 0: reprise.v1.PreviewChangeRequest
 	(*PreviewRetryRequest)(nil),    // 1: reprise.v1.PreviewRetryRequest
@@ -747,35 +814,37 @@ var file_reprise_v1_preview_proto_goTypes = []any{
 	(*DescribeEntityRequest)(nil),  // 5: reprise.v1.DescribeEntityRequest
 	(*EntityDetail)(nil),           // 6: reprise.v1.EntityDetail
 	(*Preview_Rerun)(nil),          // 7: reprise.v1.Preview.Rerun
-	nil,                            // 8: reprise.v1.GetRefusalsResponse.RefusalsEntry
-	(*EntityDetail_Operation)(nil), // 9: reprise.v1.EntityDetail.Operation
-	(*Change)(nil),                 // 10: reprise.v1.Change
-	(*timestamppb.Timestamp)(nil),  // 11: google.protobuf.Timestamp
-	(*FailedSignal)(nil),           // 12: reprise.v1.FailedSignal
+	(*Preview_UndoneStep)(nil),     // 8: reprise.v1.Preview.UndoneStep
+	nil,                            // 9: reprise.v1.GetRefusalsResponse.RefusalsEntry
+	(*EntityDetail_Operation)(nil), // 10: reprise.v1.EntityDetail.Operation
+	(*Change)(nil),                 // 11: reprise.v1.Change
+	(*timestamppb.Timestamp)(nil),  // 12: google.protobuf.Timestamp
+	(*FailedSignal)(nil),           // 13: reprise.v1.FailedSignal
 }
 var file_reprise_v1_preview_proto_depIdxs = []int32{
-	10, // 0: reprise.v1.PreviewChangeRequest.change:type_name -> reprise.v1.Change
+	11, // 0: reprise.v1.PreviewChangeRequest.change:type_name -> reprise.v1.Change
 	7,  // 1: reprise.v1.Preview.runs_again:type_name -> reprise.v1.Preview.Rerun
-	8,  // 2: reprise.v1.GetRefusalsResponse.refusals:type_name -> reprise.v1.GetRefusalsResponse.RefusalsEntry
-	11, // 3: reprise.v1.EntityDetail.modified:type_name -> google.protobuf.Timestamp
-	11, // 4: reprise.v1.EntityDetail.locked_since:type_name -> google.protobuf.Timestamp
-	9,  // 5: reprise.v1.EntityDetail.queue:type_name -> reprise.v1.EntityDetail.Operation
-	9,  // 6: reprise.v1.EntityDetail.scheduled:type_name -> reprise.v1.EntityDetail.Operation
-	12, // 7: reprise.v1.EntityDetail.failed:type_name -> reprise.v1.FailedSignal
-	11, // 8: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
-	0,  // 9: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
-	1,  // 10: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
-	3,  // 11: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
-	5,  // 12: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
-	2,  // 13: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
-	2,  // 14: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
-	4,  // 15: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
-	6,  // 16: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	8,  // 2: reprise.v1.Preview.undone:type_name -> reprise.v1.Preview.UndoneStep
+	9,  // 3: reprise.v1.GetRefusalsResponse.refusals:type_name -> reprise.v1.GetRefusalsResponse.RefusalsEntry
+	12, // 4: reprise.v1.EntityDetail.modified:type_name -> google.protobuf.Timestamp
+	12, // 5: reprise.v1.EntityDetail.locked_since:type_name -> google.protobuf.Timestamp
+	10, // 6: reprise.v1.EntityDetail.queue:type_name -> reprise.v1.EntityDetail.Operation
+	10, // 7: reprise.v1.EntityDetail.scheduled:type_name -> reprise.v1.EntityDetail.Operation
+	13, // 8: reprise.v1.EntityDetail.failed:type_name -> reprise.v1.FailedSignal
+	12, // 9: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
+	0,  // 10: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
+	1,  // 11: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
+	3,  // 12: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
+	5,  // 13: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
+	2,  // 14: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
+	2,  // 15: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
+	4,  // 16: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
+	6,  // 17: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
+	14, // [14:18] is the sub-list for method output_type
+	10, // [10:14] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_preview_proto_init() }
@@ -792,7 +861,7 @@ func file_reprise_v1_preview_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_preview_proto_rawDesc), len(file_reprise_v1_preview_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

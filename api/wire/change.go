@@ -7,16 +7,26 @@ import (
 
 // Change reads what a job does.
 func Change(m *reprisev1.Change) history.Change {
+	action, undone := history.Action(m.GetAction()), history.Undone(m.GetUndone())
+	if action == rewindAndRedo {
+		action, undone = history.Rewind, history.RedoUndone
+	}
 	return history.Change{
-		Action: history.Action(m.GetAction()), Reason: m.GetReason(), Recursive: m.GetRecursive(),
-		Event: m.GetEvent(), Data: Payload(m.GetData()), NewIDs: m.GetNewIds(),
+		Action: action, Reason: m.GetReason(), Recursive: m.GetRecursive(),
+		Event: m.GetEvent(), Data: Payload(m.GetData()), NewIDs: m.GetNewIds(), Undone: undone,
 	}
 }
 
 // FromChange is the inverse of [Change].
 func FromChange(c history.Change) *reprisev1.Change {
+	if c.Action == history.Rewind && c.Undone == history.RedoUndone {
+		c.Action = rewindAndRedo
+	}
 	return &reprisev1.Change{
 		Action: string(c.Action), Reason: c.Reason, Recursive: c.Recursive,
-		Event: c.Event, Data: FromPayload(c.Data), NewIds: c.NewIDs,
+		Event: c.Event, Data: FromPayload(c.Data), NewIds: c.NewIDs, Undone: text(string(c.Undone)),
 	}
 }
+
+// rewindAndRedo is an action that older nodes refuse. They would ignore a new field, and keep the undone steps.
+const rewindAndRedo history.Action = "rewind and redo"

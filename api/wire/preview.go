@@ -11,6 +11,9 @@ func FromPreview(p history.Preview) *reprisev1.Preview {
 	for _, sentence := range p.Consequences {
 		m.Consequences = append(m.Consequences, text(sentence))
 	}
+	for _, s := range p.Undone {
+		m.Undone = append(m.Undone, &reprisev1.Preview_UndoneStep{InstanceId: string(s.Instance), Step: text(s.Step)})
+	}
 	for _, r := range p.RunsAgain {
 		m.RunsAgain = append(m.RunsAgain, &reprisev1.Preview_Rerun{
 			InstanceId: string(r.Instance), Activity: text(r.Activity), TaskId: r.Task, MayHaveActed: r.MayHaveActed, Conditional: r.Conditional,
@@ -22,6 +25,9 @@ func FromPreview(p history.Preview) *reprisev1.Preview {
 // Preview is the inverse of [FromPreview].
 func Preview(m *reprisev1.Preview) history.Preview {
 	p := history.Preview{Refusal: m.GetRefusal(), Consequences: m.GetConsequences(), MoreRunAgain: int(m.GetMoreRunAgain()), Incomplete: m.GetIncomplete()}
+	for _, s := range m.GetUndone() {
+		p.Undone = append(p.Undone, history.UndoneStep{Instance: history.InstanceID(s.GetInstanceId()), Step: s.GetStep()})
+	}
 	for _, r := range m.GetRunsAgain() {
 		p.RunsAgain = append(p.RunsAgain, history.Rerun{
 			Instance: history.InstanceID(r.GetInstanceId()), Activity: r.GetActivity(), Task: r.GetTaskId(),

@@ -25,6 +25,9 @@ func (h *SDKHistory) Next(e history.Event) (*durabletask.HistoryEvent, error) {
 	if e.Body.Kind() >= history.KindTimerCanceled {
 		return nil, nil
 	}
+	if e.HasNote() {
+		e.Extra = nil
+	}
 	if e.ID != history.NoID && len(e.Extra) > 0 {
 		note := &durabletask.ActionNote{}
 		if err := proto.Unmarshal(e.Extra, note); err != nil {

@@ -34,6 +34,8 @@ type event struct {
 	Result              any       `json:",omitempty"`
 	Reason              string    `json:",omitempty"`
 	Details             string    `json:",omitempty"`
+	// Removed are the events that a rewind has taken out of the history.
+	Removed []*event `json:",omitempty"`
 
 	merged bool // its outcome stands for it
 }
@@ -84,6 +86,9 @@ func (c *condenser) add(events []history.Event) error {
 			continue
 		}
 		out := c.convert(e)
+		if err := c.addRemoved(out, e); err != nil {
+			return err
+		}
 		if decision, ok := history.OutcomeOf(e.Body); ok && c.calls[decision] != nil {
 			call := c.calls[decision]
 			out.ScheduledTime, out.FunctionName, out.Input, call.merged = call.Timestamp, call.FunctionName, call.Input, true
@@ -94,6 +99,23 @@ func (c *condenser) add(events []history.Event) error {
 			return invalid("the history has more than %d MiB; set showInput and showHistoryOutput to false, or use \"reprise history\"", c.limitBytes>>20)
 		}
 	}
+	return nil
+}
+
+func (c *condenser) addRemoved(to *event, e history.Event) error {
+	note, err := e.Note()
+	if err != nil || len(note.Removed) == 0 {
+		return err
+	}
+	inner := newCondenser(c.view)
+	inner.sizeBytes, inner.limitBytes = c.sizeBytes, c.limitBytes
+	for _, s := range note.Removed {
+		if err := inner.add(s.Events()); err != nil {
+			return err
+		}
+		clear(inner.calls)
+	}
+	to.Removed, c.sizeBytes = slices.DeleteFunc(inner.events, func(e *event) bool { return e.merged }), inner.sizeBytes
 	return nil
 }
 

@@ -33,6 +33,7 @@ x-shared:
   - &instanceIdPrefix {name: instanceIdPrefix, in: query, schema: {type: string}, description: The beginning of the ID.}
   - &top {name: top, in: query, schema: {type: integer, minimum: 0, default: 100}, description: The size limit of a page.}
   - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
+  - &undone {name: undone, in: query, schema: {type: string, enum: [redo, keep]}, description: What happens to steps that a saga has undone. Without it such a rewind is refused.}
   - &restartWithNewInstanceId {name: restartWithNewInstanceId, in: query, schema: {type: boolean, default: true}, description: Keep the old instance.}
   - &lastOperationTimeFrom {name: lastOperationTimeFrom, in: query, schema: {type: string, format: date-time}, description: Changed at or after this time.}
   - &lastOperationTimeTo {name: lastOperationTimeTo, in: query, schema: {type: string, format: date-time}, description: Changed before this time.}
@@ -204,7 +205,7 @@ paths:
       operationId: rewind
       summary: Rewind a failed instance
       x-role: operate
-      parameters: [*instanceId, *taskHub, *connection, *reason]
+      parameters: [*instanceId, *taskHub, *connection, *reason, *undone]
       responses: *steered
   /instances/{instanceId}/restart:
     post:

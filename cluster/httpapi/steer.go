@@ -47,7 +47,7 @@ func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason()})
+	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: history.Undone(c.query.text("undone"))})
 }
 
 func (c *call) reason() string { return c.query.text("reason") }

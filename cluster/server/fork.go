@@ -36,6 +36,7 @@ func (s *forkService) ForkInstance(ctx context.Context, m *reprisev1.ForkInstanc
 	as := history.InstanceID(cmp.Or(m.GetNewInstanceId(), newID()))
 	event, err := s.backend.Fork(ctx, cluster.ForkRequest{
 		Instance: ref, Run: run(ctx), Event: m.GetEvent(), As: as, Execution: history.ExecutionID(newID()), Identity: who,
+		Undone: history.Undone(m.GetUndone()),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fork %q: %w", ref.ID, err)

@@ -15,6 +15,7 @@ func (p *program) forkCommand() *cobra.Command {
 	var t target
 	var as string
 	var event int
+	var undone history.Undone
 	cmd := &cobra.Command{
 		Use:   "fork ID --event N",
 		Short: "Start a new orchestration that begins with the history of another one, and print its ID",
@@ -26,13 +27,17 @@ The effects are real: activities, timers and sub-orchestrations for which the ot
 waited there start again.
 
 A fork begins between two steps of the code. If event N is within a step, it begins
-before that step, and the command says so.`,
+before that step, and the command says so.
+
+If a saga has undone steps after event N, you must choose: with --undone redo the fork
+begins before their results. With --undone keep it relies on them.`,
 		Example: "  reprise fork order-42 --event 17 --id order-42-try",
 		Args:    oneID,
 	}
 	t.flags(cmd)
 	cmd.Flags().IntVar(&event, "event", 0, "the `position` of the last event that the fork gets")
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
+	undoneFlag(cmd, &undone)
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if event < 1 {
 			return usage("want --event N, from 1; \"%s\" shows the position of each event", p.hint(c, "history", args[0]))
@@ -42,14 +47,19 @@ before that step, and the command says so.`,
 				return err
 			}
 		}
-		fork, err := c.Fork(ctx, history.InstanceID(args[0]), event, history.InstanceID(as))
+		if err := undone.Validate(); err != nil {
+			return usage("--undone: %w", err)
+		}
+		fork, err := c.ForkWith(ctx, history.InstanceID(args[0]), event, client.ForkOptions{ID: history.InstanceID(as), Undone: undone})
 		if errors.Is(err, client.ErrExists) {
 			return fmt.Errorf("%w: %q; choose another --id", err, as)
 		}
 		if err != nil {
 			return err
 		}
-		if fork.Event != event {
+		if fork.Event != event && undone == history.RedoUndone {
+			p.note("the fork begins after event %d", fork.Event)
+		} else if fork.Event != event {
 			p.note("event %d is within a step of the code; the fork begins after event %d", event, fork.Event)
 		}
 		return p.printID(fork.ID)

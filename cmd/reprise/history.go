@@ -50,7 +50,7 @@ func (p *program) historyCommand() *cobra.Command {
 					return err
 				}
 			default:
-				if err := printf(p.stdout, "%4d  %s  %s\n", position, shownTime(e.Time), history.Describe(e)); err != nil {
+				if err := p.printEvent(position, e); err != nil {
 					return err
 				}
 			}
@@ -99,5 +99,5 @@ type eventJSON struct {
 }
 
 func newEventJSON(position int, e history.Event) eventJSON {
-	return eventJSON{Position: position, ID: e.ID, Time: e.Time, Type: e.Body.Kind().String(), Fields: eventjson.Fields(e.Body)}
+	return eventJSON{Position: position, ID: e.ID, Time: e.Time, Type: e.Body.Kind().String(), Fields: eventjson.FieldsOf(e)}
 }

@@ -23,6 +23,8 @@ type listJSON struct {
 	Cursor    string         `json:"cursor"`
 	// Incomplete is set after an upgrade, until all orchestrations are in the lists.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Sagas is set for the dry run of a rewind.
+	Sagas *client.UndoneCount `json:"sagas,omitempty"`
 }
 
 // watchPause is how often list --watch asks.
@@ -135,11 +137,15 @@ func repeatWhenChanged(ctx context.Context, out io.Writer, pause time.Duration, 
 }
 
 func printListJSON(out io.Writer, page client.Page, line bool) error {
+	return writeJSON(out, listJSONOf(page), !line)
+}
+
+func listJSONOf(page client.Page) listJSON {
 	list := listJSON{Instances: []instanceJSON{}, Cursor: page.Cursor, Incomplete: page.Incomplete}
 	for _, in := range page.Instances {
 		list.Instances = append(list.Instances, statusJSON(in))
 	}
-	return writeJSON(out, list, !line)
+	return list
 }
 
 func printList(out io.Writer, all []client.Instance) error {

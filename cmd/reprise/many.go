@@ -100,7 +100,7 @@ func (m *many) change(ctx context.Context, p *program, c *client.Client, t *targ
 		return usage("%w", err)
 	}
 	if m.dryRun {
-		return m.preview(ctx, p, c, t, filter, change.Action)
+		return m.preview(ctx, p, c, t, filter, change)
 	}
 	var options []client.JobOption
 	if m.yes {
@@ -155,8 +155,9 @@ func suffix(before, text string) string {
 }
 
 // preview shows how many orchestrations fit the filters, and the first ones.
-func (m *many) preview(ctx context.Context, p *program, c *client.Client, t *target, f client.Filter, action history.Action) error {
+func (m *many) preview(ctx context.Context, p *program, c *client.Client, t *target, f client.Filter, change client.Change) error {
 	const shown = 20
+	action := change.Action
 	total, err := c.Count(ctx, f)
 	if err != nil {
 		return err
@@ -165,8 +166,16 @@ func (m *many) preview(ctx context.Context, p *program, c *client.Client, t *tar
 	if err != nil {
 		return err
 	}
+	list := listJSONOf(page)
+	if action == history.Rewind {
+		n, err := c.CountUndone(ctx, f, change.Undone, 0)
+		if err != nil {
+			return err
+		}
+		list.Sagas = &n
+	}
 	if t.output == "json" {
-		return printListJSON(p.stdout, page, false)
+		return writeJSON(p.stdout, list, true)
 	}
 	if total == 0 {
 		p.noteNothing(ctx, c, t, f)
@@ -175,6 +184,7 @@ func (m *many) preview(ctx context.Context, p *program, c *client.Client, t *tar
 		return err
 	}
 	p.note("would %s %d orchestrations; nothing was changed", action, total)
+	p.noteUndone(list.Sagas, change.Undone)
 	if n := len(page.Instances); int64(n) < total {
 		p.note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.hint(c, "list"), total, filterText(f))
 	}

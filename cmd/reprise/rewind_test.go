@@ -27,6 +27,8 @@ func TestRewind(t *testing.T) {
 	}{
 		{"rewind failed", 0, ""},
 		{"rewind i --reason mended", 5, "it has not failed; it is Completed (mended)"},
+		{"rewind failed --undone keep", 0, ""},
+		{"rewind failed --undone again", 2, "use redo or keep"},
 		{"rewind none", 3, "no such instance"},
 		{"rewind", 2, "ID | "},
 	} {

@@ -171,7 +171,7 @@ func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contra
 		kept.code.SetKept(decisions)
 		kept.knowsRewind = true
 		for _, d := range decisions {
-			kept.rewindBytes += int64(len(d.Input)) + pendingBytes
+			kept.rewindBytes += int64(len(d.Input)+len(d.Outcome)) + pendingBytes
 		}
 	}
 	kept.code.SetFormatLevel(req.FormatLevel)

@@ -84,7 +84,7 @@ func (s *sender) read(past *contract.EpisodeRequest) error {
 	kept, err := past.Kept(s.ctx)
 	for i := 0; err == nil && i < len(kept); i++ {
 		s.next.Kept = append(s.next.Kept, kept[i])
-		err = s.added(keptBytes + len(kept[i].Input))
+		err = s.added(keptBytes + len(kept[i].Input) + len(kept[i].Outcome))
 	}
 	return err
 }

@@ -19,6 +19,9 @@ type ForecastRequest struct {
 	NewID    bool   // for [history.Restart]
 	// Child is set if a rewind reaches the instance through its parent.
 	Child *partition.WantedChild
+	// Undone and Found are as in [RewindRequest].
+	Undone history.Undone  `msgpack:",omitempty"`
+	Found  *RewindFindings `msgpack:",omitempty"`
 }
 
 // Forecast has the facts for a [history.Preview].
@@ -62,7 +65,7 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 		case history.RetryNow:
 			return rd.forecastRetry(s, addr, rec, req.Task, &f)
 		case history.Rewind:
-			return rd.forecastRewind(ctx, s, addr, rec, req.Child, &f)
+			return rd.forecastRewind(ctx, s, addr, rec, req, &f)
 		}
 		return nil
 	})
@@ -111,7 +114,8 @@ func (rd *readers) forecastRetry(s partition.Reader, addr partition.Address, rec
 	return nil
 }
 
-func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, child *partition.WantedChild, f *Forecast) (err error) {
+func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr partition.Address, rec *partition.Record, req ForecastRequest, f *Forecast) (err error) {
+	child := req.Child
 	if child != nil && !child.Is(rec) {
 		return ErrExists
 	}
@@ -130,7 +134,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			*rewindMemory
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
-		f.Rewind, err = partition.ForecastRewind(counted, addr, rec)
+		f.Rewind, err = partition.ForecastRewindWith(partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes}, counted, addr, rec)
 	}
 	if errors.Is(err, ErrNotRewindable) {
 		f.setObstacle(err)

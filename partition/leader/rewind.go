@@ -17,11 +17,33 @@ type RewindRequest struct {
 	Run      Run
 	Reason   string
 	Identity RequestIdentity
+	// Undone says what happens to steps that a saga has undone, also in sub-orchestrations.
+	Undone history.Undone `msgpack:",omitempty"`
+	// Found is set by the node that takes the request.
+	Found *RewindFindings `msgpack:",omitempty"`
+}
+
+// RewindFindings is what a leader cannot find out in its loop.
+type RewindFindings struct {
+	Execution history.ExecutionID // that was looked at
+	Notes     history.Notes       // those that its history lacks
+	Refusal   string              // because of a sub-orchestration
+}
+
+// about returns the findings, unless the instance has run since.
+func (f *RewindFindings) about(rec *partition.Record) RewindFindings {
+	if f == nil || f.Execution != rec.Execution {
+		return RewindFindings{}
+	}
+	return *f
 }
 
 // Rewind lets an instance that has failed run on. It returns when that is committed. Errors:
 // [ErrNotFound], [ErrNotRewindable], and those of all requests.
 func (l *Leader) Rewind(ctx context.Context, req RewindRequest) error {
+	if err := req.Undone.Validate(); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
 }
 
@@ -34,12 +56,17 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 		l.answer(q, StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s", ErrNotRewindable, in.record.ShownStatus()))
 		return nil
 	}
+	found := r.Found.about(in.record)
+	if found.Refusal != "" {
+		l.answer(q, StartAnswer{}, fmt.Errorf("%w: %s", ErrNotRewindable, found.Refusal))
+		return nil
+	}
 	// The loop cannot wait for memory, so the caller does. Short histories are read too quickly to add up.
 	if pool := l.cfg.Memory.Replays; in.record.Bytes > pool.Size()/4 && pool.Used() > pool.Size()/2 {
 		q.done <- outcome{err: fmt.Errorf("%w: %w", ErrOverloaded, errMemoryBusy)}
 		return nil
 	}
-	err := l.episodes.rewind(in, r.Reason)
+	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes})
 	if errors.Is(err, ErrNotRewindable) {
 		l.answer(q, StartAnswer{}, err)
 		return nil
@@ -56,7 +83,7 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 //
 // The next turn writes the same rows of history that this entry deletes. The pieces of a large row go to
 // the log before their entry, so that turn needs another entry: this one would delete them.
-func (ep *episodes) rewind(in *loadedInstance, reason string) error {
+func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error {
 	if err := refuseLargeRewind(&ep.cfg.Memory, in.record); err != nil {
 		return err
 	}
@@ -65,7 +92,8 @@ func (ep *episodes) rewind(in *loadedInstance, reason string) error {
 		*rewindMemory
 	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, in.record.Bytes)}
 	defer s.give()
-	fx, err := partition.RewindAs(ep.rewindForm(), s, in.addr, in.record, reason, ep.now)
+	o.Form = ep.rewindForm()
+	fx, err := partition.RewindWith(o, s, in.addr, in.record, ep.now)
 	if err != nil {
 		return err
 	}
@@ -120,6 +148,8 @@ func (ep *episodes) rewindForm() partition.RewindForm {
 		return partition.NoChildIDs
 	case ep.cfg.WholeInputs != nil && !ep.cfg.WholeInputs():
 		return partition.HashedInputs
+	case ep.cfg.atLevel(history.EffectsLevel):
+		return partition.WithNotes
 	}
 	return partition.WholeInputs
 }
@@ -145,7 +175,7 @@ func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history
 // it does not exist any more, it is started.
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
 	if !partition.IsWantedAgain(in.record, rewound.Start) {
-		m.Event.Body = rewound.Start
+		m.Event.Body, m.Event.Extra = rewound.Start, nil
 		return dl.deliverStart(in, rewound.Start, m)
 	}
 	if in.fresh {
@@ -162,7 +192,11 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	}
 	var problem error
 	if RewoundWithParent(in.record.Status) {
-		problem = dl.episodes.rewind(in, rewound.Reason)
+		note, err := m.Event.Note()
+		if err != nil {
+			return err
+		}
+		problem = dl.episodes.rewind(in, partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone})
 		if problem == nil {
 			dl.discardRecorded(m)
 			return nil

@@ -84,7 +84,7 @@ type turnSize struct {
 
 func (s *turnSize) add(e history.Event) {
 	payload := len(history.PayloadOf(e.Body))
-	s.payloads += payload + history.FailureIn(e.Body).Bytes()
+	s.payloads += payload + history.FailureIn(e.Body).Bytes() + len(e.Extra)
 	s.largest = max(s.largest, payload)
 	switch body := e.Body.(type) {
 	case *history.TaskScheduled:

@@ -184,7 +184,7 @@ func TestPreviewListsWhatARewindRunsAgain(t *testing.T) {
 	rehearse(t, layout.FormatLevel, func(t *testing.T, w *rehearsal, n *testNode) {
 		want := map[string]string{ // !: it may have acted; ?: it is conditional
 			"fails": "bad", "coded": "bad-coded", "fallback": "bad-coded", "abandons": "good! bad", "grandparent": "bad",
-			"goes on": "bad local!? bad-coded? bad?",
+			"goes on": "bad bad-coded? bad?",
 		}
 		plots := slices.Sorted(maps.Keys(want))
 		w.play(plots...)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -14,29 +15,93 @@ import (
 // maxEvents bounds the histories that the preview of a rewind reads.
 const maxEvents = 500_000
 
-// Rewind returns the preview of a rewind. It calls read for each child that the rewind reaches.
-func Rewind(ctx context.Context, root leader.Forecast, read func(context.Context, leader.ForecastRequest) (leader.Forecast, error)) (history.Preview, error) {
-	var t rewoundTree
+// Source reads what the plan of a rewind needs.
+type Source struct {
+	Forecast func(context.Context, leader.ForecastRequest) (leader.Forecast, error)
+	// Notes returns those that a history lacks. known is false if nobody can tell.
+	Notes func(context.Context, leader.InstanceRef) (notes history.Notes, known bool, err error)
+}
+
+// RewindPlan says what a rewind does to an instance and to those below it.
+type RewindPlan struct {
+	history.Preview
+	Found *leader.RewindFindings
+}
+
+// Rewind returns the plan of a rewind. It reads each child that the rewind reaches.
+func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, from Source) (RewindPlan, error) {
+	t := rewoundTree{choice: choice}
+	req := leader.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice}
+	found, err := t.complete(ctx, from, req, &root)
+	if err != nil {
+		return RewindPlan{}, err
+	}
+	if root.Obstacle != "" {
+		return RewindPlan{history.Preview{Refusal: Sentences(root.Obstacle), Undone: t.sum.Undone}, found}, nil
+	}
 	t.addRewound(root, false)
 	next := 0
 	for ; next < len(t.sum.Children) && t.events < maxEvents; next++ {
 		child := t.sum.Children[next]
-		f, err := read(ctx, leader.ForecastRequest{Instance: leader.InstanceRef{Hub: root.Instance.Ref.Hub, ID: child.ID}, Action: history.Rewind, Child: &child})
+		req.Instance.ID, req.Child = child.ID, &child
+		f, err := from.Forecast(ctx, req)
+		if err == nil {
+			found.Refusal, err = t.checkChild(ctx, from, req, f)
+		}
+		if found.Refusal != "" {
+			return RewindPlan{history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, found}, nil
+		}
 		if err := t.addChild(child, f, err); err != nil {
-			return history.Preview{}, fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
+			return RewindPlan{}, fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
 		}
 	}
 	t.sum.MoreChildren += len(t.sum.Children) - next
-	return history.Preview{
+	return RewindPlan{history.Preview{
 		Consequences: t.consequences(root.Instance), RunsAgain: t.sum.Reruns, MoreRunAgain: t.sum.Activities - len(t.sum.Reruns),
-		Incomplete: t.sum.MoreChildren > 0 || t.purged > 0,
-	}, nil
+		Incomplete: t.sum.MoreChildren > 0 || t.purged > 0, Undone: t.sum.Undone,
+	}, found}, nil
+}
+
+// complete reads a forecast again if its history lacks notes, and adds its undone steps.
+func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.ForecastRequest, f *leader.Forecast) (*leader.RewindFindings, error) {
+	req.Found = &leader.RewindFindings{Execution: f.Instance.Execution}
+	if f.Rewind.LacksNotes {
+		notes, known, err := from.Notes(ctx, req.Instance)
+		if req.Found.Notes = notes; len(notes) > 0 {
+			*f, err = from.Forecast(ctx, req)
+		}
+		if err != nil {
+			return nil, err
+		}
+		t.unchecked = t.unchecked || !known
+	}
+	undone := f.Rewind.Undone
+	t.sum.Undone = append(t.sum.Undone, undone[:min(len(undone), history.MaxReruns-len(t.sum.Undone))]...)
+	return req.Found, nil
+}
+
+// checkChild says why the undone steps of a child forbid the rewind of the whole tree. The message of its parent does
+// not bring it the notes that it lacks, so its forecast stays as it is.
+func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
+	whole := f
+	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 {
+		return "", err
+	}
+	if whole.Obstacle != "" {
+		return fmt.Sprintf("in its sub-orchestration %q, %s", req.Instance.ID, strings.TrimPrefix(whole.Obstacle, leader.ErrNotRewindable.Error()+": ")), nil
+	}
+	if t.choice == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone) {
+		return fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", req.Instance.ID), nil
+	}
+	return "", nil
 }
 
 // rewoundTree adds up the forecasts of an instance and those below it.
 type rewoundTree struct {
-	sum    partition.RewindForecast // its lists have the same bounds as for one instance
-	events int64                    // that were read
+	sum       partition.RewindForecast // its lists have the same bounds as for one instance
+	events    int64                    // that were read
+	choice    history.Undone
+	unchecked bool // a history lacks notes, and no code can replay it
 	// These count children by what happens to them.
 	revived, running, purged, refused int
 	firstRefusal                      string
@@ -91,8 +156,20 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 
 func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	sum := t.sum
-	s.add("It goes back to just before its failure, and continues from there.")
-	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 {
+	redoes := len(sum.Undone) > 0 && t.choice == history.RedoUndone
+	if redoes {
+		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again under new keys.", history.UndoneText(sum.Undone))
+		s.add("A step that has succeeded since then also runs again if its input changes.")
+	} else {
+		s.add("It goes back to just before its failure, and continues from there.")
+	}
+	if len(sum.Undone) > 0 && !redoes {
+		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", history.UndoneText(sum.Undone))
+	}
+	if t.unchecked {
+		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
+	}
+	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
 	s.count(sum.Activities, "1 activity runs again.", "%d activities run again.")
@@ -101,7 +178,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 		s.add("What began after the first failure runs again only if the code calls it again.")
 	}
 	s.count(sum.Calls, "1 call of an entity has no result, and is sent again.", "%d calls of entities have no result, and are sent again.")
-	s.count(sum.Results, "1 result is kept, even if a saga has undone its step.", "%d results are kept, even if a saga has undone their steps.")
+	s.count(sum.Results, "1 result is kept.", "%d results are kept.")
 	s.count(t.revived, "1 sub-orchestration is rewound, too.", "%d sub-orchestrations are rewound, too.")
 	s.count(t.running, "1 sub-orchestration has not ended, and is awaited again.", "%d sub-orchestrations have not ended, and are awaited again.")
 	s.count(t.purged,

@@ -16,10 +16,10 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 			Rewind:   partition.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]partition.WantedChild, 2)},
 		}
 		reads := 0
-		p, err := Rewind(t.Context(), f, func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
+		p, err := Rewind(t.Context(), f, "", Source{Forecast: func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
 			reads++
 			return f, nil
-		})
+		}})
 		if err != nil || reads != wantReads || !p.Incomplete || len(p.RunsAgain) != history.MaxReruns || p.MoreRunAgain != 1+reads-history.MaxReruns {
 			t.Errorf("%d reads, %d listed, %d more, %q, %v", reads, len(p.RunsAgain), p.MoreRunAgain, p.Consequences, err)
 		}

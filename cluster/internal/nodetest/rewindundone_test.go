@@ -1,0 +1,96 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// The order fails below the level of notes, so only a replay can tell what was undone.
+func TestRewindOfAnOldSaga(t *testing.T) {
+	do, refund := reprise.NewActivity[string, string]("do"), reprise.NewActivity[string, string]("refund")
+	refunding := reprise.NewOrchestrator[reprise.None, string]("refunding")
+	bubble(t, func(t *testing.T, w *testCluster) {
+		broken, keys, effects := true, map[string]bool{}, "" // guarded by mu
+		act := func(ctx context.Context, what string) (string, error) {
+			key := reprise.Attempt(ctx).Key
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if broken && what == "ship" {
+				return "", errors.New("no truck")
+			}
+			if !keys[key] {
+				keys[key], effects = true, effects+" "+what
+			}
+			return what, nil
+		}
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, do, act)
+			reprise.Bind(r, refund, func(ctx context.Context, _ string) (string, error) { return act(ctx, "refund") })
+			reprise.Bind(r, refunding, func(o *reprise.Orchestration, _ reprise.None) (_ string, err error) {
+				var saga reprise.Saga
+				defer saga.Compensate(o, &err)
+				if _, err := reprise.Step(o, &saga, do, refund, "pay").Await(o); err != nil {
+					return "", err
+				}
+				if _, err := do.Call(o, "mail", reprise.Local()); err != nil {
+					return "", err
+				}
+				return do.Call(o, "ship")
+			})
+		}
+		w.release(layout.EffectsLevel - 1)
+		names := strings.Fields("a b c")
+		for _, name := range names {
+			w.start(name, 3)
+		}
+		w.ready()
+		ref := leader.InstanceRef{Hub: "default", ID: "order"}
+		ends := func(want history.Status) {
+			if got, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil || got.Status != want {
+				t.Fatalf("%v, %v", got.Status, err)
+			}
+		}
+		rewind := func(choice history.Undone, want error) {
+			if err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Undone: choice}); !errors.Is(err, want) {
+				t.Fatalf("rewind with %q: %v, want %v", choice, err, want)
+			}
+		}
+		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("refunding", "order", nil)); err != nil {
+			t.Fatal(err)
+		}
+		ends(history.Failed)
+		rewind(history.RedoUndone, cluster.ErrNeedsUpgrade)
+		for _, name := range names {
+			w.upgrade(name, layout.EffectsLevel)
+		}
+		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		fork := cluster.ForkRequest{Instance: ref, Event: 7, As: "try", Execution: "0f", Identity: requestNow("f")}
+		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, leader.ErrNotForkable) {
+			t.Errorf("fork: %v", err)
+		}
+		rewind("", leader.ErrNotRewindable)
+		rewind("again", leader.ErrInvalid)
+		w.mu.Lock()
+		broken = false
+		w.mu.Unlock()
+		rewind(history.RedoUndone, nil)
+		w.crash("b")
+		ends(history.Completed)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if effects != " pay mail refund pay ship" {
+			t.Errorf("the effects are%s", effects)
+		}
+	})
+}

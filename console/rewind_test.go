@@ -1,0 +1,16 @@
+package console_test
+
+import "testing"
+
+func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.start("a", `"saga"`)
+		s.start("b", `"fail"`)
+		for _, text := range []string{`id="refusal"`, "undone=redo", "undone=keep"} {
+			s.dialog("id=a&action=rewind", text)
+		}
+		s.confirm(s.dialog("id=a&action=rewind&undone=redo", "under new keys"), "write (before the rewind) @board@2")
+		s.confirm(s.dialog("action=rewind&status=failed", "undone steps in 1 of them. The rewind is refused for 1"), "1 done")
+		s.confirm(s.dialog("action=rewind&status=failed&undone=redo", "refused for 0"), "2 done")
+	})
+}

@@ -1,0 +1,127 @@
+package engine
+
+import (
+	"cmp"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A local activity runs before the leader hears of it. So the execution itself gives it what a rewind has kept: its
+// result, or else its key.
+
+// LocalInput lets a rewind recognize the input of a local activity.
+type LocalInput interface {
+	Inputs
+	// Digest returns a text that stands for an input that is too large to be recorded, and otherwise "".
+	Digest(history.Payload) string
+}
+
+// localCall is what the attempts of a local activity share.
+type localCall struct {
+	name string // the key that follows from its place in the history
+	// found is the kept decision that the present attempt repeats.
+	found *keptDecision
+	// settled is the failure that all attempts get, because the code went on without the call before a rewind.
+	settled *history.Failure
+}
+
+// nameLocal is called before each attempt, when the task has its ID.
+func (x *Execution) nameLocal(task *LocalTask) {
+	if x.notes.local = task; task.Attempt > 1 {
+		return
+	}
+	execution := cmp.Or(x.childIDs.rewound, x.started.ExecutionID)
+	task.Key = history.TaskKey(execution, task.ID)
+	task.call = localCall{name: task.Key}
+	if !x.replay.active && execution != x.identity.Execution { // the event of the rewind has not arrived yet
+		task.Key = history.TaskKey(x.identity.Execution, task.ID)
+	}
+}
+
+// keptLocal is called before an attempt runs. It returns true if it has set the outcome instead.
+func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
+	call := &task.call
+	if call.found == nil && h.MayRepeat() {
+		call.found = h.findLocal(task)
+	}
+	if d := call.found; d != nil {
+		task.Key, call.settled = d.Key, nil
+		if !d.Done {
+			return false
+		}
+		events, err := history.DecodeEvents(d.Outcome)
+		if err != nil || len(events) != 1 {
+			h.x.fail(cmp.Or(err, ErrMalformed))
+			h.x.blockForever()
+		}
+		run.Result, call.settled = history.PayloadOf(events[0].Body), history.FailureIn(events[0].Body)
+	} else if call.settled == nil {
+		return false
+	}
+	run.Failure = call.settled
+	return true
+}
+
+// findLocal finds a call by its name if it has begun before the cut, and otherwise by its input.
+func (h *Handle) findLocal(task *LocalTask) *keptDecision {
+	find := func(mark string, input history.Payload, inputs Inputs) *keptDecision {
+		return h.findSame(&task.LocalTaskRun, task.ID, history.LocalIntent(task.Name, mark), input, inputs, func(history.InstanceID) bool { return true })
+	}
+	if d := find(task.call.name, nil, nil); d != nil || task.Attempt > 1 {
+		return d
+	}
+	input, digest := task.recordedInput()
+	return find(digest, input, task.Compare)
+}
+
+func (t *LocalTask) recordedInput() (input history.Payload, digest string) {
+	if t.Compare != nil {
+		if digest := t.Compare.Digest(t.Input); digest != "" {
+			return nil, digest
+		}
+	}
+	return t.Input, ""
+}
+
+// endLocal returns the note for the decision that records an attempt, and uses up what was kept for it.
+func (x *Execution) endLocal(id int32, run *history.LocalTaskRun) *history.LocalNote {
+	task := x.notes.local
+	x.notes.local = nil
+	if d := task.call.found; d != nil {
+		d.repeated, task.call.found = true, nil
+		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: id, Ref: d.Ref})
+		if d.Unclear && run.Failure != nil {
+			failure := *run.Failure
+			failure.MayHaveActed, run.Failure = true, &failure
+		}
+	}
+	note := &history.LocalNote{SinceFirst: id - task.ID, Settled: task.call.settled != nil}
+	if task.Attempt == 1 {
+		note.Input, note.Digest = task.recordedInput()
+	}
+	if task.Key != task.call.name {
+		note.Key = task.Key
+	}
+	return note
+}
+
+// recallLocal gives the further attempts of a call what a recorded one had.
+func (x *Execution) recallLocal(recorded history.Event) {
+	run, ok := recorded.Body.(*history.LocalTaskRun)
+	if !ok {
+		return
+	}
+	task := x.notes.local
+	if x.notes.local = nil; run.Failure == nil {
+		return
+	}
+	switch note, err := recorded.Note(); {
+	case err != nil:
+		x.fail(err)
+		x.blockForever()
+	case note.Local != nil:
+		if task.Key, task.call.settled = cmp.Or(note.Local.Key, task.call.name), nil; note.Local.Settled {
+			task.call.settled = run.Failure
+		}
+	}
+}

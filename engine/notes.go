@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"encoding/json"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// SagaStep collects the decisions of a step, so that those that undo it can name them.
+type SagaStep struct{ tries []int32 }
+
+// purpose says why code decides something. A coroutine has that of the code that began it, and a callback that of its
+// decision, so further tries have it, too.
+type purpose struct {
+	does   *SagaStep
+	undoes *history.UndoNote
+}
+
+// notes is what an execution needs to write a [history.Note].
+type notes struct {
+	local *LocalTask // the newest attempt
+	// missing are the notes that the history lacks, and missingBytes their size.
+	missing      history.Notes
+	missingBytes int
+}
+
+// maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
+const maxMissingBytes = 2 << 20
+
+// Do calls start, which starts a step of a saga.
+func (h *Handle) Do(start func()) *SagaStep {
+	h.checkUse("start something")
+	step := &SagaStep{}
+	h.x.with(purpose{step, h.x.current.purpose.undoes}, start)
+	return step
+}
+
+// Undoing is one run of a saga's undo steps.
+type Undoing struct {
+	x     *Execution
+	since int32
+}
+
+// BeginUndo is called when a saga knows that it must undo its steps.
+func (h *Handle) BeginUndo() Undoing { return Undoing{h.x, h.x.nextID} }
+
+// Undo calls undo, and notes what its decisions undo. step is nil if that is not known.
+func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
+	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since}
+	if step != nil {
+		note.Tries = step.tries
+	}
+	u.x.with(purpose{undoes: note}, undo)
+}
+
+func (x *Execution) with(p purpose, fn func()) {
+	c := x.current
+	before := c.purpose
+	defer func() { c.purpose = before }()
+	c.purpose = p
+	fn()
+}
+
+// annotate gives a decision its note. If the history does not get that or does not have it, the execution remembers it.
+func (x *Execution) annotate(e *history.Event) {
+	writes := !x.replay.active && x.level >= history.EffectsLevel
+	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
+		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
+			e.Extra = history.Note{}.Extra()
+		}
+		return
+	}
+	run, local := e.Body.(*history.LocalTaskRun)
+	if _, acts := history.IntentOf(e.Body); !acts && !local {
+		return
+	}
+	p := x.current.purpose
+	if p.does != nil {
+		p.does.tries = append(p.does.tries, e.ID)
+	}
+	if p.undoes == nil && !local {
+		return
+	}
+	if x.replay.active {
+		if recorded := x.replay.recorded[x.replay.cursor]; recorded.HasNote() {
+			x.recallLocal(recorded)
+			return
+		}
+	}
+	note, room := history.Note{Undo: p.undoes}, maxMissingBytes
+	if local {
+		note.Local = x.endLocal(e.ID, run)
+	}
+	if p.undoes == nil {
+		room /= 2
+	}
+	if extra := note.Extra(); writes {
+		e.Extra = extra
+	} else if x.notes.missingBytes+len(extra) <= room {
+		if x.notes.missing == nil {
+			x.notes.missing = history.Notes{}
+		}
+		x.notes.missing[e.ID] = extra
+		x.notes.missingBytes += len(extra) + 32
+	}
+}
+
+// missingNotes answers [history.NotesQuery].
+func (x *Execution) missingNotes() (history.Payload, *history.Failure, error) {
+	answer, err := json.Marshal(x.notes.missing)
+	return answer, nil, err
+}

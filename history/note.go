@@ -1,0 +1,162 @@
+package history
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
+
+// Note is what an event says for rewinds and forks. Replay decides nothing on it. It stands in [Event].Extra, which
+// older programs pass on, so they can still run the execution. It needs [EffectsLevel].
+//
+// An empty note on [ExecutionCompleted] says that no decision before it lacks its note.
+type Note struct {
+	// Undo is set on a decision with which a saga undoes a step.
+	Undo *UndoNote
+	// Local is set on a [LocalTaskRun].
+	Local *LocalNote
+
+	// The other fields are for [ExecutionRewound].
+
+	Undone Undone
+	// Removed are the steps that the rewind has taken out of the history, oldest first, and the earlier rewinds
+	// between them. MoreRemoved counts those for which there was no room.
+	Removed     []RemovedStep
+	MoreRemoved int
+}
+
+// UndoNote says what a decision undoes.
+type UndoNote struct {
+	Step string // for people
+	// Tries are the decisions of the step. There are none for a function of Saga.Add.
+	Tries []int32
+	// Since is the first decision after the saga began to undo its steps.
+	Since int32
+}
+
+// LocalNote says to which call an attempt of a local activity belongs.
+type LocalNote struct {
+	SinceFirst int32 // how many IDs ago the call began
+	// Input is set in the first attempt. Digest stands for a large one.
+	Input  Payload
+	Digest string
+	// Key is the end of the idempotency key, if it is not the [TaskKey] of the call's first decision.
+	Key string
+	// Settled is true if the attempt did not run, but got a failure from before a rewind.
+	Settled bool
+}
+
+// RemovedStep is a decision with its outcome. Both lack their options, and large payloads.
+type RemovedStep struct {
+	Event
+	Outcome *Event // nil: none has arrived
+	// Undoes names the step of a saga that this one undid.
+	Undoes string
+}
+
+// NotesQuery is a query that all Go orchestrators answer. It returns [Notes] as JSON.
+const NotesQuery = "reprise.notes"
+
+// Notes are those that the history of an earlier release lacks, as [Event].Extra by decision. A replay finds them.
+type Notes map[int32][]byte
+
+// TaskKey returns the part of an idempotency key that follows the instance.
+func TaskKey(e ExecutionID, decision int32) string {
+	return string(e) + "/" + strconv.Itoa(int(decision))
+}
+
+// noteTag begins the field 50100 of a protobuf message, with the type bytes.
+var noteTag = binary.AppendUvarint(nil, 50100<<3|2)
+
+// HasNote reports whether the event has a note.
+func (e Event) HasNote() bool { return bytes.HasPrefix(e.Extra, noteTag) }
+
+// Note returns the note of the event, or the zero value.
+func (e Event) Note() (n Note, err error) {
+	field, ok := bytes.CutPrefix(e.Extra, noteTag)
+	if !ok {
+		return n, nil
+	}
+	size, read := binary.Uvarint(field)
+	if read <= 0 || size != uint64(len(field)-read) {
+		return n, fmt.Errorf("decode the note of event %d: %w", e.ID, pack.ErrMalformed)
+	}
+	c := pack.OpenRecord(field[read:])
+	n.fields(c)
+	if err := c.Close(); err != nil {
+		return Note{}, fmt.Errorf("decode the note of event %d: %w", e.ID, err)
+	}
+	return n, nil
+}
+
+// Extra returns the note as [Event].Extra.
+func (n Note) Extra() []byte {
+	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0))
+	n.fields(c)
+	record := c.W.Bytes()
+	field := append(make([]byte, 0, 8+len(record)), noteTag...)
+	return append(binary.AppendUvarint(field, uint64(len(record))), record...)
+}
+
+func (n *Note) fields(c *pack.Codec) {
+	pointer(c, &n.Undo)
+	pointer(c, &n.Local)
+	pack.Text(c, &n.Undone)
+	list(c, &n.Removed)
+	pack.Number(c, &n.MoreRemoved)
+}
+
+func (u *UndoNote) fields(c *pack.Codec) {
+	c.Array(3)
+	pack.Text(c, &u.Step)
+	pack.Number(c, &u.Since)
+	if c.W != nil {
+		c.W.Array(len(u.Tries))
+		for _, id := range u.Tries {
+			c.W.Int(int64(id))
+		}
+		return
+	}
+	for n := c.R.Array(); n > 0 && c.R.Err() == nil; n-- {
+		u.Tries = append(u.Tries, int32(c.R.Int()))
+	}
+}
+
+func (l *LocalNote) fields(c *pack.Codec) {
+	c.Array(pack.Count(2, l.Digest != "", l.Key != "", l.Settled), 2, 3, 4, 5)
+	pack.Number(c, &l.SinceFirst)
+	pack.Binary(c, &l.Input)
+	pack.Text(c, &l.Digest)
+	pack.Text(c, &l.Key)
+	c.Bool(&l.Settled)
+}
+
+// Events returns the decision, and the outcome if there is one.
+func (s RemovedStep) Events() []Event {
+	if s.Outcome == nil {
+		return []Event{s.Event}
+	}
+	return []Event{s.Event, *s.Outcome}
+}
+
+func (s *RemovedStep) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Text(c, &s.Undoes)
+	if c.W != nil {
+		c.W.Binary(EncodeEvents(s.Events()))
+		return
+	}
+	switch events, err := DecodeEvents(c.R.Binary()); {
+	case err != nil:
+		c.R.Fail(err.Error())
+	case len(events) == 1:
+		s.Event = events[0]
+	case len(events) == 2:
+		s.Event, s.Outcome = events[0], &events[1]
+	default:
+		c.R.Fail("a removed step must have one event or two")
+	}
+}

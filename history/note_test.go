@@ -1,0 +1,43 @@
+package history
+
+import (
+	"encoding/hex"
+	"reflect"
+	"testing"
+)
+
+func fullNote() Note {
+	return Note{
+		Undo: &UndoNote{Step: "pay", Tries: []int32{1, 3}, Since: 5}, Undone: RedoUndone, MoreRemoved: 2,
+		Local: &LocalNote{SinceFirst: 1, Input: Payload(`1`), Digest: "d", Key: "e/1", Settled: true},
+		Removed: []RemovedStep{
+			{Event: Event{ID: 5, Body: &TaskScheduled{Name: "t"}}, Outcome: &Event{ID: NoID, Body: &TaskCompleted{TaskID: 5}}, Undoes: "pay"},
+			{Event: Event{ID: 6, Body: &LocalTaskRun{Name: "l"}}},
+		},
+	}
+}
+
+func TestGoldenNote(t *testing.T) {
+	const stored = "a2bb185301009593a3706179059201039501c40131a164a3652f31c3a47265646f9292a3706179c41a0100919295060500c097a174a0c0c000a0909507ff00c09205c092a0c40f0100919195480600c094a16c00c0c002"
+	e := Event{Extra: fullNote().Extra()}
+	if got := hex.EncodeToString(e.Extra); got != stored {
+		t.Errorf("the stored form has changed: %s", got)
+	}
+	if got, err := e.Note(); err != nil || !reflect.DeepEqual(got, fullNote()) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func FuzzNote(f *testing.F) {
+	whole := fullNote().Extra()
+	f.Add(whole)
+	f.Add(whole[:len(whole)/2])
+	f.Add(Note{}.Extra())
+	f.Fuzz(func(t *testing.T, extra []byte) {
+		if note, err := (Event{Extra: extra}).Note(); err == nil {
+			if again, err := (Event{Extra: note.Extra()}).Note(); err != nil || string(again.Extra()) != string(note.Extra()) {
+				t.Errorf("%+v became %+v, %v", note, again, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,84 @@
+package partition
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// ForkPoint finds out whether a fork would rely on a step that a saga has undone later. Add the whole history.
+type ForkPoint struct {
+	// Notes are those that the history lacks.
+	Notes history.Notes
+
+	past         past
+	rows, copied int64
+}
+
+// Add takes the next episode. copied says that the fork is to have it.
+func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
+	if f.rows == 0 {
+		f.past = past{decisions: make(map[int32]*pastDecision), notes: f.Notes}
+	}
+	for _, e := range episode {
+		f.past.add(e.WithoutPayload(), f.rows, "")
+		if d := f.past.decisions[e.ID]; d != nil {
+			note, err := f.past.noteOf(e)
+			if err != nil {
+				return err
+			}
+			if d.Extra = nil; note.Undo != nil {
+				f.past.addUndo(d, note.Undo)
+			} else if !copied {
+				delete(f.past.decisions, e.ID)
+			}
+		}
+	}
+	if f.rows++; copied {
+		f.copied = f.rows
+	}
+	return nil
+}
+
+// Episodes returns with how many episodes the fork begins. To redo steps, it begins before their results. The error is
+// an [ErrNotForkable].
+func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
+	p, cut, firstEnd := &f.past, f.copied, int64(math.MaxInt64)
+	for _, d := range p.decisions {
+		if _, acts := history.IntentOf(d.Body); acts || d.isStep() {
+			firstEnd = min(firstEnd, d.endedIn())
+		}
+	}
+	endOf := func(u *undo) int64 { return u.by[len(u.by)-1].endedIn() }
+	var undone []*undo
+	for _, u := range slices.SortedStableFunc(slices.Values(p.undos), func(x, y *undo) int { return cmp.Compare(endOf(y), endOf(x)) }) {
+		if endOf(u) < cut || !u.mayHaveActed() {
+			continue
+		}
+		if len(u.Tries) == 0 { // it may have undone anything
+			if firstEnd < cut {
+				undone = append(undone, u)
+			}
+			continue
+		}
+		step := p.decisions[u.Tries[len(u.Tries)-1]]
+		if step == nil || step.endedIn() >= f.copied {
+			continue // the fork does it itself
+		}
+		if undone = append(undone, u); choice == history.RedoUndone {
+			if cut = min(cut, step.endedIn()); step.Body.Kind() == history.KindEntityOperationCalled {
+				cut = min(cut, step.row) // a fork cannot wait for an entity
+			}
+		}
+	}
+	if err := refuseUndone(undone, choice); err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrNotForkable, err)
+	}
+	if cut == 0 {
+		return 0, fmt.Errorf("%w: a saga has undone the very first step; restart the orchestration under a new ID instead", ErrNotForkable)
+	}
+	return int(cut), nil
+}

@@ -1,0 +1,25 @@
+package partition
+
+import (
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestRemovedStepsAreBounded(t *testing.T) {
+	input := make(history.Payload, maxRemovedPayload)
+	for _, steps := range []int{1, maxRewound, 2 * maxRewound} {
+		var n history.Note
+		for id := range int32(steps) {
+			outcome := arrivedEvent(at(2), &history.TaskCompleted{TaskID: id})
+			n.Removed = append(n.Removed, history.RemovedStep{
+				Event: history.Event{ID: id, Time: at(1), Body: &history.TaskScheduled{Name: "shop.charge", Input: input}}, Outcome: &outcome,
+			})
+		}
+		fitRemoved(&n)
+		size, hasInput := len(n.Extra()), history.PayloadOf(n.Removed[0].Body) != nil
+		if size > maxRemovedBytes || len(n.Removed)+n.MoreRemoved != steps || hasInput != (steps == 1) || (n.MoreRemoved > 0) != (steps > maxRewound) {
+			t.Errorf("%d steps: %d bytes, %d left out, with inputs: %t", steps, size, n.MoreRemoved, hasInput)
+		}
+	}
+}
