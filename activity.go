@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,14 +64,18 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 			compareInput[In](o, task)
 			first = o.h.Schedule(task, settled)
 			last = first
-			return first
+		} else {
+			if last.Progress != nil {
+				progress = last.Progress
+			}
+			task.Earlier, task.Progress = int32(all.count-1), progress
+			last = o.h.ScheduleAgain(first, task, settled)
 		}
-		if last.Progress != nil {
-			progress = last.Progress
-		}
-		task.Earlier, task.Progress = int32(all.count-1), progress
-		last = o.h.ScheduleAgain(first, task, settled)
+		f.trail.began(history.AwaitedStep{TaskID: last.ID(), Name: a.name})
 		return last
+	}
+	if limit, beat := options.timeout, options.task.HeartbeatTimeout; options.retries.policy != nil && !options.local {
+		all.retriedAfter = min(cmp.Or(limit, beat), cmp.Or(beat, limit))
 	}
 	if options.local {
 		beginLocal[In](o, all, a.name, input, options)
@@ -190,7 +195,7 @@ func HeartbeatTimeout(d time.Duration) ActivityOption {
 }
 
 // ScheduleToStart limits how long an attempt waits for a node to start it. If it waits
-// longer, the activity fails with [ErrTimeout] and is not retried.
+// longer, the activity fails with [ErrTimeout] and is not retried. See also [ErrNotBegun].
 func ScheduleToStart(d time.Duration) ActivityOption {
 	return limit("schedule-to-start timeout", d, func(s *activityOptions) { s.task.ScheduleToStart = d })
 }
@@ -272,6 +277,7 @@ func beginLocal[In any](o *Orchestration, all *attempts, name string, input hist
 		task.Attempt++
 		p := &engine.Promise{}
 		p.Result, p.Failure = o.h.RunLocal(task)
+		all.future.trail.began(history.AwaitedStep{TaskID: task.ID, Name: name, Local: true})
 		settled(p)
 		return nil
 	}

@@ -177,6 +177,7 @@ var standardErrors = map[string]error{
 var systemErrors = map[string]*Error{
 	history.FailureTimeout:        ErrTimeout,
 	history.FailureOutcomeUnknown: ErrOutcomeUnknown,
+	history.FailureNotBegun:       ErrNotBegun,
 	history.FailureTerminated:     ErrTerminated,
 	history.FailureCanceled:       ErrCanceled,
 	history.FailureExists:         ErrInstanceExists,

@@ -61,7 +61,7 @@ func (f Future[T]) of(o *Orchestration) *future {
 func (f Future[T]) outcome() (T, error) {
 	f.f.read()
 	if f.f.err != nil {
-		return *new(T), f.f.err
+		return *new(T), f.f.trail.explain(f.f.err)
 	}
 	if r, ok := any(*new(T)).(received); ok {
 		v, err := r.fromUpdate(f.f)
@@ -108,7 +108,8 @@ type future struct {
 	// ending is true after askToEnd has returned true.
 	ending bool
 	// step has the decisions of a step of a saga.
-	step *engine.SagaStep
+	step  *engine.SagaStep
+	trail trail
 }
 
 // promise returns a future of the scope of o. If the scope is canceled, the future is done

@@ -24,8 +24,9 @@ type Retries struct {
 //
 //	Charge.Call(o, order, reprise.Retry(5, time.Second, reprise.MaxInterval(time.Minute)))
 //
-// The orchestrator sees only the last failure. Attempts of an activity share one
-// idempotency key. Each attempt of a sub-orchestration is a new execution.
+// The orchestrator sees the last failure. An ordinary error also is [ErrOutcomeUnknown] if an
+// earlier attempt may have acted. Attempts of an activity share one idempotency key.
+// Each attempt of a sub-orchestration is a new execution.
 func Retry(attempts int, first time.Duration, opts ...RetryOption) Retries {
 	policy := history.RetryPolicy{MaxAttempts: attempts, First: first, Backoff: 2}
 	for _, opt := range opts {
@@ -153,12 +154,16 @@ type attempts struct {
 	waits   bool            // whether current is a wait
 	// about says what is tried, and how the last attempt failed.
 	about history.CodeRetry
+	// retriedAfter is after how long the leader may replace an attempt that still runs; 0: never.
+	retriedAfter time.Duration
+	// late is true if the future was canceled, and the outcome of the attempt still arrives.
+	late bool
 }
 
 // start makes the first attempt.
 func (a *attempts) start() {
 	a.future.begun, a.about.First = true, a.o.Now()
-	a.future.cancel = func(reason string) { a.o.h.Cancel(a.current, reason) }
+	a.future.cancel = a.cancel
 	a.attempt()
 }
 
@@ -172,6 +177,7 @@ func (a *attempts) askToEnd(reason string) bool {
 }
 
 func (a *attempts) attempt() {
+	a.future.trail.nextAttempt()
 	a.waits = false
 	a.count++
 	if p := a.begin(a.ended); p != nil {
@@ -192,6 +198,9 @@ func (a *attempts) report(attempt int, due time.Time) {
 }
 
 func (a *attempts) ended(p *engine.Promise) {
+	if p.Failure = a.noteEnd(p.Failure); a.late {
+		return
+	}
 	if p.Failure == nil {
 		a.future.settle(p.Result, nil)
 		return
@@ -207,7 +216,7 @@ func (a *attempts) ended(p *engine.Promise) {
 			return
 		}
 	}
-	a.future.settle(nil, err)
+	a.future.settle(nil, a.finalError(p.Failure, err))
 }
 
 // byHandler lets the user's handler decide about retries.

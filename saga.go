@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
@@ -23,6 +24,10 @@ import (
 //		return reprise.StepWithOutput(o, &saga, Charge, Refund, in).Await(o)
 //	}
 type Saga struct {
+	// Grace limits the wait for a step whose function runs on after a cancellation or a timeout; see [AwaitEnd].
+	// 0 means [DefaultGrace]. Set it before the first step.
+	Grace time.Duration
+
 	steps []sagaStep
 	// panics is the number of panics that were in progress at the first step. If there are
 	// more in Compensate, the function that it belongs to panics.
@@ -78,10 +83,7 @@ type Undo[In, Out any] struct {
 // error is not undone. A step with an unknown outcome is: it timed out, was canceled or
 // terminated, panicked, or its error is also [ErrOutcomeUnknown] because of an earlier
 // attempt. So is a step whose output cannot be encoded or decoded. An operation of an entity
-// that fails has no effect, so it is not undone.
-//
-// With [RetryWith], with local activities and with sub-orchestrations, only the error of
-// the last attempt counts.
+// that fails has no effect, so it is not undone. Nor is a step that never began; see [ErrNotBegun].
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
 	o.h.CommitBeforeLocal()
 	f := startStep(o, do, in)
@@ -111,12 +113,15 @@ func (s *Saga) add(step sagaStep) {
 	if len(s.steps) == 0 {
 		s.panics = engine.Panics()
 	}
+	if step.future != nil {
+		step.future.trail.follow(s.Grace)
+	}
 	s.steps = append(s.steps, step)
 }
 
 // Compensate undoes the steps, newest first, if *err is not nil or the function panics.
 // Call it with defer, or in a deferred function; err must point to the named result. It
-// first waits for steps that are still pending.
+// first waits for steps that are still pending, and for functions that run on; see [AwaitEnd].
 //
 // Compensate runs to the end even if the orchestration is canceled. If a step cannot be
 // undone, it continues with the others and joins a *[CompensationError] to *err. It undoes
@@ -215,14 +220,17 @@ func (o *Orchestration) succeeds(err *error) bool {
 func (s *Saga) compensate(o *Orchestration) error {
 	steps, undoing := s.steps, o.h.BeginUndo()
 	s.steps = nil
+	var futures []*future
 	for _, step := range steps {
 		if f := step.future; f != nil {
 			if o.returned && f.askToEnd != nil {
 				f.end(errReturned, errReturned.Reason)
 			}
 			o.wait(func() bool { return f.done })
+			futures = append(futures, f)
 		}
 	}
+	awaitEnd(o, s.Grace, futures)
 	var failed CompensationError
 	for i := len(steps) - 1; i >= 0; i-- {
 		if steps[i].future != nil && !steps[i].future.mayHaveActed() {
@@ -254,8 +262,22 @@ func undone(o *Orchestration, step sagaStep) (err error) {
 // lost, or leaves out the undo of an operation that has failed. Earlier versions did the opposite.
 const undoesByEffect = "reprise.saga-undone-by-effect"
 
+// undoesByAttempts is the patch that an execution records when it first leaves out the undo of a step that never
+// began, or undoes one for an attempt that its error does not show. Earlier versions looked only at the error.
+const undoesByAttempts = "reprise.saga-undone-by-attempts"
+
 // mayHaveActed reports whether the step had an effect, or may have had one.
 func (f *future) mayHaveActed() bool {
+	byError := f.seemsToHaveActed()
+	byAttempts := f.trail.unclear || byError && !f.trail.harmless()
+	if byAttempts != byError && f.o.h.PatchedFrom(history.EffectsLevel, undoesByAttempts) {
+		return byAttempts
+	}
+	return byError
+}
+
+// seemsToHaveActed is [future.mayHaveActed] by the error alone.
+func (f *future) seemsToHaveActed() bool {
 	remote, failed := f.err.(*RemoteError)
 	if !f.begun || !failed {
 		return f.begun && (f.err == nil || isUnclear(f.err))

@@ -111,6 +111,8 @@ func awaited(c history.Cause) string {
 		return fmt.Sprintf("a place in queue “%s”", c.Target)
 	case c.Kind == history.WaitsForTimer && c.State == history.CodeBacksOff:
 		return c.Reason
+	case c.Kind == history.WaitsForTimer && c.State == history.StepRunsOn:
+		return c.Reason + " to return, or for the end of the grace"
 	case c.Kind == history.WaitsForTimer:
 		return "a timer"
 	case c.Kind == history.WaitsForResume:

@@ -60,7 +60,7 @@ func (x *Execution) apply(e history.Event) {
 	case *history.PlaceGranted:
 		x.settle(b.TaskID, placePromise, nil, nil)
 	case *history.TimerFired:
-		x.settle(b.TimerID, timerPromise, nil, nil)
+		x.timerFired(b)
 	case *history.EventRaised:
 		x.raise(b, e.Time)
 	case *history.ExecutionCancelRequested:

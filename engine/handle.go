@@ -36,6 +36,8 @@ type Promise struct {
 	// released is true once the critical section was left or its request withdrawn.
 	released bool
 	purpose  purpose
+	// notBegun is that of [history.TimerFired].
+	notBegun bool
 }
 
 // promiseKind is what a promise stands for.

@@ -36,8 +36,12 @@ func (h *Handle) checkRoom(decision history.Body) {
 
 // refusalOf returns why the code must not make the decision; "" if it may.
 func (x *Execution) refusalOf(decision history.Body) string {
-	switch decision.(type) {
-	case *history.TaskScheduled, *history.TimerCreated, *history.SubOrchestrationInstanceCreated, *history.EventSent,
+	switch b := decision.(type) {
+	case *history.TimerCreated:
+		if b.Step != nil { // it is a part of a cancellation
+			return ""
+		}
+	case *history.TaskScheduled, *history.SubOrchestrationInstanceCreated, *history.EventSent,
 		*history.EntityOperationSignaled, *history.EntityOperationCalled, *history.EntityLockRequested:
 	default:
 		return ""

@@ -120,6 +120,8 @@ func every() []Event {
 			Limiter: &LimiterUse{"provider", "acme", 500, Rates{Quota{20, time.Second}, Quota{400_000, time.Minute}, 5}},
 		}}},
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "o", Parent: &ParentInstance{Name: "p", Instance: "i", Execution: "e", Depth: 1, Places: "runs\x00"}}},
+		{ID: 44, Time: at, Body: &TimerCreated{FireAt: at, Step: &AwaitedStep{TaskID: 43, Name: "t", Child: "c", Local: true}}},
+		{ID: NoID, Time: at, Body: &TimerFired{TimerID: 44, FireAt: at, NotBegun: true}},
 	}
 }
 

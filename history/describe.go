@@ -95,7 +95,7 @@ func (l *line) failure(f *Failure) *line {
 		return l
 	}
 	l.quoted("type", f.Type).quoted("code", f.Code).word(fmt.Sprintf("message=%q", f.Message))
-	return l.flag("non-retriable", f.NonRetriable).flag("may-have-acted", f.MayHaveActed)
+	return l.flag("non-retriable", f.NonRetriable).flag("may-have-acted", f.MayHaveActed).flag("not-begun", f.NotBegun())
 }
 
 func (l *line) tags(tags map[string]string) *line {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
@@ -8,17 +9,53 @@ import (
 
 type (
 	// TimerCreated decides that a timer is to fire.
-	TimerCreated struct{ FireAt time.Time }
+	TimerCreated struct {
+		FireAt time.Time
+		// Step makes the timer a grace: it fires earlier when no function of the step runs any more. That
+		// needs [EffectsLevel].
+		Step *AwaitedStep
+	}
 
 	// TimerFired arrives when a timer is due by the partition's clock.
 	TimerFired struct {
 		TimerID int32
 		FireAt  time.Time
+		// NotBegun is set for the grace of a canceled activity that never began; see [FailureNotBegun].
+		NotBegun bool
 	}
 
 	// TimerCanceled decides that a timer is not needed any more.
 	TimerCanceled struct{ TimerID int32 }
 )
+
+// AwaitedStep is an activity or a sub-orchestration that has ended, although its functions may still run.
+type AwaitedStep struct {
+	TaskID int32  `json:"taskId"`
+	Name   string `json:"name"`
+	// Child is set for a sub-orchestration. The functions are those of its activities then.
+	Child InstanceID `json:"child,omitempty"`
+	// Local is set for a local activity. The cluster does not see its function, so the grace takes its full time.
+	Local bool `json:"local,omitempty"`
+}
+
+// StepRunsOn is the state of a timer that is the grace of an [AwaitedStep]. The reason names the step.
+const StepRunsOn CauseState = "step-runs-on"
+
+// String names the functions for people.
+func (s *AwaitedStep) String() string {
+	if s.Child != "" {
+		return fmt.Sprintf("the activities of sub-orchestration %q", s.Child)
+	}
+	return fmt.Sprintf("activity %q", s.Name)
+}
+
+func (s *AwaitedStep) fields(c *pack.Codec) {
+	c.Array(4)
+	pack.Number(c, &s.TaskID)
+	pack.Text(c, &s.Name)
+	pack.Text(c, &s.Child)
+	c.Bool(&s.Local)
+}
 
 // Kind implements Body.
 func (*TimerCreated) Kind() Kind  { return KindTimerCreated }
@@ -26,14 +63,16 @@ func (*TimerFired) Kind() Kind    { return KindTimerFired }
 func (*TimerCanceled) Kind() Kind { return KindTimerCanceled }
 
 func (b *TimerCreated) fields(c *pack.Codec) {
-	c.Array(1)
+	c.Array(pack.Count(1, b.Step != nil), 1, 2)
 	c.Time(&b.FireAt)
+	pointer(c, &b.Step)
 }
 
 func (b *TimerFired) fields(c *pack.Codec) {
-	c.Array(2)
+	c.Array(pack.Count(2, b.NotBegun), 2, 3)
 	pack.Number(c, &b.TimerID)
 	c.Time(&b.FireAt)
+	c.Bool(&b.NotBegun)
 }
 
 func (b *TimerCanceled) fields(c *pack.Codec) {
@@ -41,6 +80,11 @@ func (b *TimerCanceled) fields(c *pack.Codec) {
 	pack.Number(c, &b.TimerID)
 }
 
-func (b *TimerCreated) describe(l *line)  { l.time("fires", b.FireAt) }
-func (b *TimerFired) describe(l *line)    { l.id(b.TimerID) }
+func (b *TimerCreated) describe(l *line) {
+	if l.time("fires", b.FireAt); b.Step != nil {
+		l.quoted("grace-of", b.Step.Name)
+	}
+}
+
+func (b *TimerFired) describe(l *line)    { l.id(b.TimerID).flag("not-begun", b.NotBegun) }
 func (b *TimerCanceled) describe(l *line) { l.id(b.TimerID) }

@@ -60,6 +60,10 @@ type Activity struct {
 	Losses Losses
 	// Writing is nil if no attempt has written to a stream.
 	Writing *Writing
+	// WaitedIn is the epoch of a leader that knew that no node had got the present attempt; 0: none. While Waits is set,
+	// that stays true. Both need [history.EffectsLevel].
+	WaitedIn uint64
+	Waits    bool
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -78,6 +82,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.WaitedIn != 0:
+		fields = 33
 	case a.Writing != nil:
 		fields = 31
 	case a.Losses.Any():
@@ -132,6 +138,8 @@ func (a *Activity) fields(c *pack.Codec) {
 	values(c, &a.Attempts)
 	a.Losses.fields(c)
 	writingFields(c, &a.Writing)
+	pack.Number(c, &a.WaitedIn)
+	c.Bool(&a.Waits)
 }
 
 // DemandBytes returns how many bytes of a pending activity's row depend on the orchestrator:
@@ -227,6 +235,7 @@ func (a *Activity) describe() string {
 	l.time("deadline", a.OutsideDeadline)
 	l.time("start-by", a.StartBy)
 	l.time("close-by", a.CloseBy)
+	l.flag("waits", a.Waits)
 	l.flag("progress", a.Progress)
 	l.flag("may-have-acted", a.MayHaveActed)
 	if a.Losses.Any() {

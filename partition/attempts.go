@@ -112,6 +112,11 @@ func RecordIntent(s Store, of Address, taskID int32, a *Activity, fence history.
 	a.update(s, of, taskID, func() { a.MayHaveBegun = fence })
 }
 
+// RecordWaits records that no node has got the present attempt. With waits, none gets it before a call without.
+func RecordWaits(s Store, of Address, taskID int32, a *Activity, epoch uint64, waits bool) {
+	a.update(s, of, taskID, func() { a.WaitedIn, a.Waits = epoch, waits })
+}
+
 // RecordBegun records that the attempt has begun, so that it cannot begin too late any more.
 func RecordBegun(s Store, of Address, taskID int32, a *Activity) {
 	a.update(s, of, taskID, func() { a.StartBy = time.Time{} })

@@ -27,21 +27,23 @@ func TestCheckFinds(t *testing.T) {
 	}{
 		"no record":              {"has rows but no record", func(s *mapStore) { s.Delete(anAddress.RecordKey()) }},
 		"lost activity":          {"activity 1 is awaited and not pending", func(s *mapStore) { s.Delete(anAddress.ActivityKey(1)) }},
-		"lost timer":             {"the timer timer 2 due 00:00:10.000 is not in the table", func(s *mapStore) { s.Delete(Timer{at(10), anAddress, UserTimer, 2}.Key()) }},
+		"lost timer":             {"the timer timer 2 due 00:00:10.000 is not in the table", func(s *mapStore) { s.Delete(Timer{Due: at(10), Address: anAddress, Kind: UserTimer, ID: 2}.Key()) }},
 		"lost timer of instance": {"timer 2 is awaited and not armed", func(s *mapStore) { s.Delete(anAddress.timerOfKey(2)) }},
-		"lost retry timer":       {"the retry timer 0 due 00:00:05.000 is not in the table", func(s *mapStore) { s.Delete(Timer{at(5), anAddress, RetryTimer, 0}.Key()) }},
+		"lost retry timer":       {"the retry timer 0 due 00:00:05.000 is not in the table", func(s *mapStore) { s.Delete(Timer{Due: at(5), Address: anAddress, Kind: RetryTimer, ID: 0}.Key()) }},
 		"lost message":           {"has 0 stored messages, the record says 1", func(s *mapStore) { s.Delete(pieceKey(anAddress.inboxKey(middleNumber+1), 0)) }},
 		"lost episode":           {"0 episodes and 0 events, the record says 1 and 6", func(s *mapStore) { s.Delete(pieceKey(anAddress.historyKey("x1", 0), 0)) }},
 		"not ready":              {"ready list: false, the record says true", func(s *mapStore) { s.Delete(anAddress.readyKey()) }},
-		"timer of nothing":       {"the timer timer 2 due 00:00:09.000 belongs to nothing", func(s *mapStore) { s.Set(Timer{at(9), anAddress, UserTimer, 2}.Key(), emptyValue) }},
-		"parked by row only":     {"the record says not-parked", func(s *mapStore) { s.Set(anAddress.parkedKey(Parked{Cause: Unbound, Name: "x"}), emptyValue) }},
-		"parked by record only":  {"parked rows [], the record says unbound", change(func(r *Record) { r.Parked = Parked{Cause: Unbound, Name: "x"} })},
-		"ended with rows":        {"has ended and still has pending rows: 2 activities, 2 timers", change(func(r *Record) { r.Status = history.Completed })},
-		"wrong events":           {"1 episodes and 6 events, the record says 1 and 7", change(func(r *Record) { r.Events++ })},
-		"wrong episodes":         {"1 episodes and 6 events, the record says 2 and 6", change(func(r *Record) { r.Episodes++ })},
-		"wrong last ID":          {"the last decision has ID 3, the record says 4", change(func(r *Record) { r.LastID++ })},
-		"pending with history":   {"is Pending without its start in the inbox", change(func(r *Record) { r.Status = history.Pending })},
-		"other execution":        {"history of execution x1, which is gone", change(func(r *Record) { r.Execution = "x2" })},
+		"timer of nothing": {"the timer timer 2 due 00:00:09.000 belongs to nothing", func(s *mapStore) {
+			s.Set(Timer{Due: at(9), Address: anAddress, Kind: UserTimer, ID: 2}.Key(), emptyValue)
+		}},
+		"parked by row only":    {"the record says not-parked", func(s *mapStore) { s.Set(anAddress.parkedKey(Parked{Cause: Unbound, Name: "x"}), emptyValue) }},
+		"parked by record only": {"parked rows [], the record says unbound", change(func(r *Record) { r.Parked = Parked{Cause: Unbound, Name: "x"} })},
+		"ended with rows":       {"has ended and still has pending rows: 2 activities, 2 timers", change(func(r *Record) { r.Status = history.Completed })},
+		"wrong events":          {"1 episodes and 6 events, the record says 1 and 7", change(func(r *Record) { r.Events++ })},
+		"wrong episodes":        {"1 episodes and 6 events, the record says 2 and 6", change(func(r *Record) { r.Episodes++ })},
+		"wrong last ID":         {"the last decision has ID 3, the record says 4", change(func(r *Record) { r.LastID++ })},
+		"pending with history":  {"is Pending without its start in the inbox", change(func(r *Record) { r.Status = history.Pending })},
+		"other execution":       {"history of execution x1, which is gone", change(func(r *Record) { r.Execution = "x2" })},
 		"a message twice": {"TaskCompleted of=#3: nothing awaits it", func(s *mapStore) {
 			c := *r
 			if err := StoreMessages(s, anAddress, &c, []*InboxMessage{{Event: event(&history.TaskCompleted{TaskID: 3})}}); err != nil {
@@ -64,7 +66,7 @@ func TestCheckFinds(t *testing.T) {
 		}},
 		"progress of nothing": {"progress of activity 9, which is not pending", func(s *mapStore) { s.Set(anAddress.progressKey(9), []byte{1, 0, 0x91, 0xc0}) }},
 		"an outside timer of nothing": {"the outside timer 1 due 00:00:09.000 belongs to nothing", func(s *mapStore) {
-			s.Set(Timer{at(9), anAddress, OutsideTimer, 1}.Key(), emptyValue)
+			s.Set(Timer{Due: at(9), Address: anAddress, Kind: OutsideTimer, ID: 1}.Key(), emptyValue)
 		}},
 		"history of an execution before": {"history of execution x0, which is gone", func(s *mapStore) {
 			setRow(s, anAddress.historyKey("x0", 0), nil)

@@ -138,7 +138,7 @@ func (in *foundRows) checkActivities() {
 func (in *foundRows) checkTimers() {
 	want := make(map[Timer]bool)
 	for id, due := range in.timersOf {
-		want[Timer{due, in.addr, UserTimer, id}] = true
+		want[Timer{Due: due, Address: in.addr, Kind: UserTimer, ID: id}] = true
 	}
 	for id, a := range in.activities {
 		for _, t := range a.Timers(in.addr, id) {
@@ -146,7 +146,7 @@ func (in *foundRows) checkTimers() {
 		}
 	}
 	if in.record.StartArmed {
-		want[Timer{normalTime(in.record.ScheduledStart), in.addr, StartTimer, 0}] = true
+		want[Timer{Due: normalTime(in.record.ScheduledStart), Address: in.addr, Kind: StartTimer, ID: 0}] = true
 	}
 	if p := in.record.Place; p != nil && !p.Until.IsZero() {
 		want[p.timer(in.addr)] = true

@@ -271,6 +271,9 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	case end.Status == history.Completed:
 		body = &history.SubOrchestrationInstanceCompleted{TaskID: p.TaskID, Result: end.Result}
 	default:
+		if failure = failure.AsBegun(); fx.onlyQueued {
+			failure = failure.AsNotBegun()
+		}
 		body = &history.SubOrchestrationInstanceFailed{TaskID: p.TaskID, Failure: failure}
 	}
 	m := a.messageTo(r, p.Instance, p.Execution, body)

@@ -104,13 +104,15 @@ func TestCheckFindsEntities(t *testing.T) {
 			s.Delete(anAddress.readyKey())
 			s.Set(anAddress.RecordKey(), c.Encode())
 		}},
-		"not in the list":       {"list of entities: false, the record says true", func(s *mapStore) { s.Delete(anEntity.entityKey()) }},
-		"in the list alone":     {"has rows but no record", func(s *mapStore) { s.Set(NewAddress(7, "default", "@a@b").entityKey(), emptyValue) }},
-		"lost state":            {"its state 1 is missing", func(s *mapStore) { deleteRow(s, anEntity.stateKey(e.Entity.State), 1) }},
-		"old state":             {"has state 77 of 1 pieces, the record says 1 of 1", func(s *mapStore) { setRow(s, anEntity.stateKey(77), []byte("1")) }},
-		"lost signal":           {"has 0 scheduled operations, the record says 1", func(s *mapStore) { deleteRow(s, anEntity.signalKey(0), 1) }},
-		"lost signal timer":     {"has 1 scheduled operations and 0 timers for them", func(s *mapStore) { s.Delete(Timer{at(50), anEntity, SignalTimer, 0}.Key()) }},
-		"signal timer alone":    {"the signal timer 9 due 00:00:50.000 belongs to nothing", func(s *mapStore) { s.Set(Timer{at(50), anEntity, SignalTimer, 9}.Key(), emptyValue) }},
+		"not in the list":   {"list of entities: false, the record says true", func(s *mapStore) { s.Delete(anEntity.entityKey()) }},
+		"in the list alone": {"has rows but no record", func(s *mapStore) { s.Set(NewAddress(7, "default", "@a@b").entityKey(), emptyValue) }},
+		"lost state":        {"its state 1 is missing", func(s *mapStore) { deleteRow(s, anEntity.stateKey(e.Entity.State), 1) }},
+		"old state":         {"has state 77 of 1 pieces, the record says 1 of 1", func(s *mapStore) { setRow(s, anEntity.stateKey(77), []byte("1")) }},
+		"lost signal":       {"has 0 scheduled operations, the record says 1", func(s *mapStore) { deleteRow(s, anEntity.signalKey(0), 1) }},
+		"lost signal timer": {"has 1 scheduled operations and 0 timers for them", func(s *mapStore) { s.Delete(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 0}.Key()) }},
+		"signal timer alone": {"the signal timer 9 due 00:00:50.000 belongs to nothing", func(s *mapStore) {
+			s.Set(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 9}.Key(), emptyValue)
+		}},
 		"wrong signals":         {"has 1 scheduled operations, the record says 2", entity(func(_ *Record, e *Entity) { e.Scheduled++ })},
 		"no entity":             {"is an entity by its ID: true, by its record: false", entity(func(r *Record, _ *Entity) { r.Entity = nil })},
 		"wrong pieces of state": {"has state 1 of 1 pieces, the record says 1 of 2", entity(func(_ *Record, e *Entity) { e.Pieces++ })},

@@ -133,6 +133,8 @@ func stored() map[string][2][]byte {
 		"in-lane":     {laneKey(7, inward, 9), inLane},
 		"timer-of":    {anAddress.timerOfKey(3), encodeDue(at(4))},
 		"timer":       {timer.Key(), emptyValue},
+		"grace":       {timer.Key(), timerValue(&history.AwaitedStep{TaskID: 3, Name: "ship", Child: "ship-1"})},
+		"unsent":      {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, WaitedIn: 7, Waits: true}).Encode()},
 		"ready":       {anAddress.readyKey(), emptyValue},
 		"parked":      {anAddress.parkedKey(record.Parked), emptyValue},
 		"tried":       {anAddress.parkedKey(record.Parked), encodeTried([]string{"8f3a", "v2"})},

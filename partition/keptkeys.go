@@ -48,7 +48,7 @@ func keptID(key []byte) int32 { return int32(binary.BigEndian.Uint32(key[len(key
 // of the decision. It returns false for decisions that have no effect outside of the instance.
 func sameness(body history.Body, began time.Time) (uint64, bool) {
 	if b, ok := body.(*history.TimerCreated); ok {
-		return hashOf(b.Kind(), b.FireAt.Sub(began).String()) | 1, true
+		return hashOf(b.Kind(), b.FireAt.Sub(began).String()) | 1, b.Step == nil // a grace is for one attempt
 	}
 	i, ok := history.IntentOf(body)
 	switch {

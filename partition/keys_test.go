@@ -8,9 +8,9 @@ import (
 
 func TestKeysReadBack(t *testing.T) {
 	for _, timer := range []Timer{
-		{at(4), anAddress, RetryTimer, 3},
-		{at(0), NewAddress(1<<31, "h", "ü"), UserTimer, 0},
-		{fromNanos(-5), anAddress, StartTimer, 1 << 30},
+		{at(4), anAddress, RetryTimer, 3, nil},
+		{at(0), NewAddress(1<<31, "h", "ü"), UserTimer, 0, nil},
+		{fromNanos(-5), anAddress, StartTimer, 1 << 30, nil},
 	} {
 		if got, err := ParseTimer(timer.Key()); err != nil || got != timer {
 			t.Errorf("%+v reads back as %+v, %v", timer, got, err)

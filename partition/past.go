@@ -36,6 +36,7 @@ type pastDecision struct {
 	// one in which it asked a child to end. -1: it did not.
 	canceledRow int64
 	askedRow    int64
+	notBegun    bool   // it was canceled before it began
 	inputSum    uint64 // xxhash of its payload, if that is large
 	tries       *tries // of an activity; see joinTries
 	skipped     bool   // it does not run again, because another try has the result; see skipRetried
@@ -156,6 +157,7 @@ func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 		if k := e.Body.Kind(); k != history.KindEntityLockGranted && k != history.KindPlaceGranted { // grants are not given again
 			p.decisions[of].outcome, p.decisions[of].outcomeRow = &e, row
 		}
+		p.noteGrace(p.decisions[of].Body, e.Body)
 		return
 	}
 	of := int32(history.NoID)

@@ -62,7 +62,9 @@ func (a *Activity) restore() bool {
 	if begins {
 		a.MayHaveBegun = history.Fence{N: 1} // no attempt has the epoch 0
 	}
-	return outside || begins
+	waited := a.WaitedIn != 0
+	a.WaitedIn, a.Waits = 0, false
+	return outside || begins || waited
 }
 
 // Restoration says when a partition was restored from a backup. It is zero if it never was.

@@ -413,7 +413,7 @@ func (w *rewinding) resume(fx *Effects) error {
 				fx.Tasks[len(fx.Tasks)-1].Scheduled = nil
 			}
 		case *history.TimerCreated:
-			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(w.pause)}, fx)
+			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(w.pause), Step: b.Step}, fx)
 		case *history.EntityOperationCalled:
 			if w.r.AwaitsPlace() {
 				holdCall(w, w.a, w.r, d.ID, b, d.row)

@@ -104,10 +104,10 @@ func (d *pastDecision) hasResult() bool {
 	return d.isWork() && d.outcome != nil && succeeded(d.outcome.Body)
 }
 
-// isUnclear reports whether an attempt may have had its effect. Only a clear failure rules that out.
+// isUnclear reports whether an attempt may have had its effect. It has not if it has failed clearly, or never began.
 func (d *pastDecision) isUnclear() bool {
 	f := d.failure()
-	return f == nil || f.OutcomeUnclear()
+	return (f == nil || f.OutcomeUnclear()) && !f.NotBegun() && !d.notBegun
 }
 
 // mayLackNotes reports whether anything may have acted whose note is missing.

@@ -49,12 +49,13 @@ func (k TimerKind) String() string {
 	return fmt.Sprintf("kind-%d", byte(k))
 }
 
-// Timer is a row of the table of timers. The key contains all of it.
+// Timer is a row of the table of timers. The key contains all of it but Step.
 type Timer struct {
 	Due     time.Time
 	Address Address
 	Kind    TimerKind
 	ID      int32
+	Step    *history.AwaitedStep // nil unless it is a grace; see [DecodeAwaited]
 }
 
 // Key is the key of the timer's row. Keys sort by due time.
@@ -86,11 +87,11 @@ func ParseTimer(key []byte) (Timer, error) {
 	return t, nil
 }
 
-func armTimer(s Store, t Timer) { s.Set(t.Key(), emptyValue) }
+func armTimer(s Store, t Timer) { s.Set(t.Key(), timerValue(t.Step)) }
 
 // createTimer arms a timer of the orchestrator.
 func createTimer(s Store, a Address, r *Record, id int32, b *history.TimerCreated, fx *Effects) {
-	timer := Timer{Due: normalTime(b.FireAt), Address: a, Kind: UserTimer, ID: id}
+	timer := Timer{Due: normalTime(b.FireAt), Address: a, Kind: UserTimer, ID: id, Step: b.Step}
 	armTimer(s, timer)
 	s.Set(a.timerOfKey(id), encodeDue(timer.Due))
 	r.Timers++

@@ -23,6 +23,10 @@ type Turn struct {
 	ByServer bool
 	// Payloads is set if large payloads are to be stored once. That needs format level 5.
 	Payloads *PayloadCache
+	// NotBegun has the activities that never began, among those for which the episode starts a grace.
+	NotBegun map[int32]bool
+	// OnlyQueued is set if no code of the instance has ever run. If the turn ends it, its parent is told so.
+	OnlyQueued bool
 }
 
 // Effects are what the caller of [ApplyTurn] must do.
@@ -65,10 +69,11 @@ type Effects struct {
 	// Ended is set if the execution ended.
 	Ended bool
 
-	ending  map[history.InstanceID]bool // see [Effects.endingChildren]
-	again   *kept                       // what the instance has kept of the decision that is carried out
-	resumed bool                        // the decisions are from before a rewind or a fork
-	kept    *keptSearch                 // nil until the turn needs it
+	ending     map[history.InstanceID]bool // see [Effects.endingChildren]
+	again      *kept                       // what the instance has kept of the decision that is carried out
+	onlyQueued bool                        // that of the turn
+	resumed    bool                        // the decisions are from before a rewind or a fork
+	kept       *keptSearch                 // nil until the turn needs it
 }
 
 // Task is an activity that was scheduled.
@@ -200,7 +205,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		}
 		return cancelActivity(s, a, r, body, t.Waiting, fx)
 	case *history.TimerCreated:
-		createTimer(s, a, r, e.ID, withJitter(a, r, e.ID, body, t.Episode.Jitter), fx)
+		startTimer(s, a, r, e.ID, body, t, fx)
 	case *history.TimerCanceled:
 		return cancelTimer(s, a, r, body.TimerID, t.Waiting, fx)
 	case *history.SubOrchestrationInstanceCreated:
@@ -237,7 +242,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		releasePlace(s, a, r, fx) // first, so that the parent's next child finds it free
 		r.Status = body.Status
 		r.Completed = t.Began
-		fx.Ended = true
+		fx.Ended, fx.onlyQueued = true, t.OnlyQueued
 		tellParent(a, r, body, fx)
 	}
 	return nil

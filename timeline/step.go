@@ -29,6 +29,9 @@ func begunBy(body history.Body) (s subject, lasts bool) {
 	case *history.LocalTaskRun:
 		return subject{Activity, b.Name, ""}, false
 	case *history.TimerCreated:
+		if b.Step != nil {
+			return subject{Timer, "grace of " + b.Step.Name, ""}, true
+		}
 		return subject{Timer, "timer", ""}, true
 	case *history.SubOrchestrationInstanceCreated:
 		return subject{Child, b.Name, b.Instance}, !b.Detached

@@ -76,6 +76,9 @@ func stepText(body history.Body, earlier int32) string {
 		}
 		return "set for " + b.FireAt.UTC().Format(time.DateTime) + " UTC"
 	case *history.TimerFired:
+		if b.NotBegun {
+			return "ended: the step never began"
+		}
 		return "fired"
 	case *history.SubOrchestrationInstanceCreated:
 		if b.Detached {

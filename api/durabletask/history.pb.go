@@ -1039,8 +1039,10 @@ func (x *SubOrchestrationInstanceFailedEvent) GetFailureDetails() *TaskFailureDe
 
 // TimerCreatedEvent starts a timer.
 type TimerCreatedEvent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FireAt        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=fire_at,json=fireAt,proto3" json:"fire_at,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	FireAt *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=fire_at,json=fireAt,proto3" json:"fire_at,omitempty"`
+	// step makes the timer fire earlier, when no function of the step runs any more. Reprise only.
+	Step          *AwaitedStep `protobuf:"bytes,50001,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1082,18 +1084,97 @@ func (x *TimerCreatedEvent) GetFireAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *TimerCreatedEvent) GetStep() *AwaitedStep {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+// AwaitedStep is a step that has ended, although its functions may still run. Reprise only.
+type AwaitedStep struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	TaskId int32                  `protobuf:"varint,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// child is the instance ID if the step is a sub-orchestration.
+	Child         string `protobuf:"bytes,3,opt,name=child,proto3" json:"child,omitempty"`
+	Local         bool   `protobuf:"varint,4,opt,name=local,proto3" json:"local,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedStep) Reset() {
+	*x = AwaitedStep{}
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedStep) ProtoMessage() {}
+
+func (x *AwaitedStep) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedStep.ProtoReflect.Descriptor instead.
+func (*AwaitedStep) Descriptor() ([]byte, []int) {
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *AwaitedStep) GetTaskId() int32 {
+	if x != nil {
+		return x.TaskId
+	}
+	return 0
+}
+
+func (x *AwaitedStep) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AwaitedStep) GetChild() string {
+	if x != nil {
+		return x.Child
+	}
+	return ""
+}
+
+func (x *AwaitedStep) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
 // TimerFiredEvent arrives when a timer is due.
 type TimerFiredEvent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FireAt        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=fire_at,json=fireAt,proto3" json:"fire_at,omitempty"`
-	TimerId       int32                  `protobuf:"varint,2,opt,name=timer_id,json=timerId,proto3" json:"timer_id,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	FireAt  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=fire_at,json=fireAt,proto3" json:"fire_at,omitempty"`
+	TimerId int32                  `protobuf:"varint,2,opt,name=timer_id,json=timerId,proto3" json:"timer_id,omitempty"`
+	// not_begun means that the step of the timer never began. Reprise only.
+	NotBegun      bool `protobuf:"varint,50001,opt,name=not_begun,json=notBegun,proto3" json:"not_begun,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TimerFiredEvent) Reset() {
 	*x = TimerFiredEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[13]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1186,7 @@ func (x *TimerFiredEvent) String() string {
 func (*TimerFiredEvent) ProtoMessage() {}
 
 func (x *TimerFiredEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[13]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1199,7 @@ func (x *TimerFiredEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimerFiredEvent.ProtoReflect.Descriptor instead.
 func (*TimerFiredEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{13}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TimerFiredEvent) GetFireAt() *timestamppb.Timestamp {
@@ -1135,6 +1216,13 @@ func (x *TimerFiredEvent) GetTimerId() int32 {
 	return 0
 }
 
+func (x *TimerFiredEvent) GetNotBegun() bool {
+	if x != nil {
+		return x.NotBegun
+	}
+	return false
+}
+
 // OrchestratorStartedEvent begins an episode. Its time is the clock of the orchestrator.
 type OrchestratorStartedEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1144,7 +1232,7 @@ type OrchestratorStartedEvent struct {
 
 func (x *OrchestratorStartedEvent) Reset() {
 	*x = OrchestratorStartedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[14]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1244,7 @@ func (x *OrchestratorStartedEvent) String() string {
 func (*OrchestratorStartedEvent) ProtoMessage() {}
 
 func (x *OrchestratorStartedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[14]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1257,7 @@ func (x *OrchestratorStartedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrchestratorStartedEvent.ProtoReflect.Descriptor instead.
 func (*OrchestratorStartedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{14}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{15}
 }
 
 // OrchestratorCompletedEvent ends an episode in the histories of other servers.
@@ -1181,7 +1269,7 @@ type OrchestratorCompletedEvent struct {
 
 func (x *OrchestratorCompletedEvent) Reset() {
 	*x = OrchestratorCompletedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[15]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1281,7 @@ func (x *OrchestratorCompletedEvent) String() string {
 func (*OrchestratorCompletedEvent) ProtoMessage() {}
 
 func (x *OrchestratorCompletedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[15]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1294,7 @@ func (x *OrchestratorCompletedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrchestratorCompletedEvent.ProtoReflect.Descriptor instead.
 func (*OrchestratorCompletedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{15}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{16}
 }
 
 // EventSentEvent sends an event to another instance.
@@ -1223,7 +1311,7 @@ type EventSentEvent struct {
 
 func (x *EventSentEvent) Reset() {
 	*x = EventSentEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[16]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1235,7 +1323,7 @@ func (x *EventSentEvent) String() string {
 func (*EventSentEvent) ProtoMessage() {}
 
 func (x *EventSentEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[16]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1248,7 +1336,7 @@ func (x *EventSentEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventSentEvent.ProtoReflect.Descriptor instead.
 func (*EventSentEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{16}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EventSentEvent) GetInstanceId() string {
@@ -1292,7 +1380,7 @@ type EventRaisedEvent struct {
 
 func (x *EventRaisedEvent) Reset() {
 	*x = EventRaisedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[17]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1304,7 +1392,7 @@ func (x *EventRaisedEvent) String() string {
 func (*EventRaisedEvent) ProtoMessage() {}
 
 func (x *EventRaisedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[17]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1317,7 +1405,7 @@ func (x *EventRaisedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventRaisedEvent.ProtoReflect.Descriptor instead.
 func (*EventRaisedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{17}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EventRaisedEvent) GetName() string {
@@ -1351,7 +1439,7 @@ type GenericEvent struct {
 
 func (x *GenericEvent) Reset() {
 	*x = GenericEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[18]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1451,7 @@ func (x *GenericEvent) String() string {
 func (*GenericEvent) ProtoMessage() {}
 
 func (x *GenericEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[18]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1464,7 @@ func (x *GenericEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GenericEvent.ProtoReflect.Descriptor instead.
 func (*GenericEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{18}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GenericEvent) GetData() *wrapperspb.BytesValue {
@@ -1396,7 +1484,7 @@ type HistoryStateEvent struct {
 
 func (x *HistoryStateEvent) Reset() {
 	*x = HistoryStateEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[19]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1496,7 @@ func (x *HistoryStateEvent) String() string {
 func (*HistoryStateEvent) ProtoMessage() {}
 
 func (x *HistoryStateEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[19]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1509,7 @@ func (x *HistoryStateEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryStateEvent.ProtoReflect.Descriptor instead.
 func (*HistoryStateEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{19}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HistoryStateEvent) GetOrchestrationState() *OrchestrationState {
@@ -1441,7 +1529,7 @@ type ContinueAsNewEvent struct {
 
 func (x *ContinueAsNewEvent) Reset() {
 	*x = ContinueAsNewEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[20]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1541,7 @@ func (x *ContinueAsNewEvent) String() string {
 func (*ContinueAsNewEvent) ProtoMessage() {}
 
 func (x *ContinueAsNewEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[20]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1554,7 @@ func (x *ContinueAsNewEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueAsNewEvent.ProtoReflect.Descriptor instead.
 func (*ContinueAsNewEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{20}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ContinueAsNewEvent) GetInput() *wrapperspb.BytesValue {
@@ -1486,7 +1574,7 @@ type ExecutionSuspendedEvent struct {
 
 func (x *ExecutionSuspendedEvent) Reset() {
 	*x = ExecutionSuspendedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[21]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1586,7 @@ func (x *ExecutionSuspendedEvent) String() string {
 func (*ExecutionSuspendedEvent) ProtoMessage() {}
 
 func (x *ExecutionSuspendedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[21]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1599,7 @@ func (x *ExecutionSuspendedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionSuspendedEvent.ProtoReflect.Descriptor instead.
 func (*ExecutionSuspendedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{21}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExecutionSuspendedEvent) GetInput() *wrapperspb.BytesValue {
@@ -1531,7 +1619,7 @@ type ExecutionResumedEvent struct {
 
 func (x *ExecutionResumedEvent) Reset() {
 	*x = ExecutionResumedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[22]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1631,7 @@ func (x *ExecutionResumedEvent) String() string {
 func (*ExecutionResumedEvent) ProtoMessage() {}
 
 func (x *ExecutionResumedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[22]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1644,7 @@ func (x *ExecutionResumedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionResumedEvent.ProtoReflect.Descriptor instead.
 func (*ExecutionResumedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{22}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExecutionResumedEvent) GetInput() *wrapperspb.BytesValue {
@@ -1581,7 +1669,7 @@ type EntityOperationSignaledEvent struct {
 
 func (x *EntityOperationSignaledEvent) Reset() {
 	*x = EntityOperationSignaledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[23]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1681,7 @@ func (x *EntityOperationSignaledEvent) String() string {
 func (*EntityOperationSignaledEvent) ProtoMessage() {}
 
 func (x *EntityOperationSignaledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[23]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1694,7 @@ func (x *EntityOperationSignaledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityOperationSignaledEvent.ProtoReflect.Descriptor instead.
 func (*EntityOperationSignaledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{23}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *EntityOperationSignaledEvent) GetRequestId() string {
@@ -1670,7 +1758,7 @@ type EntityOperationCalledEvent struct {
 
 func (x *EntityOperationCalledEvent) Reset() {
 	*x = EntityOperationCalledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[24]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1770,7 @@ func (x *EntityOperationCalledEvent) String() string {
 func (*EntityOperationCalledEvent) ProtoMessage() {}
 
 func (x *EntityOperationCalledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[24]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1783,7 @@ func (x *EntityOperationCalledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityOperationCalledEvent.ProtoReflect.Descriptor instead.
 func (*EntityOperationCalledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{24}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EntityOperationCalledEvent) GetRequestId() string {
@@ -1771,7 +1859,7 @@ type EntityOperationCanceledEvent struct {
 
 func (x *EntityOperationCanceledEvent) Reset() {
 	*x = EntityOperationCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[25]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1871,7 @@ func (x *EntityOperationCanceledEvent) String() string {
 func (*EntityOperationCanceledEvent) ProtoMessage() {}
 
 func (x *EntityOperationCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[25]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1884,7 @@ func (x *EntityOperationCanceledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityOperationCanceledEvent.ProtoReflect.Descriptor instead.
 func (*EntityOperationCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{25}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EntityOperationCanceledEvent) GetRequestId() string {
@@ -1819,7 +1907,7 @@ type EntityLockRequestedEvent struct {
 
 func (x *EntityLockRequestedEvent) Reset() {
 	*x = EntityLockRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[26]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1919,7 @@ func (x *EntityLockRequestedEvent) String() string {
 func (*EntityLockRequestedEvent) ProtoMessage() {}
 
 func (x *EntityLockRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[26]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1932,7 @@ func (x *EntityLockRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityLockRequestedEvent.ProtoReflect.Descriptor instead.
 func (*EntityLockRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{26}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *EntityLockRequestedEvent) GetCriticalSectionId() string {
@@ -1886,7 +1974,7 @@ type EntityOperationCompletedEvent struct {
 
 func (x *EntityOperationCompletedEvent) Reset() {
 	*x = EntityOperationCompletedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[27]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1986,7 @@ func (x *EntityOperationCompletedEvent) String() string {
 func (*EntityOperationCompletedEvent) ProtoMessage() {}
 
 func (x *EntityOperationCompletedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[27]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +1999,7 @@ func (x *EntityOperationCompletedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityOperationCompletedEvent.ProtoReflect.Descriptor instead.
 func (*EntityOperationCompletedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{27}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *EntityOperationCompletedEvent) GetRequestId() string {
@@ -1939,7 +2027,7 @@ type EntityOperationFailedEvent struct {
 
 func (x *EntityOperationFailedEvent) Reset() {
 	*x = EntityOperationFailedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[28]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2039,7 @@ func (x *EntityOperationFailedEvent) String() string {
 func (*EntityOperationFailedEvent) ProtoMessage() {}
 
 func (x *EntityOperationFailedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[28]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2052,7 @@ func (x *EntityOperationFailedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityOperationFailedEvent.ProtoReflect.Descriptor instead.
 func (*EntityOperationFailedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{28}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EntityOperationFailedEvent) GetRequestId() string {
@@ -1993,7 +2081,7 @@ type EntityUnlockSentEvent struct {
 
 func (x *EntityUnlockSentEvent) Reset() {
 	*x = EntityUnlockSentEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[29]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2093,7 @@ func (x *EntityUnlockSentEvent) String() string {
 func (*EntityUnlockSentEvent) ProtoMessage() {}
 
 func (x *EntityUnlockSentEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[29]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2106,7 @@ func (x *EntityUnlockSentEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityUnlockSentEvent.ProtoReflect.Descriptor instead.
 func (*EntityUnlockSentEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{29}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *EntityUnlockSentEvent) GetCriticalSectionId() string {
@@ -2052,7 +2140,7 @@ type EntityLockGrantedEvent struct {
 
 func (x *EntityLockGrantedEvent) Reset() {
 	*x = EntityLockGrantedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[30]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2064,7 +2152,7 @@ func (x *EntityLockGrantedEvent) String() string {
 func (*EntityLockGrantedEvent) ProtoMessage() {}
 
 func (x *EntityLockGrantedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[30]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2077,7 +2165,7 @@ func (x *EntityLockGrantedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityLockGrantedEvent.ProtoReflect.Descriptor instead.
 func (*EntityLockGrantedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{30}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EntityLockGrantedEvent) GetCriticalSectionId() string {
@@ -2113,7 +2201,7 @@ type ExecutionRewoundEvent struct {
 
 func (x *ExecutionRewoundEvent) Reset() {
 	*x = ExecutionRewoundEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2213,7 @@ func (x *ExecutionRewoundEvent) String() string {
 func (*ExecutionRewoundEvent) ProtoMessage() {}
 
 func (x *ExecutionRewoundEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[31]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2226,7 @@ func (x *ExecutionRewoundEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionRewoundEvent.ProtoReflect.Descriptor instead.
 func (*ExecutionRewoundEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{31}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ExecutionRewoundEvent) GetReason() *wrapperspb.StringValue {
@@ -2244,7 +2332,7 @@ type KeptChild struct {
 
 func (x *KeptChild) Reset() {
 	*x = KeptChild{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2256,7 +2344,7 @@ func (x *KeptChild) String() string {
 func (*KeptChild) ProtoMessage() {}
 
 func (x *KeptChild) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[32]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2357,7 @@ func (x *KeptChild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptChild.ProtoReflect.Descriptor instead.
 func (*KeptChild) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{32}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeptChild) GetInstanceId() string {
@@ -2297,7 +2385,7 @@ type TaskCanceledEvent struct {
 
 func (x *TaskCanceledEvent) Reset() {
 	*x = TaskCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2397,7 @@ func (x *TaskCanceledEvent) String() string {
 func (*TaskCanceledEvent) ProtoMessage() {}
 
 func (x *TaskCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[33]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2410,7 @@ func (x *TaskCanceledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCanceledEvent.ProtoReflect.Descriptor instead.
 func (*TaskCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{33}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TaskCanceledEvent) GetTaskScheduledId() int32 {
@@ -2349,7 +2437,7 @@ type TimerCanceledEvent struct {
 
 func (x *TimerCanceledEvent) Reset() {
 	*x = TimerCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2449,7 @@ func (x *TimerCanceledEvent) String() string {
 func (*TimerCanceledEvent) ProtoMessage() {}
 
 func (x *TimerCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[34]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2462,7 @@ func (x *TimerCanceledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimerCanceledEvent.ProtoReflect.Descriptor instead.
 func (*TimerCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{34}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TimerCanceledEvent) GetTimerId() int32 {
@@ -2397,7 +2485,7 @@ type SubOrchestrationInstanceCanceledEvent struct {
 
 func (x *SubOrchestrationInstanceCanceledEvent) Reset() {
 	*x = SubOrchestrationInstanceCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2497,7 @@ func (x *SubOrchestrationInstanceCanceledEvent) String() string {
 func (*SubOrchestrationInstanceCanceledEvent) ProtoMessage() {}
 
 func (x *SubOrchestrationInstanceCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2510,7 @@ func (x *SubOrchestrationInstanceCanceledEvent) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use SubOrchestrationInstanceCanceledEvent.ProtoReflect.Descriptor instead.
 func (*SubOrchestrationInstanceCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{35}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SubOrchestrationInstanceCanceledEvent) GetTaskScheduledId() int32 {
@@ -2456,7 +2544,7 @@ type ExecutionCancelRequestedEvent struct {
 
 func (x *ExecutionCancelRequestedEvent) Reset() {
 	*x = ExecutionCancelRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2556,7 @@ func (x *ExecutionCancelRequestedEvent) String() string {
 func (*ExecutionCancelRequestedEvent) ProtoMessage() {}
 
 func (x *ExecutionCancelRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2569,7 @@ func (x *ExecutionCancelRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCancelRequestedEvent.ProtoReflect.Descriptor instead.
 func (*ExecutionCancelRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{36}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ExecutionCancelRequestedEvent) GetReason() string {
@@ -2505,7 +2593,7 @@ type LocalTaskRunEvent struct {
 
 func (x *LocalTaskRunEvent) Reset() {
 	*x = LocalTaskRunEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2605,7 @@ func (x *LocalTaskRunEvent) String() string {
 func (*LocalTaskRunEvent) ProtoMessage() {}
 
 func (x *LocalTaskRunEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2618,7 @@ func (x *LocalTaskRunEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskRunEvent.ProtoReflect.Descriptor instead.
 func (*LocalTaskRunEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{37}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LocalTaskRunEvent) GetName() string {
@@ -2571,7 +2659,7 @@ type PatchAppliedEvent struct {
 
 func (x *PatchAppliedEvent) Reset() {
 	*x = PatchAppliedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2671,7 @@ func (x *PatchAppliedEvent) String() string {
 func (*PatchAppliedEvent) ProtoMessage() {}
 
 func (x *PatchAppliedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2684,7 @@ func (x *PatchAppliedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAppliedEvent.ProtoReflect.Descriptor instead.
 func (*PatchAppliedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{38}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PatchAppliedEvent) GetPatch() string {
@@ -2619,7 +2707,7 @@ type UpdateRequestedEvent struct {
 
 func (x *UpdateRequestedEvent) Reset() {
 	*x = UpdateRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +2719,7 @@ func (x *UpdateRequestedEvent) String() string {
 func (*UpdateRequestedEvent) ProtoMessage() {}
 
 func (x *UpdateRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +2732,7 @@ func (x *UpdateRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequestedEvent.ProtoReflect.Descriptor instead.
 func (*UpdateRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{39}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UpdateRequestedEvent) GetRequestId() string {
@@ -2690,7 +2778,7 @@ type UpdateCompletedEvent struct {
 
 func (x *UpdateCompletedEvent) Reset() {
 	*x = UpdateCompletedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2790,7 @@ func (x *UpdateCompletedEvent) String() string {
 func (*UpdateCompletedEvent) ProtoMessage() {}
 
 func (x *UpdateCompletedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2803,7 @@ func (x *UpdateCompletedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCompletedEvent.ProtoReflect.Descriptor instead.
 func (*UpdateCompletedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{40}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpdateCompletedEvent) GetRequestId() string {
@@ -2762,7 +2850,7 @@ type PlaceReleasedEvent struct {
 
 func (x *PlaceReleasedEvent) Reset() {
 	*x = PlaceReleasedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2774,7 +2862,7 @@ func (x *PlaceReleasedEvent) String() string {
 func (*PlaceReleasedEvent) ProtoMessage() {}
 
 func (x *PlaceReleasedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2787,7 +2875,7 @@ func (x *PlaceReleasedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceReleasedEvent.ProtoReflect.Descriptor instead.
 func (*PlaceReleasedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{41}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{42}
 }
 
 // PlaceRequestedEvent asks for a place again. Reprise only.
@@ -2799,7 +2887,7 @@ type PlaceRequestedEvent struct {
 
 func (x *PlaceRequestedEvent) Reset() {
 	*x = PlaceRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2899,7 @@ func (x *PlaceRequestedEvent) String() string {
 func (*PlaceRequestedEvent) ProtoMessage() {}
 
 func (x *PlaceRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2912,7 @@ func (x *PlaceRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceRequestedEvent.ProtoReflect.Descriptor instead.
 func (*PlaceRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{42}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{43}
 }
 
 // PlaceGrantedEvent arrives when the run has a place again. Reprise only.
@@ -2837,7 +2925,7 @@ type PlaceGrantedEvent struct {
 
 func (x *PlaceGrantedEvent) Reset() {
 	*x = PlaceGrantedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +2937,7 @@ func (x *PlaceGrantedEvent) String() string {
 func (*PlaceGrantedEvent) ProtoMessage() {}
 
 func (x *PlaceGrantedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +2950,7 @@ func (x *PlaceGrantedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceGrantedEvent.ProtoReflect.Descriptor instead.
 func (*PlaceGrantedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{43}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PlaceGrantedEvent) GetTaskScheduledId() int32 {
@@ -2927,7 +3015,7 @@ type HistoryEvent struct {
 
 func (x *HistoryEvent) Reset() {
 	*x = HistoryEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2939,7 +3027,7 @@ func (x *HistoryEvent) String() string {
 func (*HistoryEvent) ProtoMessage() {}
 
 func (x *HistoryEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2952,7 +3040,7 @@ func (x *HistoryEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryEvent.ProtoReflect.Descriptor instead.
 func (*HistoryEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{44}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *HistoryEvent) GetEventId() int32 {
@@ -3683,12 +3771,19 @@ const file_reprise_durabletask_v1_history_proto_rawDesc = "" +
 	"\x06result\x18\x02 \x01(\v2\x1b.google.protobuf.BytesValueR\x06result\"\xa6\x01\n" +
 	"#SubOrchestrationInstanceFailedEvent\x12*\n" +
 	"\x11task_scheduled_id\x18\x01 \x01(\x05R\x0ftaskScheduledId\x12S\n" +
-	"\x0ffailure_details\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\x0efailureDetails\"H\n" +
+	"\x0ffailure_details\x18\x02 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\x0efailureDetails\"\x83\x01\n" +
 	"\x11TimerCreatedEvent\x123\n" +
-	"\afire_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06fireAt\"a\n" +
+	"\afire_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06fireAt\x129\n" +
+	"\x04step\x18ц\x03 \x01(\v2#.reprise.durabletask.v1.AwaitedStepR\x04step\"f\n" +
+	"\vAwaitedStep\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\x05R\x06taskId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05child\x18\x03 \x01(\tR\x05child\x12\x14\n" +
+	"\x05local\x18\x04 \x01(\bR\x05local\"\x80\x01\n" +
 	"\x0fTimerFiredEvent\x123\n" +
 	"\afire_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06fireAt\x12\x19\n" +
-	"\btimer_id\x18\x02 \x01(\x05R\atimerId\"\x1a\n" +
+	"\btimer_id\x18\x02 \x01(\x05R\atimerId\x12\x1d\n" +
+	"\tnot_begun\x18ц\x03 \x01(\bR\bnotBegun\"\x1a\n" +
 	"\x18OrchestratorStartedEvent\"\x1c\n" +
 	"\x1aOrchestratorCompletedEvent\"\xd2\x01\n" +
 	"\x0eEventSentEvent\x12\x1f\n" +
@@ -3871,7 +3966,7 @@ func file_reprise_durabletask_v1_history_proto_rawDescGZIP() []byte {
 	return file_reprise_durabletask_v1_history_proto_rawDescData
 }
 
-var file_reprise_durabletask_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_reprise_durabletask_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_reprise_durabletask_v1_history_proto_goTypes = []any{
 	(*ExecutionStartedEvent)(nil),                  // 0: reprise.durabletask.v1.ExecutionStartedEvent
 	(*ExecutionCompletedEvent)(nil),                // 1: reprise.durabletask.v1.ExecutionCompletedEvent
@@ -3886,186 +3981,188 @@ var file_reprise_durabletask_v1_history_proto_goTypes = []any{
 	(*SubOrchestrationInstanceCompletedEvent)(nil), // 10: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
 	(*SubOrchestrationInstanceFailedEvent)(nil),    // 11: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
 	(*TimerCreatedEvent)(nil),                      // 12: reprise.durabletask.v1.TimerCreatedEvent
-	(*TimerFiredEvent)(nil),                        // 13: reprise.durabletask.v1.TimerFiredEvent
-	(*OrchestratorStartedEvent)(nil),               // 14: reprise.durabletask.v1.OrchestratorStartedEvent
-	(*OrchestratorCompletedEvent)(nil),             // 15: reprise.durabletask.v1.OrchestratorCompletedEvent
-	(*EventSentEvent)(nil),                         // 16: reprise.durabletask.v1.EventSentEvent
-	(*EventRaisedEvent)(nil),                       // 17: reprise.durabletask.v1.EventRaisedEvent
-	(*GenericEvent)(nil),                           // 18: reprise.durabletask.v1.GenericEvent
-	(*HistoryStateEvent)(nil),                      // 19: reprise.durabletask.v1.HistoryStateEvent
-	(*ContinueAsNewEvent)(nil),                     // 20: reprise.durabletask.v1.ContinueAsNewEvent
-	(*ExecutionSuspendedEvent)(nil),                // 21: reprise.durabletask.v1.ExecutionSuspendedEvent
-	(*ExecutionResumedEvent)(nil),                  // 22: reprise.durabletask.v1.ExecutionResumedEvent
-	(*EntityOperationSignaledEvent)(nil),           // 23: reprise.durabletask.v1.EntityOperationSignaledEvent
-	(*EntityOperationCalledEvent)(nil),             // 24: reprise.durabletask.v1.EntityOperationCalledEvent
-	(*EntityOperationCanceledEvent)(nil),           // 25: reprise.durabletask.v1.EntityOperationCanceledEvent
-	(*EntityLockRequestedEvent)(nil),               // 26: reprise.durabletask.v1.EntityLockRequestedEvent
-	(*EntityOperationCompletedEvent)(nil),          // 27: reprise.durabletask.v1.EntityOperationCompletedEvent
-	(*EntityOperationFailedEvent)(nil),             // 28: reprise.durabletask.v1.EntityOperationFailedEvent
-	(*EntityUnlockSentEvent)(nil),                  // 29: reprise.durabletask.v1.EntityUnlockSentEvent
-	(*EntityLockGrantedEvent)(nil),                 // 30: reprise.durabletask.v1.EntityLockGrantedEvent
-	(*ExecutionRewoundEvent)(nil),                  // 31: reprise.durabletask.v1.ExecutionRewoundEvent
-	(*KeptChild)(nil),                              // 32: reprise.durabletask.v1.KeptChild
-	(*TaskCanceledEvent)(nil),                      // 33: reprise.durabletask.v1.TaskCanceledEvent
-	(*TimerCanceledEvent)(nil),                     // 34: reprise.durabletask.v1.TimerCanceledEvent
-	(*SubOrchestrationInstanceCanceledEvent)(nil),  // 35: reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
-	(*ExecutionCancelRequestedEvent)(nil),          // 36: reprise.durabletask.v1.ExecutionCancelRequestedEvent
-	(*LocalTaskRunEvent)(nil),                      // 37: reprise.durabletask.v1.LocalTaskRunEvent
-	(*PatchAppliedEvent)(nil),                      // 38: reprise.durabletask.v1.PatchAppliedEvent
-	(*UpdateRequestedEvent)(nil),                   // 39: reprise.durabletask.v1.UpdateRequestedEvent
-	(*UpdateCompletedEvent)(nil),                   // 40: reprise.durabletask.v1.UpdateCompletedEvent
-	(*PlaceReleasedEvent)(nil),                     // 41: reprise.durabletask.v1.PlaceReleasedEvent
-	(*PlaceRequestedEvent)(nil),                    // 42: reprise.durabletask.v1.PlaceRequestedEvent
-	(*PlaceGrantedEvent)(nil),                      // 43: reprise.durabletask.v1.PlaceGrantedEvent
-	(*HistoryEvent)(nil),                           // 44: reprise.durabletask.v1.HistoryEvent
-	nil,                                            // 45: reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
-	nil,                                            // 46: reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
-	nil,                                            // 47: reprise.durabletask.v1.TaskOptions.NodesEntry
-	nil,                                            // 48: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
-	nil,                                            // 49: reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
-	(*wrapperspb.StringValue)(nil),                 // 50: google.protobuf.StringValue
-	(*wrapperspb.BytesValue)(nil),                  // 51: google.protobuf.BytesValue
-	(*OrchestrationInstance)(nil),                  // 52: reprise.durabletask.v1.OrchestrationInstance
-	(*ParentInstanceInfo)(nil),                     // 53: reprise.durabletask.v1.ParentInstanceInfo
-	(*timestamppb.Timestamp)(nil),                  // 54: google.protobuf.Timestamp
-	(*TraceContext)(nil),                           // 55: reprise.durabletask.v1.TraceContext
-	(*QueueEntry)(nil),                             // 56: reprise.durabletask.v1.QueueEntry
-	(OrchestrationStatus)(0),                       // 57: reprise.durabletask.v1.OrchestrationStatus
-	(*TaskFailureDetails)(nil),                     // 58: reprise.durabletask.v1.TaskFailureDetails
-	(*durationpb.Duration)(nil),                    // 59: google.protobuf.Duration
-	(*OrchestrationState)(nil),                     // 60: reprise.durabletask.v1.OrchestrationState
+	(*AwaitedStep)(nil),                            // 13: reprise.durabletask.v1.AwaitedStep
+	(*TimerFiredEvent)(nil),                        // 14: reprise.durabletask.v1.TimerFiredEvent
+	(*OrchestratorStartedEvent)(nil),               // 15: reprise.durabletask.v1.OrchestratorStartedEvent
+	(*OrchestratorCompletedEvent)(nil),             // 16: reprise.durabletask.v1.OrchestratorCompletedEvent
+	(*EventSentEvent)(nil),                         // 17: reprise.durabletask.v1.EventSentEvent
+	(*EventRaisedEvent)(nil),                       // 18: reprise.durabletask.v1.EventRaisedEvent
+	(*GenericEvent)(nil),                           // 19: reprise.durabletask.v1.GenericEvent
+	(*HistoryStateEvent)(nil),                      // 20: reprise.durabletask.v1.HistoryStateEvent
+	(*ContinueAsNewEvent)(nil),                     // 21: reprise.durabletask.v1.ContinueAsNewEvent
+	(*ExecutionSuspendedEvent)(nil),                // 22: reprise.durabletask.v1.ExecutionSuspendedEvent
+	(*ExecutionResumedEvent)(nil),                  // 23: reprise.durabletask.v1.ExecutionResumedEvent
+	(*EntityOperationSignaledEvent)(nil),           // 24: reprise.durabletask.v1.EntityOperationSignaledEvent
+	(*EntityOperationCalledEvent)(nil),             // 25: reprise.durabletask.v1.EntityOperationCalledEvent
+	(*EntityOperationCanceledEvent)(nil),           // 26: reprise.durabletask.v1.EntityOperationCanceledEvent
+	(*EntityLockRequestedEvent)(nil),               // 27: reprise.durabletask.v1.EntityLockRequestedEvent
+	(*EntityOperationCompletedEvent)(nil),          // 28: reprise.durabletask.v1.EntityOperationCompletedEvent
+	(*EntityOperationFailedEvent)(nil),             // 29: reprise.durabletask.v1.EntityOperationFailedEvent
+	(*EntityUnlockSentEvent)(nil),                  // 30: reprise.durabletask.v1.EntityUnlockSentEvent
+	(*EntityLockGrantedEvent)(nil),                 // 31: reprise.durabletask.v1.EntityLockGrantedEvent
+	(*ExecutionRewoundEvent)(nil),                  // 32: reprise.durabletask.v1.ExecutionRewoundEvent
+	(*KeptChild)(nil),                              // 33: reprise.durabletask.v1.KeptChild
+	(*TaskCanceledEvent)(nil),                      // 34: reprise.durabletask.v1.TaskCanceledEvent
+	(*TimerCanceledEvent)(nil),                     // 35: reprise.durabletask.v1.TimerCanceledEvent
+	(*SubOrchestrationInstanceCanceledEvent)(nil),  // 36: reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
+	(*ExecutionCancelRequestedEvent)(nil),          // 37: reprise.durabletask.v1.ExecutionCancelRequestedEvent
+	(*LocalTaskRunEvent)(nil),                      // 38: reprise.durabletask.v1.LocalTaskRunEvent
+	(*PatchAppliedEvent)(nil),                      // 39: reprise.durabletask.v1.PatchAppliedEvent
+	(*UpdateRequestedEvent)(nil),                   // 40: reprise.durabletask.v1.UpdateRequestedEvent
+	(*UpdateCompletedEvent)(nil),                   // 41: reprise.durabletask.v1.UpdateCompletedEvent
+	(*PlaceReleasedEvent)(nil),                     // 42: reprise.durabletask.v1.PlaceReleasedEvent
+	(*PlaceRequestedEvent)(nil),                    // 43: reprise.durabletask.v1.PlaceRequestedEvent
+	(*PlaceGrantedEvent)(nil),                      // 44: reprise.durabletask.v1.PlaceGrantedEvent
+	(*HistoryEvent)(nil),                           // 45: reprise.durabletask.v1.HistoryEvent
+	nil,                                            // 46: reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
+	nil,                                            // 47: reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
+	nil,                                            // 48: reprise.durabletask.v1.TaskOptions.NodesEntry
+	nil,                                            // 49: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
+	nil,                                            // 50: reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
+	(*wrapperspb.StringValue)(nil),                 // 51: google.protobuf.StringValue
+	(*wrapperspb.BytesValue)(nil),                  // 52: google.protobuf.BytesValue
+	(*OrchestrationInstance)(nil),                  // 53: reprise.durabletask.v1.OrchestrationInstance
+	(*ParentInstanceInfo)(nil),                     // 54: reprise.durabletask.v1.ParentInstanceInfo
+	(*timestamppb.Timestamp)(nil),                  // 55: google.protobuf.Timestamp
+	(*TraceContext)(nil),                           // 56: reprise.durabletask.v1.TraceContext
+	(*QueueEntry)(nil),                             // 57: reprise.durabletask.v1.QueueEntry
+	(OrchestrationStatus)(0),                       // 58: reprise.durabletask.v1.OrchestrationStatus
+	(*TaskFailureDetails)(nil),                     // 59: reprise.durabletask.v1.TaskFailureDetails
+	(*durationpb.Duration)(nil),                    // 60: google.protobuf.Duration
+	(*OrchestrationState)(nil),                     // 61: reprise.durabletask.v1.OrchestrationState
 }
 var file_reprise_durabletask_v1_history_proto_depIdxs = []int32{
-	50,  // 0: reprise.durabletask.v1.ExecutionStartedEvent.version:type_name -> google.protobuf.StringValue
-	51,  // 1: reprise.durabletask.v1.ExecutionStartedEvent.input:type_name -> google.protobuf.BytesValue
-	52,  // 2: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
-	53,  // 3: reprise.durabletask.v1.ExecutionStartedEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
-	54,  // 4: reprise.durabletask.v1.ExecutionStartedEvent.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
-	55,  // 5: reprise.durabletask.v1.ExecutionStartedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	50,  // 6: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_span_id:type_name -> google.protobuf.StringValue
-	45,  // 7: reprise.durabletask.v1.ExecutionStartedEvent.tags:type_name -> reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
-	54,  // 8: reprise.durabletask.v1.ExecutionStartedEvent.deadline:type_name -> google.protobuf.Timestamp
-	56,  // 9: reprise.durabletask.v1.ExecutionStartedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
-	57,  // 10: reprise.durabletask.v1.ExecutionCompletedEvent.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	51,  // 11: reprise.durabletask.v1.ExecutionCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	58,  // 12: reprise.durabletask.v1.ExecutionCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	51,  // 13: reprise.durabletask.v1.ExecutionTerminatedEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 14: reprise.durabletask.v1.TaskScheduledEvent.version:type_name -> google.protobuf.StringValue
-	51,  // 15: reprise.durabletask.v1.TaskScheduledEvent.input:type_name -> google.protobuf.BytesValue
-	55,  // 16: reprise.durabletask.v1.TaskScheduledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	46,  // 17: reprise.durabletask.v1.TaskScheduledEvent.tags:type_name -> reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
+	51,  // 0: reprise.durabletask.v1.ExecutionStartedEvent.version:type_name -> google.protobuf.StringValue
+	52,  // 1: reprise.durabletask.v1.ExecutionStartedEvent.input:type_name -> google.protobuf.BytesValue
+	53,  // 2: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
+	54,  // 3: reprise.durabletask.v1.ExecutionStartedEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
+	55,  // 4: reprise.durabletask.v1.ExecutionStartedEvent.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
+	56,  // 5: reprise.durabletask.v1.ExecutionStartedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	51,  // 6: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_span_id:type_name -> google.protobuf.StringValue
+	46,  // 7: reprise.durabletask.v1.ExecutionStartedEvent.tags:type_name -> reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
+	55,  // 8: reprise.durabletask.v1.ExecutionStartedEvent.deadline:type_name -> google.protobuf.Timestamp
+	57,  // 9: reprise.durabletask.v1.ExecutionStartedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
+	58,  // 10: reprise.durabletask.v1.ExecutionCompletedEvent.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	52,  // 11: reprise.durabletask.v1.ExecutionCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	59,  // 12: reprise.durabletask.v1.ExecutionCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	52,  // 13: reprise.durabletask.v1.ExecutionTerminatedEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 14: reprise.durabletask.v1.TaskScheduledEvent.version:type_name -> google.protobuf.StringValue
+	52,  // 15: reprise.durabletask.v1.TaskScheduledEvent.input:type_name -> google.protobuf.BytesValue
+	56,  // 16: reprise.durabletask.v1.TaskScheduledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	47,  // 17: reprise.durabletask.v1.TaskScheduledEvent.tags:type_name -> reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
 	6,   // 18: reprise.durabletask.v1.TaskScheduledEvent.retry:type_name -> reprise.durabletask.v1.RetryPolicy
-	59,  // 19: reprise.durabletask.v1.TaskScheduledEvent.timeout:type_name -> google.protobuf.Duration
+	60,  // 19: reprise.durabletask.v1.TaskScheduledEvent.timeout:type_name -> google.protobuf.Duration
 	4,   // 20: reprise.durabletask.v1.TaskScheduledEvent.options:type_name -> reprise.durabletask.v1.TaskOptions
-	59,  // 21: reprise.durabletask.v1.TaskOptions.heartbeat_timeout:type_name -> google.protobuf.Duration
-	59,  // 22: reprise.durabletask.v1.TaskOptions.schedule_to_start:type_name -> google.protobuf.Duration
-	59,  // 23: reprise.durabletask.v1.TaskOptions.schedule_to_close:type_name -> google.protobuf.Duration
-	47,  // 24: reprise.durabletask.v1.TaskOptions.nodes:type_name -> reprise.durabletask.v1.TaskOptions.NodesEntry
+	60,  // 21: reprise.durabletask.v1.TaskOptions.heartbeat_timeout:type_name -> google.protobuf.Duration
+	60,  // 22: reprise.durabletask.v1.TaskOptions.schedule_to_start:type_name -> google.protobuf.Duration
+	60,  // 23: reprise.durabletask.v1.TaskOptions.schedule_to_close:type_name -> google.protobuf.Duration
+	48,  // 24: reprise.durabletask.v1.TaskOptions.nodes:type_name -> reprise.durabletask.v1.TaskOptions.NodesEntry
 	5,   // 25: reprise.durabletask.v1.TaskOptions.limiter:type_name -> reprise.durabletask.v1.TaskLimiter
-	59,  // 26: reprise.durabletask.v1.TaskLimiter.calls_window:type_name -> google.protobuf.Duration
-	59,  // 27: reprise.durabletask.v1.TaskLimiter.units_window:type_name -> google.protobuf.Duration
-	59,  // 28: reprise.durabletask.v1.RetryPolicy.first_interval:type_name -> google.protobuf.Duration
-	59,  // 29: reprise.durabletask.v1.RetryPolicy.max_interval:type_name -> google.protobuf.Duration
-	59,  // 30: reprise.durabletask.v1.RetryPolicy.total:type_name -> google.protobuf.Duration
-	51,  // 31: reprise.durabletask.v1.TaskCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	58,  // 32: reprise.durabletask.v1.TaskFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	50,  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.version:type_name -> google.protobuf.StringValue
-	51,  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.input:type_name -> google.protobuf.BytesValue
-	55,  // 35: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	48,  // 36: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.tags:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
-	59,  // 37: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.timeout:type_name -> google.protobuf.Duration
-	56,  // 38: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
-	51,  // 39: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	58,  // 40: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	54,  // 41: reprise.durabletask.v1.TimerCreatedEvent.fire_at:type_name -> google.protobuf.Timestamp
-	54,  // 42: reprise.durabletask.v1.TimerFiredEvent.fire_at:type_name -> google.protobuf.Timestamp
-	51,  // 43: reprise.durabletask.v1.EventSentEvent.input:type_name -> google.protobuf.BytesValue
-	55,  // 44: reprise.durabletask.v1.EventSentEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	51,  // 45: reprise.durabletask.v1.EventRaisedEvent.input:type_name -> google.protobuf.BytesValue
-	55,  // 46: reprise.durabletask.v1.EventRaisedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	51,  // 47: reprise.durabletask.v1.GenericEvent.data:type_name -> google.protobuf.BytesValue
-	60,  // 48: reprise.durabletask.v1.HistoryStateEvent.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
-	51,  // 49: reprise.durabletask.v1.ContinueAsNewEvent.input:type_name -> google.protobuf.BytesValue
-	51,  // 50: reprise.durabletask.v1.ExecutionSuspendedEvent.input:type_name -> google.protobuf.BytesValue
-	51,  // 51: reprise.durabletask.v1.ExecutionResumedEvent.input:type_name -> google.protobuf.BytesValue
-	54,  // 52: reprise.durabletask.v1.EntityOperationSignaledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
-	51,  // 53: reprise.durabletask.v1.EntityOperationSignaledEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 54: reprise.durabletask.v1.EntityOperationSignaledEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	55,  // 55: reprise.durabletask.v1.EntityOperationSignaledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	54,  // 56: reprise.durabletask.v1.EntityOperationCalledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
-	51,  // 57: reprise.durabletask.v1.EntityOperationCalledEvent.input:type_name -> google.protobuf.BytesValue
-	50,  // 58: reprise.durabletask.v1.EntityOperationCalledEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	50,  // 59: reprise.durabletask.v1.EntityOperationCalledEvent.parent_execution_id:type_name -> google.protobuf.StringValue
-	50,  // 60: reprise.durabletask.v1.EntityOperationCalledEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	55,  // 61: reprise.durabletask.v1.EntityOperationCalledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	50,  // 62: reprise.durabletask.v1.EntityLockRequestedEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	51,  // 63: reprise.durabletask.v1.EntityOperationCompletedEvent.output:type_name -> google.protobuf.BytesValue
-	58,  // 64: reprise.durabletask.v1.EntityOperationFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	50,  // 65: reprise.durabletask.v1.EntityUnlockSentEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	50,  // 66: reprise.durabletask.v1.EntityUnlockSentEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	50,  // 67: reprise.durabletask.v1.ExecutionRewoundEvent.reason:type_name -> google.protobuf.StringValue
-	50,  // 68: reprise.durabletask.v1.ExecutionRewoundEvent.parent_execution_id:type_name -> google.protobuf.StringValue
-	50,  // 69: reprise.durabletask.v1.ExecutionRewoundEvent.instance_id:type_name -> google.protobuf.StringValue
-	55,  // 70: reprise.durabletask.v1.ExecutionRewoundEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	50,  // 71: reprise.durabletask.v1.ExecutionRewoundEvent.name:type_name -> google.protobuf.StringValue
-	50,  // 72: reprise.durabletask.v1.ExecutionRewoundEvent.version:type_name -> google.protobuf.StringValue
-	51,  // 73: reprise.durabletask.v1.ExecutionRewoundEvent.input:type_name -> google.protobuf.BytesValue
-	53,  // 74: reprise.durabletask.v1.ExecutionRewoundEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
-	49,  // 75: reprise.durabletask.v1.ExecutionRewoundEvent.tags:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
-	32,  // 76: reprise.durabletask.v1.ExecutionRewoundEvent.children:type_name -> reprise.durabletask.v1.KeptChild
-	51,  // 77: reprise.durabletask.v1.LocalTaskRunEvent.result:type_name -> google.protobuf.BytesValue
-	58,  // 78: reprise.durabletask.v1.LocalTaskRunEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	54,  // 79: reprise.durabletask.v1.UpdateRequestedEvent.sent:type_name -> google.protobuf.Timestamp
-	51,  // 80: reprise.durabletask.v1.UpdateRequestedEvent.input:type_name -> google.protobuf.BytesValue
-	54,  // 81: reprise.durabletask.v1.UpdateCompletedEvent.sent:type_name -> google.protobuf.Timestamp
-	51,  // 82: reprise.durabletask.v1.UpdateCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	58,  // 83: reprise.durabletask.v1.UpdateCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	54,  // 84: reprise.durabletask.v1.HistoryEvent.timestamp:type_name -> google.protobuf.Timestamp
-	0,   // 85: reprise.durabletask.v1.HistoryEvent.execution_started:type_name -> reprise.durabletask.v1.ExecutionStartedEvent
-	1,   // 86: reprise.durabletask.v1.HistoryEvent.execution_completed:type_name -> reprise.durabletask.v1.ExecutionCompletedEvent
-	2,   // 87: reprise.durabletask.v1.HistoryEvent.execution_terminated:type_name -> reprise.durabletask.v1.ExecutionTerminatedEvent
-	3,   // 88: reprise.durabletask.v1.HistoryEvent.task_scheduled:type_name -> reprise.durabletask.v1.TaskScheduledEvent
-	7,   // 89: reprise.durabletask.v1.HistoryEvent.task_completed:type_name -> reprise.durabletask.v1.TaskCompletedEvent
-	8,   // 90: reprise.durabletask.v1.HistoryEvent.task_failed:type_name -> reprise.durabletask.v1.TaskFailedEvent
-	9,   // 91: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_created:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent
-	10,  // 92: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_completed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
-	11,  // 93: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_failed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
-	12,  // 94: reprise.durabletask.v1.HistoryEvent.timer_created:type_name -> reprise.durabletask.v1.TimerCreatedEvent
-	13,  // 95: reprise.durabletask.v1.HistoryEvent.timer_fired:type_name -> reprise.durabletask.v1.TimerFiredEvent
-	14,  // 96: reprise.durabletask.v1.HistoryEvent.orchestrator_started:type_name -> reprise.durabletask.v1.OrchestratorStartedEvent
-	15,  // 97: reprise.durabletask.v1.HistoryEvent.orchestrator_completed:type_name -> reprise.durabletask.v1.OrchestratorCompletedEvent
-	16,  // 98: reprise.durabletask.v1.HistoryEvent.event_sent:type_name -> reprise.durabletask.v1.EventSentEvent
-	17,  // 99: reprise.durabletask.v1.HistoryEvent.event_raised:type_name -> reprise.durabletask.v1.EventRaisedEvent
-	18,  // 100: reprise.durabletask.v1.HistoryEvent.generic_event:type_name -> reprise.durabletask.v1.GenericEvent
-	19,  // 101: reprise.durabletask.v1.HistoryEvent.history_state:type_name -> reprise.durabletask.v1.HistoryStateEvent
-	20,  // 102: reprise.durabletask.v1.HistoryEvent.continue_as_new:type_name -> reprise.durabletask.v1.ContinueAsNewEvent
-	21,  // 103: reprise.durabletask.v1.HistoryEvent.execution_suspended:type_name -> reprise.durabletask.v1.ExecutionSuspendedEvent
-	22,  // 104: reprise.durabletask.v1.HistoryEvent.execution_resumed:type_name -> reprise.durabletask.v1.ExecutionResumedEvent
-	23,  // 105: reprise.durabletask.v1.HistoryEvent.entity_operation_signaled:type_name -> reprise.durabletask.v1.EntityOperationSignaledEvent
-	24,  // 106: reprise.durabletask.v1.HistoryEvent.entity_operation_called:type_name -> reprise.durabletask.v1.EntityOperationCalledEvent
-	27,  // 107: reprise.durabletask.v1.HistoryEvent.entity_operation_completed:type_name -> reprise.durabletask.v1.EntityOperationCompletedEvent
-	28,  // 108: reprise.durabletask.v1.HistoryEvent.entity_operation_failed:type_name -> reprise.durabletask.v1.EntityOperationFailedEvent
-	26,  // 109: reprise.durabletask.v1.HistoryEvent.entity_lock_requested:type_name -> reprise.durabletask.v1.EntityLockRequestedEvent
-	30,  // 110: reprise.durabletask.v1.HistoryEvent.entity_lock_granted:type_name -> reprise.durabletask.v1.EntityLockGrantedEvent
-	29,  // 111: reprise.durabletask.v1.HistoryEvent.entity_unlock_sent:type_name -> reprise.durabletask.v1.EntityUnlockSentEvent
-	31,  // 112: reprise.durabletask.v1.HistoryEvent.execution_rewound:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent
-	34,  // 113: reprise.durabletask.v1.HistoryEvent.timer_canceled:type_name -> reprise.durabletask.v1.TimerCanceledEvent
-	33,  // 114: reprise.durabletask.v1.HistoryEvent.task_canceled:type_name -> reprise.durabletask.v1.TaskCanceledEvent
-	35,  // 115: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_canceled:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
-	25,  // 116: reprise.durabletask.v1.HistoryEvent.entity_operation_canceled:type_name -> reprise.durabletask.v1.EntityOperationCanceledEvent
-	38,  // 117: reprise.durabletask.v1.HistoryEvent.patch_applied:type_name -> reprise.durabletask.v1.PatchAppliedEvent
-	39,  // 118: reprise.durabletask.v1.HistoryEvent.update_requested:type_name -> reprise.durabletask.v1.UpdateRequestedEvent
-	40,  // 119: reprise.durabletask.v1.HistoryEvent.update_completed:type_name -> reprise.durabletask.v1.UpdateCompletedEvent
-	36,  // 120: reprise.durabletask.v1.HistoryEvent.execution_cancel_requested:type_name -> reprise.durabletask.v1.ExecutionCancelRequestedEvent
-	37,  // 121: reprise.durabletask.v1.HistoryEvent.local_task_run:type_name -> reprise.durabletask.v1.LocalTaskRunEvent
-	41,  // 122: reprise.durabletask.v1.HistoryEvent.place_released:type_name -> reprise.durabletask.v1.PlaceReleasedEvent
-	42,  // 123: reprise.durabletask.v1.HistoryEvent.place_requested:type_name -> reprise.durabletask.v1.PlaceRequestedEvent
-	43,  // 124: reprise.durabletask.v1.HistoryEvent.place_granted:type_name -> reprise.durabletask.v1.PlaceGrantedEvent
-	125, // [125:125] is the sub-list for method output_type
-	125, // [125:125] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	60,  // 26: reprise.durabletask.v1.TaskLimiter.calls_window:type_name -> google.protobuf.Duration
+	60,  // 27: reprise.durabletask.v1.TaskLimiter.units_window:type_name -> google.protobuf.Duration
+	60,  // 28: reprise.durabletask.v1.RetryPolicy.first_interval:type_name -> google.protobuf.Duration
+	60,  // 29: reprise.durabletask.v1.RetryPolicy.max_interval:type_name -> google.protobuf.Duration
+	60,  // 30: reprise.durabletask.v1.RetryPolicy.total:type_name -> google.protobuf.Duration
+	52,  // 31: reprise.durabletask.v1.TaskCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	59,  // 32: reprise.durabletask.v1.TaskFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	51,  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.version:type_name -> google.protobuf.StringValue
+	52,  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.input:type_name -> google.protobuf.BytesValue
+	56,  // 35: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	49,  // 36: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.tags:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
+	60,  // 37: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.timeout:type_name -> google.protobuf.Duration
+	57,  // 38: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
+	52,  // 39: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	59,  // 40: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	55,  // 41: reprise.durabletask.v1.TimerCreatedEvent.fire_at:type_name -> google.protobuf.Timestamp
+	13,  // 42: reprise.durabletask.v1.TimerCreatedEvent.step:type_name -> reprise.durabletask.v1.AwaitedStep
+	55,  // 43: reprise.durabletask.v1.TimerFiredEvent.fire_at:type_name -> google.protobuf.Timestamp
+	52,  // 44: reprise.durabletask.v1.EventSentEvent.input:type_name -> google.protobuf.BytesValue
+	56,  // 45: reprise.durabletask.v1.EventSentEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	52,  // 46: reprise.durabletask.v1.EventRaisedEvent.input:type_name -> google.protobuf.BytesValue
+	56,  // 47: reprise.durabletask.v1.EventRaisedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	52,  // 48: reprise.durabletask.v1.GenericEvent.data:type_name -> google.protobuf.BytesValue
+	61,  // 49: reprise.durabletask.v1.HistoryStateEvent.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
+	52,  // 50: reprise.durabletask.v1.ContinueAsNewEvent.input:type_name -> google.protobuf.BytesValue
+	52,  // 51: reprise.durabletask.v1.ExecutionSuspendedEvent.input:type_name -> google.protobuf.BytesValue
+	52,  // 52: reprise.durabletask.v1.ExecutionResumedEvent.input:type_name -> google.protobuf.BytesValue
+	55,  // 53: reprise.durabletask.v1.EntityOperationSignaledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
+	52,  // 54: reprise.durabletask.v1.EntityOperationSignaledEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 55: reprise.durabletask.v1.EntityOperationSignaledEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	56,  // 56: reprise.durabletask.v1.EntityOperationSignaledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	55,  // 57: reprise.durabletask.v1.EntityOperationCalledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
+	52,  // 58: reprise.durabletask.v1.EntityOperationCalledEvent.input:type_name -> google.protobuf.BytesValue
+	51,  // 59: reprise.durabletask.v1.EntityOperationCalledEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	51,  // 60: reprise.durabletask.v1.EntityOperationCalledEvent.parent_execution_id:type_name -> google.protobuf.StringValue
+	51,  // 61: reprise.durabletask.v1.EntityOperationCalledEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	56,  // 62: reprise.durabletask.v1.EntityOperationCalledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	51,  // 63: reprise.durabletask.v1.EntityLockRequestedEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	52,  // 64: reprise.durabletask.v1.EntityOperationCompletedEvent.output:type_name -> google.protobuf.BytesValue
+	59,  // 65: reprise.durabletask.v1.EntityOperationFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	51,  // 66: reprise.durabletask.v1.EntityUnlockSentEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	51,  // 67: reprise.durabletask.v1.EntityUnlockSentEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	51,  // 68: reprise.durabletask.v1.ExecutionRewoundEvent.reason:type_name -> google.protobuf.StringValue
+	51,  // 69: reprise.durabletask.v1.ExecutionRewoundEvent.parent_execution_id:type_name -> google.protobuf.StringValue
+	51,  // 70: reprise.durabletask.v1.ExecutionRewoundEvent.instance_id:type_name -> google.protobuf.StringValue
+	56,  // 71: reprise.durabletask.v1.ExecutionRewoundEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	51,  // 72: reprise.durabletask.v1.ExecutionRewoundEvent.name:type_name -> google.protobuf.StringValue
+	51,  // 73: reprise.durabletask.v1.ExecutionRewoundEvent.version:type_name -> google.protobuf.StringValue
+	52,  // 74: reprise.durabletask.v1.ExecutionRewoundEvent.input:type_name -> google.protobuf.BytesValue
+	54,  // 75: reprise.durabletask.v1.ExecutionRewoundEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
+	50,  // 76: reprise.durabletask.v1.ExecutionRewoundEvent.tags:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
+	33,  // 77: reprise.durabletask.v1.ExecutionRewoundEvent.children:type_name -> reprise.durabletask.v1.KeptChild
+	52,  // 78: reprise.durabletask.v1.LocalTaskRunEvent.result:type_name -> google.protobuf.BytesValue
+	59,  // 79: reprise.durabletask.v1.LocalTaskRunEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	55,  // 80: reprise.durabletask.v1.UpdateRequestedEvent.sent:type_name -> google.protobuf.Timestamp
+	52,  // 81: reprise.durabletask.v1.UpdateRequestedEvent.input:type_name -> google.protobuf.BytesValue
+	55,  // 82: reprise.durabletask.v1.UpdateCompletedEvent.sent:type_name -> google.protobuf.Timestamp
+	52,  // 83: reprise.durabletask.v1.UpdateCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	59,  // 84: reprise.durabletask.v1.UpdateCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	55,  // 85: reprise.durabletask.v1.HistoryEvent.timestamp:type_name -> google.protobuf.Timestamp
+	0,   // 86: reprise.durabletask.v1.HistoryEvent.execution_started:type_name -> reprise.durabletask.v1.ExecutionStartedEvent
+	1,   // 87: reprise.durabletask.v1.HistoryEvent.execution_completed:type_name -> reprise.durabletask.v1.ExecutionCompletedEvent
+	2,   // 88: reprise.durabletask.v1.HistoryEvent.execution_terminated:type_name -> reprise.durabletask.v1.ExecutionTerminatedEvent
+	3,   // 89: reprise.durabletask.v1.HistoryEvent.task_scheduled:type_name -> reprise.durabletask.v1.TaskScheduledEvent
+	7,   // 90: reprise.durabletask.v1.HistoryEvent.task_completed:type_name -> reprise.durabletask.v1.TaskCompletedEvent
+	8,   // 91: reprise.durabletask.v1.HistoryEvent.task_failed:type_name -> reprise.durabletask.v1.TaskFailedEvent
+	9,   // 92: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_created:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent
+	10,  // 93: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_completed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
+	11,  // 94: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_failed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
+	12,  // 95: reprise.durabletask.v1.HistoryEvent.timer_created:type_name -> reprise.durabletask.v1.TimerCreatedEvent
+	14,  // 96: reprise.durabletask.v1.HistoryEvent.timer_fired:type_name -> reprise.durabletask.v1.TimerFiredEvent
+	15,  // 97: reprise.durabletask.v1.HistoryEvent.orchestrator_started:type_name -> reprise.durabletask.v1.OrchestratorStartedEvent
+	16,  // 98: reprise.durabletask.v1.HistoryEvent.orchestrator_completed:type_name -> reprise.durabletask.v1.OrchestratorCompletedEvent
+	17,  // 99: reprise.durabletask.v1.HistoryEvent.event_sent:type_name -> reprise.durabletask.v1.EventSentEvent
+	18,  // 100: reprise.durabletask.v1.HistoryEvent.event_raised:type_name -> reprise.durabletask.v1.EventRaisedEvent
+	19,  // 101: reprise.durabletask.v1.HistoryEvent.generic_event:type_name -> reprise.durabletask.v1.GenericEvent
+	20,  // 102: reprise.durabletask.v1.HistoryEvent.history_state:type_name -> reprise.durabletask.v1.HistoryStateEvent
+	21,  // 103: reprise.durabletask.v1.HistoryEvent.continue_as_new:type_name -> reprise.durabletask.v1.ContinueAsNewEvent
+	22,  // 104: reprise.durabletask.v1.HistoryEvent.execution_suspended:type_name -> reprise.durabletask.v1.ExecutionSuspendedEvent
+	23,  // 105: reprise.durabletask.v1.HistoryEvent.execution_resumed:type_name -> reprise.durabletask.v1.ExecutionResumedEvent
+	24,  // 106: reprise.durabletask.v1.HistoryEvent.entity_operation_signaled:type_name -> reprise.durabletask.v1.EntityOperationSignaledEvent
+	25,  // 107: reprise.durabletask.v1.HistoryEvent.entity_operation_called:type_name -> reprise.durabletask.v1.EntityOperationCalledEvent
+	28,  // 108: reprise.durabletask.v1.HistoryEvent.entity_operation_completed:type_name -> reprise.durabletask.v1.EntityOperationCompletedEvent
+	29,  // 109: reprise.durabletask.v1.HistoryEvent.entity_operation_failed:type_name -> reprise.durabletask.v1.EntityOperationFailedEvent
+	27,  // 110: reprise.durabletask.v1.HistoryEvent.entity_lock_requested:type_name -> reprise.durabletask.v1.EntityLockRequestedEvent
+	31,  // 111: reprise.durabletask.v1.HistoryEvent.entity_lock_granted:type_name -> reprise.durabletask.v1.EntityLockGrantedEvent
+	30,  // 112: reprise.durabletask.v1.HistoryEvent.entity_unlock_sent:type_name -> reprise.durabletask.v1.EntityUnlockSentEvent
+	32,  // 113: reprise.durabletask.v1.HistoryEvent.execution_rewound:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent
+	35,  // 114: reprise.durabletask.v1.HistoryEvent.timer_canceled:type_name -> reprise.durabletask.v1.TimerCanceledEvent
+	34,  // 115: reprise.durabletask.v1.HistoryEvent.task_canceled:type_name -> reprise.durabletask.v1.TaskCanceledEvent
+	36,  // 116: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_canceled:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
+	26,  // 117: reprise.durabletask.v1.HistoryEvent.entity_operation_canceled:type_name -> reprise.durabletask.v1.EntityOperationCanceledEvent
+	39,  // 118: reprise.durabletask.v1.HistoryEvent.patch_applied:type_name -> reprise.durabletask.v1.PatchAppliedEvent
+	40,  // 119: reprise.durabletask.v1.HistoryEvent.update_requested:type_name -> reprise.durabletask.v1.UpdateRequestedEvent
+	41,  // 120: reprise.durabletask.v1.HistoryEvent.update_completed:type_name -> reprise.durabletask.v1.UpdateCompletedEvent
+	37,  // 121: reprise.durabletask.v1.HistoryEvent.execution_cancel_requested:type_name -> reprise.durabletask.v1.ExecutionCancelRequestedEvent
+	38,  // 122: reprise.durabletask.v1.HistoryEvent.local_task_run:type_name -> reprise.durabletask.v1.LocalTaskRunEvent
+	42,  // 123: reprise.durabletask.v1.HistoryEvent.place_released:type_name -> reprise.durabletask.v1.PlaceReleasedEvent
+	43,  // 124: reprise.durabletask.v1.HistoryEvent.place_requested:type_name -> reprise.durabletask.v1.PlaceRequestedEvent
+	44,  // 125: reprise.durabletask.v1.HistoryEvent.place_granted:type_name -> reprise.durabletask.v1.PlaceGrantedEvent
+	126, // [126:126] is the sub-list for method output_type
+	126, // [126:126] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_reprise_durabletask_v1_history_proto_init() }
@@ -4074,7 +4171,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 		return
 	}
 	file_reprise_durabletask_v1_common_proto_init()
-	file_reprise_durabletask_v1_history_proto_msgTypes[44].OneofWrappers = []any{
+	file_reprise_durabletask_v1_history_proto_msgTypes[45].OneofWrappers = []any{
 		(*HistoryEvent_ExecutionStarted)(nil),
 		(*HistoryEvent_ExecutionCompleted)(nil),
 		(*HistoryEvent_ExecutionTerminated)(nil),
@@ -4122,7 +4219,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_durabletask_v1_history_proto_rawDesc), len(file_reprise_durabletask_v1_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -71,9 +71,9 @@ func FromEvent(e history.Event, instance history.InstanceID) (*durabletask.Histo
 		m.EventType = &durabletask.HistoryEvent_SubOrchestrationInstanceCanceled{SubOrchestrationInstanceCanceled: &durabletask.SubOrchestrationInstanceCanceledEvent{
 			TaskScheduledId: b.TaskID, Request: b.Request, Reason: text(b.Reason)}}
 	case *history.TimerCreated:
-		m.EventType = &durabletask.HistoryEvent_TimerCreated{TimerCreated: &durabletask.TimerCreatedEvent{FireAt: timestamppb.New(b.FireAt)}}
+		m.EventType = &durabletask.HistoryEvent_TimerCreated{TimerCreated: &durabletask.TimerCreatedEvent{FireAt: timestamppb.New(b.FireAt), Step: awaitedMessage(b.Step)}}
 	case *history.TimerFired:
-		m.EventType = &durabletask.HistoryEvent_TimerFired{TimerFired: &durabletask.TimerFiredEvent{FireAt: timestamppb.New(b.FireAt), TimerId: b.TimerID}}
+		m.EventType = &durabletask.HistoryEvent_TimerFired{TimerFired: &durabletask.TimerFiredEvent{FireAt: timestamppb.New(b.FireAt), TimerId: b.TimerID, NotBegun: b.NotBegun}}
 	case *history.TimerCanceled:
 		m.EventType = &durabletask.HistoryEvent_TimerCanceled{TimerCanceled: &durabletask.TimerCanceledEvent{TimerId: b.TimerID}}
 	case *history.EventSent:
@@ -160,9 +160,9 @@ func Event(m *durabletask.HistoryEvent) (history.Event, error) {
 		b := t.SubOrchestrationInstanceCanceled
 		e.Body = &history.SubOrchestrationInstanceCanceled{TaskID: b.GetTaskScheduledId(), Request: b.GetRequest(), Reason: b.GetReason()}
 	case *durabletask.HistoryEvent_TimerCreated:
-		e.Body = &history.TimerCreated{FireAt: Time(t.TimerCreated.GetFireAt())}
+		e.Body = &history.TimerCreated{FireAt: Time(t.TimerCreated.GetFireAt()), Step: awaitedStep(t.TimerCreated.GetStep())}
 	case *durabletask.HistoryEvent_TimerFired:
-		e.Body = &history.TimerFired{TimerID: t.TimerFired.GetTimerId(), FireAt: Time(t.TimerFired.GetFireAt())}
+		e.Body = &history.TimerFired{TimerID: t.TimerFired.GetTimerId(), FireAt: Time(t.TimerFired.GetFireAt()), NotBegun: t.TimerFired.GetNotBegun()}
 	case *durabletask.HistoryEvent_TimerCanceled:
 		e.Body = &history.TimerCanceled{TimerID: t.TimerCanceled.GetTimerId()}
 	case *durabletask.HistoryEvent_EventSent:
@@ -326,4 +326,18 @@ func rewound(r *durabletask.ExecutionRewoundEvent) *history.ExecutionRewound {
 		b.Children = append(b.Children, history.KeptChild{Instance: history.InstanceID(c.GetInstanceId()), Fingerprint: c.GetFingerprint()})
 	}
 	return b
+}
+
+func awaitedMessage(s *history.AwaitedStep) *durabletask.AwaitedStep {
+	if s == nil {
+		return nil
+	}
+	return &durabletask.AwaitedStep{TaskId: s.TaskID, Name: text(s.Name), Child: string(s.Child), Local: s.Local}
+}
+
+func awaitedStep(m *durabletask.AwaitedStep) *history.AwaitedStep {
+	if m == nil {
+		return nil
+	}
+	return &history.AwaitedStep{TaskID: m.GetTaskId(), Name: m.GetName(), Child: history.InstanceID(m.GetChild()), Local: m.GetLocal()}
 }

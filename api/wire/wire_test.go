@@ -51,6 +51,8 @@ func events() []history.Event {
 		&history.TaskCanceled{TaskID: 6, Reason: "late"},
 		&history.TimerCreated{FireAt: at},
 		&history.TimerFired{TimerID: 7, FireAt: at},
+		&history.TimerCreated{FireAt: at, Step: &history.AwaitedStep{TaskID: 3, Name: "t", Child: "c", Local: true}},
+		&history.TimerFired{TimerID: 7, FireAt: at, NotBegun: true},
 		&history.TimerCanceled{TimerID: 8},
 		&history.SubOrchestrationInstanceCreated{
 			Instance: "kid", Name: "c", Version: "4", Input: history.Payload(`{}`), Trace: history.Trace{Parent: "00-c", State: "a=1"}, Tags: map[string]string{"k": "v"}, Detached: true, Timeout: time.Hour,

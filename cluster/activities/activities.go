@@ -129,6 +129,7 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodResults, d.handleResults)
 	r.Handle(methodHeartbeats, d.handleHeartbeats)
 	r.Handle(methodWrites, d.handleWrites)
+	r.Handle(methodFunctions, d.handleFunctions)
 	r.Handle(methodRoom, d.handleRoom)
 }
 

@@ -204,6 +204,7 @@ func (w *Runner) awaitReturn(a *attempt, returned <-chan struct{}) {
 		g.overdue--
 	}
 	w.memory.set(&a.charge, 0, a.charge.result)
+	delete(w.runningOn, a)
 	w.mu.Unlock()
 	w.tellCrowdedOut()
 	w.tellLimited(a.limits[:]...)

@@ -27,8 +27,9 @@ type Runner struct {
 
 	mu           sync.Mutex // guards all below
 	attempts     map[leader.AttemptID]*attempt
-	running      int         // without those of workers
-	slots        slots.Table // who has the slots of those
+	runningOn    map[*attempt]bool // those that have ended, and whose functions have not
+	running      int               // without those of workers
+	slots        slots.Table       // who has the slots of those
 	memory       attemptMemory
 	crowdedOut   map[crowdedOut]int // with the bytes that the refused attempt needs; see crowding.go
 	lines        nodeLines
@@ -106,6 +107,7 @@ func newRunner(cfg Config) *Runner {
 		allowances: make(map[string]*allowance), moreShares: make(chan struct{}, 1),
 		lent:   lentAttempts{refused: make(map[peer.NodeID]bool), byUser: make(map[slots.User]int), claimedBytes: make(map[history.TaskHub]int)},
 		memory: newAttemptMemory(cfg.Memory.Attempts), crowdedOut: make(map[crowdedOut]int), lines: make(nodeLines),
+		runningOn: make(map[*attempt]bool),
 	}
 }
 
@@ -231,6 +233,9 @@ func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 		w.slots.Give(a.slot)
 	}
 	w.memory.ended(&a.charge, resultBytes(&result), overdue)
+	if overdue {
+		w.runningOn[a] = true
+	}
 	for _, g := range a.limits {
 		if overdue {
 			g.overdue++

@@ -10,7 +10,7 @@ import (
 // Check reports why a decision is invalid, whoever has made it.
 func Check(body history.Body) error {
 	switch b := body.(type) {
-	case *history.TaskCanceled, *history.TimerCreated, *history.TimerCanceled,
+	case *history.TaskCanceled, *history.TimerCanceled,
 		*history.EntityOperationCanceled, *history.EntityUnlockSent,
 		*history.LocalTaskRun, *history.UpdateCompleted, *history.PlaceReleased, *history.PlaceRequested:
 		return nil
@@ -19,6 +19,8 @@ func Check(body history.Body) error {
 			return nil
 		}
 		return errors.Join(history.ValidateOrchestrationID(b.Instance), history.ValidateReason(b.Reason))
+	case *history.TimerCreated:
+		return validateAwaited(b.Step)
 	case *history.PatchApplied:
 		return history.ValidatePatchName(b.Patch)
 	case *history.TaskScheduled:
@@ -51,6 +53,16 @@ func validateActivity(b *history.TaskScheduled) error {
 		return fmt.Errorf("activity %.64q: %w", b.Name, err)
 	}
 	return nil
+}
+
+func validateAwaited(step *history.AwaitedStep) error {
+	switch {
+	case step == nil:
+		return nil
+	case step.Child == "":
+		return history.ValidateName(step.Name)
+	}
+	return errors.Join(history.ValidateName(step.Name), history.ValidateOrchestrationID(step.Child))
 }
 
 func validateEvent(b *history.EventSent) error {

@@ -55,8 +55,14 @@ func Fields(body history.Body) map[string]any {
 	case *history.SubOrchestrationInstanceCanceled:
 		return map[string]any{"taskId": b.TaskID, "reason": b.Reason}
 	case *history.TimerCreated:
+		if b.Step != nil {
+			return map[string]any{"fireAt": b.FireAt, "step": b.Step}
+		}
 		return map[string]any{"fireAt": b.FireAt}
 	case *history.TimerFired:
+		if b.NotBegun {
+			return map[string]any{"timerId": b.TimerID, "fireAt": b.FireAt, "notBegun": true}
+		}
 		return map[string]any{"timerId": b.TimerID, "fireAt": b.FireAt}
 	case *history.TimerCanceled:
 		return map[string]any{"timerId": b.TimerID}

@@ -130,6 +130,16 @@ func (t *attempt) await() (_ contract.ActivityResult, returned <-chan struct{}) 
 	return t.abandon(), t.returned
 }
 
+// runsOn gives the function of an attempt that has ended a moment to return, and reports whether it has not.
+func (t *attempt) runsOn() bool {
+	select {
+	case <-t.returned:
+		return false
+	case <-time.After(20 * time.Millisecond):
+		return !isClosed(t.returned)
+	}
+}
+
 // finish ends the attempt with the outcome of its function.
 func (t *attempt) finish() contract.ActivityResult {
 	o := t.outcome

@@ -33,6 +33,9 @@ func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req con
 		if ctx.Err() != nil {
 			return nil, nil, ctx.Err() // the episode is discarded
 		}
+		if result.Failure != nil && req.FormatLevel >= history.EffectsLevel && call.attempt.runsOn() {
+			result.Failure = result.Failure.AsRunningOn()
+		}
 		if result.Pending {
 			return nil, &history.Failure{Type: history.FailurePending, NonRetriable: true,
 				Message: fmt.Sprintf("the local activity %q wants to be completed from outside the cluster; only activities that are not local can do that", task.Name)}, nil

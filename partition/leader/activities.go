@@ -39,6 +39,7 @@ type activities struct {
 	recovering  int         // of those that were read so far: how many wait for a commit
 	released    [][2][]byte // ranges of them whose instances were resumed
 
+	unnoted     unnoted
 	intentHolds intentHolds
 	suspects    suspects
 }
@@ -94,6 +95,9 @@ const (
 func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
 	a.scheduled, a.neverDispatched = task.Scheduled, true
+	if ac.handsOver() && ac.needsNote(a) {
+		partition.RecordWaits(&ac.state, in.addr, task.ID, a.row, ac.epoch, true)
+	}
 	in.attach(a)
 	ac.state.open.dispatch = append(ac.state.open.dispatch, a)
 }
@@ -147,6 +151,9 @@ func (ac *activities) dispatch(a *attempt) {
 	if a.recordingIntent {
 		a.recordingIntent = false
 		q.recordingIntent--
+		if !a.hasIntent() && a.permit != nil && a.permit.expires <= ac.uptime {
+			ac.returnPermit(a) // the removal of its note took too long
+		}
 	}
 	if a.state != attemptCommitting {
 		return
@@ -156,6 +163,7 @@ func (ac *activities) dispatch(a *attempt) {
 		if hasIntent {
 			ac.withdrawIntent(a)
 		}
+		ac.planNote(a, longWait)
 		ac.detach(a)
 		return
 	}
@@ -165,6 +173,9 @@ func (ac *activities) dispatch(a *attempt) {
 	if recovered {
 		ac.serving.wanted = true
 	} else if (hasIntent || admitted || q.empty()) && ac.tryDispatch(a) {
+		if admitted {
+			ac.serving.countBegun(ac.uptime, 1)
+		}
 		return
 	}
 	if hasIntent {
@@ -179,6 +190,7 @@ func (ac *activities) dispatch(a *attempt) {
 	}
 	ac.returnPermit(a)
 	a.refused = a.refused || hasIntent || admitted
+	ac.planNote(a, ac.kindOfWait(q, a))
 	ac.endIfFailed(ac.enqueue(q, a))
 }
 
@@ -190,6 +202,12 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		return false
 	}
 	if !a.hasIntent() {
+		if ac.handsOver() {
+			return false
+		}
+		if hasNote(a.row, ac.epoch) {
+			return ac.dispatchNoted(a)
+		}
 		if level := ac.levelOf(a); level > 0 || atMostOnce(a.row) {
 			return ac.recordIntent(a, level)
 		}
@@ -231,6 +249,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		return false
 	}
 	a.neverDispatched, a.refused = false, false
+	ac.unnoted.remove(taskRef{a.instance.ref, a.id.TaskID})
 	ac.setState(a, attemptRunning)
 	a.scheduled = nil // it may be large, and is rarely needed again
 	return true

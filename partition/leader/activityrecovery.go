@@ -91,6 +91,7 @@ func (ac *activities) adopt(id AttemptID) error {
 		ac.cfg.Dispatcher.Cancel(id, "")
 	case a == nil:
 		a := &attempt{instance: in, id: id, row: row}
+		ac.removeNote(a)
 		ac.setState(a, attemptRunning)
 		in.attach(a)
 		if isPast(row.StartBy, ac.now) {
@@ -239,7 +240,11 @@ func (ac *activities) begin(a *attempt) error {
 }
 
 // isFirstDispatch reports whether no earlier leader can have dispatched the present attempt:
-// either the activity was scheduled in this leadership, or the attempt before failed in it.
+// the activity was scheduled in this leadership, or the attempt before failed in it, or its row says so.
 func (ac *activities) isFirstDispatch(row *partition.Activity) bool {
-	return row.First.After(ac.clock.ContinuedFrom()) || row.LastFailed.Epoch == ac.epoch
+	return isFirstDispatch(row, ac.clock.ContinuedFrom(), ac.epoch)
+}
+
+func isFirstDispatch(row *partition.Activity, continuedFrom time.Time, epoch uint64) bool {
+	return row.First.After(continuedFrom) || row.LastFailed.Epoch == epoch || row.WaitedIn == epoch || hasNote(row, epoch)
 }

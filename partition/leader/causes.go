@@ -63,6 +63,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 			c.Until = due
 		}
 	})
+	cs.describeGraces()
 	rd.addQueue(&cs, rec)
 	in.Causes = cs.all
 	for _, c := range cs.all {

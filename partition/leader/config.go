@@ -24,6 +24,8 @@ type Config struct {
 	Dispatcher Dispatcher
 	// LateSurvey may be nil if there never are Go workers.
 	LateSurvey LateSurvey
+	// FindFunctions may be nil. Then each grace takes its full time.
+	FindFunctions FindFunctions
 	// Warden finds activities that end their process. Nil: lost attempts are repeated without end.
 	Warden suspicion.Warden
 	// Workers may be nil if there never are any.

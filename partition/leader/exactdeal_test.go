@@ -166,7 +166,9 @@ func (s *dealtState) summary(w *world, seen map[string]int) map[string]string {
 			seen[map[bool]string{true: "own message", false: "message"}[p == to]]++
 			all[fmt.Sprint(m.From, " to ", m.To)] += string(data)
 		default:
-			all[name] = "=" + string(row[1])
+			value, _, err := partition.RestoreRow(row[0], row[1]) // as before each deal
+			w.must(err)
+			all[name] = "=" + string(value)
 			if a, _, err := partition.ParseAddress(row[0]); err == nil {
 				w.require(p == s.of(history.SlotOf(a.Hub, a.ID)), "rows are in their partitions", "%s", partition.Describe(row[0], nil))
 			}

@@ -179,7 +179,7 @@ func (b *base) belowStage(stage freeze.Stage, due func() time.Duration) func() t
 
 // hasRoom is [Dispatcher].HasRoom, except that there is none in a freeze.
 func (ac *activities) hasRoom(activity history.Work, options *history.TaskOptions, attempts int) bool {
-	return !ac.holdsAttempts() && ac.cfg.Dispatcher.HasRoom(activity, options, attempts)
+	return !ac.holdsAttempts() && !ac.handsOver() && ac.cfg.Dispatcher.HasRoom(activity, options, attempts)
 }
 
 // delaysFreeze reports whether code runs. Its instance does not wait for the freeze: the freeze waits for it.

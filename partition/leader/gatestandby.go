@@ -88,6 +88,9 @@ func (ac *activities) serveStandby(q *activityQueue) (served bool, err error) {
 	}
 	p := g.permits[i]
 	if served, err = ac.serveWithPermit(q, r, &p); p.user != nil {
+		if p.user.admitted && p.user.recordingIntent { // it keeps its slot while its note is removed
+			ac.countUntilCommitted(&ac.serving.admitted)
+		}
 		g.permits = slices.Delete(g.permits, i, i+1)
 		if ac.permitUsed(g, p) {
 			ac.pauseUntilCommitted(g)

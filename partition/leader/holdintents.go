@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 // An intent is committed before a node has its attempt; see atmostonce.go. If the leadership ends in between,
@@ -21,6 +23,11 @@ func (h *intentHolds) allow() bool {
 	return h.count.Load() == 0
 }
 
+// handsOver reports whether no attempt may begin, and all that wait need their notes; see notbegun.go.
+func (ac *activities) handsOver() bool {
+	return ac.intentHolds.count.Load() > 0 && ac.cfg.atLevel(history.EffectsLevel)
+}
+
 const (
 	// settleTimeout bounds the wait for intents. A slow log or a silent node must not keep a bad leader in place.
 	settleTimeout = 500 * time.Millisecond
@@ -29,13 +36,13 @@ const (
 
 // HoldAtMostOnce begins no attempt of an activity that runs at most once, until release is called. It waits a
 // moment until each such attempt either runs on a node, or is recorded as not begun. Call it before a planned
-// end of the leadership.
+// end of the leadership. From [history.EffectsLevel] on, it does the same for all other activities.
 func (l *Leader) HoldAtMostOnce(ctx context.Context) (release func()) {
 	holds := &l.loop.activities.intentHolds
 	holds.count.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	for holds.needed.Load() && l.hasOpenIntents(ctx) {
+	for (holds.needed.Load() || l.loop.cfg.atLevel(history.EffectsLevel)) && l.hasOpenIntents(ctx) {
 		time.Sleep(settlePause) // no input tells the loop that a node has taken an attempt
 	}
 	return func() {
@@ -54,16 +61,18 @@ func (l *Leader) hasOpenIntents(ctx context.Context) bool {
 	return err == nil && open
 }
 
-// intentCheck is an input. It gets true if an attempt has an intent, and no node has taken it yet.
+// intentCheck is an input. It gets true if an attempt has an intent or lacks its note, and no node has taken it yet.
 type intentCheck chan bool
 
 func (c intentCheck) fail() { c <- false }
 
 func (c intentCheck) handle(l *loop) error {
-	open := false
+	all := l.activities.handsOver() && !l.holdsAttempts() && !l.paused
+	open := all && l.activities.unnoted.bytes > 0
 	for _, in := range l.instances.loaded {
 		for _, a := range in.attempts {
-			open = open || a.recordingIntent || a.state == attemptRunning && a.hasIntent() && l.cfg.Dispatcher.Node(a.id) == ""
+			open = open || a.recordingIntent || a.state == attemptRunning && (all || a.hasIntent()) && l.cfg.Dispatcher.Node(a.id) == "" ||
+				all && a.state == attemptCommitting && l.activities.needsNote(a)
 		}
 	}
 	l.whenCommitted(func() { c <- open }) // also an intent that was withdrawn

@@ -107,5 +107,5 @@ const awaitedReason = "a worker that has lost its node may still run it; it begi
 
 // delays is [activities.mayBeFound] for readers. h may be nil.
 func (h *awaitedHubs) delays(hub history.TaskHub, row *partition.Activity) bool {
-	return h != nil && slices.Contains(h.hubs, hub) && !row.First.After(h.continuedFrom) && row.LastFailed.Epoch != h.epoch
+	return h != nil && slices.Contains(h.hubs, hub) && !isFirstDispatch(row, h.continuedFrom, h.epoch)
 }

@@ -125,6 +125,8 @@ func (l *loop) choresInOrder() []chore {
 		{l.activities.sweepDue, l.activities.sweep},
 		{l.activities.passDue, l.activities.pass},
 		{l.belowStage(freeze.Frozen, l.activities.gatesDue), l.activities.workGates},
+		{l.belowStage(freeze.Frozen, l.whileSpace(l.activities.notesDue)), l.activities.writeNotes},
+		{l.belowStage(freeze.EndingActivities, l.timers.gracesDue), l.timers.askForFunctions},
 		{l.state.countsDue, l.state.countPage},
 		{l.state.unboundDue, l.state.countUnboundPage},
 		{l.queueOwners.due, l.queueOwners.step},

@@ -123,8 +123,8 @@ func (r *ResolveRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if a == nil {
 		return err
 	}
-	// Nobody will hear how an attempt ends that a node or an outside worker has now.
-	unclear := a.state == attemptRunning || !a.row.Outside.IsZero() || l.activities.mayRun(a)
+	// Nobody will hear how an attempt ends that a node or an outside worker has now, or that an earlier leader began.
+	unclear := !l.activities.isUnsent(a) && (a.state == attemptRunning || !a.row.NextAttempt.After(l.now))
 	if a.state == attemptRunning {
 		l.state.open.cancel = append(l.state.open.cancel, cancellation{a.id, "the activity was resolved by hand"})
 	}

@@ -133,8 +133,10 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	if waitsForKey {
 		a.row.Attempt-- // the function has not run, so the next attempt has the same number
 	}
+	ac.noteBackOff(a, next)
 	ac.timers.addAll(partition.ScheduleRetry(&ac.state, a.instance.addr, a.id.TaskID, a.row, next, f, a.id.Fence))
 	ac.detach(a)
+	ac.planNote(a, longWait)
 	return true
 }
 
@@ -149,11 +151,15 @@ func (ac *activities) fail(a *attempt, f *history.Failure) error {
 // finish sends the outcome of an activity to its instance.
 func (ac *activities) finish(a *attempt, m *message) error {
 	ac.addAttempts(a, m.Event.Body)
+	failed, ok := m.Event.Body.(*history.TaskFailed)
+	neverBegan := ok && !failed.Failure.MayHaveActed && ac.neverBegan(a)
 	ac.setState(a, attemptFinished)
 	m.attempt = a
-	failed, ok := m.Event.Body.(*history.TaskFailed)
 	if ok {
-		f := *failed.Failure
+		f := *failed.Failure.AsBegun()
+		if neverBegan {
+			f = *f.AsNotBegun()
+		}
 		f.MayHaveActed = f.MayHaveActed || a.row.MayHaveActed
 		if ac.cfg.Lists() { // older nodes cannot read it
 			scheduled, err := ac.scheduledOf(a)

@@ -22,6 +22,12 @@ type serving struct {
 	admitted int
 	served   uint64           // how often a queue was served
 	recent   []*activityQueue // that were served or have begun to wait, at most fewQueues
+
+	// An attempt that loses its note counts as begun after a crash, and a node may still refuse it. So a pass removes only
+	// about as many notes as nodes have recently taken attempts.
+	notesRemoved bool          // by this pass
+	begun        int           // admitted attempts; halves each second
+	begunAt      time.Duration // by the loop's uptime
 }
 
 const (
@@ -40,6 +46,12 @@ func (s *serving) noteRecent(q *activityQueue) {
 		s.recent = slices.Delete(s.recent, 0, 1)
 	}
 	q.recent, s.recent = true, append(s.recent, q)
+}
+
+// countBegun adds to [serving].begun, and returns it.
+func (s *serving) countBegun(now time.Duration, n int) int {
+	s.begun, s.begunAt = s.begun>>(now/time.Second-s.begunAt/time.Second)+n, now
+	return s.begun
 }
 
 // planPass makes sure that there is a pass at that time or earlier.
@@ -73,7 +85,7 @@ func (ac *activities) passDue() time.Duration {
 // pass gives waiting attempts to nodes as long as these have room.
 func (ac *activities) pass() error {
 	s, w := &ac.serving, &ac.waiting
-	s.wanted, s.laterAt, s.heldUntil = false, 0, 0
+	s.wanted, s.laterAt, s.heldUntil, s.notesRemoved = false, 0, 0, false
 	w.sweepAgain = w.sweepAgain || w.crowded
 	full, budget := ac.uptime >= s.fullAt, rowsPerPage
 	var refused []*activityQueue
@@ -167,6 +179,9 @@ func (ac *activities) serve(q *activityQueue, budget *int) (served bool, err err
 	if err != nil || !served {
 		return false, err
 	}
+	if s.notesRemoved && s.admitted > s.countBegun(ac.uptime, 0) {
+		*budget = 0
+	}
 	s.served++
 	q.served = s.served
 	s.noteRecent(q)
@@ -177,7 +192,16 @@ func (ac *activities) serve(q *activityQueue, budget *int) (served bool, err err
 func (ac *activities) serveFromMemory(q *activityQueue, k *keyQueue, p *gatePermit) bool {
 	var next ticket
 	if a := k.waiting[0]; a.state == attemptQueued {
-		if !ac.tryWithPermit(a, p) {
+		if s := &ac.serving; p == nil && (hasNote(a.row, ac.epoch) || s.notesRemoved && s.admitted > 0) {
+			if !ac.hasRoom(q.work, q.options, s.admitted+1) {
+				return false
+			}
+			ac.removeNote(a)
+			ac.setState(a, attemptCommitting)
+			a.admitted, ac.state.open.needed = true, true // a refusal must not come before it has left the queue
+			ac.dispatchWhenCommitted(a)
+			ac.countUntilCommitted(&s.admitted)
+		} else if !ac.tryWithPermit(a, p) {
 			return false
 		}
 		next = ac.newTicket(ac.now)
@@ -210,7 +234,7 @@ func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *gatePermit) (bo
 	}
 	a := ac.newAttempt(in, taskID, row)
 	a.ticket, a.turn = first.ticket, first.turn
-	if !first.unchecked && ac.serving.admitted == 0 {
+	if !first.unchecked && ac.serving.admitted == 0 && (p != nil || !hasNote(row, ac.epoch)) {
 		if in.attach(a); !ac.tryWithPermit(a, p) {
 			ac.detach(a)
 			return false, nil
@@ -221,6 +245,7 @@ func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *gatePermit) (bo
 		return false, err
 	}
 	ac.takePermit(a, p)
+	ac.removeNote(a)
 	if a.admitted = true; first.unchecked {
 		err = ac.begin(a)
 	} else { // it must not overtake those that were admitted before it

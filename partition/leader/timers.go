@@ -18,6 +18,8 @@ type timers struct {
 	entities   *entities
 	activities *activities
 
+	graces graces
+
 	heap timerHeap
 	// The heap has every timer whose key is at most loadedThrough and that was not fired. If
 	// allLoaded is set, it has every timer.
@@ -69,6 +71,7 @@ func (ts *timers) addAll(armed []partition.Timer) {
 // add takes a timer that was armed.
 func (ts *timers) add(t partition.Timer) {
 	ts.noteShort(t)
+	ts.watch(t)
 	ts.push(t)
 }
 
@@ -199,8 +202,12 @@ func (ts *timers) fill(r partition.Reader, id uint32) error {
 	if ts.loadedThrough != "" {
 		from = append([]byte(ts.loadedThrough), 0)
 	}
-	err := partition.Scan(r, from, to, func(key, _ []byte) (bool, error) {
+	err := partition.Scan(r, from, to, func(key, value []byte) (bool, error) {
 		t, err := partition.ParseTimer(key)
+		if err == nil && t.Kind == partition.UserTimer {
+			t.Step, err = partition.DecodeAwaited(value)
+			ts.watch(t)
+		}
 		ts.heap = append(ts.heap, loadedTimer{string(key), t}) // sorted, so it is a heap
 		return len(ts.heap) < ts.limit, err
 	})

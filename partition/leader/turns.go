@@ -50,6 +50,10 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if t.Episode.Decided, err = ep.activities.withAbandoned(in, t); err != nil {
 		return fx, err
 	}
+	if t.NotBegun, err = ep.activities.notBegunIn(in, t); err != nil {
+		return fx, err
+	}
+	t.OnlyQueued = t.ByServer && ep.onlyQueued(in)
 	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)
 	if err != nil {

@@ -1,0 +1,95 @@
+package activities
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// methodFunctions is only sent from [history.EffectsLevel] on.
+const methodFunctions = peer.Method("activity/functions")
+
+const functionsPatience = 2 * time.Second
+
+// FindFunctions is a [leader.FindFunctions].
+func (d *Dispatcher) FindFunctions(ids []leader.AttemptID, done func(runs []bool)) {
+	d.cfg.Tasks.Go(func() {
+		ctx, cancel := context.WithTimeout(d.cfg.Ctx, functionsPatience)
+		defer cancel()
+		runs := d.functionsHere(ids)
+		var mu sync.Mutex
+		var wg sync.WaitGroup
+		for node := range d.cfg.Peers.Processes() {
+			if node == d.cfg.Self {
+				continue
+			}
+			wg.Go(func() {
+				var there []bool
+				err := d.cfg.ask(ctx, node, methodFunctions, ids, &there)
+				if err != nil && d.cfg.Peers.Gone(node) {
+					return
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				for i := range runs {
+					runs[i] = runs[i] || err != nil || len(there) != len(runs) || there[i]
+				}
+			})
+		}
+		wg.Wait()
+		done(runs)
+	})
+}
+
+func (d *Dispatcher) handleFunctions(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+	var ids []leader.AttemptID
+	if err := msgpack.Unmarshal(body, &ids); err != nil {
+		return nil, fmt.Errorf("decode activities: %w", err)
+	}
+	return msgpack.Marshal(d.functionsHere(ids))
+}
+
+// functionsHere says for each activity whether this node or one of its workers runs a function of it. An attempt that
+// this node has dispatched counts, too: it may be on its way.
+func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
+	found := make(map[leader.AttemptID]bool, len(ids))
+	for _, id := range ids {
+		found[id] = false
+	}
+	note := func(id leader.AttemptID) {
+		for _, task := range [...]int32{id.TaskID, history.NoID} {
+			key := leader.AttemptID{Hub: id.Hub, Instance: id.Instance, TaskID: task}
+			if _, asked := found[key]; asked {
+				found[key] = true
+			}
+		}
+	}
+	d.mu.Lock()
+	for id := range d.attempts {
+		note(id)
+	}
+	d.mu.Unlock()
+	w := d.runner
+	w.mu.Lock()
+	for id, a := range w.attempts {
+		if a.result == nil {
+			note(id)
+		}
+	}
+	for a := range w.runningOn {
+		note(a.task.Attempt)
+	}
+	w.mu.Unlock()
+	runs := make([]bool, len(ids))
+	for i, id := range ids {
+		runs[i] = found[id]
+	}
+	return runs
+}

@@ -1,0 +1,42 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// AwaitStep decides to wait until the functions of a step have returned, at most until a time. The callback runs as in
+// [Handle.Schedule]. AwaitStep decides nothing, and returns false, if the time has passed or the format level is too low.
+//
+// A replay follows the history, whatever the time is. So earlier histories fit, and code may change its time limits.
+func (h *Handle) AwaitStep(step history.AwaitedStep, until time.Time, ended func(notBegun bool)) bool {
+	h.checkUse("wait for a step")
+	x := h.x
+	timer := &history.TimerCreated{FireAt: history.StoredTime(until), Step: &step}
+	switch {
+	case x.unwinding:
+		return false
+	case x.replay.active:
+		if x.replay.cursor >= len(x.replay.recorded) {
+			return false
+		}
+		recorded, ok := x.replay.recorded[x.replay.cursor].Body.(*history.TimerCreated)
+		if !ok || recorded.Step == nil || recorded.Step.TaskID != step.TaskID {
+			return false
+		}
+		timer.FireAt = recorded.FireAt
+	case x.level < history.EffectsLevel || !until.After(x.now):
+		return false
+	}
+	h.start(timer, &Promise{kind: timerPromise, settled: func(p *Promise) { ended(p.notBegun) }})
+	return true
+}
+
+// timerFired settles a timer.
+func (x *Execution) timerFired(b *history.TimerFired) {
+	if p := x.pending[b.TimerID]; p != nil {
+		p.notBegun = b.NotBegun
+	}
+	x.settle(b.TimerID, timerPromise, nil, nil)
+}

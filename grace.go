@@ -1,0 +1,207 @@
+package reprise
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// ErrNotBegun says that an attempt of an activity, or a sub-orchestration, certainly never began. Earlier attempts, if
+// there were any, have failed with ordinary errors. So there is nothing to undo. The error also is the reason, such as
+// [ErrTimeout]. A canceled activity has it only after [AwaitEnd].
+var ErrNotBegun = NewError("reprise.not_begun", "it never began")
+
+// DefaultGrace is how long a [Saga] and [AwaitEnd] wait at most for an activity that was canceled or has timed out.
+const DefaultGrace = 30 * time.Second
+
+// AwaitEnd waits until the futures are done, and until the functions of their activities have returned or are lost.
+// Such a function may run on after a cancellation or a timeout, and cleanup should not run beside it. The grace limits
+// the wait for it, and counts from the cancellation or the timeout; 0 means [DefaultGrace].
+//
+//	charge := Charge.Start(o, order)
+//	if _, err := charge.Await(o); err != nil {
+//		reprise.AwaitEnd(o, time.Minute, charge)
+//		if _, err := charge.Await(o); !errors.Is(err, reprise.ErrNotBegun) {
+//			// refund, in o.Shielded
+//		}
+//	}
+//
+// Afterwards, the error of a canceled activity that never began also is [ErrNotBegun]. That needs a call before any other
+// wait follows the cancellation, so pass all futures at once.
+//
+// AwaitEnd also waits in a canceled scope. It does not wait for a canceled operation of an entity.
+func AwaitEnd(o *Orchestration, grace time.Duration, futures ...Awaitable) {
+	all := make([]*future, len(futures))
+	for i, f := range futures {
+		all[i] = f.of(o)
+	}
+	awaitEnd(o, grace, all)
+	for _, f := range all {
+		f.trail.tells = true
+	}
+}
+
+func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
+	for _, f := range all {
+		if f.trail.follow(grace); f.done {
+			f.trail.watchAll(o)
+		}
+	}
+	for _, f := range all {
+		o.wait(func() bool { return f.done })
+		f.trail.watchAll(o)
+	}
+	for _, f := range all {
+		o.wait(func() bool { return f.trail.awaited == 0 })
+	}
+}
+
+// trail is what the attempts of a future may have done, and may still do.
+type trail struct {
+	last    trailAttempt
+	earlier []trailAttempt // those that may run on
+	// grace is above 0 if the code will wait for the functions.
+	grace time.Duration
+	// awaited counts the graces and the canceled operations that have not ended.
+	awaited int
+	// unclear is true if an attempt that has failed may have acted.
+	unclear bool
+	// notBegun is true if the last attempt never began, and declined if it has failed without an effect after its
+	// cancellation.
+	notBegun, declined bool
+	// tells is true after [AwaitEnd].
+	tells bool
+}
+
+// trailAttempt is an attempt whose functions the code can wait for.
+type trailAttempt struct {
+	history.AwaitedStep
+	// left is when the attempt ended although a function may run on; zero: none does.
+	left time.Time
+	// open is true until the code has asked to wait for it.
+	open bool
+}
+
+func (t *trail) follow(grace time.Duration) {
+	if t.grace = grace; grace <= 0 {
+		t.grace = DefaultGrace
+	}
+}
+
+// nextAttempt makes room for another attempt.
+func (t *trail) nextAttempt() {
+	if !t.last.left.IsZero() {
+		t.earlier = append(t.earlier, t.last)
+	}
+	t.last, t.notBegun = trailAttempt{}, false
+}
+
+func (t *trail) began(step history.AwaitedStep) { t.last = trailAttempt{AwaitedStep: step, open: true} }
+
+// watchAll begins the graces that are not over yet.
+func (t *trail) watchAll(o *Orchestration) {
+	for i := range t.earlier {
+		t.watch(o, &t.earlier[i])
+	}
+	t.watch(o, &t.last)
+	t.earlier, t.last.open = nil, false
+}
+
+func (t *trail) watch(o *Orchestration, a *trailAttempt) {
+	ended := func(notBegun bool) {
+		t.awaited--
+		t.notBegun = t.notBegun || notBegun && a == &t.last
+	}
+	if a.open && o.h.AwaitStep(a.AwaitedStep, a.left.Add(t.grace), ended) {
+		t.awaited++
+		a.open = false
+	}
+}
+
+// harmless reports whether no attempt has acted, although the error of the future may leave that open.
+func (t *trail) harmless() bool { return (t.notBegun || t.declined) && !t.unclear }
+
+// explain adds to the error of the future what [AwaitEnd] has found out.
+func (t *trail) explain(err error) error {
+	if t.tells && t.notBegun && !t.unclear && !errors.Is(err, ErrNotBegun) {
+		return fmt.Errorf("%w: %w", err, ErrNotBegun)
+	}
+	return err
+}
+
+// awaitsOperations is the patch that an execution records when it first waits for the outcome of a canceled operation.
+// Earlier versions dropped the outcome, and a saga undid an operation that had failed.
+const awaitsOperations = "reprise.canceled-operation-is-awaited"
+
+// cancel gives up the present attempt, or the wait for the next one.
+func (a *attempts) cancel(reason string) {
+	t := &a.future.trail
+	if a.about.Kind == history.WaitsForEntity && !a.waits && t.grace > 0 && a.o.h.PatchedFrom(history.EffectsLevel, awaitsOperations) {
+		t.awaited++ // the operation runs anyway
+		a.late = true
+		return
+	}
+	a.o.h.Cancel(a.current, reason)
+	if a.waits {
+		t.notBegun = true
+		return
+	}
+	if t.last.left = a.o.Now(); t.grace > 0 {
+		t.watch(a.o, &t.last) // only in this turn does the leader know whether the attempt has begun
+	}
+}
+
+// noteEnd adds the end of the present attempt to the trail. f is nil after a success. It returns the failure for the code.
+func (a *attempts) noteEnd(f *history.Failure) *history.Failure {
+	t, operation := &a.future.trail, a.about.Kind == history.WaitsForEntity
+	if operation || t.last.Local { // for the others, the leader does that
+		f = f.AsBegun()
+	}
+	if a.mayRunOn(f) {
+		t.last.left = a.o.Now()
+	}
+	switch t.notBegun = f.NotBegun(); {
+	case f == nil || t.notBegun:
+	case operation:
+		t.unclear = t.unclear || errors.Is(&RemoteError{failure: f}, ErrOutcomeUnknown)
+	default:
+		t.unclear = t.unclear || f.OutcomeUnclear()
+	}
+	if a.late {
+		t.awaited--
+		t.declined = f != nil
+	}
+	return f
+}
+
+// mayRunOn reports whether a function may still run after the present attempt has ended with f.
+func (a *attempts) mayRunOn(f *history.Failure) bool {
+	switch {
+	case f == nil:
+		return a.retriedAfter > 0 && a.o.Now().Sub(a.about.First) >= a.retriedAfter
+	case f.NotBegun():
+		return false
+	case a.future.trail.last.Local:
+		return f.RunsOn()
+	case a.about.Kind == history.WaitsForChild:
+		return f.OutcomeUnclear()
+	}
+	return f.MayHaveActed || f.Type == history.FailureTimeout || f.Type == history.FailureCanceled
+}
+
+// knowsAllAttempts is the patch that an execution records when an error first says that an earlier attempt may have
+// acted, although the code has retried it. Earlier versions had only the last error.
+const knowsAllAttempts = "reprise.error-of-all-attempts"
+
+// finalError returns the error of all attempts. err is that of the last one, which has failed with f.
+func (a *attempts) finalError(f *history.Failure, err error) error {
+	hidden := a.future.trail.unclear && (f.NotBegun() || !f.OutcomeUnclear())
+	if !hidden || a.future.done || !a.o.h.PatchedFrom(history.EffectsLevel, knowsAllAttempts) {
+		return err
+	}
+	all := *f.AsBegun()
+	all.MayHaveActed = true
+	return a.o.errorOf(&all)
+}

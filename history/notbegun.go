@@ -1,0 +1,49 @@
+package history
+
+import "slices"
+
+// Types of inner failures that only mark the failure which wraps them. Every release stores and sends them unchanged.
+const (
+	// FailureNotBegun: the attempt or the child never began, and no earlier attempt may have acted.
+	FailureNotBegun = "not-begun"
+	// FailureRunsOn: the function of a local activity still ran when its attempt ended.
+	FailureRunsOn = "runs-on"
+)
+
+// AsNotBegun returns a copy of f with the mark [FailureNotBegun].
+func (f *Failure) AsNotBegun() *Failure { return f.marked(FailureNotBegun, "it never began") }
+
+// AsRunningOn returns a copy of f with the mark [FailureRunsOn].
+func (f *Failure) AsRunningOn() *Failure { return f.marked(FailureRunsOn, "its function still runs") }
+
+// NotBegun reports whether f itself has the mark [FailureNotBegun]. It returns false for nil.
+func (f *Failure) NotBegun() bool { return f.hasMark(FailureNotBegun) }
+
+// RunsOn reports whether f itself has the mark [FailureRunsOn]. It returns false for nil.
+func (f *Failure) RunsOn() bool { return f.hasMark(FailureRunsOn) }
+
+// AsBegun returns f, or a copy of it, without any mark [FailureNotBegun]. It is for the failure of code that has run:
+// that may pass on the error of a step which has not. It returns nil for nil.
+func (f *Failure) AsBegun() *Failure {
+	if f.each(func(one *Failure) bool { return !one.NotBegun() }) {
+		return f
+	}
+	plain := *f
+	plain.Inner = nil
+	for _, inner := range f.Inner {
+		if inner != nil && inner.Type != FailureNotBegun {
+			plain.Inner = append(plain.Inner, inner.AsBegun())
+		}
+	}
+	return &plain
+}
+
+func (f *Failure) marked(mark, text string) *Failure {
+	with := *f
+	with.Inner = append(slices.Clip(f.Inner), &Failure{Type: mark, Message: text})
+	return &with
+}
+
+func (f *Failure) hasMark(mark string) bool {
+	return f != nil && slices.ContainsFunc(f.Inner, func(inner *Failure) bool { return inner != nil && inner.Type == mark })
+}

@@ -1,0 +1,152 @@
+package leader
+
+import (
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// A grace is a timer that fires early when no function of its step runs any more. The leader has forgotten the
+// attempts of that step, so it asks the nodes. If it cannot, the timer fires when it is due.
+
+// FindFunctions asks all nodes for which of the activities a function runs, or is about to. Of an ID, only the task
+// hub, the instance and the task count; [history.NoID] stands for all tasks. It does not block, and calls done once,
+// from any goroutine, with an element for each ID. A node that is alive and does not answer may run all of them.
+type FindFunctions func(activities []AttemptID, done func(runs []bool))
+
+const (
+	// maxGraceBytes bounds the graces that a leader watches. The others take their full time.
+	maxGraceBytes = 4 << 20
+	// gracesPerRound bounds one question to the nodes.
+	gracesPerRound = 1024
+	// The pause between two rounds doubles while nothing changes.
+	minGracePause, maxGracePause = 10 * time.Millisecond, 500 * time.Millisecond
+)
+
+// graces are those that the leader watches.
+type graces struct {
+	line   []grace
+	bytes  int
+	asking bool
+	pause  time.Duration
+	next   time.Duration // by the loop's uptime
+}
+
+type grace struct {
+	partition.Timer
+	// quiet is set if the last round has found no function. One round can miss an attempt that moves between nodes.
+	quiet bool
+}
+
+func (g grace) bytes() int { return 256 + 2*len(g.Address.ID) + len(g.Step.Name) + len(g.Step.Child) }
+
+func (g grace) activity() AttemptID {
+	if g.Step.Child != "" {
+		return AttemptID{Hub: g.Address.Hub, Instance: g.Step.Child, TaskID: history.NoID}
+	}
+	return AttemptID{Hub: g.Address.Hub, Instance: g.Address.ID, TaskID: g.Step.TaskID}
+}
+
+// watch watches a timer if it is a grace. It does no harm to watch one twice.
+func (ts *timers) watch(t partition.Timer) {
+	gs := &ts.graces
+	if t.Step == nil || t.Step.Local || ts.cfg.FindFunctions == nil || gs.bytes >= maxGraceBytes {
+		return
+	}
+	gs.add(grace{Timer: t})
+	gs.pause, gs.next = 0, min(gs.next, ts.uptime+minGracePause)
+}
+
+func (gs *graces) add(g grace) {
+	gs.line = append(gs.line, g)
+	gs.bytes += g.bytes()
+}
+
+func (ts *timers) gracesDue() time.Duration {
+	if gs := &ts.graces; len(gs.line) > 0 && !gs.asking {
+		return gs.next
+	}
+	return never
+}
+
+// askForFunctions begins a round for the graces at the front of the line.
+func (ts *timers) askForFunctions() error {
+	gs := &ts.graces
+	ids := make([]AttemptID, min(len(gs.line), gracesPerRound))
+	for i := range ids {
+		ids[i] = gs.line[i].activity()
+	}
+	gs.asking = true
+	ts.cfg.FindFunctions(ids, func(runs []bool) {
+		_ = ts.inputs.push(foundFunctions(runs), internalInputs) // or the loop has ended
+	})
+	return nil
+}
+
+// foundFunctions is an input: the answer for the graces at the front of the line.
+type foundFunctions []bool
+
+func (foundFunctions) fail() {}
+
+func (runs foundFunctions) handle(l *loop) error {
+	gs := &l.timers.graces
+	asked := slices.Clone(gs.line[:len(runs)])
+	gs.line, gs.asking = slices.Delete(gs.line, 0, len(runs)), false
+	gs.pause = min(max(2*gs.pause, minGracePause), maxGracePause)
+	for i, g := range asked {
+		gs.bytes -= g.bytes()
+		armed, err := l.state.Get(g.Key())
+		if err != nil {
+			return err
+		}
+		switch quiet := !runs[i] && !l.activities.surveys(g.Address.Hub) && !l.holdsAttempts(); {
+		case armed == nil || !g.Due.After(l.now): // then it may have fired already
+		case quiet && g.quiet && !l.logBusy():
+			if err := l.timers.fireEarly(g.Timer); err != nil {
+				return err
+			}
+		default:
+			if g.quiet = quiet; quiet {
+				gs.pause = minGracePause
+			}
+			gs.add(g)
+		}
+	}
+	gs.next = l.uptime + gs.pause
+	return nil
+}
+
+// fireEarly fires a timer that is not due. It stores the message at once, which disarms the timer.
+func (ts *timers) fireEarly(t partition.Timer) error {
+	in, err := ts.instances.load(InstanceRef{t.Address.Hub, t.Address.ID})
+	if err != nil {
+		return err
+	}
+	if err := ts.instances.post(in, newMessage(ts.now, &history.TimerFired{TimerID: t.ID, FireAt: ts.now})); err != nil {
+		return err
+	}
+	if err := ts.instances.store(in); err != nil {
+		return err
+	}
+	return ts.proposeIfFull()
+}
+
+// describeGraces adds their steps to the causes of timers.
+func (cs *causes) describeGraces() {
+	for i := range cs.all {
+		c := &cs.all[i]
+		if c.Kind != history.WaitsForTimer || c.Task == nil || cs.err != nil {
+			continue
+		}
+		var step *history.AwaitedStep
+		value, err := cs.state.Get(partition.Timer{Due: c.Until, Address: cs.addr, Kind: partition.UserTimer, ID: *c.Task}.Key())
+		if err == nil {
+			step, err = partition.DecodeAwaited(value)
+		}
+		if cs.err = err; step != nil {
+			c.State, c.Name, c.Reason = history.StepRunsOn, step.Name, step.String()
+		}
+	}
+}

@@ -1,0 +1,231 @@
+package leader
+
+import (
+	"container/list"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// An attempt writes nothing when it begins, so a new leader must assume that a pending activity may have acted. For
+// one that has only waited, that would make a saga undo what never happened. So an attempt that has waited for a
+// while gets a note in its row, [partition.Activity].Waits, and begins only when the removal of the note is committed.
+// Before a planned end of the leadership, all attempts that wait get the note.
+
+// The kinds of waits, and after how long an attempt gets its note.
+const (
+	longWait  = iota // for a limiter or a deployment, or in a suspended instance
+	slotWait         // often short, and then not worth two writes
+	frontWait        // it has had its turn, and may be offered again and again
+)
+
+var noteAfter = [...]time.Duration{longWait: 100 * time.Millisecond, slotWait: time.Second, frontWait: time.Minute}
+
+// Above maxUnnotedBytes, the oldest attempts get their notes early.
+const maxUnnotedBytes = 2 << 20
+
+// unnoted has the attempts that wait without a note. Some of them may have ended.
+type unnoted struct {
+	lines  [len(noteAfter)]list.List // of unnotedAttempt, the oldest first
+	byTask map[taskRef]*list.Element
+	bytes  int
+}
+
+type taskRef struct {
+	InstanceRef
+	task int32
+}
+
+func (t taskRef) bytes() int { return 192 + len(t.ID) }
+
+type unnotedAttempt struct {
+	taskRef
+	kind int
+	due  time.Duration // by the loop's uptime
+}
+
+func (u *unnoted) remove(t taskRef) {
+	if e := u.byTask[t]; e != nil {
+		u.lines[e.Value.(unnotedAttempt).kind].Remove(e)
+		delete(u.byTask, t)
+		u.bytes -= t.bytes()
+	}
+}
+
+// first returns the attempt that is due first. If there is none, that is [never].
+func (u *unnoted) first() unnotedAttempt {
+	first := unnotedAttempt{due: never}
+	for i := range u.lines {
+		if e := u.lines[i].Front(); e != nil && e.Value.(unnotedAttempt).due < first.due {
+			first = e.Value.(unnotedAttempt)
+		}
+	}
+	return first
+}
+
+// hasNote reports whether the row says that no node has got the present attempt.
+func hasNote(row *partition.Activity, epoch uint64) bool {
+	return row.Waits && sameEra(row.WaitedIn, epoch)
+}
+
+// needsNote reports whether the next leader would wrongly assume that an attempt may have acted.
+func (ac *activities) needsNote(a *attempt) bool {
+	return !hasNote(a.row, ac.epoch) && !atMostOnce(a.row) && !a.row.MayHaveActed && !a.hasIntent() && ac.isUnsent(a)
+}
+
+// planNote is called when an attempt begins to wait.
+func (ac *activities) planNote(a *attempt, kind int) {
+	u, t := &ac.unnoted, taskRef{a.instance.ref, a.id.TaskID}
+	if u.byTask[t] != nil || !ac.needsNote(a) {
+		return
+	}
+	if u.byTask == nil {
+		u.byTask = make(map[taskRef]*list.Element)
+	}
+	u.byTask[t] = u.lines[kind].PushBack(unnotedAttempt{t, kind, ac.uptime + noteAfter[kind]})
+	u.bytes += t.bytes()
+}
+
+// kindOfWait returns the kind for an attempt that joins a queue.
+func (ac *activities) kindOfWait(q *activityQueue, a *attempt) int {
+	switch {
+	case a.refused && a.row.WaitedIn == ac.epoch:
+		return frontWait
+	case q.key.limiter != "" || q.asleep || ac.nobodyRuns(q):
+		return longWait
+	}
+	return slotWait
+}
+
+// noteBackOff is called before the row of a failed attempt is written. The next attempt may begin at next.
+func (ac *activities) noteBackOff(a *attempt, next time.Time) {
+	if !atMostOnce(a.row) && !a.row.MayHaveActed && ac.cfg.atLevel(history.EffectsLevel) {
+		a.row.WaitedIn, a.row.Waits = ac.epoch, next.Sub(ac.now) >= noteAfter[longWait] || ac.handsOver()
+	}
+}
+
+func (ac *activities) notesDue() time.Duration {
+	if u := &ac.unnoted; u.bytes == 0 || u.bytes <= maxUnnotedBytes && !ac.handsOver() {
+		return u.first().due
+	}
+	return atOnce
+}
+
+// writeNotes writes a page of the notes that are due.
+func (ac *activities) writeNotes() error {
+	for n := 0; n < rowsPerPage && ac.notesDue() <= ac.uptime && !ac.logBusy(); n++ {
+		t := ac.unnoted.first().taskRef
+		ac.unnoted.remove(t)
+		addr := partition.NewAddress(ac.cfg.Partition, t.Hub, t.ID)
+		value, err := ac.state.Get(addr.ActivityKey(t.task))
+		if err != nil {
+			return err
+		}
+		if value == nil {
+			continue
+		}
+		a := &attempt{}
+		if in := ac.instances.loaded[t.InstanceRef]; in != nil && in.attempts[t.task] != nil {
+			a = in.attempts[t.task]
+		} else if a.row, err = partition.DecodeActivity(value); err != nil {
+			return err
+		}
+		if ac.needsNote(a) && ac.cfg.atLevel(history.EffectsLevel) {
+			partition.RecordWaits(&ac.state, addr, t.task, a.row, ac.epoch, true)
+		}
+		if err := ac.proposeIfFull(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeNote removes the note of an attempt, if it has one. The attempt must not begin before that is committed.
+func (ac *activities) removeNote(a *attempt) {
+	if hasNote(a.row, ac.epoch) {
+		partition.RecordWaits(&ac.state, a.instance.addr, a.id.TaskID, a.row, ac.epoch, false)
+		ac.serving.notesRemoved = true
+	}
+}
+
+// dispatchNoted is like [activities.recordIntent] for an attempt with a note.
+func (ac *activities) dispatchNoted(a *attempt) bool {
+	q := ac.queueOf(a.id.Hub, a.row)
+	if !ac.hasRoom(q.work, q.options, q.recordingIntent+1) {
+		return false
+	}
+	ac.removeNote(a)
+	q.recordingIntent++
+	a.recordingIntent, a.admitted = true, true
+	ac.setState(a, attemptCommitting)
+	ac.dispatchWhenCommitted(a)
+	return true
+}
+
+// isUnsent reports whether it is certain that no node has got the present attempt.
+func (ac *activities) isUnsent(a *attempt) bool {
+	switch {
+	case a.state == attemptRunning || a.state == attemptFinished || !a.row.Outside.IsZero() || a.hasIntent() && !a.recordingIntent:
+		return false
+	case atMostOnce(a.row):
+		return true
+	}
+	return ac.isFirstDispatch(a.row)
+}
+
+// neverBegan reports whether an activity deserves the mark [history.FailureNotBegun] if it ends now. One with
+// a TaskKey may have run before a rewind.
+func (ac *activities) neverBegan(a *attempt) bool {
+	return ac.isUnsent(a) && !a.row.MayHaveActed && a.row.TaskKey == "" && ac.knowsAllOf(a.instance)
+}
+
+// knowsAllOf reports whether the leader may say that a step of an instance never began. After a backup, the old
+// cluster may have gone on.
+func (b *base) knowsAllOf(in *loadedInstance) bool {
+	return b.cfg.atLevel(history.EffectsLevel) && (b.restored.AnswersSince.IsZero() || in.record.Created.After(b.restored.AnswersSince))
+}
+
+// notBegunIn returns [partition.Turn].NotBegun.
+func (ac *activities) notBegunIn(in *loadedInstance, t partition.Turn) (tasks map[int32]bool, err error) {
+	for _, e := range t.Episode.Decided {
+		timer, ok := e.Body.(*history.TimerCreated)
+		if !ok || timer.Step == nil || timer.Step.Local || timer.Step.Child != "" {
+			continue
+		}
+		if tasks == nil {
+			tasks = failedUnbegun(t.Messages, t.Waiting)
+		}
+		task := timer.Step.TaskID
+		a, err := ac.pending(in, task)
+		switch {
+		case err != nil:
+			return nil, err
+		case tasks[task]:
+		case a != nil:
+			tasks[task] = ac.neverBegan(a)
+		case task > in.record.LastID: // this turn schedules it, too
+			tasks[task] = in.record.Kept == 0 && ac.knowsAllOf(in)
+		}
+	}
+	return tasks, nil
+}
+
+// failedUnbegun returns the activities that have failed without a beginning.
+func failedUnbegun(lists ...[]*partition.InboxMessage) map[int32]bool {
+	tasks := make(map[int32]bool)
+	for _, messages := range lists {
+		for _, m := range messages {
+			if b, ok := m.Event.Body.(*history.TaskFailed); ok && b.Failure.NotBegun() {
+				tasks[b.TaskID] = true
+			}
+		}
+	}
+	return tasks
+}
+
+// onlyQueued reports whether no code of an instance can have run. Outside a queue, a lost episode may have run a
+// local activity.
+func (b *base) onlyQueued(in *loadedInstance) bool {
+	return in.record.Status == history.Pending && in.record.Place.Waits() && b.knowsAllOf(in)
+}

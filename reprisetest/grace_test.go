@@ -1,0 +1,222 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// kiosk is a saga of one step, with a list of what has happened outside. The input of the charge says what each attempt does.
+type kiosk struct {
+	mu   sync.Mutex
+	done []string
+}
+
+var (
+	kioskCharge = reprise.NewActivity[string, int]("charge")
+	kioskRefund = reprise.NewActivity[string, int]("refund")
+	kioskChild  = reprise.NewOrchestrator[string, int]("child")
+	kioskIdle   = reprise.NewOrchestrator[string, int]("idle")
+	kioskOrder  = reprise.NewOrchestrator[string, int]("order")
+	kioskPurse  = reprise.NewEntity[int]("purse")
+	kioskTake   = reprise.NewOperation[string, int](kioskPurse, "take")
+	kioskQueue  = reprise.NewQueue("counter", reprise.InAll(1))
+	kioskLimit  = reprise.NewLimiter("bank", reprise.AtMost(1, time.Hour))
+)
+
+func (b *kiosk) note(what string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.done = append(b.done, what)
+}
+
+func (b *kiosk) read() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.done)
+}
+
+func (b *kiosk) charge(in string) (int, error) {
+	attempt := strings.Count(strings.Join(b.read(), " "), "begin")
+	b.note("begin")
+	switch strings.Fields(in)[attempt] {
+	case "slow":
+		time.Sleep(5 * time.Second)
+		b.note("end")
+	case "unknown":
+		return 0, reprise.ErrOutcomeUnknown
+	case "declined":
+		return 0, errors.New("declined")
+	}
+	return 1, nil
+}
+
+func (b *kiosk) registry(order func(*reprise.Orchestration, string) (int, error)) *reprise.Registry {
+	r := reprise.NewRegistry()
+	reprise.Bind(r, kioskCharge, func(_ context.Context, in string) (int, error) { return b.charge(in) })
+	reprise.Bind(r, kioskTake, func(_ *reprise.EntityContext, _ *int, in string) (int, error) { return b.charge(in) })
+	reprise.Bind(r, kioskRefund, func(context.Context, string) (int, error) { b.note("refund"); return 0, nil })
+	reprise.Bind(r, kioskIdle, func(o *reprise.Orchestration, _ string) (int, error) { return 0, o.Sleep(time.Minute) })
+	reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (int, error) {
+		if _, err := kioskCharge.Call(o, in); err != nil {
+			return 0, err
+		}
+		return kioskCharge.Call(o, in, reprise.OnNodes("no=node"), reprise.ScheduleToStart(time.Second))
+	})
+	reprise.DeclareQueue(r, kioskQueue)
+	reprise.Bind(r, kioskOrder, order)
+	return r
+}
+
+func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
+	const second = time.Second
+	nowhere, limited, timeout := reprise.OnNodes("no=node"), reprise.Uses(kioskLimit), reprise.Timeout(second)
+	retry := reprise.Retry(2, 0)
+	again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return 0, c.Attempt < 2 })
+	later := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Hour, true })
+	usePermit := func(o *reprise.Orchestration) { _, _ = kioskCharge.Call(o, "ok", limited) }
+	fillQueue := func(o *reprise.Orchestration) {
+		kioskIdle.Start(o, "", reprise.InQueue(kioskQueue, ""))
+		_ = o.Sleep(second)
+	}
+	// A step is canceled after two seconds, or at once.
+	for name, c := range map[string]struct {
+		step     reprise.Doer[string, int]
+		before   func(*reprise.Orchestration)
+		in, want string
+		is       error
+		grace    time.Duration
+		atOnce   bool
+	}{
+		"canceled without a node":     {step: kioskCharge.With(nowhere)},
+		"canceled at once":            {step: kioskCharge, atOnce: true},
+		"canceled behind a limiter":   {step: kioskCharge.With(limited, reprise.AtMostOnce()), before: usePermit, want: "begin"},
+		"too late behind a limiter":   {step: kioskCharge.With(limited, reprise.ScheduleToStart(second)), before: usePermit, want: "begin", is: reprise.ErrNotBegun},
+		"never closed":                {step: kioskCharge.With(nowhere, reprise.ScheduleToClose(second)), is: reprise.ErrNotBegun},
+		"canceled in a back-off":      {step: kioskCharge.With(reprise.Retry(2, time.Hour)), in: "declined", want: "begin"},
+		"canceled in the code's wait": {step: kioskCharge.With(later), in: "declined", want: "begin"},
+		"unknown before a back-off":   {step: kioskCharge.With(reprise.Retry(2, time.Hour)), in: "unknown", want: "begin refund"},
+		"unknown before a wait":       {step: kioskCharge.With(later), in: "unknown", want: "begin refund"},
+		"unknown, then not begun":     {step: kioskCharge.With(again, limited, reprise.ScheduleToStart(second)), in: "unknown", want: "begin refund", is: reprise.ErrOutcomeUnknown},
+		"child in a queue":            {step: kioskChild.With(reprise.InQueue(kioskQueue, "")), before: fillQueue, is: reprise.ErrNotBegun},
+		"child passes the error on":   {step: kioskChild, in: "ok", want: "begin refund", is: reprise.ErrTimeout},
+		"canceled operation fails":    {step: kioskTake.On(kioskPurse.Key("a")), atOnce: true, in: "declined", want: "begin"},
+		"canceled operation succeeds": {step: kioskTake.On(kioskPurse.Key("a")), atOnce: true, in: "ok", want: "begin refund"},
+
+		"runs on after a cancellation": {step: kioskCharge, in: "slow", want: "begin end refund"},
+		"runs on after a timeout":      {step: kioskCharge.With(timeout), in: "slow", want: "begin end refund", is: reprise.ErrTimeout},
+		"runs on beside a retry":       {step: kioskCharge.With(timeout, retry), in: "slow ok", want: "begin begin end refund"},
+		"runs on beside RetryWith":     {step: kioskCharge.With(timeout, again), in: "slow ok", want: "begin begin end refund"},
+		"runs on in a child":           {step: kioskChild, in: "slow", want: "begin end refund"},
+		"runs on locally":              {step: kioskCharge.With(timeout, reprise.Local()), grace: 6 * second, in: "slow", want: "begin end refund"},
+		"outlasts the grace":           {step: kioskCharge, grace: second, in: "slow", want: "begin refund end"},
+
+		"RetryWith":      {step: kioskCharge.With(again), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
+		"local retry":    {step: kioskCharge.With(retry, reprise.Local()), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
+		"retried child":  {step: kioskChild.With(retry), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
+		"declined twice": {step: kioskCharge.With(again), in: "declined declined", want: "begin begin"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var b kiosk
+				n := start(t, b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+					saga := reprise.Saga{Grace: c.grace}
+					defer saga.Compensate(o, &err)
+					if c.before != nil {
+						c.before(o)
+					}
+					return 0, o.Within(2*second, func(o *reprise.Orchestration) error {
+						f := reprise.Step(o, &saga, c.step, kioskRefund, in)
+						if c.atOnce {
+							f.Cancel(o)
+						}
+						_, err := f.Await(o)
+						return errors.Join(err, errors.New("sold out"))
+					})
+				}))
+				began := time.Now()
+				_, err := client.Execute(t.Context(), n.Client(), kioskOrder, c.in)
+				if took := time.Since(began); took >= reprise.DefaultGrace {
+					t.Errorf("the saga took %v of simulated time", took)
+				}
+				if c.is != nil && !errors.Is(err, c.is) || c.is != reprise.ErrNotBegun && errors.Is(err, reprise.ErrNotBegun) {
+					t.Errorf("error %q, want %v", err, c.is)
+				}
+				time.Sleep(5 * second)
+				if got := strings.Join(b.read(), " "); got != c.want {
+					t.Errorf("got %q, want %q; error: %v", got, c.want, err)
+				}
+			})
+		})
+	}
+}
+
+func TestAwaitEnd(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var b kiosk
+		n := start(t, b.registry(func(o *reprise.Orchestration, in string) (refunds int, err error) {
+			runs, waits := kioskCharge.Start(o, in), kioskCharge.Start(o, in, reprise.OnNodes("no=node"))
+			_, _ = reprise.All(o, runs, waits)
+			reprise.AwaitEnd(o, time.Hour, runs, waits)
+			for _, f := range []reprise.Future[int]{runs, waits} {
+				if _, err := f.Await(o); !errors.Is(err, reprise.ErrCanceled) {
+					return 0, err
+				} else if !errors.Is(err, reprise.ErrNotBegun) {
+					refunds++
+				}
+			}
+			return refunds, nil
+		}))
+		h, err := client.Run(t.Context(), n.Client(), kioskOrder, "slow", client.WithID("o"), client.WithTimeout(time.Second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		in, err := h.Status(t.Context())
+		if err != nil || len(in.Causes) != 1 || in.Causes[0].State != history.StepRunsOn || in.Causes[0].Name != "charge" {
+			t.Errorf("it waits for %v; %v", in.Causes, err)
+		}
+		crashed := time.Now()
+		n.Crash() // a worker's function runs on, and that of the node is lost
+		refunds, err := h.Result(t.Context())
+		if refunds != 1 || err != nil || time.Since(crashed) > time.Minute || n.host == "w1" && len(b.read()) != 2 {
+			t.Errorf("%d refunds after %v and %v; %v", refunds, time.Since(crashed), b.read(), err)
+		}
+		time.Sleep(5 * time.Second)
+	})
+}
+
+func TestRewindKnowsThatAStepNeverBegan(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var b kiosk
+		limited := reprise.Uses(reprise.NewLimiter("slow", reprise.AtMost(1, 10*time.Second)))
+		n := start(t, b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			_, _ = kioskCharge.Call(o, in, limited)
+			return reprise.Step(o, &saga, kioskCharge.With(limited), kioskRefund, in).Await(o)
+		}))
+		h, err := client.Run(t.Context(), n.Client(), kioskOrder, "ok declined")
+		time.Sleep(3 * time.Second)
+		if err := errors.Join(err, h.Cancel(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Result(t.Context()); !errors.Is(err, reprise.ErrCanceled) {
+			t.Fatal(err)
+		}
+		if err := h.Rewind(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Result(t.Context()); strings.Join(b.read(), " ") != "begin begin" {
+			t.Errorf("got %q; %v", b.read(), err)
+		}
+	})
+}
