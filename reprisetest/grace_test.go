@@ -14,37 +14,37 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// kiosk is a saga of one step, with a list of what has happened outside. The input of the charge says what each attempt does.
-type kiosk struct {
+// graceBank is a saga of one step, with a list of what has happened outside. The input of the charge says what each attempt does.
+type graceBank struct {
 	mu   sync.Mutex
 	done []string
 }
 
 var (
-	kioskCharge = reprise.NewActivity[string, int]("charge")
-	kioskRefund = reprise.NewActivity[string, int]("refund")
-	kioskChild  = reprise.NewOrchestrator[string, int]("child")
-	kioskIdle   = reprise.NewOrchestrator[string, int]("idle")
-	kioskOrder  = reprise.NewOrchestrator[string, int]("order")
-	kioskPurse  = reprise.NewEntity[int]("purse")
-	kioskTake   = reprise.NewOperation[string, int](kioskPurse, "take")
-	kioskQueue  = reprise.NewQueue("counter", reprise.InAll(1))
-	kioskLimit  = reprise.NewLimiter("bank", reprise.AtMost(1, time.Hour))
+	graceCharge = reprise.NewActivity[string, int]("charge")
+	graceRefund = reprise.NewActivity[string, int]("refund")
+	graceChild  = reprise.NewOrchestrator[string, int]("child")
+	graceIdle   = reprise.NewOrchestrator[string, int]("idle")
+	graceOrder  = reprise.NewOrchestrator[string, int]("order")
+	gracePurse  = reprise.NewEntity[int]("purse")
+	graceTake   = reprise.NewOperation[string, int](gracePurse, "take")
+	graceQueue  = reprise.NewQueue("counter", reprise.InAll(1))
+	graceLimit  = reprise.NewLimiter("bank", reprise.AtMost(1, time.Hour))
 )
 
-func (b *kiosk) note(what string) {
+func (b *graceBank) note(what string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.done = append(b.done, what)
 }
 
-func (b *kiosk) read() []string {
+func (b *graceBank) read() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.done)
 }
 
-func (b *kiosk) charge(in string) (int, error) {
+func (b *graceBank) charge(in string) (int, error) {
 	attempt := strings.Count(strings.Join(b.read(), " "), "begin")
 	b.note("begin")
 	switch strings.Fields(in)[attempt] {
@@ -59,32 +59,32 @@ func (b *kiosk) charge(in string) (int, error) {
 	return 1, nil
 }
 
-func (b *kiosk) registry(order func(*reprise.Orchestration, string) (int, error)) *reprise.Registry {
+func (b *graceBank) registry(order func(*reprise.Orchestration, string) (int, error)) *reprise.Registry {
 	r := reprise.NewRegistry()
-	reprise.Bind(r, kioskCharge, func(_ context.Context, in string) (int, error) { return b.charge(in) })
-	reprise.Bind(r, kioskTake, func(_ *reprise.EntityContext, _ *int, in string) (int, error) { return b.charge(in) })
-	reprise.Bind(r, kioskRefund, func(context.Context, string) (int, error) { b.note("refund"); return 0, nil })
-	reprise.Bind(r, kioskIdle, func(o *reprise.Orchestration, _ string) (int, error) { return 0, o.Sleep(time.Minute) })
-	reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (int, error) {
-		if _, err := kioskCharge.Call(o, in); err != nil {
+	reprise.Bind(r, graceCharge, func(_ context.Context, in string) (int, error) { return b.charge(in) })
+	reprise.Bind(r, graceTake, func(_ *reprise.EntityContext, _ *int, in string) (int, error) { return b.charge(in) })
+	reprise.Bind(r, graceRefund, func(context.Context, string) (int, error) { b.note("refund"); return 0, nil })
+	reprise.Bind(r, graceIdle, func(o *reprise.Orchestration, _ string) (int, error) { return 0, o.Sleep(time.Minute) })
+	reprise.Bind(r, graceChild, func(o *reprise.Orchestration, in string) (int, error) {
+		if _, err := graceCharge.Call(o, in); err != nil {
 			return 0, err
 		}
-		return kioskCharge.Call(o, in, reprise.OnNodes("no=node"), reprise.ScheduleToStart(time.Second))
+		return graceCharge.Call(o, in, reprise.OnNodes("no=node"), reprise.ScheduleToStart(time.Second))
 	})
-	reprise.DeclareQueue(r, kioskQueue)
-	reprise.Bind(r, kioskOrder, order)
+	reprise.DeclareQueue(r, graceQueue)
+	reprise.Bind(r, graceOrder, order)
 	return r
 }
 
 func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 	const second = time.Second
-	nowhere, limited, timeout := reprise.OnNodes("no=node"), reprise.Uses(kioskLimit), reprise.Timeout(second)
+	nowhere, limited, timeout := reprise.OnNodes("no=node"), reprise.Uses(graceLimit), reprise.Timeout(second)
 	retry := reprise.Retry(2, 0)
 	again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return 0, c.Attempt < 2 })
 	later := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Hour, true })
-	usePermit := func(o *reprise.Orchestration) { _, _ = kioskCharge.Call(o, "ok", limited) }
+	usePermit := func(o *reprise.Orchestration) { _, _ = graceCharge.Call(o, "ok", limited) }
 	fillQueue := func(o *reprise.Orchestration) {
-		kioskIdle.Start(o, "", reprise.InQueue(kioskQueue, ""))
+		graceIdle.Start(o, "", reprise.InQueue(graceQueue, ""))
 		_ = o.Sleep(second)
 	}
 	// A step is canceled after two seconds, or at once.
@@ -96,37 +96,37 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 		grace    time.Duration
 		atOnce   bool
 	}{
-		"canceled without a node":     {step: kioskCharge.With(nowhere)},
-		"canceled at once":            {step: kioskCharge, atOnce: true},
-		"canceled behind a limiter":   {step: kioskCharge.With(limited, reprise.AtMostOnce()), before: usePermit, want: "begin"},
-		"too late behind a limiter":   {step: kioskCharge.With(limited, reprise.ScheduleToStart(second)), before: usePermit, want: "begin", is: reprise.ErrNotBegun},
-		"never closed":                {step: kioskCharge.With(nowhere, reprise.ScheduleToClose(second)), is: reprise.ErrNotBegun},
-		"canceled in a back-off":      {step: kioskCharge.With(reprise.Retry(2, time.Hour)), in: "declined", want: "begin"},
-		"canceled in the code's wait": {step: kioskCharge.With(later), in: "declined", want: "begin"},
-		"unknown before a back-off":   {step: kioskCharge.With(reprise.Retry(2, time.Hour)), in: "unknown", want: "begin refund"},
-		"unknown before a wait":       {step: kioskCharge.With(later), in: "unknown", want: "begin refund"},
-		"unknown, then not begun":     {step: kioskCharge.With(again, limited, reprise.ScheduleToStart(second)), in: "unknown", want: "begin refund", is: reprise.ErrOutcomeUnknown},
-		"child in a queue":            {step: kioskChild.With(reprise.InQueue(kioskQueue, "")), before: fillQueue, is: reprise.ErrNotBegun},
-		"child passes the error on":   {step: kioskChild, in: "ok", want: "begin refund", is: reprise.ErrTimeout},
-		"canceled operation fails":    {step: kioskTake.On(kioskPurse.Key("a")), atOnce: true, in: "declined", want: "begin"},
-		"canceled operation succeeds": {step: kioskTake.On(kioskPurse.Key("a")), atOnce: true, in: "ok", want: "begin refund"},
+		"canceled without a node":     {step: graceCharge.With(nowhere)},
+		"canceled at once":            {step: graceCharge, atOnce: true},
+		"canceled behind a limiter":   {step: graceCharge.With(limited, reprise.AtMostOnce()), before: usePermit, want: "begin"},
+		"too late behind a limiter":   {step: graceCharge.With(limited, reprise.ScheduleToStart(second)), before: usePermit, want: "begin", is: reprise.ErrNotBegun},
+		"never closed":                {step: graceCharge.With(nowhere, reprise.ScheduleToClose(second)), is: reprise.ErrNotBegun},
+		"canceled in a back-off":      {step: graceCharge.With(reprise.Retry(2, time.Hour)), in: "declined", want: "begin"},
+		"canceled in the code's wait": {step: graceCharge.With(later), in: "declined", want: "begin"},
+		"unknown before a back-off":   {step: graceCharge.With(reprise.Retry(2, time.Hour)), in: "unknown", want: "begin refund"},
+		"unknown before a wait":       {step: graceCharge.With(later), in: "unknown", want: "begin refund"},
+		"unknown, then not begun":     {step: graceCharge.With(again, limited, reprise.ScheduleToStart(second)), in: "unknown", want: "begin refund", is: reprise.ErrOutcomeUnknown},
+		"child in a queue":            {step: graceChild.With(reprise.InQueue(graceQueue, "")), before: fillQueue, is: reprise.ErrNotBegun},
+		"child passes the error on":   {step: graceChild, in: "ok", want: "begin refund", is: reprise.ErrTimeout},
+		"canceled operation fails":    {step: graceTake.On(gracePurse.Key("a")), atOnce: true, in: "declined", want: "begin"},
+		"canceled operation succeeds": {step: graceTake.On(gracePurse.Key("a")), atOnce: true, in: "ok", want: "begin refund"},
 
-		"runs on after a cancellation": {step: kioskCharge, in: "slow", want: "begin end refund"},
-		"runs on after a timeout":      {step: kioskCharge.With(timeout), in: "slow", want: "begin end refund", is: reprise.ErrTimeout},
-		"runs on beside a retry":       {step: kioskCharge.With(timeout, retry), in: "slow ok", want: "begin begin end refund"},
-		"runs on beside RetryWith":     {step: kioskCharge.With(timeout, again), in: "slow ok", want: "begin begin end refund"},
-		"runs on in a child":           {step: kioskChild, in: "slow", want: "begin end refund"},
-		"runs on locally":              {step: kioskCharge.With(timeout, reprise.Local()), grace: 6 * second, in: "slow", want: "begin end refund"},
-		"outlasts the grace":           {step: kioskCharge, grace: second, in: "slow", want: "begin refund end"},
+		"runs on after a cancellation": {step: graceCharge, in: "slow", want: "begin end refund"},
+		"runs on after a timeout":      {step: graceCharge.With(timeout), in: "slow", want: "begin end refund", is: reprise.ErrTimeout},
+		"runs on beside a retry":       {step: graceCharge.With(timeout, retry), in: "slow ok", want: "begin begin end refund"},
+		"runs on beside RetryWith":     {step: graceCharge.With(timeout, again), in: "slow ok", want: "begin begin end refund"},
+		"runs on in a child":           {step: graceChild, in: "slow", want: "begin end refund"},
+		"runs on locally":              {step: graceCharge.With(timeout, reprise.Local()), grace: 6 * second, in: "slow", want: "begin end refund"},
+		"outlasts the grace":           {step: graceCharge, grace: second, in: "slow", want: "begin refund end"},
 
-		"RetryWith":      {step: kioskCharge.With(again), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
-		"local retry":    {step: kioskCharge.With(retry, reprise.Local()), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
-		"retried child":  {step: kioskChild.With(retry), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
-		"declined twice": {step: kioskCharge.With(again), in: "declined declined", want: "begin begin"},
+		"RetryWith":      {step: graceCharge.With(again), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
+		"local retry":    {step: graceCharge.With(retry, reprise.Local()), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
+		"retried child":  {step: graceChild.With(retry), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},
+		"declined twice": {step: graceCharge.With(again), in: "declined declined", want: "begin begin"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
-				var b kiosk
+				var b graceBank
 				n := start(t, b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
 					saga := reprise.Saga{Grace: c.grace}
 					defer saga.Compensate(o, &err)
@@ -134,7 +134,7 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 						c.before(o)
 					}
 					return 0, o.Within(2*second, func(o *reprise.Orchestration) error {
-						f := reprise.Step(o, &saga, c.step, kioskRefund, in)
+						f := reprise.Step(o, &saga, c.step, graceRefund, in)
 						if c.atOnce {
 							f.Cancel(o)
 						}
@@ -143,7 +143,7 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 					})
 				}))
 				began := time.Now()
-				_, err := client.Execute(t.Context(), n.Client(), kioskOrder, c.in)
+				_, err := client.Execute(t.Context(), n.Client(), graceOrder, c.in)
 				if took := time.Since(began); took >= reprise.DefaultGrace {
 					t.Errorf("the saga took %v of simulated time", took)
 				}
@@ -161,9 +161,9 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 
 func TestAwaitEnd(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		var b kiosk
+		var b graceBank
 		n := start(t, b.registry(func(o *reprise.Orchestration, in string) (refunds int, err error) {
-			runs, waits := kioskCharge.Start(o, in), kioskCharge.Start(o, in, reprise.OnNodes("no=node"))
+			runs, waits := graceCharge.Start(o, in), graceCharge.Start(o, in, reprise.OnNodes("no=node"))
 			_, _ = reprise.All(o, runs, waits)
 			reprise.AwaitEnd(o, time.Hour, runs, waits)
 			for _, f := range []reprise.Future[int]{runs, waits} {
@@ -175,7 +175,7 @@ func TestAwaitEnd(t *testing.T) {
 			}
 			return refunds, nil
 		}))
-		h, err := client.Run(t.Context(), n.Client(), kioskOrder, "slow", client.WithID("o"), client.WithTimeout(time.Second))
+		h, err := client.Run(t.Context(), n.Client(), graceOrder, "slow", client.WithID("o"), client.WithTimeout(time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -196,15 +196,15 @@ func TestAwaitEnd(t *testing.T) {
 
 func TestRewindKnowsThatAStepNeverBegan(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		var b kiosk
+		var b graceBank
 		limited := reprise.Uses(reprise.NewLimiter("slow", reprise.AtMost(1, 10*time.Second)))
 		n := start(t, b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
-			_, _ = kioskCharge.Call(o, in, limited)
-			return reprise.Step(o, &saga, kioskCharge.With(limited), kioskRefund, in).Await(o)
+			_, _ = graceCharge.Call(o, in, limited)
+			return reprise.Step(o, &saga, graceCharge.With(limited), graceRefund, in).Await(o)
 		}))
-		h, err := client.Run(t.Context(), n.Client(), kioskOrder, "ok declined")
+		h, err := client.Run(t.Context(), n.Client(), graceOrder, "ok declined")
 		time.Sleep(3 * time.Second)
 		if err := errors.Join(err, h.Cancel(t.Context())); err != nil {
 			t.Fatal(err)
