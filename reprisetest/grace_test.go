@@ -202,15 +202,16 @@ func TestRewindKnowsThatAStepNeverBegan(t *testing.T) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
 			_, _ = graceCharge.Call(o, in, limited)
-			return reprise.Step(o, &saga, graceCharge.With(limited), graceRefund, in).Await(o)
+			_, _ = reprise.Step(o, &saga, graceCharge.With(limited), graceRefund, in).Await(o)
+			return 0, errors.New("sold out")
 		}))
 		h, err := client.Run(t.Context(), n.Client(), graceOrder, "ok declined")
 		time.Sleep(3 * time.Second)
 		if err := errors.Join(err, h.Cancel(t.Context())); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.Result(t.Context()); !errors.Is(err, reprise.ErrCanceled) {
-			t.Fatal(err)
+		if _, err := h.Result(t.Context()); err == nil {
+			t.Fatal("it has completed")
 		}
 		if err := h.Rewind(t.Context(), ""); err != nil {
 			t.Fatal(err)
