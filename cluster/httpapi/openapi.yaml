@@ -300,6 +300,7 @@ components:
         Result: {description: Any JSON value.}
         Reason: {type: string}
         Details: {type: string}
+        Removed: {type: array, items: {$ref: "#/components/schemas/Event"}, description: The events that a rewind has taken out of the history.}
     Purged:
       type: object
       properties:
