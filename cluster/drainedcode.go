@@ -92,7 +92,7 @@ func (n *Node) causesWithDrains(work history.Work, causes []history.Cause) []his
 			c.Reason = "its workers are connected to drained nodes: " + names
 		case c.State == history.CodeUnbound:
 			c.Reason = "no node that takes work can run it; there is other code on drained nodes: " + names
-		case c.State == history.CodeMismatch, c.State == history.CodeStateMismatch, c.State == history.CodeLacksLocal:
+		case c.State == history.CodeMismatch, c.State == history.CodeStateMismatch, c.State == history.CodeLacksLocal, c.State == history.CodePanicked:
 			c.Reason += "; there is other code on drained nodes: " + names
 		}
 	}

@@ -54,7 +54,7 @@ func (m *metrics) all() []prometheus.Collector {
 // parkCauses are the reasons of reprise_parked_total.
 var parkCauses = []partition.ParkCause{
 	partition.Unbound, partition.Nondeterministic, partition.Stuck, partition.Unrecordable, partition.NoRoom,
-	partition.LocalActivityUnbound, partition.EndsProcess, partition.NoMemory,
+	partition.LocalActivityUnbound, partition.EndsProcess, partition.NoMemory, partition.Panicked, partition.CodecFailed,
 }
 
 // expectSeries creates the series that the node may count next. Prometheus takes the first sample of a series as

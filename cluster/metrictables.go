@@ -139,7 +139,7 @@ func collectCounts(to chan<- prometheus.Metric, s leader.Stats, p string) {
 	forMemory := min(int64(s.ParkedForMemory), s.Counts.Parked[partition.NoRoom])
 	s.Counts.Parked[partition.NoRoom] -= forMemory
 	to <- prometheus.MustNewConstMetric(instancesParked, prometheus.GaugeValue, float64(forMemory), p, partition.NoMemory.String())
-	for why, n := range s.Counts.Parked {
+	for why, n := range s.Counts.AllParked() {
 		if why := partition.ParkCause(why); why != partition.NotParked {
 			to <- prometheus.MustNewConstMetric(instancesParked, prometheus.GaugeValue, float64(n), p, why.String())
 		}

@@ -99,6 +99,8 @@ const (
 	CodeUnrecordable CauseState = "unrecordable" // the code decided something that cannot be recorded
 	CodeLacksLocal   CauseState = "lacks-local"  // its node does not bind a local activity that it calls
 	CodeEndsProcess  CauseState = "ends-process" // the code is held, because processes have ended while it ran
+	CodePanicked     CauseState = "panicked"     // the code panicked, and its registry parks such runs
+	CodeCodecFails   CauseState = "codec-fails"  // the codec cannot encode or decode a payload now
 
 	CodeStateMismatch  CauseState = "state-mismatch"  // no code can decode the state of the entity
 	CodeAwaitsRelease  CauseState = "awaits-release"  // only older code runs, which would drop fields of the entity's state

@@ -32,7 +32,7 @@ type WaitCount struct {
 const (
 	TroubleMismatch  = "mismatch"  // the code does not fit the history
 	TroubleUnbound   = "unbound"   // no node or worker runs the code, or its local activity
-	TroubleStuck     = "stuck"     // the code does not return or ends the process, or its decisions cannot be recorded
+	TroubleStuck     = "stuck"     // the code panics, does not return or ends the process, its codec fails, or its decisions cannot be recorded
 	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity, between partitions or for an activity
 	TroublePreflight = "preflight" // new code has not passed preflight; Count is that of its nodes or Go workers
 	TroubleActivity  = "activity"  // an activity or a called operation keeps failing, or no node runs the activity

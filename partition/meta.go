@@ -61,8 +61,24 @@ func (m *Meta) fields(c *pack.Codec) {
 type Counts struct {
 	// Timers is how many timers are armed.
 	Timers int64
-	// Parked is how many instances are parked, by cause.
+	// Parked is how many instances are parked, for the first causes. See [Counts.AllParked].
 	Parked [LocalActivityUnbound + 1]int64
+
+	moreParked [lastCause - LocalActivityUnbound]int64 // the type of Parked is released
+}
+
+// AllParked returns how many instances are parked, by cause.
+func (c *Counts) AllParked() []int64 {
+	return append(append(make([]int64, 0, lastCause+1), c.Parked[:]...), c.moreParked[:]...)
+}
+
+func (c *Counts) addParked(cause int, n int64) {
+	switch {
+	case cause < len(c.Parked):
+		c.Parked[cause] += n
+	case cause <= int(lastCause): // a newer version may know more causes
+		c.moreParked[cause-len(c.Parked)] += n
+	}
 }
 
 // Add adds n if the key is a row of one of the counted tables.
@@ -74,9 +90,7 @@ func (c *Counts) Add(key []byte, n int64) {
 	case TableTimers:
 		c.Timers += n
 	case TableParked:
-		if cause := int(key[tableHeader]); cause < len(c.Parked) {
-			c.Parked[cause] += n
-		}
+		c.addParked(int(key[tableHeader]), n)
 	}
 }
 
@@ -97,7 +111,7 @@ func countsFields(c *pack.Codec, v **Counts) {
 	case c.W != nil && *v == nil:
 		c.W.Nil()
 	case c.W != nil:
-		parked := (*v).Parked[:]
+		parked := (*v).AllParked()
 		for len(parked) > 0 && parked[len(parked)-1] == 0 {
 			parked = parked[:len(parked)-1]
 		}
@@ -112,8 +126,8 @@ func countsFields(c *pack.Codec, v **Counts) {
 			switch rows := c.R.Int(); {
 			case i == 0:
 				(*v).Timers = rows
-			case i <= len((*v).Parked): // a newer version may know more causes
-				(*v).Parked[i-1] = rows
+			default:
+				(*v).addParked(i-1, rows)
 			}
 		}
 	}

@@ -21,6 +21,10 @@ const (
 	Unrecordable         ParkCause = 4 // the code decided something that cannot be recorded
 	NoRoom               ParkCause = 5 // an entity or a lane to which the code sends is full
 	LocalActivityUnbound ParkCause = 6 // the node that binds the code does not bind its local activity
+	Panicked             ParkCause = 7 // the code panicked; from format level 6
+	CodecFailed          ParkCause = 8 // the codec failed; from format level 6
+
+	lastCause = CodecFailed
 )
 
 // String returns the name of the cause. Metrics and stored texts contain the names, so they never
@@ -43,6 +47,10 @@ func (c ParkCause) String() string {
 		return "crowded"
 	case LocalActivityUnbound:
 		return "incomplete"
+	case Panicked:
+		return "panicked"
+	case CodecFailed:
+		return "codec"
 	case NoMemory:
 		return "memory"
 	}

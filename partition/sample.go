@@ -118,7 +118,7 @@ func (g parkedGroup) size() int64 { return int64(len(g.ids)) }
 func (s Sample) parked(r Reader) (groups []parkedGroup, all bool, err error) {
 	all = true
 	keys := s.Records * keysPerRecord
-	for cause := Unbound; cause <= LocalActivityUnbound; cause++ {
+	for cause := Unbound; cause <= lastCause; cause++ {
 		from, to := ParkedRange(s.Partition, cause)
 		for names := 0; ; names++ {
 			g, read, err := s.firstParked(r, from, to, max(keys/2, keysPerRecord))

@@ -170,6 +170,10 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 		}
 	case Unrecordable:
 		t.Kind, t.Title = history.TroubleStuck, code+" decides something that cannot be recorded"
+	case Panicked:
+		t.Kind, t.Title = history.TroubleStuck, code+" panics"
+	case CodecFailed:
+		t.Kind, t.Title = history.TroubleStuck, code+" waits for its codec"
 	case NoRoom:
 		t.Kind, t.Title, t.Name = history.TroubleCapacity, "no room for the messages of orchestrations", ""
 		t.Filter, t.Exact = history.Filter{WaitsFor: history.WaitsForCapacity.String()}, !entities

@@ -140,7 +140,7 @@ func isFinal(err error) bool {
 func refusalsOf(err error) int {
 	entity, ok := errors.AsType[*history.UnfitError](err)
 	unbound := errors.Is(err, leader.ErrUnbound) && !errors.Is(err, leader.ErrNoLocal) && !errors.Is(err, leader.ErrWithheld)
-	if ok && entity.Kind != history.UnfitCodec || unbound || unfit(err) || errors.Is(err, leader.ErrNoHandler) {
+	if ok && entity.Kind != history.UnfitCodec || unbound || unfit(err) || errors.Is(err, leader.ErrNoHandler) || errors.Is(err, leader.ErrPanicked) {
 		return maxRefusals
 	}
 	return 1
@@ -165,6 +165,10 @@ func weightOf(err error) int {
 		return 0
 	case errors.Is(err, errSilent):
 		return passing
+	case errors.Is(err, leader.ErrCodec): // that host may be able to run it soon
+		return 6
+	case errors.Is(err, leader.ErrPanicked):
+		return 5
 	case errors.Is(err, leader.ErrNoHandler):
 		return 4
 	case errors.Is(err, leader.ErrNoMemory):

@@ -66,6 +66,8 @@ var codes = []struct {
 	{6, leader.ErrOverloaded},
 	{7, leader.ErrTooLarge},
 	{8, leader.ErrInvalid},
+	{62, leader.ErrPanicked}, // these two before ErrNoLocal, which they also are
+	{63, leader.ErrCodec},
 	{21, leader.ErrNoLocal}, // before ErrUnbound, which it also is
 	{9, leader.ErrUnbound},
 	{10, leader.ErrStale},

@@ -18,6 +18,8 @@ var workerErrors = []struct {
 	code byte
 	err  error
 }{
+	{6, contract.ErrPanicked},
+	{7, contract.ErrCodec},
 	{1, contract.ErrNoLocal},
 	{2, contract.ErrWithheld},
 	{3, contract.ErrUnbound},

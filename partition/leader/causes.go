@@ -127,6 +127,8 @@ var codeStates = map[partition.ParkCause]history.CauseState{
 	partition.Stuck:                history.CodeStuck,
 	partition.Unrecordable:         history.CodeUnrecordable,
 	partition.LocalActivityUnbound: history.CodeLacksLocal,
+	partition.Panicked:             history.CodePanicked,
+	partition.CodecFailed:          history.CodeCodecFails,
 }
 
 // entityStates replace codeStates for entities.

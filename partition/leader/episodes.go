@@ -360,7 +360,7 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 		in.suspect.turns = suspectTurns
 		return ep.instances.retryLater(in)
 	case errors.Is(j.err, ErrNoLocal):
-		return ep.parking.parkAfter(j, partition.LocalActivityUnbound, j.err.Error())
+		return ep.parking.parkAbandoned(j)
 	case errors.Is(j.err, ErrUnbound):
 		return ep.parking.parkAfter(j, partition.Unbound, j.err.Error())
 	case errors.As(j.err, &unfit):

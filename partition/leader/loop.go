@@ -118,6 +118,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.belowStage(freeze.EndingActivities, l.entityWaits.due), l.entityWaits.scanPage},
 		{l.entityWaits.retryDue, l.entityWaits.retryParked},
 		{l.memoryLines.due, l.memoryLines.step},
+		{l.trials.codecRoundDue, l.trials.beginCodecRound},
 		{l.trials.due, l.trials.step},
 		{l.activities.due, l.activities.recoverPage},
 		{l.activities.heldDue, l.activities.checkHeld},

@@ -65,7 +65,10 @@ func (pk *parking) parkUntilRoom(in *loadedInstance, e *noRoomError) error {
 func (pk *parking) parkAfter(j *job, why partition.ParkCause, reason string) error {
 	in := j.instance
 	var programs []string
-	if why != partition.Unbound {
+	switch {
+	case why == partition.CodecFailed:
+		programs = []string{anyProgram}
+	case why != partition.Unbound:
 		programs = pk.programsFor(why, in.record.Name)
 	}
 	// The flag is read after the programs: if they are newer than the job, it was set before.

@@ -29,6 +29,7 @@ type trials struct {
 	trial  *trial        // runs now; nil: none
 	next   time.Duration // when the next one may begin, by the loop's uptime
 	stuck  map[string]stuckTrials
+	codec  codecRounds
 }
 
 // stuckTrials are the latest trials of an orchestrator or entity whose code did not yield.
@@ -62,7 +63,9 @@ const restFactor = 9
 const maxDoublings = 10
 
 // codeCauses are the causes that other code may end.
-var codeCauses = []partition.ParkCause{partition.Nondeterministic, partition.Stuck, partition.Unrecordable, partition.LocalActivityUnbound}
+var codeCauses = []partition.ParkCause{
+	partition.Nondeterministic, partition.Stuck, partition.Unrecordable, partition.LocalActivityUnbound, partition.Panicked, partition.CodecFailed,
+}
 
 // restart plans to try all instances that are parked because of their code.
 func (tr *trials) restart() error {
@@ -213,7 +216,9 @@ func (tr *trials) end() {
 // next page. At the end, it sets the beginning of the range to nil.
 func (tr *trials) nextOf(r *trialRange) (*loadedInstance, error) {
 	programs := tr.parking.programsFor(r.Cause, r.Name)
-	keys, next, err := tr.parking.nextParked(r.from, r.to, 1, func(tried []string) bool { return r.all || isNewTo(programs, tried) })
+	keys, next, err := tr.parking.nextParked(r.from, r.to, 1, func(tried []string) bool {
+		return r.all || isNewTo(programs, tried) || slices.Contains(tried, anyProgram)
+	})
 	r.from = next
 	if err != nil || len(keys) == 0 {
 		return nil, err

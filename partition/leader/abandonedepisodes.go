@@ -1,0 +1,74 @@
+package leader
+
+import (
+	"errors"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// Errors of an episode that its code has abandoned. Each is also an [ErrNoLocal].
+var (
+	// ErrPanicked parks the instance until another program can continue it.
+	ErrPanicked = contract.ErrPanicked
+	// ErrCodec parks the instance, and the leader tries it again after a pause.
+	ErrCodec = contract.ErrCodec
+)
+
+// parkAbandoned parks an instance whose job got an [ErrNoLocal].
+func (pk *parking) parkAbandoned(j *job) error {
+	cause := partition.LocalActivityUnbound
+	switch known := pk.cfg.atLevel(history.EffectsLevel); {
+	case errors.Is(j.err, ErrCodec) && !known:
+		pk.logger.Warn("codec failed, and the episode will run again", "instance", j.instance.addr.String(), "error", j.err)
+		return pk.instances.retryLater(j.instance)
+	case errors.Is(j.err, ErrCodec):
+		cause = partition.CodecFailed
+		pk.trials.planCodecRound()
+	case errors.Is(j.err, ErrPanicked) && known:
+		cause = partition.Panicked
+	}
+	return pk.parkAfter(j, cause, j.err.Error())
+}
+
+// anyProgram stands in the row of a parked instance in place of the programs, if they say nothing about its next
+// trial. Each round of [trials] includes such an instance.
+const anyProgram = "any program"
+
+// The pause between two rounds of trials of the instances whose codec has failed. It doubles while some are left.
+const (
+	firstCodecPause   = time.Second
+	longestCodecPause = time.Minute
+)
+
+// codecRounds says when those instances are tried again.
+type codecRounds struct {
+	pause time.Duration // 0: no round is planned
+	next  time.Duration // by the loop's uptime
+}
+
+func (tr *trials) planCodecRound() {
+	if tr.codec.pause == 0 {
+		tr.codec = codecRounds{firstCodecPause, tr.uptime + firstCodecPause}
+	}
+}
+
+func (tr *trials) codecRoundDue() time.Duration {
+	if tr.codec.pause == 0 {
+		return never
+	}
+	return tr.codec.next
+}
+
+func (tr *trials) beginCodecRound() error {
+	ranges, err := tr.rangesIn(partition.ParkedRange(tr.cfg.Partition, partition.CodecFailed))
+	tr.add(ranges)
+	pause := min(2*tr.codec.pause, longestCodecPause)
+	if len(ranges) == 0 {
+		pause = 0
+	}
+	tr.codec = codecRounds{pause, tr.uptime + pause}
+	return err
+}
