@@ -44,6 +44,9 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 			})
 		}))
 	program := func(h *engine.Handle) (history.Payload, *history.Failure) {
+		if r.parks {
+			h.ParkOnPanic()
+		}
 		o := newOrchestration(h, r)
 		var output history.Payload
 		var err error

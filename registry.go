@@ -25,6 +25,7 @@ type Registry struct {
 	codec    Codec
 	logger   *slog.Logger
 	matching Matching
+	parks    bool // see [ParkOnPanic]
 	// Interceptors, the outermost first.
 	aroundOrchestrators []OrchestratorInterceptor
 	aroundActivities    []ActivityInterceptor
@@ -56,6 +57,14 @@ func WithCodec(c Codec) RegistryOption { return func(r *Registry) { r.codec = c 
 // is slog.Default.
 func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.logger = l } }
 
+// ParkOnPanic makes a panic in orchestrator code park its instance. Nothing fails, and no [Saga] undoes anything. The
+// instance continues by itself when a repaired program, or the previous one, runs on a node or a worker. If it should
+// fail instead, use "reprise let-fail".
+//
+// This covers coroutines, update handlers, undo functions and deferred functions. It does not cover activities,
+// operations of entities, query handlers and update checks. A turn that exceeds a limit still fails.
+func ParkOnPanic() RegistryOption { return func(r *Registry) { r.parks = true } }
+
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
 	r := &Registry{codec: JSON, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
@@ -74,7 +83,7 @@ func (r *Registry) With(more *Registry) *Registry {
 	defer more.mu.Unlock()
 	both := NewRegistry(WithCodec(r.codec), WithLogger(r.logger), WithMatching(r.matching))
 	both.errs, both.schedules = slices.Concat(r.errs, more.errs), slices.Concat(r.schedules, more.schedules)
-	both.queues = slices.Concat(r.queues, more.queues)
+	both.queues, both.parks = slices.Concat(r.queues, more.queues), r.parks
 	for _, from := range []*Registry{r, more} {
 		both.errs = append(both.errs, takenTwice("orchestration", both.orchestrators, from.orchestrators)...)
 		both.errs = append(both.errs, takenTwice("activity", both.activities, from.activities)...)

@@ -130,6 +130,9 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	// In a deferred function of the user, recover returns nil, and the panic goes on after
 	// that function. It also returns nil while the execution is unloaded.
 	panicked := recover()
+	if o.h.ParksInsteadOfUndo(panicked) {
+		return
+	}
 	goesOn := panicked == nil && len(s.steps) > 0 && engine.Panics() > s.panics && o.h.Patched(undoesAfterPanic)
 	if panicked == nil && !goesOn {
 		if broken, ok := searchable(*err).(*PanicError); ok && error(broken) != *err && o.h.Patched(undoesAfterBrokenError) {
@@ -250,7 +253,7 @@ func (s *Saga) compensate(o *Orchestration) error {
 // undone undoes a step. It recovers a panic, so that the other steps are still undone.
 func undone(o *Orchestration, step sagaStep) (err error) {
 	defer func() {
-		if v := recover(); v != nil {
+		if v := recover(); v != nil && !o.h.ParksInsteadOfUndo(v) {
 			err = &PanicError{Value: guard.Text(v), Stack: engine.PanicStack()}
 		}
 	}()

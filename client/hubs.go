@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -57,11 +58,15 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 	if settings != nil {
 		req.Settings = wire.FromHubSettings(*settings)
 	}
-	if len(fields) == 0 && settings != nil && settings.EncryptTo != "" {
-		// A node of release 0.3 would drop the keys without notice. It refuses the name of their field.
+	if len(fields) == 0 && settings != nil && (settings.EncryptTo != "" || settings.ParkNondeterministic) {
+		// An older node would drop these settings without notice. It refuses the names of their fields.
 		fields = []history.HubField{
 			history.HubRetainCompleted, history.HubRetainFailed, history.HubRetainCanceled, history.HubRetainTerminated, history.HubArchive,
 			history.HubEncryptTo, history.HubStartsPerSecond, history.HubOpenInstances, history.HubStoredBytes, history.HubConcurrentActivities,
+		}
+		err := c.SetTaskHub(ctx, name, settings, append(fields, history.HubParkNondeterministic)...)
+		if settings.ParkNondeterministic || !errors.Is(err, ErrInvalid) { // or it may be of release 0.4, and know the others
+			return err
 		}
 	}
 	if len(fields) > 0 {

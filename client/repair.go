@@ -64,3 +64,15 @@ func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *repris
 	_, err := ask(ctx, c, what, reprisev1.NewRepairServiceClient, reprisev1.RepairServiceClient.ResolveActivity, req)
 	return err
 }
+
+// LetFail lets an orchestration fail that is parked because of [reprise.ParkOnPanic], or because of
+// [history.HubSettings].ParkNondeterministic. Its code runs again as without that option, so its sagas undo their
+// steps. If an update handler has panicked, only that update fails.
+//
+// LetFail returns when the request is committed. The error is [ErrStale] if the orchestration is not parked for one
+// of these reasons.
+func (c *Client) LetFail(ctx context.Context, id history.InstanceID) error {
+	what := c.changes(id, "let-fail", "let %q fail", id)
+	_, err := ask(ctx, c, what, reprisev1.NewParkedServiceClient, reprisev1.ParkedServiceClient.LetFail, &reprisev1.LetFailRequest{InstanceId: string(id)})
+	return err
+}

@@ -106,6 +106,11 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 		if err := n.checkArchiveKeys(settings.EncryptTo); err != nil {
 			return err
 		}
+		if settings.ParkNondeterministic {
+			if err := n.layouts.NeedsLevel(layout.EffectsLevel, "parking for nondeterminism errors"); err != nil {
+				return err
+			}
+		}
 		if _, err := settings.With(*settings, fields...); err != nil { // so each field exists
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}

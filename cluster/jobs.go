@@ -50,6 +50,11 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
 		r.Filter.Created.To = r.Identity.Sent // not those that the job itself starts
 	}
+	if r.Change.Action == history.LetFail {
+		if err := n.canLetFail(ctx); err != nil {
+			return 0, err
+		}
+	}
 	counts, err := n.CountInstances(ctx, CountQuery{Hub: r.Hub, Filter: r.Filter})
 	if err != nil {
 		return 0, err
@@ -144,6 +149,8 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 		}
 		_, err = n.Restart(ctx, RestartRequest{Instance: of, As: as, Execution: execution, Identity: who})
 		return err
+	case history.LetFail:
+		return n.LetFail(ctx, leader.LetFailRequest{Instance: of, Identity: who})
 	case history.Raise:
 		return n.Raise(ctx, leader.RaiseRequest{Instance: of, Name: c.Event, Data: c.Data, Identity: who})
 	}
@@ -179,7 +186,7 @@ func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader
 // jobError says what the error of a change means for a job.
 func jobError(ctx context.Context, err error) error {
 	switch {
-	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded):
+	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
 		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), ctx.Err() != nil && err != nil:

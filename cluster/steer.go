@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -21,6 +22,22 @@ func (n *Node) Suspend(ctx context.Context, req leader.SuspendRequest) error {
 func (n *Node) Resume(ctx context.Context, req leader.ResumeRequest) error {
 	_, err := route.Resume.Invoke(ctx, n.router, req)
 	return err
+}
+
+// LetFail lets an instance fail that is parked instead. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.LetFail].
+func (n *Node) LetFail(ctx context.Context, req leader.LetFailRequest) error {
+	if err := n.canLetFail(ctx); err != nil {
+		return err
+	}
+	_, err := route.LetFail.Invoke(ctx, n.router, req)
+	return err
+}
+
+func (n *Node) canLetFail(ctx context.Context) error {
+	if err := n.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	return n.layouts.NeedsLevel(layout.EffectsLevel, "letting a parked orchestration fail")
 }
 
 // RestartRequest starts an instance again, with its old input.

@@ -55,6 +55,7 @@ func (n *Node) prepareWorkers() {
 		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
 		Processes: n.members.Processes, Gone: n.members.Gone, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		GoWorkers: n.gateway.Workers, GoWorkerOf: n.gateway.WorkerOf, Changed: n.workersChanged, Room: func() { n.runner.WorkersHaveRoom() },
+		Hub: n.layouts.Hub,
 		Retry: func() {
 			for _, l := range n.replicas.Leaders() {
 				l.RetryOnWorkers()

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"slices"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
@@ -36,6 +37,9 @@ func loadInstance(ctx context.Context, v *visit) (any, error) {
 	view := instance{Instance: in, Past: func() *past { return v.pastOf(ctx, in) }}
 	for _, action := range instanceActions {
 		view.Actions = append(view.Actions, offer{action, refusals[action]})
+	}
+	if slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
+		view.Actions = append(view.Actions, offer{history.LetFail, refusals[history.LetFail]})
 	}
 	if view.Streams, err = loadStreams(ctx, v); err != nil {
 		return nil, err

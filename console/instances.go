@@ -112,6 +112,9 @@ func (l instances) Actions() (all []history.Action) {
 			all = append(all, action)
 		}
 	}
+	if l.Filter.WaitsFor == history.WaitsForCode.String() {
+		all = append(all, history.LetFail)
+	}
 	return all
 }
 

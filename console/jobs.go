@@ -110,6 +110,7 @@ func describeFailures(counts map[string]int64) (lines []string) {
 // effects say what a job does to each instance.
 var effects = map[history.Action]string{
 	history.Raise:     "Each one gets the event.",
+	history.LetFail:   "Those that are parked for a panic, or for the nondeterminism error of an SDK, fail. Their sagas undo their steps.",
 	history.Suspend:   "Their code stops until you resume them. Events wait meanwhile.",
 	history.Resume:    "Their code runs again, with all that has arrived meanwhile.",
 	history.Cancel:    "Their code is asked to end, and can clean up first.",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
@@ -19,7 +20,7 @@ func verb(action history.Action) string {
 	if action == history.Raise {
 		return "Raise event"
 	}
-	return capital(string(action))
+	return capital(strings.ReplaceAll(string(action), "-", " "))
 }
 
 // planChange begins the plan of a change, for one orchestration or for many.
@@ -42,6 +43,8 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 		} else {
 			p.Verb = fmt.Sprintf("Raise %q", change.Event)
 		}
+	case history.LetFail:
+		p.Danger, p.Fields = true, nil
 	case history.Terminate, history.Purge:
 		p.Danger, change.Recursive = true, variant("recursive", "Include the children", "Leave the children out")
 		if change.Recursive {
@@ -95,6 +98,8 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 		err = c.Suspend(ctx, id, change.Reason)
 	case history.Resume:
 		err = c.Resume(ctx, id, change.Reason)
+	case history.LetFail:
+		err = c.LetFail(ctx, id)
 	case history.Cancel:
 		err = client.Cancel(ctx, c, id, client.Reason(change.Reason))
 	case history.Terminate:

@@ -46,6 +46,12 @@ var newForms = []struct {
 		_, err := api.ListPage(ctx, client.Filter{}, client.WithPageSize(1))
 		return err
 	}},
+	{"letting a parked instance fail", 6, func(ctx context.Context, api *client.Client) error {
+		if err := api.LetFail(ctx, "nobody"); !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		return nil
+	}},
 	{"an overview", 4, func(ctx context.Context, api *client.Client) error {
 		_, err := api.Overview(ctx)
 		return err

@@ -23,6 +23,7 @@ type coroutine struct {
 	ended bool
 
 	purpose purpose
+	panic   runningPanic
 }
 
 // CoroutinePanic is the value with which the orchestrator panics, where it waits, after
@@ -92,7 +93,7 @@ func (h *Handle) EndCoroutines(cancel func(), panicked func(*CoroutinePanic)) {
 		}
 		return c.ended
 	})
-	if len(x.coroutines) == 0 || !h.Patched(coroutinesEnd) {
+	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.Patched(coroutinesEnd) {
 		return
 	}
 	x.endPanicked = panicked
@@ -112,7 +113,7 @@ const maxRefusedAtEnd = 1000
 func (h *Handle) endLoop() {
 	if x := h.x; x.endPanicked != nil && x.cancel.refused >= maxRefusedAtEnd && !x.unwinding {
 		x.cancel.refused = 0
-		panic(fmt.Sprintf("reprise: endless loop after the end of the orchestrator: a coroutine ignored %d errors in a row that say so, the last one at %s; return the error of the wait or of the step",
+		x.panicForLimit(fmt.Sprintf("reprise: endless loop after the end of the orchestrator: a coroutine ignored %d errors in a row that say so, the last one at %s; return the error of the wait or of the step",
 			maxRefusedAtEnd, callSite()))
 	}
 }
@@ -122,7 +123,7 @@ func (x *Execution) runCoroutine(c *coroutine, yield func(struct{}) bool, fn fun
 	c.yield = yield
 	c.goroutine = goroutine.Current()
 	defer func() {
-		if v := recover(); v != nil && !x.unwinding && x.err == nil {
+		if v := recover(); v != nil && !x.parksPanic(v) && !x.unwinding && x.err == nil {
 			x.panicked = &CoroutinePanic{Value: guard.Text(v), Stack: PanicStack()}
 		}
 	}()
@@ -174,6 +175,7 @@ func (x *Execution) resumeCoroutine(c *coroutine) {
 	if p := x.panicked; p != nil {
 		x.panicked = nil
 		if x.endPanicked == nil {
+			x.main.panic = c.panic
 			panic(p)
 		}
 		x.endPanicked(p)

@@ -53,6 +53,8 @@ type Execution struct {
 	endPanicked func(*CoroutinePanic)
 	// onPanic is the function of [Handle.OnPanic]; it may be nil.
 	onPanic func(*history.Failure) *history.Failure
+	// panics says whether a panic parks the execution.
+	panics panicPolicy
 	// leavesStuck is true while [Handle.EndCoroutines] waits: a deadlock ends that wait.
 	leavesStuck bool
 	// foreign has the uses of the handle on foreign goroutines.

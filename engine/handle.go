@@ -174,9 +174,18 @@ func (h *Handle) Wait(ready func() bool) {
 		}
 		panic("reprise: an update handler must not wait; receive the update in the orchestrator instead, and reply to it there")
 	}
+	panicking := x.notePanic(nil)
+	if panicking {
+		p := &x.current.panic
+		p.waits = true
+		defer func() { p.waits = false }()
+	}
 	for {
 		if x.unwinding {
 			runtime.Goexit()
+		}
+		if panicking && x.stopForPanic() || x.err != nil {
+			x.blockForever()
 		}
 		x.failIfForeign()
 		h.skipUnread()
@@ -232,6 +241,7 @@ func (h *Handle) start(body history.Body, p *Promise) *Promise {
 // decide records a decision and returns its ID. If the code differs from the history,
 // decide does not return.
 func (h *Handle) decide(body history.Body) int32 {
+	h.x.notePanicDecides()
 	h.checkRoom(body)
 	h.x.prepare(body)
 	if h.MayRepeat() {

@@ -59,6 +59,9 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	if !x.onOwnGoroutine() {
 		x.refuseForeign("reprise: an orchestrator ran a local activity on a goroutine made with the go statement; use Orchestration.Go instead")
 	}
+	if x.parksPanic(nil) || x.err != nil {
+		x.blockForever()
+	}
 	h.keepDenial(&task.LocalTaskRun)
 	if task.Attempt <= 1 {
 		task.Attempt, task.ID = 1, x.nextID

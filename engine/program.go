@@ -18,11 +18,14 @@ func (x *Execution) runProgram(yield func(struct{}) bool) {
 	defer func() {
 		v := recover()
 		switch {
+		case v != nil && x.parksPanic(v):
 		case x.unwinding || x.err != nil || returned:
 		case v != nil:
 			x.finish(failed(x.panicFailure(v)))
 		default:
-			x.finish(failed(&history.Failure{Type: history.FailurePanic, Message: "the orchestrator called runtime.Goexit"}))
+			if f := (&history.Failure{Type: history.FailurePanic, Message: "the orchestrator called runtime.Goexit"}); !x.parksFailure(f) {
+				x.finish(failed(f))
+			}
 			// Goexit would spread to the caller of next. So this goroutine waits for Close.
 			x.main.yield(struct{}{})
 			x.unwinding = true
@@ -37,6 +40,9 @@ func (x *Execution) runProgram(yield func(struct{}) bool) {
 	var failure *history.Failure
 	CallUser(func() { result, failure = x.program(&Handle{x}) })
 	returned = true
+	if use := x.firstForeignUse(); use != nil && x.parksFailure(use.failure()) {
+		return
+	}
 	if x.continueAsNew != nil && failure == nil {
 		x.finish(x.continueAsNew)
 		return

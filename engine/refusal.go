@@ -31,7 +31,7 @@ func (h *Handle) checkRoom(decision history.Body) {
 	}
 	h.x.refusal, h.x.refused = "", true
 	h.decide(&history.PatchApplied{Patch: refusedStart + reason})
-	panic(&tooLarge{reason})
+	h.x.panicForLimit(&tooLarge{reason})
 }
 
 // refusalOf returns why the code must not make the decision; "" if it may.

@@ -106,11 +106,14 @@ func callSite() string {
 		if !isUsers(f) {
 			return true
 		}
-		file := f.File[strings.LastIndexByte(f.File, '/')+1:]
-		site = file + ":" + strconv.Itoa(f.Line)
+		site = siteOf(f)
 		return false
 	})
 	return site
+}
+
+func siteOf(f runtime.Frame) string {
+	return f.File[strings.LastIndexByte(f.File, '/')+1:] + ":" + strconv.Itoa(f.Line)
 }
 
 // callerStack returns the user's part of the calling goroutine's stack, and whether the

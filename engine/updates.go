@@ -139,12 +139,15 @@ func (x *Execution) handlerPromise(q *queue) *Promise {
 		u := p.Update()
 		x.updates.open = append(x.updates.open, u)
 		x.inHandler = true
+		outer := x.current.panic
 		defer func() {
 			x.inHandler = false
 			if v := recover(); v != nil && !x.unwinding {
+				x.parkHandler(v, u)
 				failure := x.panicFailure(v)
 				failure.NonRetriable = true
 				(&Handle{x}).reply(u, nil, failure)
+				x.current.panic = outer
 			}
 		}()
 		CallUser(func() { q.handle(u) })

@@ -116,6 +116,11 @@ func (c Cause) Withheld() bool {
 	return c.Kind == WaitsForCode && strings.HasSuffix(c.Reason, WithheldReason)
 }
 
+// MayLetFail reports whether an instance is parked instead of failing, so that [LetFail] applies to it.
+func (c Cause) MayLetFail() bool {
+	return c.Kind == WaitsForCode && (c.State == CodePanicked || c.State == CodeMismatch && c.OnWorker)
+}
+
 // TurnQueued is the state of an instance that waits for its turn behind others. The kind is [WaitsForTurn], and the
 // reason says what else waits.
 const TurnQueued CauseState = "queued"

@@ -37,6 +37,7 @@ const (
 	Rewind    Action = "rewind"
 	Restart   Action = "restart"
 	Purge     Action = "purge"
+	LetFail   Action = "let-fail"
 )
 
 // RetryNow ends the back-off of one activity. It has a [Preview], but no job can do it.
@@ -61,6 +62,7 @@ var (
 		Rewind:    {of: []Status{Failed}},
 		Restart:   {of: ended, newIDs: true},
 		Purge:     {of: ended, recursive: true},
+		LetFail:   {of: live},
 	}
 )
 
@@ -104,6 +106,9 @@ func (c Change) Validate() error {
 func (c Change) Fitting(f Filter) (Filter, error) {
 	if err := c.Validate(); err != nil {
 		return f, err
+	}
+	if c.Action == LetFail && f.WaitsFor == "" {
+		f.WaitsFor = WaitsForCode.String()
 	}
 	possible := actions[c.Action].of
 	switch {

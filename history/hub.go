@@ -19,6 +19,9 @@ type HubSettings struct {
 	// EncryptTo has the public keys of age for which the archive is encrypted, separated by spaces. Empty: it
 	// is plain.
 	EncryptTo string `json:"encryptTo,omitempty"`
+	// ParkNondeterministic parks an orchestration that one of Microsoft's SDKs wants to fail because its code does not
+	// fit the history.
+	ParkNondeterministic bool `json:"parkNondeterministic,omitempty"`
 }
 
 // Retention says for how long ended instances stay, by their status. 0: until somebody purges them.
@@ -59,6 +62,7 @@ const (
 	HubOpenInstances        HubField = "open_instances"
 	HubStoredBytes          HubField = "stored_bytes"
 	HubConcurrentActivities HubField = "concurrent_activities"
+	HubParkNondeterministic HubField = "park_nondeterministic"
 )
 
 // With returns the settings with some fields of others.
@@ -85,6 +89,8 @@ func (s HubSettings) With(others HubSettings, fields ...HubField) (HubSettings, 
 			s.Limits.StoredBytes = others.Limits.StoredBytes
 		case HubConcurrentActivities:
 			s.Limits.ConcurrentActivities = others.Limits.ConcurrentActivities
+		case HubParkNondeterministic:
+			s.ParkNondeterministic = others.ParkNondeterministic
 		default:
 			return s, fmt.Errorf("task hubs have no setting %.40q", string(field))
 		}

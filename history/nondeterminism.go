@@ -1,6 +1,9 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // A NondeterminismError says that the code, replayed against the recorded history, decided
 // something else than before. The instance is parked, and nothing of the episode is
@@ -31,4 +34,19 @@ func (e *NondeterminismError) Error() string {
 	}
 	return fmt.Sprintf("nondeterministic orchestrator: at event %d the history says: %s; the code does: %s (at %s)",
 		e.EventIndex+1, side(e.Recorded), side(e.Decided), e.Site)
+}
+
+// IsSDKMismatch reports whether f has the type with which one of Microsoft's SDKs says that code does not fit a
+// history. Its causes do not count: they are failures of children and activities. f may be nil.
+func (f *Failure) IsSDKMismatch() bool {
+	if f == nil {
+		return false
+	}
+	switch f.Type[strings.LastIndexByte(f.Type, '.')+1:] { // some SDKs add the package
+	case "NonDeterminismError", // JavaScript, Python
+		"NonDeterministicOrchestrationException", // .NET
+		"NonDeterministicOrchestratorException":  // Java
+		return true
+	}
+	return false
 }

@@ -36,6 +36,8 @@ type Record struct {
 	// StartArmed is set while the timer of a scheduled start is armed.
 	StartArmed bool
 	Parked     Parked
+	// LetFail is set if an operator wants the failure that had parked the instance; see [LetFail].
+	LetFail bool
 	// CustomStatus is 0 if there is no custom status, and otherwise 1 more than its size. Older programs write a hash.
 	CustomStatus uint64
 	Tags         map[string]string
@@ -129,7 +131,7 @@ func (r *Record) Encode() []byte {
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
-			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != ""))
+			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -218,6 +220,7 @@ func (r *Record) fields(c *pack.Codec) {
 	r.Streams.fields(c)
 	pack.Number(c, &r.Writer)
 	pack.Text(c, &r.Undone)
+	c.Bool(&r.LetFail)
 }
 
 // RecordKey is the key of the instance's record.
@@ -310,6 +313,7 @@ func (r *Record) String() string {
 	l.number("streams", r.Streams.Count)
 	l.number("writers", r.Streams.Open)
 	l.flag("on-worker", r.Worker != nil)
+	l.flag("let-fail", r.LetFail)
 	l.flag("ready", r.Ready)
 	if r.StartArmed {
 		l.time("starts", r.ScheduledStart)

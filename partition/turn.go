@@ -105,6 +105,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		return fx, err
 	}
 	unpark(s, a, r)
+	r.LetFail = r.LetFail && !endsFailure(t.Episode)
 	disarmStart(s, a, r)
 	if r.Status == history.Pending {
 		r.Status = history.Running

@@ -124,6 +124,8 @@ func (c *check) checkInstance(ctx context.Context, in Instance) error {
 	c.report.Instances++
 	if err != nil {
 		c.report.add(m)
+	} else if cause.State == history.CodePanicked {
+		c.report.Panicked++
 	}
 	if errors.Is(err, ErrStuck) {
 		return err
@@ -159,6 +161,9 @@ func (c *check) play(ctx context.Context, in *Instance) (last episode, err error
 		}
 	}
 	if p != nil {
+		if err == nil {
+			err = p.CheckEnd()
+		}
 		if closeErr := p.Close(ctx); closeErr != nil {
 			return last, closeErr
 		}

@@ -27,9 +27,10 @@ var (
 // Player plays the history of one execution, episode by episode. After an error it can only be closed. It
 // is not safe for concurrent use.
 type Player struct {
-	code  *engine.Execution
-	codec reprise.Codec
-	idle  chan struct{} // has an element while no code runs
+	code   *engine.Execution
+	codec  reprise.Codec
+	idle   chan struct{} // has an element while no code runs
+	events int           // replayed so far
 }
 
 // NewPlayer returns a player with the code for an orchestrator in a version. The error is [ErrUnbound].
@@ -48,7 +49,17 @@ func (p *Player) Replay(ctx context.Context, episodes []history.Event) error {
 	if err := envelope.MissingKeyIn(p.codec, episodes); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnbound, err)
 	}
+	p.events += len(episodes)
 	return p.run(ctx, func() error { return p.code.Replay(episodes) })
+}
+
+// CheckEnd is for after the last episode. Its error is a *[history.NondeterminismError] if the code has panicked
+// without a different decision so far, and would park for that when it wakes up.
+func (p *Player) CheckEnd() error {
+	if panicked := p.code.UnrecordedPanic(); panicked != nil {
+		return &history.NondeterminismError{EventIndex: p.events, Decided: panicked.Error(), Site: panicked.Site}
+	}
+	return nil
 }
 
 // errNotRecorded stops code that calls a local activity without a recorded outcome.
@@ -74,6 +85,7 @@ func (p *Player) Redo(ctx context.Context, episode []history.Event) (*history.Ex
 		locals = locals[1:]
 		return recorded.Result, recorded.Failure, nil
 	})
+	p.code.LetFail(true)
 	var now history.Episode
 	err := p.run(ctx, func() (err error) {
 		now, err = p.code.Run(arrived)

@@ -21,6 +21,9 @@ type Report struct {
 	WouldPark int
 	// Skipped is how many more were not replayed, because they are parked with code that did not return.
 	Skipped int
+	// Panicked is how many of those that fit are parked for a panic. It came after the end of their history, so a
+	// replay cannot show whether the program repairs it.
+	Panicked int
 	// Mismatches has each difference once. Those of parked instances come last.
 	Mismatches []Mismatch
 }
@@ -100,6 +103,9 @@ func (r Report) String() string {
 		text.WriteString("There is nothing that this program could park.")
 	default:
 		text.WriteString("This program fits all of them.")
+	}
+	if r.Panicked > 0 {
+		fmt.Fprintf(&text, "\nParked for a panic: %s. A replay cannot show whether this program repairs that.", openInstances(r.Panicked))
 	}
 	if r.Skipped > 0 {
 		fmt.Fprintf(&text, "\nNot checked: %s, parked because the code did not return.", openInstances(r.Skipped))

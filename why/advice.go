@@ -177,6 +177,11 @@ func (a advisor) onCode(c history.Cause) []Advice {
 		return []Advice{{"Deploy a " + host(c) + " that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", a.about("entity")}}
 	case c.State == history.CodeStuck:
 		return []Advice{{Text: "Deploy a program in which this is repaired. If the code has waited for something that works again, restart its " + host(c) + " instead"}}
+	case c.State == history.CodePanicked:
+		return []Advice{
+			{Text: "Run the previous release, or a repaired one, on at least one " + host(c) + ". It continues there by itself. The log of the " + host(c) + " that ran it has the stack"},
+			{"Or let the panic take its course. Its sagas then undo their steps", a.about("let-fail")},
+		}
 	case c.State == history.CodeCodecFails:
 		return []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}
 	case c.State == history.CodeLacksLocal:

@@ -19,6 +19,9 @@ func atRest(a advisor, f Facts) Answer {
 		if f.OnWorker { // repro needs Go code
 			examine = Advice{"See which steps led to the failure", a.about("history")}
 		}
+		if f.OnWorker && f.Failure.IsSDKMismatch() {
+			return a.onFailedMismatch(f.Failure)
+		}
 		if hasFullStream(f.Failure) {
 			restart := Advice{"Deploy code that writes less to the stream. Then run it again from the beginning", a.about("restart")}
 			return Answer{Sentences: failed(a.id, f.Failure), Advice: []Advice{examine, restart}}

@@ -94,6 +94,8 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 		return []Advice{a.findAndRaise()}
 	case c.Kind == history.WaitsForTimer && c.Task != nil: // it may be the time limit of an event
 		return append(a.on(c), a.findAndRaise())
+	case c.MayLetFail():
+		return []Advice{a.seeWorkers("Start a worker with the release that started it; it continues there by itself"), {"Or let it fail", a.about("let-fail")}}
 	case c.Kind == history.WaitsForCode && len(f.Workers) == 0:
 		return []Advice{a.seeWorkers("Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters")}
 	case c.Kind == history.WaitsForCode && strings.Contains(c.Reason, "its workers are busy"):
@@ -108,6 +110,17 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 		return []Advice{a.seeWorkers("Wait until its worker answers; after --worker-step-timeout another one is asked. Move slow work into an activity")}
 	}
 	return nil
+}
+
+// onFailedMismatch is the answer for an orchestration that an SDK has failed, because its code has changed.
+func (a advisor) onFailedMismatch(failure *history.Failure) Answer {
+	return Answer{
+		Sentences: append(failed(a.id, failure), "The code of its worker did not fit its history. A rollback alone does not bring it back."),
+		Advice: []Advice{
+			{"Deploy the release that started it on all workers. Then rewind it", a.about("rewind")},
+			{"From now on, let such instances wait for the rollback instead", a.command("hub set", nil, "--park-nondeterministic")},
+		},
+	}
 }
 
 func (a advisor) findAndRaise() Advice {

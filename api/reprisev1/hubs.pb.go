@@ -136,9 +136,12 @@ type TaskHubSettings struct {
 	StoredBytes          int64 `protobuf:"varint,8,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
 	ConcurrentActivities int64 `protobuf:"varint,9,opt,name=concurrent_activities,json=concurrentActivities,proto3" json:"concurrent_activities,omitempty"`
 	// encrypt_to has the public keys of age for which the archive is encrypted, separated by spaces.
-	EncryptTo     string `protobuf:"bytes,30,opt,name=encrypt_to,json=encryptTo,proto3" json:"encrypt_to,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	EncryptTo string `protobuf:"bytes,30,opt,name=encrypt_to,json=encryptTo,proto3" json:"encrypt_to,omitempty"`
+	// park_nondeterministic parks an orchestration that one of Microsoft's SDKs wants to fail because its code does not
+	// fit the history.
+	ParkNondeterministic bool `protobuf:"varint,31,opt,name=park_nondeterministic,json=parkNondeterministic,proto3" json:"park_nondeterministic,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *TaskHubSettings) Reset() {
@@ -239,6 +242,13 @@ func (x *TaskHubSettings) GetEncryptTo() string {
 		return x.EncryptTo
 	}
 	return ""
+}
+
+func (x *TaskHubSettings) GetParkNondeterministic() bool {
+	if x != nil {
+		return x.ParkNondeterministic
+	}
+	return false
 }
 
 type GetTaskHubRequest struct {
@@ -593,7 +603,7 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x04open\x18\x04 \x01(\x03R\x04open\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\x03R\x05ended\x12\x18\n" +
 	"\adeleted\x18\x06 \x01(\bR\adeleted\x12\x14\n" +
-	"\x05bytes\x18\a \x01(\x03R\x05bytes\"\x87\x04\n" +
+	"\x05bytes\x18\a \x01(\x03R\x05bytes\"\xbc\x04\n" +
 	"\x0fTaskHubSettings\x12D\n" +
 	"\x10retain_completed\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0fretainCompleted\x12>\n" +
 	"\rretain_failed\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fretainFailed\x12B\n" +
@@ -605,7 +615,8 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\fstored_bytes\x18\b \x01(\x03R\vstoredBytes\x123\n" +
 	"\x15concurrent_activities\x18\t \x01(\x03R\x14concurrentActivities\x12\x1d\n" +
 	"\n" +
-	"encrypt_to\x18\x1e \x01(\tR\tencryptTo\"\x13\n" +
+	"encrypt_to\x18\x1e \x01(\tR\tencryptTo\x123\n" +
+	"\x15park_nondeterministic\x18\x1f \x01(\bR\x14parkNondeterministic\"\x13\n" +
 	"\x11GetTaskHubRequest\";\n" +
 	"\x12GetTaskHubResponse\x12%\n" +
 	"\x03hub\x18\x01 \x01(\v2\x13.reprise.v1.TaskHubR\x03hub\"\x15\n" +

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: reprise/v1/repair.proto
 
-// Repair of pending activities by an operator.
+// Repair of pending activities and parked orchestrations by an operator.
 
 package reprisev1
 
@@ -219,6 +219,86 @@ func (*ResolveActivityResponse) Descriptor() ([]byte, []int) {
 	return file_reprise_v1_repair_proto_rawDescGZIP(), []int{3}
 }
 
+type LetFailRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LetFailRequest) Reset() {
+	*x = LetFailRequest{}
+	mi := &file_reprise_v1_repair_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LetFailRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LetFailRequest) ProtoMessage() {}
+
+func (x *LetFailRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_repair_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LetFailRequest.ProtoReflect.Descriptor instead.
+func (*LetFailRequest) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_repair_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LetFailRequest) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+type LetFailResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LetFailResponse) Reset() {
+	*x = LetFailResponse{}
+	mi := &file_reprise_v1_repair_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LetFailResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LetFailResponse) ProtoMessage() {}
+
+func (x *LetFailResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_repair_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LetFailResponse.ProtoReflect.Descriptor instead.
+func (*LetFailResponse) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_repair_proto_rawDescGZIP(), []int{5}
+}
+
 var File_reprise_v1_repair_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_repair_proto_rawDesc = "" +
@@ -236,10 +316,16 @@ const file_reprise_v1_repair_proto_rawDesc = "" +
 	"\atask_id\x18\x02 \x01(\x05R\x06taskId\x123\n" +
 	"\x06result\x18\x03 \x01(\v2\x1b.google.protobuf.BytesValueR\x06result\x12D\n" +
 	"\afailure\x18\x04 \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\afailure\"\x19\n" +
-	"\x17ResolveActivityResponse2\xc1\x01\n" +
+	"\x17ResolveActivityResponse\"1\n" +
+	"\x0eLetFailRequest\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\"\x11\n" +
+	"\x0fLetFailResponse2\xc1\x01\n" +
 	"\rRepairService\x12T\n" +
 	"\rRetryActivity\x12 .reprise.v1.RetryActivityRequest\x1a!.reprise.v1.RetryActivityResponse\x12Z\n" +
-	"\x0fResolveActivity\x12\".reprise.v1.ResolveActivityRequest\x1a#.reprise.v1.ResolveActivityResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
+	"\x0fResolveActivity\x12\".reprise.v1.ResolveActivityRequest\x1a#.reprise.v1.ResolveActivityResponse2S\n" +
+	"\rParkedService\x12B\n" +
+	"\aLetFail\x12\x1a.reprise.v1.LetFailRequest\x1a\x1b.reprise.v1.LetFailResponseB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
 var (
 	file_reprise_v1_repair_proto_rawDescOnce sync.Once
@@ -253,24 +339,28 @@ func file_reprise_v1_repair_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_repair_proto_rawDescData
 }
 
-var file_reprise_v1_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_reprise_v1_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_reprise_v1_repair_proto_goTypes = []any{
 	(*RetryActivityRequest)(nil),           // 0: reprise.v1.RetryActivityRequest
 	(*RetryActivityResponse)(nil),          // 1: reprise.v1.RetryActivityResponse
 	(*ResolveActivityRequest)(nil),         // 2: reprise.v1.ResolveActivityRequest
 	(*ResolveActivityResponse)(nil),        // 3: reprise.v1.ResolveActivityResponse
-	(*wrapperspb.BytesValue)(nil),          // 4: google.protobuf.BytesValue
-	(*durabletask.TaskFailureDetails)(nil), // 5: reprise.durabletask.v1.TaskFailureDetails
+	(*LetFailRequest)(nil),                 // 4: reprise.v1.LetFailRequest
+	(*LetFailResponse)(nil),                // 5: reprise.v1.LetFailResponse
+	(*wrapperspb.BytesValue)(nil),          // 6: google.protobuf.BytesValue
+	(*durabletask.TaskFailureDetails)(nil), // 7: reprise.durabletask.v1.TaskFailureDetails
 }
 var file_reprise_v1_repair_proto_depIdxs = []int32{
-	4, // 0: reprise.v1.ResolveActivityRequest.result:type_name -> google.protobuf.BytesValue
-	5, // 1: reprise.v1.ResolveActivityRequest.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	6, // 0: reprise.v1.ResolveActivityRequest.result:type_name -> google.protobuf.BytesValue
+	7, // 1: reprise.v1.ResolveActivityRequest.failure:type_name -> reprise.durabletask.v1.TaskFailureDetails
 	0, // 2: reprise.v1.RepairService.RetryActivity:input_type -> reprise.v1.RetryActivityRequest
 	2, // 3: reprise.v1.RepairService.ResolveActivity:input_type -> reprise.v1.ResolveActivityRequest
-	1, // 4: reprise.v1.RepairService.RetryActivity:output_type -> reprise.v1.RetryActivityResponse
-	3, // 5: reprise.v1.RepairService.ResolveActivity:output_type -> reprise.v1.ResolveActivityResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
+	4, // 4: reprise.v1.ParkedService.LetFail:input_type -> reprise.v1.LetFailRequest
+	1, // 5: reprise.v1.RepairService.RetryActivity:output_type -> reprise.v1.RetryActivityResponse
+	3, // 6: reprise.v1.RepairService.ResolveActivity:output_type -> reprise.v1.ResolveActivityResponse
+	5, // 7: reprise.v1.ParkedService.LetFail:output_type -> reprise.v1.LetFailResponse
+	5, // [5:8] is the sub-list for method output_type
+	2, // [2:5] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -287,9 +377,9 @@ func file_reprise_v1_repair_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_repair_proto_rawDesc), len(file_reprise_v1_repair_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_reprise_v1_repair_proto_goTypes,
 		DependencyIndexes: file_reprise_v1_repair_proto_depIdxs,

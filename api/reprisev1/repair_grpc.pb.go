@@ -4,7 +4,7 @@
 // - protoc             v3.21.12
 // source: reprise/v1/repair.proto
 
-// Repair of pending activities by an operator.
+// Repair of pending activities and parked orchestrations by an operator.
 
 package reprisev1
 
@@ -172,6 +172,116 @@ var RepairService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResolveActivity",
 			Handler:    _RepairService_ResolveActivity_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "reprise/v1/repair.proto",
+}
+
+const (
+	ParkedService_LetFail_FullMethodName = "/reprise.v1.ParkedService/LetFail"
+)
+
+// ParkedServiceClient is the client API for ParkedService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ParkedService changes parked orchestrations. The metadata is that of TaskHubSidecarService.
+type ParkedServiceClient interface {
+	// LetFail lets an orchestration fail that is parked for a panic, or for the nondeterminism error of an SDK. For any
+	// other, the call fails with FAILED_PRECONDITION and the reason "stale".
+	LetFail(ctx context.Context, in *LetFailRequest, opts ...grpc.CallOption) (*LetFailResponse, error)
+}
+
+type parkedServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewParkedServiceClient(cc grpc.ClientConnInterface) ParkedServiceClient {
+	return &parkedServiceClient{cc}
+}
+
+func (c *parkedServiceClient) LetFail(ctx context.Context, in *LetFailRequest, opts ...grpc.CallOption) (*LetFailResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LetFailResponse)
+	err := c.cc.Invoke(ctx, ParkedService_LetFail_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ParkedServiceServer is the server API for ParkedService service.
+// All implementations must embed UnimplementedParkedServiceServer
+// for forward compatibility.
+//
+// ParkedService changes parked orchestrations. The metadata is that of TaskHubSidecarService.
+type ParkedServiceServer interface {
+	// LetFail lets an orchestration fail that is parked for a panic, or for the nondeterminism error of an SDK. For any
+	// other, the call fails with FAILED_PRECONDITION and the reason "stale".
+	LetFail(context.Context, *LetFailRequest) (*LetFailResponse, error)
+	mustEmbedUnimplementedParkedServiceServer()
+}
+
+// UnimplementedParkedServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedParkedServiceServer struct{}
+
+func (UnimplementedParkedServiceServer) LetFail(context.Context, *LetFailRequest) (*LetFailResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method LetFail not implemented")
+}
+func (UnimplementedParkedServiceServer) mustEmbedUnimplementedParkedServiceServer() {}
+func (UnimplementedParkedServiceServer) testEmbeddedByValue()                       {}
+
+// UnsafeParkedServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ParkedServiceServer will
+// result in compilation errors.
+type UnsafeParkedServiceServer interface {
+	mustEmbedUnimplementedParkedServiceServer()
+}
+
+func RegisterParkedServiceServer(s grpc.ServiceRegistrar, srv ParkedServiceServer) {
+	// If the following call panics, it indicates UnimplementedParkedServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ParkedService_ServiceDesc, srv)
+}
+
+func _ParkedService_LetFail_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LetFailRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ParkedServiceServer).LetFail(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ParkedService_LetFail_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ParkedServiceServer).LetFail(ctx, req.(*LetFailRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ParkedService_ServiceDesc is the grpc.ServiceDesc for ParkedService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ParkedService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "reprise.v1.ParkedService",
+	HandlerType: (*ParkedServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "LetFail",
+			Handler:    _ParkedService_LetFail_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -16,7 +16,7 @@ func HubSettings(m *reprisev1.TaskHubSettings) history.HubSettings {
 			Completed: m.GetRetainCompleted().AsDuration(), Failed: m.GetRetainFailed().AsDuration(),
 			Canceled: m.GetRetainCanceled().AsDuration(), Terminated: m.GetRetainTerminated().AsDuration(),
 		},
-		Archive: m.GetArchive(), EncryptTo: m.GetEncryptTo(),
+		Archive: m.GetArchive(), EncryptTo: m.GetEncryptTo(), ParkNondeterministic: m.GetParkNondeterministic(),
 		Limits: history.HubLimits{
 			StartsPerSecond: int(m.GetStartsPerSecond()), OpenInstances: int(m.GetOpenInstances()),
 			StoredBytes: m.GetStoredBytes(), ConcurrentActivities: int(m.GetConcurrentActivities()),
@@ -31,6 +31,7 @@ func FromHubSettings(s history.HubSettings) *reprisev1.TaskHubSettings {
 		RetainCanceled: retention(s.Retain.Canceled), RetainTerminated: retention(s.Retain.Terminated), Archive: s.Archive,
 		StartsPerSecond: int64(s.Limits.StartsPerSecond), OpenInstances: int64(s.Limits.OpenInstances),
 		StoredBytes: s.Limits.StoredBytes, ConcurrentActivities: int64(s.Limits.ConcurrentActivities), EncryptTo: s.EncryptTo,
+		ParkNondeterministic: s.ParkNondeterministic,
 	}
 }
 

@@ -112,6 +112,7 @@ var permissions = map[string]access.Need{
 	reprisev1.EntityService_ListFailedSignals_FullMethodName:    reader,
 	reprisev1.EntityService_DismissFailedSignals_FullMethodName: operator,
 
+	reprisev1.ParkedService_LetFail_FullMethodName:         operator,
 	reprisev1.RepairService_RetryActivity_FullMethodName:   operator,
 	reprisev1.RepairService_ResolveActivity_FullMethodName: operator,
 	reprisev1.ForkService_ForkInstance_FullMethodName:      operator,

@@ -110,6 +110,7 @@ const mayCall = `
 /reprise.v1.OrchestrationService/QueryInstance   read operate administer root node
 /reprise.v1.OrchestrationService/UpdateInstance  operate administer root node
 /reprise.v1.OrchestrationService/WatchInstance   read operate administer root node
+/reprise.v1.ParkedService/LetFail                operate administer root node
 /reprise.v1.PreviewService/DescribeEntity        read operate administer root node
 /reprise.v1.PreviewService/GetRefusals           read operate administer root node
 /reprise.v1.PreviewService/PreviewChange         read operate administer root node

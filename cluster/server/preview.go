@@ -110,5 +110,6 @@ var methodOfAction = map[history.Action]string{
 	history.Rewind:    durabletask.TaskHubSidecarService_RewindInstance_FullMethodName,
 	history.Restart:   durabletask.TaskHubSidecarService_RestartInstance_FullMethodName,
 	history.Purge:     durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName,
+	history.LetFail:   reprisev1.ParkedService_LetFail_FullMethodName,
 	history.RetryNow:  reprisev1.RepairService_RetryActivity_FullMethodName,
 }

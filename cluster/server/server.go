@@ -146,6 +146,7 @@ func New(b Backend, c Config) *Server {
 	healthgrpc.RegisterHealthServer(services, &healthService{server: s, ready: c.Ready})
 	reprisev1.RegisterActivityServiceServer(services, &activityService{backend: b})
 	reprisev1.RegisterRepairServiceServer(services, &repairService{backend: b})
+	reprisev1.RegisterParkedServiceServer(services, &parkedService{backend: b})
 	reprisev1.RegisterWhyServiceServer(services, &whyService{backend: b})
 	reprisev1.RegisterEntityServiceServer(services, &entityService{backend: b})
 	reprisev1.RegisterReceiptServiceServer(services, &receiptService{plain: &taskHubService{backend: b}})

@@ -113,6 +113,7 @@ func (e *Executor) step(ctx context.Context, x *execution, req *leader.EpisodeRe
 		return
 	}
 	it.run = crashes.OfEpisode(crashes.Workers, req)
+	it.mayPark = req.Worker != nil && !req.LetFail
 	e.startSearch(ctx, it, req.Parked, func(r reply, err error) {
 		switch {
 		case err != nil:

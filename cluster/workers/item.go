@@ -35,6 +35,8 @@ type item struct {
 	activity *leader.ActivityTask
 	// run is what the guard is told if a worker ends with the item. It does not travel.
 	run crashes.Run
+	// mayPark is set for an episode with a history, unless an operator lets it fail. It is not sent.
+	mayPark bool
 }
 
 // reply says what became of an item. At most one of answer, failure, Refusal and Limit is set; none if the item

@@ -34,6 +34,8 @@ type search struct {
 	open    []*candidate // those that have not replied
 	overdue int          // so many at the front of open
 	refused reply
+	// mismatch is set once the code of a worker has not fitted the history.
+	mismatch error
 }
 
 const (
@@ -107,6 +109,9 @@ func (s *search) replied(c *candidate, r reply) {
 		s.overdue--
 	}
 	s.executor.directory.ended(c, s.item, r, overdue)
+	if err := s.mismatchIn(c, r); err != nil { // another worker may have the old code
+		s.mismatch, r = err, reply{}
+	}
 	switch {
 	case r.answer != nil || s.ended:
 		s.endAndUnlock(r, s.ctx.Err())
@@ -127,6 +132,8 @@ func (s *search) endRoundAndUnlock(busy bool) {
 		s.endAndUnlock(r, noWorkerError(fmt.Sprintf("no worker is connected that runs %v", s.item.Work)))
 	case s.executor.directory.OnlyOnDrained(s.item.Work) != nil:
 		s.endAndUnlock(r, noWorkerError(fmt.Sprintf("no worker that takes work runs %v", s.item.Work)))
+	case s.mismatch != nil && r.Refusal == "" && !busy:
+		s.endAndUnlock(r, s.mismatch)
 	case r.Limit > 0 && r.Refusal == "" && !busy:
 		s.endAndUnlock(r, nil)
 	case busy || s.parked || time.Since(s.began)+s.pause > askPatience:

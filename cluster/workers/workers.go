@@ -41,6 +41,8 @@ type Config struct {
 	GoWorkers func() []history.Worker
 	// GoWorkerOf returns the Go worker of this node that has an attempt or a step, or nil. It may be nil.
 	GoWorkerOf func(hub history.TaskHub, kind history.WorkKind, id history.InstanceID, task int32) *history.Worker
+	// Hub returns the settings of a task hub. It may be nil.
+	Hub func(history.TaskHub) history.HubSettings
 	// Changed is called after workers have come or gone on any node.
 	Changed func()
 	// Retry is called when instances that no worker took should be tried again.

@@ -102,6 +102,7 @@ wait. What runs goes on.`,
 	f.IntVar(&s.Limits.OpenInstances, "open-instances", 0, "clients start no more while so many orchestrations have not ended; 0: no limit")
 	f.Var((*settings.ByteSize)(&s.Limits.StoredBytes), "stored-bytes", "clients start no more while histories and entities together have so many bytes, such as 10GiB; 0: no limit")
 	f.IntVar(&s.Limits.ConcurrentActivities, "concurrent-activities", 0, "how many activities run at the same time, others wait; 0: no limit")
+	f.BoolVar(&s.ParkNondeterministic, "park-nondeterministic", false, "park an orchestration that one of Microsoft's SDKs would fail because changed code does not fit its history; =false: let it fail")
 	cmd.Flags().AddFlagSet(f)
 	cmd.RunE = t.asksHub(func(ctx context.Context, c *client.Client, args []string) error {
 		changed := given(f)
@@ -112,6 +113,8 @@ wait. What runs goes on.`,
 			return usage("--inherit drops all settings, so it cannot be combined with --%s", changed[0].Name)
 		case len(args) > 0 && isUnitOf(s.Limits.StoredBytes, args[0]):
 			return usage("this would allow %d bytes to a task hub %q; write the size without a space, such as 10%[2]s", s.Limits.StoredBytes, args[0])
+		case len(args) > 0 && s.ParkNondeterministic && (args[0] == "true" || args[0] == "false"):
+			return usage("this would change a task hub %q; write --park-nondeterministic=%[1]s", args[0])
 		case !inherit && len(changed) == 0:
 			return usage("name at least one setting, such as --retain-completed 30d")
 		}
@@ -250,6 +253,7 @@ type hubJSON struct {
 	OpenInstances        int      `json:"openInstances"`
 	StoredBytes          int64    `json:"storedBytes"`
 	ConcurrentActivities int      `json:"concurrentActivities"`
+	ParkNondeterministic bool     `json:"parkNondeterministic,omitempty"`
 }
 
 func newHubJSON(h client.TaskHub) hubJSON {
@@ -259,7 +263,7 @@ func newHubJSON(h client.TaskHub) hubJSON {
 		RetainCompleted: stays(keep.Completed), RetainFailed: stays(keep.Failed),
 		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated),
 		Archive: h.Settings.Archive, EncryptTo: strings.Fields(h.Settings.EncryptTo), StartsPerSecond: limits.StartsPerSecond, OpenInstances: limits.OpenInstances,
-		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities,
+		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities, ParkNondeterministic: h.Settings.ParkNondeterministic,
 	}
 }
 
@@ -280,6 +284,9 @@ func (p *program) printHubs(output string, hubs []client.TaskHub) error {
 		}
 		if h.Settings.Deleted {
 			name += " (is being deleted)"
+		}
+		if h.Settings.ParkNondeterministic {
+			name += " (parks nondeterministic)"
 		}
 		keep, archive := h.Settings.Retain, cmp.Or(h.Settings.Archive, "-")
 		if h.Settings.EncryptTo != "" {

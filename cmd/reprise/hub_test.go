@@ -115,3 +115,22 @@ func TestHubCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestHubParksNondeterministic(t *testing.T) {
+	serve(t)
+	for _, c := range []struct {
+		args  string
+		code  int
+		parks bool
+	}{
+		{"--park-nondeterministic", 0, true},
+		{"--open-instances 100", 0, true},
+		{"--park-nondeterministic false", 2, false},
+		{"--park-nondeterministic=false", 0, false},
+	} {
+		got := try(t, "", strings.Fields("hub set "+c.args)...)
+		if got.code != c.code || strings.Contains(got.stdout, "parks nondeterministic") != c.parks {
+			t.Errorf("%s: %+v", c.args, got)
+		}
+	}
+}

@@ -172,7 +172,7 @@ func (p *program) command() *cobra.Command {
 			p.startCommand(), p.waitCommand(), p.watchCommand(), p.tailCommand(), p.statusCommand(), p.whyCommand(), p.historyCommand(), p.timelineCommand(), p.reproCommand(),
 			p.listCommand(), p.countCommand(), p.jobCommand(), p.scheduleCommand(),
 			p.raiseCommand(), p.queryCommand(), p.updateCommand(), p.cancelCommand(), p.terminateCommand(),
-			p.suspendCommand(), p.resumeCommand(), p.restartCommand(), p.rewindCommand(), p.forkCommand(), p.purgeCommand(),
+			p.suspendCommand(), p.resumeCommand(), p.letFailCommand(), p.restartCommand(), p.rewindCommand(), p.forkCommand(), p.purgeCommand(),
 		}},
 		{"Flow control:", []*cobra.Command{p.queueCommand(), p.limiterCommand()}},
 		{"Activities that do not get on:", []*cobra.Command{p.retryCommand(), p.resolveCommand()}},

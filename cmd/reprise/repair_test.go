@@ -28,6 +28,10 @@ func (b repairBackend) RetryNow(_ context.Context, r leader.RetryNowRequest) err
 	return b.check(r.Activity, r.Identity)
 }
 
+func (b repairBackend) LetFail(_ context.Context, r leader.LetFailRequest) error {
+	return b.check(leader.PendingActivity{Instance: r.Instance, TaskID: 3}, r.Identity)
+}
+
 func (b repairBackend) Resolve(_ context.Context, r leader.ResolveRequest) error {
 	if err := b.check(r.Activity, r.Identity); err != nil {
 		return err
@@ -44,6 +48,9 @@ func TestRepairOfActivities(t *testing.T) {
 		stderr string
 		want   string // what the cluster gets
 	}{
+		{args: []string{"let-fail", "i"}},
+		{args: []string{"let-fail", "none"}, code: 3, stderr: `let "none" fail: `},
+		{args: []string{"let-fail", "@e@1"}, code: 2, stderr: "is the ID of an entity"},
 		{args: []string{"retry", "i", "3"}},
 		{args: []string{"retry", "i", "#3"}},
 		{args: []string{"retry", "i", "4"}, code: 5, stderr: `retry activity 4 of "i": `},

@@ -167,10 +167,10 @@ groups:
       - alert: RepriseCodeIsStuck
         expr: |
           reprise_episodes_stuck > 0
-          or sum without (partition, reason) (reprise_instances_parked{reason=~"stuck|unrecordable"}) > 0
+          or sum without (partition, reason) (reprise_instances_parked{reason=~"stuck|unrecordable|panicked|codec"}) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "An orchestrator on {{ $labels.instance }} loops, blocks, or decides what cannot be stored."}
+        annotations: {summary: "An orchestrator on {{ $labels.instance }} loops, blocks, panics, waits for its codec, or decides what cannot be stored."}
       - alert: RepriseActivityDoesNotEnd
         expr: reprise_activities_abandoned > 0
         for: 30m

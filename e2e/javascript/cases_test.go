@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/testcluster"
 )
@@ -55,5 +57,31 @@ func controls(c *testcluster.Cluster) http.Handler {
 		handle("/kill/"+n.APIAddr(), func(context.Context) error { return n.Kill() })
 		handle("/start/"+n.APIAddr(), n.Start)
 	}
+	mux.HandleFunc("POST /{command}/{hub}/{id}", func(w http.ResponseWriter, r *http.Request) {
+		if err := operate(c, w, r); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
 	return mux
+}
+
+// operate makes a call that the SDK does not have.
+func operate(c *testcluster.Cluster, w http.ResponseWriter, r *http.Request) error {
+	ctx, hub, id := r.Context(), history.TaskHub(r.PathValue("hub")), history.InstanceID(r.PathValue("id"))
+	api, err := client.Dial(c.APIAddrs(), client.WithTaskHub(hub))
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+	switch r.PathValue("command") {
+	case "park":
+		return api.SetTaskHub(ctx, hub, &history.HubSettings{ParkNondeterministic: true})
+	case "let-fail":
+		return api.LetFail(ctx, id)
+	}
+	answer, err := api.Why(ctx, id)
+	if err == nil {
+		fmt.Fprint(w, answer, answer.Advice)
+	}
+	return err
 }

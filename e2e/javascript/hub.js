@@ -16,10 +16,12 @@ export const range = (n) => [...Array(n).keys()];
 // With this address, gRPC uses the first node that it can reach.
 export const anyNode = `ipv4:${nodes}`;
 
-// control asks the test to kill or start a node; see cases_test.go.
+// control asks the test to do what an operator does; see cases_test.go.
 export async function control(path) {
   const response = await fetch(`${process.env.CONTROL}/${path}`, { method: "POST" });
-  assert.ok(response.ok, await response.text());
+  const text = await response.text();
+  assert.ok(response.ok, text);
+  return text;
 }
 
 const patienceSeconds = 60;

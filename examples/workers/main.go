@@ -68,7 +68,7 @@ func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 
-	registry := reprise.NewRegistry()
+	registry := reprise.NewRegistry(reprise.ParkOnPanic())
 	reprise.Bind(registry, Place, place)
 	reprise.Bind(registry, Charge, charge)
 	c, err := client.Dial(strings.Split(*addresses, ","))

@@ -11,6 +11,10 @@ var (
 	ErrCodec = fmt.Errorf("%w: the codec has failed", ErrNoLocal)
 )
 
+// ErrMismatch says that the code of no worker of the Durable Task protocol fits the history. The instance waits for
+// another worker.
+var ErrMismatch = fmt.Errorf("%w: the code does not fit the history", ErrNoLocal)
+
 // Because returns an error that is cause. Its text is only the reason, which people read in the parked instance.
 func Because(cause error, reason string) error { return &reasonedError{cause, reason} }
 

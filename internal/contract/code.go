@@ -62,6 +62,8 @@ type EpisodeRequest struct {
 	// TooLarge is set if the episode has run before and was too large to record: it says why.
 	// The code must then panic when it starts something, so that it can undo earlier steps.
 	TooLarge string
+	// LetFail is set if an operator wants the failure that has parked the instance.
+	LetFail bool
 	// Worker is set if workers have run the recorded episodes.
 	Worker *history.WorkerState
 	// Parked is set if the last try has found no code. The executor should not wait long for it then.

@@ -155,7 +155,7 @@ func (e *Orchestrators) Episode(ctx context.Context, req contract.EpisodeRequest
 		})
 	}
 	e.end(ctx, t, kept, err)
-	return episode, err
+	return episode, e.reportPanic(&req, err)
 }
 
 // run runs an episode.
@@ -175,6 +175,7 @@ func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contra
 		}
 	}
 	kept.code.SetFormatLevel(req.FormatLevel)
+	kept.code.LetFail(req.LetFail)
 	kept.code.RefuseStart(req.TooLarge)
 	kept.code.SetLocalRunner(e.locals(ctx, kept, req))
 	episode, err := kept.code.Run(req.Arrived)

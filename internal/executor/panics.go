@@ -1,15 +1,17 @@
 package executor
 
 import (
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
 
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 )
 
-// panicLog logs the panics of activities. A bug can make thousands of attempts panic at the same place, and
+// panicLog logs the panics of activities and orchestrators. A bug can make thousands of attempts panic at the same place, and
 // each failure has the stack. So each place is logged once. It is safe for concurrent use.
 type panicLog struct {
 	log    *slog.Logger
@@ -27,17 +29,41 @@ func (p *panicLog) add(task contract.ActivityTask, f *history.Failure) {
 	if f == nil || f.Type != history.FailurePanic {
 		return
 	}
+	if p.isNew(task.Name, f) {
+		p.log.Error("an activity panicked; further panics at this place are not logged", "activity", task.Name,
+			"taskhub", string(task.Attempt.Hub), "instance", string(task.Attempt.Instance), "task", task.Attempt.TaskID, "attempt", task.Number,
+			"panic", history.Shorten(f.Message, loggedStackBytes), "stack", history.Shorten(f.Stack, loggedStackBytes))
+	}
+}
+
+// isNew reports whether the code with a name panics at a place for the first time.
+func (p *panicLog) isNew(name string, f *history.Failure) bool {
 	frame := strings.SplitN(f.Stack, "\n", 3) // a function and its source line
-	place := task.Name + "\n" + strings.Join(frame[:min(2, len(frame))], "\n")
+	place := name + "\n" + strings.Join(frame[:min(2, len(frame))], "\n")
 	p.mu.Lock()
 	known := p.places[place] || len(p.places) == maxPanicPlaces
 	if !known {
 		p.places[place] = true
 	}
 	p.mu.Unlock()
-	if !known {
-		p.log.Error("an activity panicked; further panics at this place are not logged", "activity", task.Name,
-			"taskhub", string(task.Attempt.Hub), "instance", string(task.Attempt.Instance), "task", task.Attempt.TaskID, "attempt", task.Number,
-			"panic", history.Shorten(f.Message, loggedStackBytes), "stack", history.Shorten(f.Stack, loggedStackBytes))
+	return !known
+}
+
+// reportPanic logs a panic that parks an instance, and returns the error for the leader. It returns other errors as
+// they are.
+func (e *Orchestrators) reportPanic(req *contract.EpisodeRequest, err error) error {
+	p, ok := errors.AsType[*engine.ParkedPanic](err)
+	if !ok {
+		return err
 	}
+	if e.activities.panics.isNew(req.Name, p.Failure) {
+		e.options.Logger.Error("an orchestrator panicked; further panics at this place are not logged", "name", req.Name,
+			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance),
+			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
+	}
+	cause := contract.ErrPanicked
+	if req.FormatLevel < history.EffectsLevel {
+		cause = contract.ErrNoLocal // older leaders park for that, too
+	}
+	return contract.Because(cause, strings.ToValidUTF8(p.Error(), "?"))
 }

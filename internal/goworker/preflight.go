@@ -82,6 +82,9 @@ func (w *Worker) replay(ctx context.Context, piece workerwire.Replay) (workerwir
 		w.dropReplay(slot.Swap(p))
 		return workerwire.Misfit{}, nil
 	}
+	if err == nil {
+		err = p.CheckEnd()
+	}
 	if closeErr := p.Close(ctx); closeErr != nil {
 		err = closeErr
 	}

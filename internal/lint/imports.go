@@ -48,7 +48,7 @@ var layers = []layer{
 	{packages: []string{"partition"}, imports: []string{"internal/freeze", "history", "internal/decision", "internal/delta", "internal/pack"}},
 
 	// the authoring API
-	{packages: []string{"."}, imports: []string{"internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard", "internal/keygate"}},
+	{packages: []string{"."}, imports: []string{"internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard", "internal/keygate"}, tests: []string{"replay"}},
 	{packages: []string{"encryption"}, imports: []string{".", "internal/envelope", "internal/userfile"}, tests: []string{"history"}},
 
 	// clocks, goroutines, networks, disks

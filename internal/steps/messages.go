@@ -50,6 +50,7 @@ type Request struct {
 	Transfer uint64 `msgpack:",omitempty"`
 	// Rewound is set if the past has kept decisions.
 	Rewound bool `msgpack:",omitempty"`
+	LetFail bool `msgpack:",omitempty"`
 
 	Arrived  []byte `msgpack:",omitempty"`
 	Fence    history.Fence

@@ -15,6 +15,8 @@ var (
 	ErrPanicked = contract.ErrPanicked
 	// ErrCodec parks the instance, and the leader tries it again after a pause.
 	ErrCodec = contract.ErrCodec
+	// ErrMismatch parks the instance until another worker of the Durable Task protocol can continue it.
+	ErrMismatch = contract.ErrMismatch
 )
 
 // parkAbandoned parks an instance whose job got an [ErrNoLocal].
@@ -29,6 +31,8 @@ func (pk *parking) parkAbandoned(j *job) error {
 		pk.trials.planCodecRound()
 	case errors.Is(j.err, ErrPanicked) && known:
 		cause = partition.Panicked
+	case errors.Is(j.err, ErrMismatch):
+		cause = partition.Nondeterministic
 	}
 	return pk.parkAfter(j, cause, j.err.Error())
 }

@@ -159,7 +159,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	}
 	ep.requested++
 	j.request = EpisodeRequest{
-		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version,
+		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in),
 		FormatLevel: ep.cfg.formatLevel(),

@@ -66,7 +66,7 @@ func (pk *parking) parkAfter(j *job, why partition.ParkCause, reason string) err
 	in := j.instance
 	var programs []string
 	switch {
-	case why == partition.CodecFailed:
+	case why == partition.CodecFailed, why == partition.Nondeterministic && in.record.Worker != nil: // SDKs name no program
 		programs = []string{anyProgram}
 	case why != partition.Unbound:
 		programs = pk.programsFor(why, in.record.Name)
@@ -183,16 +183,20 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 	if p.Reason == before.Reason || p.Cause == partition.NoRoom { // there may be many of these
 		return
 	}
-	level := slog.LevelWarn
-	if p.Cause == partition.Unbound {
+	level, message := slog.LevelWarn, ParkedMessage
+	switch p.Cause {
+	case partition.Unbound:
 		level = UnboundLevel
+	case partition.CodecFailed: // that may pass, so it fails no test
+		message = "parked instance until its codec works"
 	}
-	pk.logger.Log(pk.ctx, level, ParkedMessage, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", parkedText(p))
+	pk.logger.Log(pk.ctx, level, message, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", parkedText(in.record))
 }
 
 // parkedText says why an instance is parked. If its code does not fit, a second line names the ways out.
-func parkedText(p partition.Parked) string {
-	if p.Cause == partition.Nondeterministic && !history.InstanceID(p.Name).IsEntity() {
+func parkedText(r *partition.Record) string {
+	p := r.Parked
+	if p.Cause == partition.Nondeterministic && r.Worker == nil && !history.InstanceID(p.Name).IsEntity() {
 		return p.Reason + "\n" + history.WaysOut
 	}
 	return p.Reason

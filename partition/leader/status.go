@@ -162,7 +162,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 	return Instance{
 		Ref: ref, Execution: rec.Execution, Name: rec.Name, Version: rec.Version, Status: rec.ShownStatus(),
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
-		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec.Parked), Queue: rec.Place.Queue(),
+		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
 	}

@@ -25,6 +25,8 @@ func Of(c history.Change, f leader.Forecast) history.Preview {
 		s.ofResume(f.Instance)
 	case history.Restart:
 		s.ofRestart(f.Instance, c.NewIDs)
+	case history.LetFail:
+		s.ofLetFail(f.Instance)
 	case history.RetryNow:
 		s.ofRetry(f)
 	}
@@ -47,6 +49,8 @@ func Refusal(c history.Change, f leader.Forecast) string {
 		return statusRefusal(c.Action, f.Instance.Status)
 	case c.Action == history.Cancel && !f.Instance.CancelRequested.IsZero():
 		return "It was asked to end already. Terminate it if it does not end."
+	case c.Action == history.LetFail && !mayLetFail(f.Instance):
+		return "It is not parked for a panic, or for the nondeterminism error of an SDK."
 	case f.Obstacle != "":
 		return Sentences(f.Obstacle)
 	}

@@ -198,6 +198,12 @@ var (
 		identity: func(q *leader.RetryNowRequest) *leader.RequestIdentity { return &q.Identity },
 		call:     noAnswer((*leader.Leader).RetryNow),
 	})
+	LetFail = declare(Request[leader.LetFailRequest, struct{}]{
+		method:   "instance/let-fail",
+		instance: func(q leader.LetFailRequest) leader.InstanceRef { return q.Instance },
+		identity: func(q *leader.LetFailRequest) *leader.RequestIdentity { return &q.Identity },
+		call:     noAnswer((*leader.Leader).LetFail),
+	})
 	Resolve = declare(Request[leader.ResolveRequest, struct{}]{
 		method:   "activity/resolve",
 		Feature:  "a result by hand",

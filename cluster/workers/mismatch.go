@@ -1,0 +1,29 @@
+package workers
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// mismatchError is the [leader.ErrMismatch] of a worker.
+type mismatchError string
+
+func (e mismatchError) Error() string { return string(e) }
+func (e mismatchError) Unwrap() error { return leader.ErrMismatch }
+
+// mismatchIn returns an error if an answer must not be recorded, because the worker's code does not fit the history and
+// the task hub parks such instances.
+func (s *search) mismatchIn(c *candidate, r reply) error {
+	end, hub := r.episode.Completion(), s.executor.cfg.Hub
+	if !s.item.mayPark || end == nil || end.Status != history.Failed || !end.Failure.IsSDKMismatch() {
+		return nil
+	}
+	if hub == nil || !hub(s.item.Work.Hub).ParkNondeterministic {
+		return nil
+	}
+	message := strings.TrimSuffix(history.BriefReason(end.Failure.Message), ".")
+	return mismatchError(fmt.Sprintf("the code of worker %s does not fit the history: %s", c.Name, message))
+}

@@ -1,0 +1,190 @@
+package engine
+
+import (
+	"cmp"
+	"runtime"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A panic runs deferred functions before anybody can recover it. These may wait, which would record the episode, or
+// run a local activity. So an execution that parks on a panic looks at the stack before both.
+//
+// Replay never stops for a panic. If the history has a decision that the code makes during one, the run has begun to
+// fail, and goes on with that. Otherwise the panic may be new, and stops the first episode beyond the history.
+
+// ParkedPanic is the error of an episode in which the code has panicked after [Handle.ParkOnPanic].
+type ParkedPanic struct {
+	// Failure has no message if the panic was stopped in a deferred function, where Go does not tell its value.
+	Failure *history.Failure
+	// Site is the source line ("file.go:12"); it may be empty.
+	Site string
+
+	hasValue bool
+}
+
+func (p *ParkedPanic) Error() string {
+	text := "the orchestrator panicked"
+	if p.Site != "" {
+		text += " at " + p.Site
+	}
+	if !p.hasValue {
+		return text + ", and was stopped in a deferred function"
+	}
+	return text + ": " + history.BriefReason(p.Failure.Message)
+}
+
+// panicPolicy says what panics do to an execution.
+type panicPolicy struct {
+	parks   bool // see [Handle.ParkOnPanic]
+	letFail bool // see [Execution.LetFail]
+}
+
+// runningPanic is what is known of the panic that runs the deferred functions of a coroutine.
+type runningPanic struct {
+	found *ParkedPanic
+	// goesOn is true if it does not park, because the history has it, or because it reports a limit.
+	goesOn bool
+	// undoes is true if a saga has begun to undo steps because of it, or may do so.
+	undoes bool
+	// waits is true while the coroutine waits. Decisions are then those of callbacks.
+	waits bool
+}
+
+// ParkOnPanic makes a panic end its episode with a *[ParkedPanic], so that it decides nothing.
+func (h *Handle) ParkOnPanic() { h.x.panics.parks = true }
+
+// LetFail says whether later episodes ignore [Handle.ParkOnPanic].
+func (x *Execution) LetFail(let bool) { x.panics.letFail = let }
+
+// UnrecordedPanic returns a panic that began during the replay and will park the execution, or nil.
+func (x *Execution) UnrecordedPanic() *ParkedPanic {
+	for _, c := range append([]*coroutine{&x.main}, x.coroutines...) {
+		if c.panic.waits && !c.panic.goesOn && !x.ended {
+			return c.panic.found
+		}
+	}
+	return nil
+}
+
+// ParksInsteadOfUndo reports whether a panic parks the execution. The caller must then return at once. It is a
+// deferred function that would undo steps, and v is what it has recovered; that may be nil.
+func (h *Handle) ParksInsteadOfUndo(v any) bool {
+	x := h.x
+	if !x.notePanic(v) {
+		return false
+	}
+	// Cleanup that runs on every path fits the history with a new panic, too. That must not begin an undo.
+	p := &x.current.panic
+	p.goesOn, p.undoes = p.goesOn && (p.undoes || x.replay.active), true
+	parks := x.stopForPanic()
+	if parks && v != nil { // the code would go on as if nothing had happened
+		x.blockForever()
+	}
+	return parks
+}
+
+// parksPanic stops the execution if the running coroutine has a panic that parks, and reports that. v is the value
+// of the panic, or nil if the caller has not recovered it.
+func (x *Execution) parksPanic(v any) bool { return x.notePanic(v) && x.stopForPanic() }
+
+// notePanic reports whether the running coroutine has a panic that may park.
+func (x *Execution) notePanic(v any) bool {
+	if !x.panics.parks || x.unwinding || x.readOnly || !x.onOwnGoroutine() {
+		return false
+	}
+	p := &x.current.panic
+	if v == nil && !isPanicking() {
+		*p = runningPanic{}
+		return false
+	}
+	if p.found == nil {
+		p.found = &ParkedPanic{Failure: x.panicFailure(""), Site: panicSite()}
+	}
+	if v != nil && !p.found.hasValue {
+		p.found.Failure, p.found.hasValue = x.panicFailure(v), true
+	}
+	return true
+}
+
+// stopForPanic is the second half of [Execution.parksPanic].
+func (x *Execution) stopForPanic() bool {
+	p := x.current.panic
+	if p.goesOn || x.replay.active || x.panics.letFail {
+		return false
+	}
+	x.fail(p.found)
+	return true
+}
+
+// parksFailure is [Execution.parksPanic] for what counts as a panic without being one.
+func (x *Execution) parksFailure(f *history.Failure) bool {
+	x.current.panic = runningPanic{found: &ParkedPanic{Failure: f, hasValue: true}}
+	return x.panics.parks && x.stopForPanic()
+}
+
+// notePanicDecides is called for each decision of the code. On replay, the history has that decision.
+func (x *Execution) notePanicDecides() {
+	if x.replay.active && x.notePanic(nil) && !x.current.panic.waits {
+		x.current.panic.goesOn = true
+	}
+}
+
+// panicForLimit panics in a way that never parks, because no deployment changes a limit.
+func (x *Execution) panicForLimit(v any) {
+	x.current.panic = runningPanic{goesOn: true, undoes: true}
+	panic(v)
+}
+
+// parkHandler does not return if the panic of an update handler parks the execution. Replay compares only which
+// update a reply is for, so it would not notice that the handler has succeeded before.
+func (x *Execution) parkHandler(v any, u *Update) {
+	if x.parksPanic(v) {
+		x.blockForever()
+	}
+	if r := x.replay; x.panics.parks && r.cursor < len(r.recorded) {
+		if reply, ok := r.recorded[r.cursor].Body.(*history.UpdateCompleted); ok && reply.Request == u.Request && reply.Failure == nil {
+			x.fail(&history.NondeterminismError{
+				EventIndex: r.recordedAt + r.cursor, Recorded: history.Describe(r.recorded[r.cursor]),
+				Decided: "a panic in the handler", Site: cmp.Or(panicSite(), endOfProgram),
+			})
+			x.blockForever()
+		}
+	}
+}
+
+// deferredByPanic is the address in the runtime to which each deferred function returns that a panic has called.
+var deferredByPanic = func() (pc uintptr) {
+	defer func() {
+		var caller [1]uintptr
+		runtime.Callers(2, caller[:])
+		pc, _ = caller[0], recover()
+	}()
+	panic("find the address")
+}()
+
+// isPanicking reports whether a panic runs deferred functions on the calling goroutine. Unlike [Panics] it looks up
+// no names, so it is quick enough for every wait.
+func isPanicking() bool {
+	var pcs [64]uintptr
+	for skip := 2; ; skip += len(pcs) {
+		n := runtime.Callers(skip, pcs[:])
+		if found := slices.Contains(pcs[:n], deferredByPanic); found || n < len(pcs) {
+			return found
+		}
+	}
+}
+
+// panicSite returns the source line of the user code that has caused the newest panic of the calling goroutine.
+func panicSite() (site string) {
+	panicking := false
+	frames(func(f runtime.Frame) bool {
+		if panicking && isUsers(f) {
+			site = siteOf(f)
+		}
+		panicking = panicking || f.Function == "runtime.gopanic"
+		return site == ""
+	})
+	return site
+}

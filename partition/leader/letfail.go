@@ -1,0 +1,47 @@
+package leader
+
+import (
+	"context"
+	"errors"
+
+	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// LetFailRequest lets an instance fail that is parked instead: for [ErrPanicked] or [ErrMismatch].
+type LetFailRequest struct {
+	Instance InstanceRef
+	Run      Run
+	Identity RequestIdentity
+}
+
+// LetFail runs the code of a parked instance again, and does not park it for its failure. It returns when the request
+// is committed. Errors: [ErrNotFound], [ErrStale] if it is not parked for a failure, and those of all requests.
+func (l *Leader) LetFail(ctx context.Context, req LetFailRequest) error {
+	err := l.steer(ctx, "", &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	if errors.Is(err, ErrStale) {
+		return contract.Because(ErrStale, "it is not parked for a panic or for the nondeterminism error of an SDK; to end it, cancel or terminate it")
+	}
+	return err
+}
+
+func (*LetFailRequest) do(l *loop, q *request, in *loadedInstance) error {
+	switch {
+	case in.record == nil:
+		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		return nil
+	case !in.record.MayLetFail():
+		l.answers.conclude(q, StartAnswer{}, ErrStale)
+		return nil
+	}
+	if in.job != nil && in.job.queries == nil { // a trial, which would park it again
+		in.takeBackMessages()
+		l.cfg.Executor.Forget(l.instances.key(in))
+	}
+	if err := partition.LetFail(&l.state, in.addr, in.record, l.now); err != nil {
+		return err
+	}
+	l.instances.requestTurn(in)
+	l.answers.conclude(q, StartAnswer{}, nil)
+	return nil
+}
