@@ -98,7 +98,7 @@ func (a Activity[In, Out]) bind(r *Registry, fn func(context.Context, In) (Out, 
 	if err := a.options.problem(); err != nil {
 		return fmt.Errorf("bind activity %q: %w", a.name, err)
 	}
-	run := intercepted(r.aroundActivities, overPayloads(r.codec, fmt.Sprintf("activity %q", a.name), fn))
+	run := intercepted(r.aroundActivities, activityOverPayloads(r, fmt.Sprintf("activity %q", a.name), fn))
 	r.activities[a.name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
 		var output history.Payload
 		var err error
@@ -107,7 +107,7 @@ func (a Activity[In, Out]) bind(r *Registry, fn func(context.Context, In) (Out, 
 			return nil, &history.Failure{Type: history.FailurePending, Message: err.Error()}
 		}
 		if err != nil {
-			return nil, FailureOf(r.codec, err)
+			return nil, failureOfAttempt(ctx, r.codec, err)
 		}
 		return output, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/attemptmarks"
 	"github.com/reprise-run/reprise/internal/keygate"
 )
 
@@ -72,7 +73,7 @@ func AttemptWithoutKey(ctx context.Context) AttemptInfo {
 // ContextWithAttempt returns a context from which [Attempt] returns a. Use it to test an
 // activity function without a node.
 func ContextWithAttempt(ctx context.Context, a AttemptInfo) context.Context {
-	return context.WithValue(ctx, attemptKey{}, a)
+	return context.WithValue(attemptmarks.With(ctx), attemptKey{}, a)
 }
 
 // Heartbeat reports that the attempt is still running, and saves its progress. The next
@@ -88,7 +89,7 @@ func ContextWithAttempt(ctx context.Context, a AttemptInfo) context.Context {
 //	}
 //
 // Heartbeat returns immediately, so call it as often as you like. The newest progress is
-// saved about once a second, and when the attempt fails.
+// saved about once a second, and when the attempt fails. It only waits while the codec has a [Transient] error.
 //
 // If Heartbeat returns an error, the function should return. The attempt is not needed any
 // more (its context is done), ctx is not the context of an activity, or progress is
@@ -104,7 +105,7 @@ func Heartbeat(ctx context.Context, progress any) error {
 	var payload history.Payload
 	if progress != nil {
 		var err error
-		if payload, err = EncodePayload(p.Codec, "progress of the activity", progress); err != nil {
+		if payload, err = EncodePayload(inAttempt(ctx, p.Codec), "progress of the activity", progress); err != nil {
 			return err
 		}
 	}
@@ -124,7 +125,7 @@ func Progress[T any](ctx context.Context) (T, error) {
 	if !ok {
 		return *new(T), nil
 	}
-	return DecodePayload[T](p.Codec, "progress of the activity", p.Saved)
+	return DecodePayload[T](inAttempt(ctx, p.Codec), "progress of the activity", p.Saved)
 }
 
 // Pulse connects the heartbeats and the writes of an attempt to the node that runs it.
@@ -143,6 +144,8 @@ type Pulse struct {
 	Write func(ctx context.Context, stream string, item history.Payload, keeps bool) error
 	// Flush is called by [FlushStreams]. If it is nil, there is nothing to wait for.
 	Flush func(ctx context.Context) error
+	// Waits hears why the attempt waits for its codec, and "" when that is over. It may be nil.
+	Waits interface{ WaitsForCodec(reason string) }
 }
 
 type pulseKey struct{}

@@ -9,14 +9,19 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/longjson"
+	"github.com/reprise-run/reprise/internal/oneof"
 )
 
 // Codec encodes values as payloads and decodes them. It must be safe for concurrent use.
 // It may encode a value differently each time, for example with a random nonce. Every node
 // must decode what any other has encoded, also with an older key. Package encryption has one
 // that encrypts.
+//
+// A call that fails or panics is repeated. If the codec depends on a service, mark the errors of that service with
+// [Transient].
 type Codec interface {
 	// Encode returns the payload of v. These bytes must not change later, so they must not
 	// be a part of v.
@@ -26,12 +31,18 @@ type Codec interface {
 	Decode(data []byte, v any) error
 }
 
-// JSON is the default [Codec].
+// JSON is the default [Codec]. It is encoding/json, and also decodes protobuf messages with a oneof.
 var JSON Codec = jsonCodec{}
 
 type jsonCodec struct{}
 
-func (jsonCodec) Encode(v any) ([]byte, error) { return json.Marshal(v) }
+func (jsonCodec) Encode(v any) ([]byte, error) {
+	data, err := json.Marshal(v)
+	if err == nil && oneof.IsSet(reflect.ValueOf(v)) {
+		data = append(data, oneofMark...)
+	}
+	return data, err
+}
 
 // Decode ignores an empty payload: some SDKs send one if there is no value.
 func (jsonCodec) Decode(data []byte, v any) error {
@@ -42,7 +53,7 @@ func (jsonCodec) Decode(data []byte, v any) error {
 	if _, err := none.Open(data); err != nil { // it is encrypted
 		return err
 	}
-	return longjson.Unmarshal(data, v)
+	return oneof.Unmarshal(data, v, longjson.Unmarshal)
 }
 
 // None is the type for no input and for no output. It has no payload.
@@ -90,6 +101,10 @@ var ErrTooLarge = NewError("reprise.too_large", "payload is too large")
 func overPayloads[By, In, Out any](c Codec, what string, fn func(By, In) (Out, error)) func(By, history.Payload) (history.Payload, error) {
 	inputName, outputName := "input of "+what, "output of "+what
 	return func(by By, input history.Payload) (history.Payload, error) {
+		c := c
+		if from, ok := any(by).(Sender); ok {
+			c = from.payloads()
+		}
 		in, err := DecodePayload[In](c, inputName, input)
 		if err != nil {
 			return nil, NonRetryable(err)
@@ -106,6 +121,10 @@ func overPayloads[By, In, Out any](c Codec, what string, fn func(By, In) (Out, e
 // EncodePayload encodes v. what names the value in errors. The error is a *[PayloadError];
 // it wraps [ErrTooLarge] if v is too large.
 func EncodePayload(c Codec, what string, v any) (history.Payload, error) {
+	return encodePayload(codecs.Of(c), what, v)
+}
+
+func encodePayload(s codecs.Scope, what string, v any) (history.Payload, error) {
 	var data []byte
 	switch v := v.(type) {
 	case None:
@@ -116,11 +135,11 @@ func EncodePayload(c Codec, what string, v any) (history.Payload, error) {
 		data, _ = json.Marshal(v) // it has only texts and numbers
 	default:
 		complete, err := v, error(nil)
-		if _, plain := envelope.Split(c); plain == JSON {
+		if !isCustom(s.Codec) {
 			complete, err = completeJSON(v)
 		}
 		if err == nil {
-			data, err = c.Encode(complete)
+			data, err = s.EncodeNamed(what, complete)
 		}
 		if err != nil {
 			return nil, &PayloadError{what, fmt.Errorf("encode %T: %w", v, err)}
@@ -159,7 +178,12 @@ func DecodePayload[T any](c Codec, what string, p history.Payload) (T, error) {
 			return *new(T), &PayloadError{what, fmt.Errorf("decode %T: %w", *v, err)}
 		}
 	default:
-		if err := c.Decode(p, v); err != nil {
+		s := codecs.Of(c)
+		err := s.DecodeNamed(what, p, v)
+		if err == nil {
+			err = replayedError(s, p, reflect.TypeFor[T]())
+		}
+		if err != nil {
 			return *new(T), &PayloadError{what, fmt.Errorf("decode %T: %w", *new(T), err)}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
 )
@@ -84,6 +85,8 @@ type EntityRun struct {
 	bytes int // size of the results, and of what is sent
 	// rewritten is set once this code has encoded the state.
 	rewritten bool
+	// outage is the transient error that the last operation has met.
+	outage *codecs.Error
 }
 
 // Begin begins a run. state is nil if the entity does not exist.
@@ -113,7 +116,7 @@ const maxRunBytes = 4 << 20
 // case Do does not return. trace is the trace of the operation; zero if it is not traced.
 func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payload) {
 	e := &EntityContext{
-		codec: r.code.codec, logger: r.code.logger, info: r.info, operation: operation, trace: trace,
+		codec: &codecs.Scope{Codec: r.code.codec, Outage: &r.outage}, logger: r.code.logger, info: r.info, operation: operation, trace: trace,
 		exists: r.batch.State != nil, state: r.batch.State,
 	}
 	if e.logger == nil {
@@ -136,7 +139,7 @@ func (r *EntityRun) Do(operation string, trace history.Trace, input history.Payl
 		var err error
 		result, err = intercepted(r.code.around, r.try)(e, input)
 		e.over = true
-		failure = FailureOf(r.code.codec, err) // the methods of the error are the user's code, too
+		failure = FailureOf(e.codec, err) // the methods of the error are the user's code, too
 	})
 	returned = true
 }
@@ -152,6 +155,7 @@ func (r *EntityRun) try(e *EntityContext, input history.Payload) (result history
 		}
 	}()
 	if result, err = r.call(e, input); err != nil {
+		r.noteOutage(err)
 		return nil, err
 	}
 	happened = true
@@ -208,6 +212,9 @@ func (r *EntityRun) leavesToOthers(e *EntityContext, failed bool) bool {
 
 // settle records the outcome of an operation. A failed operation changes nothing.
 func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *history.Failure) {
+	if r.waitsForCodec() {
+		return
+	}
 	if r.leavesToOthers(e, failure != nil) {
 		if failure == nil {
 			failure = &history.Failure{Message: fmt.Sprintf("state of entity %q: an interceptor has dropped the error", r.code.name)}

@@ -25,7 +25,7 @@ func (r *EntityRun) takeState(e *EntityContext) (err error) {
 	}
 	e.unfit = history.UnfitSecondChoice
 	var renamed bool
-	if renamed, e.loss = r.code.lossOf(e.state, e.value, older); best || renamed {
+	if renamed, e.loss = r.code.lossOf(e.state, e.value, older); best || renamed || errors.Is(e.loss, ErrTransient) {
 		return e.loss // after a renaming, even an operation that only reads would see a wrong value
 	}
 	return nil
@@ -86,7 +86,7 @@ func (c *EntityCode) underPresentKey(state history.Payload) history.Payload {
 
 // lossOf says what the encoding of value lacks of the state from which it was decoded; nil if nothing. That happens
 // to a field that only another release knows. renamed is set if the state also lacks a field of the encoding.
-// With wary, it assumes a loss where it cannot be sure.
+// With wary, it assumes a loss where it cannot be sure. It also returns a transient error of the codec.
 func (c *EntityCode) lossOf(state history.Payload, value any, wary bool) (renamed bool, loss error) {
 	again, err := c.encode(value)
 	if err == nil && bytes.Equal(again, state) {
@@ -99,6 +99,9 @@ func (c *EntityCode) lossOf(state history.Payload, value any, wary bool) (rename
 	}
 	if err == nil {
 		after, err = DecodePayload[any](c.codec, what, again)
+	}
+	if errors.Is(err, ErrTransient) {
+		return false, err
 	}
 	if err != nil || again == nil {
 		if wary && len(again) < len(state) { // all that a codec tells if it needs a type, as gob does

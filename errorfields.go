@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Most codecs cannot decode a field of type error, because they do not know the type of its
@@ -34,6 +35,7 @@ func isMirrored(f *history.Failure) bool { return bytes.Equal(f.Extra, mirrored)
 // encodeCoded sets the data of f to the value of err. what names it in errors. wrapped are the
 // errors with which f.Inner begins.
 func encodeCoded(c Codec, what string, f *history.Failure, err error, wrapped []error) (problem error) {
+	c = codecs.Unseen(c)
 	f.Data, problem = EncodePayload(c, what, err)
 	t := reflect.TypeOf(err)
 	mirror := mirrorOf(t)
@@ -70,10 +72,10 @@ func store(field error, f *history.Failure, wrapped []error) *storedError {
 func (e *RemoteError) decodeCoded(t reflect.Type) (_ reflect.Value, ok bool) {
 	value := reflect.New(t)
 	if !isMirrored(e.failure) {
-		return value.Elem(), e.codec.Decode(e.failure.Data, value.Interface()) == nil
+		return value.Elem(), e.decodeFields(value)
 	}
 	mirror := reflect.New(mirrorOf(t))
-	if e.noMirrors || e.codec.Decode(e.failure.Data, mirror.Interface()) != nil {
+	if e.noMirrors || !e.decodeFields(mirror) {
 		return reflect.Value{}, false
 	}
 	copyValue(value.Elem(), mirror.Elem(), func(to, from reflect.Value) {
@@ -87,6 +89,12 @@ func (e *RemoteError) decodeCoded(t reflect.Type) (_ reflect.Value, ok bool) {
 		}
 	})
 	return value.Elem(), true
+}
+
+// decodeFields reports whether it has decoded the failure's data into the value that p points to.
+func (e *RemoteError) decodeFields(p reflect.Value) bool {
+	s := codecs.Of(e.codec)
+	return s.DecodeFields(e.failure, p.Interface()) == nil && earlierError(s, e.failure.Data, p.Type().Elem()) == nil
 }
 
 // mirrors has the results of [mirrorOf].

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/guard"
 )
 
@@ -66,7 +67,7 @@ func skipInvalid[T any](f *future, what string) {
 	f.o.h.SetFilter(f.arrival, engine.Filter{
 		Check: func(input history.Payload) *history.Failure {
 			err := error(&PayloadError{what, errors.New("the codec called runtime.Goexit")})
-			guard.Run(func() { _, err = DecodePayload[T](f.o.codec, what, input) }, func(v any) {
+			guard.Run(func() { _, err = DecodePayload[T](codecs.Unseen(f.o.codec), what, input) }, func(v any) {
 				err = &PayloadError{what, fmt.Errorf("decode %T: panic: %s", *new(T), guard.Text(v))}
 			})
 			return FailureOf(f.o.codec, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 )
 
@@ -61,7 +62,8 @@ type running struct {
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	started := h.Started()
 	root := newScope(nil)
-	o := &Orchestration{&running{h: h, codec: r.codec, baseLog: r.logger, root: root}, root}
+	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
+	o := &Orchestration{&running{h: h, codec: codec, baseLog: r.logger, root: root}, root}
 	if envelope.HidesErrors(r.codec) {
 		h.OnPanic(func(f *history.Failure) *history.Failure { return envelope.SealFailure(r.codec, f) })
 	}

@@ -10,14 +10,16 @@ import (
 	"reflect"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/oneof"
 )
 
 // compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
 func compareInput[In any](from Sender, decision history.Body) {
 	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
-		o.h.CompareInput(decision, inputsOf[In]{o.codec})
+		o.h.CompareInput(decision, inputsOf[In]{codecs.Unseen(o.codec)})
 	}
 }
 
@@ -36,7 +38,7 @@ func (c inputsOf[In]) Hash(p history.Payload) (hash uint64, ok bool, err error) 
 		return 0, false, nil
 	}
 	err = c.decode(p, &v)
-	if err != nil && (c.codec == JSON && !p.Encrypted() || c.decode(p, new(any)) == nil) {
+	if err != nil && (codecs.Of(c.codec).Codec == JSON && !p.Encrypted() || c.decode(p, new(any)) == nil) {
 		// It has another type, unless the codec has only failed for a moment.
 		if v = *new(In); c.decode(p, &v) != nil {
 			return 0, false, nil
@@ -66,7 +68,12 @@ func (c inputsOf[In]) decode(p history.Payload, into any) (err error) {
 	if p, err = keys.Open(p); err != nil {
 		return err
 	}
-	// The receiver may have another type. So a field or a digit that In would lose is a difference.
+	return oneof.Unmarshal(p, into, unmarshalExactly)
+}
+
+// unmarshalExactly decodes JSON without a loss. The receiver may have another type. So a field or a digit that the
+// sender's type would lose is a difference.
+func unmarshalExactly(p []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(p))
 	d.UseNumber()
 	d.DisallowUnknownFields()

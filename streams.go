@@ -56,7 +56,7 @@ func (s Stream[T]) Write(ctx context.Context, item T) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("write to stream %q: %w", s.name, context.Cause(ctx))
 	}
-	payload, err := s.encode(p.Codec, item)
+	payload, err := s.encode(inAttempt(ctx, p.Codec), item)
 	if err != nil {
 		return NonRetryable(err)
 	}

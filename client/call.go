@@ -15,6 +15,7 @@ import (
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/wiretext"
 )
 
@@ -103,6 +104,9 @@ func ask[Service, Request, Answer any](
 // encode encodes a value of the caller. The text names it in errors.
 func (c *Client) encode(v any, text string, args ...any) (history.Payload, error) {
 	payload, err := reprise.EncodePayload(c.config.codec, "", v)
+	if codecs.IsTransient(err) { // the value may be valid
+		return nil, withPayloadName(err, text, args...)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, withPayloadName(err, text, args...))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Signal calls an operation of an entity without waiting for its result. It returns when
@@ -36,7 +37,7 @@ func ReadEntity[State any](ctx context.Context, c *Client, e reprise.EntityRef[S
 	if err != nil || !got.Exists {
 		return state, false, err
 	}
-	state, err = reprise.DecodePayload[State](c.config.codec, fmt.Sprintf("state of entity %q", e.ID()), got.State)
+	state, err = reprise.DecodePayload[State](codecs.Waiting(ctx, c.config.codec), fmt.Sprintf("state of entity %q", e.ID()), got.State)
 	return state, true, err
 }
 
@@ -206,7 +207,7 @@ func Entities[State any](ctx context.Context, c *Client, of reprise.Entity[State
 			if err == nil {
 				_, key := e.ID.Entity()
 				one.Ref = of.Key(key)
-				one.State, err = reprise.DecodePayload[State](c.config.codec, fmt.Sprintf("state of entity %q", e.ID), e.State)
+				one.State, err = reprise.DecodePayload[State](codecs.Waiting(ctx, c.config.codec), fmt.Sprintf("state of entity %q", e.ID), e.State)
 			}
 			if !yield(one, err) || err != nil {
 				return

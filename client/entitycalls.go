@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // CallEntity calls an operation of an entity and waits for its result. The operation runs exactly once, after the
@@ -31,7 +32,7 @@ func CallEntity[State, In, Out any](ctx context.Context, c *Client, e reprise.En
 	case r.Failure != nil:
 		return none, fmt.Errorf("operation %q of %s: %w", p.Name(), e.ID(), reprise.ErrorOf(c.config.codec, r.Failure))
 	}
-	out, err := reprise.DecodePayload[Out](c.config.codec, "", r.Result)
+	out, err := reprise.DecodePayload[Out](codecs.Waiting(ctx, c.config.codec), "", r.Result)
 	return out, withPayloadName(err, "result of operation %q of %s", p.Name(), e.ID())
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Query sends a query to an orchestration and returns the answer. The handler sees the
@@ -30,7 +31,7 @@ func Query[In, Out any](ctx context.Context, c *Client, id history.InstanceID, q
 	case failure != nil:
 		return none, fmt.Errorf("%s: %w", what, reprise.ErrorOf(c.config.codec, failure))
 	}
-	return reprise.DecodePayload[Out](c.config.codec, "answer to "+what, result)
+	return reprise.DecodePayload[Out](codecs.Waiting(ctx, c.config.codec), "answer to "+what, result)
 }
 
 // AskQuery is like [Query], with a name and encoded values. The failure is what the handler

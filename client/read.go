@@ -14,6 +14,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Cursor is a place in a stream, behind an item. It is a short text that is safe in URLs. See [After].
@@ -79,7 +80,7 @@ func Read[T any](ctx context.Context, c *Client, id history.InstanceID, s repris
 		for raw, err := range c.ReadStream(ctx, id, s.Name(), opts...) {
 			it := Item[T]{Cursor: raw.Cursor, Task: raw.Task, Index: raw.Index, Activity: raw.Activity, Retract: raw.Retract}
 			if err == nil && !raw.Retract {
-				if it.Value, err = reprise.DecodePayload[T](c.config.codec, "", raw.Value); err != nil {
+				if it.Value, err = reprise.DecodePayload[T](codecs.Waiting(ctx, c.config.codec), "", raw.Value); err != nil {
 					err = withPayloadName(err, "item of stream %q of %q", s.Name(), id)
 				}
 			}

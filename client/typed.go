@@ -7,6 +7,7 @@ import (
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Run starts an orchestration and returns when the start is committed. See [Client.Start]
@@ -38,7 +39,7 @@ func Execute[In, Out any](ctx context.Context, c *Client, d reprise.Orchestrator
 	if err != nil {
 		return none, err
 	}
-	return output[Out](c, in)
+	return awaitOutput[Out](ctx, c, in)
 }
 
 // prepare encodes the input of an orchestration and adds the options of its descriptor.
@@ -51,6 +52,15 @@ func prepare[In, Out any](c *Client, d reprise.Orchestrator[In, Out], input In, 
 		opts = append([]StartOption{WithVersion(v)}, opts...)
 	}
 	return payload, opts, nil
+}
+
+// awaitOutput is like [output], but waits for a codec with a transient error.
+func awaitOutput[Out any](ctx context.Context, c *Client, in Instance) (out Out, err error) {
+	err = codecs.Wait(ctx, func() (err error) {
+		out, err = output[Out](c, in)
+		return err
+	})
+	return out, err
 }
 
 // output decodes the output of an instance that has ended.
@@ -100,7 +110,7 @@ func (h Handle[Out]) Result(ctx context.Context) (Out, error) {
 		var none Out
 		return none, err
 	}
-	return output[Out](h.client, in)
+	return awaitOutput[Out](ctx, h.client, in)
 }
 
 // Status reads the instance; see [Client.Status].

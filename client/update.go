@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Update sends an update to an orchestration and waits for the reply. The orchestration
@@ -32,7 +33,7 @@ func Update[In, Out any](ctx context.Context, c *Client, id history.InstanceID, 
 	case reply.Failure != nil:
 		return none, fmt.Errorf("%s: %w", what, reprise.ErrorOf(c.config.codec, reply.Failure))
 	}
-	return reprise.DecodePayload[Out](c.config.codec, "reply to "+what, reply.Result)
+	return reprise.DecodePayload[Out](codecs.Waiting(ctx, c.config.codec), "reply to "+what, reply.Result)
 }
 
 // Reply is the reply of an orchestration to an update.

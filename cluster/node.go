@@ -385,6 +385,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 func (n *Node) handle() {
 	r := n.rpc
 	r.Handle(methodInfo, n.handleInfo)
+	r.Handle(methodCodecWait, n.handleCodecWait)
 	r.Handle(methodPulse, n.feed.pulses.handle)
 	r.Handle(methodAdmit, n.admission.handle)
 	r.Handle(methodCut, n.handleCut)

@@ -25,6 +25,9 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		if errors.Is(err, leader.ErrNotFound) && id != ref.ID {
 			return why.Facts{Missing: true}, nil
 		}
+		facts.CodecWait = func(c history.Cause, w *history.Worker) string {
+			return n.codecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
+		}
 		if id == ref.ID && facts.Status == history.Failed {
 			facts.Undone = n.undoneSteps(ctx, ref)
 		}

@@ -12,6 +12,8 @@ import (
 func (x *Execution) runEpisode(arrived []history.Event) {
 	x.applied, x.tracedEvents, x.denied = 0, nil, nil
 	x.childIDs.noteRewinds(arrived)
+	x.beginCodecLog()
+	defer x.endCodecLog()
 	if x.pause.active {
 		x.endPause(arrived)
 	}
@@ -154,6 +156,7 @@ func (x *Execution) finish(end *history.ExecutionCompleted) {
 
 // complete decides the end of the execution.
 func (x *Execution) complete(c *history.ExecutionCompleted) {
+	x.endCodecLog()
 	if _, ok := x.decide(c); ok {
 		x.ended = true
 	}

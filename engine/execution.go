@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Program is the code of an orchestrator. It returns the result or the failure. A panic
@@ -82,6 +83,8 @@ type Execution struct {
 	settled []*Promise
 	// events has the external events and the waits for them.
 	events arrivals
+	// codec has the errors of the codec.
+	codec codecs.Log
 	// skips has the events and updates that waits have skipped.
 	skips skips
 	// tracedEvents are the events with a trace that the code has seen in this episode.
@@ -207,7 +210,7 @@ func (x *Execution) Replay(past []history.Event) error {
 		x.historyBytes += history.PayloadBytes(arrived) + history.PayloadBytes(x.replay.recorded)
 	}
 	x.replay.recorded = nil
-	return x.err
+	return x.codec.Blame(x.err)
 }
 
 // endedByServer reports whether the last of the events ended the execution without running

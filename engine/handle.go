@@ -262,6 +262,7 @@ func (h *Handle) checkUse(what string) {
 	case x.readOnly:
 		h.RefuseReadOnly(what)
 	case x.inUserCode || x.unwinding:
+		h.StopIfCodecFailed()
 		x.failIfForeign()
 	case x.ended:
 		x.refuseForeign("reprise: an orchestration was used after its end, to " + what)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/guard"
 )
 
@@ -124,7 +125,9 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 // because runtime.Goexit would end the one that runs the episode.
 func (x *Execution) checkUpdate(check ReadOnlyHandler, input history.Payload) *history.Failure {
 	failure := &history.Failure{Type: history.FailurePanic, Message: "the check of the update called runtime.Goexit", NonRetriable: true}
+	mode := x.codec.Switch(codecs.Checking)
 	guard.Run(func() { _, failure = x.callReadOnly(check, input) }, nil)
+	x.codec.Switch(mode)
 	return failure
 }
 

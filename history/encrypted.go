@@ -15,8 +15,8 @@ const EncryptedText = "encrypted"
 // Encrypted reports whether package encryption has encrypted the payload.
 func (p Payload) Encrypted() bool { return bytes.HasPrefix(p, []byte(EncryptedPrefix)) }
 
-// FailureNoKey is not a failure: the node lacks the key for the input of an activity, and has not called the
-// function. The attempt does not count, and is repeated whatever the retry policy says.
+// FailureNoKey is not a failure: the node lacks the key for the input of an activity, or its codec has a transient
+// error. It has not called the function. The attempt does not count, and is repeated whatever the retry policy says.
 const FailureNoKey = "reprise.no-key"
 
 // NoKeyReason is in the reason of all work that waits for the key of a payload.
@@ -25,5 +25,5 @@ const NoKeyReason = "the payload key is missing"
 // LacksKey reports whether the work waits for a node with the key of a payload.
 func (c Cause) LacksKey() bool {
 	return c.Kind == WaitsForCode && strings.Contains(c.Reason, NoKeyReason) ||
-		c.Kind == WaitsForActivity && c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey)
+		c.Kind == WaitsForActivity && c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey) && strings.Contains(c.LastFailure, NoKeyReason)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 )
 
@@ -17,8 +18,8 @@ const patience = time.Minute
 
 // Errors of a [Player], besides *[history.NondeterminismError].
 var (
-	// ErrUnbound: the registry has no function for the name and the version of the instance, or lacks the key
-	// for its payloads.
+	// ErrUnbound: the registry has no function for the name and the version of the instance, or cannot read its
+	// payloads.
 	ErrUnbound = errors.New("the program has no code for it")
 	// ErrStuck: the code loops or blocks. Go cannot stop it, so its goroutine stays.
 	ErrStuck = fmt.Errorf("the code did not return within %v; it loops, or waits for something outside Reprise", patience)
@@ -50,7 +51,16 @@ func (p *Player) Replay(ctx context.Context, episodes []history.Event) error {
 		return fmt.Errorf("%w: %w", ErrUnbound, err)
 	}
 	p.events += len(episodes)
-	return p.run(ctx, func() error { return p.code.Replay(episodes) })
+	err := p.run(ctx, func() error { return p.code.Replay(episodes) })
+	switch failed, ok := errors.AsType[*codecs.Error](err); {
+	case !ok:
+		return err
+	case failed.Transient: // it says nothing about the code
+		return reprise.Transient(err)
+	case failed.Differs != nil:
+		return failed.Differs
+	}
+	return fmt.Errorf("%w: %w", ErrUnbound, err)
 }
 
 // CheckEnd is for after the last episode. Its error is a *[history.NondeterminismError] if the code has panicked

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // StateSource reads the entities of a cluster.
@@ -53,6 +54,9 @@ func (r *Report) checkEntity(ctx context.Context, source StateSource, registry *
 		if unfit == nil {
 			continue
 		}
+		if errors.Is(unfit, reprise.ErrTransient) { // it says nothing about the code
+			return unfit
+		}
 		causes, err := source.Causes(ctx, state)
 		if err != nil {
 			return err
@@ -78,7 +82,9 @@ func decode(code *reprise.EntityCode, state history.Payload) error {
 			ended <- err
 		}()
 		unfit := code.CheckState(state)
-		if unfit != nil {
+		if codecs.IsTransient(unfit) {
+			unfit = reprise.Transient(errors.New(unfit.Error()))
+		} else if unfit != nil {
 			unfit = errors.New(unfit.Error()) // only here may the user's methods be called
 		}
 		err = unfit

@@ -27,6 +27,8 @@ type Facts struct {
 	// A Go worker without a name stands for one that has lost its connection.
 	// It may ask other nodes, so [Explain] calls it only for the last cause. It may be nil.
 	WorkerOf func(history.Cause) *history.Worker
+	// CodecWait returns why a running attempt waits for its codec, or "". It is called like WorkerOf, with its result.
+	CodecWait func(history.Cause, *history.Worker) string
 }
 
 // Look returns the present facts about an instance.
@@ -70,6 +72,9 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		last := w.seen[t.last().Instance]
 		worker := noteWorker(&t.links[len(t.links)-1].Cause, last)
+		if c := &t.links[len(t.links)-1].Cause; c.State == history.ActivityRunning && c.Reason == "" && last.CodecWait != nil {
+			c.Reason = last.CodecWait(*c, worker)
+		}
 		return Answer{
 			Chain: t.links, Cycle: t.cycle,
 			Sentences: slices.Concat(sentences(t, last), aboutBacklog(worker), howWorkerIs(worker), otherWaits(t, w.seen)), Advice: advise(hub, t, last),

@@ -70,7 +70,7 @@ func (a advisor) onGoActivity(c history.Cause) (_ Advice, differs bool) {
 	var text string
 	switch {
 	case !c.OnGoWorker:
-	case c.State == history.ActivityRunning && c.Reason != "", c.State == history.ActivityQueued && strings.Contains(c.Reason, " grace "):
+	case c.State == history.ActivityRunning && c.Reason != "" && c.Worker == "", c.State == history.ActivityQueued && strings.Contains(c.Reason, " grace "):
 		text = "Wait: the worker has a short grace to connect again and claim the attempt. After that, the attempt is lost, and another worker gets the activity unless it is AtMostOnce"
 	case c.State == history.ActivityUnbound && strings.Contains(c.Reason, " has the labels "):
 		text = fmt.Sprintf("Start a worker that binds activity %q, with these labels (worker.WithLabels)", c.Target)

@@ -41,10 +41,19 @@ func (c *Codec) Decode(data []byte, v any) error {
 
 // Split returns the keys of any codec, and the codec for what they open. The keys are nil if it has none.
 func Split(c AnyCodec) (*Keys, AnyCodec) {
+	c = unscoped(c)
 	if ours, ok := c.(*Codec); ok {
 		return ours.Keys, ours.Plain
 	}
 	return nil, c
+}
+
+// unscoped returns the codec in a codecs.Scope, and any other one as it is.
+func unscoped(c AnyCodec) AnyCodec {
+	if s, ok := c.(interface{ Unscoped() AnyCodec }); ok {
+		return s.Unscoped()
+	}
+	return c
 }
 
 // MissingKey returns an [ErrNoKey] if any codec lacks the key for a payload, and otherwise nil.

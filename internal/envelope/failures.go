@@ -13,7 +13,7 @@ import (
 
 // HidesErrors reports whether any codec encrypts the texts of failures.
 func HidesErrors(c AnyCodec) bool {
-	ours, ok := c.(*Codec)
+	ours, ok := unscoped(c).(*Codec)
 	return ok && ours.Errors && ours.Keys.encrypts != nil
 }
 
@@ -22,7 +22,7 @@ func SealFailure(c AnyCodec, f *history.Failure) *history.Failure {
 	if !HidesErrors(c) {
 		return f
 	}
-	return changed(f, c.(*Codec).Keys.encrypts.sealTexts)
+	return changed(f, unscoped(c).(*Codec).Keys.encrypts.sealTexts)
 }
 
 // OpenFailure returns f with the texts that the codec can decrypt. The others stay as they are.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ type Activities struct {
 	panics    panicLog
 	abandoned atomic.Int64
 	batch     batch.Runner
+	// codecWaits says why attempts wait for the codec, by [CodecWaitKey].
+	codecWaits sync.Map
 }
 
 // NewActivities returns an executor for the activities of a registry.

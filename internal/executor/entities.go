@@ -74,7 +74,7 @@ func (e *Entities) Operations(ctx context.Context, req contract.EntityRequest) (
 		return history.Batch{}, err
 	}
 	if unfit := run.Unfit(); unfit != nil && len(run.Batch().Results) == 0 {
-		return history.Batch{}, unfit
+		return history.Batch{}, asCodecError(unfit)
 	}
 	for i, r := range run.Batch().Results {
 		if r.Failure != nil && calls[i].signal {

@@ -33,6 +33,9 @@ func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req con
 		if ctx.Err() != nil {
 			return nil, nil, ctx.Err() // the episode is discarded
 		}
+		if f := result.Failure; f != nil && f.Type == history.FailureNoKey {
+			return nil, nil, contract.Because(contract.ErrCodec, fmt.Sprintf("local activity %q: %s", task.Name, f.Message))
+		}
 		if result.Failure != nil && req.FormatLevel >= history.EffectsLevel && call.attempt.runsOn() {
 			result.Failure = result.Failure.AsRunningOn()
 		}

@@ -155,7 +155,7 @@ func (e *Orchestrators) Episode(ctx context.Context, req contract.EpisodeRequest
 		})
 	}
 	e.end(ctx, t, kept, err)
-	return episode, e.reportPanic(&req, err)
+	return episode, e.reportPanic(&req, asCodecError(err))
 }
 
 // run runs an episode.

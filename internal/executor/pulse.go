@@ -22,6 +22,8 @@ type pulse struct {
 	cancel  context.CancelCauseFunc // set together with silent
 	attempt *contract.AttemptID
 	buffers *streambuf.Table // nil: the result carries all items
+	// codecWaits is that of the [Activities].
+	codecWaits *sync.Map
 
 	mu     sync.Mutex // guards the fields below
 	newest history.Payload
@@ -33,13 +35,13 @@ type pulse struct {
 // feel returns the context with which the function of an attempt sends heartbeats. The
 // context ends if there is none for too long.
 func (a *Activities) feel(ctx context.Context, task *contract.ActivityTask, beat func(history.Payload)) (context.Context, *pulse) {
-	p := &pulse{forward: beat, attempt: &task.Attempt, buffers: streambuf.FromContext(ctx)}
+	p := &pulse{forward: beat, attempt: &task.Attempt, buffers: streambuf.FromContext(ctx), codecWaits: &a.codecWaits}
 	if task.Options != nil && task.Options.HeartbeatTimeout > 0 {
 		ctx, p.cancel = context.WithCancelCause(ctx)
 		p.limit = task.Options.HeartbeatTimeout
 		p.silent = time.AfterFunc(p.limit, func() { p.cancel(errSilent) })
 	}
-	felt := reprise.Pulse{Codec: a.registry.Codec(), Saved: task.Progress, Beat: p.beat, Write: p.write, Flush: p.flush}
+	felt := reprise.Pulse{Codec: a.registry.Codec(), Saved: task.Progress, Beat: p.beat, Write: p.write, Flush: p.flush, Waits: p}
 	if task.Options != nil && task.Options.Limiter != nil {
 		felt.Spent = p.spend
 	}

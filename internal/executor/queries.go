@@ -44,7 +44,7 @@ func (e *Orchestrators) Query(ctx context.Context, q contract.Inquiry) (contract
 	}()
 	select {
 	case <-a.came:
-		return a.answer, a.err
+		return a.answer, asCodecError(a.err)
 	case <-ctx.Done():
 		return contract.QueryAnswer{}, ctx.Err()
 	case <-a.lost:

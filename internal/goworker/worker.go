@@ -70,8 +70,10 @@ func (w *Worker) serve(ctx context.Context, stream tether.Stream) error {
 	w.changeOffer(func(*workerwire.Offer) {})
 	w.attempts.attach(conn)
 	defer w.attempts.attach(nil)
+	calls := withFlush(w.spans.add(w.steps.calls()))
+	calls[executor.MethodCodecWait] = w.attempts.code.CodecWait
 	return conn.Run(w.withPreflight(tether.Handlers{
-		Calls: withFlush(w.spans.add(w.steps.calls())),
+		Calls: calls,
 		Notes: map[tether.Method]func([]byte) error{
 			workerwire.NoteWelcome:  workerwire.Handle(w.welcomed),
 			workerwire.NoteRun:      workerwire.Handle(w.attempts.run),

@@ -39,28 +39,30 @@ var layers = []layer{
 	{packages: []string{"internal/heavy"}, imports: []string{"internal/dose"}},
 	{packages: []string{"internal/dose/testlong"}, imports: []string{"internal/dose", "internal/lint"}},
 	{packages: []string{"internal/envelope", "internal/eventjson"}, imports: []string{"history"}},
+	{packages: []string{"internal/attemptmarks", "internal/oneof"}, tests: []string{"api/durabletask"}},
+	{packages: []string{"internal/codecs"}, imports: []string{"history", "internal/envelope", "internal/guard"}},
 	{packages: []string{"internal/streamhttp"}, imports: []string{"history", "internal/eventjson", "internal/parse"}},
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 
 	// pure logic: no clock, no goroutine, no network, no disk
-	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history", "internal/goroutine", "internal/guard"}},
+	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history", "internal/codecs", "internal/goroutine", "internal/guard"}},
 	{packages: []string{"internal/decision"}, imports: []string{"history"}},
 	{packages: []string{"partition"}, imports: []string{"internal/freeze", "history", "internal/decision", "internal/delta", "internal/pack"}},
 
 	// the authoring API
-	{packages: []string{"."}, imports: []string{"internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard", "internal/keygate"}, tests: []string{"replay"}},
+	{packages: []string{"."}, imports: []string{"internal/attemptmarks", "internal/codecs", "internal/oneof", "internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard", "internal/keygate"}, tests: []string{"api/durabletask", "replay"}},
 	{packages: []string{"encryption"}, imports: []string{".", "internal/envelope", "internal/userfile"}, tests: []string{"history"}},
 
 	// clocks, goroutines, networks, disks
 	{packages: []string{"internal/peer/..."}, imports: []string{"internal/peer/...", "internal/memory"}},
-	{packages: []string{"replay"}, imports: []string{".", "engine", "history", "internal/envelope"}},
+	{packages: []string{"replay"}, imports: []string{".", "engine", "history", "internal/codecs", "internal/envelope"}},
 	{packages: []string{"raftlog/..."}, imports: []string{"raftlog/...", "internal/batchbuf", "internal/peer/...", "internal/memory"}},
 	{packages: []string{"internal/contract"}, imports: []string{"history"}},
 	{packages: []string{"partition/leader/..."}, imports: []string{"internal/freeze", "internal/contract", "partition/leader/...", "partition", "history", "timeline", "internal/batch", "internal/batchbuf", "internal/decision", "internal/fairclock", "internal/memory", "internal/suspicion"}},
 
 	// nodes and clients
 	{packages: []string{"internal/streambuf"}, imports: []string{".", "history", "internal/contract"}},
-	{packages: []string{"internal/executor"}, imports: []string{"internal/streambuf", ".", "engine", "history", "internal/batch", "internal/contract", "internal/envelope", "internal/fairclock", "internal/guard", "internal/keygate", "internal/memory"}},
+	{packages: []string{"internal/executor"}, imports: []string{"internal/streambuf", ".", "engine", "history", "internal/batch", "internal/codecs", "internal/contract", "internal/envelope", "internal/fairclock", "internal/guard", "internal/keygate", "internal/memory"}},
 	{packages: []string{"internal/steps"}, imports: []string{"history", "internal/contract"}, tests: []string{".", "internal/executor"}},
 	{packages: []string{"internal/tether"}, imports: []string{"api/reprisev1", "internal/batch"}},
 	{packages: []string{"internal/workerwire"}, imports: []string{".", "history", "internal/contract", "internal/tether"}},
@@ -96,11 +98,11 @@ var layers = []layer{
 	},
 	{
 		packages: []string{"client/..."},
-		imports:  []string{".", "api/...", "client/...", "history", "internal/tether", "schedule", "timeline", "why", "internal/certs", "internal/cron", "internal/envelope", "internal/wiretext", "internal/userfile"},
+		imports:  []string{".", "api/...", "client/...", "history", "internal/tether", "schedule", "timeline", "why", "internal/certs", "internal/codecs", "internal/cron", "internal/envelope", "internal/wiretext", "internal/userfile"},
 	},
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/agekeys", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
-	{packages: []string{"outbox"}, imports: []string{".", "client", "history"}, tests: []string{"backup", "cluster", "cluster/layout", "embedded", "encryption", "raftlog", "reprisetest"}},
+	{packages: []string{"outbox"}, imports: []string{".", "client", "history", "internal/attemptmarks", "internal/codecs"}, tests: []string{"backup", "cluster", "cluster/layout", "embedded", "encryption", "raftlog", "reprisetest"}},
 	{packages: []string{"sse"}, imports: []string{".", "client", "history", "internal/streamhttp"}, tests: []string{"encryption", "reprisetest"}},
 	{packages: []string{"otelreprise"}, imports: []string{".", "client", "history", "internal/guard"}},
 	{packages: []string{"internal/settings"}, imports: []string{"client", "cluster", "history", "internal/parse", "internal/userfile", "internal/yamlfile"}},
@@ -110,7 +112,7 @@ var layers = []layer{
 	{packages: []string{"internal/units"}, imports: []string{"schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"reprisetest"}},
 	{packages: []string{"internal/roster"}, imports: []string{"cluster", "internal/peer"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"preflight", "schedule", "timeline", "worker"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"api/durabletask", "preflight", "schedule", "timeline", "worker"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{".", "history"}, tests: []string{"cluster", "engine", "partition/leader"}},
@@ -145,7 +147,7 @@ var foreign = []struct {
 	packages []string
 	why      string
 }{
-	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/testworker", "internal/wiretext"}, "only the network API uses protobuf"},
+	{"google.golang.org/protobuf", []string{"api/...", "client/...", "cluster/...", "cmd/...", "bench/...", "e2e/...", "internal/oneof", "internal/testworker", "internal/wiretext"}, "only the network API uses protobuf"},
 	{"google.golang.org/grpc", []string{"api/...", "client/...", "cluster/...", "reprisetest", "cmd/...", "bench/...", "e2e/...", "internal/outcomes", "internal/sim/...", "internal/testworker"}, "only the network API uses gRPC"},
 	{"github.com/hashicorp/raft", []string{"raftlog/...", "internal/sim/..."}, "only raftlog may depend on the Raft library"},
 	{"github.com/hashicorp/memberlist", []string{"cluster/gossip"}, "cluster/gossip is the only package that knows memberlist"},

@@ -1,0 +1,129 @@
+package reprise
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/envelope"
+)
+
+// ErrTransient is in each error that [Transient] has marked.
+var ErrTransient = NewError(codecs.TransientCode, "transient error")
+
+// Transient marks an error of a [Codec] that says nothing about the value, such as a timeout of its key service.
+// Orchestrations, activities and entities then wait, and continue when the codec works again. It returns nil for nil.
+//
+//	key, err := c.keys.Get(id)
+//	if err != nil {
+//		return reprise.Transient(err)
+//	}
+//
+// Do not mark an error that bad data cause: that work would wait for ever.
+func Transient(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrTransient, err)
+}
+
+// isCustom reports whether the user has written the codec, or the one that it encrypts.
+func isCustom(c Codec) bool {
+	_, plain := envelope.Split(c)
+	return plain != JSON
+}
+
+// An activity gives unmarked errors of a custom codec more time. Both limits let bad data fail soon.
+const (
+	inputAttempts = 5 // as far as its retry policy allows
+	outputPauses  = 4 // 750 ms in all
+)
+
+// unreadInput is the error of an attempt whose function was not called, because the codec is not available.
+type unreadInput struct{ error }
+
+func (e unreadInput) Unwrap() error { return e.error }
+
+// activityOverPayloads is [overPayloads] for an activity. Once the function has acted, the attempt keeps its output
+// until the codec takes it.
+func activityOverPayloads[In, Out any](r *Registry, what string, fn func(context.Context, In) (Out, error)) func(context.Context, history.Payload) (history.Payload, error) {
+	inputName, outputName, custom := "input of "+what, "output of "+what, isCustom(r.codec)
+	patient := codecs.Scope{Codec: r.codec, OnPause: func(ctx context.Context, earlier int, err error) {
+		if reportPause(ctx, earlier, err); earlier == outputPauses {
+			a := AttemptWithoutKey(ctx)
+			cmp.Or(r.logger, slog.Default()).Warn("an activity has returned, and waits for the codec", "taskhub", string(a.TaskHub),
+				"instance", string(a.Instance), "task", a.TaskID, "error", codecs.NewError(r.codec, "encode the "+outputName, err))
+		}
+	}}
+	if custom {
+		patient.Unmarked = outputPauses
+	}
+	return func(ctx context.Context, input history.Payload) (history.Payload, error) {
+		in, err := DecodePayload[In](r.codec, inputName, input)
+		switch {
+		case err == nil:
+		case codecs.IsTransient(err):
+			return nil, unreadInput{err}
+		case custom && AttemptWithoutKey(ctx).Number < inputAttempts:
+			return nil, err
+		default:
+			return nil, NonRetryable(err)
+		}
+		out, err := fn(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		s := patient
+		s.Context = ctx
+		output, err := encodePayload(s, outputName, out)
+		return output, NonRetryable(err)
+	}
+}
+
+// failureOfAttempt is [FailureOf] for the error of an activity.
+func failureOfAttempt(ctx context.Context, c Codec, err error) *history.Failure {
+	if unread, ok := errors.AsType[unreadInput](err); ok {
+		reason := codecs.NewError(c, "read the input", errors.Unwrap(unread.error)).Reason
+		return &history.Failure{Type: history.FailureNoKey, Code: codecs.TransientCode, Message: reason}
+	}
+	return FailureOf(inAttempt(ctx, c), err)
+}
+
+// inAttempt returns a codec that waits for c until the attempt ends.
+func inAttempt(ctx context.Context, c Codec) Codec {
+	return &codecs.Scope{Codec: c, Context: ctx, OnPause: reportPause}
+}
+
+// reportPause sends a heartbeat for a function that cannot, because it waits for the codec, and tells why.
+func reportPause(ctx context.Context, _ int, err error) {
+	p, _ := ctx.Value(pulseKey{}).(Pulse)
+	if p.Beat != nil {
+		p.Beat(nil)
+	}
+	switch {
+	case p.Waits == nil:
+	case err == nil:
+		p.Waits.WaitsForCodec("")
+	default:
+		p.Waits.WaitsForCodec(codecs.NewError(p.Codec, "handle its output or another of its values", err).Reason)
+	}
+}
+
+// noteOutage notes if an operation has failed because the codec is not available for the state.
+func (r *EntityRun) noteOutage(failed error) {
+	if e, ok := errors.AsType[*PayloadError](searchable(failed)); ok && r.outage == nil && codecs.IsTransient(e) {
+		r.outage = codecs.NewError(r.code.codec, "handle the "+e.What, e.Err)
+	}
+}
+
+// waitsForCodec ends the run before an operation that has met a transient error, whatever it has made of that.
+func (r *EntityRun) waitsForCodec() bool {
+	if r.outage != nil {
+		r.value, r.unfit = nil, &history.UnfitError{Kind: history.UnfitCodec, Failure: &history.Failure{Code: codecs.TransientCode, Message: r.outage.Reason}}
+	}
+	return r.outage != nil
+}

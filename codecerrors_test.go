@@ -1,0 +1,184 @@
+package reprise_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
+)
+
+var errKeyService = errors.New("the key service is busy")
+
+// spellCodec fails for a number of calls, after a number of good ones.
+type spellCodec struct {
+	good, bad int
+	panics    bool
+}
+
+func (c *spellCodec) check() error {
+	if c.good--; c.good >= 0 || -c.good > c.bad {
+		return nil
+	}
+	if c.panics {
+		panic(errKeyService)
+	}
+	return fmt.Errorf("get the key: %w", errKeyService)
+}
+
+func (c *spellCodec) Encode(v any) ([]byte, error) {
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	return reprise.JSON.Encode(v)
+}
+
+func (c *spellCodec) Decode(data []byte, v any) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	return reprise.JSON.Decode(data, v)
+}
+
+// advance replays a history, and adds an episode if something arrives.
+func advance(r *reprise.Registry, level int, past []history.Event, arrived ...history.Body) ([]history.Event, error) {
+	program, err := r.OrchestratorOf("test", "")
+	if err != nil {
+		return nil, err
+	}
+	x := engine.New(program, engine.Identity{})
+	defer unload(x)
+	x.SetFormatLevel(level)
+	if err := x.Replay(past); err != nil || len(arrived) == 0 {
+		return past, err
+	}
+	events := []history.Event{{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}}}
+	for _, b := range arrived {
+		events = append(events, history.Event{ID: history.NoID, Time: began, Body: b})
+	}
+	episode, err := x.Run(events)
+	return slices.Concat(past, events, episode.Decided), err
+}
+
+var (
+	startOfTest = &history.ExecutionStarted{Name: "test"}
+	number      = reprise.NewEvent[int]("number")
+)
+
+func numberIs(text string) history.Body {
+	return &history.EventRaised{Name: "number", Input: history.Payload(text)}
+}
+
+func TestReplaySeesWhatTheFirstRunSaw(t *testing.T) {
+	codec, seen := new(spellCodec), ""
+	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+		look := func(step func() (any, error)) {
+			defer func() { seen += fmt.Sprintln(recover()) }()
+			v, err := step()
+			var d *declined
+			seen += fmt.Sprintln(v, err, errors.Is(err, errKeyService), errors.As(err, &d))
+		}
+		look(func() (any, error) { return never.Call(o, reprise.None{}) })
+		for range 3 {
+			look(func() (any, error) { return number.Await(o) })
+			look(func() (any, error) { return nil, o.SetCustomStatus(1) })
+		}
+		return nil, o.WaitUntilCanceled()
+	}, reprise.WithCodec(codec))()
+	spells := []spellCodec{{}}
+	for good := range 9 {
+		for _, bad := range []int{1, 3, 1000} {
+			spells = append(spells, spellCodec{good, bad, false}, spellCodec{good, bad, true})
+		}
+	}
+	refusal := &history.TaskFailed{Failure: reprise.FailureOf(reprise.JSON, &declined{"no funds"})}
+	for _, first := range spells {
+		*codec, seen = first, ""
+		past, err := advance(r, history.EffectsLevel, nil, startOfTest, refusal, numberIs("1"), numberIs("2"), numberIs(`"bad"`))
+		want := seen
+		if err != nil || first.bad == 1000 && !first.panics && !strings.Contains(want, "is busy true") {
+			t.Fatalf("the first run with %+v: %v\n%s", first, err, want)
+		}
+		for _, later := range spells {
+			*codec, seen = later, ""
+			_, err := advance(r, history.EffectsLevel, past)
+			if _, waits := errors.AsType[*codecs.Error](err); (!waits || later.bad < 3) && (err != nil || seen != want) {
+				t.Fatalf("the first run with %+v saw\n%s\nthe replay with %+v: %v\n%s", first, want, later, err, seen)
+			}
+		}
+	}
+}
+
+// countsErrors returns a registry whose orchestrator receives two events, and returns how many were invalid.
+func countsErrors[T any](opts ...reprise.RegistryOption) *reprise.Registry {
+	return with(func(o *reprise.Orchestration, n int) (any, error) {
+		for range 2 {
+			if _, err := reprise.NewEvent[T]("number").Await(o); err != nil {
+				n++
+			}
+		}
+		return n, nil
+	}, opts...)()
+}
+
+func patchesIn(events []history.Event) (patches []string) {
+	for _, e := range events {
+		if p, ok := e.Body.(*history.PatchApplied); ok {
+			patches = append(patches, p.Patch)
+		}
+	}
+	return patches
+}
+
+func wantEnd(t *testing.T, r *reprise.Registry, past []history.Event, last history.Body, result string, patches ...string) []history.Event {
+	t.Helper()
+	all, err := advance(r, history.EffectsLevel, past, last)
+	if err == nil {
+		_, err = advance(r, history.EffectsLevel, all)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := history.PayloadOf(all[len(all)-1].Body); string(got) != result || !slices.Equal(patchesIn(all), patches) {
+		t.Errorf("the result is %s, with the patches %q; want %s and %q", got, patchesIn(all), result, patches)
+	}
+	return all
+}
+
+// The names of the patches are stored forms.
+func TestCodecErrorsInOlderHistories(t *testing.T) {
+	codec := new(spellCodec)
+	r := countsErrors[int](reprise.WithCodec(codec))
+	withError, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs(`"bad"`))
+	wantEnd(t, r, withError, numberIs("2"), "1", "reprise.codec-errors-are-recorded-from-here")
+
+	without, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs("1"))
+	*codec = spellCodec{good: 1, bad: 3}
+	all := wantEnd(t, r, without, numberIs("2"), "1", "reprise.codec-errors-are-recorded", "reprise.codec-error 4cd46273-1 042365a0 43466bde: get the key: the key service is busy")
+	*codec = spellCodec{bad: 3}
+	if _, err := advance(r, history.EffectsLevel, all); !errors.As(err, new(*codecs.Error)) {
+		t.Errorf("the replay has believed an error in the older part: %v", err)
+	}
+	wantEnd(t, countsErrors[int](), withError, numberIs(`"bad"`), "2")
+}
+
+func TestOneofsInOlderHistories(t *testing.T) {
+	r, old := countsErrors[*durabletask.PurgeInstancesRequest](), numberIs(`{"Request":{"InstanceId":"a"}}`)
+	data, err := reprise.JSON.Encode(&durabletask.PurgeInstancesRequest{Request: &durabletask.PurgeInstancesRequest_InstanceId{InstanceId: "a"}})
+	if err != nil || string(data) != `{"Request":{"InstanceId":"a"}}`+"\t" {
+		t.Fatalf("encoded as %q, %v", data, err)
+	}
+	fresh := numberIs(string(data))
+	// Like release 0.4, a program that lacks the oneof records no patch.
+	past, _ := advance(countsErrors[struct{}](), 0, nil, startOfTest, old)
+	wantEnd(t, r, past, fresh, "1")
+	past, _ = advance(countsErrors[struct{}](), 0, nil, startOfTest, fresh)
+	wantEnd(t, r, past, fresh, "0")
+	wantEnd(t, r, past, old, "0", "reprise.decodes-oneofs")
+}

@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
+)
+
+// The notes about errors of the codec are patches behind the other decisions of their episode, and before the end of
+// the execution. The engine writes and skips them, so the code may still add or move calls of the codec.
+
+// CodecLog returns the errors of the codec. It is only for package reprise.
+func (h *Handle) CodecLog() *codecs.Log { return &h.x.codec }
+
+// StopIfCodecFailed does not return if the episode must wait for the codec, and the caller [Handle.MayDecide].
+func (h *Handle) StopIfCodecFailed() {
+	if err := h.x.codec.Failed(); err != nil && h.MayDecide() {
+		h.x.fail(err)
+		h.x.blockForever()
+	}
+}
+
+// MayDecide reports whether the caller is the orchestrator in an episode, and not a query or a check.
+func (h *Handle) MayDecide() bool {
+	x := h.x
+	return x.inUserCode && !x.unwinding && x.onOwnGoroutine()
+}
+
+func (x *Execution) beginCodecLog() {
+	var notes []string
+	mode := codecs.Recording
+	if x.replay.active {
+		mode = codecs.Replaying
+		for _, e := range x.replay.recorded {
+			if isCodecNote(e) {
+				notes = append(notes, e.Body.(*history.PatchApplied).Patch)
+			}
+		}
+	} else if x.level < history.EffectsLevel {
+		mode = codecs.Unnoted
+	}
+	x.codec.Begin(mode, notes)
+}
+
+// endCodecLog records the notes of the episode, or skips the recorded ones. It can be called again.
+func (x *Execution) endCodecLog() {
+	for _, note := range x.codec.End() {
+		x.decide(&history.PatchApplied{Patch: note})
+	}
+	for r := &x.replay; x.err == nil && r.cursor < len(r.recorded) && isCodecNote(r.recorded[r.cursor]); {
+		x.decide(r.recorded[r.cursor].Body)
+	}
+	if err := x.codec.Failed(); err != nil {
+		x.err = err // any other error may follow from this one
+	}
+}
+
+func isCodecNote(e history.Event) bool {
+	p, ok := e.Body.(*history.PatchApplied)
+	return ok && codecs.IsNote(p.Patch)
+}
