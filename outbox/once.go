@@ -3,11 +3,16 @@ package outbox
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/attemptmarks"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Once lets an activity change the database exactly once. It calls do in a transaction, which also stores the
@@ -15,10 +20,12 @@ import (
 // same time waits for the first one.
 //
 // If do fails, nothing is stored, and Once returns its error. It must neither commit nor roll back. The result is
-// stored with the codec of the client.
+// stored with the codec of the client. If Once fails although the change may be committed, its error wraps
+// [reprise.ErrOutcomeUnknown], so that a saga undoes the step.
 //
 // Each call in one activity needs a step name of its own. After a call has succeeded, another with its name returns
 // the same result and does not call do, even in the same attempt. So in a loop, put the item's ID into the name.
+// Such a call is logged, and counted in [RepeatedSteps]. [WithStrictSteps] makes it an error.
 func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (T, error)) (T, error) {
 	var none T
 	key, what := reprise.Attempt(ctx).Key, fmt.Sprintf("result of step %q", step)
@@ -30,6 +37,8 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 	}
 	var stored []byte
 	var failure error // of do
+	committing, found := false, false
+	codec := codecs.Waiting(ctx, b.client.Codec())
 	err := b.inTransaction(ctx, func(tx *sql.Tx) error {
 		// The key comes first: its lock makes other attempts wait.
 		inserted, err := tx.ExecContext(ctx, b.sql(`INSERT INTO {results} (activity, step, created) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`), key, step, b.now().UnixMilli())
@@ -40,26 +49,82 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 		if err != nil {
 			return err
 		}
-		if n == 0 {
+		if found = n == 0; found {
 			return tx.QueryRowContext(ctx, b.sql(`SELECT result FROM {results} WHERE activity = $1 AND step = $2`), key, step).Scan(&stored)
 		}
 		var result T
 		if result, failure = do(tx); failure != nil {
 			return failure
 		}
-		if stored, err = reprise.EncodePayload(b.client.Codec(), what, result); err != nil {
+		if stored, err = reprise.EncodePayload(codec, what, result); err != nil {
 			return err
 		}
 		_, err = tx.ExecContext(ctx, b.sql(`UPDATE {results} SET result = $1 WHERE activity = $2 AND step = $3`), stored, key, step)
+		committing = err == nil
 		return err
 	})
 	switch {
 	case failure != nil:
 		return none, failure
-	case err != nil:
+	case err != nil && !found && (!committing || b.isRefusal(err)):
 		return none, fmt.Errorf("outbox: step %q: %w", step, err)
 	}
-	return reprise.DecodePayload[T](b.client.Codec(), what, stored)
+	var result T
+	if err == nil {
+		result, err = reprise.DecodePayload[T](codec, what, stored)
+	}
+	if err == nil {
+		err = b.noteStep(ctx, step)
+	}
+	if err != nil {
+		return none, fmt.Errorf("outbox: step %q: %w; %w", step, err, reprise.ErrOutcomeUnknown)
+	}
+	return result, nil
+}
+
+// isRefusal reports whether the database has answered that it does not commit.
+func (b *Outbox) isRefusal(err error) bool {
+	var postgres interface{ SQLState() string }
+	if errors.As(err, &postgres) {
+		const constraints, serialization, deadlock = "23", "40001", "40P01"
+		state := postgres.SQLState()
+		return strings.HasPrefix(state, constraints) || state == serialization || state == deadlock
+	}
+	const busy, constraint = 5, 19
+	var sqlite interface{ Code() int }
+	return b.dialect == SQLite && errors.As(err, &sqlite) && (sqlite.Code()&0xff == busy || sqlite.Code()&0xff == constraint)
+}
+
+// ErrStepRepeated says that one attempt has called [Once] twice with one step name; see [WithStrictSteps].
+var ErrStepRepeated = reprise.NewError("reprise.step_repeated", "this attempt has used the name already, so a change was skipped; give each call a name of its own")
+
+// WithStrictSteps makes [Once] return [ErrStepRepeated] for a step that has succeeded in the same attempt. The error
+// is not retried. It also wraps [reprise.ErrOutcomeUnknown], because the first change stays.
+func WithStrictSteps() Option { return func(b *Outbox) { b.strictSteps = true } }
+
+// repeatedSteps belongs to the process, because activities often make an outbox for each attempt.
+var repeatedSteps atomic.Int64
+
+// RepeatedSteps returns how often [Once] was called in this process for a step that had succeeded in the same attempt.
+func RepeatedSteps() int64 { return repeatedSteps.Load() }
+
+// noteStep notes that a step has succeeded in the attempt, and reports it if that is not the first time.
+func (b *Outbox) noteStep(ctx context.Context, step string) error {
+	type doneStep struct {
+		db          *sql.DB
+		table, name string
+	}
+	if !attemptmarks.Set(ctx, doneStep{b.db, b.table, step}) {
+		return nil
+	}
+	count := repeatedSteps.Add(1)
+	if b.strictSteps {
+		return reprise.NonRetryable(ErrStepRepeated)
+	}
+	a := reprise.Attempt(ctx)
+	b.log.Warn("skipped a change, because the attempt has used its step name already", "step", step, "activity", a.Name,
+		"taskhub", string(a.TaskHub), "instance", string(a.Instance), "count", count)
+	return nil
 }
 
 // ForgetResults deletes the results that [Once] stored before a time, and returns how many. An activity that has

@@ -26,6 +26,8 @@ type Outbox struct {
 	poll    time.Duration
 	now     func() time.Time
 	wake    chan struct{} // capacity 1
+	// strictSteps is set by [WithStrictSteps].
+	strictSteps bool
 	// These are the constants of the same names, except in tests.
 	firstTimeout, statementTimeout time.Duration
 	// upgraded is set when the cluster is known to take requests with receipts.
@@ -39,7 +41,7 @@ type Option func(*Outbox)
 // followed by _results. Each cluster needs a table of its own.
 func WithTable(name string) Option { return func(b *Outbox) { b.table = name } }
 
-// WithLogger sets where the relay reports errors and refused rows. The default is [slog.Default].
+// WithLogger sets where the relay reports errors and refused rows, and [Once] repeated steps. The default is [slog.Default].
 func WithLogger(log *slog.Logger) Option { return func(b *Outbox) { b.log = log } }
 
 // WithPollInterval sets how often an idle relay looks for rows. The default is one second. See also [Outbox.Wake].

@@ -1,0 +1,96 @@
+package outbox
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+
+	reprise "github.com/reprise-run/reprise"
+)
+
+func TestOnceWithARepeatedStep(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		var log strings.Builder
+		before, changes := RepeatedSteps(), 0
+		debit := func(ctx context.Context, opts ...Option) error { // a helper with its own outbox and context
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			box, err := New(r.box.db, r.box.dialect, r.c, append(opts, WithTable(r.box.table), WithLogger(slog.New(slog.NewTextHandler(&log, nil))))...)
+			r.must(err)
+			_, err = Once(ctx, box, "debit", func(*sql.Tx) (int, error) { changes++; return 1, nil })
+			return err
+		}
+		for number := range 2 {
+			ctx := reprise.ContextWithAttempt(r.Context(), reprise.AttemptInfo{Key: "k", Number: number + 1})
+			r.must(debit(ctx, WithStrictSteps()))
+			r.must(debit(ctx))
+			if err := debit(ctx, WithStrictSteps()); !errors.Is(err, ErrStepRepeated) || !reprise.IsNonRetryable(err) {
+				r.Errorf("a strict outbox returns %v", err)
+			}
+		}
+		if n := RepeatedSteps() - before; n != 4 || changes != 1 || strings.Count(log.String(), "step=debit") != 2 {
+			r.Errorf("%d repeated steps and %d changes; the log:\n%s", n, changes, &log)
+		}
+	})
+}
+
+// deafConnector makes connections that lose the answer to a successful commit.
+type deafConnector struct {
+	inner  driver.Driver
+	source string
+}
+
+func (c deafConnector) Driver() driver.Driver { return c.inner }
+
+func (c deafConnector) Connect(context.Context) (driver.Conn, error) {
+	conn, err := c.inner.Open(c.source)
+	return deafConn{conn}, err
+}
+
+type deafConn struct{ driver.Conn }
+
+func (c deafConn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, error) {
+	tx, err := c.Conn.(driver.ConnBeginTx).BeginTx(ctx, opts)
+	return deafTx{tx}, err
+}
+
+type deafTx struct{ driver.Tx }
+
+func (tx deafTx) Commit() error {
+	if err := tx.Tx.Commit(); err != nil {
+		return err
+	}
+	return io.ErrUnexpectedEOF
+}
+
+func TestOnceWithAFailedCommit(t *testing.T) {
+	d := newDatabase(t, SQLite)
+	r := d.rig(t, newRig(t, SQLite).c)
+	db := sql.OpenDB(deafConnector{r.box.db.Driver(), d.Source + "&_pragma=foreign_keys(1)"})
+	defer db.Close()
+	deaf, err := New(db, SQLite, r.c, WithTable(d.Table))
+	r.must(err)
+	ctx := reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{Key: "k"})
+
+	_, err = Once(ctx, deaf, "lost", func(*sql.Tx) (int, error) { return 1, nil })
+	if !errors.Is(err, reprise.ErrOutcomeUnknown) || reprise.IsNonRetryable(err) || !reprise.FailureOf(reprise.JSON, err).OutcomeUnclear() {
+		t.Errorf("a lost answer gives %v", err)
+	}
+	WithStrictSteps()(r.box)
+	if got, err := Once(ctx, r.box, "lost", func(*sql.Tx) (int, error) { return 2, nil }); got != 1 {
+		t.Errorf("the next call gives %d, %v", got, err)
+	}
+	_, err = Once(ctx, deaf, "refused", func(tx *sql.Tx) (int, error) {
+		_, err := tx.Exec(`CREATE TABLE a (id INT PRIMARY KEY, other INT REFERENCES a DEFERRABLE INITIALLY DEFERRED); INSERT INTO a VALUES (1, 2)`)
+		r.must(err)
+		return 1, nil
+	})
+	if err == nil || errors.Is(err, reprise.ErrOutcomeUnknown) {
+		t.Errorf("a refused commit gives %v", err)
+	}
+}
