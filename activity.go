@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Activity declares an activity: its durable name, its input and output types, and its
@@ -271,7 +272,7 @@ func Local() ActivityOption {
 
 // beginLocal makes the attempts of an activity run inside the episode.
 func beginLocal[In any](o *Orchestration, all *attempts, name string, input history.Payload, options activityOptions) {
-	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, Timeout: options.timeout, Compare: inputsOf[In]{o.codec}}
+	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, Timeout: options.timeout, Compare: inputsOf[In]{codecs.Unseen(o.codec)}}
 	all.next = options.retries.inCode(o)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++

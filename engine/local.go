@@ -102,6 +102,7 @@ func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
 	if task.Uncommitted && task.commitsFirst {
 		return false
 	}
+	h.StopIfCodecFailed() // it may have failed to compare the input with one from before a rewind
 	err := errNoLocalRunner
 	if x.locals != nil {
 		task.Trace, task.Publish = x.started.Trace.Task(x.self.Execution, task.ID), x.publish
