@@ -83,13 +83,14 @@ type evidence struct {
 	met          []Feature
 	troubles     []trouble
 
-	requests []request
-	effects  []effect // of services, and then those of booked
-	booked   []effect // of the entity
-	points   int
-	root     reprise.InstanceID
-	runs     map[reprise.InstanceID]run
-	replies  map[string][]receipt
+	requests   []request
+	effects    []effect // of services, and then those of booked
+	booked     []effect // of the entity
+	points     int
+	root       reprise.InstanceID
+	runs       map[reprise.InstanceID]run
+	replies    map[string][]receipt
+	undosShown int // in the history of the root, after a repair
 }
 
 // run is what callers are told about an instance.
@@ -112,7 +113,7 @@ func (o *order) gather(e *evidence) bool {
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
 	e.troubles = o.troublesSince(e.began)
-	problem := o.readAccount(e)
+	problem := errors.Join(o.readAccount(e), o.readHistory(e))
 	before := e.runs
 	e.runs = map[reprise.InstanceID]run{}
 	for _, id := range ids {
@@ -152,6 +153,31 @@ func (o *order) readRun(id reprise.InstanceID) (r run, err error) {
 		}
 	}
 	return r, err
+}
+
+func (o *order) readHistory(e *evidence) error {
+	if e.undosShown = 0; e.life() == 0 {
+		return nil
+	}
+	for event, err := range o.client.History(o.ctx, e.root, "") {
+		removed, problem := removedBy(event)
+		if err := errors.Join(err, problem); err != nil {
+			return err
+		}
+		for _, shown := range append(removed, event) {
+			var name string
+			switch body := shown.Body.(type) {
+			case *history.TaskScheduled:
+				name = body.Name
+			case *history.LocalTaskRun:
+				name = body.Name
+			}
+			if name == refund.Name() || name == recall.Name() {
+				e.undosShown++
+			}
+		}
+	}
+	return nil
 }
 
 func (o *order) readAccount(e *evidence) error {

@@ -29,6 +29,7 @@ const (
 	completedIsWhole Rule = "a run that completed has its effects in force"
 	failedIsUndone   Rule = "a saga that failed has no effect in force"
 	undoComesLast    Rule = "a step does not act after its undo"
+	undoStaysVisible Rule = "the history shows each undo, also after a rewind"
 	undoIsNeeded     Rule = "no undo runs for a step that cannot have acted"
 )
 
@@ -61,6 +62,7 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 		j.eachSight(j.undone)
 		j.eachSight(j.needlessUndo)
 	}
+	j.visible()
 }
 
 func (j judge) eachSight(rule func(run, Step, *sight)) {
@@ -257,6 +259,18 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 	waited := !began && s.has(Held) && undo.Before(j.began.Add(holdTime))
 	if waited || began && saw.is(refused|passing) && !s.has(Timeout, Hangs, Heartbeat) || s.Do != Child && !saw.mayHaveActed() {
 		j.complain(undoIsNeeded, "%s of %s was undone after: %s", s.Path, r.ID, saw.Error)
+	}
+}
+
+func (j judge) visible() {
+	keys := map[string]bool{}
+	for _, q := range j.requests {
+		if q.undo && q.instance == j.root && !j.startedAnew(q.life, j.life()) {
+			keys[q.key] = true
+		}
+	}
+	if j.life() > 0 && len(keys) > j.undosShown && !overlap(j.met, features{Continue, Terminate}) {
+		j.complain(undoStaysVisible, "%s has asked for %d undos, and its history shows %d", j.root, len(keys), j.undosShown)
 	}
 }
 

@@ -34,6 +34,7 @@ type Result struct {
 type trial struct {
 	*world
 	client *client.Client
+	codec  reprise.Codec
 	box    *outbox.Outbox
 	orders map[string]*order // by name; it does not change
 	blows  blows
@@ -44,7 +45,10 @@ func Run(t *testing.T, c Case, log *slog.Logger) (result Result) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		r := &trial{world: &world{t: t, ctx: ctx, with: c.With, log: log}, orders: map[string]*order{}}
-		r.code = r.registry
+		r.code, r.codec = r.registry, reprise.JSON
+		if c.has(CodecFails) || c.has(CodecOutage) {
+			r.codec = codec{r}
+		}
 		var orders []*order
 		for i, p := range c.Programs {
 			orders = append(orders, newOrder(r, p))
@@ -102,7 +106,7 @@ func (r *trial) prepare(c Case) {
 		db, err := openDatabase()
 		must(err)
 		r.t.Cleanup(func() { must(db.Close()) })
-		r.box, err = outbox.New(db, outbox.SQLite, r.client.UsingCodec(codec{r}), append(outboxOptions(), outbox.WithLogger(r.log))...)
+		r.box, err = outbox.New(db, outbox.SQLite, r.client.UsingCodec(r.codec), append(outboxOptions(), outbox.WithLogger(r.log))...)
 		must(err)
 		must(r.box.CreateTables(r.ctx))
 	}
@@ -115,7 +119,7 @@ type code struct {
 }
 
 func (r *trial) registry(p *process) *reprise.Registry {
-	registry := reprise.NewRegistry(append(registryOptions(), reprise.WithCodec(codec{r}), reprise.WithLogger(r.log))...)
+	registry := reprise.NewRegistry(append(registryOptions(), reprise.WithCodec(r.codec), reprise.WithLogger(r.log))...)
 	c := code{r, p}
 	reprise.Bind(registry, interpret, c.interpret)
 	c.bindActivities(registry)
