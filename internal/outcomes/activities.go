@@ -138,6 +138,16 @@ func (c code) act(ctx context.Context, in call) (r receipt, err error) {
 	if r, err = c.serve(ctx, s, q); err != nil {
 		return "", err
 	}
+	if s.has(Panics) && q.number == 1 {
+		panic("a bug in the activity")
+	}
+	if s.has(Yields) {
+		select {
+		case <-reprise.Stopping(ctx):
+			return "", reprise.ErrStopping
+		case <-time.After(lag / 2):
+		}
+	}
 	if s.has(Streamed) {
 		if err := receipts.Write(ctx, r); err != nil {
 			return "", unknown(err)
@@ -200,6 +210,9 @@ func (c code) refund(ctx context.Context, in call) (err error) {
 	}
 	o.ledger.undo(q)
 	c.at(Undone, in.Path)
+	if o.steps[in.Path].has(UndoLost) && q.number == 1 {
+		return unknown(errNoAnswer)
+	}
 	return nil
 }
 

@@ -37,7 +37,8 @@ const (
 	terminated
 	unknownOutcome
 	neverBegan
-	broken // a panic, or an error of the codec
+	panicked
+	badPayload
 )
 
 func (r report) of(path string) *sight {
@@ -65,14 +66,15 @@ func (s *sight) end(err error) {
 	add(terminated, errors.Is(err, reprise.ErrTerminated))
 	add(unknownOutcome, errors.Is(err, reprise.ErrOutcomeUnknown))
 	add(neverBegan, saysNeverBegan(err))
-	add(broken, errors.As(err, new(*reprise.PanicError)) || errors.As(err, new(*reprise.PayloadError)))
+	add(panicked, errors.As(err, new(*reprise.PanicError)))
+	add(badPayload, errors.As(err, new(*reprise.PayloadError)))
 }
 
 func (s *sight) is(c cause) bool { return s.Causes&c != 0 }
 
 // mayHaveActed reports whether the code must reckon with an effect.
 func (s *sight) mayHaveActed() bool {
-	return !s.is(failed) || s.is(unknownOutcome) || s.is(timedOut|canceled|terminated|broken) && !s.is(neverBegan)
+	return !s.is(failed) || s.is(unknownOutcome) || s.is(timedOut|canceled|terminated|panicked|badPayload) && !s.is(neverBegan)
 }
 
 // evidence is all that the judge knows of a program that has ended. Each repair begins another life of the program.

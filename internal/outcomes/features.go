@@ -48,6 +48,8 @@ const (
 	Protobuf        Feature = "Protobuf" // the result is a protobuf message
 	Large           Feature = "Large"    // the state of the entity needs several rows
 	Twice           Feature = "Twice"    // the activity calls its helper for two accounts
+	Panics          Feature = "Panics"   // the first attempt panics after its effect
+	Yields          Feature = "Yields"   // the activity gives its attempt back if its process stops
 	Caught          Feature = "Caught"   // the program goes on after an error
 	NoUndo          Feature = "NoUndo"
 	LocalUndo       Feature = "LocalUndo"
@@ -65,6 +67,7 @@ const (
 	Slow          Feature = "Slow"          // it answers the first request late
 	Stubborn      Feature = "Stubborn"      // it acts late, even if the attempt was canceled
 	UndoFails     Feature = "UndoFails"
+	UndoLost      Feature = "UndoLost" // it undoes the step, and the first answer is lost
 )
 
 // Fates, which strike at a [Moment] of a step.
@@ -95,8 +98,10 @@ const (
 
 // Settings of a cluster.
 const (
-	Workers Feature = "Workers" // Go workers have the code
-	Replays Feature = "Replays" // nodes keep no execution in memory
+	Workers  Feature = "Workers"  // Go workers have the code
+	Replays  Feature = "Replays"  // nodes keep no execution in memory
+	FarApart Feature = "FarApart" // messages between nodes are slow, so more happens during a commit
+	Crowded  Feature = "Crowded"  // attempts wait for slots, and their queues move to the disk
 )
 
 // role says where a feature stands in a case.
@@ -139,13 +144,14 @@ var catalog = []struct {
 	{role: asOption, percent: 25, all: features{RetryWith}, on: retriable, without: features{Retry}},
 	{role: asOption, percent: 15, all: features{AtMostOnce, ScheduleToStart, ScheduleToClose, Heartbeat, Held}, on: activities, without: features{Local}},
 	{role: asOption, percent: 15, all: features{Limited}, on: activities, without: features{Local, Held}},
+	{role: asOption, percent: 10, all: features{Yields}, on: services, without: features{Local}},
 	{role: asOption, percent: 10, all: features{Callback}, on: services, without: features{Local, Protobuf, Streamed}},
 	{role: asOption, percent: 20, all: features{Caught, Within}},
 	{role: asOption, percent: 8, all: features{Buggy}},
 	{role: asOption, percent: 25, all: features{Queued}, on: features{Child}},
 	{role: asOption, percent: 20, all: features{Locked, Large}, on: operations},
 	{role: asOption, percent: 15, all: features{Chained, Dated, Streamed, LocalUndo, Stubborn}, on: services},
-	{role: asOption, percent: 8, all: features{Protobuf, UndoFails, Hangs}, on: services},
+	{role: asOption, percent: 8, all: features{Protobuf, UndoFails, UndoLost, Hangs, Panics}, on: services},
 	{role: asOption, percent: 15, all: features{Twice}, on: features{Debit}},
 	{role: asOption, percent: 30, all: features{NoUndo}, on: features{Charge, Debit, Mail, Book, Award, Child}},
 	{role: asOption, percent: 22, all: features{Declined, Down, DeclinedLater, Busy, Slow}, on: activities},
@@ -156,5 +162,6 @@ var catalog = []struct {
 	{role: asFate, percent: 8, all: features{CrashNode, Blackout, Isolate}},
 	{role: asRepair, percent: 25, all: features{Rewind, RewindRedo}},
 	{role: asRepair, percent: 12, all: features{RewindKeep, Restart, Fork, ForkRedo}},
-	{role: asSetting, percent: 35, all: features{Workers, Replays}},
+	{role: asSetting, percent: 35, all: features{Workers, Replays, FarApart}},
+	{role: asSetting, percent: 15, all: features{Crowded}},
 }

@@ -57,11 +57,11 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j.eachSight(j.answers)
 	j.unknownEffects()
 	j.state()
-	if !slices.Contains(e.repairs, RewindKeep) { // the operator has taken the saga over
+	if !slices.Contains(e.repairs, RewindKeep) { // the operator answers for what was undone
 		j.whole()
-		j.eachSight(j.undone)
-		j.eachSight(j.needlessUndo)
 	}
+	j.eachSight(j.undone)
+	j.eachSight(j.needlessUndo)
 	j.visible()
 }
 
@@ -108,7 +108,7 @@ func (j judge) ends() {
 		switch end := r.seen[r.job.Path]; {
 		case r.Status == history.Terminated && slices.Contains(j.met, Terminate):
 		case end == nil && r.Status == history.Canceled && j.allowed(r.job.Path)&canceled != 0: // before it began
-		case end == nil || end.is(broken) || end.is(failed) == (r.Status == history.Completed):
+		case end == nil || end.is(badPayload) || end.is(failed) == (r.Status == history.Completed):
 			j.complain(errorIsAskedFor, "%s is %v: %v", id, r.Status, reprise.ErrorOf(reprise.JSON, r.Failure))
 		}
 	}
@@ -118,11 +118,8 @@ func (j judge) cause(r run, s Step, saw *sight) {
 	allowed := j.allowed(s.Path)
 	for _, inner := range flat(s.Steps) {
 		allowed |= j.allowed(inner.Path)
-		if inner.has(UndoFails) {
-			allowed |= refused
-		}
 	}
-	if saw.is(broken) || saw.is(failed) && !saw.is(allowed) {
+	if saw.is((badPayload|panicked)&^allowed) || saw.is(failed) && !saw.is(allowed) {
 		j.complain(errorIsAskedFor, "%s of %s failed: %s", s.Path, r.ID, saw.Error)
 	}
 }
@@ -139,6 +136,7 @@ func (j judge) allowed(path string) (all cause) {
 	allow(passing, s.has(Busy, AnswerLost) && (!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || j.troubles != nil))
 	allow(timedOut|canceled, j.steps.around(path, Within, Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat))
 	allow(canceled, j.steps.around(path, Race) || slices.Contains(j.met, Cancel))
+	allow(panicked, s.has(Panics))
 	allow(terminated, slices.Contains(j.met, Terminate))
 	allow(unknownOutcome, s.has(AtMostOnce) && (j.troubles != nil || slices.Contains(j.met, CodecOutage)))
 	return all

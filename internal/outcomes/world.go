@@ -26,6 +26,7 @@ import (
 
 const (
 	nodeCount, workerCount = 3, 2
+	fewSlots               = 2
 	// downtime is long enough for an election.
 	downtime = 3 * time.Second
 	raftPace = time.Second
@@ -94,7 +95,11 @@ type trouble struct {
 // open starts all hosts with a release.
 func (w *world) open(first release) {
 	w.network, w.roster, w.planned = peer.NewMemory(1), roster.New(), make(chan struct{}, 1)
-	w.network.SetUsual(peer.Fault{MinDelay: 500 * time.Microsecond, MaxDelay: time.Millisecond})
+	delay := time.Millisecond
+	if slices.Contains(w.with, FarApart) {
+		delay *= 30
+	}
+	w.network.SetUsual(peer.Fault{MinDelay: delay / 2, MaxDelay: delay})
 	for i := range nodeCount {
 		w.nodes = append(w.nodes, &host{name: fmt.Sprint("n", i+1), disk: vfs.NewCrashableMem(), release: first})
 	}
@@ -181,6 +186,9 @@ func (w *world) launchNode(p *process) (err error) {
 	if slices.Contains(w.with, Replays) {
 		cfg.KeptExecutions = -1
 	}
+	if slices.Contains(w.with, Crowded) {
+		cfg.Activities, cfg.Limits.Attempts = fewSlots, fewSlots
+	}
 	code := reprise.NewRegistry()
 	if w.workers == nil {
 		code, cfg.Program = w.code(p), string(p.release)
@@ -206,10 +214,14 @@ func (w *world) launchWorker(p *process) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	opts := []worker.Option{worker.WithName(p.host.name), worker.WithProgram(string(p.release)), worker.WithLogger(w.log)}
+	if slices.Contains(w.with, Crowded) {
+		opts = append(opts, worker.WithActivities(fewSlots))
+	}
 	ended := make(chan struct{})
 	w.exits.Go(func() {
 		defer close(ended)
-		err := worker.Run(ctx, c, w.code(p), worker.WithName(p.host.name), worker.WithProgram(string(p.release)), worker.WithLogger(w.log))
+		err := worker.Run(ctx, c, w.code(p), opts...)
 		if err = errors.Join(err, c.Close()); err != nil && !p.dead() {
 			w.t.Errorf("worker %s has failed: %v", p.host.name, err)
 		}
