@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 var (
@@ -29,6 +31,13 @@ var (
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	m.Run()
+}
+
+func TestFixedSeeds(t *testing.T) {
+	seeds := dose.Of(5, 80)
+	if pairs := hunt(t, 1, func(done int) bool { return done < seeds }); pairs[[2]Feature{Charge, Crash}] == 0 {
+		t.Error("no charge has met a crash")
+	}
 }
 
 func TestHunt(t *testing.T) {

@@ -2,6 +2,7 @@ package outcomes
 
 import (
 	"context"
+	"errors"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -9,21 +10,34 @@ import (
 	"github.com/reprise-run/reprise/outbox"
 )
 
-func registryOptions() []reprise.RegistryOption { return nil }
+// Only this file uses API that release 0.4 lacks. Replace it to run the package on that release.
 
-func outboxOptions() []outbox.Option { return nil }
-
-func transient(err error) error { return err }
-
-func saysNeverBegan(error) bool { return false }
-
-func removedBy(history.Event) ([]history.Event, error) { return nil, nil }
-
-func rewind(ctx context.Context, c *client.Client, id reprise.InstanceID, _ Feature) error {
-	return c.Rewind(ctx, id, "repaired")
+func registryOptions() []reprise.RegistryOption {
+	return []reprise.RegistryOption{reprise.ParkOnPanic()}
 }
 
-func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, _ Feature) error {
-	_, err := c.Fork(ctx, id, event, as)
+func outboxOptions() []outbox.Option { return []outbox.Option{outbox.WithStrictSteps()} }
+
+func transient(err error) error { return reprise.Transient(err) }
+
+func saysNeverBegan(err error) bool { return errors.Is(err, reprise.ErrNotBegun) }
+
+// removedBy returns the decisions that the event of a rewind lists.
+func removedBy(e history.Event) (removed []history.Event, _ error) {
+	note, err := e.Note()
+	for _, step := range note.Removed {
+		removed = append(removed, step.Event)
+	}
+	return removed, err
+}
+
+var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindKeep: history.KeepUndone, ForkRedo: history.RedoUndone}
+
+func rewind(ctx context.Context, c *client.Client, id reprise.InstanceID, how Feature) error {
+	return c.RewindWith(ctx, id, client.RewindOptions{Reason: "repaired", Undone: choices[how]})
+}
+
+func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, how Feature) error {
+	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: choices[how]})
 	return err
 }

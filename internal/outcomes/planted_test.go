@@ -1,0 +1,119 @@
+package outcomes
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var plant = flag.Bool("outcomes.planted", false, "run TestPlantedBugs")
+
+const (
+	// bugVariable names the bug that is on, in the build that has all of them.
+	bugVariable = "REPRISE_PLANTED_BUG"
+	// seedsForABug is how many seeds may pass before a bug counts as missed.
+	seedsForABug = 400
+)
+
+// bugs replace a text in a file of the product. In the new text, BUG is true if that bug is on.
+var bugs = []struct {
+	name, file, old, new string
+	breaks               []Rule
+}{
+	{"a local activity gets its key before the commit", "engine/local.go",
+		"task.Uncommitted = !task.Announced", "task.Uncommitted = !BUG && !task.Announced", []Rule{keyHasOneCall, callActsOnce}},
+	{"Once takes a lost answer for a failure", "outbox/once.go",
+		"committing = err == nil", "committing = err == nil && !BUG", []Rule{effectIsKnown}},
+	{"an undo does not wait for its step", "saga.go",
+		"awaitEnd(o, s.Grace, futures)", "if !BUG { awaitEnd(o, s.Grace, futures) }", []Rule{undoComesLast}},
+	{"a rewind keeps undone steps instead of redoing them", "client/rewind.go",
+		"req := &durabletask.RewindInstanceRequest{", "if BUG { o.Undone = history.KeepUndone }; req := &durabletask.RewindInstanceRequest{", []Rule{completedIsWhole}},
+	{"one error of the codec is final", "internal/codecs/tries.go",
+		"for n := 1; n < tries", "for n := 1; !BUG && n < tries", []Rule{errorIsAskedFor}},
+	{"an old release drops fields of an entity", "entitystate.go",
+		"refuseLoss() error {", "refuseLoss() error { if BUG { return nil }", []Rule{stateIsKept}},
+}
+
+// TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
+func TestPlantedBugs(t *testing.T) {
+	if name := os.Getenv(bugVariable); name != "" {
+		findBug(t, name)
+		return
+	}
+	if !*plant {
+		t.Skip("needs -outcomes.planted; see make outcomes")
+	}
+	program := filepath.Join(t.TempDir(), "planted.test")
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay(t), "-o", program).CombinedOutput(); err != nil {
+		t.Fatalf("build with the bugs: %v\n%s", err, out)
+	}
+	for _, bug := range bugs {
+		t.Run(bug.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.run=^TestPlantedBugs$")
+			cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), bugVariable+"="+bug.name), t.Output(), t.Output()
+			if err := cmd.Run(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// TestBugsFitTheSource fails at once if a change has removed the place of a bug.
+func TestBugsFitTheSource(t *testing.T) { overlay(t) }
+
+// findBug runs ordinary seeds, which know nothing of the bug.
+func findBug(t *testing.T, name string) {
+	for seed := 1; seed <= seedsForABug; seed++ {
+		for _, p := range runCase(t, NewGenerator(seed, nil, nil).Case()).Problems {
+			for _, bug := range bugs {
+				if bug.name == name && slices.Contains(bug.breaks, p.Rule) {
+					t.Logf("seed %d: %v", seed, p)
+					return
+				}
+			}
+		}
+	}
+	t.Errorf("%d seeds have missed the bug", seedsForABug)
+}
+
+// overlay writes copies of files with the bugs, and returns the file for the flag -overlay of the go command.
+func overlay(t *testing.T) string {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, copies := t.TempDir(), map[string]string{}
+	for i, bug := range bugs {
+		original, err := filepath.Abs(filepath.Join("..", "..", bug.file))
+		must(err)
+		from, changed := copies[original]
+		if !changed {
+			from = original
+		}
+		source, err := os.ReadFile(from)
+		must(err)
+		if !changed {
+			source = regexp.MustCompile(`(?m)^package \w+`).ReplaceAll(source, []byte(`$0; import planted "os"`))
+		}
+		if n := strings.Count(string(source), bug.old); n != 1 {
+			t.Fatalf("%s has %q %d times; give the bug %q a new place", bug.file, bug.old, n, bug.name)
+		}
+		text := strings.ReplaceAll(bug.new, "BUG", fmt.Sprintf("(planted.Getenv(%q) == %q)", bugVariable, bug.name))
+		copies[original] = filepath.Join(dir, fmt.Sprint(i, ".go"))
+		must(os.WriteFile(copies[original], []byte(strings.Replace(string(source), bug.old, text, 1)), 0o644))
+	}
+	list, err := json.Marshal(map[string]any{"Replace": copies})
+	must(err)
+	name := filepath.Join(dir, "overlay.json")
+	must(os.WriteFile(name, list, 0o644))
+	return name
+}
