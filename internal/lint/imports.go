@@ -110,7 +110,7 @@ var layers = []layer{
 	{packages: []string{"internal/fleet"}, imports: []string{"history"}},
 	{packages: []string{"internal/flowview"}, imports: []string{"history", "internal/parse"}},
 	{packages: []string{"internal/units"}, imports: []string{"schedule"}},
-	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"reprisetest"}},
+	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"internal/roster"}, imports: []string{"cluster", "internal/peer"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"api/durabletask", "preflight", "schedule", "timeline", "worker"}},
 
