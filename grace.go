@@ -148,7 +148,7 @@ func (a *attempts) cancel(reason string) {
 		t.notBegun = true
 		return
 	}
-	if t.last.left = a.o.Now(); t.grace > 0 {
+	if t.last.left = a.o.h.Now(); t.grace > 0 {
 		t.watch(a.o, &t.last) // only in this turn does the leader know whether the attempt has begun
 	}
 }
@@ -160,7 +160,7 @@ func (a *attempts) noteEnd(f *history.Failure) *history.Failure {
 		f = f.AsBegun()
 	}
 	if a.mayRunOn(f) {
-		t.last.left = a.o.Now()
+		t.last.left = a.o.h.Now()
 	}
 	switch t.notBegun = f.NotBegun(); {
 	case f == nil || t.notBegun:
@@ -180,7 +180,7 @@ func (a *attempts) noteEnd(f *history.Failure) *history.Failure {
 func (a *attempts) mayRunOn(f *history.Failure) bool {
 	switch {
 	case f == nil:
-		return a.retriedAfter > 0 && a.o.Now().Sub(a.about.First) >= a.retriedAfter
+		return a.retriedAfter > 0 && a.o.h.Now().Sub(a.about.First) >= a.retriedAfter
 	case f.NotBegun():
 		return false
 	case a.future.trail.last.Local:

@@ -98,7 +98,7 @@ func (o *Orchestration) TaskHub() history.TaskHub { return o.h.Identity().Hub }
 
 // Now returns the current time of the orchestration: the time of the partition's clock
 // when the latest events arrived. It is the same on replay.
-func (o *Orchestration) Now() time.Time { return o.h.Now() }
+func (o *Orchestration) Now() time.Time { return o.h.ReadClock() }
 
 // SetCustomStatus sets a value that the status of the instance shows. Clients see it as
 // soon as the orchestrator waits. The error is a *[PayloadError].
@@ -120,7 +120,7 @@ func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
 	if f.done {
 		return Future[None]{f}
 	}
-	p := o.h.CreateTimer(o.Now().Add(max(d, 0)), func(*engine.Promise) { f.settle(nil, nil) })
+	p := o.h.CreateTimer(o.h.Now().Add(max(d, 0)), func(*engine.Promise) { f.settle(nil, nil) })
 	o.h.AllowJitter(p, jitter)
 	f.cancel = func(reason string) { o.h.Cancel(p, reason) }
 	return Future[None]{f}

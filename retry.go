@@ -162,7 +162,7 @@ type attempts struct {
 
 // start makes the first attempt.
 func (a *attempts) start() {
-	a.future.begun, a.about.First = true, a.o.Now()
+	a.future.begun, a.about.First = true, a.o.h.Now()
 	a.future.cancel = a.cancel
 	a.attempt()
 }
@@ -208,7 +208,7 @@ func (a *attempts) ended(p *engine.Promise) {
 	err := a.o.errorOf(p.Failure)
 	if a.next != nil && !a.future.ending {
 		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done {
-			due := a.o.Now().Add(max(wait.least, 0))
+			due := a.o.h.Now().Add(max(wait.least, 0))
 			a.waits, a.about.LastFailure = true, p.Failure.Brief()
 			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attempt() })
 			a.o.h.AllowJitter(a.current, wait.jitter)
@@ -224,12 +224,12 @@ func (r Retries) byHandler(o *Orchestration) whatNext {
 	if r.handler == nil {
 		return nil
 	}
-	first := o.Now()
+	first := o.h.Now()
 	return func(attempt int, f *history.Failure, err error) (backOff, bool) {
 		if f.NonRetriable {
 			return backOff{}, false
 		}
-		wait, again := r.handler(RetryContext{Attempt: attempt, Err: err, Elapsed: o.Now().Sub(first), RetryAfter: f.RetryAfter()})
+		wait, again := r.handler(RetryContext{Attempt: attempt, Err: err, Elapsed: o.h.Now().Sub(first), RetryAfter: f.RetryAfter()})
 		if asked := f.RetryAfter(); asked > 0 {
 			wait = max(wait, asked)
 		}
@@ -242,9 +242,9 @@ func (r Retries) inCode(o *Orchestration) whatNext {
 	if r.policy == nil {
 		return r.byHandler(o)
 	}
-	first := o.Now()
+	first := o.h.Now()
 	return func(attempt int, f *history.Failure, _ error) (backOff, bool) {
-		next, again := r.policy.Next(attempt, first, o.Now(), f)
-		return backOff{next.Sub(o.Now()), r.policy.MostJitter(first, o.Now(), next)}, again
+		next, again := r.policy.Next(attempt, first, o.h.Now(), f)
+		return backOff{next.Sub(o.h.Now()), r.policy.MostJitter(first, o.h.Now(), next)}, again
 	}
 }

@@ -38,7 +38,7 @@ func (o *Orchestration) Scope(fn func(o *Orchestration) error) error {
 // [ErrTimeout] as the cause.
 func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error) error {
 	return o.Scope(func(inner *Orchestration) error {
-		timer := o.h.CreateTimer(o.Now().Add(max(d, 0)), func(*engine.Promise) {
+		timer := o.h.CreateTimer(o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
 			inner.scope.cancel(&CanceledError{Reason: fmt.Sprintf("not done within %v", d), cause: o.timeout()})
 		})
 		defer func() { o.h.Cancel(timer, "") }()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
@@ -63,16 +64,18 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
 	}
 	var point partition.ForkPoint
-	checks := req.Undone != history.KeepUndone
+	checks, unchecked := req.Undone != history.KeepUndone, false
 	switch in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run}); {
 	case err != nil:
 		return 0, err
 	case in.OnWorker:
 		return 0, fmt.Errorf("%w: it runs on a worker, and SDKs derive IDs in the history from the instance ID; restart it under a new ID instead", leader.ErrNotForkable)
 	case checks && in.Status.Ended():
-		if point.Notes, _, err = n.missingNotes(ctx, req.Instance); err != nil {
+		notes, known, err := n.missingNotes(ctx, req.Instance)
+		if err != nil {
 			return 0, err
 		}
+		point.Notes, unchecked = notes, !known && mayHaveUndone(in.Status) && n.layouts.AtLevel(layout.EffectsLevel)
 	}
 	type end struct {
 		events   int64
@@ -131,6 +134,9 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 	episodes, err := point.Episodes(req.Undone)
 	if err != nil {
 		return 0, err
+	}
+	if unchecked && point.MayLackNotes() {
+		return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, preview.NoNotes)
 	}
 	last := ends[episodes-1]
 	fork.Past, fork.Payloads = fork.Past[:episodes], fork.Payloads[:last.payloads]

@@ -90,7 +90,7 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
 		return preview.Rough(c.Action), nil
 	case c.Action == history.Rewind:
-		plan, err := preview.Rewind(ctx, f, c.Undone, preview.Source{Forecast: n.forecast, Notes: n.missingNotes})
+		plan, err := preview.Rewind(ctx, f, c.Undone, n.rewindSource())
 		return plan.Preview, err
 	}
 	return preview.Of(c, f), nil

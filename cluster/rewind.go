@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -46,7 +47,80 @@ func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice hi
 	if err != nil {
 		return preview.RewindPlan{}, err
 	}
-	return preview.Rewind(ctx, root, choice, preview.Source{Forecast: n.forecast, Notes: n.missingNotes})
+	return preview.Rewind(ctx, root, choice, n.rewindSource())
+}
+
+func (n *Node) rewindSource() preview.Source {
+	return preview.Source{Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove}
+}
+
+// undoneAbove implements [preview.Source].UndoneAbove.
+func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) ([]history.UndoneStep, error) {
+	if !n.layouts.AtLevel(layout.EffectsLevel) {
+		return nil, nil
+	}
+	for range history.MaxDepth {
+		if child.Parent == nil || child.Parent.Instance.IsEntity() {
+			break
+		}
+		ref := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}
+		parent, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
+		if errors.Is(err, leader.ErrNotFound) {
+			break
+		}
+		saga := &partition.ParentSaga{Child: child.Ref.ID}
+		if err == nil && !parent.OnWorker {
+			err = n.readEpisodes(ctx, ref, saga.Add)
+		}
+		known := true
+		if err == nil && mayHaveUndone(parent.Status) && saga.MayLackNotes() {
+			saga = &partition.ParentSaga{Child: child.Ref.ID}
+			if saga.Notes, known, err = n.missingNotes(ctx, ref); err == nil {
+				err = n.readEpisodes(ctx, ref, saga.Add)
+			}
+		}
+		switch undone := saga.Undone(ref.ID); {
+		case errors.Is(err, leader.ErrNotFound):
+			continue // it was rewound or purged meanwhile
+		case err != nil:
+			return nil, fmt.Errorf("read its parent %q: %w", ref.ID, err)
+		case saga.IsUndo():
+			return nil, nil
+		case len(undone) > 0:
+			return undone, nil
+		case !known:
+			return []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}, nil
+		}
+		child = parent
+	}
+	return nil, nil
+}
+
+// mayHaveUndone reports whether a status is one with which sagas end after their undo steps.
+func mayHaveUndone(s history.Status) bool { return s == history.Failed || s == history.Canceled }
+
+// readEpisodes calls add with each episode of a history.
+func (n *Node) readEpisodes(ctx context.Context, ref leader.InstanceRef, add func([]history.Event) error) error {
+	var read longRead
+	defer read.give()
+	for next := (leader.HistoryRequest{Instance: ref}); ; {
+		page, err := n.History(ctx, next)
+		if err != nil {
+			return err
+		}
+		for _, episode := range byEpisode(page.Events) {
+			if err := add(episode); err != nil {
+				return err
+			}
+		}
+		if page.NextEpisode == 0 {
+			return nil
+		}
+		if err := read.take(ctx, n.memory.Replays); err != nil {
+			return err
+		}
+		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
+	}
 }
 
 // missingNotes lets the code replay a history of an earlier release. known is false if no code can do that.

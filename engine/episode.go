@@ -39,7 +39,7 @@ func (x *Execution) apply(e history.Event) {
 	}
 	switch b := e.Body.(type) {
 	case history.OrchestratorStarted:
-		x.now = e.Time
+		x.now, x.notes.earlierReads = e.Time, len(x.notes.clockReads)
 	case *history.ExecutionStarted:
 		x.start(b)
 	case *history.TaskCompleted:

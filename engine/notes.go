@@ -2,12 +2,16 @@ package engine
 
 import (
 	"encoding/json"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
 
 // SagaStep collects the decisions of a step, so that those that undo it can name them.
-type SagaStep struct{ tries []int32 }
+type SagaStep struct {
+	tries        []int32
+	earlierReads int // as in notes, when it began
+}
 
 // purpose says why code decides something. A coroutine has that of the code that began it, and a callback that of its
 // decision, so further tries have it, too.
@@ -19,6 +23,9 @@ type purpose struct {
 // notes is what an execution needs to write a [history.Note].
 type notes struct {
 	local *LocalTask // the newest attempt
+	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
+	clockReads   []int32
+	earlierReads int
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -27,10 +34,18 @@ type notes struct {
 // maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
 const maxMissingBytes = 2 << 20
 
+// ReadClock is [Handle.Now] for the user's code, which may put the time into an input.
+func (h *Handle) ReadClock() time.Time {
+	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
+		n.clockReads = append(n.clockReads, h.x.nextID)
+	}
+	return h.x.now
+}
+
 // Do calls start, which starts a step of a saga.
 func (h *Handle) Do(start func()) *SagaStep {
 	h.checkUse("start something")
-	step := &SagaStep{}
+	step := &SagaStep{earlierReads: h.x.notes.earlierReads}
 	h.x.with(purpose{step, h.x.current.purpose.undoes}, start)
 	return step
 }
@@ -46,9 +61,12 @@ func (h *Handle) BeginUndo() Undoing { return Undoing{h.x, h.x.nextID} }
 
 // Undo calls undo, and notes what its decisions undo. step is nil if that is not known.
 func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
-	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since}
+	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since, DatedFrom: u.x.nextID}
 	if step != nil {
 		note.Tries = step.tries
+		if reads := u.x.notes.clockReads[step.earlierReads:]; len(reads) > 0 {
+			note.DatedFrom = reads[0]
+		}
 	}
 	u.x.with(purpose{undoes: note}, undo)
 }

@@ -35,6 +35,8 @@ type UndoNote struct {
 	Tries []int32
 	// Since is the first decision after the saga began to undo its steps.
 	Since int32
+	// DatedFrom is the first decision whose input may have another time in it if the step is redone.
+	DatedFrom int32
 }
 
 // LocalNote says to which call an attempt of a local activity belongs.
@@ -110,9 +112,10 @@ func (n *Note) fields(c *pack.Codec) {
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {
-	c.Array(3)
+	c.Array(4)
 	pack.Text(c, &u.Step)
 	pack.Number(c, &u.Since)
+	pack.Number(c, &u.DatedFrom)
 	if c.W != nil {
 		c.W.Array(len(u.Tries))
 		for _, id := range u.Tries {

@@ -16,6 +16,8 @@ type ForkPoint struct {
 
 	past         past
 	rows, copied int64
+	noted        bool // the end says that no note is missing
+	actsLater    bool // something starts behind the copied episodes
 }
 
 // Add takes the next episode. copied says that the fork is to have it.
@@ -25,6 +27,7 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 	}
 	for _, e := range episode {
 		f.past.add(e.WithoutPayload(), f.rows, "")
+		f.noted = e.Body.Kind() == history.KindExecutionCompleted && e.HasNote()
 		if d := f.past.decisions[e.ID]; d != nil {
 			note, err := f.past.noteOf(e)
 			if err != nil {
@@ -33,6 +36,7 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 			if d.Extra = nil; note.Undo != nil {
 				f.past.addUndo(d, note.Undo)
 			} else if !copied {
+				f.actsLater = f.actsLater || d.mayHaveActed()
 				delete(f.past.decisions, e.ID)
 			}
 		}
@@ -42,6 +46,9 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 	}
 	return nil
 }
+
+// MayLackNotes reports whether a decision that the fork does not get may be an undo without a note.
+func (f *ForkPoint) MayLackNotes() bool { return f.actsLater && !f.noted }
 
 // Episodes returns with how many episodes the fork begins. To redo steps, it begins before their results. The error is
 // an [ErrNotForkable].

@@ -201,6 +201,11 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	}
 	copied := int64(0)
 	for _, m := range slices.Concat(t.Waiting, returned) {
+		if m.Event.Body.Kind() == history.KindEntityOperationFailed { // a rewind must know that it may send the call again
+			if err := keepReply(s, a, r, m, briefCarried); err != nil {
+				return err
+			}
+		}
 		if !succeeded(m.Event.Body) {
 			continue
 		}
@@ -208,7 +213,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 			break // the other activities run again
 		}
 		id, _ := history.OutcomeOf(m.Event.Body)
-		if err := keep(s, r, keptKey(a.keptPrefix(lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{m.Event})}, briefCarried); err != nil {
+		if err := keepLate(s, a, r, m.Event, briefCarried); err != nil {
 			return err
 		}
 		if m.Succeeded != nil { // it will not write its items again
@@ -218,6 +223,12 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 		}
 	}
 	return nil
+}
+
+// keepLate keeps an outcome that the history does not get.
+func keepLate(s Store, a Address, r *Record, outcome history.Event, inline int) error {
+	id, _ := history.OutcomeOf(outcome.Body)
+	return keep(s, r, keptKey(a.keptPrefix(lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{outcome})}, inline)
 }
 
 // keepItemsForRewind is called before a turn cancels an activity. If [keepForRewind] will keep its result, the activity

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,6 +50,8 @@ type RewindOptions struct {
 	// Undone and Notes need the form [WithNotes]. Notes are those that the history lacks.
 	Undone history.Undone
 	Notes  history.Notes
+
+	forecast bool // nothing will be written
 }
 
 // Rewind is [RewindAs] with the form [HashedInputs], or [NoChildIDs] if keepChildIDs is false.
@@ -76,7 +79,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
 	r.Undone = o.Undone
-	if err := forgetGroup(s, r, a.keptPrefix(lateGroup), w.late); err != nil {
+	if err := w.forgetLate(); err != nil {
 		return fx, err
 	}
 	if err := forgetGroup(s, r, a.triesPrefix(r.Execution), w.shared); err != nil {
@@ -136,8 +139,8 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err != nil {
 		return nil, err
 	}
-	w.late, w.shared = len(late), len(shared)
-	if o.Form >= WithNotes {
+	w.late, w.shared = late, len(shared)
+	if o.Form >= WithNotes && !o.forecast {
 		note, err := w.note(o.Undone)
 		if err != nil {
 			return nil, err
@@ -145,6 +148,11 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		w.extra = note.Extra()
 	}
 	w.voidUndone(o.Undone)
+	if o.Form >= WithNotes {
+		if err := cmp.Or(w.refuseDated(), w.refuseUnanswered(o.Undone)); err != nil {
+			return w, err
+		}
+	}
 	if err := w.joinTries(shared); err != nil {
 		return nil, err
 	}
@@ -166,10 +174,10 @@ type rewinding struct {
 	r    *Record
 	past *past
 	way
-	extra  []byte // of the event of the rewind; nil below [WithNotes]
-	late   int    // outcomes that came too late for the history
-	shared int    // rows for the tries of activities
-	hashed bool   // see [HashedInputs]
+	extra  []byte          // of the event of the rewind; nil below [WithNotes]
+	late   map[int32]*kept // outcomes that came too late for the history
+	shared int             // rows for the tries of activities
+	hashed bool            // see [HashedInputs]
 	now    time.Time
 	pause  time.Duration // since the end; timers stood still
 	reason string

@@ -17,6 +17,8 @@ type RewindForecast struct {
 	Undone []history.UndoneStep `msgpack:",omitempty"`
 	// LacksNotes is set if Go code of an earlier release may have undone steps, or run local activities.
 	LacksNotes bool `msgpack:",omitempty"`
+	// NeedsNotes is set if the rewind is not safe without them.
+	NeedsNotes bool `msgpack:",omitempty"`
 }
 
 // MaxWantedChildren is how many children a [RewindForecast] lists.
@@ -41,10 +43,11 @@ func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error
 
 // ForecastRewindWith is [ForecastRewind] for [RewindWith].
 func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f RewindForecast, err error) {
-	o.Form = WholeInputs
+	o.Form, o.forecast = max(o.Form, WholeInputs), true
 	w, err := planRewind(s, a, r, o)
 	if w != nil {
 		f.Undone, f.LacksNotes = undoneSteps(a.ID, w.undone), r.Worker == nil && w.past.mayLackNotes()
+		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
 	}
 	if err != nil {
 		return f, err
@@ -110,9 +113,27 @@ func (d *pastDecision) isUnclear() bool {
 	return (f == nil || f.OutcomeUnclear()) && !f.NotBegun() && !d.notBegun
 }
 
+// hasAllNotes reports whether the end says that no note is missing.
+func (p *past) hasAllNotes() bool {
+	last := p.rows[len(p.rows)-1]
+	return last[len(last)-1].HasNote()
+}
+
+// mayForgetUndo reports whether the code forgets anything that may be an undo: what it did after the failure, or
+// just before it returned an error of its own.
+func (w *rewinding) mayForgetUndo() bool {
+	ownError, endsStep := w.cut == int64(len(w.past.rows)-1), false
+	for _, d := range w.past.decisions {
+		if d.endedIn() == w.cut {
+			ownError, endsStep = ownError && !d.failed(), endsStep || d.row > 0 && d.hasResult()
+		}
+	}
+	return ownError && endsStep || w.past.actedSince(w.cut)
+}
+
 // mayLackNotes reports whether anything may have acted whose note is missing.
 func (p *past) mayLackNotes() bool {
-	if last := p.rows[len(p.rows)-1]; last[len(last)-1].HasNote() {
+	if p.hasAllNotes() {
 		return false
 	}
 	for _, d := range p.decisions {

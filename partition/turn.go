@@ -192,7 +192,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		fx.Returned = append(fx.Returned, failure)
 		return nil
 	}
-	if r.Kept > 0 {
+	if r.MayRepeat() {
 		if done, err := useKept(s, a, r, e, t, fx); done || err != nil {
 			return err
 		}
@@ -230,6 +230,9 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 	case *history.EntityOperationCalled:
 		callEntity(s, a, r, e.ID, body, fx)
 	case *history.EntityOperationCanceled:
+		if err := keepCanceledReply(s, a, r, body.TaskID, t, fx); err != nil {
+			return err
+		}
 		return cancelCall(s, a, r, body.TaskID, t.Waiting, fx)
 	case *history.EntityLockRequested:
 		requestLock(s, a, r, e.ID, body, fx)

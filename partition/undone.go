@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -37,11 +38,23 @@ func (u *undo) isDone() bool {
 	return slices.ContainsFunc(u.by, func(d *pastDecision) bool { return d.hasResult() || !d.isStep() })
 }
 
-// mayHaveActed is false if each decision has clearly failed. A child that fails may have done a part of its work.
-func (u *undo) mayHaveActed() bool {
-	return slices.ContainsFunc(u.by, func(d *pastDecision) bool {
-		return d.isUnclear() || d.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	})
+// mayHaveActed is false if each decision has clearly failed.
+func (u *undo) mayHaveActed() bool { return slices.ContainsFunc(u.by, (*pastDecision).mayHaveActed) }
+
+// mayHaveActed reports whether a decision may have had an effect. A child that fails may have done a part of its work.
+func (d *pastDecision) mayHaveActed() bool {
+	_, sends := history.IntentOf(d.Body)
+	return (sends || d.isStep()) && d.isUnclear() || d.Body.Kind() == history.KindSubOrchestrationInstanceCreated
+}
+
+// actedSince reports whether a decision of an episode, or of a later one, may have had an effect.
+func (p *past) actedSince(row int64) bool {
+	for _, d := range p.decisions {
+		if d.row >= row && d.mayHaveActed() {
+			return true
+		}
+	}
+	return false
 }
 
 // isStep reports whether a decision started or did something that may fail.
@@ -178,6 +191,33 @@ func (w *rewinding) voidUndone(choice history.Undone) {
 			}
 		}
 	}
+}
+
+// refuseDated refuses a redo if the code reads the clock again before a step that must not run again. With the time in
+// its input, that would be another step.
+func (w *rewinding) refuseDated() error {
+	dated := int32(math.MaxInt32)
+	for _, u := range w.undone {
+		dated = min(dated, u.DatedFrom)
+	}
+	for _, d := range w.inDecidedOrder() {
+		if row := w.past.rowOf(d.ID); d.ID < dated || d.void || row < w.cut || row >= w.failedIn || !d.hasInput() {
+			continue
+		}
+		if d.mayHaveActed() || d.failure() != nil && d.endedIn() < w.failedIn {
+			intent, _ := history.IntentOf(d.Body)
+			return fmt.Errorf("%w: %q was not undone, and the code has read the clock before it, so a redo might run it twice; %s",
+				ErrNotRewindable, cmp.Or(intent.Name, history.StepOf(d.Body)), keepOrRestart)
+		}
+	}
+	return nil
+}
+
+func (d *pastDecision) hasInput() bool {
+	if c := d.local; c != nil {
+		return len(c.input) > 0 || c.digest != ""
+	}
+	return d.Omitted > 0 || len(history.PayloadOf(d.Body)) > 0
 }
 
 // keepSettled marks the failures that the history loses only because earlier steps are redone. The code went on

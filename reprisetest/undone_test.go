@@ -51,6 +51,9 @@ func newKiosk(t *testing.T, start starter, code kioskCode, broken ...string) *ki
 	reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (string, error) { return kioskDo.Call(o, in) })
 	reprise.Bind(r, kioskBack, func(o *reprise.Orchestration, in string) (string, error) { return kioskUndo.Call(o, in) })
 	reprise.Bind(r, kioskAdd, func(_ *reprise.EntityContext, n *int, in string) (string, error) {
+		if strings.HasPrefix(in, "slow") {
+			time.Sleep(time.Second)
+		}
 		*n++
 		return w.act(fmt.Sprint(*n), in)
 	})

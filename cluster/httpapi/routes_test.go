@@ -60,7 +60,8 @@ func testFailure(a api) {
 	a.want(`POST /orchestrators/shout/f?timeout=60 "bad"`, 200, failed)
 	a.want("GET /instances/f?returnInternalServerErrorOnFailure=true", 500, failed)
 	a.want("GET /instances/f?showHistory=true", 200, `…"TaskFailed"…"FunctionName":"upper","Input":"bad","Reason":"out of capitals","Details":…`)
-	a.want("POST /instances/f/rewind?reason=fixed", 202, "")
+	a.want("POST /instances/f/rewind?undone=again", 400, "…use redo or keep…")
+	a.want("POST /instances/f/rewind?reason=fixed&undone=redo", 202, "")
 	a.poll("GET /instances/f?returnInternalServerErrorOnFailure=true", 200, `…"output":"BAD"…`)
 	a.want("POST /instances/f/restart?restartWithNewInstanceId=false&timeout=60", 200, `"BAD"`)
 }

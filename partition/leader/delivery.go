@@ -143,15 +143,22 @@ func (dl *delivery) deliverEnd(in *loadedInstance, sent *partition.OutboxMessage
 }
 
 // deliverReply tells a caller how an operation of an entity ended, if the caller still waits
-// for it.
+// for it. Otherwise the caller keeps the reply for a rewind.
 func (dl *delivery) deliverReply(in *loadedInstance, sent *partition.OutboxMessage, taskID int32, m *message) error {
-	if in.record != nil && in.record.Execution == sent.ToExecution && !in.record.Status.Ended() {
+	if in.record != nil && in.record.Execution == sent.ToExecution && in.record.Status != history.Completed {
 		call, err := partition.ReadCall(&dl.state, in.addr, taskID)
 		if err != nil {
 			return err
 		}
 		if call != nil && call.Target == sent.From {
 			return dl.instances.post(in, m)
+		}
+		if call == nil && !in.fresh && dl.cfg.atLevel(history.EffectsLevel) {
+			if err := partition.KeepLateReply(&dl.state, in.addr, in.record, &m.InboxMessage); err != nil {
+				return err
+			}
+			dl.discardRecorded(m)
+			return nil
 		}
 	}
 	dl.discard(m)

@@ -134,7 +134,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			*rewindMemory
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
-		f.Rewind, err = partition.ForecastRewindWith(partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes}, counted, addr, rec)
+		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes}
+		if rd.cfg.atLevel(history.EffectsLevel) {
+			o.Form = partition.WithNotes
+		}
+		f.Rewind, err = partition.ForecastRewindWith(o, counted, addr, rec)
 	}
 	if errors.Is(err, ErrNotRewindable) {
 		f.setObstacle(err)

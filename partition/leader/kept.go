@@ -12,7 +12,7 @@ import (
 // keptOf returns [EpisodeRequest].Kept for an instance as it is now. The function reads the applied rows, and takes
 // the changes that are not applied yet from memory. Nothing else changes these rows while the episode runs.
 func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.KeptDecision, error) {
-	if in.record.Kept == 0 {
+	if !in.record.MayRepeat() {
 		return nil
 	}
 	addr := in.addr

@@ -205,7 +205,7 @@ func (ac *activities) notBegunIn(in *loadedInstance, t partition.Turn) (tasks ma
 		case a != nil:
 			tasks[task] = ac.neverBegan(a)
 		case task > in.record.LastID: // this turn schedules it, too
-			tasks[task] = in.record.Kept == 0 && ac.knowsAllOf(in)
+			tasks[task] = !in.record.MayRepeat() && ac.knowsAllOf(in)
 		}
 	}
 	return tasks, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,10 +33,14 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 			}
 			return what, nil
 		}
+		var changed atomic.Bool // the code does not fit the history
 		w.bind = func(r *reprise.Registry, _ string) {
 			reprise.Bind(r, do, act)
 			reprise.Bind(r, refund, func(ctx context.Context, _ string) (string, error) { return act(ctx, "refund") })
 			reprise.Bind(r, refunding, func(o *reprise.Orchestration, _ reprise.None) (_ string, err error) {
+				if changed.Load() {
+					return refund.Call(o, "other")
+				}
 				var saga reprise.Saga
 				defer saga.Compensate(o, &err)
 				if _, err := reprise.Step(o, &saga, do, refund, "pay").Await(o); err != nil {
@@ -75,7 +80,17 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
+		changed.Store(true)
 		fork := cluster.ForkRequest{Instance: ref, Event: 7, As: "try", Execution: "0f", Identity: requestNow("f")}
+		rewind("", leader.ErrNotRewindable)
+		rewind(history.RedoUndone, leader.ErrNotRewindable)
+		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, leader.ErrNotForkable) {
+			t.Errorf("fork without fitting code: %v", err)
+		}
+		if p, err := w.nodes["a"].Preview(w.within(time.Minute), ref, history.Change{Action: history.Rewind, Undone: history.KeepUndone}); err != nil || p.Refusal != "" {
+			t.Errorf("keep without fitting code: %+v, %v", p, err)
+		}
+		changed.Store(false)
 		if _, err := w.nodes["a"].Fork(w.within(time.Minute), fork); !errors.Is(err, leader.ErrNotForkable) {
 			t.Errorf("fork: %v", err)
 		}

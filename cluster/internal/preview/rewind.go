@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,16 @@ type Source struct {
 	Forecast func(context.Context, leader.ForecastRequest) (leader.Forecast, error)
 	// Notes returns those that a history lacks. known is false if nobody can tell.
 	Notes func(context.Context, leader.InstanceRef) (notes history.Notes, known bool, err error)
+	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance.
+	UndoneAbove func(context.Context, leader.Instance) ([]history.UndoneStep, error)
 }
+
+// UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
+const (
+	UnknownSteps = "steps that are not known"
+	NoNotes      = "the history does not say whether a saga has undone steps, and no running code of this release can replay it; " +
+		"start such code, or check the effects by hand and use --undone keep"
+)
 
 // RewindPlan says what a rewind does to an instance and to those below it.
 type RewindPlan struct {
@@ -36,8 +46,19 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 	if err != nil {
 		return RewindPlan{}, err
 	}
-	if root.Obstacle != "" {
-		return RewindPlan{history.Preview{Refusal: Sentences(root.Obstacle), Undone: t.sum.Undone}, found}, nil
+	if root.Instance.Parent != nil && root.Instance.Status == history.Failed && choice != history.KeepUndone {
+		above, err := from.UndoneAbove(ctx, root.Instance)
+		if err != nil {
+			return RewindPlan{}, err
+		}
+		if len(above) > 0 {
+			t.sum.Undone, found.Refusal = above, fmt.Sprintf(
+				"it is a part of %q, whose saga has undone %s; rewind that orchestration, or restore the effects by hand and use --undone keep",
+				above[0].Instance, history.UndoneText(above))
+		}
+	}
+	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
+		return RewindPlan{history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, found}, nil
 	}
 	t.addRewound(root, false)
 	next := 0
@@ -74,6 +95,10 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 			return nil, err
 		}
 		t.unchecked = t.unchecked || !known
+		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice != history.KeepUndone {
+			f.Obstacle, req.Found.Refusal = NoNotes, NoNotes
+			f.Rewind.Undone = []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
+		}
 	}
 	undone := f.Rewind.Undone
 	t.sum.Undone = append(t.sum.Undone, undone[:min(len(undone), history.MaxReruns-len(t.sum.Undone))]...)

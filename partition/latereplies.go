@@ -1,0 +1,89 @@
+package partition
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// An entity carries out a call even if the caller has stopped waiting, and a call has no key. So the caller keeps the
+// reply, and a rewind gives it to the code instead of sending the call again.
+
+// lateReplyBytes divided by n is how large a reply may be to become the nth kept row. The longest history that can be
+// rewound has less than [maxCopiedBytes] of them.
+const lateReplyBytes = maxCopiedBytes / 16
+
+// MayRepeat reports whether a rewind has kept something for the next decisions of a running instance.
+func (r *Record) MayRepeat() bool { return r.Kept > 0 && r.HistoryOf != "" }
+
+// KeepLateReply keeps the reply of an entity for which the present execution does not wait any more.
+func KeepLateReply(s Store, a Address, r *Record, m *InboxMessage) error {
+	if err := keepReply(s, a, r, m, rowBytes); err != nil {
+		return err
+	}
+	return writeRecord(s, a, r)
+}
+
+func keepReply(s Store, a Address, r *Record, m *InboxMessage, inline int) error {
+	size := int64(m.PayloadBytes() + history.FailureIn(m.Event.Body).Bytes())
+	if r.Listing == NotListed || r.Events > maxPastEvents || size > lateReplyBytes/(r.Kept+1) {
+		return nil
+	}
+	if err := RestorePayload(s, a, m); err != nil {
+		return err
+	}
+	return keepLate(s, a, r, m.Event, inline)
+}
+
+// keepCanceledReply is called before a turn cancels a call, whose reply may have arrived.
+func keepCanceledReply(s Store, a Address, r *Record, taskID int32, t Turn, fx *Effects) error {
+	if t.Episode.Completion() != nil {
+		t.Waiting = nil // keepForRewind takes them
+	}
+	for _, messages := range [][]*InboxMessage{t.Waiting, fx.Returned} {
+		for _, m := range messages {
+			if of, ok := history.OutcomeOf(m.Event.Body); ok && of == taskID {
+				return keepReply(s, a, r, m, briefCarried)
+			}
+		}
+	}
+	return nil
+}
+
+// refuseUnanswered refuses to send a call again whose reply is missing. If the end has no note, an earlier release
+// may have dropped the reply, so the operator can insist.
+func (w *rewinding) refuseUnanswered(choice history.Undone) error {
+	advice := "try again when the entity has answered"
+	if !w.past.hasAllNotes() {
+		if choice == history.KeepUndone {
+			return nil
+		}
+		advice += ", or use --undone keep to send the call again"
+	}
+	for _, d := range w.inDecidedOrder() {
+		if b, ok := d.Body.(*history.EntityOperationCalled); ok && d.outcome == nil && !d.void && w.runsAgain(d) {
+			return fmt.Errorf("%w: its call %q of %q has no answer, and would be carried out twice; %s", ErrNotRewindable, b.Operation, b.Target, advice)
+		}
+	}
+	return nil
+}
+
+// forgetLate deletes the late outcomes. Replies to calls that stay canceled are left for a rewind that goes further back.
+func (w *rewinding) forgetLate() error {
+	prefix := w.a.keptPrefix(lateGroup)
+	used := slices.DeleteFunc(slices.Sorted(maps.Keys(w.late)), func(id int32) bool {
+		d := w.past.decisions[id]
+		return d != nil && d.Body.Kind() == history.KindEntityOperationCalled && d.row < w.cut && !d.isOpen(w.cut)
+	})
+	if len(used) == len(w.late) {
+		return forgetGroup(w.Store, w.r, prefix, len(used))
+	}
+	for _, id := range used {
+		if err := deleteKept(w.Store, w.r, keptKey(prefix, id)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

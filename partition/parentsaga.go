@@ -1,0 +1,70 @@
+package partition
+
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// ParentSaga finds out what a parent has undone after it gave up a child. If the child were rewound alone, it would
+// ship what the parent has refunded. Add the whole history of the parent.
+type ParentSaga struct {
+	Child history.InstanceID
+	// Notes are those that the history lacks.
+	Notes history.Notes
+
+	point ForkPoint
+	// start is the newest decision to start the child. removed are the undos that a rewind has taken away with it.
+	start   *pastDecision
+	removed []*undo
+}
+
+// Add takes the next episode.
+func (s *ParentSaga) Add(episode []history.Event) error {
+	s.point.Notes = s.Notes
+	if err := s.point.Add(episode, true); err != nil {
+		return err
+	}
+	for _, e := range episode {
+		switch {
+		case s.starts(e):
+			s.start, s.removed = s.point.past.decisions[e.ID], nil
+		case e.Body.Kind() == history.KindExecutionRewound && s.start == nil:
+			note, err := e.Note()
+			if err != nil {
+				return err
+			}
+			lost := slices.ContainsFunc(note.Removed, func(step history.RemovedStep) bool { return s.starts(step.Event) })
+			for _, step := range note.Removed {
+				if lost && step.Undoes != "" {
+					s.removed = append(s.removed, &undo{UndoNote: history.UndoNote{Step: step.Undoes}})
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (s *ParentSaga) starts(e history.Event) bool {
+	b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
+	return ok && b.Instance == s.Child
+}
+
+// IsUndo reports whether the child itself undoes a step. Then it is right to let it finish.
+func (s *ParentSaga) IsUndo() bool { return s.start != nil && s.start.undo != nil }
+
+// MayLackNotes reports whether the parent has acted since the end of the child, and may not have noted why.
+func (s *ParentSaga) MayLackNotes() bool {
+	return !s.point.noted && s.start != nil && s.point.past.actedSince(s.start.endedIn())
+}
+
+// Undone returns the steps that began before the child's end, and were undone after its start.
+func (s *ParentSaga) Undone(parent history.InstanceID) []history.UndoneStep {
+	p, all := &s.point.past, s.removed
+	for _, u := range p.undos {
+		if s.start != nil && u.Since > s.start.ID && u.mayHaveActed() && (len(u.Tries) == 0 || p.rowOf(u.Tries[0]) < s.start.endedIn()) {
+			all = append(all, u)
+		}
+	}
+	return undoneSteps(parent, all)
+}
