@@ -109,7 +109,8 @@ func (c *EntityCode) lossOf(state history.Payload, value any, wary bool) (rename
 		}
 		return false, nil
 	}
-	field, lost := missingField(after, before, func(v any) bool { return !isEmpty(v, wary) })
+	// Even a zero may differ from a missing field: other code may have a pointer there, or a default.
+	field, lost := missingField(after, before, func(v any) bool { return wary && v != nil || !isEmpty(v) })
 	if !lost {
 		return false, nil
 	}
@@ -155,16 +156,15 @@ func fieldsOf(v any) map[string]any {
 	return nil
 }
 
-// isEmpty reports whether a value that was decoded without a type says as much as a missing one. With wary,
-// the keys of an object say something: it may be a set.
-func isEmpty(v any, wary bool) bool {
+// isEmpty reports whether a value that was decoded without a type usually says as much as a missing one.
+func isEmpty(v any) bool {
 	fields := fieldsOf(v)
 	if fields == nil {
 		return v == nil || reflect.ValueOf(v).IsZero()
 	}
 	_, list := v.([]any)
 	for _, value := range fields {
-		if wary || list || !isEmpty(value, wary) {
+		if list || !isEmpty(value) {
 			return false
 		}
 	}

@@ -78,7 +78,9 @@ func TestAnUnchangedStateKeepsItsBytes(t *testing.T) {
 
 func TestAnOlderReleaseDropsNoField(t *testing.T) {
 	for state, results := range map[string]int{
-		`{"Visits":1,"Trips":null,"Points":0,"Tags":[]}`:      2,
+		`{"Visits":1,"Trips":null,"Tags":null}`:               2,
+		`{"Visits":1,"Trips":null,"Limit":0}`:                 1, // without it, there may be no limit
+		`{"Visits":1,"Trips":null,"Payees":[]}`:               1,
 		`{"Visits":1,"Trips":{"May":[{"To":"x","Miles":3}]}}`: 1,
 		`{"Visits":1,"Trips":null,"Set":{"a":{}}}`:            1,
 		`{"Calls":1,"Trips":null}`:                            0, // the read would say 0

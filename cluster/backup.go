@@ -44,6 +44,8 @@ type Cut struct {
 type cutSettings struct {
 	layout.Settings
 	Frozen bool `json:",omitempty"`
+	// EntityReleases says which releases of entities are older than others. From format level 6.
+	EntityReleases []byte `json:",omitempty"`
 }
 
 // Frozen reports whether the settings of the cut say that the cluster stood still; see [Node.FreezeCluster].
@@ -109,7 +111,14 @@ func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
 
 // describeCut returns a cut that all partitions hold. l is from before the cut.
 func (n *Node) describeCut(ctx context.Context, l *layout.Layout, number uint64, parts []CutPartition) (Cut, error) {
-	settings := cutSettings{l.Settings, l.Freeze.Stage == freeze.Frozen}
+	settings := cutSettings{Settings: l.Settings, Frozen: l.Freeze.Stage == freeze.Frozen}
+	if l.FormatLevel >= layout.EffectsLevel {
+		var err error
+		if settings.EntityReleases, err = n.goIndex.Releases.Encode(); err != nil {
+			n.EndBackup(ctx, number)
+			return Cut{}, fmt.Errorf("encode the releases of entities: %w", err)
+		}
+	}
 	if settings.Frozen { // if all partitions still have this freeze, none was thawed before its cut
 		if doubts := n.control.SpreadFreeze(ctx, l); len(doubts) > 0 {
 			n.EndBackup(ctx, number)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -110,7 +111,7 @@ func Restore(ctx context.Context, cfg RestoreConfig, from RestoreSource) (Restor
 		return Restored{}, err
 	}
 	record := local.Record{Name: peer.NodeID(r.Name), Cluster: r.layout.Cluster, Layout: r.layout}
-	if err := local.FillDataDir(cfg.FS, cfg.DataDir, record, func(raftDir string) error { return r.fill(ctx, raftDir) }); err != nil {
+	if err := local.FillDataDir(cfg.FS, cfg.DataDir, record, map[string][]byte{rollout.ReleasesFile: r.releases}, func(raftDir string) error { return r.fill(ctx, raftDir) }); err != nil {
 		return Restored{}, err
 	}
 	done := Restored{Cluster: r.layout.Cluster, Rows: r.rows.Load(), Bytes: r.bytes.Load(), Partitions: len(r.layout.Partitions), DroppedSignals: r.droppedSignals.Load(), Seamless: r.seamless}
@@ -133,6 +134,7 @@ type restore struct {
 	droppedSignals atomic.Int64
 	// seamless is set if nothing has happened since the cut.
 	seamless bool
+	releases []byte // see [cutSettings].EntityReleases
 
 	mu           sync.Mutex // protects answersSince
 	answersSince time.Time  // the latest [partition.Restoration].AnswersSince that was read
@@ -171,6 +173,7 @@ func (r *restore) plan() (err error) {
 		return damagedBackup(fmt.Errorf("decode the settings of task hubs: %w", err))
 	}
 	r.layout.Settings, r.seamless = settings.Settings, settings.Frozen && !r.Thawed
+	r.releases = settings.EntityReleases
 	// Somebody may restore the backup because the deletion was a mistake, and nobody could stop it.
 	// The heir of a frozen cluster goes on with it.
 	maps.DeleteFunc(r.layout.Hubs, func(_ history.TaskHub, s history.HubSettings) bool { return s.Deleted && !r.seamless })

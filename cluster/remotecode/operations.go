@@ -21,12 +21,14 @@ func (e *Executor) Operations(ctx context.Context, req leader.EntityRequest) (hi
 	if weightOf(err) != int(history.UnfitSecondChoice) {
 		return batch, err
 	}
-	if isDelete(req.Operations[0]) { // which is meant to lose all fields
-		older = nil
-	}
 	req.Fit, req.Operations = history.FitFully, req.Operations[:1] // there may be better code for the next one
 	batch, err = e.firstThatFits(ctx, req, older)
 	if unfit, ok := errors.AsType[*history.UnfitError](err); ok && unfit.Kind == history.UnfitSecondChoice && older != nil {
+		if isDelete(req.Operations[0]) { // it is meant to lose all fields, unless a bound function leaves a state
+			if batch, err := e.firstThatFits(ctx, req, nil); err != nil || batch.State == nil {
+				return batch, err
+			}
+		}
 		err = &contract.OlderReleaseError{UnfitError: unfit, Absent: absent}
 	}
 	return batch, err

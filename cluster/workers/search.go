@@ -174,9 +174,14 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	whileAlive, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.node, cancel)()
+	began := time.Now()
 	r, err := call[reply](whileAlive, e.cfg, peer.NodeID(c.Node), methodRun, req, longestRun)
 	if err != nil && req.Item.mayAct() { // the worker may have the operations
-		if h := e.awaitHolder(whileAlive, peer.NodeID(c.Node), entityOf(req.Item), e.cfg.limitOf(req.Item)); h.Digest == req.Item.Digest {
+		grace := e.cfg.ActivityGrace
+		if time.Since(began) < slowOperations { // the node may have been gone before
+			grace = 0
+		}
+		if h := e.awaitHolder(ctx, peer.NodeID(c.Node), req.Item, grace); h.Digest == req.Item.Digest {
 			r, err = reply{Encoded: h.Answer}, nil
 		}
 	}

@@ -46,7 +46,7 @@ func (e *Executor) takeOver(ctx context.Context, it *item, req *leader.EntityReq
 	delete(s.nodes, req.Key.Instance)
 	s.mu.Unlock()
 	for _, node := range nodes {
-		h := e.awaitHolder(ctx, node, entityOf(it), e.cfg.limitOf(it))
+		h := e.awaitHolder(ctx, node, it, e.cfg.ActivityGrace)
 		if h.Operations > 0 && h.Operations <= it.Operations && h.Digest == digestOf(req, h.Operations) {
 			r.answer, err = decodeAnswer(history.EntityWork, h.Answer)
 			return r, err
@@ -69,7 +69,7 @@ func (e *Executor) surveyOf(key surveyKey) *survey {
 		var wg sync.WaitGroup
 		for node := range e.cfg.Processes() {
 			wg.Go(func() {
-				held := insist(e.cfg.Ctx, e, node, key.Hub, e.cfg.OperationTimeout, methodHeld, e.pool.handleHeld, key)
+				held := insist(e.cfg.Ctx, e, node, key.Hub, e.cfg.OperationTimeout, 0, methodHeld, e.pool.handleHeld, key)
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				for _, id := range held {
@@ -90,18 +90,18 @@ func (e *Executor) forgetSurveys(partition uint32, epoch uint64) {
 	}
 }
 
-// awaitHolder returns when no worker of a node has operations of an entity any more. limit is as for [insist].
-func (e *Executor) awaitHolder(ctx context.Context, node peer.NodeID, entity itemKey, limit time.Duration) holding {
+// awaitHolder returns when no worker of a node has operations of an item's entity any more. grace is as for [insist].
+func (e *Executor) awaitHolder(ctx context.Context, node peer.NodeID, it *item, grace time.Duration) holding {
 	for {
-		if h := insist(ctx, e, node, entity.Hub, limit, methodHolder, e.pool.handleHolder, entity); !h.Running || !pauseForHolder(ctx) {
+		if h := insist(ctx, e, node, it.Work.Hub, e.cfg.limitOf(it), grace, methodHolder, e.pool.handleHolder, entityOf(it)); !h.Running || !pauseForHolder(ctx) {
 			return h
 		}
 	}
 }
 
 // insist asks a node, which may be this one, until it answers. The reply is empty if that takes longer than limit, or
-// if the node is dead or has no workers of the task hub.
-func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.NodeID, hub history.TaskHub, limit time.Duration,
+// longer than grace if the node seems dead or has no workers of the task hub. It may only be cut off.
+func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.NodeID, hub history.TaskHub, limit, grace time.Duration,
 	method peer.Method, here func(context.Context, Request) (Reply, error), req Request) (none Reply) {
 	ask := here
 	if node != e.cfg.Self {
@@ -114,7 +114,8 @@ func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.Node
 		if err == nil {
 			return reply
 		}
-		if errors.Is(err, peer.ErrNoHandler) || !e.directory.AnyAt(node, hub) || e.cfg.Gone != nil && e.cfg.Gone(node) || time.Since(began) > limit || !pauseForHolder(ctx) {
+		gone := !e.directory.AnyAt(node, hub) || e.cfg.Gone != nil && e.cfg.Gone(node)
+		if errors.Is(err, peer.ErrNoHandler) || gone && time.Since(began) >= grace || time.Since(began) > limit || !pauseForHolder(ctx) {
 			e.cfg.Log.Debug("node did not say which entities its workers hold", "peer", node, "error", err)
 			return none
 		}

@@ -34,10 +34,10 @@ func OpenStoppedDir(fsys vfs.FS, dir string) (StoppedDir, error) {
 	return StoppedDir{lock, record, fsys.PathJoin(dir, raftDir)}, nil
 }
 
-// FillDataDir makes the data directory of a restored node. fill makes raftlog's stores in the directory
+// FillDataDir makes the data directory of a restored node, with some files. fill makes raftlog's stores in the directory
 // that it gets. The record is written first, but under another name. With its right name, at the end, the
 // directory becomes that of a node. Errors: ErrConfig, ErrLocked, ErrNotWritable, and those of fill.
-func FillDataDir(fsys vfs.FS, dir string, record Record, fill func(raftDir string) error) (err error) {
+func FillDataDir(fsys vfs.FS, dir string, record Record, files map[string][]byte, fill func(raftDir string) error) (err error) {
 	if err := makeDir(fsys, dir); err != nil {
 		return NotWritable(dir, err)
 	}
@@ -55,6 +55,11 @@ func FillDataDir(fsys vfs.FS, dir string, record Record, fill func(raftDir strin
 	}
 	if err := fill(fsys.PathJoin(dir, raftDir)); err != nil {
 		return err
+	}
+	for name, content := range files {
+		if err := replaceFile(fsys, dir, name, content); err != nil {
+			return NotWritable(dir, err)
+		}
 	}
 	err = fsys.Rename(fsys.PathJoin(dir, restoringFile), fsys.PathJoin(dir, nodeFile))
 	if err == nil {

@@ -25,12 +25,13 @@ func diariesWithFields(w *testCluster, release string, keep bool) *diaries {
 	return d
 }
 
-// worker starts a Go worker with the code of a release, which also binds "read".
+// worker starts a Go worker with the code of a release, which also binds "read", and a "delete" that leaves a state.
 func (d *diaries) worker(program, release string) *testGoWorker {
 	r := reprise.NewRegistry()
 	(&diaries{release: map[string]string{"": release}}).bindRelease(r, "")
 	if release == "v1" {
 		bindDiary(r, "read", func(*diaryV1, int) {})
+		bindDiary(r, "delete", func(s *diaryV1, _ int) { s.Lines = nil })
 	}
 	return d.goWorker(program, "a", r, func(c *goworker.Config) { c.Program = program })
 }
@@ -110,6 +111,59 @@ func TestANewerReleaseRemovesAFieldAtOnce(t *testing.T) {
 		d.worker("3", "v2").stop() // a rollback of a later release, which has not written this state
 		d.send(id, "write 3")
 		d.hasStars(id, 0, 0, false, "star 1", "write 2", "write 3")
+	})
+}
+
+func TestFieldsAreNotDroppedUnseen(t *testing.T) {
+	for _, c := range []struct {
+		name, before, after string
+		stars               int
+		restore             bool
+	}{
+		{"a zero value", "write 1", "write 2", 0, false},
+		{"a delete that leaves a state", "star 1", "delete 2", 1, false},
+		{"a restored cluster", "star 1", "write 2", 1, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				d, id := diariesWithFields(w, "none", true), history.EntityID("diary", "a")
+				w.start("a", 1)
+				w.ready()
+				d.worker("1", "v1").stop()
+				newer := d.worker("2", "v2")
+				d.send(id, c.before)
+				d.has(id, 0, c.before)
+				newer.stop()
+				if c.restore {
+					backup, _, _ := w.backUp(w.nodes["a"])
+					w.crash("a")
+					time.Sleep(2 * testDeathDelay) // until nobody remembers it
+					w.restore("a", backup)
+				}
+				d.worker("1", "v1")
+				d.send(id, c.after)
+				d.hasStars(id, c.stars, 1, false, c.before)
+				d.worker("2", "v2")
+				d.hasStars(id, c.stars, 0, false, c.before, c.after)
+			})
+		})
+	}
+}
+
+// After an upgrade from release 0.4, entities are older than all that nodes know of releases.
+func TestTheFirstReleasesKeepEachOthersFields(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id := diariesWithFields(w, "none", true), history.EntityID("diary", "a")
+		w.start("a", 1)
+		w.ready()
+		d.send(id, "star 1")
+		d.has(id, 1)
+		newer := d.worker("2", "v2")
+		d.worker("1", "v1")
+		d.has(id, 0, "star 1")
+		newer.stop()
+		d.send(id, "write 2")
+		d.hasStars(id, 1, 1, false, "star 1")
 	})
 }
 

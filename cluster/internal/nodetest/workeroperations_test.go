@@ -89,6 +89,16 @@ func TestASlowOperationHasOneHolder(t *testing.T) {
 	}
 }
 
+func TestAnOperationHasItsGraceWhenItsNodeIsGone(t *testing.T) {
+	withHeldEntity(t, func(h *heldEntity) {
+		time.Sleep(2 * time.Second) // of simulated time
+		h.crash("n2")
+		h.other.getsNothing()
+		h.other.operate(h.other.next(), "1")
+		h.endsWith("1", 0)
+	})
+}
+
 func TestAnOperationMovesOnWhenItsTimeIsOver(t *testing.T) {
 	withHeldEntity(t, func(h *heldEntity) {
 		time.Sleep(operationTimeout - 10*time.Second) // of simulated time

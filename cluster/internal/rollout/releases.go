@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	releasesFile = "entity-releases"
+	// ReleasesFile has [Releases.Encode] in a data directory.
+	ReleasesFile = "entity-releases"
 	// methodReleases returns all sightings that a node knows. Nodes before release 0.5 do not have it.
 	methodReleases = peer.Method("entities/releases")
 	// Beyond these bounds, what has been absent longest is forgotten.
@@ -31,9 +32,19 @@ const (
 type Releases struct {
 	changed func()
 
-	mu      sync.RWMutex        // guards the fields below
-	known   map[name][]sighting // the oldest first; those of nodes have no task hub
+	mu      sync.RWMutex            // guards the fields below
+	known   map[nameHash][]sighting // the oldest first
 	unsaved bool
+}
+
+// nameHash stands for the name of an entity, because that must not be readable in an encrypted backup.
+type nameHash struct {
+	Hash    uint64
+	OfNodes bool // whose code serves all task hubs
+}
+
+func hashOf(hub history.TaskHub, entity string) nameHash {
+	return nameHash{xxhash.Sum64String(string(hub) + "\x00" + entity), hub == ""}
 }
 
 // sighting is what is remembered of a release. It is stored and sent.
@@ -45,7 +56,7 @@ type sighting struct {
 
 // sightings are those of one name. They are stored and sent.
 type sightings struct {
-	Name     name
+	Name     nameHash
 	Releases []sighting
 }
 
@@ -53,18 +64,20 @@ type sightings struct {
 func ReleaseID(code string) uint64 { return xxhash.Sum64String(code) }
 
 // Older returns the releases that appeared before the writer of an entity's state, and for how long all others have
-// been absent. One that appeared together with the writer, and before the entity was created, counts as older.
+// been absent. One that appeared together with the writer counts as older if it was there before the entity, or
+// if the entity was there before all releases, as after an upgrade from release 0.4.
 func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (older []uint64, absent time.Duration) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := slices.Concat(r.known[nameOf(work)], r.known[name{Kind: work.Kind, Name: work.Name}])
+	all := slices.Concat(r.known[hashOf(work.Hub, work.Name)], r.known[hashOf("", work.Name)])
 	i := indexOf(all, writer)
 	if i < 0 {
 		return nil, 0
 	}
 	absent = all[i].absent()
+	beforeAll := created.Before(slices.MinFunc(all, byFirst).First)
 	for _, s := range all {
-		if later := s.First.Sub(all[i].First); s.ID != writer && (later < 0 || later < together && s.First.Before(created)) {
+		if later := s.First.Sub(all[i].First); s.ID != writer && (later < 0 || later < together && (beforeAll || s.First.Before(created))) {
 			older = append(older, s.ID)
 		} else {
 			absent = min(absent, s.absent())
@@ -100,19 +113,22 @@ func (r *Releases) observe(present map[name]*binders, ofNodes bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now().Round(0)
+	running := make(map[nameHash][]string)
+	for n, b := range present {
+		if n.Kind == history.EntityWork {
+			running[hashOf(n.Hub, n.Name)] = b.running
+		}
+	}
 	for n, all := range r.known {
 		for i, s := range all {
 			is := func(code string) bool { return ReleaseID(code) == s.ID }
-			if s.Present && (n.Hub == "") == ofNodes && (present[n] == nil || !slices.ContainsFunc(present[n].running, is)) {
+			if s.Present && n.OfNodes == ofNodes && !slices.ContainsFunc(running[n], is) {
 				all[i].Present, all[i].Last, r.unsaved = false, now, true
 			}
 		}
 	}
-	for n, b := range present {
-		if n.Kind != history.EntityWork {
-			continue
-		}
-		for _, code := range b.running {
+	for n, codes := range running {
+		for _, code := range codes {
 			all, s := r.known[n], sighting{ID: ReleaseID(code), First: now, Last: now, Present: true}
 			if i := indexOf(all, s.ID); i >= 0 && all[i].Present {
 				continue
@@ -127,7 +143,7 @@ func (r *Releases) observe(present map[name]*binders, ofNodes bool) {
 }
 
 // add joins a sighting with what is known. Call with mu held.
-func (r *Releases) add(n name, s sighting) {
+func (r *Releases) add(n nameHash, s sighting) {
 	all := r.known[n]
 	if i := indexOf(all, s.ID); i < 0 {
 		all = append(all, s)
@@ -145,9 +161,11 @@ func (r *Releases) add(n name, s sighting) {
 		slices.SortFunc(all, byAbsence)
 		all = all[:maxReleases]
 	}
-	slices.SortFunc(all, func(a, b sighting) int { return a.First.Compare(b.First) })
+	slices.SortFunc(all, byFirst)
 	r.known[n], r.unsaved = all, true
 }
+
+func byFirst(a, b sighting) int { return a.First.Compare(b.First) }
 
 func byAbsence(a, b sighting) int { return cmp.Compare(a.absent(), b.absent()) }
 
@@ -161,16 +179,16 @@ func (r *Releases) settle() {
 	if len(r.known) <= maxEntityNames {
 		return
 	}
-	latest := func(n name) sighting { return slices.MinFunc(r.known[n], byAbsence) }
-	for _, n := range slices.SortedFunc(maps.Keys(r.known), func(a, b name) int { return byAbsence(latest(a), latest(b)) })[maxEntityNames:] {
+	latest := func(n nameHash) sighting { return slices.MinFunc(r.known[n], byAbsence) }
+	for _, n := range slices.SortedFunc(maps.Keys(r.known), func(a, b nameHash) int { return byAbsence(latest(a), latest(b)) })[maxEntityNames:] {
 		if !latest(n).Present {
 			delete(r.known, n)
 		}
 	}
 }
 
-// encode returns nothing if there are no names.
-func (r *Releases) encode() ([]byte, error) {
+// Encode returns all that is known; nothing if there are no names.
+func (r *Releases) Encode() ([]byte, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if len(r.known) == 0 {
@@ -215,9 +233,9 @@ func (r *Releases) save(replace func(file string, content []byte) error) error {
 	if !mark(false) {
 		return nil
 	}
-	b, err := r.encode()
+	b, err := r.Encode()
 	if err == nil {
-		err = replace(releasesFile, b)
+		err = replace(ReleasesFile, b)
 	}
 	if err != nil {
 		mark(true)

@@ -52,11 +52,11 @@ type IndexConfig struct {
 // OpenIndex returns an index with the names that the previous process knew.
 func OpenIndex(cfg IndexConfig) *Index {
 	x := &Index{cfg: cfg, unsaved: make(chan struct{}, 1), known: make(map[name]use)}
-	x.Releases.known, x.Releases.changed = make(map[name][]sighting), x.saveSoon
+	x.Releases.known, x.Releases.changed = make(map[nameHash][]sighting), x.saveSoon
 	if err := x.load(namesFile, x.merge); err != nil {
 		cfg.Log.Warn("could not read which names Go workers bind", "error", err)
 	}
-	if err := x.load(releasesFile, x.Releases.merge); err != nil {
+	if err := x.load(ReleasesFile, x.Releases.merge); err != nil {
 		cfg.Log.Warn("could not read the order of releases", "error", err)
 	}
 	return x
@@ -75,7 +75,7 @@ func (x *Index) path() string { return x.cfg.FS.PathJoin(x.cfg.Dir, namesFile) }
 // Serve answers the calls of other nodes.
 func (x *Index) Serve() {
 	x.cfg.RPC.Handle(methodNames, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.encode() })
-	x.cfg.RPC.Handle(methodReleases, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.Releases.encode() })
+	x.cfg.RPC.Handle(methodReleases, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.Releases.Encode() })
 }
 
 // Learn adds the names and releases that another node knows.
