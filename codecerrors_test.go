@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -160,7 +161,7 @@ func TestCodecErrorsInOlderHistories(t *testing.T) {
 
 	without, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs("1"))
 	*codec = spellCodec{good: 1, bad: 3}
-	all := wantEnd(t, r, without, numberIs("2"), "1", "reprise.codec-errors-are-recorded", "reprise.codec-error 4cd46273-1 042365a0 43466bde: get the key: the key service is busy")
+	all := wantEnd(t, r, without, numberIs("2"), "1", "reprise.codec-errors-are-recorded", "reprise.codec-error d3954ae9-1 042365a0 43466bde: get the key: the key service is busy")
 	*codec = spellCodec{bad: 3}
 	if _, err := advance(r, history.EffectsLevel, all); !errors.As(err, new(*codecs.Error)) {
 		t.Errorf("the replay has believed an error in the older part: %v", err)
@@ -181,4 +182,66 @@ func TestOneofsInOlderHistories(t *testing.T) {
 	past, _ = advance(countsErrors[struct{}](), 0, nil, startOfTest, fresh)
 	wantEnd(t, r, past, fresh, "0")
 	wantEnd(t, r, past, old, "0", "reprise.decodes-oneofs")
+}
+
+// A new release may read its results in another order.
+func TestCodecErrorStaysWithItsPayload(t *testing.T) {
+	codec := new(spellCodec)
+	release := func(order ...int) *reprise.Registry {
+		return with(func(o *reprise.Orchestration, _ int) (any, error) {
+			futures, got := []reprise.Future[int]{number.Receive(o), number.Receive(o)}, make([]int, 2)
+			for _, i := range order {
+				got[i], _ = futures[i].Await(o)
+			}
+			_, err := number.Await(o)
+			return got, err
+		}, reprise.WithCodec(codec))()
+	}
+	first := release(0, 1)
+	*codec = spellCodec{bad: 3}
+	past, _ := advance(first, history.EffectsLevel, nil, startOfTest, numberIs("1"), numberIs("2"))
+	wantEnd(t, release(1, 0), past, numberIs("3"), "[0,2]", patchesIn(past)...)
+}
+
+var errNegative = reprise.NewError("test.negative", "the number is negative")
+
+// pickyCodec refuses negative numbers, unless it is lenient.
+type pickyCodec struct {
+	reprise.Codec
+	lenient bool
+}
+
+func (c *pickyCodec) Decode(data []byte, v any) error {
+	if data[0] == '-' && !c.lenient {
+		return &strconv.NumError{Num: string(data), Err: errNegative}
+	}
+	return c.Codec.Decode(data, v)
+}
+
+func TestOrchestratorFindsTheErrorsOfItsCodec(t *testing.T) {
+	codec := &pickyCodec{Codec: reprise.JSON}
+	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+		_, err := number.Await(o)
+		refused, ok := errors.AsType[*strconv.NumError](err)
+		if n, _ := number.Await(o); n == 0 || !ok {
+			return nil, err
+		}
+		return refused.Num, nil
+	}, reprise.WithCodec(codec))()
+	past, _ := advance(r, history.EffectsLevel, nil, startOfTest, numberIs("-1"))
+	wantEnd(t, r, past, numberIs("1"), `"-1"`, patchesIn(past)...)
+
+	failed, err := advance(r, history.EffectsLevel, past, numberIs("0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	causes := slices.Collect(failed[len(failed)-1].Body.(*history.ExecutionCompleted).Failure.All())
+	if !slices.ContainsFunc(causes, func(f *history.Failure) bool { return f.Code == "test.negative" }) {
+		t.Error("the caller does not get the code of the codec's error")
+	}
+
+	codec.lenient = true
+	if _, err := advance(r, history.EffectsLevel, past); !errors.As(err, new(*codecs.Error)) {
+		t.Errorf("the replay has gone on without the error that the code had found: %v", err)
+	}
 }

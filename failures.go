@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
 )
@@ -94,6 +95,7 @@ type failureRecorder struct {
 }
 
 func (r *failureRecorder) failureOf(err error, depth int) *history.Failure {
+	err = codecs.Original(err)
 	switch e := err.(type) {
 	case *RemoteError:
 		return e.failure.WithoutWait()

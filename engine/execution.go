@@ -254,16 +254,13 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	x.decided, x.jitter, x.kept.repeats = nil, nil, nil
 	x.runEpisode(arrived)
-	x.refusal = ""
+	upToLocal := x.pause.upToLocal
+	x.refusal, x.pause.upToLocal = "", nil
 	if x.err != nil {
-		return history.Episode{}, x.err
+		return x.saveLocal(upToLocal, arrived)
 	}
-	episode := history.Episode{
-		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: x.untaken(),
-		Updates: x.updates.names, Unrecorded: x.unrecorded(arrived), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
-		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
-		Published: x.published,
-	}
+	episode := x.episodeSoFar()
+	episode.Unrecorded = x.unrecorded(arrived)
 	x.published, x.publishedBytes = nil, 0
 	if !episode.Empty(arrived) {
 		x.historyEvents += len(arrived) + len(x.decided) - len(episode.Unrecorded)
@@ -278,6 +275,15 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	x.decided = nil // their payloads would stay until the next episode
 	return episode, nil
+}
+
+func (x *Execution) episodeSoFar() history.Episode {
+	return history.Episode{
+		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: x.untaken(),
+		Updates: x.updates.names, Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
+		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
+		Published: x.published,
+	}
 }
 
 // Pending returns the number of decisions whose outcome has not arrived.

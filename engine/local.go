@@ -78,6 +78,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	if x.replay.active {
 		run = *x.replay.recorded[x.replay.cursor-1].Body.(*history.LocalTaskRun)
 	}
+	h.afterLocal(task)
 	return run.Result, run.Failure
 }
 

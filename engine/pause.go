@@ -9,6 +9,8 @@ import "github.com/reprise-run/reprise/history"
 // pause is the state of these pauses.
 type pause struct {
 	active bool
+	// upToLocal is this episode as it was just after the attempt that it began with; see savedlocal.go.
+	upToLocal *history.Episode
 	// wanted is set from [Handle.CommitBeforeLocal] until the next local activity.
 	wanted bool
 	// committed is set if the last pause has ended in an episode in which nothing arrived. A leader asks for that

@@ -85,13 +85,3 @@ func (x *Execution) blockForever() {
 		x.block()
 	}
 }
-
-// Abandon stops the execution, and does not return. Nothing of the episode is recorded: [Execution.Run] or
-// [Execution.Replay] returns err. Query handlers and update checks must not call it.
-func (h *Handle) Abandon(err error) {
-	if h.checkUse("abandon its episode"); h.x.unwinding {
-		runtime.Goexit()
-	}
-	h.x.fail(err)
-	h.x.blockForever()
-}

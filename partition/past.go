@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // past is the history of an instance that is to be rewound.
@@ -275,7 +276,22 @@ func (p *past) cut() int64 {
 	if !matters && len(failures) > 0 && p.undidInVain() {
 		first = min(first, failures[0].failedIn())
 	}
+	first = min(first, p.codecFailedIn(settled, text))
 	return max(min(first, canceled), p.forkedIn) // what was before belongs to another instance, too
+}
+
+// codecFailedIn returns the first episode, not before from, with a recorded error of the codec that the text names, or
+// else the last one. The code would get that error again as long as the history has it.
+func (p *past) codecFailedIn(from int64, text string) int64 {
+	first := int64(len(p.rows) - 1)
+	for row := first; row >= from; row-- {
+		for _, e := range p.rows[row] {
+			if message := codecs.TextOf(e.Body); message != "" && strings.Contains(text, message) {
+				first, text = row, strings.Replace(text, message, "", 1)
+			}
+		}
+	}
+	return first
 }
 
 // failureText says briefly why the instance has failed. The rest of the history does not tell that any more.

@@ -293,3 +293,64 @@ func TestOutputWaitsForTheCodec(t *testing.T) {
 		}
 	})
 }
+
+// The code fails only when all of its steps have ended.
+func TestRewindGoesBackToACodecError(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		order, pay := reprise.NewOrchestrator[int, int]("order"), reprise.NewActivity[int, int]("pay")
+		var repaired atomic.Bool
+		var paid atomic.Int32
+		r := reprise.NewRegistry(reprise.WithCodec(&serviceCodec{func(call string) error {
+			if call == "decode 10" && !repaired.Load() {
+				return errNoService
+			}
+			return nil
+		}}))
+		reprise.Bind(r, pay, func(_ context.Context, n int) (int, error) {
+			paid.Add(1)
+			time.Sleep(time.Duration(n) * time.Second)
+			return 10 * n, nil
+		})
+		reprise.Bind(r, order, func(o *reprise.Orchestration, _ int) (sum int, all error) {
+			for _, f := range []reprise.Future[int]{pay.Start(o, 1), pay.Start(o, 2)} {
+				n, err := f.Await(o)
+				sum, all = sum+n, errors.Join(all, err)
+			}
+			return sum, all
+		})
+		ctx, c := t.Context(), start(t, r).Client()
+		if _, err := client.Execute(ctx, c, order, 0, client.WithID("a")); err == nil {
+			t.Fatal("it has not failed")
+		}
+		repaired.Store(true)
+		if err := c.Rewind(ctx, "a", ""); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := client.Attach(c, order, "a").Result(ctx); got != 30 || paid.Load() != 2 {
+			t.Errorf("%d payments give %d, %v", paid.Load(), got, err)
+		}
+	})
+}
+
+func TestLocalStepRunsOnceWhileItsTurnWaits(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		order, pay := reprise.NewOrchestrator[string, string]("order"), reprise.NewActivity[string, string]("pay", reprise.Local())
+		var paid atomic.Int32
+		back := time.Now().Add(10 * time.Second)
+		r := reprise.NewRegistry(reprise.WithCodec(&serviceCodec{func(call string) error {
+			if call == `decode "receipt"` && time.Now().Before(back) {
+				return reprise.Transient(errNoService)
+			}
+			return nil
+		}}))
+		reprise.Bind(r, pay, func(context.Context, string) (string, error) { paid.Add(1); return "receipt", nil })
+		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (_ string, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			return reprise.Step(o, &saga, pay, reprise.NewActivity[string, string]("refund"), in).Await(o)
+		})
+		if got, err := client.Execute(t.Context(), start(t, r).Client(), order, ""); got != "receipt" || paid.Load() != 1 {
+			t.Errorf("%d payments give %q, %v", paid.Load(), got, err)
+		}
+	})
+}

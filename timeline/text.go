@@ -40,7 +40,9 @@ func textOf(body history.Body, about topic) string {
 	case *history.UpdateCompleted:
 		return "update " + b.Name + " " + ending(b)
 	case *history.PatchApplied:
-		if activity, ok := history.BeginsLocal(b); ok {
+		if activity, ok := history.BeginsLocal(b); ok && activity == "" {
+			return "outcome of the local activity saved"
+		} else if ok {
 			return "local activity " + activity + " begins"
 		}
 		return "patch " + b.Patch + " applied"

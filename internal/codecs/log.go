@@ -13,7 +13,7 @@ import (
 )
 
 // Log makes a replay see the errors of the codec that the first run saw, and no others. Each error becomes a note
-// in the episode. On replay, a call with a note fails without the codec, and one without a note must succeed.
+// in the episode. On replay, a call with a note fails again, and one without a note must succeed.
 //
 // It belongs to one execution, and is safe for concurrent use. The zero value is ready.
 type Log struct {
@@ -128,7 +128,7 @@ func (l *Log) call(s *Scope, at site, call func() error) (err error) {
 	if !s.Unseen && (s.Custom || l.strict.Load()) {
 		var noted *notedError
 		if key, noted = l.lookUp(at); noted != nil {
-			return noted.raise()
+			return l.repeat(s, at, noted, call)
 		}
 	}
 	returned := false
@@ -174,7 +174,7 @@ func (l *Log) lookUp(at site) (callKey, *notedError) {
 	if at.shared != "" {
 		return callKey{shared: at.shared}, l.shared[at.shared]
 	}
-	key := callKey{site: crc32.ChecksumIEEE([]byte(at.verb + " " + at.what))}
+	key := callKey{site: crc32.Update(crc32.ChecksumIEEE([]byte(at.verb+" "+at.what)), crc32.IEEETable, at.payload)}
 	key.number = l.calls[key.site] + 1
 	set(&l.calls, key.site, key.number)
 	if len(l.noted) == 0 {
@@ -188,7 +188,7 @@ func (l *Log) judge(s *Scope, at site, key callKey, err error, panicked bool) er
 	if key == (callKey{}) && !IsTransient(err) {
 		return err
 	}
-	failure, note := NewError(s.Codec, at.verb+" the "+at.what, err), noteOf(s.Codec, key.String(), err, panicked)
+	failure, note := NewError(s.Codec, at.doing(), err), noteOf(s.Codec, key.String(), err, panicked)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch _, succeeded := l.shared[key.shared]; {
@@ -196,11 +196,11 @@ func (l *Log) judge(s *Scope, at site, key callKey, err error, panicked bool) er
 	case failure.Transient:
 		l.fail(failure)
 	case succeeded || l.mode == Replaying && l.strict.Load():
-		failure.Reason += "; it could do that before"
+		failure.Reason += "; the first run had no such error"
 		l.fail(failure)
 	case l.mode == Recording:
 		l.add(note)
-		return parseNote(note).raise()
+		return l.raise(parseNote(note), err)
 	case l.unnoted == nil:
 		l.unnoted = failure
 	}

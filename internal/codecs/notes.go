@@ -3,7 +3,6 @@ package codecs
 import (
 	"fmt"
 	"hash/crc32"
-	"slices"
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
@@ -23,6 +22,8 @@ const (
 	errorNote = notePrefix + " "
 	sharedKey = "as-"
 	panicMark = "panic"
+	// foundKey begins the key of a note without a text. It says that the code has found something in a [seenError].
+	foundKey = "found-"
 )
 
 // maxMarks is how many of the errors in a codec's error errors.Is finds.
@@ -30,6 +31,14 @@ const maxMarks = 4
 
 // IsNote reports whether a patch is a note of a [Log].
 func IsNote(patch string) bool { return strings.HasPrefix(patch, notePrefix) }
+
+// TextOf returns the text of the error that a decision records, or "".
+func TextOf(decision history.Body) string {
+	if p, ok := decision.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, errorNote) {
+		return parseNote(p.Patch).text
+	}
+	return ""
+}
 
 func digest(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text))) }
 
@@ -52,7 +61,7 @@ func noteOf(c envelope.AnyCodec, key string, err error, panicked bool) string {
 	return history.Shorten(errorNote+strings.Join(head, " ")+": "+publicText(c, err), history.MaxPatchNameBytes-len("…"))
 }
 
-// notedError is what a note keeps of an error. The first run gets it, too, so that it knows no more than a replay.
+// notedError is what a note keeps of an error.
 type notedError struct {
 	key, text string
 	marks     []string
@@ -62,16 +71,4 @@ func parseNote(note string) *notedError {
 	head, text, _ := strings.Cut(strings.TrimPrefix(note, errorNote), ": ")
 	words := strings.Split(head, " ")
 	return &notedError{key: words[0], marks: words[1:], text: text}
-}
-
-func (e *notedError) Error() string { return e.text }
-
-func (e *notedError) Is(target error) bool { return slices.Contains(e.marks, markOf(target)) }
-
-// raise returns the error, or panics if the codec did.
-func (e *notedError) raise() error {
-	if slices.Contains(e.marks, panicMark) {
-		panic(e.text)
-	}
-	return e
 }

@@ -80,7 +80,7 @@ func (s *Scope) EncodeNamed(what string, v any) (data []byte, err error) {
 
 // DecodeNamed decodes data. v must point to a zero value.
 func (s *Scope) DecodeNamed(what string, data []byte, v any) error {
-	return s.decode(site{verb: "decode", what: what}, data, v)
+	return s.decode(site{verb: "decode", what: what, payload: data}, data, v)
 }
 
 // DecodeFields decodes the fields of an error, for errors.As. Code also calls that on other goroutines, and where
@@ -104,8 +104,11 @@ func (s *Scope) decode(at site, data []byte, v any) error {
 // site says what a call is for.
 type site struct {
 	verb, what string
+	payload    []byte // so an error stays with it if a new release decodes in another order
 	shared     string // the key of a call that shares its outcome
 }
+
+func (at site) doing() string { return at.verb + " the " + at.what }
 
 func (s *Scope) call(at site, call func() error) error {
 	switch {
@@ -120,7 +123,7 @@ func (s *Scope) call(at site, call func() error) error {
 	}
 	err := try(call)
 	if s.Outage != nil && IsTransient(err) {
-		*s.Outage = NewError(s.Codec, at.verb+" the "+at.what, err)
+		*s.Outage = NewError(s.Codec, at.doing(), err)
 	}
 	return err
 }

@@ -47,7 +47,7 @@ var layers = []layer{
 	// pure logic: no clock, no goroutine, no network, no disk
 	{packages: []string{"engine/..."}, imports: []string{"engine/...", "history", "internal/codecs", "internal/goroutine", "internal/guard"}},
 	{packages: []string{"internal/decision"}, imports: []string{"history"}},
-	{packages: []string{"partition"}, imports: []string{"internal/freeze", "history", "internal/decision", "internal/delta", "internal/pack"}},
+	{packages: []string{"partition"}, imports: []string{"internal/freeze", "history", "internal/codecs", "internal/decision", "internal/delta", "internal/pack"}},
 
 	// the authoring API
 	{packages: []string{"."}, imports: []string{"internal/attemptmarks", "internal/codecs", "internal/oneof", "internal/longjson", "engine", "history", "schedule", "internal/envelope", "internal/guard", "internal/keygate"}, tests: []string{"api/durabletask", "replay"}},

@@ -29,6 +29,7 @@ type panickyShop struct {
 	shopFleet
 	onWorkers bool
 	programs  map[string]string // by node
+	charges   atomic.Int32
 	refunds   atomic.Int32
 }
 
@@ -62,7 +63,11 @@ func (s *panickyShop) fill(r *reprise.Registry, program string) *reprise.Registr
 			notes["approved"] = true
 		}
 	}
-	reprise.Bind(r, shopCharge, func(ctx context.Context, _ string) (string, error) { return reprise.Attempt(ctx).Key, nil })
+	reprise.Bind(r, shopCharge, func(ctx context.Context, _ string) (string, error) {
+		key := reprise.Attempt(ctx).Key
+		s.charges.Add(1)
+		return key, nil
+	})
 	reprise.Bind(r, shopRefund, func(context.Context, string) (string, error) { s.refunds.Add(1); return "", nil })
 	reprise.Bind(r, shopOrder, func(o *reprise.Orchestration, in string) (_ string, err error) {
 		var saga reprise.Saga
@@ -123,6 +128,7 @@ func TestPanicParksUntilRepairOrLetFail(t *testing.T) {
 		for _, ref := range orders {
 			s.waitsAs(ref, inState(history.CodePanicked))
 		}
+		charged := s.charges.Load()
 		answer, err := n.Why(ctx, orders[0])
 		if text := fmt.Sprint(answer, answer.Advice); err != nil || !strings.Contains(text, "nil map") || !strings.Contains(text, "let-fail") {
 			t.Errorf("why: %s, %v", text, err)
@@ -149,6 +155,9 @@ func TestPanicParksUntilRepairOrLetFail(t *testing.T) {
 		}
 		s.deploy("repaired")
 		s.allEndIn("repaired", orders[2:]...)
+		if again := s.charges.Load() - charged; again != 0 {
+			t.Errorf("%d local charges ran again after the panic", again)
+		}
 		if got := s.refunds.Load(); got != 2 {
 			t.Errorf("%d refunds for 2 failed orders", got)
 		}

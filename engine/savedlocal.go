@@ -1,0 +1,38 @@
+package engine
+
+import (
+	"errors"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
+)
+
+// An episode that a panic or the codec parks records nothing. Each trial would repeat the effect of its local activity,
+// perhaps after days, when the service has forgotten the key. So if the history says that the attempt begins, the
+// episode ends with a pause just after it, and only the next one parks. That records no new choice of the code, so the
+// previous release can still continue.
+
+// noActivity stands for the name in that pause.
+const noActivity = ""
+
+// afterLocal is called when an attempt has its decision.
+func (h *Handle) afterLocal(task *LocalTask) {
+	if x := h.x; x.nextBeginsLocal(noActivity) {
+		h.pauseBefore(noActivity)
+	} else if task.Announced && !x.replay.active {
+		x.pause.upToLocal = new(x.episodeSoFar())
+	}
+}
+
+// saveLocal returns that part of an episode that has stopped, and otherwise its error. upToLocal may be nil.
+func (x *Execution) saveLocal(upToLocal *history.Episode, arrived []history.Event) (history.Episode, error) {
+	parks := errors.As(x.err, new(*ParkedPanic)) || errors.As(x.err, new(*codecs.Error))
+	if !parks || upToLocal == nil || len(arrived) > 1 {
+		return history.Episode{}, x.err
+	}
+	episode := *upToLocal
+	run := episode.Decided[len(episode.Decided)-1]
+	episode.Decided = append(episode.Decided, history.Event{ID: run.ID + 1, Time: run.Time, Body: &history.PatchApplied{Patch: history.LocalBegins(noActivity)}})
+	x.ended = true // its code is ahead of the history
+	return episode, nil
+}

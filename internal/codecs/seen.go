@@ -1,0 +1,82 @@
+package codecs
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/internal/guard"
+)
+
+// seenError is what the code gets for an error with a note, in the first run and on replay. What errors.Is and
+// errors.As find beyond that note gets a note of its own.
+type seenError struct {
+	*notedError
+	log *Log
+	// original is the codec's error. A replay has it only if the codec fails again, as it does for bad data.
+	original error
+}
+
+// raise returns the error for the code, or panics if the codec did.
+func (l *Log) raise(noted *notedError, original error) error {
+	if slices.Contains(noted.marks, panicMark) {
+		panic(noted.text)
+	}
+	if original != nil && guard.Endless(original) {
+		original = nil
+	}
+	return &seenError{noted, l, original}
+}
+
+// repeat raises a recorded error, whatever the call does now.
+func (l *Log) repeat(s *Scope, at site, noted *notedError, call func() error) error {
+	if at.shared != "" { // the code does not get the error
+		return l.raise(noted, nil)
+	}
+	_, original := survive(func() error { return try(call) })
+	if IsTransient(original) {
+		l.fail(NewError(s.Codec, at.doing(), original))
+		return original
+	}
+	return l.raise(noted, original)
+}
+
+// Original returns the codec's own error for one with a note, if it is at hand, and otherwise err.
+func Original(err error) error {
+	if e, ok := err.(*seenError); ok && e.original != nil {
+		return e.original
+	}
+	return err
+}
+
+func (e *seenError) Error() string { return e.text }
+
+func (e *seenError) Is(target error) bool {
+	mark := markOf(target)
+	return slices.Contains(e.marks, mark) || e.finds(mark, errors.Is(e.original, target))
+}
+
+// As lets the execution wait if the first run has found a value that the replay lacks.
+func (e *seenError) As(target any) bool {
+	wanted, now := fmt.Sprintf("%T", target)[len("*"):], errors.As(e.original, target)
+	found := e.finds(wanted, now)
+	if found && !now {
+		e.log.fail(&Error{Reason: fmt.Sprintf("errors.As has found a %s in the codec's error %q, and the codec does not return that again; "+
+			"use errors.Is there, or errors.As with *reprise.PayloadError", wanted, e.text)})
+	}
+	return found && now
+}
+
+// finds returns the answer of the first run to a search in the error. now is that of the original.
+func (e *seenError) finds(wanted string, now bool) bool {
+	l, key := e.log, foundKey+digest(e.key+e.text+wanted)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mode == Replaying || l.noted[key] != nil {
+		return l.noted[key] != nil
+	}
+	if now && l.mode == Recording {
+		l.add(errorNote + key)
+	}
+	return now
+}
