@@ -220,3 +220,29 @@ func TestPreflightFindsPanicThatHasDecidedNothing(t *testing.T) {
 		}
 	}
 }
+
+// The recorded refund of the tax must not count as that of the fee.
+func TestNewPanicInARecordedUndo(t *testing.T) {
+	release := func(bad bool, opts ...reprise.RegistryOption) *reprise.Registry {
+		return with(func(o *reprise.Orchestration, _ int) (_ any, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			for i, what := range []string{"fee", "tax"} {
+				saga.Add(what, func(o *reprise.Orchestration) error {
+					if bad && what == "tax" {
+						panic("the bug")
+					}
+					_, err := fragileRefund.Call(o, i)
+					return err
+				})
+			}
+			return nil, errors.New("sold out")
+		}, opts...)()
+	}
+	for _, recorded := range []bool{false, true} {
+		past, _ := advance(release(recorded), history.EffectsLevel, nil, startOfTest)
+		if _, err := advance(release(true, reprise.ParkOnPanic()), history.EffectsLevel, past); (err == nil) != recorded {
+			t.Errorf("the history has the panic: %t; error %v", recorded, err)
+		}
+	}
+}

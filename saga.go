@@ -240,6 +240,10 @@ func (s *Saga) compensate(o *Orchestration) error {
 			continue
 		}
 		if err := undoStep(o, undoing, steps[i]); err != nil {
+			sameName := func(s sagaStep) bool { return s.what == steps[i].what }
+			if _, panicked := err.(*PanicError); panicked && !slices.ContainsFunc(steps[:i], sameName) {
+				undoing.Panicked(steps[i].what)
+			}
 			failed.Steps = append(failed.Steps, steps[i].what)
 			failed.errs = append(failed.errs, fmt.Errorf("undo %s: %w", steps[i].what, err))
 		}

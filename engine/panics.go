@@ -154,6 +154,24 @@ func (x *Execution) parkHandler(v any, u *Update) {
 	}
 }
 
+// Panicked is called after a panic in the undo of a step. It does not return if panics park and the history goes on
+// with that undo: the next one would take those decisions for its own.
+func (u Undoing) Panicked(what string) {
+	x, r := u.x, u.x.replay
+	if !x.panics.parks {
+		return
+	}
+	for i := r.cursor; i < len(r.recorded); i++ {
+		if note, err := r.recorded[i].Note(); err == nil && note.Undo != nil && note.Undo.Since == u.since && note.Undo.Step == what {
+			x.fail(&history.NondeterminismError{
+				EventIndex: r.recordedAt + i, Recorded: history.Describe(r.recorded[i]),
+				Decided: "a panic in the undo of " + what, Site: cmp.Or(callSite(), endOfProgram),
+			})
+			x.blockForever()
+		}
+	}
+}
+
 // deferredByPanic is the address in the runtime to which each deferred function returns that a panic has called.
 var deferredByPanic = func() (pc uintptr) {
 	defer func() {
