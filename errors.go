@@ -177,7 +177,6 @@ var standardErrors = map[string]error{
 var systemErrors = map[string]*Error{
 	history.FailureTimeout:        ErrTimeout,
 	history.FailureOutcomeUnknown: ErrOutcomeUnknown,
-	history.FailureNotBegun:       ErrNotBegun,
 	history.FailureTerminated:     ErrTerminated,
 	history.FailureCanceled:       ErrCanceled,
 	history.FailureExists:         ErrInstanceExists,
@@ -214,6 +213,9 @@ func (e *RemoteError) Error() string {
 
 // Is reports whether the original is target.
 func (e *RemoteError) Is(target error) bool {
+	if target == error(ErrNotBegun) { // only the cluster can say that: code that returns it has begun
+		return e.failure.Type == history.FailureNotBegun
+	}
 	if sentinel, ok := target.(*Error); ok {
 		return sentinel.code != "" && sentinel.code == e.failure.Code || sentinel == systemErrors[e.failure.Type] ||
 			sentinel == ErrOutcomeUnknown && e.failure.MayHaveActed

@@ -102,6 +102,8 @@ func (r *failureRecorder) failureOf(err error, depth int) *history.Failure {
 	case *waitRequest:
 		r.waits.add(e)
 		return r.failureOf(e.err, depth)
+	case *ofOtherStep:
+		return r.failureOf(e.error, depth).AsBegun()
 	case *nonRetryable:
 		marked := *r.failureOf(e.err, depth)
 		marked.NonRetriable = true

@@ -13,6 +13,26 @@ import (
 // [ErrTimeout]. A canceled activity has it only after [AwaitEnd].
 var ErrNotBegun = NewError("reprise.not_begun", "it never began")
 
+// withoutNotBegun returns the cause for a cancellation. That becomes the error of other steps, which may have begun.
+func withoutNotBegun(cause error) error {
+	notBegun := false
+	if inspect(cause, func() { notBegun = errors.Is(cause, ErrNotBegun) }) == nil && notBegun {
+		return &ofOtherStep{cause}
+	}
+	return cause
+}
+
+// ofOtherStep is all that its error is, except [ErrNotBegun].
+type ofOtherStep struct{ error }
+
+// Is is for errors.Is.
+func (e *ofOtherStep) Is(target error) bool {
+	return target != error(ErrNotBegun) && errors.Is(e.error, target)
+}
+
+// As is for errors.As.
+func (e *ofOtherStep) As(target any) bool { return errors.As(e.error, target) }
+
 // DefaultGrace is how long a [Saga] and [AwaitEnd] wait at most for an activity that was canceled or has timed out.
 const DefaultGrace = 30 * time.Second
 
@@ -162,6 +182,7 @@ func (a *attempts) noteEnd(f *history.Failure) *history.Failure {
 	if a.mayRunOn(f) {
 		t.last.left = a.o.h.Now()
 	}
+	a.noteStrays(f)
 	switch t.notBegun = f.NotBegun(); {
 	case f == nil || t.notBegun:
 	case operation:

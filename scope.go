@@ -72,6 +72,7 @@ func (o *Orchestration) Cancel(cause error) {
 		err.cause = searchable(cause)
 	}
 	if cause != nil {
+		err.cause = withoutNotBegun(err.cause)
 		err.Reason, err.secret = err.cause.Error(), envelope.HidesErrors(o.codec)
 	}
 	o.scope.cancel(err)

@@ -15,7 +15,10 @@ import (
 func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
 	return hereOrElsewhere(e.hosts, req.Key,
 		func() (history.Episode, error) { return e.code.Episode(ctx, req) },
-		func(here error) (history.Episode, error) { return e.episodeElsewhere(ctx, req, here) })
+		func(here error) (history.Episode, error) {
+			defer func() { req.Untried = false }()
+			return e.episodeElsewhere(ctx, req, here)
+		})
 }
 
 // Query implements [leader.Executor].
@@ -64,9 +67,12 @@ func (e *Executor) searchFor(req *leader.EpisodeRequest, here error) *search {
 
 func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeRequest, here error) (history.Episode, error) {
 	s := e.searchFor(&req, here)
+	req.Untried = req.Untried && weightOf(here) == 0 // or the code of this node has run
 	s.isEpisode = true
 	return elsewhere(ctx, e.hosts, s, here, func(v *visit) (history.Episode, error) {
-		episode, err := e.watchedEpisode(v, &req)
+		asked := req
+		req.Untried = false
+		episode, err := e.watchedEpisode(v, &asked)
 		if s.ended = episode.Completion() != nil; err == nil && !episode.Empty(req.Arrived) {
 			s.episodesAfter++
 		}

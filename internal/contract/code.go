@@ -64,6 +64,9 @@ type EpisodeRequest struct {
 	TooLarge string
 	// LetFail is set if an operator wants the failure that has parked the instance.
 	LetFail bool
+	// Untried is set if the episode ends a pause, and certainly has not run anywhere yet. Whoever asks a second host
+	// must clear it.
+	Untried bool
 	// Worker is set if workers have run the recorded episodes.
 	Worker *history.WorkerState
 	// Parked is set if the last try has found no code. The executor should not wait long for it then.

@@ -45,8 +45,8 @@ func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req con
 		}
 		if result.Failure != nil {
 			failure := *result.Failure
-			// A copy of the execution that has not paused itself cannot know what another one has run since.
-			failure.MayHaveActed = failure.MayHaveActed || task.Announced && !kept.paused
+			// Only the leader, or the copy of the execution that has paused, can know that nothing has run since.
+			failure.MayHaveActed = failure.MayHaveActed || task.Announced && !kept.paused && !req.Untried
 			return nil, &failure, nil
 		}
 		for _, s := range result.Written.Streams {

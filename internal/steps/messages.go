@@ -51,6 +51,7 @@ type Request struct {
 	// Rewound is set if the past has kept decisions.
 	Rewound bool `msgpack:",omitempty"`
 	LetFail bool `msgpack:",omitempty"`
+	Untried bool `msgpack:",omitempty"`
 
 	Arrived  []byte `msgpack:",omitempty"`
 	Fence    history.Fence

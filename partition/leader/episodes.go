@@ -162,9 +162,9 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in),
-		FormatLevel: ep.cfg.formatLevel(),
+		FormatLevel: ep.cfg.formatLevel(), Untried: in.untried,
 	}
-	in.tooLarge = ""
+	in.tooLarge, in.untried = "", false
 	ep.offerHistory(in, j)
 	ep.launch(in, j)
 	return nil

@@ -147,6 +147,9 @@ func (l *fakeLog) crashed() bool {
 
 // fakeExecutor runs the programs of this package's tests; see programs.
 type fakeExecutor struct {
+	// instead replaces the programs if it is set.
+	instead func(EpisodeRequest) (history.Episode, error)
+
 	mu       sync.Mutex
 	bound    map[string]bool             // by name
 	versions map[string][]string         // by name: the only versions that are bound
@@ -199,6 +202,9 @@ func (x *fakeExecutor) Forget(ExecutionKey)        {}
 func (x *fakeExecutor) ForgetEpoch(uint32, uint64) {}
 
 func (x *fakeExecutor) Episode(ctx context.Context, req EpisodeRequest) (history.Episode, error) {
+	if x.instead != nil {
+		return x.instead(req)
+	}
 	name, _, _ := strings.Cut(req.Name, ":")
 	x.mu.Lock()
 	x.episodes++

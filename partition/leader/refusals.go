@@ -61,6 +61,9 @@ func (ep *episodes) answerRefusedUpdates(in *loadedInstance, j *job) (nothing bo
 			m.request = nil
 		}
 	}
+	if len(later) > 0 && j.episode.Paused() {
+		in.maxMessages = len(taken) // or each turn would read and send the whole backlog, and take one message
+	}
 	j.messages = taken
 	in.messages = append(later, in.messages...)
 	if nothing {

@@ -78,7 +78,7 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	for _, m := range fx.Returned {
 		in.messages = append(in.messages, &message{InboxMessage: *m})
 	}
-	if fx.EndOfPause != nil {
+	if in.untried = fx.EndOfPause != nil; in.untried {
 		in.messages = slices.Insert(in.messages, 0, &message{InboxMessage: *fx.EndOfPause})
 	}
 	return fx, ep.lanes.send(fx.Sent)
