@@ -185,6 +185,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	if redoes {
 		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again under new keys.", history.UndoneText(sum.Undone))
 		s.add("A step that has succeeded since then also runs again if its input changes.")
+		s.add("Keys of your own, such as an order number, stay the same, so a service may ignore the step as a duplicate.")
 	} else {
 		s.add("It goes back to just before its failure, and continues from there.")
 	}
