@@ -21,7 +21,8 @@ import (
 
 func (e *Executor) episodeOnWorker(v *visit, req *leader.EpisodeRequest) (episode history.Episode, err error) {
 	err = e.Cluster.Guard.OnGoWorker(v.ctx, v.worker, crashes.OfEpisode("", req), func(bool) (r crashes.Result) {
-		episode, r.Err = e.episodeOn(v, req)
+		episode, r.Err = e.episodeOn(v, readableBy(v.worker, req))
+		r.Err = asksNewer(r.Err)
 		if r.Outcome = crashes.OutcomeOfEpisode(episode, r.Err); r.Err == nil {
 			r.Err = gateway.CheckEpisode(&episode, req.Arrived[0].Time)
 		}
@@ -32,7 +33,10 @@ func (e *Executor) episodeOnWorker(v *visit, req *leader.EpisodeRequest) (episod
 
 func (e *Executor) queryOnWorker(v *visit, q *leader.Inquiry) (answer leader.QueryAnswer, err error) {
 	err = e.Cluster.Guard.OnGoWorker(v.ctx, v.worker, crashes.OfQuery("", q), func(bool) (r crashes.Result) {
-		answer, r.Err = e.queryOn(v, q)
+		asked := *q
+		asked.Execution = *readableBy(v.worker, &q.Execution)
+		answer, r.Err = e.queryOn(v, &asked)
+		r.Err = asksNewer(r.Err)
 		if r.Outcome = crashes.OutcomeOf(r.Err); r.Err == nil {
 			r.Err = gateway.CheckQuery(&answer)
 		}
