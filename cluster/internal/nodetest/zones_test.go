@@ -45,6 +45,7 @@ func TestLossOfZone(t *testing.T) {
 		if d, err := n3.Describe(t.Context()); err != nil || !votersIn(3)(d) || d.Nodes[3].Zone != "a" {
 			t.Fatalf("a new cluster is not spread: %+v, %v", d, err)
 		}
+		time.Sleep(10 * time.Second) // simulated; the followers of a new cluster have yet to catch up
 		for query, want := range map[string]string{
 			"zone=a":          "ok\n",
 			"node=n1&node=n4": "ok\n",
