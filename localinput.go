@@ -9,7 +9,8 @@ import (
 )
 
 // The history records the input of a local activity up to these sizes. Other codecs than JSON get more, because they
-// may encode a value differently each time, so that its digest does not find it.
+// may encode a value differently each time, so that its digest does not find it. With encryption, a digest would let
+// a reader confirm a guess.
 const (
 	maxLocalJSON  = 2 << 10
 	maxLocalInput = 64 << 10
@@ -18,7 +19,7 @@ const (
 // Digest implements engine.LocalInput.
 func (c inputsOf[In]) Digest(p history.Payload) string {
 	keys, plain := envelope.Split(c.codec)
-	if len(p) <= maxLocalJSON || plain != JSON && len(p) <= maxLocalInput {
+	if len(p) <= maxLocalJSON || (plain != JSON || keys != nil) && len(p) <= maxLocalInput {
 		return ""
 	}
 	if keys != nil && p.Encrypted() {
