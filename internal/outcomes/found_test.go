@@ -21,6 +21,7 @@ func TestFound(t *testing.T) {
 			{Steps: []Step{charge(Timeout, Stubborn)}},
 			{Steps: []Step{charge(RetryWith, Declined, AnswerLost)}},
 			{Steps: []Step{{Do: Child, With: features{Retry}, Steps: []Step{charge(NoUndo, Declined, AnswerLost)}}}},
+			{Steps: []Step{{Do: Child, Steps: []Step{charge(Local, Timeout, Stubborn, NoUndo)}}}},
 		},
 		"repairs": {
 			{Steps: []Step{charge(), charge(Busy)}, Then: []Repair{{Do: Rewind}, {Do: RewindRedo}}},
