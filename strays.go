@@ -72,7 +72,7 @@ func (a *attempts) noteStrays(f *history.Failure) {
 		own.add(t.last.Child)
 	}
 	named, stray := a.o.straysIn(f), t.last
-	stray.left = a.o.Now()
+	stray.left = a.o.h.Now()
 	if named.unseen {
 		own.unseen, stray.Local = true, true
 		t.earlier = append(t.earlier, stray)

@@ -55,7 +55,7 @@ func keepCanceledReply(s Store, a Address, r *Record, taskID int32, t Turn, fx *
 // refuseUnanswered refuses to send a call again whose reply is missing. If the end has no note, an earlier release
 // may have dropped the reply, so the operator can insist.
 func (w *rewinding) refuseUnanswered(choice history.Undone) error {
-	advice := "try again when the entity has answered"
+	advice := "try again when the entity has answered; if it has, the answer was not kept: restart the instance"
 	if !w.past.hasAllNotes() {
 		if choice == history.KeepUndone {
 			return nil

@@ -345,7 +345,9 @@ func (p *past) settled(last int64) int64 {
 	}
 	settled, running := int64(0), 0
 	for row := range last {
-		if running += begin[row]; running == 0 {
+		// A pause without a name only saves the outcome of a local activity. The code has not gone on from it.
+		name, paused := history.BeginsLocal(p.rows[row][len(p.rows[row])-1].Body)
+		if running += begin[row]; running == 0 && (!paused || name != "") {
 			settled = row + 1
 		}
 	}

@@ -137,8 +137,48 @@ func TestRecordedLocalInputsAreEncrypted(t *testing.T) {
 				sealed++
 			}
 		}
-		if sealed != 1 || runs.Load() != 2 {
-			t.Errorf("%d encrypted inputs and %d runs, want 1 and 2", sealed, runs.Load())
+		if sealed != 2 || runs.Load() != 2 {
+			t.Errorf("%d encrypted inputs and %d runs, want 2 of each", sealed, runs.Load())
 		}
+	})
+}
+
+func TestEndOfAChildIsNoReadOfTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			_, pay := reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
+			_, pack := kioskChild.Call(o, "pack")
+			_, mail := kioskDo.Call(o, "mail")
+			_, ship := kioskDo.Call(o, "ship")
+			return errors.Join(pay, pack, mail, ship)
+		}, "ship")
+		w.fails(kioskOrder, "pay pack mail -pay")
+		w.breaks()
+		w.ends("order", w.rewind(history.RedoUndone), history.Completed, "pay ship")
+	})
+}
+
+func TestRewindRepeatsTheLocalFailureBeforeAParkedPanic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var repaired atomic.Bool
+		r := reprise.NewRegistry(reprise.ParkOnPanic())
+		reprise.Bind(r, kioskDo, func(ctx context.Context, _ string) (string, error) {
+			if key := reprise.Attempt(ctx).Key; repaired.Load() {
+				return key, nil
+			}
+			return "", errors.New("the bank is down")
+		})
+		reprise.Bind(r, kioskOrder, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+			if _, err := kioskDo.Call(o, "pay", reprise.Local()); err != nil {
+				panic("no receipt")
+			}
+			return in, nil
+		})
+		w := &kiosk{site: startInNode(t, r), t: t}
+		_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
+		time.Sleep(time.Second) // until it is parked
+		w.ends("order", errors.Join(err, w.Client().LetFail(t.Context(), "order")), history.Failed, "")
+		repaired.Store(true)
+		w.ends("order", w.rewind(""), history.Completed, "")
 	})
 }
