@@ -246,3 +246,23 @@ func TestNewPanicInARecordedUndo(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPanicDoesNotReplaceTheErrorOfASaga(t *testing.T) {
+	release := func(bad bool, opts ...reprise.RegistryOption) *reprise.Registry {
+		return with(func(o *reprise.Orchestration, _ int) (_ any, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			saga.Add("fee", func(o *reprise.Orchestration) error { return errorOf(fragileRefund.Call(o, 0)) })
+			if bad {
+				panic("the bug")
+			}
+			return nil, errors.New("sold out")
+		}, opts...)()
+	}
+	for _, recorded := range []bool{false, true} {
+		past, _ := advance(release(recorded), history.EffectsLevel, nil, startOfTest)
+		if _, err := advance(release(true, reprise.ParkOnPanic()), history.EffectsLevel, past); (err == nil) != recorded {
+			t.Errorf("the history has the panic: %t; error %v", recorded, err)
+		}
+	}
+}

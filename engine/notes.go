@@ -52,16 +52,17 @@ func (h *Handle) Do(start func()) *SagaStep {
 
 // Undoing is one run of a saga's undo steps.
 type Undoing struct {
-	x     *Execution
-	since int32
+	x          *Execution
+	since      int32
+	afterPanic bool
 }
 
 // BeginUndo is called when a saga knows that it must undo its steps.
-func (h *Handle) BeginUndo() Undoing { return Undoing{h.x, h.x.nextID} }
+func (h *Handle) BeginUndo() Undoing { return Undoing{h.x, h.x.nextID, isPanicking()} }
 
 // Undo calls undo, and notes what its decisions undo. step is nil if that is not known.
 func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
-	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since, DatedFrom: u.x.nextID}
+	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since, DatedFrom: u.x.nextID, AfterPanic: u.afterPanic}
 	if step != nil {
 		note.Tries = step.tries
 		if reads := u.x.notes.clockReads[step.earlierReads:]; len(reads) > 0 {
@@ -101,6 +102,7 @@ func (x *Execution) annotate(e *history.Event) {
 	}
 	if x.replay.active {
 		if recorded := x.replay.recorded[x.replay.cursor]; recorded.HasNote() {
+			x.checkUndoCause(p.undoes, recorded)
 			x.recallLocal(recorded)
 			return
 		}

@@ -172,6 +172,21 @@ func (u Undoing) Panicked(what string) {
 	}
 }
 
+// checkUndoCause does not return if panics park, and a panic repeats an undo that had an error as its cause. The panic
+// is new then. It would replace that error, which the code may have handled.
+func (x *Execution) checkUndoCause(undo *history.UndoNote, recorded history.Event) {
+	if !x.panics.parks || undo == nil || !undo.AfterPanic {
+		return
+	}
+	if note, err := recorded.Note(); err == nil && note.Undo != nil && !note.Undo.AfterPanic {
+		x.fail(&history.NondeterminismError{
+			EventIndex: x.replay.recordedAt + x.replay.cursor, Recorded: history.Describe(recorded),
+			Decided: "a panic before the undo of " + undo.Step, Site: cmp.Or(panicSite(), endOfProgram),
+		})
+		x.blockForever()
+	}
+}
+
 // deferredByPanic is the address in the runtime to which each deferred function returns that a panic has called.
 var deferredByPanic = func() (pc uintptr) {
 	defer func() {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// Note is what an event says for rewinds and forks. Replay decides nothing on it. It stands in [Event].Extra, which
+// Note is what an event says for rewinds and forks. The code never sees it. It stands in [Event].Extra, which
 // older programs pass on, so they can still run the execution. It needs [EffectsLevel].
 //
 // An empty note on [ExecutionCompleted] says that no decision before it lacks its note.
@@ -37,6 +37,8 @@ type UndoNote struct {
 	Since int32
 	// DatedFrom is the first decision whose input may have another time in it if the step is redone.
 	DatedFrom int32
+	// AfterPanic is true if the saga undoes its steps because of a panic.
+	AfterPanic bool
 }
 
 // LocalNote says to which call an attempt of a local activity belongs.
@@ -112,10 +114,11 @@ func (n *Note) fields(c *pack.Codec) {
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {
-	c.Array(4)
+	c.Array(5)
 	pack.Text(c, &u.Step)
 	pack.Number(c, &u.Since)
 	pack.Number(c, &u.DatedFrom)
+	c.Bool(&u.AfterPanic)
 	if c.W != nil {
 		c.W.Array(len(u.Tries))
 		for _, id := range u.Tries {
