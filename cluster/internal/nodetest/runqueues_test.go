@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
 )
@@ -144,13 +145,14 @@ func TestQueueThroughRestore(t *testing.T) {
 		var backup cluster.RestoreSource
 		var starts sync.WaitGroup
 		next := len(runs)
+		w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 10 * time.Millisecond}) // so that messages are on their way for a while
 		for inTransit := 0; inTransit == 0; next++ {
 			if next == 200 {
 				t.Fatal("no backup has a message on its way")
 			}
 			req := lodgerStart(next)
 			starts.Go(func() { w.mustStart(req) })
-			time.Sleep(time.Duration(next%8) * time.Millisecond) // so that the backup meets different steps
+			time.Sleep(time.Duration(next%8) * 5 * time.Millisecond) // so that the backup meets different steps
 			backup, inTransit, _ = w.backUp(a)
 		}
 		starts.Wait()
