@@ -74,6 +74,7 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 		f.trail.watchAll(o)
 	}
 	for _, f := range all {
+		f.trail.watch(o, &f.trail.completed) // one at a time: there may be thousands, and few have left anything
 		o.wait(func() bool { return f.trail.awaited == 0 })
 	}
 }
@@ -82,6 +83,8 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 type trail struct {
 	last    trailAttempt
 	earlier []trailAttempt // those that may run on
+	// completed is set for a child that has succeeded. It may have gone on without an activity that still runs.
+	completed trailAttempt
 	// grace is above 0 if the code will wait for the functions.
 	grace time.Duration
 	// awaited counts the graces and the canceled operations that have not ended.

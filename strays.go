@@ -73,6 +73,9 @@ func (a *attempts) noteStrays(f *history.Failure) {
 	}
 	named, stray := a.o.straysIn(f), t.last
 	stray.left = a.o.h.Now()
+	if f == nil && t.last.left.IsZero() {
+		t.completed = stray
+	}
 	if named.unseen {
 		own.unseen, stray.Local = true, true
 		t.earlier = append(t.earlier, stray)

@@ -86,3 +86,25 @@ func TestErrNotBegunDoesNotSpreadToOtherSteps(t *testing.T) {
 		})
 	}
 }
+
+func TestUndoWaitsForWhatACompletedChildLeft(t *testing.T) {
+	lenient := reprise.NewOrchestrator[string, int]("lenient")
+	bothWays(t, func(t *testing.T, start starter) {
+		var b graceBank
+		r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			_, err = reprise.Step(o, &saga, lenient, graceRefund, in).Await(o)
+			return 0, errors.Join(err, errors.New("sold out"))
+		})
+		reprise.Bind(r, lenient, func(o *reprise.Orchestration, in string) (int, error) {
+			n, _ := graceCharge.Call(o, in, reprise.Timeout(time.Second))
+			return n, nil
+		})
+		_, err := client.Execute(t.Context(), start(t, r).Client(), graceOrder, "slow")
+		if got := strings.Join(b.read(), " "); got != "begin end refund" {
+			t.Errorf("got %q; error: %v", got, err)
+			time.Sleep(5 * time.Second) // until the function has returned
+		}
+	})
+}
