@@ -157,28 +157,3 @@ func TestEndOfAChildIsNoReadOfTheClock(t *testing.T) {
 		w.ends("order", w.rewind(history.RedoUndone), history.Completed, "pay ship")
 	})
 }
-
-func TestRewindRepeatsTheLocalFailureBeforeAParkedPanic(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var repaired atomic.Bool
-		r := reprise.NewRegistry(reprise.ParkOnPanic())
-		reprise.Bind(r, kioskDo, func(ctx context.Context, _ string) (string, error) {
-			if key := reprise.Attempt(ctx).Key; repaired.Load() {
-				return key, nil
-			}
-			return "", errors.New("the bank is down")
-		})
-		reprise.Bind(r, kioskOrder, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
-			if _, err := kioskDo.Call(o, "pay", reprise.Local()); err != nil {
-				panic("no receipt")
-			}
-			return in, nil
-		})
-		w := &kiosk{site: startInNode(t, r), t: t}
-		_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
-		time.Sleep(time.Second) // until it is parked
-		w.ends("order", errors.Join(err, w.Client().LetFail(t.Context(), "order")), history.Failed, "")
-		repaired.Store(true)
-		w.ends("order", w.rewind(""), history.Completed, "")
-	})
-}

@@ -192,3 +192,35 @@ func TestRollbackEndsParkingForAnUpdate(t *testing.T) {
 		s.allEndIn("old", order)
 	})
 }
+
+func TestRewindRepeatsTheLocalFailureBeforeAParkedPanic(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var repaired atomic.Bool
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.ParkOnPanic()(r)
+			reprise.Bind(r, shopCharge, func(ctx context.Context, _ string) (string, error) {
+				if key := reprise.Attempt(ctx).Key; repaired.Load() {
+					return key, nil
+				}
+				return "", errors.New("the bank is down")
+			})
+			reprise.Bind(r, shopOrder, func(o *reprise.Orchestration, in string) (string, error) {
+				receipt, _ := shopCharge.Call(o, in, reprise.Local())
+				return receipt[:1], nil
+			})
+		}
+		n, order := w.start("a", 1), startOf(shopOrder.Name(), "order", "")
+		w.ready()
+		ctx := w.within(time.Minute)
+		ends := func(asked error, want history.Status) {
+			if got, err := n.Wait(ctx, leader.WaitRequest{Instance: order.Instance, Ended: true}); asked != nil || err != nil || got.Status != want {
+				t.Fatalf("it is %v, want %v: %v, %v", got.Status, want, asked, err)
+			}
+		}
+		w.mustStart(order)
+		time.Sleep(time.Second) // until it is parked
+		ends(n.LetFail(ctx, leader.LetFailRequest{Instance: order.Instance}), history.Failed)
+		repaired.Store(true)
+		ends(n.Rewind(ctx, leader.RewindRequest{Instance: order.Instance}), history.Completed)
+	})
+}
