@@ -26,7 +26,7 @@ type Executor struct {
 	pool      *Pool
 	directory *Directory
 	kept      *keptExecutions
-	surveys   sync.Map    // surveyKey → *survey
+	surveys   *sync.Map   // surveyKey → *survey
 	waiters   *batch.Pool // for a worker on another node, or for room at one on this node
 }
 

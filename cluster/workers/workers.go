@@ -87,7 +87,7 @@ func New(cfg Config, code GoCode) (*Pool, *Directory, *Executor) {
 	if share := cfg.Memory.Executions / 2; share > 0 { // executions in Go have the same share
 		kept.limit = int(min(share, maxKeptBytes))
 	}
-	return p, d, &Executor{cfg: &cfg, code: code, pool: p, directory: d, kept: kept, waiters: batch.NewPool(cfg.Ctx)}
+	return p, d, &Executor{cfg: &cfg, code: code, pool: p, directory: d, kept: kept, surveys: new(sync.Map), waiters: batch.NewPool(cfg.Ctx)}
 }
 
 // Serve answers the calls of other nodes.
