@@ -79,6 +79,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 		all.retriedAfter = min(cmp.Or(limit, beat), cmp.Or(beat, limit))
 	}
 	if options.local {
+		all.localTimeout = options.timeout
 		beginLocal[In](o, all, a.name, input, options)
 	}
 	all.start()

@@ -188,7 +188,7 @@ func All[T any](o *Orchestration, fs ...Future[T]) ([]T, error) {
 	for i, f := range fs {
 		var err error
 		if values[i], err = f.Await(o); err != nil {
-			if o.scope.err != nil && err == error(o.scope.err) {
+			if err = f.f.amongOthers(err); o.scope.err != nil && err == error(o.scope.err) {
 				if canceled {
 					continue // report it once
 				}

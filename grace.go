@@ -1,10 +1,12 @@
 package reprise
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -20,6 +22,19 @@ func withoutNotBegun(cause error) error {
 		return &ofOtherStep{cause}
 	}
 	return cause
+}
+
+// amongOthers returns the error of a future for an error that also speaks of other steps, which may have begun.
+func (f *future) amongOthers(err error) error {
+	if !f.trail.notBegun {
+		return err
+	}
+	if remote, ok := f.err.(*RemoteError); ok {
+		plain := *remote
+		plain.failure = remote.failure.AsBegun()
+		return &plain
+	}
+	return cmp.Or(f.err, err)
 }
 
 // ofOtherStep is all that its error is, except [ErrNotBegun].
@@ -74,7 +89,6 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 		f.trail.watchAll(o)
 	}
 	for _, f := range all {
-		f.trail.watch(o, &f.trail.completed) // one at a time: there may be thousands, and few have left anything
 		o.wait(func() bool { return f.trail.awaited == 0 })
 	}
 }
@@ -83,8 +97,6 @@ func awaitEnd(o *Orchestration, grace time.Duration, all []*future) {
 type trail struct {
 	last    trailAttempt
 	earlier []trailAttempt // those that may run on
-	// completed is set for a child that has succeeded. It may have gone on without an activity that still runs.
-	completed trailAttempt
 	// grace is above 0 if the code will wait for the functions.
 	grace time.Duration
 	// awaited counts the graces and the canceled operations that have not ended.
@@ -176,16 +188,22 @@ func (a *attempts) cancel(reason string) {
 	}
 }
 
-// noteEnd adds the end of the present attempt to the trail. f is nil after a success. It returns the failure for the code.
-func (a *attempts) noteEnd(f *history.Failure) *history.Failure {
-	t, operation := &a.future.trail, a.about.Kind == history.WaitsForEntity
+// noteEnd adds the end of the present attempt to the trail. It returns the failure for the code.
+func (a *attempts) noteEnd(p *engine.Promise) *history.Failure {
+	f, t, operation := p.Failure, &a.future.trail, a.about.Kind == history.WaitsForEntity
 	if operation || t.last.Local { // for the others, the leader does that
 		f = f.AsBegun()
 	}
 	if a.mayRunOn(f) {
-		t.last.left = a.o.h.Now()
+		if t.last.left = a.o.h.Now(); t.last.Local && f.Type == history.FailureTimeout {
+			t.last.left = t.last.left.Add(a.localTimeout) // the clock has stood still meanwhile
+		}
 	}
-	a.noteStrays(f)
+	for _, s := range p.Strays {
+		stray := t.last
+		stray.Child, stray.Local, stray.left = cmp.Or(s.Instance, stray.Child), s.Instance == "", a.o.h.Now().Add(-s.Age)
+		t.earlier = append(t.earlier, stray)
+	}
 	switch t.notBegun = f.NotBegun(); {
 	case f == nil || t.notBegun:
 	case operation:
@@ -205,14 +223,10 @@ func (a *attempts) mayRunOn(f *history.Failure) bool {
 	switch {
 	case f == nil:
 		return a.retriedAfter > 0 && a.o.h.Now().Sub(a.about.First) >= a.retriedAfter
-	case f.NotBegun():
-		return false
 	case a.future.trail.last.Local:
 		return f.RunsOn()
-	case a.about.Kind == history.WaitsForChild:
-		return f.OutcomeUnclear()
 	}
-	return f.MayHaveActed || f.Type == history.FailureTimeout || f.Type == history.FailureCanceled
+	return a.about.Kind != history.WaitsForChild && f.MayRunOn() // a child names its strays
 }
 
 // knowsAllAttempts is the patch that an execution records when an error first says that an earlier attempt may have

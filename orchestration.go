@@ -57,7 +57,6 @@ type running struct {
 	// section is the critical section that the orchestration is in or waits for; nil if
 	// there is none.
 	section *Section
-	strays  strays
 }
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {

@@ -71,7 +71,7 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !errors.As(err, &notUndone) {
 				h.EndAsCanceled()
 			}
-			return nil, o.withStrays(FailureOf(o.codec, err))
+			return nil, FailureOf(o.codec, err)
 		}
 		return output, nil
 	}

@@ -266,3 +266,21 @@ func TestNewPanicDoesNotReplaceTheErrorOfASaga(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPanicDuringAGraceParks(t *testing.T) {
+	release := func(bad bool) *reprise.Registry {
+		return with(func(o *reprise.Orchestration, _ int) (_ any, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			if _, err = reprise.Step(o, &saga, fragileRefund, fragileRefund, 0).Await(o); bad {
+				panic("the bug")
+			}
+			return nil, err
+		}, reprise.ParkOnPanic())()
+	}
+	past, _ := advance(release(false), history.EffectsLevel, nil, startOfTest)
+	past, _ = advance(release(false), history.EffectsLevel, past, &history.TaskFailed{Failure: &history.Failure{Type: history.FailureTimeout}})
+	if _, err := advance(release(true), history.EffectsLevel, past, &history.TimerFired{TimerID: past[len(past)-1].ID}); !errors.As(err, new(*engine.ParkedPanic)) {
+		t.Errorf("error %v", err)
+	}
+}

@@ -156,6 +156,8 @@ type attempts struct {
 	about history.CodeRetry
 	// retriedAfter is after how long the leader may replace an attempt that still runs; 0: never.
 	retriedAfter time.Duration
+	// localTimeout is that of each attempt of a local activity.
+	localTimeout time.Duration
 	// late is true if the future was canceled, and the outcome of the attempt still arrives.
 	late bool
 }
@@ -198,7 +200,7 @@ func (a *attempts) report(attempt int, due time.Time) {
 }
 
 func (a *attempts) ended(p *engine.Promise) {
-	if p.Failure = a.noteEnd(p.Failure); a.late {
+	if p.Failure = a.noteEnd(p); a.late {
 		return
 	}
 	if p.Failure == nil {

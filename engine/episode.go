@@ -50,9 +50,9 @@ func (x *Execution) apply(e history.Event) {
 		}
 		x.settle(b.TaskID, activityPromise, nil, orUnknown(b.Failure, "activity"))
 	case *history.SubOrchestrationInstanceCompleted:
-		x.settle(b.TaskID, childPromise, b.Result, nil)
+		x.childEnded(e, b.TaskID, b.Result, nil)
 	case *history.SubOrchestrationInstanceFailed:
-		x.settle(b.TaskID, childPromise, nil, orUnknown(b.Failure, "sub-orchestration"))
+		x.childEnded(e, b.TaskID, nil, orUnknown(b.Failure, "sub-orchestration"))
 	case *history.EntityOperationCompleted:
 		x.settle(b.TaskID, callPromise, b.Result, nil)
 	case *history.EntityOperationFailed:

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -39,4 +40,17 @@ func (x *Execution) timerFired(b *history.TimerFired) {
 		p.notBegun = b.NotBegun
 	}
 	x.settle(b.TimerID, timerPromise, nil, nil)
+}
+
+// childEnded settles a sub-orchestration with the outcome e.
+func (x *Execution) childEnded(e history.Event, id int32, result history.Payload, failure *history.Failure) {
+	note, err := e.Note()
+	if err != nil {
+		x.fail(fmt.Errorf("%w: %w", ErrMalformed, err))
+		return
+	}
+	if p := x.pending[id]; p != nil {
+		p.Strays = note.Strays
+	}
+	x.settle(id, childPromise, result, failure)
 }

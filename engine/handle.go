@@ -23,6 +23,8 @@ type Promise struct {
 	Failure *history.Failure
 	// Progress is what the attempts of a failed activity saved; nil: nothing.
 	Progress history.Payload
+	// Strays are the functions that a child has left running.
+	Strays []history.Stray
 
 	id      int32
 	kind    promiseKind
@@ -241,7 +243,7 @@ func (h *Handle) start(body history.Body, p *Promise) *Promise {
 // decide records a decision and returns its ID. If the code differs from the history,
 // decide does not return.
 func (h *Handle) decide(body history.Body) int32 {
-	h.x.notePanicDecides()
+	h.x.notePanicDecides(body)
 	h.checkRoom(body)
 	h.x.prepare(body)
 	if h.MayRepeat() {

@@ -125,7 +125,10 @@ func (x *Execution) parksFailure(f *history.Failure) bool {
 }
 
 // notePanicDecides is called for each decision of the code. On replay, the history has that decision.
-func (x *Execution) notePanicDecides() {
+func (x *Execution) notePanicDecides(decision history.Body) {
+	if timer, ok := decision.(*history.TimerCreated); ok && timer.Step != nil {
+		return // a saga waits for its steps after an error, too
+	}
 	if x.replay.active && x.notePanic(nil) && !x.current.panic.waits {
 		x.current.panic.goesOn = true
 	}

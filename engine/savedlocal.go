@@ -1,13 +1,8 @@
 package engine
 
-import (
-	"errors"
+import "github.com/reprise-run/reprise/history"
 
-	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/codecs"
-)
-
-// An episode that a panic or the codec parks records nothing. Each trial would repeat the effect of its local activity,
+// An episode that parks its instance records nothing. Each trial would repeat the effect of its local activity,
 // perhaps after days, when the service has forgotten the key. So if the history says that the attempt begins, the
 // episode ends with a pause just after it, and only the next one parks. That records no new choice of the code, so the
 // previous release can still continue.
@@ -26,8 +21,7 @@ func (h *Handle) afterLocal(task *LocalTask) {
 
 // saveLocal returns that part of an episode that has stopped, and otherwise its error. upToLocal may be nil.
 func (x *Execution) saveLocal(upToLocal *history.Episode, arrived []history.Event) (history.Episode, error) {
-	parks := errors.As(x.err, new(*ParkedPanic)) || errors.As(x.err, new(*codecs.Error))
-	if !parks || upToLocal == nil || len(arrived) > 1 {
+	if upToLocal == nil || len(arrived) > 1 {
 		return history.Episode{}, x.err
 	}
 	episode := *upToLocal

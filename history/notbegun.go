@@ -6,7 +6,7 @@ import "slices"
 const (
 	// FailureNotBegun: the attempt or the child never began, and no earlier attempt may have acted.
 	FailureNotBegun = "not-begun"
-	// FailureRunsOn: the function of a local activity still ran when its attempt ended.
+	// FailureRunsOn: a function of a local activity may still run, although its attempt has ended.
 	FailureRunsOn = "runs-on"
 )
 
@@ -14,13 +14,20 @@ const (
 func (f *Failure) AsNotBegun() *Failure { return f.marked(FailureNotBegun, "it never began") }
 
 // AsRunningOn returns a copy of f with the mark [FailureRunsOn].
-func (f *Failure) AsRunningOn() *Failure { return f.marked(FailureRunsOn, "its function still runs") }
+func (f *Failure) AsRunningOn() *Failure {
+	return f.marked(FailureRunsOn, "its function may still run")
+}
 
 // NotBegun reports whether f itself has the mark [FailureNotBegun]. It returns false for nil.
 func (f *Failure) NotBegun() bool { return f.hasMark(FailureNotBegun) }
 
 // RunsOn reports whether f itself has the mark [FailureRunsOn]. It returns false for nil.
 func (f *Failure) RunsOn() bool { return f.hasMark(FailureRunsOn) }
+
+// MayRunOn reports whether a function may still run after an activity that is not local has failed with f.
+func (f *Failure) MayRunOn() bool {
+	return f != nil && !f.NotBegun() && (f.MayHaveActed || f.Type == FailureTimeout || f.Type == FailureCanceled)
+}
 
 // AsBegun returns f, or a copy of it, without any mark [FailureNotBegun]. It is for the failure of code that has run:
 // that may pass on the error of a step which has not. It returns nil for nil.

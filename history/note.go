@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-// Note is what an event says for rewinds and forks. The code never sees it. It stands in [Event].Extra, which
+// Note is what an event says for sagas, rewinds and forks. The code never sees it. It stands in [Event].Extra, which
 // older programs pass on, so they can still run the execution. It needs [EffectsLevel].
 //
 // An empty note on [ExecutionCompleted] says that no decision before it lacks its note.
@@ -18,6 +18,8 @@ type Note struct {
 	Undo *UndoNote
 	// Local is set on a [LocalTaskRun].
 	Local *LocalNote
+	// Strays is set on the outcome of a sub-orchestration.
+	Strays []Stray
 
 	// The other fields are for [ExecutionRewound].
 
@@ -98,7 +100,7 @@ func (e Event) Note() (n Note, err error) {
 
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
-	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0))
+	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -111,6 +113,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Text(c, &n.Undone)
 	list(c, &n.Removed)
 	pack.Number(c, &n.MoreRemoved)
+	list(c, &n.Strays)
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {

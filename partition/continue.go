@@ -43,6 +43,7 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 // there may be many.
 func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.ExecutionCompleted, fx *Effects) error {
 	fx.Continued = firstMessages(r, t, end)
+	notePendingStrays(a, r, t)
 	waiting, err := keepWaiting(s, a, r, t.Waiting, fx)
 	if err != nil {
 		return err
@@ -69,7 +70,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.Status, next.Created, next.NextMessage, next.Prepended = history.Running, r.Created, r.NextMessage, r.Prepended
 	next.FirstExecution, next.Ready, next.CustomStatus, next.Stored, next.Listing = r.StartedAs(), r.Ready, r.CustomStatus, stored, r.Listing
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
-	next.Streams = r.Streams
+	next.Streams, next.Strays = r.Streams, r.Strays
 	*r = *next
 	carryPlace(a, r, fx)
 	storeFirst(s, a, r, fx.Continued, carriedLimit(t.Episode))

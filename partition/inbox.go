@@ -34,6 +34,12 @@ func (m *InboxMessage) EndsPause() bool {
 	return m.Event.Body.Kind() == history.KindOrchestratorStarted
 }
 
+// RecordUntried sets [Record].UntriedIn. It needs format level 6.
+func RecordUntried(s Store, a Address, r *Record, epoch uint64) error {
+	r.UntriedIn = epoch
+	return writeRecord(s, a, r)
+}
+
 // middleNumber is the lowest number that messages of an inbox get when they arrive. When an
 // instance continues as new, some messages must come before those that are stored. They get
 // numbers below middleNumber, so that the stored ones need not be written again. Older

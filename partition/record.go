@@ -116,6 +116,10 @@ type Record struct {
 	Writer uint64
 	// Undone is the choice of the last rewind. It holds for the children that are rewound with the instance.
 	Undone history.Undone
+	// UntriedIn is the epoch of a leader that knew that the local attempt behind the pause had not begun; 0: none.
+	UntriedIn uint64
+	// Strays are what a sub-orchestration has left running so far. They stay when it continues as new.
+	Strays *history.Strays
 
 	bases []payloadBase // see payloadbases.go
 
@@ -131,7 +135,7 @@ func (r *Record) Encode() []byte {
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
-			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail))
+			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -221,6 +225,8 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Number(c, &r.Writer)
 	pack.Text(c, &r.Undone)
 	c.Bool(&r.LetFail)
+	pack.Number(c, &r.UntriedIn)
+	shared(c, &r.Strays)
 }
 
 // RecordKey is the key of the instance's record.

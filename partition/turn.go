@@ -12,6 +12,9 @@ import (
 type Turn struct {
 	// Began is the orchestrator's clock in the episode.
 	Began time.Time
+	// Ended is the partition's clock after the episode. If it is set, the turn notes [history.Strays], which
+	// needs format level 6.
+	Ended time.Time
 	// Messages are those that the episode took, oldest first.
 	Messages []*InboxMessage
 	// Waiting are the messages that have arrived since.
@@ -85,7 +88,10 @@ type Task struct {
 
 // ApplyTurn records a turn whose episode is valid, and changes the record.
 func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
-	r.Worker = cmp.Or(t.Episode.Worker, r.Worker)
+	r.Worker, r.UntriedIn = cmp.Or(t.Episode.Worker, r.Worker), 0
+	if err := noteStrays(a, r, t); err != nil {
+		return Effects{}, err
+	}
 	if err := publish(s, a, r, t.Episode.Published); err != nil {
 		return Effects{}, err
 	}
@@ -247,6 +253,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		r.Status = body.Status
 		r.Completed = t.Began
 		fx.Ended, fx.onlyQueued = true, t.OnlyQueued
+		notePendingStrays(a, r, t)
 		tellParent(a, r, body, fx)
 	}
 	return nil

@@ -117,6 +117,7 @@ func TestSagaUndoesWhatMayHaveActed(t *testing.T) {
 		"runs on beside RetryWith":     {step: graceCharge.With(timeout, again), in: "slow ok", want: "begin begin end refund"},
 		"runs on in a child":           {step: graceChild, in: "slow", want: "begin end refund"},
 		"runs on locally":              {step: graceCharge.With(timeout, reprise.Local()), grace: 6 * second, in: "slow", want: "begin end refund"},
+		"long local timeout":           {step: graceCharge.With(reprise.Timeout(4*second), reprise.Local()), grace: 2 * second, in: "slow", want: "begin end refund"},
 		"outlasts the grace":           {step: graceCharge, grace: second, in: "slow", want: "begin refund end"},
 
 		"RetryWith":      {step: graceCharge.With(again), in: "unknown declined", want: "begin begin refund", is: reprise.ErrOutcomeUnknown},

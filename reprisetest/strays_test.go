@@ -52,6 +52,10 @@ func TestErrNotBegunDoesNotSpreadToOtherSteps(t *testing.T) {
 	half, nowhere := reprise.NewOrchestrator[string, int]("half"), reprise.OnNodes("no=node")
 	for name, code := range map[string]func(*reprise.Orchestration) (int, error){
 		"child returns it": func(o *reprise.Orchestration) (int, error) { return half.Call(o, "ok") },
+		"joined by All": func(o *reprise.Orchestration) (int, error) {
+			_, err := reprise.All(o, graceCharge.Start(o, "ok"), graceCharge.Start(o, "ok", nowhere, reprise.ScheduleToStart(time.Second)))
+			return 0, err
+		},
 		"cause of a cancellation": func(o *reprise.Orchestration) (int, error) {
 			runs := graceCharge.Start(o, "slow")
 			_, err := graceCharge.Call(o, "ok", nowhere, reprise.ScheduleToStart(time.Second))
@@ -87,24 +91,57 @@ func TestErrNotBegunDoesNotSpreadToOtherSteps(t *testing.T) {
 	}
 }
 
-func TestUndoWaitsForWhatACompletedChildLeft(t *testing.T) {
-	lenient := reprise.NewOrchestrator[string, int]("lenient")
-	bothWays(t, func(t *testing.T, start starter) {
-		var b graceBank
-		r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
-			var saga reprise.Saga
-			defer saga.Compensate(o, &err)
-			_, err = reprise.Step(o, &saga, lenient, graceRefund, in).Await(o)
-			return 0, errors.Join(err, errors.New("sold out"))
+func TestUndoWaitsHoweverAChildEnds(t *testing.T) {
+	child, timeout := reprise.NewOrchestrator[string, int]("lenient"), reprise.Timeout(time.Second)
+	leaves := map[string]func(*reprise.Orchestration){
+		"activity":   func(o *reprise.Orchestration) { _, _ = graceCharge.Call(o, "slow", timeout) },
+		"local":      func(o *reprise.Orchestration) { _, _ = graceCharge.Call(o, "slow", timeout, reprise.Local()) },
+		"grandchild": func(o *reprise.Orchestration) { _, _ = child.Call(o, "activity succeeds") },
+		"pending":    func(o *reprise.Orchestration) { graceCharge.Start(o, "slow"); _ = o.Sleep(time.Second) },
+		"running":    func(o *reprise.Orchestration) { _, _ = graceChild.Call(o, "slow") },
+		"paused":     func(o *reprise.Orchestration) { _, _ = graceCharge.Call(o, "slow "+o.NewID(), reprise.Local()) },
+		"nothing":    func(*reprise.Orchestration) {},
+	}
+	for _, story := range []string{
+		"activity succeeds", "local succeeds", "grandchild succeeds", "pending succeeds",
+		"local panics", "grandchild panics", "grandchild continues", "pending continues",
+		"local terminated", "grandchild terminated", "running terminated", "paused terminated",
+	} {
+		t.Run(story, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var b graceBank
+				r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+					saga := reprise.Saga{Grace: 6 * time.Second}
+					defer saga.Compensate(o, &err)
+					_, err = reprise.Step(o, &saga, child.With(reprise.ChildID("child")), graceRefund, in).Await(o)
+					return 0, errors.Join(err, errors.New("sold out"))
+				})
+				reprise.Bind(r, child, func(o *reprise.Orchestration, story string) (int, error) {
+					left, end, _ := strings.Cut(story, " ")
+					switch leaves[left](o); end {
+					case "panics":
+						panic("the bug")
+					case "continues":
+						return 0, child.ContinueAsNew(o, "nothing succeeds")
+					case "terminated":
+						return 0, o.Sleep(time.Hour)
+					}
+					return 0, nil
+				})
+				c := start(t, r).Client()
+				h, err := client.Run(t.Context(), c, graceOrder, story)
+				if err == nil && strings.HasSuffix(story, "terminated") {
+					time.Sleep(2 * time.Second) // into the charge
+					err = c.Terminate(t.Context(), "child", nil)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				if _, err := h.Result(t.Context()); strings.Join(b.read(), " ") != "begin end refund" {
+					t.Errorf("got %q; error: %v", b.read(), err)
+					time.Sleep(5 * time.Second) // until the function has returned
+				}
+			})
 		})
-		reprise.Bind(r, lenient, func(o *reprise.Orchestration, in string) (int, error) {
-			n, _ := graceCharge.Call(o, in, reprise.Timeout(time.Second))
-			return n, nil
-		})
-		_, err := client.Execute(t.Context(), start(t, r).Client(), graceOrder, "slow")
-		if got := strings.Join(b.read(), " "); got != "begin end refund" {
-			t.Errorf("got %q; error: %v", got, err)
-			time.Sleep(5 * time.Second) // until the function has returned
-		}
-	})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -13,12 +14,23 @@ import (
 
 // Episode implements [leader.Executor].
 func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (history.Episode, error) {
-	return hereOrElsewhere(e.hosts, req.Key,
-		func() (history.Episode, error) { return e.code.Episode(ctx, req) },
-		func(here error) (history.Episode, error) {
-			defer func() { req.Untried = false }()
-			return e.episodeElsewhere(ctx, req, here)
-		})
+	episode, err := hereOrElsewhere(e.hosts, req.Key,
+		func() (history.Episode, error) {
+			episode, err := e.code.Episode(ctx, req)
+			req.Untried = req.Untried && ranNoLocal(err)
+			return episode, err
+		},
+		func(here error) (history.Episode, error) { return e.episodeElsewhere(ctx, req, &req.Untried, here) })
+	if err != nil && req.Untried {
+		err = contract.Because(errors.Join(err, contract.ErrUntried), err.Error())
+	}
+	return episode, err
+}
+
+// ranNoLocal reports whether a host has refused an episode before the local attempt that it begins with. Code that
+// cannot go on after that attempt answers with the episode so far.
+func ranNoLocal(err error) bool {
+	return asksOthers(err) && !errors.Is(err, peer.ErrTooLong) || errors.Is(err, leader.ErrOverloaded) || errors.Is(err, peer.ErrBusy)
 }
 
 // Query implements [leader.Executor].
@@ -65,14 +77,15 @@ func (e *Executor) searchFor(req *leader.EpisodeRequest, here error) *search {
 	}
 }
 
-func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeRequest, here error) (history.Episode, error) {
+// episodeElsewhere clears *untried if a host may have begun the local attempt.
+func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeRequest, untried *bool, here error) (history.Episode, error) {
 	s := e.searchFor(&req, here)
-	req.Untried = req.Untried && weightOf(here) == 0 // or the code of this node has run
 	s.isEpisode = true
 	return elsewhere(ctx, e.hosts, s, here, func(v *visit) (history.Episode, error) {
 		asked := req
-		req.Untried = false
+		asked.Untried = *untried
 		episode, err := e.watchedEpisode(v, &asked)
+		*untried = *untried && ranNoLocal(err)
 		if s.ended = episode.Completion() != nil; err == nil && !episode.Empty(req.Arrived) {
 			s.episodesAfter++
 		}

@@ -1,6 +1,9 @@
 package contract
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Errors of an episode that its code has abandoned. As with [ErrNoLocal], other hosts are asked, the instance is
 // parked if none can run it, and other instances of its orchestrator go on.
@@ -14,6 +17,9 @@ var (
 // ErrMismatch says that the code of no worker of the Durable Task protocol fits the history. The instance waits for
 // another worker.
 var ErrMismatch = fmt.Errorf("%w: the code does not fit the history", ErrNoLocal)
+
+// ErrUntried is part of the error of an episode if [EpisodeRequest].Untried still holds after it.
+var ErrUntried = errors.New("the local activity has not begun")
 
 // Because returns an error that is cause. Its text is only the reason, which people read in the parked instance.
 func Because(cause error, reason string) error { return &reasonedError{cause, reason} }

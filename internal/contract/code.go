@@ -64,8 +64,8 @@ type EpisodeRequest struct {
 	TooLarge string
 	// LetFail is set if an operator wants the failure that has parked the instance.
 	LetFail bool
-	// Untried is set if the episode ends a pause, and certainly has not run anywhere yet. Whoever asks a second host
-	// must clear it.
+	// Untried is set if the episode ends a pause, and its local attempt certainly has not begun anywhere. Whoever asks
+	// a second host must clear it, unless the first has refused.
 	Untried bool
 	// Worker is set if workers have run the recorded episodes.
 	Worker *history.WorkerState

@@ -36,7 +36,9 @@ func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req con
 		if f := result.Failure; f != nil && f.Type == history.FailureNoKey {
 			return nil, nil, contract.Because(contract.ErrCodec, fmt.Sprintf("local activity %q: %s", task.Name, f.Message))
 		}
-		if result.Failure != nil && req.FormatLevel >= history.EffectsLevel && call.attempt.runsOn() {
+		// Only the leader, or the copy of the execution that has paused, can know that nothing has run since.
+		mayRepeat := task.Announced && !kept.paused && !req.Untried
+		if result.Failure != nil && req.FormatLevel >= history.EffectsLevel && (mayRepeat || call.attempt.runsOn()) {
 			result.Failure = result.Failure.AsRunningOn()
 		}
 		if result.Pending {
@@ -45,8 +47,7 @@ func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req con
 		}
 		if result.Failure != nil {
 			failure := *result.Failure
-			// Only the leader, or the copy of the execution that has paused, can know that nothing has run since.
-			failure.MayHaveActed = failure.MayHaveActed || task.Announced && !kept.paused && !req.Untried
+			failure.MayHaveActed = failure.MayHaveActed || mayRepeat
 			return nil, &failure, nil
 		}
 		for _, s := range result.Written.Streams {

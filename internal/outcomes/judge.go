@@ -251,9 +251,7 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 			return
 		}
 	}
-	// A planned stop does not wait for local attempts, so the next host cannot know whether one has run.
-	moved := s.has(Local) && saw.is(unknownOutcome) && j.troubles != nil
-	if undo.IsZero() || j.life() > 0 || j.crashed(j.began, undo) || moved {
+	if undo.IsZero() || j.life() > 0 || j.crashed(j.began, undo) {
 		return
 	}
 	waited := !began && s.has(Held) && undo.Before(j.began.Add(holdTime))

@@ -130,6 +130,10 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 	case !ep.mayStart(in):
 		ep.instances.checkIdle(in)
 		return ep.parkBehind(in)
+	case in.paused() && ep.activities.handsOver():
+		return ep.instances.retryLater(in)
+	case in.record.UntriedIn != 0:
+		return ep.removeUntried(in)
 	default:
 		return ep.start(in, line)
 	}
@@ -162,9 +166,9 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Key: ep.instances.key(in), Name: in.record.Name, Version: in.record.Version, LetFail: in.record.LetFail,
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in),
-		FormatLevel: ep.cfg.formatLevel(), Untried: in.untried,
+		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
 	}
-	in.tooLarge, in.untried = "", false
+	in.tooLarge, in.justPaused = "", false
 	ep.offerHistory(in, j)
 	ep.launch(in, j)
 	return nil
@@ -303,6 +307,11 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 	case j.err != nil:
 		in.messages = append(j.messages, in.messages...)
 		ep.cfg.Executor.Forget(j.request.Key)
+		if j.stillUntried() {
+			if err := ep.activities.planUntried(in, slotWait); err != nil {
+				return err
+			}
+		}
 		return ep.handleFailure(in, j)
 	}
 	return ep.record(in, j, whyTooLarge(in.addr, in.record, j.episode))

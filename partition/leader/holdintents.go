@@ -62,6 +62,7 @@ func (l *Leader) hasOpenIntents(ctx context.Context) bool {
 }
 
 // intentCheck is an input. It gets true if an attempt has an intent or lacks its note, and no node has taken it yet.
+// A local attempt counts until its outcome is recorded.
 type intentCheck chan bool
 
 func (c intentCheck) fail() { c <- false }
@@ -70,6 +71,7 @@ func (c intentCheck) handle(l *loop) error {
 	all := l.activities.handsOver() && !l.holdsAttempts() && !l.paused
 	open := all && l.activities.unnoted.bytes > 0
 	for _, in := range l.instances.loaded {
+		open = open || all && in.runsLocal()
 		for _, a := range in.attempts {
 			open = open || a.recordingIntent || a.state == attemptRunning && (all || a.hasIntent()) && l.cfg.Dispatcher.Node(a.id) == "" ||
 				all && a.state == attemptCommitting && l.activities.needsNote(a)

@@ -89,9 +89,10 @@ type loadedInstance struct {
 	// tooLarge is why the last turn could not be recorded although it had a single message; ""
 	// if it was. The next turn tells the code.
 	tooLarge string
-	untried  bool // no episode has started since a turn of this leader has paused
-	resting  bool // waits after an episode that failed
-	retried  bool // is in runnable because it is tried again
+	// justPaused is set if no episode has started since a turn of this leader has paused.
+	justPaused bool
+	resting    bool // waits after an episode that failed
+	retried    bool // is in runnable because it is tried again
 	// wokenIn is the queue that counts it, while it is in runnable because a timer has fired.
 	wokenIn *turnQueue
 	// probe is set if the instance is tried for all instances that wait for the same name.

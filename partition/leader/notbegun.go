@@ -45,12 +45,26 @@ type unnotedAttempt struct {
 	due  time.Duration // by the loop's uptime
 }
 
-func (u *unnoted) remove(t taskRef) {
-	if e := u.byTask[t]; e != nil {
+// add adds an attempt that is not among them. now is the loop's uptime.
+func (u *unnoted) add(t taskRef, kind int, now time.Duration) {
+	if u.byTask[t] != nil {
+		return
+	}
+	if u.byTask == nil {
+		u.byTask = make(map[taskRef]*list.Element)
+	}
+	u.byTask[t] = u.lines[kind].PushBack(unnotedAttempt{t, kind, now + noteAfter[kind]})
+	u.bytes += t.bytes()
+}
+
+func (u *unnoted) remove(t taskRef) (found bool) {
+	e := u.byTask[t]
+	if e != nil {
 		u.lines[e.Value.(unnotedAttempt).kind].Remove(e)
 		delete(u.byTask, t)
 		u.bytes -= t.bytes()
 	}
+	return e != nil
 }
 
 // first returns the attempt that is due first. If there is none, that is [never].
@@ -76,15 +90,9 @@ func (ac *activities) needsNote(a *attempt) bool {
 
 // planNote is called when an attempt begins to wait.
 func (ac *activities) planNote(a *attempt, kind int) {
-	u, t := &ac.unnoted, taskRef{a.instance.ref, a.id.TaskID}
-	if u.byTask[t] != nil || !ac.needsNote(a) {
-		return
+	if ac.needsNote(a) {
+		ac.unnoted.add(taskRef{a.instance.ref, a.id.TaskID}, kind, ac.uptime)
 	}
-	if u.byTask == nil {
-		u.byTask = make(map[taskRef]*list.Element)
-	}
-	u.byTask[t] = u.lines[kind].PushBack(unnotedAttempt{t, kind, ac.uptime + noteAfter[kind]})
-	u.bytes += t.bytes()
 }
 
 // kindOfWait returns the kind for an attempt that joins a queue.
@@ -117,26 +125,33 @@ func (ac *activities) writeNotes() error {
 	for n := 0; n < rowsPerPage && ac.notesDue() <= ac.uptime && !ac.logBusy(); n++ {
 		t := ac.unnoted.first().taskRef
 		ac.unnoted.remove(t)
-		addr := partition.NewAddress(ac.cfg.Partition, t.Hub, t.ID)
-		value, err := ac.state.Get(addr.ActivityKey(t.task))
-		if err != nil {
+		if err := ac.writeNote(t); err != nil {
 			return err
-		}
-		if value == nil {
-			continue
-		}
-		a := &attempt{}
-		if in := ac.instances.loaded[t.InstanceRef]; in != nil && in.attempts[t.task] != nil {
-			a = in.attempts[t.task]
-		} else if a.row, err = partition.DecodeActivity(value); err != nil {
-			return err
-		}
-		if ac.needsNote(a) && ac.cfg.atLevel(history.EffectsLevel) {
-			partition.RecordWaits(&ac.state, addr, t.task, a.row, ac.epoch, true)
 		}
 		if err := ac.proposeIfFull(); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (ac *activities) writeNote(t taskRef) error {
+	if t.task == history.NoID {
+		return ac.noteUntried(t.InstanceRef)
+	}
+	addr := partition.NewAddress(ac.cfg.Partition, t.Hub, t.ID)
+	value, err := ac.state.Get(addr.ActivityKey(t.task))
+	if err != nil || value == nil {
+		return err
+	}
+	a := &attempt{}
+	if in := ac.instances.loaded[t.InstanceRef]; in != nil && in.attempts[t.task] != nil {
+		a = in.attempts[t.task]
+	} else if a.row, err = partition.DecodeActivity(value); err != nil {
+		return err
+	}
+	if ac.needsNote(a) && ac.cfg.atLevel(history.EffectsLevel) {
+		partition.RecordWaits(&ac.state, addr, t.task, a.row, ac.epoch, true)
 	}
 	return nil
 }

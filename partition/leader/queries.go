@@ -132,7 +132,7 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 	}
 	hasNoTurns := in.record.Status.Ended() || in.record.IsHeld() || in.record.StartArmed
 	switch {
-	case !hasNoTurns && (!in.queriesFirst || in.paused() && in.untried) && (len(in.messages) > 0 || in.record.Stored > 0):
+	case !hasNoTurns && (!in.queriesFirst || in.paused() && in.justPaused) && (len(in.messages) > 0 || in.record.Stored > 0):
 		in.queriesFirst, in.wantsTurn = true, true
 		return false
 	case in.unapplied > 0:

@@ -53,6 +53,9 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	if t.NotBegun, err = ep.activities.notBegunIn(in, t); err != nil {
 		return fx, err
 	}
+	if ep.cfg.atLevel(history.EffectsLevel) {
+		t.Ended = ep.now
+	}
 	t.OnlyQueued = t.ByServer && ep.onlyQueued(in)
 	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)
@@ -78,8 +81,14 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	for _, m := range fx.Returned {
 		in.messages = append(in.messages, &message{InboxMessage: *m})
 	}
-	if in.untried = fx.EndOfPause != nil; in.untried {
+	if t.ByServer {
+		ep.activities.unnoted.remove(localAttemptOf(in))
+	}
+	if in.justPaused = fx.EndOfPause != nil; in.justPaused {
 		in.messages = slices.Insert(in.messages, 0, &message{InboxMessage: *fx.EndOfPause})
+		if err := ep.activities.planUntried(in, slotWait); err != nil {
+			return fx, err
+		}
 	}
 	return fx, ep.lanes.send(fx.Sent)
 }

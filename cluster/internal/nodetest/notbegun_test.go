@@ -120,3 +120,57 @@ func TestGraceOutlivesItsLeader(t *testing.T) {
 		}
 	})
 }
+
+// The bank declines each card, so nothing may be refunded.
+func TestPlannedStopUndoesNoLocalStep(t *testing.T) {
+	for _, nodes := range []string{"a", "abc"} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			const cards = 20
+			var book, began ledger
+			w.bind = bindCharges(&book, func(_ context.Context, card int) (int, error) {
+				began.write("%d", card)
+				time.Sleep(100 * time.Millisecond) // the stop comes during a charge
+				return 0, errors.New("declined")
+			}, reprise.Local())
+			for node := range strings.SplitSeq(nodes, "") {
+				w.start(node, len(nodes))
+			}
+			w.ready()
+			w.eventually(w.nodes["a"], "the leaders are spread", spreadAsPreferred)
+			ref := w.launch(w.nodes["a"], startOf("charges", w.idLedBy("a", "x"), cards))
+			w.until("a card is being charged", func() bool { return len(began.read()) > 1 })
+			w.stopNodes(t.Context(), 0, "a")
+			w.start("a", len(nodes))
+			w.ready()
+			if w.end("a", ref); len(book.read()) > 0 || len(began.read()) != cards {
+				t.Errorf("nodes %s: %q after the charges %q", nodes, book.read(), began.read())
+			}
+		})
+	}
+}
+
+func TestLocalStepThatWaitedForItsCodeIsNotUndone(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var book ledger
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, reprise.NewOrchestrator[int, int]("charges"), func(o *reprise.Orchestration, _ int) (int, error) {
+				charge := reprise.NewActivity[int, int]("charge-card", reprise.Local())
+				return reprise.Step(o, new(reprise.Saga), charge, charge, 0).Await(o)
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		ref := w.launch(w.nodes["a"], startOf("charges", "x", 1))
+		time.Sleep(3 * time.Second) // until the wait is noted
+		w.crash("a")
+		w.bind = bindCharges(&book, func(context.Context, int) (int, error) {
+			book.write("declined")
+			return 0, errors.New("declined")
+		}, reprise.Local())
+		w.start("a", 1)
+		w.ready()
+		if w.end("a", ref); !slices.Equal(book.read(), []string{"declined"}) {
+			t.Errorf("got %q", book.read())
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package leader
+
+import (
+	"errors"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// The local attempt behind a pause waits like any other; see notbegun.go. While no episode can have run it, it is
+// among the [unnoted] or has its note, which is [partition.Record].UntriedIn.
+
+func localAttemptOf(in *loadedInstance) taskRef { return taskRef{in.ref, history.NoID} }
+
+// planUntried is called when the local attempt of a paused instance begins to wait.
+func (ac *activities) planUntried(in *loadedInstance, kind int) error {
+	if ac.handsOver() {
+		return ac.noteUntried(in.ref)
+	}
+	ac.unnoted.add(localAttemptOf(in), kind, ac.uptime)
+	return nil
+}
+
+// noteUntried writes the note, if the instance is still paused.
+func (ac *activities) noteUntried(ref InstanceRef) error {
+	in, err := ac.instances.load(ref)
+	if err != nil || in.record == nil || in.fresh || in.record.Status.Ended() {
+		return err
+	}
+	return partition.RecordUntried(&ac.state, in.addr, in.record, ac.epoch)
+}
+
+// removeUntried removes the note, and requests the turn again when that is committed.
+func (ep *episodes) removeUntried(in *loadedInstance) error {
+	if sameEra(in.record.UntriedIn, ep.epoch) {
+		ep.activities.unnoted.add(localAttemptOf(in), frontWait, ep.uptime)
+	}
+	if err := partition.RecordUntried(&ep.state, in.addr, in.record, 0); err != nil {
+		return err
+	}
+	in.resting = true
+	ep.whenCommitted(func() {
+		in.resting = false
+		ep.instances.checkIdle(in)
+		ep.instances.requestTurn(in)
+	})
+	return nil
+}
+
+// stillUntried reports whether a job has failed before its local attempt.
+func (j *job) stillUntried() bool {
+	_, lacksMemory := j.claim.lacks()
+	return j.request.Untried && (lacksMemory || errors.Is(j.err, contract.ErrUntried))
+}
+
+// runsLocal reports whether an episode runs that began with such an attempt.
+func (in *loadedInstance) runsLocal() bool {
+	return in.job != nil && len(in.job.messages) > 0 && in.job.messages[0].EndsPause()
+}

@@ -1,0 +1,82 @@
+package partition
+
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// The record of a sub-orchestration collects its [history.Strays]. So its parent learns of them however it ends, and
+// in whichever language it is written.
+
+func collectsStrays(r *Record, t Turn) bool {
+	return !t.Ended.IsZero() && r.Parent != nil && r.Parent.Operation == ""
+}
+
+// noteStrays notes the functions that a turn goes on without.
+func noteStrays(a Address, r *Record, t Turn) error {
+	if !collectsStrays(r, t) {
+		return nil
+	}
+	events := slices.Clone(t.Episode.Decided)
+	for _, m := range t.Messages {
+		if !m.EndsPause() {
+			events = append(events, m.Event)
+		}
+	}
+	if t.Episode.Completion() != nil { // no turn will take them
+		for _, m := range t.Waiting {
+			events = append(events, m.Event)
+		}
+	}
+	for _, e := range events {
+		more, err := straysOf(a.ID, e)
+		if err != nil {
+			return err
+		}
+		if len(more) > 0 {
+			r.Strays = r.Strays.With(t.Ended, more...)
+		}
+	}
+	return nil
+}
+
+// straysOf returns the functions that may run on after an event of the instance id.
+func straysOf(id history.InstanceID, e history.Event) ([]history.Stray, error) {
+	own, unseen := len(history.AttemptsIn(e.Body)) > 1, false
+	switch b := e.Body.(type) {
+	case *history.TaskCanceled:
+		own = true
+	case *history.TaskFailed:
+		own = b.Failure.MayRunOn()
+	case *history.LocalTaskRun:
+		unseen = b.Failure.RunsOn()
+	case history.OrchestratorStarted: // the end of a pause, whose local activity may run
+		unseen = true
+	case *history.SubOrchestrationInstanceCanceled:
+		unseen = !b.Request && b.Instance == "" // its outcome will not arrive
+	case *history.SubOrchestrationInstanceCompleted, *history.SubOrchestrationInstanceFailed:
+		note, err := e.Note()
+		return note.Strays, err
+	}
+	switch {
+	case unseen:
+		return []history.Stray{{}}, nil
+	case own:
+		return []history.Stray{{Instance: id}}, nil
+	}
+	return nil, nil
+}
+
+// notePendingStrays notes what an execution has pending at its end.
+func notePendingStrays(a Address, r *Record, t Turn) {
+	switch {
+	case !collectsStrays(r, t):
+	case r.Children > 0: // nobody knows what runs below them
+		r.Strays = r.Strays.With(t.Ended, history.Stray{})
+	case r.Activities > 0:
+		r.Strays = r.Strays.With(t.Ended, history.Stray{Instance: a.ID})
+	default:
+		r.Strays = r.Strays.With(t.Ended)
+	}
+}
