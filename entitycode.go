@@ -34,6 +34,7 @@ type EntityCode struct {
 	logger *slog.Logger
 	around []EntityInterceptor // outermost first
 	state  reflect.Type
+	shape  codecs.Shape
 	// decode and encode convert the state between a payload and a pointer to its type.
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)
@@ -44,6 +45,7 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 	what := fmt.Sprintf("state of entity %q", name)
 	return &EntityCode{
 		name: name, codec: r.codec, logger: r.logger, around: r.aroundEntities, state: reflect.TypeFor[State](), operations: map[string]OperationHandler{},
+		shape: codecs.ShapeOf(reflect.TypeFor[State]()),
 		decode: func(p history.Payload) (any, error) {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err
@@ -233,6 +235,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 	r.info.NextID += int32(len(e.sent))
 	r.bytes += len(result) + e.sentBytes
 	r.rewritten = r.rewritten || e.encoded
+	r.batch.KeepsWriter = r.info.Older && !r.rewritten
 	switch {
 	case e.deleted || e.state == nil:
 		r.value = nil
@@ -309,7 +312,7 @@ func (e *EntityContext) Delete() {
 }
 
 // Rewrite stores the state when the operation succeeds, even if the operation has not changed it. Use it to
-// complete a migration that happens in decoding, or after the codec has got a new key.
+// remove fields that the code no longer has from the stored state.
 func (e *EntityContext) Rewrite() {
 	if e.over {
 		panic(misuse("operation %q of %s has ended, and its context was used to rewrite the state", e.operation, e.info.Entity))

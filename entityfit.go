@@ -12,6 +12,16 @@ import (
 // Operations returns the names of the bound operations, in lower case and sorted.
 func (c *EntityCode) Operations() []string { return slices.Sorted(maps.Keys(c.operations)) }
 
+// EntityShapes returns a hash of the state's type for each bound entity. By it, nodes know a new build of old code.
+func (r *Registry) EntityShapes() map[string]uint64 {
+	shapes := make(map[string]uint64)
+	for _, name := range r.Entities() {
+		code, _ := r.Entity(name)
+		shapes[name] = code.shape.Hash
+	}
+	return shapes
+}
+
 // CheckState returns why the code cannot decode a stored state, or nil. It calls the user's code, which
 // may panic.
 func (c *EntityCode) CheckState(state history.Payload) error {

@@ -2,12 +2,15 @@ package reprise
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // takeState gives the operation a decoded state of its own.
@@ -52,9 +55,12 @@ func (r *EntityRun) keepState(e *EntityContext) error {
 			return err
 		}
 		if e.unfit = 0; reflect.DeepEqual(before, r.value) || reflect.DeepEqual(before, e.value) {
-			if r.value = nil; e.loss == nil { // or this release would count as the writer of fields that it does not know
-				e.state = r.code.underPresentKey(e.state)
+			if r.value = nil; !r.info.Older {
+				if e.state, err = r.code.renewed(e.state, state); err != nil {
+					return err
+				}
 			}
+			e.state = r.code.underPresentKey(e.state)
 			return nil
 		}
 	}
@@ -68,6 +74,80 @@ func (e *EntityContext) refuseLoss() error {
 		e.unfit = history.UnfitSecondChoice
 	}
 	return e.loss
+}
+
+// renewed returns what to store after an operation that has changed nothing. again is the new encoding of the stored
+// value. Users touch each entity before they remove a migration or an old key, so these two must be stored.
+func (c *EntityCode) renewed(stored, again history.Payload) (history.Payload, error) {
+	keys, plain := envelope.Split(c.codec)
+	if plain == JSON && !c.shape.Decodes {
+		return stored, nil
+	}
+	mayHaveKeys := keys == nil && plain != JSON
+	what := fmt.Sprintf("state of entity %q", c.name)
+	result := stored
+	if (mayHaveKeys || c.shape.Decodes) && len(again) >= len(stored) { // all that a codec tells if it needs a type
+		result = again
+	}
+	var err error
+	guard.Run(func() { // the codec may panic for other types than the state's
+		var before, after any
+		if before, err = DecodePayload[any](c.codec, what, stored); err != nil {
+			return
+		}
+		if after, err = DecodePayload[any](c.codec, what, again); err != nil {
+			return
+		}
+		_, lost := missingField(after, before, func(v any) bool { return v != nil })
+		if result = stored; hasNewValue(before, after) || mayHaveKeys && !lost {
+			result = again
+		} else if mayHaveKeys {
+			result, err = c.recoded(what, stored, before)
+		}
+	}, nil)
+	if errors.Is(err, ErrTransient) {
+		return stored, err
+	}
+	return result, nil
+}
+
+// recoded passes a state through the user's codec with its unknown fields, if that codec wraps JSON. Otherwise it
+// returns the state as it is. untyped is its value.
+func (c *EntityCode) recoded(what string, state history.Payload, untyped any) (history.Payload, error) {
+	text, err := DecodePayload[json.RawMessage](c.codec, what, state)
+	if err != nil {
+		return state, err
+	}
+	again, err := EncodePayload(c.codec, what, text)
+	if err != nil {
+		return state, err
+	}
+	if after, err := DecodePayload[any](c.codec, what, again); err != nil || !reflect.DeepEqual(untyped, after) {
+		return state, err
+	}
+	return again, nil
+}
+
+// hasNewValue reports whether decoding has made a value that the stored state lacks, as a migration does. Code that
+// merely does not know a field makes none. Both are decoded without a type.
+func hasNewValue(stored, again any) bool {
+	had, fields := fieldsOf(stored), fieldsOf(again)
+	switch {
+	case again == nil:
+		return false
+	case stored != nil && reflect.TypeOf(stored) != reflect.TypeOf(again):
+		return true
+	case fields == nil && stored == nil:
+		return !isEmpty(again) && again != time.Time{}.Format(time.RFC3339)
+	case fields == nil:
+		return !reflect.DeepEqual(stored, again)
+	}
+	for name, value := range fields {
+		if hasNewValue(had[name], value) {
+			return true
+		}
+	}
+	return false
 }
 
 // underPresentKey returns the same state with the key that package encryption uses now. So any operation helps

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/gob"
+	"encoding/json"
+	"errors"
 	"testing"
 
 	"github.com/reprise-run/reprise"
@@ -101,7 +103,75 @@ func TestAnUnchangedStateGetsThePresentKey(t *testing.T) {
 	if opened, err := keys.Open(sealed); err != nil || !sealed.Encrypted() || string(opened) != plain {
 		t.Errorf("the state is %q, %v", sealed, err)
 	}
+	if b := punch(c, true, []byte(`{"Visits":1,"Trips":null,"Points":500}`), "read").Batch(); !b.State.Encrypted() || !b.KeepsWriter {
+		t.Errorf("an older release has left %+v", b)
+	}
 	if again := punch(c, false, sealed, "read").Batch().State; !bytes.Equal(again, sealed) {
 		t.Error("the next read has encrypted the state again")
+	}
+}
+
+// coinJar has had Euros before it had Cents.
+type coinJar struct{ Cents int }
+
+func (w *coinJar) UnmarshalJSON(data []byte) error {
+	var both struct{ Euros, Cents int }
+	err := json.Unmarshal(data, &both)
+	w.Cents = both.Cents + 100*both.Euros
+	return err
+}
+
+func TestAReadStoresAMigration(t *testing.T) {
+	r := reprise.NewRegistry()
+	read := reprise.NewOperation[reprise.None, int](reprise.NewEntity[coinJar]("jar"), "read")
+	reprise.Bind(r, read, func(_ *reprise.EntityContext, w *coinJar, _ reprise.None) (int, error) { return w.Cents, nil })
+	code, _ := r.Entity("jar")
+	for _, c := range []struct {
+		state, want string
+		older       bool
+	}{
+		{`{"Euros":5}`, `{"Cents":500}`, false},
+		{`{"Euros":5,"Cents":0}`, `{"Cents":500}`, false},
+		{`{"Euros":5,"Cents":0}`, `{"Euros":5,"Cents":0}`, true},
+		{`{"Cents":1,"Points":5}`, `{"Cents":1,"Points":5}`, false},
+		{`{"Mills":5}`, `{"Mills":5}`, false},
+	} {
+		run := code.Begin(reprise.EntityInfo{Entity: "@jar@a", Fit: history.FitFully, Older: c.older}, []byte(c.state))
+		doAlone(run, "read", "")
+		if b := run.Batch(); string(b.State) != c.want || len(b.Results) != 1 || b.Results[0].Failure != nil {
+			t.Errorf("%+v: state %s, results %+v", c, b.State, b.Results)
+		}
+	}
+}
+
+// keyRing writes with the first of its keys, and reads with all.
+type keyRing struct {
+	keys  string
+	plain reprise.Codec
+}
+
+func (k keyRing) Encode(v any) ([]byte, error) {
+	data, err := k.plain.Encode(v)
+	return append([]byte(k.keys[:1]), data...), err
+}
+
+func (k keyRing) Decode(data []byte, v any) error {
+	if !bytes.ContainsAny(data[:1], k.keys) {
+		return errors.New("unknown key")
+	}
+	return k.plain.Decode(data[1:], v)
+}
+
+func TestAReadRetiresTheKeyOfAUsersCodec(t *testing.T) {
+	for plain, value := range map[reprise.Codec]any{reprise.JSON: map[string]int{"Visits": 1, "Points": 500}, saltedGob{}: punchCard{Visits: 1}} {
+		state, _ := keyRing{"a", plain}.Encode(value)
+		if got := punch(keyRing{"ba", plain}, true, state, "read").Batch().State; !bytes.Equal(got, state) {
+			t.Errorf("%T: an older release has left %q", plain, got)
+		}
+		var got struct{ Visits, Points int }
+		err := keyRing{"b", plain}.Decode(punch(keyRing{"ba", plain}, false, state, "read").Batch().State, &got)
+		if err != nil || got.Visits != 1 || plain == reprise.JSON && got.Points != 500 {
+			t.Errorf("%T: without the old key: %+v, %v", plain, got, err)
+		}
 	}
 }

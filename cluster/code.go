@@ -30,6 +30,7 @@ type code struct {
 	guard      *crashes.Guard                    // nil until the data directory is open
 	program    string                            // as the guard knows it
 	entityCode string                            // see [local.NodeInfo]
+	shapes     map[string]uint64                 // likewise
 	reasons    atomic.Pointer[map[string]string] // see [code.withheld]
 }
 
@@ -42,6 +43,7 @@ func newCode(registry *reprise.Registry, cfg Config, budget memory.Budget) *code
 		registry:      registry,
 	}
 	c.reasons.Store(&map[string]string{})
+	c.shapes = registry.EntityShapes()
 	c.entityCode = local.CodeID(programOf(cfg), xxhash.Sum64String(strings.Join(c.operations(), "\x00")))
 	return c
 }

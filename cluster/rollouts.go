@@ -55,16 +55,16 @@ func (n *Node) observeGoWorkers() {
 
 // observeNodes notes which releases of the users' entities the nodes run.
 func (n *Node) observeNodes() {
-	n.goIndex.ObserveNodes(func() map[string][]string {
-		codes := make(map[string][]string)
-		add := func(entities []string, code string) {
+	n.goIndex.ObserveNodes(func() map[string][]rollout.Release {
+		codes := make(map[string][]rollout.Release)
+		add := func(entities []string, code string, shapes map[string]uint64) {
 			for _, name := range entities {
 				if name != schedule.EntityName && code != "" {
-					codes[name] = append(codes[name], code)
+					codes[name] = append(codes[name], rollout.Release{Code: code, Shape: shapes[name]})
 				}
 			}
 		}
-		add(n.code.entities.Names(), n.code.entityCode)
+		add(n.code.entities.Names(), n.code.entityCode, n.code.shapes)
 		for _, m := range n.members.Others() {
 			add(n.members.EntitiesOf(m.Name))
 		}
@@ -78,7 +78,7 @@ func (n *Node) releaseOf(w *history.Worker, node peer.NodeID) uint64 {
 	if w != nil {
 		code = w.Go.Code
 	} else if node != n.self {
-		_, code = n.members.EntitiesOf(node)
+		_, code, _ = n.members.EntitiesOf(node)
 	}
 	return rollout.ReleaseID(code)
 }

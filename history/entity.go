@@ -61,6 +61,11 @@ type Batch struct {
 	Decided []Event
 	// Writer identifies the release of the Go code that has run. 0: it is not known.
 	Writer uint64
+	// KeepsWriter says that an older release has at most given the state a new key, and so is not its writer.
+	KeepsWriter bool
+	// Postponed, if set, is called when there is no room yet for what the run has sent. The executor is asked for
+	// the same operations later, and need not run them again. It must not block.
+	Postponed func() `json:"-" msgpack:"-"`
 }
 
 // OperationResult is how an operation ended. Failure is nil if it succeeded.

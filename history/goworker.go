@@ -21,6 +21,8 @@ type GoWorker struct {
 	Versions []string `msgpack:",omitempty"`
 	// ActivityLimits has the limits of those of its activities that have any.
 	ActivityLimits map[string]ActivityLimits `msgpack:",omitempty"`
+	// Shapes has a hash of the state's type for each of its entities. Release 0.4 sends none.
+	Shapes map[string]uint64 `msgpack:",omitempty"`
 	// Spans is set if it takes the spans of its task hub.
 	Spans bool `msgpack:",omitempty"`
 	// Stopping is set if it takes no new work.

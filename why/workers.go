@@ -103,7 +103,7 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	case c.Kind == history.WaitsForCode:
 		return []Advice{a.seeWorkers("Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself")}
 	case a.id.IsEntity() && (waitsInWorker(c) || episodeRuns(c)):
-		return []Advice{a.seeWorkers("Wait until its worker answers. No other one gets the operation before --worker-operation-timeout, unless you stop that worker")}
+		return []Advice{a.seeWorkers("Wait until its worker answers. No other one gets the operation before --worker-operation-timeout, unless you stop that worker while its node is up")}
 	case waitsInWorker(c):
 		return []Advice{a.seeWorkers("Wait until those activities return, or start another worker, which gets the step after --worker-step-timeout. To avoid the wait, run orchestrators and entities on workers without activities")}
 	case episodeRuns(c):

@@ -41,23 +41,27 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 	if found, err := p.take(a); found {
 		return err
 	}
-	nodes := p.nodesFor(a)
-	if len(nodes) == 0 {
+	nodes, hasWitnesses := p.nodesFor(a), a.Kind == history.EntityWork && a.Token != ""
+	if len(nodes) == 0 && !hasWitnesses {
 		return nil
 	}
 	encoded, err := proto.Marshal(a.Message)
 	if err != nil {
 		return fmt.Errorf("encode the answer: %w", err)
 	}
+	f := forwardedAnswer{a, a.Message == nil, encoded}
 	var unreached error
 	for _, node := range nodes {
-		found, err := call[bool](ctx, p.cfg, node, methodAnswer, forwardedAnswer{a, a.Message == nil, encoded}, callPatience)
+		found, err := call[bool](ctx, p.cfg, node, methodAnswer, f, callPatience)
 		if found || errors.Is(err, leader.ErrInvalid) {
 			return err
 		}
 		if err != nil {
 			unreached = fmt.Errorf("%w: pass the answer on: %w", rpc.ErrUnavailable, err)
 		}
+	}
+	if hasWitnesses && p.tellWitnesses(ctx, f, nodes) {
+		return nil
 	}
 	return unreached
 }
@@ -86,7 +90,8 @@ func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, e
 			return false, err
 		}
 	}
-	return p.take(f.Answer)
+	found, err = p.take(f.Answer)
+	return found || p.takeAsWitness(f.Answer), err
 }
 
 // take ends the lease that an answer is for, if this node has it.

@@ -25,6 +25,8 @@ type Directory struct {
 	rosters map[peer.NodeID]roster
 	byHub   map[history.TaskHub][]*candidate // of the nodes that are alive
 	choices uint64
+
+	witnessed map[string]*witnessed // by token
 }
 
 // roster lists the workers of one process of a node. Each node tells all others its own.
@@ -37,6 +39,7 @@ type roster struct {
 	OfDisconnected map[history.TaskHub]int
 	// SentAway are the task hubs whose workers the node has sent away, because it is drained.
 	SentAway []history.TaskHub `msgpack:",omitempty"`
+	SlowRuns []slowRun         `msgpack:",omitempty"`
 }
 
 // serves reports whether workers of a task hub are connected, or may still answer.
@@ -49,7 +52,7 @@ const tellPause = 200 * time.Millisecond
 
 func newDirectory(cfg *Config) *Directory {
 	return &Directory{
-		cfg: cfg, rosters: make(map[peer.NodeID]roster),
+		cfg: cfg, rosters: make(map[peer.NodeID]roster), witnessed: make(map[string]*witnessed),
 		untold: make(chan struct{}, 1), postponed: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
 	}
 }
@@ -168,7 +171,9 @@ func (d *Directory) handleRoster(_ context.Context, r roster) (bool, error) {
 func (d *Directory) learn(r roster) {
 	d.mu.Lock()
 	if old := d.rosters[r.Node]; old.Process != r.Process || old.Version < r.Version {
-		d.rosters[r.Node] = r
+		if d.rosters[r.Node] = r; r.Node != d.cfg.Self {
+			d.witness(r)
+		}
 	}
 	d.mu.Unlock()
 	d.NodesChanged()
@@ -179,6 +184,7 @@ func (d *Directory) learn(r roster) {
 func (d *Directory) refresh() {
 	d.mu.Lock()
 	alive, changed := d.cfg.Processes(), false
+	d.limitWitnessed(alive)
 	old := make(map[string]*candidate)
 	for _, candidates := range d.byHub {
 		for _, c := range candidates {

@@ -61,7 +61,8 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 	case r.answer == nil:
 		return failFirst(tooLarge("the operation with the state of its entity", it.bytes(), r.Limit, "keep large data outside of entities"))
 	}
-	batch, err := it.batch(r.answer.(*durabletask.EntityBatchResult))
+	answer := r.answer.(*durabletask.EntityBatchResult)
+	batch, err := it.batch(answer)
 	if err != nil {
 		return batch, err
 	}
@@ -72,6 +73,7 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 		}
 		batch = history.Batch{State: req.State, Results: []history.OperationResult{{Failure: f}}}
 	}
+	batch.Postponed = func() { e.keepUnrecorded(it, &req, answer) }
 	e.logFailedSignals(req, batch.Results)
 	return batch, nil
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // A worker goes on with its operations when their leader is gone. So its node tells the next leader which entities
@@ -29,6 +30,14 @@ type holding struct {
 	Operations int
 	Digest     uint64
 	Answer     []byte
+	// Elsewhere are the runs of which the node is a witness.
+	Elsewhere []runElsewhere `msgpack:",omitempty"`
+}
+
+type runElsewhere struct {
+	Node       peer.NodeID
+	Operations int
+	Digest     uint64
 }
 
 // keptAnswers has at most one answer for each entity, the oldest first. The pool's mutex guards it.
@@ -71,16 +80,22 @@ func (p *Pool) keepAnswer(le *lease, r reply) {
 	if r.answer == nil || !le.holds() || le.wanted() && time.Since(le.began) < slowOperations {
 		return
 	}
-	encoded, err := proto.Marshal(r.answer)
+	p.keep(entityOf(le.item), le.Partition, holding{Operations: le.Operations, Digest: le.Digest}, r.answer)
+}
+
+// keep keeps the answer for the run that h names. Call with mu held.
+func (p *Pool) keep(entity itemKey, partition uint32, h holding, answer proto.Message) {
+	encoded, err := proto.Marshal(answer)
 	if err != nil {
-		p.cfg.Log.Warn("could not keep the answer of a worker", "entity", string(le.Position.Instance), "error", err)
+		p.cfg.Log.Warn("could not keep the answer of a worker", "entity", string(entity.Instance), "error", err)
 		return
 	}
 	k := &p.answers
-	if i := k.index(entityOf(le.item)); i >= 0 {
+	if i := k.index(entity); i >= 0 {
 		k.drop(i)
 	}
-	k.all = append(k.all, keptAnswer{holding{Operations: le.Operations, Digest: le.Digest, Answer: encoded}, entityOf(le.item), le.Partition, time.Now()})
+	h.Answer = encoded
+	k.all = append(k.all, keptAnswer{h, entity, partition, time.Now()})
 	k.bytes += len(encoded)
 	for len(k.all) > 0 && (len(k.all) > maxAnswers || k.bytes > maxAnswerBytes || time.Since(k.all[0].at) > maxAnswerAge) {
 		k.drop(0)
@@ -110,19 +125,25 @@ func (p *Pool) handleHeld(_ context.Context, of surveyKey) (all []history.Instan
 			all = append(all, a.entity.Instance)
 		}
 	}
+	for _, w := range p.directory.witnessedRuns(func(w *witnessed) bool { return w.Entity.Hub == of.Hub && w.Partition == of.Partition }) {
+		all = append(all, w.Entity.Instance)
+	}
 	return all, nil
 }
 
-func (p *Pool) handleHolder(_ context.Context, entity itemKey) (holding, error) {
+func (p *Pool) handleHolder(_ context.Context, entity itemKey) (h holding, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if slices.ContainsFunc(p.holders(), func(le *lease) bool { return entityOf(le.item) == entity }) {
 		return holding{Running: true}, nil
 	}
 	if i := p.answers.index(entity); i >= 0 {
-		return p.answers.all[i].holding, nil
+		h = p.answers.all[i].holding
 	}
-	return holding{}, nil
+	for _, w := range p.directory.witnessedRuns(func(w *witnessed) bool { return w.Entity == entity }) {
+		h.Elsewhere = append(h.Elsewhere, runElsewhere{w.node, w.Operations, w.Digest})
+	}
+	return h, nil
 }
 
 // HoldsEntities reports whether workers of this node run operations, or a leader may be about to fetch an answer.

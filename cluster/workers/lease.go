@@ -68,6 +68,9 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		go p.end(le, l.refusal("is connected to a node that stops"))
 		return le
 	}
+	if it.Work.Kind == history.EntityWork {
+		p.watchRuns()
+	}
 	l.queue = append(l.queue, le)
 	signal(l.wake)
 	return le

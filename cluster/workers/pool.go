@@ -30,6 +30,8 @@ type Pool struct {
 	draining     bool // workers get no more activities
 	closing      bool // nor operations
 	answers      keptAnswers
+	slowRuns     []slowRun // replaced, never changed
+	watchesRuns  bool
 	sentAway     []history.TaskHub // whose workers this node has sent away since it was drained
 	starvedWork  []history.Work    // activities that have found no room
 
@@ -155,7 +157,7 @@ func (p *Pool) publish() {
 	p.mu.Lock()
 	p.version++
 	r := roster{Node: p.cfg.Self, Process: p.cfg.Process, Version: p.version, OfDisconnected: make(map[history.TaskHub]int)}
-	r.SentAway = slices.Clone(p.sentAway)
+	r.SentAway, r.SlowRuns = slices.Clone(p.sentAway), p.slowRuns
 	for _, links := range p.links {
 		for _, l := range links {
 			r.Workers = append(r.Workers, l.Worker)

@@ -181,8 +181,9 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 		if time.Since(began) < slowOperations { // the node may have been gone before
 			grace = 0
 		}
-		if h := e.awaitHolder(ctx, peer.NodeID(c.Node), req.Item, grace); h.Digest == req.Item.Digest {
-			r, err = reply{Encoded: h.Answer}, nil
+		fits := func(_ int, digest uint64) bool { return digest == req.Item.Digest }
+		if answer := e.awaitHolders(ctx, []peer.NodeID{peer.NodeID(c.Node)}, req.Item, grace, fits); answer != nil {
+			r, err = reply{Encoded: answer}, nil
 		}
 	}
 	if err == nil && r.Refusal == "" && r.Limit == 0 {

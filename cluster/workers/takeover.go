@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -45,14 +47,28 @@ func (e *Executor) takeOver(ctx context.Context, it *item, req *leader.EntityReq
 	nodes := s.nodes[req.Key.Instance]
 	delete(s.nodes, req.Key.Instance)
 	s.mu.Unlock()
-	for _, node := range nodes {
-		h := e.awaitHolder(ctx, node, it, e.cfg.ActivityGrace)
-		if h.Operations > 0 && h.Operations <= it.Operations && h.Digest == digestOf(req, h.Operations) {
-			r.answer, err = decodeAnswer(history.EntityWork, h.Answer)
-			return r, err
-		}
+	if len(nodes) == 0 {
+		return r, ctx.Err()
+	}
+	fits := func(n int, digest uint64) bool { return n > 0 && n <= it.Operations && digest == digestOf(req, n) }
+	if answer := e.awaitHolders(ctx, nodes, it, e.cfg.ActivityGrace, fits); answer != nil {
+		r.answer, err = decodeAnswer(history.EntityWork, answer)
+		return r, err
 	}
 	return r, ctx.Err()
+}
+
+// keepUnrecorded keeps an answer that its leader cannot record yet, for the next run of this leader or a later one.
+func (e *Executor) keepUnrecorded(it *item, req *leader.EntityRequest, m *durabletask.EntityBatchResult) {
+	n := len(m.GetResults())
+	h := holding{Operations: n, Digest: digestOf(req, n)}
+	e.pool.mu.Lock()
+	e.pool.keep(entityOf(it), it.Partition, h, m)
+	e.pool.mu.Unlock()
+	s := e.surveyOf(surveyKey{req.Key.Partition, req.Key.Epoch, req.Key.Hub})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nodes[req.Key.Instance] = []peer.NodeID{e.cfg.Self}
 }
 
 // surveyOf returns a survey, which it begins if it is new.
@@ -90,13 +106,29 @@ func (e *Executor) forgetSurveys(partition uint32, epoch uint64) {
 	}
 }
 
-// awaitHolder returns when no worker of a node has operations of an item's entity any more. grace is as for [insist].
-func (e *Executor) awaitHolder(ctx context.Context, node peer.NodeID, it *item, grace time.Duration) holding {
-	for {
-		if h := insist(ctx, e, node, it.Work.Hub, e.cfg.limitOf(it), grace, methodHolder, e.pool.handleHolder, entityOf(it)); !h.Running || !pauseForHolder(ctx) {
-			return h
+// awaitHolders waits until neither the given nodes nor this one know a worker that has the operations of an item.
+// It returns the encoded answer of a run that fits, or nil. grace is as for [insist].
+func (e *Executor) awaitHolders(ctx context.Context, nodes []peer.NodeID, it *item, grace time.Duration, fits func(operations int, digest uint64) bool) []byte {
+	for nodes = append(nodes, e.cfg.Self); len(nodes) > 0; {
+		h := insist(ctx, e, nodes[0], it.Work.Hub, e.cfg.limitOf(it), grace, methodHolder, e.pool.handleHolder, entityOf(it))
+		if fits(h.Operations, h.Digest) {
+			return h.Answer
+		}
+		for _, run := range h.Elsewhere {
+			if !fits(run.Operations, run.Digest) { // it was recorded before its node could say so
+				continue
+			}
+			if h.Running, grace = true, 0; !slices.Contains(nodes, run.Node) { // it may come back with the answer
+				nodes = append(nodes, run.Node)
+			}
+		}
+		if !h.Running {
+			nodes = nodes[1:]
+		} else if !pauseForHolder(ctx) {
+			break
 		}
 	}
+	return nil
 }
 
 // insist asks a node, which may be this one, until it answers. The reply is empty if that takes longer than limit, or

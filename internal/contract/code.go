@@ -135,6 +135,9 @@ type EntityRequest struct {
 	Older bool
 }
 
+// UnknownWriter is [EntityRequest].Writer for a state whose record names none, as below format level 6.
+const UnknownWriter = 1
+
 // OlderReleaseError says that only older releases than the writer of a state could run an operation, and that they
 // would drop fields.
 type OlderReleaseError struct {

@@ -32,6 +32,8 @@ type OperationsAnswer struct {
 	Results []byte
 	State   history.Payload
 	Decided []byte
+
+	KeepsWriter bool `msgpack:",omitempty"`
 	// Fit repeats that of the request. Releases before 0.4 ignore it, and do not repeat it.
 	Fit history.Fit `msgpack:",omitempty"`
 	// Unfit is the kind of a [history.UnfitError]; 0: there is none. Its failure is the only result.
@@ -93,7 +95,7 @@ func answerOf(b history.Batch) OperationsAnswer {
 			results[i].Body = &history.EntityOperationFailed{Failure: r.Failure}
 		}
 	}
-	return OperationsAnswer{Results: history.EncodeEvents(results), State: b.State, Decided: history.EncodeEvents(b.Decided)}
+	return OperationsAnswer{Results: history.EncodeEvents(results), State: b.State, Decided: history.EncodeEvents(b.Decided), KeepsWriter: b.KeepsWriter}
 }
 
 func (a OperationsAnswer) batch() (history.Batch, error) {
@@ -105,7 +107,7 @@ func (a OperationsAnswer) batch() (history.Batch, error) {
 	if err != nil {
 		return history.Batch{}, fmt.Errorf("decode what operations sent: %w", err)
 	}
-	b := history.Batch{State: a.State, Decided: decided}
+	b := history.Batch{State: a.State, Decided: decided, KeepsWriter: a.KeepsWriter}
 	for _, e := range results {
 		switch r := e.Body.(type) {
 		case *history.EntityOperationCompleted:

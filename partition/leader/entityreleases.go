@@ -26,6 +26,9 @@ func (ew *entityWaits) writerOf(in *loadedInstance) uint64 {
 		return 0
 	}
 	in.entity.drop = nil
+	if in.record.Writer == 0 && in.record.Entity.State != 0 && ew.cfg.atLevel(history.EffectsLevel) {
+		return contract.UnknownWriter
+	}
 	return in.record.Writer
 }
 

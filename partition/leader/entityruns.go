@@ -82,7 +82,9 @@ func (es *entities) finishRun(in *loadedInstance, j *job) error {
 				Failure: &history.Failure{Type: history.FailureTooLarge, NonRetriable: true, Message: text},
 			}}}
 		}
-		j.err = es.backpressure.check(in, j.batch.Decided)
+		if j.err = es.backpressure.check(in, j.batch.Decided); j.err != nil && j.batch.Postponed != nil {
+			j.batch.Postponed()
+		}
 	}
 	if j.err != nil {
 		in.entity.putBack(in.record, j.messages)
@@ -117,6 +119,8 @@ func (es *entities) recordRun(in *loadedInstance, j *job) error {
 	before := es.state.open.size()
 	if !es.cfg.atLevel(history.EffectsLevel) {
 		j.batch.Writer = 0
+	} else if j.batch.KeepsWriter {
+		j.batch.Writer = in.record.Writer
 	}
 	if err := es.waits.noteDrop(in, j); err != nil {
 		return err

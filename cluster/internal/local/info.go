@@ -19,6 +19,8 @@ type NodeInfo struct {
 	Program        string   `json:",omitempty"`
 	// EntityCode identifies the program with all its operations, also those that are withheld. Empty before release 0.5.
 	EntityCode string `json:",omitempty"`
+	// EntityShapes is as [history.GoWorker].Shapes.
+	EntityShapes map[string]uint64 `json:",omitempty"`
 	// Withheld says which orchestrators have not passed preflight, and why.
 	Withheld      []string `json:",omitempty"`
 	WithheldNames []string `json:",omitempty"`

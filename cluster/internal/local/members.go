@@ -277,14 +277,14 @@ func (ms *Members) CodeOf(name peer.NodeID) string {
 	return ""
 }
 
-// EntitiesOf returns the entities that a node binds, and its [NodeInfo].EntityCode.
-func (ms *Members) EntitiesOf(name peer.NodeID) (entities []string, code string) {
+// EntitiesOf returns the entities that a node binds, and its [NodeInfo].EntityCode and EntityShapes.
+func (ms *Members) EntitiesOf(name peer.NodeID) (entities []string, code string, shapes map[string]uint64) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if k := ms.known[name]; k != nil {
-		return k.info.Entities, k.info.EntityCode
+		return k.info.Entities, k.info.EntityCode, k.info.EntityShapes
 	}
-	return nil, ""
+	return nil, "", nil
 }
 
 // CodeID identifies what a process can run: its program and the functions that it binds. One program

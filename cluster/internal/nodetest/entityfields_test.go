@@ -181,3 +181,48 @@ func TestFieldsSurviveTheRollbackOfTheOnlyNode(t *testing.T) {
 		d.hasStars(id, 1, 1, false, "write 1", "star 2")
 	})
 }
+
+func TestANewBuildOfOldCodeKeepsFields(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id := diariesWithFields(w, "none", false), history.EntityID("diary", "a")
+		w.start("a", 1)
+		w.ready()
+		d.worker("1", "v1").stop()
+		newer := d.worker("2", "v2")
+		d.send(id, "star 1")
+		d.has(id, 0, "star 1")
+		newer.stop()
+		d.worker("1 with a hotfix", "v1")
+		d.send(id, "write 2")
+		d.hasStars(id, 1, 1, false, "star 1")
+		time.Sleep(releaseWait) // of simulated time
+		d.hasStars(id, 0, 0, true, "star 1", "write 2")
+	})
+}
+
+func TestAStateFromBeforeTheUpgradeKeepsFields(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id := diariesWithFields(w, "v1", true), history.EntityID("diary", "a")
+		restart := func(release string, level int) {
+			if d.release["a"], d.level = release, level; w.nodes["a"] != nil {
+				time.Sleep(15 * time.Second) // of simulated time
+				w.crash("a")
+			}
+			w.start("a", 1)
+			w.ready()
+		}
+		restart("v1", layout.RolloutLevel)
+		restart("v2", layout.RolloutLevel)
+		d.send(id, "star 1")
+		d.has(id, 0, "star 1")
+		restart("v1", layout.EffectsLevel)
+		if level, err := w.nodes["a"].UpgradeCluster(t.Context()); level != layout.EffectsLevel || err != nil {
+			t.Fatalf("level %d, %v", level, err)
+		}
+		time.Sleep(time.Second) // until the leaders know
+		d.send(id, "write 2")
+		d.hasStars(id, 1, 1, false, "star 1")
+		restart("v2", layout.EffectsLevel)
+		d.hasStars(id, 1, 0, false, "star 1", "write 2")
+	})
+}

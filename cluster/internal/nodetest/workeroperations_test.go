@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -29,6 +30,7 @@ func withHeldEntity(t *testing.T, f func(*heldEntity)) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		w.configure = func(c *cluster.Config) {
 			c.WorkerStepTimeout, c.WorkerOperationTimeout, c.WorkerActivityGrace = time.Second, operationTimeout, 12*time.Second
+			c.Limits.LaneMessages = 2
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
 			w.start(name, 3)
@@ -47,8 +49,8 @@ func (h *heldEntity) send(request string) {
 	h.signal(h.nodes["n3"], h.id, "run", 1, requestNow(request))
 }
 
-func (p *puppet) operate(it *dt.WorkItem, state string) {
-	m := &dt.EntityBatchResult{EntityState: wrapperspb.Bytes([]byte(state))}
+func (p *puppet) operate(it *dt.WorkItem, state string, actions ...*dt.OperationAction) {
+	m := &dt.EntityBatchResult{Actions: actions, EntityState: wrapperspb.Bytes([]byte(state))}
 	for range it.GetEntityRequestV2().GetOperationRequests() {
 		m.Results = append(m.Results, &dt.OperationResult{ResultType: &dt.OperationResult_Success{Success: &dt.OperationResultSuccess{}}})
 	}
@@ -89,13 +91,77 @@ func TestASlowOperationHasOneHolder(t *testing.T) {
 	}
 }
 
-func TestAnOperationHasItsGraceWhenItsNodeIsGone(t *testing.T) {
+func TestAnOperationHasOneHolderWhenItsNodeIsGone(t *testing.T) {
+	for _, c := range []struct {
+		name                     string
+		leads, restarts, answers bool
+	}{
+		{name: "no answer"},
+		{name: "an answer through another node", answers: true},
+		{name: "the leader", leads: true, answers: true},
+		{name: "the leader, which comes back", leads: true, restarts: true, answers: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			withHeldEntity(t, func(h *heldEntity) {
+				if c.leads {
+					h.holder.operate(h.item, "0")
+					h.other.leave()
+					h.id = history.InstanceID(h.idLedBy("n2", "@agent@"))
+					h.send("another")
+					h.item = h.holder.next()
+					h.other = h.puppet("n3", workers.Hello{})
+				}
+				time.Sleep(2 * time.Second) // of simulated time
+				h.crash("n2")
+				if h.holder.node = h.nodes["n3"]; c.restarts {
+					h.holder.node = h.start("n2", 3)
+				}
+				for range 3 {
+					h.other.getsNothing()
+				}
+				if c.answers {
+					h.holder.operate(h.item, "1")
+				} else {
+					h.other.operate(h.other.next(), "1")
+				}
+				h.endsWith("1", 0)
+			})
+		})
+	}
+}
+
+func TestAnOperationHasOneHolderWhileItsNodeIsCutOff(t *testing.T) {
 	withHeldEntity(t, func(h *heldEntity) {
 		time.Sleep(2 * time.Second) // of simulated time
-		h.crash("n2")
+		h.network.Isolate([]peer.NodeID{"n2"}, []peer.NodeID{"n1", "n3"})
+		m := h.members
+		m.mu.Lock()
+		view := m.views["n2"]
+		delete(m.views, "n2") // it seems dead
+		m.tell()
+		m.mu.Unlock()
 		h.other.getsNothing()
-		h.other.operate(h.other.next(), "1")
+		h.holder.operate(h.item, "1")
+		h.other.getsNothing()
+		h.other.getsNothing()
+		h.network.Heal()
+		m.mu.Lock()
+		m.views["n2"] = view
+		m.tell()
+		m.mu.Unlock()
 		h.endsWith("1", 0)
+	})
+}
+
+func TestARecordedOperationHoldsNothingWhenItsNodeIsGone(t *testing.T) {
+	withHeldEntity(t, func(h *heldEntity) {
+		time.Sleep(2 * time.Second) // of simulated time
+		h.holder.operate(h.item, "1")
+		h.endsWith("1", 0)
+		h.crash("n2")
+		h.send("second")
+		h.other.operate(h.other.next(), "2")
+		h.endsWith("2", 0)
 	})
 }
 
@@ -116,5 +182,21 @@ func TestAnOperationMovesOnWhenItsTimeIsOver(t *testing.T) {
 		last.getsNothing()
 		last.operate(last.next(), "3")
 		h.endsWith("3", 0)
+	})
+}
+
+func TestAFullLaneRepeatsNoOperation(t *testing.T) {
+	withHeldEntity(t, func(h *heldEntity) {
+		start := &dt.OperationAction{OperationActionType: &dt.OperationAction_StartNewOrchestration{
+			StartNewOrchestration: &dt.StartNewOrchestrationAction{InstanceId: h.idLedBy("n3", "started"), Name: "any"},
+		}}
+		h.other.leave()
+		h.send("second")
+		h.network.Isolate([]peer.NodeID{"n3"}, []peer.NodeID{"n1", "n2"})
+		h.holder.operate(h.item, "1", start)
+		h.holder.operate(h.holder.next(), "2", start)
+		time.Sleep(100 * time.Millisecond) // of simulated time
+		h.network.Heal()
+		h.endsWith("2", 0)
 	})
 }

@@ -58,9 +58,10 @@ type use struct {
 
 // binders are the releases of the connected workers that bind a name.
 type binders struct {
-	running  []string // sorted
-	staying  []string // those of them with a copy that takes new work
-	withheld bool     // by some of them
+	running  []string  // sorted
+	staying  []string  // those of them with a copy that takes new work
+	withheld bool      // by some of them
+	releases []Release // those that run it
 }
 
 // Observe is called after workers have changed, and after the drained nodes have.
@@ -119,6 +120,7 @@ func (x *Index) bindersOf(workers []history.Worker) map[name]*binders {
 				b := of(history.Work{Hub: w.Hub, Kind: history.WorkKind(kind), Name: n})
 				if at, found := slices.BinarySearch(b.running, w.Go.Code); !found {
 					b.running = slices.Insert(b.running, at, w.Go.Code)
+					b.releases = slices.Insert(b.releases, at, Release{w.Go.Code, w.Go.Shapes[n]})
 				}
 				if stays && !slices.Contains(b.staying, w.Go.Code) {
 					b.staying = append(b.staying, w.Go.Code)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -25,6 +27,8 @@ const (
 	maxEntityNames = 4096
 	// together is the time within which the order of two releases may be chance, as in a new cluster.
 	together = 10 * time.Second
+	// revertWithin is how long a shape must be absent until its return is a removal of fields, and no revert.
+	revertWithin = 7 * 24 * time.Hour
 )
 
 // Releases knows in which order the releases of each entity's code have appeared, on nodes and Go workers, and when
@@ -47,9 +51,15 @@ func hashOf(hub history.TaskHub, entity string) nameHash {
 	return nameHash{xxhash.Sum64String(string(hub) + "\x00" + entity), hub == ""}
 }
 
+// Release is the code of an entity on a node or Go worker.
+type Release struct {
+	Code  string
+	Shape uint64 // of its state; 0: it is not known
+}
+
 // sighting is what is remembered of a release. It is stored and sent.
 type sighting struct {
-	ID          uint64
+	ID, Shape   uint64
 	First, Last time.Time
 	Present     bool // then Last is now
 }
@@ -63,27 +73,57 @@ type sightings struct {
 // ReleaseID returns the number under which the code of a node or Go worker is known. It is stored with entities.
 func ReleaseID(code string) uint64 { return xxhash.Sum64String(code) }
 
-// Older returns the releases that appeared before the writer of an entity's state, and for how long all others have
-// been absent. One that appeared together with the writer counts as older if it was there before the entity, or
+// Older returns the releases whose shape appeared before the writer of an entity's state, and for how long all others
+// have been absent. One that appeared together with the writer counts as older if it was there before the entity, or
 // if the entity was there before all releases, as after an upgrade from release 0.4.
+// For [contract.UnknownWriter], each release may be the writer.
 func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (older []uint64, absent time.Duration) {
 	r.mu.RLock()
-	defer r.mu.RUnlock()
 	all := slices.Concat(r.known[hashOf(work.Hub, work.Name)], r.known[hashOf("", work.Name)])
-	i := indexOf(all, writer)
-	if i < 0 {
+	r.mu.RUnlock()
+	slices.SortFunc(all, byFirst)
+	writers := all
+	if i := indexOf(all, writer); i >= 0 {
+		writers = all[i : i+1]
+	} else if writer != contract.UnknownWriter {
 		return nil, 0
 	}
-	absent = all[i].absent()
-	beforeAll := created.Before(slices.MinFunc(all, byFirst).First)
-	for _, s := range all {
-		if later := s.First.Sub(all[i].First); s.ID != writer && (later < 0 || later < together && (beforeAll || s.First.Before(created))) {
+	absent = math.MaxInt64
+	for i, s := range all {
+		since, isOlder := shapeSince(all[:i], s), false
+		for _, w := range writers {
+			first := since
+			if s.Shape == w.Shape { // it does not show all: a oneof may have got a case
+				first = s.First
+			}
+			later := first.Sub(w.First)
+			if s.ID != w.ID && (later < 0 || later < together && (created.Before(all[0].First) || first.Before(created))) {
+				if isOlder = true; s.Present {
+					absent = min(absent, w.absent())
+				}
+			}
+		}
+		if isOlder {
 			older = append(older, s.ID)
 		} else {
 			absent = min(absent, s.absent())
 		}
 	}
+	if absent == math.MaxInt64 { // the release that runs has not been observed yet
+		absent = 0
+	}
 	return older, absent
+}
+
+// shapeSince returns since when releases have had the shape of s, without a long gap.
+func shapeSince(earlier []sighting, s sighting) time.Time {
+	since := s.First
+	for _, e := range slices.Backward(earlier) {
+		if s.Shape != 0 && e.Shape == s.Shape && (e.Present || since.Sub(e.Last) < revertWithin) {
+			since = e.First
+		}
+	}
+	return since
 }
 
 func (s sighting) absent() time.Duration {
@@ -97,13 +137,13 @@ func indexOf(all []sighting, id uint64) int {
 	return slices.IndexFunc(all, func(s sighting) bool { return s.ID == id })
 }
 
-// ObserveNodes is called after the code of nodes has changed. read returns their codes by the names of entities.
-func (x *Index) ObserveNodes(read func() map[string][]string) {
+// ObserveNodes is called after the code of nodes has changed. read returns their releases by the names of entities.
+func (x *Index) ObserveNodes(read func() map[string][]Release) {
 	x.observing.Lock()
 	defer x.observing.Unlock()
 	present := make(map[name]*binders)
 	for entity, codes := range read() {
-		present[name{Kind: history.EntityWork, Name: entity}] = &binders{running: codes}
+		present[name{Kind: history.EntityWork, Name: entity}] = &binders{releases: codes}
 	}
 	x.Releases.observe(present, true)
 }
@@ -113,23 +153,23 @@ func (r *Releases) observe(present map[name]*binders, ofNodes bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now().Round(0)
-	running := make(map[nameHash][]string)
+	running := make(map[nameHash][]Release)
 	for n, b := range present {
 		if n.Kind == history.EntityWork {
-			running[hashOf(n.Hub, n.Name)] = b.running
+			running[hashOf(n.Hub, n.Name)] = b.releases
 		}
 	}
 	for n, all := range r.known {
 		for i, s := range all {
-			is := func(code string) bool { return ReleaseID(code) == s.ID }
+			is := func(c Release) bool { return ReleaseID(c.Code) == s.ID }
 			if s.Present && n.OfNodes == ofNodes && !slices.ContainsFunc(running[n], is) {
 				all[i].Present, all[i].Last, r.unsaved = false, now, true
 			}
 		}
 	}
 	for n, codes := range running {
-		for _, code := range codes {
-			all, s := r.known[n], sighting{ID: ReleaseID(code), First: now, Last: now, Present: true}
+		for _, c := range codes {
+			all, s := r.known[n], sighting{ID: ReleaseID(c.Code), Shape: c.Shape, First: now, Last: now, Present: true}
 			if i := indexOf(all, s.ID); i >= 0 && all[i].Present {
 				continue
 			}
@@ -155,7 +195,7 @@ func (r *Releases) add(n nameHash, s sighting) {
 		if s.Last.After(known.Last) {
 			known.Last = s.Last
 		}
-		known.Present = known.Present || s.Present
+		known.Present, known.Shape = known.Present || s.Present, cmp.Or(known.Shape, s.Shape)
 	}
 	if len(all) > maxReleases {
 		slices.SortFunc(all, byAbsence)

@@ -1,0 +1,145 @@
+package workers
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+)
+
+// A worker also goes on with its operations when its own node is gone. So the roster of a node lists the slow ones.
+// Each other node is a witness: it tells leaders that the entity is held, and takes the answer. Quick operations are
+// not listed, or a crash would stop their entities for the whole time limit.
+
+// maxSlowRuns bounds the list in a roster.
+const maxSlowRuns = 4096
+
+// slowRun is a run of operations that a worker has had for [slowOperations].
+type slowRun struct {
+	Token      string
+	Entity     itemKey
+	Partition  uint32
+	Operations int
+	Digest     uint64
+	Left       time.Duration // of its time limit
+}
+
+// witnessed is a slow run on another node.
+type witnessed struct {
+	slowRun
+	node    peer.NodeID
+	process uint64
+	until   time.Time
+}
+
+// watchRuns has the slow runs published for as long as workers hold entities. Call with mu held.
+func (p *Pool) watchRuns() {
+	if p.watchesRuns {
+		return
+	}
+	p.watchesRuns = true
+	time.AfterFunc(holderPause, func() {
+		if p.cfg.Ctx.Err() == nil && p.listSlowRuns() {
+			p.publish()
+		}
+	})
+}
+
+// listSlowRuns reports whether the list has changed.
+func (p *Pool) listSlowRuns() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before, all := p.slowRuns, p.holders()
+	if p.slowRuns, p.watchesRuns = nil, false; len(all) > 0 {
+		p.watchRuns()
+	}
+	slices.SortFunc(all, func(a, b *lease) int { return cmp.Or(a.began.Compare(b.began), cmp.Compare(a.token, b.token)) })
+	for _, le := range all {
+		if le.sent && le.link.disconnected.IsZero() && time.Since(le.began) >= slowOperations && len(p.slowRuns) < maxSlowRuns {
+			p.slowRuns = append(p.slowRuns, slowRun{le.token, entityOf(le.item), le.Partition, le.Operations, le.Digest, le.patience - time.Since(le.since)})
+		}
+	}
+	return !slices.EqualFunc(before, p.slowRuns, func(a, b slowRun) bool { return a.Token == b.Token })
+}
+
+// witness notes the slow runs in the roster of another node. Those of its earlier processes stay. Call with mu held.
+func (d *Directory) witness(r roster) {
+	maps.DeleteFunc(d.witnessed, func(_ string, w *witnessed) bool { return w.node == r.Node && w.process == r.Process })
+	for _, run := range r.SlowRuns {
+		d.witnessed[run.Token] = &witnessed{run, r.Node, r.Process, time.Now().Add(run.Left)}
+	}
+}
+
+// limitWitnessed leaves a run whose node is gone the time of one operation: most SDKs cannot answer then, and the
+// limits of a long run add up to hours. Call with mu held.
+func (d *Directory) limitWitnessed(alive map[peer.NodeID]uint64) {
+	for token, w := range d.witnessed {
+		if left := time.Until(w.until); left <= 0 {
+			delete(d.witnessed, token)
+		} else if alive[w.node] != w.process && left > d.cfg.OperationTimeout {
+			w.until = time.Now().Add(d.cfg.OperationTimeout)
+		}
+	}
+}
+
+// witnessedRuns returns the matching runs that are within their time.
+func (d *Directory) witnessedRuns(match func(*witnessed) bool) (all []witnessed) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, w := range d.witnessed {
+		if match(w) && time.Now().Before(w.until) {
+			all = append(all, *w)
+		}
+	}
+	return all
+}
+
+// takeAsWitness ends the slow run that an answer is for, if this node knows it.
+func (p *Pool) takeAsWitness(a Answer) bool {
+	p.mu.Lock() // a leader must find either the run or its answer
+	defer p.mu.Unlock()
+	d := p.directory
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	w := d.witnessed[a.Token]
+	if w == nil || w.Entity.Hub != a.From.Hub || a.Kind != history.EntityWork {
+		return false
+	}
+	delete(d.witnessed, a.Token)
+	if m, ok := a.Message.(*durabletask.EntityBatchResult); ok && !m.GetRequiresState() && m.GetFailureDetails() == nil {
+		if _, err := (&item{Operations: w.Operations}).batch(m); err != nil {
+			p.cfg.Log.Warn("worker sent an invalid answer", "entity", string(w.Entity.Instance), "error", err)
+		} else {
+			p.keep(w.Entity, w.Partition, holding{Operations: w.Operations, Digest: w.Digest}, m)
+		}
+	}
+	return true
+}
+
+// tellWitnesses gives all nodes an answer that the node of its item has not taken. It reports whether one knew the run.
+func (p *Pool) tellWitnesses(ctx context.Context, f forwardedAnswer, asked []peer.NodeID) bool {
+	var wg sync.WaitGroup
+	var known atomic.Bool
+	known.Store(p.takeAsWitness(f.Answer))
+	for node := range p.cfg.Processes() {
+		if node == p.cfg.Self || slices.Contains(asked, node) {
+			continue
+		}
+		wg.Go(func() {
+			if found, err := call[bool](ctx, p.cfg, node, methodAnswer, f, callPatience); err != nil {
+				p.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
+			} else if found {
+				known.Store(true)
+			}
+		})
+	}
+	wg.Wait()
+	return known.Load()
+}
