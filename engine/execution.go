@@ -255,7 +255,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	x.decided, x.jitter, x.kept.repeats = nil, nil, nil
 	x.runEpisode(arrived)
 	upToLocal := x.pause.upToLocal
-	x.refusal, x.pause.upToLocal = "", nil
+	x.refusal, x.pause.upToLocal, x.pause.noteBytes = "", nil, 0
 	if x.err != nil {
 		return x.saveLocal(upToLocal, arrived)
 	}

@@ -77,6 +77,8 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	h.decide(&run)
 	if x.replay.active {
 		run = *x.replay.recorded[x.replay.cursor-1].Body.(*history.LocalTaskRun)
+	} else {
+		x.pause.noteBytes += len(x.decided[len(x.decided)-1].Extra)
 	}
 	h.afterLocal(task)
 	return run.Result, run.Failure
@@ -100,7 +102,7 @@ func (x *Execution) nextBeginsLocal(activity string) bool {
 func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
 	x := h.x
 	task.Uncommitted = !task.Announced && x.level >= history.EffectsLevel
-	if task.Uncommitted && task.commitsFirst {
+	if task.Uncommitted && (task.commitsFirst || x.pause.noteBytes > maxNoteBytes) {
 		return false
 	}
 	h.StopIfCodecFailed() // it may have failed to compare the input with one from before a rewind

@@ -16,7 +16,12 @@ type pause struct {
 	// committed is set if the last pause has ended in an episode in which nothing arrived. A leader asks for that
 	// only after the commit. A rewind and a fork end a pause, too, but may not be committed themselves.
 	committed bool
+	// noteBytes is the size of the notes of the local attempts in this episode.
+	noteBytes int
 }
+
+// Above maxNoteBytes, the next local activity pauses, too. Recorded inputs must not make an episode too large.
+const maxNoteBytes = 1 << 20
 
 // CommitBeforeLocal makes each attempt of the next local activity wait until all that led to it is committed.
 func (h *Handle) CommitBeforeLocal() {

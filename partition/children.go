@@ -279,7 +279,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	m := a.messageTo(r, p.Instance, p.Execution, body)
 	m.FromExecution = r.StartedAs()
 	if r.Strays != nil {
-		m.Event.Extra, r.Strays = history.Note{Strays: r.Strays.All}.Extra(), nil
+		m.Event.Extra = history.Note{Strays: r.Strays.All}.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
 }

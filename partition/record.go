@@ -118,7 +118,7 @@ type Record struct {
 	Undone history.Undone
 	// UntriedIn is the epoch of a leader that knew that the local attempt behind the pause had not begun; 0: none.
 	UntriedIn uint64
-	// Strays are what a sub-orchestration has left running so far. They stay when it continues as new.
+	// Strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
 	Strays *history.Strays
 
 	bases []payloadBase // see payloadbases.go

@@ -214,3 +214,32 @@ func TestCodeDoesNotNoticeTheCommitBeforeALocalActivity(t *testing.T) {
 		}
 	})
 }
+
+func TestRecordedLocalInputsAreSpreadOverEpisodes(t *testing.T) {
+	flow, check := reprise.NewOrchestrator[int, int]("flow"), reprise.NewActivity[string, int]("check", reprise.Local())
+	r := reprise.NewRegistry()
+	reprise.Bind(r, check, func(context.Context, string) (int, error) { return 0, nil })
+	reprise.Bind(r, flow, func(o *reprise.Orchestration, steps int) (n int, err error) {
+		for ; n < steps && err == nil; n++ {
+			_, err = check.Call(o, fmt.Sprintf("%2000d", n))
+		}
+		return n, err
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		c, episodes := start(t, r).Client(), 0
+		if _, err := client.Execute(t.Context(), c, flow, 1200, client.WithID("x")); err != nil {
+			t.Fatal(err)
+		}
+		for e, err := range c.History(t.Context(), "x", "") {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if e.Body.Kind() == history.KindOrchestratorStarted {
+				episodes++
+			}
+		}
+		if episodes != 3 {
+			t.Errorf("2.4 MB of inputs are in %d episodes, want 3", episodes)
+		}
+	})
+}

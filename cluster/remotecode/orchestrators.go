@@ -30,7 +30,13 @@ func (e *Executor) Episode(ctx context.Context, req leader.EpisodeRequest) (hist
 // ranNoLocal reports whether a host has refused an episode before the local attempt that it begins with. Code that
 // cannot go on after that attempt answers with the episode so far.
 func ranNoLocal(err error) bool {
-	return asksOthers(err) && !errors.Is(err, peer.ErrTooLong) || errors.Is(err, leader.ErrOverloaded) || errors.Is(err, peer.ErrBusy)
+	for _, refusal := range []error{leader.ErrOverloaded, peer.ErrBusy, leader.ErrNoMemory, leader.ErrSuspect, leader.ErrEndsProcess} {
+		if errors.Is(err, refusal) {
+			return true
+		}
+	}
+	_, unread := errors.AsType[*steps.ReadError](err)
+	return unread || asksOthers(err) && !errors.Is(err, peer.ErrTooLong)
 }
 
 // Query implements [leader.Executor].

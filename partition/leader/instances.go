@@ -91,6 +91,7 @@ type loadedInstance struct {
 	tooLarge string
 	// justPaused is set if no episode has started since a turn of this leader has paused.
 	justPaused bool
+	losesNote  bool // rests only until that is committed; see untried.go
 	resting    bool // waits after an episode that failed
 	retried    bool // is in runnable because it is tried again
 	// wokenIn is the queue that counts it, while it is in runnable because a timer has fired.

@@ -136,7 +136,7 @@ func (tr *trials) due() time.Duration {
 // runs reports whether it is not known yet whether the code fits. A slow episode is not waited for.
 func (t *trial) runs() bool {
 	in := t.instance
-	return in.queued && !in.inLine || in.job != nil && !in.job.slow
+	return in.queued && !in.inLine || in.losesNote || in.job != nil && !in.job.slow
 }
 
 // step ends a trial, or begins the next one.

@@ -22,11 +22,15 @@ func (ac *activities) planUntried(in *loadedInstance, kind int) error {
 	return nil
 }
 
-// noteUntried writes the note, if the instance is still paused.
+// noteUntried writes the note, unless the instance has ended or can still do without.
 func (ac *activities) noteUntried(ref InstanceRef) error {
 	in, err := ac.instances.load(ref)
 	if err != nil || in.record == nil || in.fresh || in.record.Status.Ended() {
 		return err
+	}
+	if in.inLine && !ac.handsOver() && ac.unnoted.bytes < maxUnnotedBytes/2 { // the removal would cost it the memory that it waits for
+		ac.unnoted.add(localAttemptOf(in), frontWait, ac.uptime)
+		return nil
 	}
 	return partition.RecordUntried(&ac.state, in.addr, in.record, ac.epoch)
 }
@@ -39,9 +43,9 @@ func (ep *episodes) removeUntried(in *loadedInstance) error {
 	if err := partition.RecordUntried(&ep.state, in.addr, in.record, 0); err != nil {
 		return err
 	}
-	in.resting = true
+	in.resting, in.losesNote = true, true
 	ep.whenCommitted(func() {
-		in.resting = false
+		in.resting, in.losesNote = false, false
 		ep.instances.checkIdle(in)
 		ep.instances.requestTurn(in)
 	})
