@@ -21,7 +21,8 @@ import (
 //
 // If do fails, nothing is stored, and Once returns its error. It must neither commit nor roll back. The result is
 // stored with the codec of the client. If Once fails although the change may be committed, its error wraps
-// [reprise.ErrOutcomeUnknown], so that a saga undoes the step.
+// [reprise.ErrOutcomeUnknown], so that a saga undoes the step. If the codec has a [reprise.Transient] error, Once
+// rolls back, waits for the codec, and calls do again.
 //
 // Each call in one activity needs a step name of its own. After a call has succeeded, another with its name returns
 // the same result and does not call do, even in the same attempt. So in a loop, put the item's ID into the name.
@@ -36,10 +37,11 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 		return none, reprise.NonRetryable(fmt.Errorf("outbox: the name of step %q must be text of 1 to %d bytes", step, history.MaxNameBytes))
 	}
 	var stored []byte
-	var failure error // of do
+	var result T
+	var failure, unencoded error // of do, and of the codec
 	committing, found := false, false
-	codec := codecs.Waiting(ctx, b.client.Codec())
-	err := b.inTransaction(ctx, func(tx *sql.Tx) error {
+	codec := b.client.Codec()
+	change := func(tx *sql.Tx) error {
 		// The key comes first: its lock makes other attempts wait.
 		inserted, err := tx.ExecContext(ctx, b.sql(`INSERT INTO {results} (activity, step, created) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`), key, step, b.now().UnixMilli())
 		if err != nil {
@@ -52,16 +54,26 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 		if found = n == 0; found {
 			return tx.QueryRowContext(ctx, b.sql(`SELECT result FROM {results} WHERE activity = $1 AND step = $2`), key, step).Scan(&stored)
 		}
-		var result T
 		if result, failure = do(tx); failure != nil {
 			return failure
 		}
-		if stored, err = reprise.EncodePayload(codec, what, result); err != nil {
-			return err
+		if stored, unencoded = reprise.EncodePayload(codec, what, result); unencoded != nil {
+			return unencoded
 		}
 		_, err = tx.ExecContext(ctx, b.sql(`UPDATE {results} SET result = $1 WHERE activity = $2 AND step = $3`), stored, key, step)
 		committing = err == nil
 		return err
+	}
+	err := codecs.Wait(ctx, func() error {
+		if unencoded != nil { // take no locks until the codec works
+			if _, unencoded = reprise.EncodePayload(codec, what, result); unencoded != nil {
+				return unencoded
+			}
+		}
+		if err := b.inTransaction(ctx, change); failure == nil {
+			return err
+		}
+		return nil // an error of do never waits
 	})
 	switch {
 	case failure != nil:
@@ -69,9 +81,8 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 	case err != nil && !found && (!committing || b.isRefusal(err)):
 		return none, fmt.Errorf("outbox: step %q: %w", step, err)
 	}
-	var result T
 	if err == nil {
-		result, err = reprise.DecodePayload[T](codec, what, stored)
+		result, err = reprise.DecodePayload[T](codecs.Waiting(ctx, codec), what, stored)
 	}
 	if err == nil {
 		err = b.noteStep(ctx, step)

@@ -94,3 +94,39 @@ func TestOnceWithAFailedCommit(t *testing.T) {
 		t.Errorf("a refused commit gives %v", err)
 	}
 }
+
+// hookedCodec asks a function before it encodes a number.
+type hookedCodec struct {
+	reprise.Codec
+	before func() error
+}
+
+func (c *hookedCodec) Encode(v any) ([]byte, error) {
+	if _, ok := v.(int); ok {
+		if err := c.before(); err != nil {
+			return nil, err
+		}
+	}
+	return c.Codec.Encode(v)
+}
+
+func TestOnceWaitsForTheCodecOutsideItsTransaction(t *testing.T) {
+	codec := &hookedCodec{Codec: reprise.JSON}
+	onDatabases(t, func(r rig) {
+		var calls, held, changes int
+		codec.before = func() error {
+			if calls++; calls > 6 {
+				return nil
+			}
+			held += r.box.db.Stats().InUse
+			return reprise.Transient(io.ErrUnexpectedEOF)
+		}
+		for number := range 2 {
+			ctx := reprise.ContextWithAttempt(r.Context(), reprise.AttemptInfo{Key: "k", Number: number + 1})
+			got, err := Once(ctx, r.box, "debit", func(*sql.Tx) (int, error) { changes++; return changes, nil })
+			if got != 2 || held != 3 {
+				r.Errorf("the result is %d, %v; %d calls of the codec have failed in a transaction", got, err, held)
+			}
+		}
+	}, reprise.WithCodec(codec))
+}
