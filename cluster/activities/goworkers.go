@@ -143,8 +143,8 @@ func (t *target) goRoom(group goGroup, work goWork, capacity int, now time.Time)
 // place chooses the node for an attempt, and notes in the task who is to run it there. It returns nil if none has
 // room. Call with mu held.
 func (d *Dispatcher) place(task *leader.ActivityTask) (t *target) {
-	if group := d.goGroup(userOf(task)); group != nil {
-		t, task.ForGoWorker = d.chooseInGo(group, userOf(task), task.Options)
+	if group := d.goGroup(userOf(task)); group != nil || task.Unread && d.boundInGo(task.Name) {
+		t, task.ForGoWorker = d.chooseInGo(group, userOf(task), task.Options, task.Unread)
 		task.ForWorker = task.ForGoWorker
 		return t
 	}
@@ -156,10 +156,14 @@ func (d *Dispatcher) place(task *leader.ActivityTask) (t *target) {
 }
 
 // chooseInGo returns the node, or the node of the workers, that uses the smallest part of its capacity. Among idle
-// ones, the chance of each is in proportion to its capacity. Call with mu held.
-func (d *Dispatcher) chooseInGo(group goGroup, u slots.User, options *history.TaskOptions) (best *target, workers bool) {
+// ones, the chance of each is in proportion to its capacity. After an unread input, all with room have the same
+// chance, because one that cannot read inputs is always idle. Call with mu held.
+func (d *Dispatcher) chooseInGo(group goGroup, u slots.User, options *history.TaskOptions, unread bool) (best *target, workers bool) {
 	work, now, least := goWorkOf(u, options), time.Now(), 0.0
 	consider := func(t *target, load, capacity int, itsWorkers bool) {
+		if unread {
+			load, capacity = 0, 1
+		}
 		if used := (float64(load) + rand.ExpFloat64()) / float64(capacity); best == nil || used < least {
 			best, workers, least = t, itsWorkers, used
 		}

@@ -45,6 +45,8 @@ type ActivityTask struct {
 	// Suspicion is the level of a suspect, which must run on TrialNode; see package internal/suspicion.
 	Suspicion int    `msgpack:",omitempty"`
 	TrialNode string `msgpack:"-"`
+	// Unread is set if the node or worker that last got the task could not decode its input.
+	Unread bool `msgpack:"-"`
 }
 
 // ActivityResult is how an attempt ended. Failure is nil if it succeeded.

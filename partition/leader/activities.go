@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -230,6 +231,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		Options: scheduled.Options,
 
 		Progress: scheduled.Progress,
+		Unread:   strings.HasPrefix(a.row.LastFailure, history.FailureNoKey), // it begins with the type
 	}
 	if !a.neverDispatched && a.row.Progress {
 		if task.Progress, err = partition.ReadProgress(&ac.state, a.instance.addr, a.id.TaskID); err != nil {

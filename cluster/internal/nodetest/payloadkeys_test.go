@@ -249,3 +249,24 @@ func TestDeclaredScheduleWithAnotherKey(t *testing.T) {
 		}
 	})
 }
+
+// cutOffCodec does not reach its key service.
+type cutOffCodec struct{ reprise.Codec }
+
+func (cutOffCodec) Decode([]byte, any) error { return reprise.Transient(errVault) }
+
+func TestActivityLeavesTheNodeThatCannotReadItsInput(t *testing.T) {
+	old, next := keyFiles(t)
+	for _, unable := range []reprise.Codec{old, cutOffCodec{next}} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			v := &vault{testCluster: w}
+			w.bind = func(r *reprise.Registry, _ string) { v.bindVault(r, "c") }
+			v.startWith("a", unable)
+			v.startWith("b", next)
+			v.startWith("c", next)
+			w.ready()
+			w.eventually(w.nodes["a"], "leaders are spread", spreadAsPreferred)
+			v.ends(v.order("a", next), next)
+		})
+	}
+}
