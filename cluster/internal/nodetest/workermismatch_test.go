@@ -1,0 +1,30 @@
+package nodetest
+
+import (
+	"testing"
+	"time"
+
+	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestRollbackContinuesWhatAnSDKCouldNotReplay(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		bad := w.puppet("n1", workers.Hello{})
+		bad.must(w.nodes["n1"].SetTaskHub(w.within(time.Minute), "default", &history.HubSettings{ParkNondeterministic: true}))
+		time.Sleep(3 * time.Second) // of simulated time, until all nodes know it
+		ref := w.submit(startOf("script", "s", 0))
+		bad.decide(bad.next(), taskAction(0, "renamed", "1"))
+		bad.finish(bad.next(), "1")
+		mismatch := endAction(history.Failed, "")
+		mismatch.GetCompleteOrchestration().FailureDetails = &dt.TaskFailureDetails{ErrorType: "NonDeterminismError"}
+		bad.decide(bad.next(), mismatch)
+		bad.getsNothing()
+		bad.leave()
+
+		good := w.puppet("n2", workers.Hello{})
+		good.decide(good.next(), endAction(history.Completed, "1"))
+		w.endsAs(ref, history.Completed, "1")
+	})
+}
