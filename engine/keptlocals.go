@@ -12,8 +12,9 @@ import (
 // LocalInput lets a rewind recognize the input of a local activity.
 type LocalInput interface {
 	Inputs
-	// Digest returns a text that stands for an input that is too large to be recorded, and otherwise "".
-	Digest(history.Payload) string
+	// Digest returns what stands for an input that is too large to be recorded, and how to compare that. It returns
+	// nil for other inputs.
+	Digest(history.Payload) (history.Payload, Inputs)
 }
 
 // localCall is what the attempts of a local activity share.
@@ -70,17 +71,19 @@ func (h *Handle) findLocal(task *LocalTask) *keptDecision {
 	if d := find(task.call.name, nil, nil); d != nil || task.Attempt > 1 {
 		return d
 	}
-	input, digest := task.recordedInput()
-	return find(digest, input, task.Compare)
+	return find(task.recordedInput())
 }
 
-func (t *LocalTask) recordedInput() (input history.Payload, digest string) {
+// digestName says in a note that its input is a digest. It is stored.
+const digestName = "sha256"
+
+func (t *LocalTask) recordedInput() (digest string, input history.Payload, _ Inputs) {
 	if t.Compare != nil {
-		if digest := t.Compare.Digest(t.Input); digest != "" {
-			return nil, digest
+		if sum, inputs := t.Compare.Digest(t.Input); sum != nil {
+			return digestName, sum, inputs
 		}
 	}
-	return t.Input, ""
+	return "", t.Input, t.Compare
 }
 
 // endLocal returns the note for the decision that records an attempt, and uses up what was kept for it.
@@ -97,7 +100,7 @@ func (x *Execution) endLocal(id int32, run *history.LocalTaskRun) *history.Local
 	}
 	note := &history.LocalNote{SinceFirst: id - task.ID, Settled: task.call.settled != nil}
 	if task.Attempt == 1 {
-		note.Input, note.Digest = task.recordedInput()
+		note.Digest, note.Input, _ = task.recordedInput()
 	}
 	if task.Key != task.call.name {
 		note.Key = task.Key
