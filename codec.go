@@ -39,7 +39,7 @@ type jsonCodec struct{}
 func (jsonCodec) Encode(v any) ([]byte, error) {
 	data, err := json.Marshal(v)
 	if err == nil && oneof.IsSet(reflect.ValueOf(v)) {
-		data = append(data, oneofMark...)
+		data = append(data, oneof.Mark...)
 	}
 	return data, err
 }
@@ -178,12 +178,7 @@ func DecodePayload[T any](c Codec, what string, p history.Payload) (T, error) {
 			return *new(T), &PayloadError{what, fmt.Errorf("decode %T: %w", *v, err)}
 		}
 	default:
-		s := codecs.Of(c)
-		err := s.DecodeNamed(what, p, v)
-		if err == nil {
-			err = replayedError(s, p, reflect.TypeFor[T]())
-		}
-		if err != nil {
+		if err := decodeValue(codecs.Of(c), what, p, v); err != nil {
 			return *new(T), &PayloadError{what, fmt.Errorf("decode %T: %w", *new(T), err)}
 		}
 	}

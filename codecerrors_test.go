@@ -1,8 +1,10 @@
 package reprise_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -184,6 +186,31 @@ func TestOneofsInOlderHistories(t *testing.T) {
 	wantEnd(t, r, past, old, "0", "reprise.decodes-oneofs")
 }
 
+// prefixCodec wraps what another codec encodes.
+type prefixCodec struct{ reprise.Codec }
+
+func (c prefixCodec) Decode(data []byte, v any) error { return c.Codec.Decode(data[len("v1:"):], v) }
+
+// fixedCodec decodes nothing, and returns its error.
+type fixedCodec struct {
+	reprise.Codec
+	err error
+}
+
+func (c *fixedCodec) Decode([]byte, any) error { return c.err }
+
+func TestOneofsInOlderHistoriesOfACustomCodec(t *testing.T) {
+	type message = *durabletask.PurgeInstancesRequest
+	const text = `v1:{"Request":{"InstanceId":"a"}}`
+	codec, old, fresh := reprise.WithCodec(prefixCodec{reprise.JSON}), numberIs(text), numberIs(text+"\t")
+	past, _ := advance(countsErrors[struct{}](codec), 0, nil, startOfTest, old)
+	wantEnd(t, countsErrors[message](codec), past, fresh, "1", "reprise.codec-errors-are-recorded-from-here")
+	withoutJSON := reprise.WithCodec(&fixedCodec{Codec: reprise.JSON})
+	wantEnd(t, countsErrors[message](withoutJSON), past, old, "0", "reprise.codec-errors-are-recorded")
+	past, _ = advance(countsErrors[struct{}](codec), 0, nil, startOfTest, fresh)
+	wantEnd(t, countsErrors[message](codec), past, old, "0", "reprise.decodes-oneofs", "reprise.codec-errors-are-recorded")
+}
+
 // A new release may read its results in another order.
 func TestCodecErrorStaysWithItsPayload(t *testing.T) {
 	codec := new(spellCodec)
@@ -243,5 +270,44 @@ func TestOrchestratorFindsTheErrorsOfItsCodec(t *testing.T) {
 	codec.lenient = true
 	if _, err := advance(r, history.EffectsLevel, past); !errors.As(err, new(*codecs.Error)) {
 		t.Errorf("the replay has gone on without the error that the code had found: %v", err)
+	}
+}
+
+type serviceError struct {
+	Status  int
+	Again   bool
+	Request string
+}
+
+func (e *serviceError) Error() string { return fmt.Sprint("status ", e.Status) }
+
+func TestReplayGoesOnAfterAnOutageThatTheCodeHasInspected(t *testing.T) {
+	codec := &fixedCodec{Codec: reprise.JSON}
+	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+		_, err := number.Await(o)
+		refused, _ := errors.AsType[*serviceError](err)
+		unreachable := errors.As(err, new(*url.Error))
+		_, err = reprise.NewEvent[reprise.Raw]("number").Await(o)
+		return []any{refused, unreachable}, err
+	}, reprise.WithCodec(codec))()
+	during := func(outage error) ([]history.Event, error) {
+		codec.err = outage
+		return advance(r, history.EffectsLevel, nil, startOfTest, numberIs("1"))
+	}
+
+	past, _ := during(&serviceError{Status: 503, Again: true})
+	for _, codec.err = range []error{nil, &serviceError{Status: 429}} {
+		wantEnd(t, r, past, numberIs("2"), `[{"Status":503,"Again":true,"Request":""},false]`, patchesIn(past)...)
+	}
+	const stored = " eyJTdGF0dXMiOjUwMywiQWdhaW4iOnRydWUsIlJlcXVlc3QiOiIifQ"
+	if note := patchesIn(past)[2]; !strings.HasSuffix(note, stored) {
+		t.Errorf("the value is stored as %q", note)
+	}
+	past, _ = during(&serviceError{Status: 400, Request: "secret"})
+	if note := patchesIn(past)[2]; len(strings.Fields(note)) != 2 {
+		t.Errorf("%q tells more than the text of the error", note)
+	}
+	if _, err := during(&url.Error{Op: "Post", Err: context.DeadlineExceeded}); !errors.As(err, new(*codecs.Error)) {
+		t.Errorf("the code has decided on an error of the network that no replay gets: %v", err)
 	}
 }

@@ -94,7 +94,7 @@ func (e *RemoteError) decodeCoded(t reflect.Type) (_ reflect.Value, ok bool) {
 // decodeFields reports whether it has decoded the failure's data into the value that p points to.
 func (e *RemoteError) decodeFields(p reflect.Value) bool {
 	s := codecs.Of(e.codec)
-	return s.DecodeFields(e.failure, p.Interface()) == nil && earlierError(s, e.failure.Data, p.Type().Elem()) == nil
+	return withoutOldOneofs(s, p.Interface(), func() error { return s.DecodeFields(e.failure, p.Interface()) }) == nil
 }
 
 // mirrors has the results of [mirrorOf].

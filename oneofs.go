@@ -1,45 +1,39 @@
 package reprise
 
 import (
-	"bytes"
-	"encoding/json"
 	"reflect"
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
-	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/oneof"
 )
 
 // Release 0.4 could encode a protobuf oneof, but not decode it. An orchestrator that got this error must get it again
 // on replay.
 
-// oneofMark follows JSON in which a oneof has a case, and says that it is newer than that. Readers of JSON skip it. A
-// patch for all such values would not do: a release of the user's code that lacks the oneof would not record it.
-const oneofMark = "\t"
-
-// decodesOneofs is the patch that an execution records when its code first gets a oneof without the mark.
+// decodesOneofs is the patch that an execution records when its code first gets a oneof without [oneof.Mark]. A patch
+// for all oneofs would not do: a release of the user's code that lacks the oneof would not record it.
 const decodesOneofs = "reprise.decodes-oneofs"
 
-// earlierError returns the error that an orchestrator of release 0.4 may have got for a payload that now decodes as a t.
-func earlierError(s codecs.Scope, p history.Payload, t reflect.Type) error {
-	if s.Execution == nil || s.Custom || !oneof.In(t) {
-		return nil
+// decodeValue decodes p into the zero value that v points to, as the execution did in its first run.
+func decodeValue(s codecs.Scope, what string, p history.Payload, v any) error {
+	decode := func() error { return s.DecodeNamed(what, p, v) }
+	h, ok := s.Execution.(*engine.Handle)
+	if !ok || !oneof.In(reflect.TypeOf(v)) {
+		return decode()
 	}
-	keys, _ := envelope.Split(s.Codec)
-	plain, err := keys.Open(p)
-	if err != nil || len(plain) == 0 || bytes.HasSuffix(plain, []byte(oneofMark)) {
+	old := false
+	err := oneof.Guard(v, func() bool { old = true; return true }, decode)
+	if err != nil || !old || !h.MayDecide() || h.Patched(decodesOneofs) {
 		return err
 	}
-	return json.Unmarshal(plain, reflect.New(t).Interface())
+	reflect.ValueOf(v).Elem().SetZero()
+	return withoutOldOneofs(s, v, decode) // a codec that wraps JSON may change the error, or recover from it
 }
 
-// replayedError returns the [earlierError] if the execution has seen it.
-func replayedError(s codecs.Scope, p history.Payload, t reflect.Type) error {
-	err := earlierError(s, p, t)
-	if h, _ := s.Execution.(*engine.Handle); err == nil || !h.MayDecide() || h.Patched(decodesOneofs) {
-		return nil
-	}
-	return err
+// withoutOldOneofs calls decode. In an orchestrator, [JSON] then refuses a oneof for v that release 0.4 has encoded.
+func withoutOldOneofs(s codecs.Scope, v any, decode func() error) error {
+	inOrchestrator := s.Execution != nil
+	return oneof.Guard(v, func() bool { return !inOrchestrator }, decode)
 }

@@ -120,13 +120,13 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 		same, unreadable = group.find(inputs, input, id, fits)
 	}
 	if unreadable != nil {
-		x.fail(&history.NondeterminismError{
+		x.fail(x.codec.Doubt(&history.NondeterminismError{
 			EventIndex: x.historyEvents,
 			Recorded: fmt.Sprintf("%q was done before the rewind, with an input that the codec cannot decode (%s); give the codec its old key, or the step a new name",
 				intent.Name, history.Shorten(unreadable.problem.Error(), 200)),
 			Decided: history.Describe(history.Event{ID: x.nextID, Body: body}),
 			Site:    cmp.Or(callSite(), endOfProgram),
-		})
+		}))
 		x.blockForever()
 	}
 	return same

@@ -1,7 +1,9 @@
 package reprisetest_test
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/reprisetest"
 )
@@ -350,6 +353,86 @@ func TestLocalStepRunsOnceWhileItsTurnWaits(t *testing.T) {
 			return reprise.Step(o, &saga, pay, reprise.NewActivity[string, string]("refund"), in).Await(o)
 		})
 		if got, err := client.Execute(t.Context(), start(t, r).Client(), order, ""); got != "receipt" || paid.Load() != 1 {
+			t.Errorf("%d payments give %q, %v", paid.Load(), got, err)
+		}
+	})
+}
+
+// A rewind cannot compare inputs for a while, and the codec does not mark its errors.
+func TestRewindGoesOnAfterAnUnmarkedOutage(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		order, pay := reprise.NewOrchestrator[int, int]("order"), reprise.NewActivity[int, int]("pay")
+		var repaired, down atomic.Bool
+		r := reprise.NewRegistry(reprise.WithCodec(&serviceCodec{func(call string) error {
+			if down.Load() && call == "decode 2" {
+				return errNoService
+			}
+			return nil
+		}}))
+		reprise.Bind(r, pay, func(_ context.Context, n int) (int, error) {
+			if n == 1 && !repaired.Load() {
+				return 0, new(cardRefused)
+			}
+			return 10 * n, nil
+		})
+		reprise.Bind(r, order, func(o *reprise.Orchestration, _ int) (int, error) {
+			n, first := pay.Call(o, 1)
+			n, second := pay.Call(o, n+2)
+			return n, errors.Join(first, second)
+		})
+		c := start(t, r).Client()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := client.Execute(ctx, c, order, 0, client.WithID("a")); err == nil {
+			t.Fatal("it has not failed")
+		}
+		repaired.Store(true)
+		down.Store(true)
+		if err := c.Rewind(ctx, "a", ""); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		down.Store(false)
+		if got, err := client.Attach(c, order, "a").Result(ctx); got != 120 {
+			t.Errorf("got %d, %v", got, err)
+		}
+	})
+}
+
+func TestHashOfALocalInputIsEncrypted(t *testing.T) {
+	codec, err := encryption.FromText("encrypt AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		order, pay := reprise.NewOrchestrator[int, string]("order"), reprise.NewActivity[string, string]("pay", reprise.Local())
+		r, padding := reprise.NewRegistry(reprise.WithCodec(codec)), strings.Repeat(" ", 70<<10)
+		var paid atomic.Int32
+		var repaired atomic.Bool
+		reprise.Bind(r, pay, func(_ context.Context, in string) (string, error) { paid.Add(1); return in[:1], nil })
+		reprise.Bind(r, order, func(o *reprise.Orchestration, _ int) (string, error) {
+			first, failed := "", errNoService
+			if repaired.Load() {
+				first, failed = pay.Call(o, "b"+padding)
+			}
+			second, err := pay.Call(o, "a"+padding)
+			return first + second, errors.Join(failed, err)
+		})
+		ctx, c := t.Context(), startInNode(t, r).Client()
+		if _, err := client.Execute(ctx, c, order, 0, client.WithID("a")); err == nil {
+			t.Fatal("it has not failed")
+		}
+		guess := sha256.Sum256([]byte(`"a` + padding + `"`))
+		for e, err := range c.History(ctx, "a", "") {
+			if err != nil || len(e.Extra) > 1000 || bytes.Contains(e.Extra, guess[:8]) || bytes.Contains(e.Extra, fmt.Appendf(nil, "%x", guess[:8])) {
+				t.Errorf("the history has %.200q, %v", e.Extra, err)
+			}
+		}
+		repaired.Store(true)
+		if err := c.Rewind(ctx, "a", ""); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := client.Attach(c, order, "a").Result(ctx); got != "ba" || paid.Load() != 2 {
 			t.Errorf("%d payments give %q, %v", paid.Load(), got, err)
 		}
 	})

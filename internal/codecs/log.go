@@ -109,6 +109,15 @@ func (l *Log) Blame(err error) error {
 	return err
 }
 
+// Doubt is for a mismatch that an error of the codec has caused. If the codec may recover, the execution waits for
+// that, and not for another program.
+func (l *Log) Doubt(differs *history.NondeterminismError) error {
+	if !l.strict.Load() {
+		return differs
+	}
+	return &Error{Reason: differs.Recorded, Differs: differs}
+}
+
 // callKey names a call. The zero value stands for one whose errors need no note.
 type callKey struct {
 	site   uint32

@@ -23,6 +23,7 @@ const (
 	sharedKey = "as-"
 	panicMark = "panic"
 	// foundKey begins the key of a note without a text. It says that the code has found something in a [seenError].
+	// Its mark, if it has one, is from [recordValue].
 	foundKey = "found-"
 )
 

@@ -3,8 +3,10 @@ package codecs
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/guard"
 )
 
@@ -53,30 +55,50 @@ func (e *seenError) Error() string { return e.text }
 
 func (e *seenError) Is(target error) bool {
 	mark := markOf(target)
-	return slices.Contains(e.marks, mark) || e.finds(mark, errors.Is(e.original, target))
+	return slices.Contains(e.marks, mark) || e.finds(mark, errors.Is(e.original, target), "") != nil
 }
 
-// As lets the execution wait if the first run has found a value that the replay lacks.
+// As lets the execution wait if the first run has found a value that the replay lacks. An error of the network will
+// not come again, so there the first run waits instead.
 func (e *seenError) As(target any) bool {
-	wanted, now := fmt.Sprintf("%T", target)[len("*"):], errors.As(e.original, target)
-	found := e.finds(wanted, now)
-	if found && !now {
+	wanted, now, value := fmt.Sprintf("%T", target)[len("*"):], errors.As(e.original, target), ""
+	if now {
+		value = recordValue(target, e.text)
+	}
+	switch found := e.finds(wanted, now, value); {
+	case found == nil:
+		return false
+	case len(found.marks) > 0 && (found.marks[0] == value || restoreValue(found.marks[0], target)):
+		return true
+	case !now:
 		e.log.fail(&Error{Reason: fmt.Sprintf("errors.As has found a %s in the codec's error %q, and the codec does not return that again; "+
 			"use errors.Is there, or errors.As with *reprise.PayloadError", wanted, e.text)})
+	case isOfNetwork(e.original):
+		e.log.fail(&Error{Reason: "the codec cannot reach its service: " + e.text, Transient: true})
 	}
-	return found && now
+	return now
 }
 
-// finds returns the answer of the first run to a search in the error. now is that of the original.
-func (e *seenError) finds(wanted string, now bool) bool {
+func isOfNetwork(err error) bool {
+	timed, ok := errors.AsType[net.Error](err)
+	return ok && timed.Timeout() || errors.As(err, new(*net.OpError))
+}
+
+// finds returns the note of the first run's search in the error, or nil if that has found nothing. now is the answer
+// of the original, and value what it has found.
+func (e *seenError) finds(wanted string, now bool, value string) *notedError {
 	l, key := e.log, foundKey+digest(e.key+e.text+wanted)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mode == Replaying || l.noted[key] != nil {
-		return l.noted[key] != nil
+	if l.mode == Replaying || l.noted[key] != nil || !now {
+		return l.noted[key]
 	}
-	if now && l.mode == Recording {
-		l.add(errorNote + key)
+	note := errorNote + key
+	if value != "" && len(note)+len(value) < history.MaxPatchNameBytes {
+		note += " " + value
 	}
-	return now
+	if l.mode == Recording {
+		l.add(note)
+	}
+	return parseNote(note)
 }

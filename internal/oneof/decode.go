@@ -12,7 +12,7 @@ import (
 func Unmarshal(data []byte, v any, plain func([]byte, any) error) error {
 	err := plain(data, v)
 	p := reflect.ValueOf(v)
-	if err == nil || p.Kind() != reflect.Pointer || p.IsNil() || !In(p.Type()) || !json.Valid(data) { // Valid bounds the depth
+	if err == nil || p.Kind() != reflect.Pointer || p.IsNil() || !In(p.Type()) || !json.Valid(data) || !allowed(data, v) { // Valid bounds the depth
 		return err
 	}
 	p.Elem().SetZero()
