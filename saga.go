@@ -27,6 +27,9 @@ type Saga struct {
 	// Grace limits the wait for a step whose function runs on after a cancellation or a timeout; see [AwaitEnd].
 	// 0 means [DefaultGrace]. Set it before the first step.
 	Grace time.Duration
+	// OwnKeys says that steps give services a key of their own, such as the order number, and not [AttemptInfo].Key.
+	// A rewind or a fork then refuses to redo them: the service would take that for a duplicate, and do nothing.
+	OwnKeys bool
 
 	steps []sagaStep
 	// panics is the number of panics that were in progress at the first step. If there are
@@ -222,7 +225,7 @@ func (o *Orchestration) succeeds(err *error) bool {
 
 func (s *Saga) compensate(o *Orchestration) error {
 	steps, undoing := s.steps, o.h.BeginUndo()
-	s.steps = nil
+	s.steps, undoing.OwnKeys = nil, s.OwnKeys
 	var futures []*future
 	for _, step := range steps {
 		if f := step.future; f != nil {

@@ -204,3 +204,13 @@ func (c comparison) each(a, b reflect.Value, n int, part func(reflect.Value, int
 	}
 	return true
 }
+
+// Plain returns an input without the encryption of package encryption.
+func (c inputsOf[In]) Plain(p history.Payload) history.Payload {
+	if keys, _ := envelope.Split(c.codec); keys != nil && p.Encrypted() {
+		if plain, err := keys.Open(p); err == nil { // or it is a raw input that somebody else has encrypted
+			return plain
+		}
+	}
+	return p
+}

@@ -40,7 +40,7 @@ func (c *Client) RewindWith(ctx context.Context, id history.InstanceID, o Rewind
 // checkRedo fails if the node is of a release that would ignore the choice, and keep the undone steps. Such a node
 // refuses the preview.
 func (c *Client) checkRedo(ctx context.Context, id history.InstanceID, choice history.Undone) (err error) {
-	if choice == history.RedoUndone {
+	if choice.Choice() == history.RedoUndone {
 		_, err = c.Preview(ctx, id, Change{Action: history.Rewind, Undone: choice})
 	}
 	return err

@@ -64,7 +64,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
 	}
 	var point partition.ForkPoint
-	checks, unchecked := req.Undone != history.KeepUndone, false
+	checks, unchecked := req.Undone.Choice() != history.KeepUndone, false
 	switch in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run}); {
 	case err != nil:
 		return 0, err

@@ -36,7 +36,7 @@ func (n *Node) checkChoice(ctx context.Context, choice history.Undone) error {
 	if err := choice.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if err := n.router.AwaitLayout(ctx); err != nil || choice != history.RedoUndone {
+	if err := n.router.AwaitLayout(ctx); err != nil || choice.Choice() != history.RedoUndone {
 		return err
 	}
 	return n.layouts.NeedsLevel(layout.EffectsLevel, "redoing undone steps")
@@ -55,18 +55,26 @@ func (n *Node) rewindSource() preview.Source {
 }
 
 // undoneAbove implements [preview.Source].UndoneAbove.
-func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) ([]history.UndoneStep, error) {
+func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) (_ []history.UndoneStep, clause string, _ error) {
 	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		return nil, nil
+		return nil, "", nil
 	}
+	const (
+		rewindIt = "; rewind that orchestration, or restore the effects by hand and use --undone keep"
+		gone     = "whose history is gone, so a saga may have undone steps; check the effects by hand and use --undone keep"
+	)
 	for range history.MaxDepth {
 		if child.Parent == nil || child.Parent.Instance.IsEntity() {
 			break
 		}
 		ref := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}
 		parent, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
+		unknown := []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}
 		if errors.Is(err, leader.ErrNotFound) {
-			break
+			if child.OnWorker { // the SDKs have no sagas
+				break
+			}
+			return unknown, gone, nil
 		}
 		saga := &partition.ParentSaga{Child: child.Ref.ID}
 		if err == nil && !parent.OnWorker {
@@ -83,17 +91,21 @@ func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) ([]histor
 		case errors.Is(err, leader.ErrNotFound):
 			continue // it was rewound or purged meanwhile
 		case err != nil:
-			return nil, fmt.Errorf("read its parent %q: %w", ref.ID, err)
+			return nil, "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
 		case saga.IsUndo():
-			return nil, nil
+			return nil, "", nil
 		case len(undone) > 0:
-			return undone, nil
+			return undone, "whose saga has undone " + history.UndoneText(undone) + rewindIt, nil
 		case !known:
-			return []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}, nil
+			return unknown, "whose saga has undone " + preview.UnknownSteps + rewindIt, nil
+		case !parent.OnWorker && !saga.KnowsChild():
+			return unknown, gone, nil
+		case !parent.Status.Ended() && saga.MayUndo() && child.Status != history.Completed:
+			return unknown, "whose saga may still undo steps; wait for its end, or use --undone keep", nil
 		}
 		child = parent
 	}
-	return nil, nil
+	return nil, "", nil
 }
 
 // mayHaveUndone reports whether a status is one with which sagas end after their undo steps.

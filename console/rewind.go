@@ -12,7 +12,7 @@ var undoneChoices = []struct {
 	choice       history.Undone
 	verb, effect string
 }{
-	{history.RedoUndone, "Rewind and redo undone steps", "These steps run again, under new keys."},
+	{history.RedoUndone, "Rewind and redo undone steps", "These steps run again, under new keys. A service that goes by the order number ignores them."},
 	{history.KeepUndone, "Rewind and keep undone steps", "These steps do not run again. Restore their effects by hand first."},
 }
 
@@ -20,7 +20,7 @@ var undoneChoices = []struct {
 func (p *plan) offerUndone(v *visit, chosen history.Undone) (effect string) {
 	effect = "Choose below what happens to these steps."
 	for _, c := range undoneChoices {
-		if c.choice == chosen {
+		if c.choice == chosen.Choice() {
 			p.Verb, p.Danger, effect = c.verb, true, c.effect
 		} else {
 			p.Choices = append(p.Choices, link{c.verb, v.With("undone", string(c.choice))})

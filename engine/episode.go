@@ -12,6 +12,7 @@ import (
 func (x *Execution) runEpisode(arrived []history.Event) {
 	x.applied, x.tracedEvents, x.denied = 0, nil, nil
 	x.childIDs.noteRewinds(arrived)
+	x.noteRewoundTimes(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
 	if x.pause.active {

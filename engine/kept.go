@@ -39,12 +39,14 @@ type keptDecisions struct {
 	inputs Inputs
 	// repeats are those of this episode.
 	repeats []history.Repeat
+	times   clockTimes
 }
 
 // keptGroup has the kept decisions that may be the same as a new one, oldest first.
 type keptGroup struct {
 	all    []*keptDecision
 	byType map[any]*keptIndex
+	acted  *keptGroup // nil until it is needed
 }
 
 // keptIndex has the decisions of a group by the hashes of their inputs, so that each is decoded once.
@@ -118,6 +120,9 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 	same, unreadable := group.find(sameBytes{}, input, id, fits)
 	if same == nil && inputs != nil {
 		same, unreadable = group.find(inputs, input, id, fits)
+	}
+	if same == nil && unreadable == nil && len(x.kept.times) > 0 {
+		same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits)
 	}
 	if unreadable != nil {
 		x.fail(x.codec.Doubt(&history.NondeterminismError{

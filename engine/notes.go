@@ -26,6 +26,7 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
+	inSaga       bool // a saga has begun a step
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -38,6 +39,7 @@ const maxMissingBytes = 2 << 20
 func (h *Handle) ReadClock() time.Time {
 	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
 		n.clockReads = append(n.clockReads, h.x.nextID)
+		h.x.kept.times.add(h.x.now)
 	}
 	return h.x.now
 }
@@ -47,22 +49,28 @@ func (h *Handle) Do(start func()) *SagaStep {
 	h.checkUse("start something")
 	step := &SagaStep{earlierReads: h.x.notes.earlierReads}
 	h.x.with(purpose{step, h.x.current.purpose.undoes}, start)
+	h.x.notes.inSaga = true
 	return step
 }
 
 // Undoing is one run of a saga's undo steps.
 type Undoing struct {
+	// OwnKeys goes into the notes; see [history.UndoNote].
+	OwnKeys bool
+
 	x          *Execution
 	since      int32
 	afterPanic bool
 }
 
 // BeginUndo is called when a saga knows that it must undo its steps.
-func (h *Handle) BeginUndo() Undoing { return Undoing{h.x, h.x.nextID, isPanicking()} }
+func (h *Handle) BeginUndo() Undoing {
+	return Undoing{x: h.x, since: h.x.nextID, afterPanic: isPanicking()}
+}
 
 // Undo calls undo, and notes what its decisions undo. step is nil if that is not known.
 func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
-	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since, DatedFrom: u.x.nextID, AfterPanic: u.afterPanic}
+	note := &history.UndoNote{Step: history.Shorten(what, 200), Since: u.since, DatedFrom: u.x.nextID, AfterPanic: u.afterPanic, OwnKeys: u.OwnKeys}
 	if step != nil {
 		note.Tries = step.tries
 		if reads := u.x.notes.clockReads[step.earlierReads:]; len(reads) > 0 {
@@ -97,7 +105,8 @@ func (x *Execution) annotate(e *history.Event) {
 	if p.does != nil {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
-	if p.undoes == nil && !local {
+	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
+	if p.undoes == nil && !local && !inSaga {
 		return
 	}
 	if x.replay.active {
@@ -107,7 +116,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga}, maxMissingBytes
 	if local {
 		note.Local = x.endLocal(e.ID, run)
 	}

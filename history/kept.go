@@ -54,7 +54,7 @@ type KeptDecision struct {
 	// Key and Outcome are set for a local activity: its [TaskKey], and its encoded [LocalTaskRun] if it is done.
 	Key     string `msgpack:",omitempty"`
 	Outcome []byte `msgpack:",omitempty"`
-	// Unclear says that it may have acted under Key.
+	// Unclear says that it may have acted, although it is not done.
 	Unclear bool `msgpack:",omitempty"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
 )
@@ -20,6 +21,8 @@ type Note struct {
 	Local *LocalNote
 	// Strays is set on the outcome of a sub-orchestration.
 	Strays []Stray
+	// InSaga is set on the start of a child if a saga has begun a step before.
+	InSaga bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -28,6 +31,19 @@ type Note struct {
 	// between them. MoreRemoved counts those for which there was no room.
 	Removed     []RemovedStep
 	MoreRemoved int
+	// Times are those of the episodes that this rewind and earlier ones have removed, up to [MaxRewoundTimes].
+	Times []EpisodeTime
+}
+
+// MaxRewoundTimes bounds [Note].Times.
+const MaxRewoundTimes = 10_000
+
+// EpisodeTime is the time that the code has had in an episode.
+type EpisodeTime struct{ time.Time }
+
+func (t *EpisodeTime) fields(c *pack.Codec) {
+	c.Array(1)
+	c.Time(&t.Time)
 }
 
 // UndoNote says what a decision undoes.
@@ -41,6 +57,8 @@ type UndoNote struct {
 	DatedFrom int32
 	// AfterPanic is true if the saga undoes its steps because of a panic.
 	AfterPanic bool
+	// OwnKeys is that of the saga: the step cannot be redone.
+	OwnKeys bool
 }
 
 // LocalNote says to which call an attempt of a local activity belongs.
@@ -100,7 +118,7 @@ func (e Event) Note() (n Note, err error) {
 
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
-	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0))
+	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -114,14 +132,17 @@ func (n *Note) fields(c *pack.Codec) {
 	list(c, &n.Removed)
 	pack.Number(c, &n.MoreRemoved)
 	list(c, &n.Strays)
+	list(c, &n.Times)
+	c.Bool(&n.InSaga)
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {
-	c.Array(5)
+	c.Array(6)
 	pack.Text(c, &u.Step)
 	pack.Number(c, &u.Since)
 	pack.Number(c, &u.DatedFrom)
 	c.Bool(&u.AfterPanic)
+	c.Bool(&u.OwnKeys)
 	if c.W != nil {
 		c.W.Array(len(u.Tries))
 		for _, id := range u.Tries {

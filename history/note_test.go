@@ -4,13 +4,14 @@ import (
 	"encoding/hex"
 	"reflect"
 	"testing"
+	"time"
 )
 
 func fullNote() Note {
 	return Note{
-		Undo: &UndoNote{Step: "pay", Tries: []int32{1, 3}, Since: 5, DatedFrom: 4, AfterPanic: true}, Undone: RedoUndone, MoreRemoved: 2,
+		Undo: &UndoNote{Step: "pay", Tries: []int32{1, 3}, Since: 5, DatedFrom: 4, AfterPanic: true, OwnKeys: true}, Undone: RedoUndone, MoreRemoved: 2,
 		Local:  &LocalNote{SinceFirst: 1, Input: Payload(`1`), Digest: "d", Key: "e/1", Settled: true},
-		Strays: []Stray{{Instance: "child", Age: 5}},
+		Strays: []Stray{{Instance: "child", Age: 5}}, Times: []EpisodeTime{{time.Unix(0, 7).UTC()}}, InSaga: true,
 		Removed: []RemovedStep{
 			{Event: Event{ID: 5, Body: &TaskScheduled{Name: "t"}}, Outcome: &Event{ID: NoID, Body: &TaskCompleted{TaskID: 5}}, Undoes: "pay"},
 			{Event: Event{ID: 6, Body: &LocalTaskRun{Name: "l"}}},
@@ -19,7 +20,7 @@ func fullNote() Note {
 }
 
 func TestGoldenNote(t *testing.T) {
-	const stored = "a2bb185e01009695a37061790504c39201039501c40131a164a3652f31c3a47265646f9292a3706179c41a0100919295060500c097a174a0c0c000a0909507ff00c09205c092a0c40f0100919195480600c094a16c00c0c0029192a56368696c6405"
+	const stored = "a2bb186301009896a37061790504c3c39201039501c40131a164a3652f31c3a47265646f9292a3706179c41a0100919295060500c097a174a0c0c000a0909507ff00c09205c092a0c40f0100919195480600c094a16c00c0c0029192a56368696c6405919107c3"
 	e := Event{Extra: fullNote().Extra()}
 	if got := hex.EncodeToString(e.Extra); got != stored {
 		t.Errorf("the stored form has changed: %s", got)

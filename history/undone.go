@@ -1,6 +1,9 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Undone says what a rewind or a fork does if it would rely on a step that a saga has undone. With the zero value,
 // it is refused. The names are stored.
@@ -13,9 +16,21 @@ const (
 	KeepUndone Undone = "keep"
 )
 
+const withRepeats = "+repeats"
+
+// AllowRepeats returns the choice, which may be empty, for a rewind that is not refused because a step might act twice.
+// It sends calls of entities again whose answers are missing, and a redo may change the inputs of other steps.
+func (u Undone) AllowRepeats() Undone { return u.Choice() + withRepeats }
+
+// AllowsRepeats reports whether u comes from [Undone.AllowRepeats].
+func (u Undone) AllowsRepeats() bool { return u != u.Choice() }
+
+// Choice returns u as it was before [Undone.AllowRepeats].
+func (u Undone) Choice() Undone { return Undone(strings.TrimSuffix(string(u), withRepeats)) }
+
 // Validate reports an unknown choice.
 func (u Undone) Validate() error {
-	if u != "" && u != RedoUndone && u != KeepUndone {
+	if u = u.Choice(); u != "" && u != RedoUndone && u != KeepUndone {
 		return fmt.Errorf("there is no choice %q for undone steps; use %s or %s", Shorten(string(u), 100), RedoUndone, KeepUndone)
 	}
 	return nil

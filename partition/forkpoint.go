@@ -75,7 +75,7 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 		if step == nil || step.endedIn() >= f.copied {
 			continue // the fork does it itself
 		}
-		if undone = append(undone, u); choice == history.RedoUndone {
+		if undone = append(undone, u); choice.Choice() == history.RedoUndone {
 			if cut = min(cut, step.endedIn()); step.Body.Kind() == history.KindEntityOperationCalled {
 				cut = min(cut, step.row) // a fork cannot wait for an entity
 			}

@@ -26,9 +26,31 @@ func KeepLateReply(s Store, a Address, r *Record, m *InboxMessage) error {
 	return writeRecord(s, a, r)
 }
 
+// KeepEarlierReply is [KeepLateReply] for a call of an execution that was rewound since. The row names the call, because
+// another one may have its ID by now.
+func KeepEarlierReply(s Store, a Address, r *Record, m *InboxMessage, caller history.ExecutionID) error {
+	id, _ := history.OutcomeOf(m.Event.Body)
+	key := keptKey(a.keptPrefix(lateGroup), id)
+	if there, err := readKept(s, key); err != nil || there != nil || !r.hasRoomFor(m) {
+		return err
+	}
+	if err := RestorePayload(s, a, m); err != nil {
+		return err
+	}
+	k := kept{Outcome: history.EncodeEvents([]history.Event{m.Event}), TaskKey: history.TaskKey(caller, id)}
+	if err := keep(s, r, key, k, rowBytes); err != nil {
+		return err
+	}
+	return writeRecord(s, a, r)
+}
+
+func (r *Record) hasRoomFor(reply *InboxMessage) bool {
+	size := int64(reply.PayloadBytes() + history.FailureIn(reply.Event.Body).Bytes())
+	return r.Listing != NotListed && r.Events <= maxPastEvents && size <= lateReplyBytes/(r.Kept+1)
+}
+
 func keepReply(s Store, a Address, r *Record, m *InboxMessage, inline int) error {
-	size := int64(m.PayloadBytes() + history.FailureIn(m.Event.Body).Bytes())
-	if r.Listing == NotListed || r.Events > maxPastEvents || size > lateReplyBytes/(r.Kept+1) {
+	if !r.hasRoomFor(m) {
 		return nil
 	}
 	if err := RestorePayload(s, a, m); err != nil {
@@ -52,16 +74,9 @@ func keepCanceledReply(s Store, a Address, r *Record, taskID int32, t Turn, fx *
 	return nil
 }
 
-// refuseUnanswered refuses to send a call again whose reply is missing. If the end has no note, an earlier release
-// may have dropped the reply, so the operator can insist.
-func (w *rewinding) refuseUnanswered(choice history.Undone) error {
-	advice := "try again when the entity has answered; if it has, the answer was not kept: restart the instance"
-	if !w.past.hasAllNotes() {
-		if choice == history.KeepUndone {
-			return nil
-		}
-		advice += ", or use --undone keep to send the call again"
-	}
+// refuseUnanswered refuses to send a call again whose reply is missing.
+func (w *rewinding) refuseUnanswered() error {
+	const advice = "try again when the entity has answered; if it has, the answer was not kept: take the operation back, and add --allow-repeats"
 	for _, d := range w.inDecidedOrder() {
 		if b, ok := d.Body.(*history.EntityOperationCalled); ok && d.outcome == nil && !d.void && w.runsAgain(d) {
 			return fmt.Errorf("%w: its call %q of %q has no answer, and would be carried out twice; %s", ErrNotRewindable, b.Operation, b.Target, advice)

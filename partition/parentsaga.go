@@ -17,6 +17,8 @@ type ParentSaga struct {
 	// start is the newest decision to start the child. removed are the undos that a rewind has taken away with it.
 	start   *pastDecision
 	removed []*undo
+	// named is set if the history names the child, and inSaga if a saga had begun a step before it.
+	named, inSaga bool
 }
 
 // Add takes the next episode.
@@ -29,12 +31,18 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 		switch {
 		case s.starts(e):
 			s.start, s.removed = s.point.past.decisions[e.ID], nil
+			note, err := e.Note()
+			if err != nil {
+				return err
+			}
+			s.named, s.inSaga = true, note.InSaga
 		case e.Body.Kind() == history.KindExecutionRewound && s.start == nil:
 			note, err := e.Note()
 			if err != nil {
 				return err
 			}
 			lost := slices.ContainsFunc(note.Removed, func(step history.RemovedStep) bool { return s.starts(step.Event) })
+			s.named = s.named || lost
 			for _, step := range note.Removed {
 				if lost && step.Undoes != "" {
 					s.removed = append(s.removed, &undo{UndoNote: history.UndoNote{Step: step.Undoes}})
@@ -49,6 +57,12 @@ func (s *ParentSaga) starts(e history.Event) bool {
 	b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
 	return ok && b.Instance == s.Child
 }
+
+// KnowsChild is false if the child belongs to an earlier run of the parent.
+func (s *ParentSaga) KnowsChild() bool { return s.named }
+
+// MayUndo reports whether the parent has steps that it undoes if it fails.
+func (s *ParentSaga) MayUndo() bool { return s.inSaga }
 
 // IsUndo reports whether the child itself undoes a step. Then it is right to let it finish.
 func (s *ParentSaga) IsUndo() bool { return s.start != nil && s.start.undo != nil }

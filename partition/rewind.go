@@ -131,7 +131,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		if err != nil {
 			return nil, err
 		}
-		if d := p.decisions[id]; d != nil && d.outcome == nil {
+		if d := p.decisions[id]; d != nil && d.outcome == nil && (k.TaskKey == "" || k.TaskKey == history.TaskKey(d.decidedBy, id)) {
 			d.outcome, d.outcomeRow = &outcome, r.Episodes
 		}
 	}
@@ -140,16 +140,19 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		return nil, err
 	}
 	w.late, w.shared = late, len(shared)
+	w.voidUndone(o.Undone)
 	if o.Form >= WithNotes && !o.forecast {
 		note, err := w.note(o.Undone)
 		if err != nil {
 			return nil, err
 		}
+		if note.Times, err = w.times(); err != nil {
+			return nil, err
+		}
 		w.extra = note.Extra()
 	}
-	w.voidUndone(o.Undone)
-	if o.Form >= WithNotes {
-		if err := cmp.Or(w.refuseDated(), w.refuseUnanswered(o.Undone)); err != nil {
+	if o.Form >= WithNotes && !o.Undone.AllowsRepeats() {
+		if err := cmp.Or(w.refuseDated(), w.refuseChained(), w.refuseUnanswered()); err != nil {
 			return w, err
 		}
 	}

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -135,7 +134,7 @@ func (p *past) wayBack(choice history.Undone) (way, error) {
 		if p.rowOf(u.Since) < w.cut || !u.mayHaveActed() {
 			continue
 		}
-		if w.undone = append(w.undone, u); choice == history.RedoUndone && len(u.Tries) > 0 {
+		if w.undone = append(w.undone, u); choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
 			w.cut = min(w.cut, p.rowOf(u.Tries[0]))
 		}
 	}
@@ -153,18 +152,21 @@ const keepOrRestart = "restart the orchestration, or restore the effects by hand
 
 // refuseUndone says why a choice is not enough for undone steps.
 func refuseUndone(all []*undo, choice history.Undone) error {
-	if len(all) == 0 || choice == history.KeepUndone {
+	if len(all) == 0 || choice.Choice() == history.KeepUndone {
 		return nil
 	}
 	for _, u := range all {
 		switch {
 		case len(u.Tries) == 0:
 			return fmt.Errorf("a saga has undone %q with Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
+		case u.OwnKeys:
+			return fmt.Errorf("a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
+				"start an orchestration with a new key, or restore the effects by hand and use --undone keep", u.Step)
 		case !u.isDone():
 			return fmt.Errorf("a saga may have undone %s, but the outcome is unknown; check that, and then %s", u.Step, keepOrRestart)
 		}
 	}
-	if choice == history.RedoUndone {
+	if choice.Choice() == history.RedoUndone {
 		return nil
 	}
 	return fmt.Errorf("a saga has undone %s; use --undone redo to run undone steps again under new keys, or --undone keep if you have restored their effects by hand",
@@ -186,7 +188,7 @@ func (w *rewinding) voidUndone(choice history.Undone) {
 			d.void = true
 		}
 		for _, id := range u.Tries {
-			if d := w.past.decisions[id]; d != nil && choice == history.RedoUndone {
+			if d := w.past.decisions[id]; d != nil && choice.Choice() == history.RedoUndone {
 				d.void = true
 			}
 		}
@@ -194,20 +196,16 @@ func (w *rewinding) voidUndone(choice history.Undone) {
 }
 
 // refuseDated refuses a redo if the code reads the clock again before a step that must not run again. With the time in
-// its input, that would be another step.
+// its input, that would be another step. The engine recognizes only a time that is passed on unchanged.
 func (w *rewinding) refuseDated() error {
 	dated := int32(math.MaxInt32)
 	for _, u := range w.undone {
 		dated = min(dated, u.DatedFrom)
 	}
 	for _, d := range w.inDecidedOrder() {
-		if row := w.past.rowOf(d.ID); d.ID < dated || d.void || row < w.cut || row >= w.failedIn || !d.hasInput() {
-			continue
-		}
-		if d.mayHaveActed() || d.failure() != nil && d.endedIn() < w.failedIn {
-			intent, _ := history.IntentOf(d.Body)
+		if d.ID >= dated && w.past.rowOf(d.ID) < w.failedIn && w.staysDone(d) {
 			return fmt.Errorf("%w: %q was not undone, and the code has read the clock before it, so a redo might run it twice; %s",
-				ErrNotRewindable, cmp.Or(intent.Name, history.StepOf(d.Body)), keepOrRestart)
+				ErrNotRewindable, d.name(), repeatOrKeep)
 		}
 	}
 	return nil

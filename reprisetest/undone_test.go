@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,8 @@ var (
 	kioskBook  = reprise.NewEntity[int]("kiosk")
 	kioskAdd   = reprise.NewOperation[string, string](kioskBook, "add")
 	kioskTake  = reprise.NewOperation[string, string](kioskBook, "take")
+
+	kioskNumber = reprise.NewActivity[string, string]("kiosk.number")
 )
 
 // kiosk is a service that honours keys, and the order "order" that uses it. An undo has a minus before its name.
@@ -48,6 +51,8 @@ func newKiosk(t *testing.T, start starter, code kioskCode, broken ...string) *ki
 	w.breaks(broken...)
 	reprise.Bind(r, kioskDo, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, in) })
 	reprise.Bind(r, kioskUndo, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, "-"+in) })
+	var receipts atomic.Int32
+	reprise.Bind(r, kioskNumber, func(context.Context, string) (string, error) { return fmt.Sprint("receipt-", receipts.Add(1)), nil })
 	reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (string, error) { return kioskDo.Call(o, in) })
 	reprise.Bind(r, kioskBack, func(o *reprise.Orchestration, in string) (string, error) { return kioskUndo.Call(o, in) })
 	reprise.Bind(r, kioskAdd, func(_ *reprise.EntityContext, n *int, in string) (string, error) {

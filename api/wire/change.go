@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"cmp"
+
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 )
@@ -9,7 +11,7 @@ import (
 func Change(m *reprisev1.Change) history.Change {
 	action, undone := history.Action(m.GetAction()), history.Undone(m.GetUndone())
 	if action == rewindAndRedo {
-		action, undone = history.Rewind, history.RedoUndone
+		action, undone = history.Rewind, cmp.Or(undone, history.RedoUndone)
 	}
 	return history.Change{
 		Action: action, Reason: m.GetReason(), Recursive: m.GetRecursive(),
@@ -19,7 +21,7 @@ func Change(m *reprisev1.Change) history.Change {
 
 // FromChange is the inverse of [Change].
 func FromChange(c history.Change) *reprisev1.Change {
-	if c.Action == history.Rewind && c.Undone == history.RedoUndone {
+	if c.Action == history.Rewind && c.Undone.Choice() == history.RedoUndone {
 		c.Action = rewindAndRedo
 	}
 	return &reprisev1.Change{

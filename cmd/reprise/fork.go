@@ -57,7 +57,7 @@ begins before their results. With --undone keep it relies on them.`,
 		if err != nil {
 			return err
 		}
-		if fork.Event != event && undone == history.RedoUndone {
+		if fork.Event != event && undone.Choice() == history.RedoUndone {
 			p.note("the fork begins after event %d", fork.Event)
 		} else if fork.Event != event {
 			p.note("event %d is within a step of the code; the fork begins after event %d", event, fork.Event)

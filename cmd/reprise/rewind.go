@@ -23,6 +23,8 @@ reason for the failure is gone, for example after you have deployed a fix.
 
 If a saga has undone steps, you must choose: --undone redo runs them again under new
 keys. --undone keep keeps their results, after you have restored their effects by hand.
+Do not redo a step that has a key of its own, such as the order number: the service
+would ignore it as a duplicate.
 
 The command does not wait for the end; "reprise wait" does.`,
 		Args: m.orID(oneID, noArguments),
@@ -31,7 +33,11 @@ The command does not wait for the end; "reprise wait" does.`,
 	m.flags(cmd)
 	cmd.Flags().StringVar(&change.Reason, "reason", "", "why; the history shows it")
 	undoneFlag(cmd, &change.Undone)
+	repeats := cmd.Flags().Bool("allow-repeats", false, "rewind even if a step may act twice, such as a call of an entity whose answer is lost")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if *repeats {
+			change.Undone = change.Undone.AllowRepeats()
+		}
 		switch err := change.Undone.Validate(); {
 		case err != nil:
 			return usage("--undone: %w", err)
@@ -51,7 +57,7 @@ func undoneFlag(cmd *cobra.Command, choice *history.Undone) {
 
 // noteUndone says how many orchestrations of a bulk rewind have undone steps.
 func (p *program) noteUndone(n *client.UndoneCount, choice history.Undone) {
-	switch {
+	switch choice = choice.Choice(); {
 	case n == nil || n.Undone == 0:
 	case choice == "":
 		p.note("%d of them would be refused, because a saga has undone steps; choose with --undone redo or --undone keep", n.Undone)

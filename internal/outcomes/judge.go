@@ -81,7 +81,7 @@ func (j judge) keys() {
 	for _, q := range j.requests {
 		if p, known := first[q.key]; !known {
 			first[q.key] = q
-		} else if q.key != "" && (p.call != q.call || p.undo != q.undo || p.instance != q.instance || j.startedAnew(p.life, q.life)) {
+		} else if q.key != "" && (p.Path != q.Path || p.After != q.After || p.Time != q.Time && p.life == q.life || p.undo != q.undo || p.instance != q.instance || j.startedAnew(p.life, q.life)) {
 			j.complain(keyHasOneCall, "%v and %v have the key %s", p.call, q.call, q.key)
 		}
 	}
@@ -93,7 +93,7 @@ func (j judge) repetitions() {
 			s := j.steps[a.Path]
 			switch {
 			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
-			case a.life < b.life && (a.call != b.call || a.void && a.voided < b.life): // a rewind has made it another call
+			case a.life < b.life && (a.After != b.After || a.void && a.voided < b.life): // it follows another result, or is redone
 			case s.Do == Mail && a.key == b.key && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || a.life < b.life):
 			default:
 				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)

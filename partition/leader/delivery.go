@@ -160,6 +160,12 @@ func (dl *delivery) deliverReply(in *loadedInstance, sent *partition.OutboxMessa
 			dl.discardRecorded(m)
 			return nil
 		}
+	} else if r := in.record; r != nil && r.HistoryOf != "" && r.Status != history.Completed && !in.fresh && dl.cfg.atLevel(history.EffectsLevel) {
+		if err := partition.KeepEarlierReply(&dl.state, in.addr, r, &m.InboxMessage, sent.ToExecution); err != nil {
+			return err
+		}
+		dl.discardRecorded(m)
+		return nil
 	}
 	dl.discard(m)
 	return nil

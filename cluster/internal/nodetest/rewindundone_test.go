@@ -109,3 +109,48 @@ func TestRewindOfAnOldSaga(t *testing.T) {
 		}
 	})
 }
+
+// Below the level of notes, the reply to a canceled call is dropped.
+func TestRewindAfterADroppedReply(t *testing.T) {
+	till := reprise.NewEntity[int]("till")
+	pay := reprise.NewOperation[int, int](till, "pay")
+	paying := reprise.NewOrchestrator[reprise.None, int]("paying")
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var paid atomic.Int32
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, pay, func(_ *reprise.EntityContext, sum *int, n int) (int, error) {
+				*sum += n
+				paid.Store(int32(*sum))
+				return *sum, nil
+			})
+			reprise.Bind(r, paying, func(o *reprise.Orchestration, _ reprise.None) (int, error) {
+				pay.Start(o, till.Key("a"), 1).Cancel(o)
+				return 0, errors.New("sorry")
+			})
+		}
+		w.release(layout.EffectsLevel - 1)
+		names := strings.Fields("a b c")
+		for _, name := range names {
+			w.start(name, 3)
+		}
+		w.ready()
+		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("paying", "order", nil)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		for _, name := range names {
+			w.upgrade(name, layout.EffectsLevel)
+		}
+		if _, err := w.nodes["a"].UpgradeCluster(w.within(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		rewind := func(choice history.Undone, want error, sum int32) {
+			err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: leader.InstanceRef{Hub: "default", ID: "order"}, Undone: choice})
+			if time.Sleep(time.Second); !errors.Is(err, want) || paid.Load() != sum {
+				t.Fatalf("rewind with %q: %v and the sum %d, want %v and %d", choice, err, paid.Load(), want, sum)
+			}
+		}
+		rewind(history.KeepUndone, leader.ErrNotRewindable, 1)
+		rewind(history.Undone("").AllowRepeats(), nil, 2)
+	})
+}

@@ -21,8 +21,9 @@ type Source struct {
 	Forecast func(context.Context, leader.ForecastRequest) (leader.Forecast, error)
 	// Notes returns those that a history lacks. known is false if nobody can tell.
 	Notes func(context.Context, leader.InstanceRef) (notes history.Notes, known bool, err error)
-	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance.
-	UndoneAbove func(context.Context, leader.Instance) ([]history.UndoneStep, error)
+	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
+	// clause follows the name of that parent in the refusal.
+	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
 }
 
 // UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
@@ -46,15 +47,13 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 	if err != nil {
 		return RewindPlan{}, err
 	}
-	if root.Instance.Parent != nil && root.Instance.Status == history.Failed && choice != history.KeepUndone {
-		above, err := from.UndoneAbove(ctx, root.Instance)
+	if root.Instance.Parent != nil && root.Instance.Status == history.Failed && choice.Choice() != history.KeepUndone {
+		above, clause, err := from.UndoneAbove(ctx, root.Instance)
 		if err != nil {
 			return RewindPlan{}, err
 		}
 		if len(above) > 0 {
-			t.sum.Undone, found.Refusal = above, fmt.Sprintf(
-				"it is a part of %q, whose saga has undone %s; rewind that orchestration, or restore the effects by hand and use --undone keep",
-				above[0].Instance, history.UndoneText(above))
+			t.sum.Undone, found.Refusal = above, fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause)
 		}
 	}
 	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
@@ -95,7 +94,7 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 			return nil, err
 		}
 		t.unchecked = t.unchecked || !known
-		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice != history.KeepUndone {
+		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice.Choice() != history.KeepUndone {
 			f.Obstacle, req.Found.Refusal = NoNotes, NoNotes
 			f.Rewind.Undone = []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
 		}
@@ -115,7 +114,7 @@ func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.Fo
 	if whole.Obstacle != "" {
 		return fmt.Sprintf("in its sub-orchestration %q, %s", req.Instance.ID, strings.TrimPrefix(whole.Obstacle, leader.ErrNotRewindable.Error()+": ")), nil
 	}
-	if t.choice == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone) {
+	if t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone) {
 		return fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", req.Instance.ID), nil
 	}
 	return "", nil
@@ -181,7 +180,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 
 func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	sum := t.sum
-	redoes := len(sum.Undone) > 0 && t.choice == history.RedoUndone
+	redoes := len(sum.Undone) > 0 && t.choice.Choice() == history.RedoUndone
 	if redoes {
 		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again under new keys.", history.UndoneText(sum.Undone))
 		s.add("A step that has succeeded since then also runs again if its input changes.")
@@ -191,6 +190,9 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	}
 	if len(sum.Undone) > 0 && !redoes {
 		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", history.UndoneText(sum.Undone))
+	}
+	if t.choice.AllowsRepeats() {
+		s.add("Repeats are allowed, so a step that has had its effect may have it again.")
 	}
 	if t.unchecked {
 		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")

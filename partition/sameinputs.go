@@ -1,0 +1,105 @@
+package partition
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A step that gets another input after a rewind is another step, and acts a second time. So the engine learns which
+// times to overlook, and a redo is refused if it would change the input of a step that is in force.
+
+// staysDone reports whether a decision must not act again under a new key, and has an input that might change.
+func (w *rewinding) staysDone(d *pastDecision) bool {
+	return !d.void && w.past.rowOf(d.ID) >= w.cut && d.hasInput() &&
+		(d.mayHaveActed() || d.failure() != nil && d.endedIn() < w.failedIn)
+}
+
+// times returns [history.Note].Times. The code may not have reached the steps that the last rewind has kept.
+func (w *rewinding) times() ([]history.EpisodeTime, error) {
+	var lost, earlier []history.EpisodeTime
+	for row, events := range w.past.rows {
+		if int64(row) >= w.cut && len(events) > 0 {
+			lost = append(lost, history.EpisodeTime{Time: events[0].Time})
+		}
+		for _, e := range events {
+			if e.Body.Kind() != history.KindExecutionRewound {
+				continue
+			}
+			note, err := e.Note()
+			if err != nil {
+				return nil, err
+			}
+			earlier = note.Times
+		}
+	}
+	all := slices.Compact(append(lost, earlier...))
+	return all[:min(len(all), history.MaxRewoundTimes)], nil
+}
+
+// refuseChained refuses a redo if a step that was not undone has an ID in its input that a redone step has made.
+func (w *rewinding) refuseChained() error {
+	if w.cut == w.failedIn {
+		return nil
+	}
+	madeBy := make(map[string]*pastDecision) // nil: an input had it first
+	for _, d := range w.inDecidedOrder() {
+		if row := w.past.rowOf(d.ID); row < w.cut || row >= w.failedIn {
+			continue
+		}
+		input, output := history.PayloadOf(d.Body), history.Payload(nil)
+		if d.local != nil {
+			input, output = d.local.input, input
+		} else if d.hasResult() {
+			output = history.PayloadOf(d.outcome.Body)
+		}
+		for _, id := range idsIn(input) {
+			if maker := madeBy[id]; maker == nil {
+				madeBy[id] = nil
+			} else if w.staysDone(d) {
+				return fmt.Errorf("%w: %q was not undone, and its input has an output of %q, so a redo would run it twice; %s",
+					ErrNotRewindable, d.name(), maker.name(), repeatOrKeep)
+			}
+		}
+		if !d.void {
+			continue
+		}
+		for _, id := range idsIn(output) {
+			if _, known := madeBy[id]; !known {
+				madeBy[id] = d
+			}
+		}
+	}
+	return nil
+}
+
+const repeatOrKeep = "add --allow-repeats if that does no harm, or " + keepOrRestart
+
+func (d *pastDecision) name() string {
+	intent, _ := history.IntentOf(d.Body)
+	return cmp.Or(intent.Name, history.StepOf(d.Body))
+}
+
+var fieldName = regexp.MustCompile(`"[^"]*":`)
+
+// maxSearchedBytes bounds what idsIn reads of a payload, because the partition waits meanwhile.
+const maxSearchedBytes = 4 << 10
+
+// idsIn returns the words in the values of a payload that look like an ID: they have three bytes, and a digit.
+func idsIn(p history.Payload) (ids []string) {
+	if p.Encrypted() {
+		return nil
+	}
+	values := fieldName.ReplaceAll(p[:min(len(p), maxSearchedBytes)], nil)
+	for word := range bytes.FieldsFuncSeq(values, func(r rune) bool { return strings.ContainsRune(` {}[],"/=`, r) }) {
+		if len(word) >= 3 && bytes.ContainsAny(word, "0123456789") {
+			ids = append(ids, string(word))
+		}
+	}
+	return ids
+}

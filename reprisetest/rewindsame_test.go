@@ -1,0 +1,167 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
+	type payment struct {
+		Due, At time.Time
+		Unix    int64
+	}
+	var (
+		flow  = reprise.NewOrchestrator[int, int]("flow")
+		check = reprise.NewActivity[int, int]("check")
+		pay   = reprise.NewActivity[payment, int]("pay")
+		child = reprise.NewOrchestrator[payment, int]("child")
+	)
+	for name, step := range map[string]reprise.Doer[payment, int]{"activity": pay, "local": pay.With(reprise.Local()), "child": child} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var b graceBank
+				var validFrom atomic.Int32
+				r := reprise.NewRegistry()
+				reprise.Bind(r, check, func(_ context.Context, day int) (int, error) {
+					if day < int(validFrom.Load()) {
+						return 0, errors.New("not valid")
+					}
+					return 0, nil
+				})
+				reprise.Bind(r, pay, func(_ context.Context, p payment) (int, error) { b.note(fmt.Sprint(p.Due.Day())); return 0, nil })
+				reprise.Bind(r, child, func(o *reprise.Orchestration, p payment) (int, error) { return pay.Call(o, p) })
+				reprise.Bind(r, flow, func(o *reprise.Orchestration, days int) (_ int, failed error) {
+					for day := 1; day <= days; day++ {
+						asked := o.Now().UnixMilli()
+						_, err := check.Call(o, day)
+						if err == nil {
+							_, err = reprise.Step(o, new(reprise.Saga), step, pay, payment{time.Date(2030, 1, day, 0, 0, 0, 0, time.UTC), o.Now(), asked}).Await(o)
+						}
+						failed = errors.Join(failed, err, o.Sleep(time.Second))
+					}
+					return 0, failed
+				})
+				validFrom.Store(3)
+				c := start(t, r).Client()
+				h, err := client.Run(t.Context(), c, flow, 3)
+				for _, want := range []string{"3", "3 2", "3 2 1"} {
+					if err != nil {
+						t.Fatal(err)
+					}
+					if _, err = h.Result(t.Context()); strings.Join(b.read(), " ") != want {
+						t.Fatalf("paid for the days %q, want %s; %v", b.read(), want, err)
+					}
+					validFrom.Add(-1)
+					err = h.Rewind(t.Context(), "")
+				}
+			})
+		})
+	}
+}
+
+func TestChildAloneNeedsASettledParent(t *testing.T) {
+	for name, refusal := range map[string]string{"purged": "history is gone", "continued": "history is gone", "waits": "may still undo", "no saga": ""} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) (err error) {
+					if o.Now().Sub(began) > 10*time.Second {
+						return nil
+					}
+					if name != "no saga" {
+						_, err = reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
+					}
+					_, ship := kioskChild.Call(o, "ship", reprise.ChildID("ship"))
+					if err = errors.Join(err, ship, o.Sleep(10*time.Second+time.Millisecond)); name == "continued" {
+						s.Compensate(o, &err)
+						return kioskOrder.ContinueAsNew(o, reprise.None{})
+					}
+					return err
+				}, "ship")
+				c, ctx := w.Client(), t.Context()
+				_, err := client.Run(ctx, c, kioskOrder, reprise.None{}, client.WithID("order"))
+				time.Sleep(time.Second)
+				switch name {
+				case "purged":
+					w.ends("order", err, history.Failed, "pay -pay")
+					_, err = c.Purge(ctx, "order")
+					w.ends("ship", err, history.Failed, "")
+				case "continued":
+					w.ends("order", err, history.Completed, "pay -pay")
+				case "waits":
+					w.ends("ship", err, history.Failed, "pay")
+				}
+				w.breaks()
+				if err = c.Rewind(ctx, "ship", ""); refusal != "" {
+					w.refused(err, refusal)
+					err = c.RewindWith(ctx, "ship", client.RewindOptions{Undone: history.KeepUndone})
+				}
+				w.ends("ship", err, history.Completed, "ship")
+			})
+		})
+	}
+}
+
+// The first rewind leaves the call canceled, and the second one goes back to before it.
+func TestReplyAfterARewindIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, check := kioskDo.Call(o, "check")
+			kioskAdd.Start(o, kioskBook.Key("a"), "slow").Cancel(o)
+			if _, err := kioskDo.Call(o, "mail"); check == nil {
+				return err
+			}
+			return errors.New("sorry")
+		}, "check")
+		w.fails(kioskOrder, "mail")
+		w.ends("order", w.rewind(""), history.Failed, "")
+		time.Sleep(2 * time.Second)
+		w.breaks()
+		err := w.rewind("")
+		time.Sleep(2 * time.Second)
+		w.ends("order", err, history.Completed, "slow check")
+	})
+}
+
+func TestRedoRepeatsNoStepWithARedoneOutput(t *testing.T) {
+	for mail, refused := range map[string]bool{"mail receipt-1": true, "mail": false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+				receipt, pay := reprise.Step(o, s, kioskNumber, kioskUndo, "pay").Await(o)
+				_, told := kioskDo.Call(o, strings.Replace(mail, "receipt-1", receipt, 1))
+				_, ship := kioskDo.Call(o, "ship "+receipt)
+				return errors.Join(pay, told, ship)
+			}, "ship receipt-1")
+			w.fails(kioskOrder, mail+" -pay")
+			if err := w.rewind(history.RedoUndone); refused {
+				w.refused(err, "has an output of")
+				w.ends("order", w.rewind(history.RedoUndone.AllowRepeats()), history.Completed, "mail receipt-2 ship receipt-2")
+			} else {
+				w.ends("order", err, history.Completed, "ship receipt-2")
+			}
+		})
+	}
+}
+
+func TestRedoRefusesOwnKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			s.OwnKeys = true
+			return kioskSteps["activity"](o, s)
+		}, "ship")
+		w.fails(kioskOrder, "check pay mail -pay")
+		w.breaks()
+		w.refused(w.rewind(history.RedoUndone.AllowRepeats()), "as a duplicate")
+		w.ends("order", w.rewind(history.KeepUndone), history.Completed, "ship")
+	})
+}
