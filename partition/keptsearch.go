@@ -23,7 +23,8 @@ func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 			all = append(all, history.KeptDecision{
 				Ref: slices.Clone(key[len(table):]), ID: keptID(key), Intent: k.Intent, Input: slices.Clone(k.Input), Done: k.isDone(),
 			})
-			if d := &all[len(all)-1]; k.Intent.Kind == history.KindLocalTaskRun {
+			d := &all[len(all)-1]
+			if k.Intent.Kind == history.KindLocalTaskRun {
 				d.Key, d.Outcome = k.TaskKey, slices.Clone(k.Outcome)
 			}
 			d.Unclear = k.Unclear
