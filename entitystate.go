@@ -98,11 +98,24 @@ func (c *EntityCode) renewed(stored, again history.Payload) (history.Payload, er
 		if after, err = DecodePayload[any](c.codec, what, again); err != nil {
 			return
 		}
-		_, lost := missingField(after, before, func(v any) bool { return v != nil })
-		if result = stored; hasNewValue(before, after) || mayHaveKeys && !lost {
+		if result = stored; hasNewValue(before, after) {
 			result = again
-		} else if mayHaveKeys {
-			result, err = c.recoded(what, stored, before)
+			return
+		}
+		if !mayHaveKeys {
+			return
+		}
+		if _, lost := missingField(after, before, func(v any) bool { return v != nil }); !lost {
+			result = again
+		}
+		// A codec may treat raw JSON in another way than the state's type, for example leave it unencrypted.
+		var raw history.Payload
+		if raw, err = c.recoded(what, again, after); len(raw) != len(again) {
+			return
+		}
+		sameBytes := bytes.Equal(raw, again)
+		if raw, err = c.recoded(what, stored, before); raw != nil && (sameBytes || bytes.Equal(result, stored)) {
+			result = raw
 		}
 	}, nil)
 	if errors.Is(err, ErrTransient) {
@@ -112,18 +125,18 @@ func (c *EntityCode) renewed(stored, again history.Payload) (history.Payload, er
 }
 
 // recoded passes a state through the user's codec with its unknown fields, if that codec wraps JSON. Otherwise it
-// returns the state as it is. untyped is its value.
+// returns nil. untyped is its value.
 func (c *EntityCode) recoded(what string, state history.Payload, untyped any) (history.Payload, error) {
 	text, err := DecodePayload[json.RawMessage](c.codec, what, state)
 	if err != nil {
-		return state, err
+		return nil, err
 	}
 	again, err := EncodePayload(c.codec, what, text)
 	if err != nil {
-		return state, err
+		return nil, err
 	}
 	if after, err := DecodePayload[any](c.codec, what, again); err != nil || !reflect.DeepEqual(untyped, after) {
-		return state, err
+		return nil, err
 	}
 	return again, nil
 }

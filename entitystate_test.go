@@ -175,3 +175,30 @@ func TestAReadRetiresTheKeyOfAUsersCodec(t *testing.T) {
 		}
 	}
 }
+
+// cardsOnly protects only values of one type.
+type cardsOnly struct{}
+
+func (cardsOnly) Encode(v any) ([]byte, error) {
+	data, err := json.Marshal(v)
+	switch v.(type) {
+	case punchCard, *punchCard:
+		data = append([]byte("sealed"), data...)
+	}
+	return data, err
+}
+
+func (cardsOnly) Decode(data []byte, v any) error {
+	return json.Unmarshal(bytes.TrimPrefix(data, []byte("sealed")), v)
+}
+
+func TestAReadKeepsTheBytesOfAUsersCodec(t *testing.T) {
+	for state, c := range map[string]reprise.Codec{
+		`a{"Visits":1}`:                   keyRing{"a", reprise.JSON}, // a new field would make a rollback wait
+		`sealed{"Visits":1,"Points":500}`: cardsOnly{},
+	} {
+		if b := punch(c, false, []byte(state), "read").Batch(); string(b.State) != state || len(b.Results) != 1 || b.Results[0].Failure != nil {
+			t.Errorf("%s has become %s; results %+v", state, b.State, b.Results)
+		}
+	}
+}

@@ -92,7 +92,8 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 	if e.Backlog > 0 {
 		causes = append(causes, history.Cause{Kind: history.WaitsForTurn, Reason: fmt.Sprintf("a backlog of %d", e.Backlog)})
 	}
-	return why.Facts{Causes: causes, Workers: workers}, nil
+	node, until := n.directory.HeldBeyondNode(ref.Hub, ref.ID)
+	return why.Facts{Causes: causes, Workers: workers, LostNode: node, HeldUntil: until}, nil
 }
 
 // leaderless is the cause of all instances in a partition whose leader does not answer.

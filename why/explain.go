@@ -2,6 +2,7 @@ package why
 
 import (
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -27,6 +28,9 @@ type Facts struct {
 	// A Go worker without a name stands for one that has lost its connection.
 	// It may ask other nodes, so [Explain] calls it only for the last cause. It may be nil.
 	WorkerOf func(history.Cause) *history.Worker
+	// LostNode went away while its worker had operations of the entity. That worker may answer until HeldUntil.
+	LostNode  string
+	HeldUntil time.Time
 	// CodecWait returns why a running attempt waits for its codec, or "". It is called like WorkerOf, with its result.
 	CodecWait func(history.Cause, *history.Worker) string
 }

@@ -41,6 +41,11 @@ func noteWorker(c *history.Cause, f Facts) *history.Worker {
 // waitsInWorker reports whether an episode may wait behind activities in its worker.
 func waitsInWorker(c history.Cause) bool { return c.Worker != "" && c.State == history.TurnQueued }
 
+// awaitsLostWorker reports whether an entity waits for a worker whose node has gone away.
+func awaitsLostWorker(c history.Cause, f Facts) bool {
+	return f.LostNode != "" && c.Worker == "" && episodeRuns(c)
+}
+
 // aboutBacklog says behind what an item waits in its worker.
 func aboutBacklog(w *history.Worker) []string {
 	if w == nil || w.Ahead == 0 {
@@ -55,6 +60,9 @@ func aboutBacklog(w *history.Worker) []string {
 
 // aboutWorkers says what workers have to do with the last cause of a trail.
 func aboutWorkers(c history.Cause, f Facts) (all []string) {
+	if awaitsLostWorker(c, f) {
+		return []string{fmt.Sprintf("A worker of node %s had its operation when that node went away, and may still run it.", f.LostNode)}
+	}
 	if !c.OnWorker && c.Worker == "" || c.Kind == history.WaitsForActivity || waitsInWorker(c) {
 		return nil
 	}
@@ -88,6 +96,8 @@ func howWorkerIs(w *history.Worker) []string {
 // onWorker returns the advice for an instance on a worker; nil if it is the same as for Go code.
 func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	switch {
+	case awaitsLostWorker(c, f):
+		return []Advice{a.seeWorkers(fmt.Sprintf("Wait. Unless that worker answers, the operation runs again at %s (--worker-operation-timeout). Restarting workers does not end the wait", moment(f.HeldUntil)))}
 	case !c.OnWorker:
 		return a.onGoWorker(c)
 	case c.Kind == history.WaitsForEvent:

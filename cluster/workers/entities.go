@@ -40,6 +40,11 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 	if !utf8.Valid(req.State) {
 		return history.Batch{}, noWorkerError(notText("the state of the entity", req.State).Message)
 	}
+	s := e.surveyOf(surveyKey{req.Key.Partition, req.Key.Epoch, req.Key.Hub})
+	singly := s.singlyOf(req.Key.Instance)
+	if singly > 0 {
+		req.Operations = req.Operations[:1]
+	}
 	it, err := entityItem(work, req)
 	switch {
 	case err != nil:
@@ -48,7 +53,7 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 		return failFirst(notText("the input of the operation", history.PayloadOf(req.Operations[0].Body)))
 	}
 	it.run = crashes.OfOperations(crashes.Workers, &req)
-	r, err := e.takeOver(ctx, it, &req)
+	r, err := e.takeOver(ctx, s, it, &req)
 	if err == nil && r.answer == nil {
 		r, err = await(ctx, func(done func(reply, error)) { e.startSearch(ctx, it, req.Parked, done) })
 	}
@@ -66,14 +71,17 @@ func (e *Executor) operationsOnWorker(ctx context.Context, req leader.EntityRequ
 	if err != nil {
 		return batch, err
 	}
-	if f := refuseBatch(batch); f != nil {
-		if n := len(batch.Results); n > 1 { // the answer does not say which operation has sent what
-			req.Operations = req.Operations[:n/2]
-			return e.operationsOnWorker(ctx, req)
-		}
+	f := refuseBatch(batch)
+	if n := len(batch.Results); n > 1 && (f != nil || len(batch.State) > history.MaxPayloadBytes) {
+		// The answer does not say which operation is at fault. In halves, some would act up to seven times.
+		s.setSingly(req.Key.Instance, n)
+		return e.operationsOnWorker(ctx, req)
+	}
+	if f != nil {
 		batch = history.Batch{State: req.State, Results: []history.OperationResult{{Failure: f}}}
 	}
-	batch.Postponed = func() { e.keepUnrecorded(it, &req, answer) }
+	batch.Postponed = func() { e.keepUnrecorded(s, it, &req, answer) }
+	s.setSingly(req.Key.Instance, singly-1)
 	e.logFailedSignals(req, batch.Results)
 	return batch, nil
 }

@@ -30,14 +30,29 @@ type surveyKey struct {
 type survey struct {
 	done chan struct{} // closed when all nodes have answered, or are given up
 
-	mu    sync.Mutex // guards nodes
+	mu    sync.Mutex // guards the fields below
 	nodes map[history.InstanceID][]peer.NodeID
+	// singly counts the next operations that run one by one, because their common answer was refused.
+	singly map[history.InstanceID]int
+}
+
+func (s *survey) singlyOf(id history.InstanceID) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.singly[id]
+}
+
+func (s *survey) setSingly(id history.InstanceID, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.singly, id); n > 0 {
+		s.singly[id] = n
+	}
 }
 
 // takeOver waits while a worker has operations of the entity from an earlier leader. The reply has the answer of that
 // worker, if it is for the first operations of the request.
-func (e *Executor) takeOver(ctx context.Context, it *item, req *leader.EntityRequest) (r reply, err error) {
-	s := e.surveyOf(surveyKey{req.Key.Partition, req.Key.Epoch, req.Key.Hub})
+func (e *Executor) takeOver(ctx context.Context, s *survey, it *item, req *leader.EntityRequest) (r reply, err error) {
 	select {
 	case <-s.done:
 	case <-ctx.Done():
@@ -59,13 +74,12 @@ func (e *Executor) takeOver(ctx context.Context, it *item, req *leader.EntityReq
 }
 
 // keepUnrecorded keeps an answer that its leader cannot record yet, for the next run of this leader or a later one.
-func (e *Executor) keepUnrecorded(it *item, req *leader.EntityRequest, m *durabletask.EntityBatchResult) {
+func (e *Executor) keepUnrecorded(s *survey, it *item, req *leader.EntityRequest, m *durabletask.EntityBatchResult) {
 	n := len(m.GetResults())
 	h := holding{Operations: n, Digest: digestOf(req, n)}
 	e.pool.mu.Lock()
 	e.pool.keep(entityOf(it), it.Partition, h, m)
 	e.pool.mu.Unlock()
-	s := e.surveyOf(surveyKey{req.Key.Partition, req.Key.Epoch, req.Key.Hub})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.nodes[req.Key.Instance] = []peer.NodeID{e.cfg.Self}
@@ -76,7 +90,7 @@ func (e *Executor) surveyOf(key surveyKey) *survey {
 	if s, ok := e.surveys.Load(key); ok {
 		return s.(*survey)
 	}
-	s := &survey{done: make(chan struct{}), nodes: make(map[history.InstanceID][]peer.NodeID)}
+	s := &survey{done: make(chan struct{}), nodes: make(map[history.InstanceID][]peer.NodeID), singly: make(map[history.InstanceID]int)}
 	if other, ok := e.surveys.LoadOrStore(key, s); ok {
 		return other.(*survey)
 	}

@@ -101,6 +101,17 @@ func (d *Directory) witnessedRuns(match func(*witnessed) bool) (all []witnessed)
 	return all
 }
 
+// HeldBeyondNode returns the node that went away while its worker had operations of an entity, and until when
+// the entity waits for that worker. The node is empty if there is none.
+func (d *Directory) HeldBeyondNode(hub history.TaskHub, id history.InstanceID) (node string, until time.Time) {
+	for _, w := range d.witnessedRuns(func(w *witnessed) bool { return w.Entity.Hub == hub && w.Entity.Instance == id }) {
+		if d.cfg.Processes()[w.node] != w.process && w.until.After(until) {
+			node, until = string(w.node), w.until
+		}
+	}
+	return node, until
+}
+
 // takeAsWitness ends the slow run that an answer is for, if this node knows it.
 func (p *Pool) takeAsWitness(a Answer) bool {
 	p.mu.Lock() // a leader must find either the run or its answer

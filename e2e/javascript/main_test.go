@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/internal/heavy"
 	"github.com/reprise-run/reprise/internal/testcluster"
 )
@@ -20,7 +21,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind) }})
+	// On a busy machine any operation may count as slow. Its entity waits this long if the node is killed then.
+	tune := func(c *cluster.Config) { c.WorkerOperationTimeout = 30 * time.Second }
+	testcluster.Main(map[string]func(){"node": func() { testcluster.RunNode(bind, tune) }})
 	if _, err := open("../..", "."); err != nil {
 		os.Exit(m.Run()) // each test reports that and starts no node, so do not wait for other packages
 	}

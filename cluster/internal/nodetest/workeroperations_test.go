@@ -119,6 +119,9 @@ func TestAnOperationHasOneHolderWhenItsNodeIsGone(t *testing.T) {
 				for range 3 {
 					h.other.getsNothing()
 				}
+				if a, err := h.nodes["n3"].Why(h.within(time.Minute), entityRef(h.id)); err != nil || !strings.Contains(fmt.Sprint(a.Sentences), "worker of node n2") {
+					h.t.Errorf("why: %v, %v, %v", a.Sentences, a.Advice, err)
+				}
 				if c.answers {
 					h.holder.operate(h.item, "1")
 				} else {
@@ -197,6 +200,29 @@ func TestAFullLaneRepeatsNoOperation(t *testing.T) {
 		h.holder.operate(h.holder.next(), "2", start)
 		time.Sleep(100 * time.Millisecond) // of simulated time
 		h.network.Heal()
+		h.endsWith("2", 0)
+	})
+}
+
+func TestARefusedAnswerRepeatsOperationsOnlyOnce(t *testing.T) {
+	withHeldEntity(t, func(h *heldEntity) {
+		h.other.leave()
+		const group = 4
+		for i := range group {
+			h.send(fmt.Sprint("early", i))
+		}
+		h.holder.operate(h.item, "1")
+		together := h.holder.next()
+		h.send("late")
+		h.send("later")
+		h.holder.operate(together, "\xff")
+		for _, want := range []int{1, 1, 1, 1, 2} {
+			it := h.holder.next()
+			if got := len(it.GetEntityRequestV2().GetOperationRequests()); got != want {
+				h.t.Fatalf("the worker gets %d operations, want %d", got, want)
+			}
+			h.holder.operate(it, "2")
+		}
 		h.endsWith("2", 0)
 	})
 }

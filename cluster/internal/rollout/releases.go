@@ -73,8 +73,9 @@ type sightings struct {
 // ReleaseID returns the number under which the code of a node or Go worker is known. It is stored with entities.
 func ReleaseID(code string) uint64 { return xxhash.Sum64String(code) }
 
-// Older returns the releases whose shape appeared before the writer of an entity's state, and for how long all others
-// have been absent. One that appeared together with the writer counts as older if it was there before the entity, or
+// Older returns the releases that appeared before the writer of an entity's state, or whose shape appeared before
+// the writer's, and for how long all others have been absent.
+// One that appeared together with the writer counts as older if it was there before the entity, or
 // if the entity was there before all releases, as after an upgrade from release 0.4.
 // For [contract.UnknownWriter], each release may be the writer.
 func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (older []uint64, absent time.Duration) {
@@ -89,15 +90,17 @@ func (r *Releases) Older(work history.Work, writer uint64, created time.Time) (o
 		return nil, 0
 	}
 	absent = math.MaxInt64
+	since := make(map[uint64]time.Time, len(all))
 	for i, s := range all {
-		since, isOlder := shapeSince(all[:i], s), false
+		since[s.ID] = shapeSince(all[:i], s)
+	}
+	precedes := func(a, b time.Time) bool {
+		return a.Before(b) || a.Sub(b) < together && (created.Before(all[0].First) || a.Before(created))
+	}
+	for _, s := range all {
+		isOlder := false
 		for _, w := range writers {
-			first := since
-			if s.Shape == w.Shape { // it does not show all: a oneof may have got a case
-				first = s.First
-			}
-			later := first.Sub(w.First)
-			if s.ID != w.ID && (later < 0 || later < together && (created.Before(all[0].First) || first.Before(created))) {
+			if s.ID != w.ID && (precedes(s.First, w.First) || s.Shape != w.Shape && precedes(since[s.ID], since[w.ID])) {
 				if isOlder = true; s.Present {
 					absent = min(absent, w.absent())
 				}
