@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strconv"
@@ -307,7 +308,63 @@ func TestReplayGoesOnAfterAnOutageThatTheCodeHasInspected(t *testing.T) {
 	if note := patchesIn(past)[2]; len(strings.Fields(note)) != 2 {
 		t.Errorf("%q tells more than the text of the error", note)
 	}
-	if _, err := during(&url.Error{Op: "Post", Err: context.DeadlineExceeded}); !errors.As(err, new(*codecs.Error)) {
-		t.Errorf("the code has decided on an error of the network that no replay gets: %v", err)
+	for _, outage := range []error{&url.Error{Op: "Post", Err: context.DeadlineExceeded}, errHungUp} {
+		if _, err := during(outage); !errors.As(err, new(*codecs.Error)) {
+			t.Errorf("the code has decided on %q, which no replay gets: %v", outage, err)
+		}
 	}
+}
+
+// errHungUp is what net/http returns if a proxy closes the connection.
+var errHungUp = &url.Error{Op: "Post", URL: "https://keys", Err: io.EOF}
+
+func TestOlderHistoryDoesNotBelieveTheNetwork(t *testing.T) {
+	codec := &fixedCodec{Codec: reprise.JSON}
+	r := countsErrors[int](reprise.WithCodec(codec))
+	past, _ := advance(r, history.EffectsLevel-1, nil, startOfTest, numberIs("1"))
+	codec.err = errHungUp
+	if _, err := advance(r, history.EffectsLevel, past); !errors.As(err, new(*codecs.Error)) {
+		t.Errorf("the replay has believed an error that the first run did not have: %v", err)
+	}
+}
+
+// mustCodec panics with the errors of another.
+type mustCodec struct{ reprise.Codec }
+
+func (c mustCodec) Decode(data []byte, v any) error {
+	if err := c.Codec.Decode(data, v); err != nil {
+		panic(err)
+	}
+	return nil
+}
+
+// Bad data must still park as a panic, so that an operator can let the run fail.
+func TestPanicDuringAnOutageWaitsForTheCodec(t *testing.T) {
+	for cause, waits := range map[error]bool{errHungUp: true, errNegative: false, &url.Error{Op: "parse", Err: errNegative}: false} {
+		fails := &fixedCodec{reprise.JSON, cause}
+		for _, codec := range []reprise.Codec{fails, mustCodec{fails}} {
+			r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+				n, _ := number.Await(o)
+				return 1 / n, nil
+			}, reprise.WithCodec(codec), reprise.ParkOnPanic())()
+			_, err := advance(r, history.EffectsLevel, nil, startOfTest, numberIs("1"))
+			if errors.As(err, new(*codecs.Error)) != waits || errors.As(err, new(*engine.ParkedPanic)) == waits {
+				t.Errorf("%q of a %T gives: %v", cause, codec, err)
+			}
+		}
+	}
+}
+
+func TestReplayLeavesATargetThatTheFirstRunDidNotFind(t *testing.T) {
+	codec := &fixedCodec{reprise.JSON, errKeyService}
+	r := with(func(o *reprise.Orchestration, _ int) (any, error) {
+		_, err := number.Await(o)
+		var refused *serviceError
+		errors.As(err, &refused)
+		_, err = reprise.NewEvent[reprise.Raw]("number").Await(o)
+		return refused != nil, err
+	}, reprise.WithCodec(codec))()
+	past, _ := advance(r, history.EffectsLevel, nil, startOfTest, numberIs("1"))
+	codec.err = &serviceError{Status: 403}
+	wantEnd(t, r, past, numberIs("2"), "false", patchesIn(past)...)
 }

@@ -49,6 +49,9 @@ func (x *Execution) endCodecLog() {
 	for r := &x.replay; x.err == nil && r.cursor < len(r.recorded) && isCodecNote(r.recorded[r.cursor]); {
 		x.decide(r.recorded[r.cursor].Body)
 	}
+	if _, parks := x.err.(*ParkedPanic); parks && x.codec.Outage() != nil {
+		x.err = x.codec.Outage() // the same program may not panic when the codec is back
+	}
 	if err := x.codec.Failed(); err != nil {
 		x.err = err // any other error may follow from this one
 	}

@@ -27,6 +27,7 @@ type Log struct {
 	shared  map[string]*notedError // by key; nil for a call that has succeeded
 	notes   []string               // to be recorded
 	unnoted *Error                 // the first error without a note that the code has seen
+	outage  *Error                 // see [Log.Outage]
 }
 
 // Mode says what the execution does.
@@ -45,6 +46,7 @@ const (
 func (l *Log) Begin(mode Mode, notes []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.outage = nil
 	if l.mode = mode; mode == Unnoted && l.strict.Load() {
 		l.mode = Recording
 	}
@@ -99,6 +101,13 @@ func (l *Log) Failed() *Error { return l.failed.Load() }
 
 func (l *Log) fail(e *Error) { l.failed.CompareAndSwap(nil, e) }
 
+// Outage returns an unmarked error of the network that the code has got in the latest episode, or nil.
+func (l *Log) Outage() *Error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.outage
+}
+
 // Blame returns the error of a replay, or an *[Error] if the codec may have caused it.
 func (l *Log) Blame(err error) error {
 	l.mu.Lock()
@@ -147,8 +156,12 @@ func (l *Log) call(s *Scope, at site, call func() error) (err error) {
 				return
 			}
 			if v := recover(); v != nil {
+				cause, ok := v.(error)
+				if !ok {
+					cause = errors.New(guard.Text(v))
+				}
 				// A panic in here keeps the stack of the codec.
-				if err = l.judge(s, at, key, errors.New(guard.Text(v)), true); l.Failed() == nil {
+				if err = l.judge(s, at, key, cause, true); l.Failed() == nil {
 					panic(v)
 				}
 			}
@@ -198,11 +211,15 @@ func (l *Log) judge(s *Scope, at site, key callKey, err error, panicked bool) er
 		return err
 	}
 	failure, note := NewError(s.Codec, at.doing(), err), noteOf(s.Codec, key.String(), err, panicked)
+	unreachable := isOfNetwork(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if unreachable {
+		l.outage = failure
+	}
 	switch _, succeeded := l.shared[key.shared]; {
 	case l.mode == Idle:
-	case failure.Transient:
+	case failure.Transient || unreachable && l.mode == Replaying:
 		l.fail(failure)
 	case succeeded || l.mode == Replaying && l.strict.Load():
 		failure.Reason += "; the first run had no such error"

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"reflect"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -61,14 +63,16 @@ func (e *seenError) Is(target error) bool {
 // As lets the execution wait if the first run has found a value that the replay lacks. An error of the network will
 // not come again, so there the first run waits instead.
 func (e *seenError) As(target any) bool {
-	wanted, now, value := fmt.Sprintf("%T", target)[len("*"):], errors.As(e.original, target), ""
+	probe := reflect.New(reflect.TypeOf(target).Elem()).Interface() // the first run may have left the target alone
+	wanted, now, value := fmt.Sprintf("%T", target)[len("*"):], errors.As(e.original, probe), ""
 	if now {
-		value = recordValue(target, e.text)
+		value = recordValue(probe, e.text)
 	}
 	switch found := e.finds(wanted, now, value); {
 	case found == nil:
 		return false
-	case len(found.marks) > 0 && (found.marks[0] == value || restoreValue(found.marks[0], target)):
+	case slices.Contains(found.marks, value):
+	case len(found.marks) > 0 && restoreValue(found.marks[0], target):
 		return true
 	case !now:
 		e.log.fail(&Error{Reason: fmt.Sprintf("errors.As has found a %s in the codec's error %q, and the codec does not return that again; "+
@@ -76,10 +80,17 @@ func (e *seenError) As(target any) bool {
 	case isOfNetwork(e.original):
 		e.log.fail(&Error{Reason: "the codec cannot reach its service: " + e.text, Transient: true})
 	}
-	return now
+	return errors.As(e.original, target)
 }
 
+// isOfNetwork reports whether the codec has got no answer from its service. That says nothing about the data.
 func isOfNetwork(err error) bool {
+	if guard.Endless(err) {
+		return false
+	}
+	if request, ok := errors.AsType[*url.Error](err); ok && request.Op != "parse" {
+		return true
+	}
 	timed, ok := errors.AsType[net.Error](err)
 	return ok && timed.Timeout() || errors.As(err, new(*net.OpError))
 }
