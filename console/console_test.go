@@ -55,10 +55,13 @@ func withSite(t *testing.T, test func(*site)) {
 		})
 		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (_ string, err error) {
 			switch in {
-			case "saga":
+			case "saga", "dated":
 				var saga reprise.Saga
 				defer saga.Compensate(o, &err)
 				reprise.Step(o, &saga, write.On(board.Key("1")), write.On(board.Key("2")), reprise.Raw("1"))
+				if in == "dated" {
+					write.Start(o, board.Key("3"), reprise.Raw(o.Now().Format("2006")))
+				}
 				return step.Call(o, evil)
 			case "fail":
 				return step.Call(o, evil)

@@ -29,6 +29,19 @@ func (p *plan) offerUndone(v *visit, chosen history.Undone) (effect string) {
 	return effect
 }
 
+// offerRepeats offers to allow repeats, if that overcomes a refusal.
+func (p *plan) offerRepeats(ctx context.Context, v *visit, change history.Change) error {
+	if p.Danger = p.Danger || change.Undone.AllowsRepeats(); p.Refusal == "" {
+		return nil
+	}
+	change.Undone = change.Undone.AllowRepeats()
+	other, err := v.client.Preview(ctx, v.id(), change)
+	if err == nil && other.Refusal == "" {
+		p.Choices = append(p.Choices, link{"Rewind and allow repeats", v.With("undone", string(change.Undone))})
+	}
+	return err
+}
+
 // maxCheckedRewinds is for how many instances a dialog looks for undone steps.
 const maxCheckedRewinds = 1000
 

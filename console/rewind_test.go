@@ -14,3 +14,11 @@ func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo", "refused for 0"), "2 done")
 	})
 }
+
+func TestRewindOffersRepeats(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.start("a", `"dated"`)
+		s.dialog("id=a&action=rewind&undone=redo", "undone=redo%2Brepeats")
+		s.confirm(s.dialog("id=a&action=rewind&undone=redo%2Brepeats", "Repeats are allowed"), "before the rewind")
+	})
+}

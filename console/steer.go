@@ -85,6 +85,9 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	if len(p.Undone) > 0 {
 		p.offerUndone(v, change.Undone)
 	}
+	if err == nil && change.Action == history.Rewind {
+		err = p.offerRepeats(ctx, v, change)
+	}
 	return p, err
 }
 

@@ -48,8 +48,8 @@ func (h *Handle) ReadClock() time.Time {
 func (h *Handle) Do(start func()) *SagaStep {
 	h.checkUse("start something")
 	step := &SagaStep{earlierReads: h.x.notes.earlierReads}
-	h.x.with(purpose{step, h.x.current.purpose.undoes}, start)
 	h.x.notes.inSaga = true
+	h.x.with(purpose{step, h.x.current.purpose.undoes}, start)
 	return step
 }
 

@@ -71,13 +71,12 @@ func ReadChildren(r Reader, a Address, fn func(taskID int32, c Child) bool) erro
 	return readNumbered(r, a, TableChildren, decodeChild, fn)
 }
 
-// startChild starts a child, or holds it back.
-func startChild(s Store, a Address, r *Record, taskID int32, b *history.SubOrchestrationInstanceCreated, fx *Effects) error {
-	return startChildFrom(s, a, r, taskID, b, r.Episodes, fx)
-}
-
-// startChildFrom starts a child that was decided in the given episode.
-func startChildFrom(s Store, a Address, r *Record, taskID int32, b *history.SubOrchestrationInstanceCreated, episode int64, fx *Effects) error {
+// startChild starts a child that was decided in the given episode, or holds it back.
+func startChild(s Store, a Address, r *Record, e history.Event, episode int64, fx *Effects) error {
+	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
+	if note, err := e.Note(); err != nil || note.InSaga { // a bad note from a worker must not stop the partition
+		r.HasSaga = true
+	}
 	child := Child{Instance: b.Instance, Execution: history.ChildExecution(r.Execution, taskID), Name: b.Name}
 	if b.Detached {
 		sendStart(a, r, taskID, child, b, fx)
@@ -125,12 +124,13 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		}
 	}
 	var start history.Body = started
+	note := history.Note{InSaga: !started.Detached() && (r.HasSaga || r.BelowSaga)}
 	if fx.again != nil { // the child may exist
-		start = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}
+		start, note.Undone = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone
 	}
 	m := a.messageTo(r, child.Instance, child.Execution, start)
-	if fx.again != nil && r.Undone != "" {
-		m.Event.Extra = history.Note{Undone: r.Undone}.Extra()
+	if note.InSaga || note.Undone != "" {
+		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
 }

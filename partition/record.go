@@ -120,6 +120,9 @@ type Record struct {
 	UntriedIn uint64
 	// Strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
 	Strays *history.Strays
+	// HasSaga is set once the run has started a child with [history.Note].InSaga. BelowSaga is set for such a child
+	// and its descendants, because it may outlive the history of its parent.
+	HasSaga, BelowSaga bool
 
 	bases []payloadBase // see payloadbases.go
 
@@ -135,7 +138,7 @@ func (r *Record) Encode() []byte {
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
-			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil))
+			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -227,6 +230,8 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.LetFail)
 	pack.Number(c, &r.UntriedIn)
 	shared(c, &r.Strays)
+	c.Bool(&r.HasSaga)
+	c.Bool(&r.BelowSaga)
 }
 
 // RecordKey is the key of the instance's record.

@@ -435,7 +435,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			if b.Detached {
 				continue
 			}
-			if err := startChildFrom(w, w.a, w.r, d.ID, b, d.row, fx); err != nil {
+			if err := startChild(w, w.a, w.r, d.Event, d.row, fx); err != nil {
 				return err
 			}
 		}

@@ -216,7 +216,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 	case *history.TimerCanceled:
 		return cancelTimer(s, a, r, body.TimerID, t.Waiting, fx)
 	case *history.SubOrchestrationInstanceCreated:
-		return startChild(s, a, r, e.ID, body, fx)
+		return startChild(s, a, r, e, r.Episodes, fx)
 	case *history.SubOrchestrationInstanceCanceled:
 		if body.Instance != "" {
 			fx.Sent = append(fx.Sent, a.messageTo(r, body.Instance, "", &history.ExecutionCancelRequested{Reason: body.Reason}))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -70,15 +72,22 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 }
 
 func TestChildAloneNeedsASettledParent(t *testing.T) {
-	for name, refusal := range map[string]string{"purged": "history is gone", "continued": "history is gone", "waits": "may still undo", "no saga": ""} {
+	for name, refusal := range map[string]string{
+		"purged": "history is gone", "continued": "history is gone", "waits": "may still undo",
+		"purged without saga": "", "continued without saga": "", "waits without saga": "",
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				began := time.Now()
+				began, paid, undone := time.Now(), "pay", "pay -pay"
+				name, plain := strings.CutSuffix(name, " without saga")
+				if plain {
+					paid, undone = "", ""
+				}
 				w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) (err error) {
 					if o.Now().Sub(began) > 10*time.Second {
 						return nil
 					}
-					if name != "no saga" {
+					if !plain {
 						_, err = reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
 					}
 					_, ship := kioskChild.Call(o, "ship", reprise.ChildID("ship"))
@@ -93,13 +102,13 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 				time.Sleep(time.Second)
 				switch name {
 				case "purged":
-					w.ends("order", err, history.Failed, "pay -pay")
+					w.ends("order", err, history.Failed, undone)
 					_, err = c.Purge(ctx, "order")
 					w.ends("ship", err, history.Failed, "")
 				case "continued":
-					w.ends("order", err, history.Completed, "pay -pay")
+					w.ends("order", err, history.Completed, undone)
 				case "waits":
-					w.ends("ship", err, history.Failed, "pay")
+					w.ends("ship", err, history.Failed, paid)
 				}
 				w.breaks()
 				if err = c.Rewind(ctx, "ship", ""); refusal != "" {
@@ -163,5 +172,85 @@ func TestRedoRefusesOwnKeys(t *testing.T) {
 		w.breaks()
 		w.refused(w.rewind(history.RedoUndone.AllowRepeats()), "as a duplicate")
 		w.ends("order", w.rewind(history.KeepUndone), history.Completed, "ship")
+	})
+}
+
+// The step between the order and the shipment continues as new, and is purged, too.
+func TestGrandchildRemembersTheSaga(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, kioskUndo, func(_ context.Context, in string) (string, error) { return in, nil })
+		reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (string, error) {
+			switch in {
+			case "order":
+				return reprise.Step(o, new(reprise.Saga), kioskChild.With(reprise.ChildID("step")), kioskUndo, "step").Await(o)
+			case "step":
+				return "", kioskChild.ContinueAsNew(o, "next")
+			case "next":
+				return kioskChild.Call(o, "ship", reprise.ChildID("ship"))
+			}
+			return "", errors.New("sorry")
+		})
+		c := start(t, r).Client()
+		_, failed := client.Execute(t.Context(), c, kioskChild, "order")
+		if _, err := c.Purge(t.Context(), "step"); err != nil {
+			t.Fatal(failed, err)
+		}
+		if err := c.Rewind(t.Context(), "ship", ""); err == nil || !strings.Contains(err.Error(), "history is gone") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
+
+func TestRewindOverlooksEncryptedTimes(t *testing.T) {
+	codec, err := encryption.FromText("encrypt AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
+	if err != nil {
+		t.Fatal(err)
+	}
+	bothWays(t, func(t *testing.T, start starter) {
+		var b graceBank
+		var mended atomic.Bool
+		r := reprise.NewRegistry(reprise.WithCodec(codec))
+		reprise.Bind(r, kioskDo, func(ctx context.Context, in string) (string, error) {
+			what := strings.Fields(in)[0]
+			if b.note(what + " " + reprise.Attempt(ctx).Key); what == "slow" && !mended.Load() {
+				<-ctx.Done()
+			}
+			return in, ctx.Err()
+		})
+		reprise.Bind(r, kioskNumber, func(_ context.Context, in string) (string, error) {
+			if !mended.Load() {
+				return "", errors.New("down")
+			}
+			return in, nil
+		})
+		reprise.Bind(r, kioskAdd, func(_ *reprise.EntityContext, _ *int, in string) (string, error) { b.note(in); return in, nil })
+		reprise.Bind(r, kioskChild, func(o *reprise.Orchestration, in string) (string, error) {
+			_, paid := kioskDo.Call(o, in)
+			_, err := kioskNumber.Call(o, in)
+			return in, errors.Join(paid, err)
+		})
+		reprise.Bind(r, kioskOrder, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+			_, first := kioskNumber.Call(o, "", reprise.Local())
+			now := o.Now().Format(time.RFC3339Nano)
+			_, local := kioskDo.Call(o, "local "+now, reprise.Local())
+			signal := kioskAdd.Signal(o, kioskBook.Key("a"), "signal "+now)
+			_, call := kioskAdd.Call(o, kioskBook.Key("a"), "call "+now)
+			_, child := kioskChild.Call(o, "child "+now)
+			kioskDo.Start(o, "slow "+now)
+			return in, errors.Join(first, local, signal, call, child, o.Sleep(time.Second))
+		})
+		c := start(t, r).Client()
+		h, err := client.Run(t.Context(), c, kioskOrder, reprise.None{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		mended.Store(true)
+		rewound := h.Rewind(t.Context(), "")
+		_, err = h.Result(t.Context())
+		if got := slices.Compact(b.read()); rewound != nil || err != nil || len(got) != 5 {
+			t.Errorf("got %q, want 5 effects; %v, %v", got, rewound, err)
+		}
 	})
 }

@@ -66,6 +66,8 @@ func TestDryRunWithAnID(t *testing.T) {
 		{"rewind t --dry-run", exitOK, "look-up"},
 		{"rewind t --dry-run -o json", exitOK, `"activity": "look-up"`},
 		{"rewind t --yes", exitUsage, "are for filters"},
+		{"rewind t --allow-repeats --dry-run", exitOK, "Repeats are allowed"},
+		{"rewind t --allow-repeats", exitOK, ""},
 	} {
 		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.text) {
 			t.Errorf("%s: %+v, want code %d and %q", c.args, got, c.code, c.text)

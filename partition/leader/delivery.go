@@ -91,7 +91,12 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		dl.discardRecorded(m)
 		return nil
 	}
+	note, err := m.Event.Note()
+	if err != nil {
+		return err
+	}
 	dl.instances.create(in, started)
+	in.record.BelowSaga, m.Event.Extra = note.InSaga, nil
 	if started.ScheduledStart.After(dl.now) {
 		return dl.episodes.scheduleStart(in, m)
 	}

@@ -57,6 +57,8 @@ type Instance struct {
 	SuspendReason string    `msgpack:",omitempty"`
 	// OnWorker is set if workers of the Durable Task protocol run the execution.
 	OnWorker bool `msgpack:",omitempty"`
+	// BelowSaga is that of [partition.Record].
+	BelowSaga bool `msgpack:",omitempty"`
 	// Queue is where the run needs a place, without the limits. Nil: nowhere.
 	Queue *history.QueueEntry `msgpack:",omitempty"`
 	// Workers names connected workers that can continue it. The node that answers the client adds them.
@@ -163,7 +165,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Ref: ref, Execution: rec.Execution, Name: rec.Name, Version: rec.Version, Status: rec.ShownStatus(),
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
-		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason,
+		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
 	}
 }
