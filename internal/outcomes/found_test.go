@@ -2,7 +2,7 @@ package outcomes
 
 import "testing"
 
-// TestFound runs programs that hunts have found. Each has a wrong effect on release 0.4.
+// TestFound runs programs that hunts have found. Each has a wrong effect on release 0.4; those of "keys" only in some runs.
 func TestFound(t *testing.T) {
 	charge := func(with ...Feature) Step { return Step{Do: Charge, With: with} }
 	struck := func(s Step, by Feature, at Moment) Step {
@@ -25,7 +25,7 @@ func TestFound(t *testing.T) {
 		},
 		"repairs": {
 			{Steps: []Step{charge(), charge(Busy)}, Then: []Repair{{Do: Rewind}, {Do: RewindRedo}}},
-			{Steps: []Step{charge(), charge(Busy)}, Then: []Repair{{Do: Fork, Back: 5}, {Do: ForkRedo, Back: 5}}},
+			{Steps: []Step{charge(), charge(Busy)}, Then: []Repair{{Do: Fork, Back: 3}, {Do: ForkRedo, Back: 5}}},
 			{Steps: []Step{charge(Local, NoUndo, AnswerLost)}, Then: []Repair{{Do: Rewind}}},
 		},
 		"codecs and releases": {
