@@ -243,3 +243,31 @@ func TestRecordedLocalInputsAreSpreadOverEpisodes(t *testing.T) {
 		}
 	})
 }
+
+func TestSuspensionKeepsTheOutcomeOfALocalStep(t *testing.T) {
+	decline := reprise.NewActivity[string, int]("decline", reprise.Local())
+	bothWays(t, func(t *testing.T, start starter) {
+		var b graceBank
+		r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			return reprise.Step(o, &saga, decline, graceRefund, in).Await(o)
+		})
+		reprise.Bind(r, decline, func(context.Context, string) (int, error) {
+			b.note("begin")
+			time.Sleep(100 * time.Millisecond) // the suspension comes meanwhile
+			return 0, errors.New("declined")
+		})
+		h, err := client.Run(t.Context(), start(t, r).Client(), graceOrder, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the charge runs", func() bool { return len(b.read()) > 0 })
+		if err := errors.Join(h.Suspend(t.Context(), ""), h.Resume(t.Context(), "")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Result(t.Context()); len(b.read()) != 1 {
+			t.Errorf("got %q; %v", b.read(), err)
+		}
+	})
+}

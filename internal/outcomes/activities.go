@@ -113,7 +113,7 @@ func (c code) begin(ctx context.Context, in call, undo bool) *request {
 	q := request{call: in, undo: undo, host: c.process.host.name}
 	if o.steps[in.Path].Do != Check { // a local activity that never asks for its key takes another way
 		a := reprise.Attempt(ctx)
-		q.key, q.instance = a.Key, a.Instance
+		q.key, q.instance, q.attempt = a.Key, a.Instance, a.Number
 	}
 	if c.process.dead() {
 		return nil

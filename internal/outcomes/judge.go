@@ -239,14 +239,16 @@ func (j judge) answersFor(r run, s Step, f effect) bool {
 // needlessUndo checks steps that only waited for a limiter, or were refused. After a crash, the cluster may not know that.
 func (j judge) needlessUndo(r run, s Step, saw *sight) {
 	var undo time.Time
-	began := false
+	began, attempt := false, 0
 	for _, q := range j.requests {
 		switch {
 		case q.Path != s.Path || q.instance != r.ID:
 		case q.undo:
 			undo = q.from
+		case s.has(Local) && q.attempt == attempt: // it outlasted a hand-over or a suspension, so its outcome is lost
+			return
 		case errors.Is(q.err, errRefused) || errors.Is(q.err, errBusy):
-			began = true
+			began, attempt = true, q.attempt
 		default:
 			return
 		}

@@ -20,6 +20,7 @@ type request struct {
 	instance reprise.InstanceID
 	host     string
 	number   int // among the requests for its step, from 1
+	attempt  int // as the cluster counts them
 	life     int // the number of repairs before it
 	from, to time.Time
 	err      error

@@ -52,6 +52,8 @@ type request struct {
 	command  command
 	waiter   *replyWaiter // of an update
 	done     chan outcome // capacity 1
+	// sparesLocal is set for a suspension that accepts [errLocalRuns].
+	sparesLocal bool
 }
 
 // command is what a request wants from its instance.

@@ -2,7 +2,9 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -32,8 +34,19 @@ type ResumeRequest struct {
 //
 // Errors: [ErrNotFound], and those of all requests.
 func (l *Leader) Suspend(ctx context.Context, req SuspendRequest) error {
-	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
+	patience, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	for {
+		q := &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req, sparesLocal: patience.Err() == nil}
+		if err := l.steer(ctx, req.Reason, q); !errors.Is(err, errLocalRuns) {
+			return err
+		}
+		time.Sleep(settlePause)
+	}
 }
+
+// errLocalRuns says that a suspension would now lose the outcome of a local attempt, which a saga would then undo.
+var errLocalRuns = errors.New("a local activity runs")
 
 // Resume resumes an instance. Errors: as for [Leader.Suspend].
 func (l *Leader) Resume(ctx context.Context, req ResumeRequest) error {
@@ -55,6 +68,11 @@ func (l *Leader) steer(ctx context.Context, reason string, q *request) error {
 func (r *SuspendRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
+		return nil
+	}
+	if q.sparesLocal && in.runsLocal() {
+		delete(l.answers.pending, q.key())
+		l.answers.answer(q, StartAnswer{}, errLocalRuns)
 		return nil
 	}
 	if !in.record.Status.Ended() && !in.record.IsSuspended() {
