@@ -47,6 +47,9 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		if r.parks {
 			h.ParkOnPanic()
 		}
+		if r.undated {
+			h.IgnoreTimestamps()
+		}
 		o := newOrchestration(h, r)
 		var output history.Payload
 		var err error

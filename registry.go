@@ -26,6 +26,7 @@ type Registry struct {
 	logger   *slog.Logger
 	matching Matching
 	parks    bool // see [ParkOnPanic]
+	undated  bool // see [RewindIgnoresTimestamps]
 	// Interceptors, the outermost first.
 	aroundOrchestrators []OrchestratorInterceptor
 	aroundActivities    []ActivityInterceptor
@@ -65,6 +66,11 @@ func WithLogger(l *slog.Logger) RegistryOption { return func(r *Registry) { r.lo
 // operations of entities, query handlers and update checks. A turn that exceeds a limit still fails.
 func ParkOnPanic() RegistryOption { return func(r *Registry) { r.parks = true } }
 
+// RewindIgnoresTimestamps keeps a step from acting again after a rewind if its input differs only in values of
+// [Orchestration.Now]. Do not use it if such a value selects the work, as in "all orders until now": the code would get
+// the old result for a later time.
+func RewindIgnoresTimestamps() RegistryOption { return func(r *Registry) { r.undated = true } }
+
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
 	r := &Registry{codec: JSON, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
@@ -83,7 +89,7 @@ func (r *Registry) With(more *Registry) *Registry {
 	defer more.mu.Unlock()
 	both := NewRegistry(WithCodec(r.codec), WithLogger(r.logger), WithMatching(r.matching))
 	both.errs, both.schedules = slices.Concat(r.errs, more.errs), slices.Concat(r.schedules, more.schedules)
-	both.queues, both.parks = slices.Concat(r.queues, more.queues), r.parks
+	both.queues, both.parks, both.undated = slices.Concat(r.queues, more.queues), r.parks, r.undated
 	for _, from := range []*Registry{r, more} {
 		both.errs = append(both.errs, takenTwice("orchestration", both.orchestrators, from.orchestrators)...)
 		both.errs = append(both.errs, takenTwice("activity", both.activities, from.activities)...)

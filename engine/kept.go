@@ -40,6 +40,7 @@ type keptDecisions struct {
 	// repeats are those of this episode.
 	repeats []history.Repeat
 	times   clockTimes
+	undated bool // see [Handle.IgnoreTimestamps]
 }
 
 // keptGroup has the kept decisions that may be the same as a new one, oldest first.
@@ -121,7 +122,7 @@ func (h *Handle) findSame(body history.Body, id int32, intent history.Intent, in
 	if same == nil && inputs != nil {
 		same, unreadable = group.find(inputs, input, id, fits)
 	}
-	if same == nil && unreadable == nil && len(x.kept.times) > 0 {
+	if same == nil && unreadable == nil && x.kept.undated {
 		same, unreadable = group.mayHaveActed().find(undated{x.kept.times, inputs}, input, id, fits)
 	}
 	if unreadable != nil {

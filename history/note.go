@@ -64,7 +64,7 @@ type UndoNote struct {
 // LocalNote says to which call an attempt of a local activity belongs.
 type LocalNote struct {
 	SinceFirst int32 // how many IDs ago the call began
-	// Input is set in the first attempt. Digest stands for a large one.
+	// Input is set in the first attempt. If Digest names a hash function, Input is the hash of a large one.
 	Input  Payload
 	Digest string
 	// Key is the end of the idempotency key, if it is not the [TaskKey] of the call's first decision.

@@ -33,7 +33,7 @@ func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				var b graceBank
 				var validFrom atomic.Int32
-				r := reprise.NewRegistry()
+				r := reprise.NewRegistry(reprise.RewindIgnoresTimestamps())
 				reprise.Bind(r, check, func(_ context.Context, day int) (int, error) {
 					if day < int(validFrom.Load()) {
 						return 0, errors.New("not valid")
@@ -210,7 +210,7 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		var b graceBank
 		var mended atomic.Bool
-		r := reprise.NewRegistry(reprise.WithCodec(codec))
+		r := reprise.NewRegistry(reprise.WithCodec(codec), reprise.RewindIgnoresTimestamps())
 		reprise.Bind(r, kioskDo, func(ctx context.Context, in string) (string, error) {
 			what := strings.Fields(in)[0]
 			if b.note(what + " " + reprise.Attempt(ctx).Key); what == "slow" && !mended.Load() {
@@ -252,5 +252,23 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 		if got := slices.Compact(b.read()); rewound != nil || err != nil || len(got) != 5 {
 			t.Errorf("got %q, want 5 effects; %v, %v", got, rewound, err)
 		}
+	})
+}
+
+func TestRewindRunsAStepForALaterTimeByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, shipped := kioskDo.Call(o, "ship")
+			_, billed := kioskDo.Call(o, fmt.Sprint("until", o.Now().Unix()))
+			return errors.Join(shipped, billed)
+		}, "ship")
+		nextMinute := func() string {
+			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
+			return fmt.Sprint("until", time.Now().Unix())
+		}
+		w.fails(kioskOrder, nextMinute())
+		w.breaks()
+		later := nextMinute()
+		w.ends("order", w.rewind(""), history.Completed, "ship "+later)
 	})
 }

@@ -13,7 +13,7 @@ import (
 // Only this file uses API that release 0.4 lacks. Replace it to run the package on that release.
 
 func registryOptions() []reprise.RegistryOption {
-	return []reprise.RegistryOption{reprise.ParkOnPanic()}
+	return []reprise.RegistryOption{reprise.ParkOnPanic(), reprise.RewindIgnoresTimestamps()}
 }
 
 func outboxOptions() []outbox.Option { return []outbox.Option{outbox.WithStrictSteps()} }
