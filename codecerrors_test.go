@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"slices"
 	"strconv"
@@ -340,7 +341,10 @@ func (c mustCodec) Decode(data []byte, v any) error {
 
 // Bad data must still park as a panic, so that an operator can let the run fail.
 func TestPanicDuringAnOutageWaitsForTheCodec(t *testing.T) {
-	for cause, waits := range map[error]bool{errHungUp: true, errNegative: false, &url.Error{Op: "parse", Err: errNegative}: false} {
+	for cause, waits := range map[error]bool{
+		errHungUp: true, errNegative: false, &url.Error{Op: "Get", Err: errNegative}: false,
+		&net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}: false,
+	} {
 		fails := &fixedCodec{reprise.JSON, cause}
 		for _, codec := range []reprise.Codec{fails, mustCodec{fails}} {
 			r := with(func(o *reprise.Orchestration, _ int) (any, error) {

@@ -3,6 +3,7 @@ package codecs
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"reflect"
@@ -88,7 +89,10 @@ func isOfNetwork(err error) bool {
 	if guard.Endless(err) {
 		return false
 	}
-	if request, ok := errors.AsType[*url.Error](err); ok && request.Op != "parse" {
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.IsNotFound { // the data may have a bad link
+		return false
+	}
+	if errors.As(err, new(*url.Error)) && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 		return true
 	}
 	timed, ok := errors.AsType[net.Error](err)
