@@ -251,7 +251,10 @@ func TestSuspensionKeepsTheOutcomeOfALocalStep(t *testing.T) {
 		r := b.registry(func(o *reprise.Orchestration, in string) (_ int, err error) {
 			var saga reprise.Saga
 			defer saga.Compensate(o, &err)
-			return reprise.Step(o, &saga, decline, graceRefund, in).Await(o)
+			for range 10 {
+				_, err = reprise.Step(o, &saga, decline, graceRefund, in).Await(o)
+			}
+			return 0, err
 		})
 		reprise.Bind(r, decline, func(context.Context, string) (int, error) {
 			b.note("begin")
@@ -266,7 +269,7 @@ func TestSuspensionKeepsTheOutcomeOfALocalStep(t *testing.T) {
 		if err := errors.Join(h.Suspend(t.Context(), ""), h.Resume(t.Context(), "")); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.Result(t.Context()); len(b.read()) != 1 {
+		if _, err := h.Result(t.Context()); len(b.read()) != 10 {
 			t.Errorf("got %q; %v", b.read(), err)
 		}
 	})

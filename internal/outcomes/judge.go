@@ -245,7 +245,7 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 		case q.Path != s.Path || q.instance != r.ID:
 		case q.undo:
 			undo = q.from
-		case s.has(Local) && q.attempt == attempt: // it outlasted a hand-over or a suspension, so its outcome is lost
+		case s.has(Local) && q.attempt == attempt && slices.ContainsFunc(j.requests, j.isSlowLocal): // its outcome is lost
 			return
 		case errors.Is(q.err, errRefused) || errors.Is(q.err, errBusy):
 			began, attempt = true, q.attempt
@@ -260,6 +260,11 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 	if waited || began && saw.is(refused|passing) && !s.has(Timeout, Hangs, Heartbeat) || s.Do != Child && !saw.mayHaveActed() {
 		j.complain(undoIsNeeded, "%s of %s was undone after: %s", s.Path, r.ID, saw.Error)
 	}
+}
+
+// isSlowLocal reports whether a request has held its episode for longer than a hand-over or a suspension waits.
+func (j judge) isSlowLocal(q request) bool {
+	return j.steps[q.Path].has(Local) && q.to.Sub(q.from) >= 400*time.Millisecond
 }
 
 func (j judge) visible() {

@@ -130,7 +130,8 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 	case !ep.mayStart(in):
 		ep.instances.checkIdle(in)
 		return ep.parkBehind(in)
-	case in.paused() && ep.activities.handsOver():
+	case in.paused() && (in.suspendsSoon || ep.activities.handsOver()):
+		in.suspendsSoon = false
 		return ep.instances.retryLater(in)
 	case in.record.UntriedIn != 0:
 		return ep.removeUntried(in)

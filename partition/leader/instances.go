@@ -89,6 +89,8 @@ type loadedInstance struct {
 	// tooLarge is why the last turn could not be recorded although it had a single message; ""
 	// if it was. The next turn tells the code.
 	tooLarge string
+	// suspendsSoon makes it rest before its next local attempt, because a suspension waits for that gap.
+	suspendsSoon bool
 	// justPaused is set if no episode has started since a turn of this leader has paused.
 	justPaused bool
 	losesNote  bool // rests only until that is committed; see untried.go

@@ -71,6 +71,7 @@ func (r *SuspendRequest) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	if q.sparesLocal && in.runsLocal() {
+		in.suspendsSoon = true
 		delete(l.answers.pending, q.key())
 		l.answers.answer(q, StartAnswer{}, errLocalRuns)
 		return nil
@@ -104,6 +105,7 @@ func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 	if in.job != nil && in.job.queries == nil {
 		in.takeBackMessages()
 	}
+	in.suspendsSoon = false
 	ep.parking.probeAnother(in)
 	ep.cfg.Executor.Forget(ep.instances.key(in))
 	row, err := partition.Suspend(&ep.state, in.addr, in.record, reason, inboxMessages(in.messages), ep.now)
