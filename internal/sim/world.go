@@ -184,6 +184,8 @@ func (w *World) start(n *node) error {
 		Logger:          w.logger,
 		OnFatal:         func(err error) { w.died(n, err) },
 		TuneRaft:        w.tuneRaft(paces[w.rng.IntN(len(paces))]),
+		// After the loss of a node, an entity waits this long for its worker. The default would outlast healTime.
+		WorkerOperationTimeout: time.Minute,
 		TuneLeader: func(c *leader.Config) {
 			w.places.plant(c)
 			w.permits.plant(c)
