@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -34,7 +35,7 @@ func (g *Gateway) Serve() {
 }
 
 // Call calls a Go worker of any node. The error is a [peer.ErrUnreachable] if the worker or its node is gone, and a
-// [leader.ErrOverloaded] if too much waits to be sent to the worker.
+// [leader.ErrOverloaded] if too much waits to be sent to the worker, or if it has left before an episode was sent.
 func (g *Gateway) Call(ctx context.Context, w *history.Worker, method tether.Method, body []byte) ([]byte, error) {
 	call := passedCall{w.ID, method, body}
 	if w.Node == string(g.cfg.Self) {
@@ -49,6 +50,9 @@ func (g *Gateway) Call(ctx context.Context, w *history.Worker, method tether.Met
 
 func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error) {
 	l := g.beginCall(&call)
+	if l == nil && call.Method == steps.MethodEpisode { // a lost episode would count as one whose local activity has begun
+		return nil, fmt.Errorf("%w: the worker has left its node", leader.ErrOverloaded)
+	}
 	if l == nil {
 		return nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, tether.ErrLost)
 	}
