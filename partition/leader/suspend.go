@@ -41,7 +41,7 @@ func (l *Leader) Suspend(ctx context.Context, req SuspendRequest) error {
 		if err := l.steer(ctx, req.Reason, q); !errors.Is(err, errLocalRuns) {
 			return err
 		}
-		time.Sleep(settlePause)
+		time.Sleep(settlePause) // until the attempt is recorded; the loop keeps no waiting suspensions
 	}
 }
 
