@@ -391,7 +391,7 @@ func TestRewindGoesOnAfterAnUnmarkedOutage(t *testing.T) {
 		if err := c.Rewind(ctx, "a", ""); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // of simulated time, while the outage lasts
 		down.Store(false)
 		if got, err := client.Attach(c, order, "a").Result(ctx); got != 120 {
 			t.Errorf("got %d, %v", got, err)

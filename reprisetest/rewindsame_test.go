@@ -99,7 +99,7 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 				}, "ship")
 				c, ctx := w.Client(), t.Context()
 				_, err := client.Run(ctx, c, kioskOrder, reprise.None{}, client.WithID("order"))
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // of simulated time, until the steps so far have ended
 				switch name {
 				case "purged":
 					w.ends("order", err, history.Failed, undone)
@@ -134,10 +134,10 @@ func TestReplyAfterARewindIsKept(t *testing.T) {
 		}, "check")
 		w.fails(kioskOrder, "mail")
 		w.ends("order", w.rewind(""), history.Failed, "")
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // of simulated time, until the steps so far have ended
 		w.breaks()
 		err := w.rewind("")
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // of simulated time, until the steps so far have ended
 		w.ends("order", err, history.Completed, "slow check")
 	})
 }
@@ -245,7 +245,7 @@ func TestRewindOverlooksEncryptedTimes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // of simulated time, until the steps so far have ended
 		mended.Store(true)
 		rewound := h.Rewind(t.Context(), "")
 		_, err = h.Result(t.Context())
@@ -263,7 +263,7 @@ func TestRewindRunsAStepForALaterTimeByDefault(t *testing.T) {
 			return errors.Join(shipped, billed)
 		}, "ship")
 		nextMinute := func() string {
-			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
+			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute))) // of simulated time, so that the second is known
 			return fmt.Sprint("until", time.Now().Unix())
 		}
 		w.fails(kioskOrder, nextMinute())

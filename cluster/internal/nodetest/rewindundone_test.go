@@ -137,7 +137,7 @@ func TestRewindAfterADroppedReply(t *testing.T) {
 		if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), startOf("paying", "order", nil)); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // of simulated time, until the steps so far have ended
 		for _, name := range names {
 			w.upgrade(name, layout.EffectsLevel)
 		}
@@ -146,7 +146,7 @@ func TestRewindAfterADroppedReply(t *testing.T) {
 		}
 		rewind := func(choice history.Undone, want error, sum int32) {
 			err := w.nodes["a"].Rewind(w.within(time.Minute), leader.RewindRequest{Instance: leader.InstanceRef{Hub: "default", ID: "order"}, Undone: choice})
-			if time.Sleep(time.Second); !errors.Is(err, want) || paid.Load() != sum {
+			if time.Sleep(time.Second); !errors.Is(err, want) || paid.Load() != sum { // of simulated time, until the steps so far have ended
 				t.Fatalf("rewind with %q: %v and the sum %d, want %v and %d", choice, err, paid.Load(), want, sum)
 			}
 		}
