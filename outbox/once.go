@@ -54,10 +54,12 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 		if found = n == 0; found {
 			return tx.QueryRowContext(ctx, b.sql(`SELECT result FROM {results} WHERE activity = $1 AND step = $2`), key, step).Scan(&stored)
 		}
+		forgetInnerSteps := attemptmarks.Savepoint(ctx)
 		if result, failure = do(tx); failure != nil {
 			return failure
 		}
 		if stored, unencoded = reprise.EncodePayload(codec, what, result); unencoded != nil {
+			forgetInnerSteps() // do may run again, with the calls of Once in it
 			return unencoded
 		}
 		_, err = tx.ExecContext(ctx, b.sql(`UPDATE {results} SET result = $1 WHERE activity = $2 AND step = $3`), stored, key, step)

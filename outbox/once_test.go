@@ -114,6 +114,7 @@ func TestOnceWaitsForTheCodecOutsideItsTransaction(t *testing.T) {
 	codec := &hookedCodec{Codec: reprise.JSON}
 	onDatabases(t, func(r rig) {
 		var calls, held, changes int
+		strict := &Outbox{strictSteps: true}
 		codec.before = func() error {
 			if calls++; calls > 6 {
 				return nil
@@ -123,7 +124,10 @@ func TestOnceWaitsForTheCodecOutsideItsTransaction(t *testing.T) {
 		}
 		for number := range 2 {
 			ctx := reprise.ContextWithAttempt(r.Context(), reprise.AttemptInfo{Key: "k", Number: number + 1})
-			got, err := Once(ctx, r.box, "debit", func(*sql.Tx) (int, error) { changes++; return changes, nil })
+			got, err := Once(ctx, r.box, "debit", func(*sql.Tx) (int, error) {
+				changes++
+				return changes, strict.noteStep(ctx, "inner") // as a Once on another database does
+			})
 			if got != 2 || held != 3 {
 				r.Errorf("the result is %d, %v; %d calls of the codec have failed in a transaction", got, err, held)
 			}

@@ -7,8 +7,9 @@ import (
 
 type marks struct {
 	context.Context
-	mu  sync.Mutex // guards set
-	set map[any]bool
+	mu    sync.Mutex // guards the fields below
+	set   map[any]bool
+	order []any
 }
 
 type marksKey struct{}
@@ -35,6 +36,26 @@ func Set(ctx context.Context, mark any) (before bool) {
 	if m.set == nil {
 		m.set = make(map[any]bool)
 	}
-	before, m.set[mark] = m.set[mark], true
+	if before, m.set[mark] = m.set[mark], true; !before {
+		m.order = append(m.order, mark)
+	}
 	return before
+}
+
+// Savepoint returns a function that removes the marks which are set from now on.
+func Savepoint(ctx context.Context) (rollback func()) {
+	m, ok := ctx.Value(marksKey{}).(*marks)
+	if !ok {
+		return func() {}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	saved := len(m.order)
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		for _, mark := range m.order[saved:] {
+			delete(m.set, mark)
+		}
+	}
 }
