@@ -122,6 +122,7 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "o", Parent: &ParentInstance{Name: "p", Instance: "i", Execution: "e", Depth: 1, Places: "runs\x00"}}},
 		{ID: 44, Time: at, Body: &TimerCreated{FireAt: at, Step: &AwaitedStep{TaskID: 43, Name: "t", Child: "c", Local: true}}},
 		{ID: NoID, Time: at, Body: &TimerFired{TimerID: 44, FireAt: at, NotBegun: true}},
+		{ID: NoID, Time: at, Body: &SagaAbove{}},
 	}
 }
 

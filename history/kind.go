@@ -47,6 +47,7 @@ const (
 	KindPlaceRequested                   Kind = 75
 	KindPlaceGranted                     Kind = 76
 	KindQueueMessage                     Kind = 77 // never recorded
+	KindSagaAbove                        Kind = 78 // never recorded
 )
 
 // kindNames are what programs see: "reprise history -o json" prints them as the types of
@@ -93,6 +94,7 @@ var kindNames = map[Kind]string{
 	KindPlaceRequested:                   "PlaceRequested",
 	KindPlaceGranted:                     "PlaceGranted",
 	KindQueueMessage:                     "QueueMessage",
+	KindSagaAbove:                        "SagaAbove",
 }
 
 // String returns the name of the kind, which is stable.
@@ -142,6 +144,7 @@ var newBodies = [...]func() Body{
 	KindPlaceRequested:                    newBody[PlaceRequested],
 	KindPlaceGranted:                      newBody[PlaceGranted],
 	KindQueueMessage:                      newBody[QueueMessage],
+	KindSagaAbove:                         newBody[SagaAbove],
 }
 
 func newBody[T any, P interface {

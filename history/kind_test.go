@@ -47,6 +47,7 @@ const stableNames = `
 75 PlaceRequested
 76 PlaceGranted
 77 QueueMessage
+78 SagaAbove
 `
 
 func TestKindNames(t *testing.T) {

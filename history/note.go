@@ -35,6 +35,15 @@ type Note struct {
 	Times []EpisodeTime
 }
 
+// SagaAbove tells a child what [Note].InSaga could not say at its start. It is never recorded.
+type SagaAbove struct{}
+
+// Kind implements [Body].
+func (*SagaAbove) Kind() Kind { return KindSagaAbove }
+
+func (*SagaAbove) fields(c *pack.Codec) { c.Array(0) }
+func (*SagaAbove) describe(*line)       {}
+
 // MaxRewoundTimes bounds [Note].Times.
 const MaxRewoundTimes = 10_000
 

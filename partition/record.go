@@ -120,8 +120,7 @@ type Record struct {
 	UntriedIn uint64
 	// Strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
 	Strays *history.Strays
-	// HasSaga is set once the run has started a child with [history.Note].InSaga. BelowSaga is set for such a child
-	// and its descendants, because it may outlive the history of its parent.
+	// HasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
 	HasSaga, BelowSaga bool
 
 	bases []payloadBase // see payloadbases.go

@@ -95,10 +95,16 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := publish(s, a, r, t.Episode.Published); err != nil {
 		return Effects{}, err
 	}
-	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
-		return applyContinued(s, a, r, t, end)
+	told, err := noteSaga(s, a, r, t)
+	if err != nil {
+		return Effects{}, err
 	}
-	var fx Effects
+	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
+		fx, err := applyContinued(s, a, r, t, end)
+		fx.Sent = append(told, fx.Sent...)
+		return fx, err
+	}
+	fx := Effects{Sent: told}
 	if err := restoreForRewind(s, a, t); err != nil {
 		return fx, err
 	}

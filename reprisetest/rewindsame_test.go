@@ -75,11 +75,13 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 	for name, refusal := range map[string]string{
 		"purged": "history is gone", "continued": "history is gone", "waits": "may still undo",
 		"purged without saga": "", "continued without saga": "", "waits without saga": "",
+		"purged with Add": "history is gone", "continued with Add": "history is gone",
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began, paid, undone := time.Now(), "pay", "pay -pay"
 				name, plain := strings.CutSuffix(name, " without saga")
+				name, added := strings.CutSuffix(name, " with Add")
 				if plain {
 					paid, undone = "", ""
 				}
@@ -87,7 +89,10 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 					if o.Now().Sub(began) > 10*time.Second {
 						return nil
 					}
-					if !plain {
+					if added {
+						s.Add("pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay"); return err })
+						_, err = kioskDo.Call(o, "pay")
+					} else if !plain {
 						_, err = reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
 					}
 					_, ship := kioskChild.Call(o, "ship", reprise.ChildID("ship"))

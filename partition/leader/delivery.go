@@ -49,6 +49,8 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 		return dl.episodes.terminate(in, m)
 	case *history.QueueMessage:
 		return dl.deliverQueueMessage(in, body, m)
+	case *history.SagaAbove:
+		return dl.deliverSagaAbove(in, sent.From, m)
 	case *history.EventRaised:
 		return dl.deliverEvent(in, m)
 	case *history.SubOrchestrationInstanceCompleted:

@@ -215,3 +215,25 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	dl.discardRecorded(m)
 	return nil
 }
+
+// deliverSagaAbove lets a child remember that it cannot be rewound alone without a look at its parent.
+func (dl *delivery) deliverSagaAbove(in *loadedInstance, from history.InstanceID, m *message) error {
+	if r := in.record; r == nil || r.Parent == nil || r.Parent.Instance != from || r.BelowSaga {
+		dl.discard(m)
+		return nil
+	}
+	if in.fresh {
+		if err := dl.instances.store(in); err != nil {
+			return err
+		}
+	}
+	passed, err := partition.PutBelowSaga(&dl.state, in.addr, in.record)
+	if err != nil {
+		return err
+	}
+	if err := dl.lanes.send(passed); err != nil {
+		return err
+	}
+	dl.discardRecorded(m)
+	return nil
+}
