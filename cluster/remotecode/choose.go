@@ -43,6 +43,8 @@ type visit struct {
 	search  *search
 	// mark is that of the host's copy of the execution: before the step, and after it if it succeeds.
 	mark steps.Mark
+	// orphaned counts the ticks since its worker has left.
+	orphaned int
 }
 
 // visit begins a step on the best host that a search has not tried; nil if there is none. Call [hosts.leave] after it.

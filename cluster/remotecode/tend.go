@@ -21,6 +21,9 @@ const (
 	// A host with steps that has not answered for pingAfter ticks gets a ping, and is silent after silentAfter.
 	pingAfter   = 3
 	silentAfter = 12
+	// A step waits for goneAfter ticks after its worker has left. The answer or the refusal may be on its way, and
+	// without it a local activity counts as one that may have acted.
+	goneAfter = 5
 	// Each time that a silent host answers after all, it gets twice as long, up to maxDoublings times. It may be
 	// behind a slow link, or short of processors. That lasts for slowFor.
 	maxDoublings = 5
@@ -129,7 +132,9 @@ func (hs *hosts) abandonVisits(h *host) {
 	for v := range h.visits {
 		switch {
 		case v.worker != nil && (h.worker == nil || h.worker.ID != v.worker.ID):
-			v.abandon(errHostGone)
+			if v.orphaned++; v.orphaned > goneAfter {
+				v.abandon(errHostGone)
+			}
 		case h.pulse.isSilent() && hs.hasOtherLocked(v.search):
 			v.abandon(errAbandoned)
 		}
