@@ -10,8 +10,9 @@ import (
 // A child may outlive the history of its parent, so its own record says whether a saga above it may undo steps.
 // Most children hear that with their start. The others get a message when the saga first shows in the history.
 
-// maxToldChildren bounds the messages of one entry. Children that have completed get at most half of them.
-const maxToldChildren = 10_000
+// maxToldChildren keeps the messages within the room that a turn leaves in its entry, also with the longest IDs.
+// Children that have completed get at most half of them.
+const maxToldChildren = 4000
 
 // noteSaga sets [Record].HasSaga if a turn is the first to show a saga. Call it before the turn's children start.
 func noteSaga(s Reader, a Address, r *Record, t Turn) ([]OutboxMessage, error) {

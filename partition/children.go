@@ -74,7 +74,6 @@ func ReadChildren(r Reader, a Address, fn func(taskID int32, c Child) bool) erro
 // startChild starts a child that was decided in the given episode, or holds it back.
 func startChild(s Store, a Address, r *Record, e history.Event, episode int64, fx *Effects) error {
 	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
-	r.HasSaga = r.HasSaga || showsSaga(e) // a fork starts children without a turn
 	child := Child{Instance: b.Instance, Execution: history.ChildExecution(r.Execution, taskID), Name: b.Name}
 	if b.Detached {
 		sendStart(a, r, taskID, child, b, fx)

@@ -3,13 +3,20 @@ package attemptmarks
 import (
 	"context"
 	"sync"
+
+	"github.com/reprise-run/reprise/internal/goroutine"
 )
 
 type marks struct {
 	context.Context
 	mu    sync.Mutex // guards the fields below
 	set   map[any]bool
-	order []any
+	order []placed
+}
+
+type placed struct {
+	mark any
+	by   goroutine.ID
 }
 
 type marksKey struct{}
@@ -37,12 +44,12 @@ func Set(ctx context.Context, mark any) (before bool) {
 		m.set = make(map[any]bool)
 	}
 	if before, m.set[mark] = m.set[mark], true; !before {
-		m.order = append(m.order, mark)
+		m.order = append(m.order, placed{mark, goroutine.Current()})
 	}
 	return before
 }
 
-// Savepoint returns a function that removes the marks which are set from now on.
+// Savepoint returns a function that removes the marks which this goroutine sets from now on.
 func Savepoint(ctx context.Context) (rollback func()) {
 	m, ok := ctx.Value(marksKey{}).(*marks)
 	if !ok {
@@ -54,8 +61,10 @@ func Savepoint(ctx context.Context) (rollback func()) {
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		for _, mark := range m.order[saved:] {
-			delete(m.set, mark)
+		for _, p := range m.order[saved:] {
+			if p.by == goroutine.Current() {
+				delete(m.set, p.mark)
+			}
 		}
 	}
 }

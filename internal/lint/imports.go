@@ -39,7 +39,7 @@ var layers = []layer{
 	{packages: []string{"internal/heavy"}, imports: []string{"internal/dose"}},
 	{packages: []string{"internal/dose/testlong"}, imports: []string{"internal/dose", "internal/lint"}},
 	{packages: []string{"internal/envelope", "internal/eventjson"}, imports: []string{"history"}},
-	{packages: []string{"internal/attemptmarks", "internal/oneof"}, tests: []string{"api/durabletask"}},
+	{packages: []string{"internal/attemptmarks", "internal/oneof"}, imports: []string{"internal/goroutine"}, tests: []string{"api/durabletask"}},
 	{packages: []string{"internal/codecs"}, imports: []string{"history", "internal/envelope", "internal/guard"}},
 	{packages: []string{"internal/streamhttp"}, imports: []string{"history", "internal/eventjson", "internal/parse"}},
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},

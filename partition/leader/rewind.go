@@ -186,16 +186,19 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	if err := partition.Adopt(&dl.state, in.addr, in.record, rewound.Start); err != nil {
 		return err
 	}
+	note, err := m.Event.Note()
+	if err == nil && note.InSaga && !in.record.BelowSaga {
+		err = dl.putBelowSaga(in)
+	}
+	if err != nil {
+		return err
+	}
 	if !in.record.Status.Ended() {
 		dl.discardRecorded(m)
 		return nil
 	}
 	var problem error
 	if RewoundWithParent(in.record.Status) {
-		note, err := m.Event.Note()
-		if err != nil {
-			return err
-		}
 		problem = dl.episodes.rewind(in, partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone})
 		if problem == nil {
 			dl.discardRecorded(m)
@@ -227,13 +230,18 @@ func (dl *delivery) deliverSagaAbove(in *loadedInstance, from history.InstanceID
 			return err
 		}
 	}
-	passed, err := partition.PutBelowSaga(&dl.state, in.addr, in.record)
-	if err != nil {
-		return err
-	}
-	if err := dl.lanes.send(passed); err != nil {
+	if err := dl.putBelowSaga(in); err != nil {
 		return err
 	}
 	dl.discardRecorded(m)
 	return nil
+}
+
+func (dl *delivery) putBelowSaga(in *loadedInstance) error {
+	passed, err := partition.PutBelowSaga(&dl.state, in.addr, in.record)
+	if err != nil || len(passed) == 0 {
+		return err
+	}
+	dl.state.open.full = true // there may be thousands
+	return dl.lanes.send(passed)
 }
