@@ -171,7 +171,7 @@ func (a advisor) onCode(c history.Cause) []Advice {
 	case c.State == history.CodeAwaitsRelease:
 		return []Advice{
 			{Text: "Run the newer release on at least one " + host(c) + ". If it binds the operation, the entity continues there at once"},
-			{"After a rollback, deploy a new build: with the fields to keep them, or without to drop them. See the state", a.about("entity")},
+			{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", a.about("entity")},
 		}
 	case c.State == history.CodeLacksOperation:
 		return []Advice{{"Deploy a " + host(c) + " that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", a.about("entity")}}
