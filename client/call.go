@@ -45,6 +45,8 @@ type call struct {
 	slot history.Slot
 	// identity is set for calls that change something: they carry a request ID.
 	identity bool
+	// message is set for calls that can have a message ID.
+	message bool
 	// long is set for calls that wait; their attempts have no time limit.
 	long bool
 	// scheduled is set for a start at a later time, which a backlog does not refuse.
@@ -126,8 +128,8 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w", what.what, err)
 	}
-	if c.badHub != nil {
-		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, c.badHub)
+	if err := c.check(what); err != nil {
+		return fmt.Errorf("%s: %w: %w", what.what, ErrInvalid, err)
 	}
 	r := &repetition{Client: c, call: what, since: c.config.now()}
 	if what.identity {

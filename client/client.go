@@ -25,6 +25,8 @@ type Client struct {
 	// run is the execution with which an instance was started, if all calls are for that run
 	// only; see [Handle.Client].
 	run history.ExecutionID
+	// messageID is that of [Client.WithMessageID]; nil: there is none.
+	messageID *string
 	// badHub says why the name that [Client.InTaskHub] got is not valid.
 	badHub error
 	// decrypts is the codec of [Client.Decrypted]; nil: payloads pass as they are.

@@ -57,8 +57,7 @@ func WithSignalTrace(t history.Trace) SignalOption {
 // SignalEntity is like [Signal], with names and an encoded input. A nil input means that
 // there is none. The error is [ErrFull] if too many operations wait for the entity.
 func (c *Client) SignalEntity(ctx context.Context, id history.InstanceID, operation string, input history.Payload, opts ...SignalOption) error {
-	what := c.changes(id, "signal", "signal %q to %q", operation, id)
-	what.info.Name = operation
+	what := c.sends(id, "signal", operation, "signal %q to %q")
 	if err := history.ValidateEntityID(id); err != nil {
 		return fmt.Errorf("signal: %w: %w", ErrInvalid, err)
 	}
@@ -71,6 +70,10 @@ func (c *Client) SignalEntity(ctx context.Context, id history.InstanceID, operat
 	what.info.Trace = wire.Trace(req.GetParentTraceContext())
 	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
 		req.ParentTraceContext = wire.FromTrace(what.info.Trace.Clean()) // an interceptor may have changed it
+		if c.messageID != nil {
+			_, err := sendMessage(ctx, conn, c.wrap(req), opts)
+			return err
+		}
 		_, err := durabletask.NewTaskHubSidecarServiceClient(conn).SignalEntity(ctx, req, opts...)
 		return err
 	})

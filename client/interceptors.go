@@ -21,6 +21,8 @@ type Call struct {
 	// entity or an event. An interceptor may change both before it calls the next handler.
 	Tags  map[string]string
 	Trace history.Trace
+	// Message is the name of the event or update that comes with a start; see [RunAndRaise].
+	Message string
 }
 
 // Handler makes a call. It returns when the call has finally succeeded or failed. Repeated

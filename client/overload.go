@@ -117,6 +117,8 @@ func (r *repetition) passGate(ctx context.Context) error {
 func (r *repetition) gateKey() gateKey {
 	key := gateKey{hub: r.config.hub, operation: r.info.Operation, name: r.info.Name, partition: r.nodes.partitionOf(r.slot)}
 	switch {
+	case r.info.Message != "": // mostly for an open run, which a backlog of starts does not refuse
+		key.operation = "start with a message"
 	case r.scheduled:
 		key.operation = "scheduled start"
 	case key.operation == "execute":

@@ -24,7 +24,7 @@ import (
 // Prepared is a start, an event or a signal that is encoded, but not sent. It can be stored, and given to
 // [Client.Deliver] by another process, also one of a later release. Package outbox does that for SQL databases.
 type Prepared struct {
-	Operation string // "start", "raise" or "signal"
+	Operation string // "start", "raise" or "signal"; "send" for a start with an event, or with a message ID
 	TaskHub   history.TaskHub
 	Instance  history.InstanceID
 	Name      string // of the orchestration, the event or the entity's operation
@@ -43,12 +43,15 @@ func PrepareRun[In, Out any](ctx context.Context, c *Client, d reprise.Orchestra
 	if err != nil {
 		return Prepared{}, err
 	}
-	return c.pack(ctx, s.call("start"), func() (proto.Message, error) {
-		if s.timeout < 0 {
-			return nil, fmt.Errorf("the timeout is %v; it cannot be negative", s.timeout)
-		}
-		return s.request(), history.ValidateTags(s.info.Tags)
-	})
+	return c.pack(ctx, s.call("start"), func() (proto.Message, error) { return s.request(), s.validate() })
+}
+
+// validate finds now what the cluster would refuse later.
+func (s *starting) validate() error {
+	if s.timeout < 0 {
+		return fmt.Errorf("the timeout is %v; it cannot be negative", s.timeout)
+	}
+	return history.ValidateTags(s.info.Tags)
 }
 
 // PrepareRaise is like [PrepareRun] for [Raise].
@@ -57,8 +60,7 @@ func PrepareRaise[T any](ctx context.Context, c *Client, id history.InstanceID, 
 	if err != nil {
 		return Prepared{}, err
 	}
-	what := c.changes(id, "raise", "raise event %q for %q", e.Name(), id)
-	what.info.Name = e.Name()
+	what := c.sends(id, "raise", e.Name(), "raise event %q for %q")
 	for _, opt := range opts {
 		opt(what.info)
 	}
@@ -80,8 +82,8 @@ func PrepareSignal[State, In, Out any](ctx context.Context, c *Client, e reprise
 	for _, opt := range opts {
 		opt(req)
 	}
-	what := c.changes(e.ID(), "signal", "signal %q to %q", p.Name(), e.ID())
-	what.info.Name, what.info.Trace = p.Name(), wire.Trace(req.GetParentTraceContext())
+	what := c.sends(e.ID(), "signal", p.Name(), "signal %q to %q")
+	what.info.Trace = wire.Trace(req.GetParentTraceContext())
 	return c.pack(ctx, what, func() (proto.Message, error) {
 		req.ParentTraceContext = wire.FromTrace(what.info.Trace.Clean())
 		return req, cmp.Or(history.ValidateEntityID(e.ID()), history.ValidateOperationName(p.Name()))
@@ -96,7 +98,12 @@ func (c *Client) pack(ctx context.Context, what call, request func() (proto.Mess
 	p := Prepared{Operation: what.info.Operation, TaskHub: c.config.hub, Instance: what.info.Instance, Name: what.info.Name}
 	err := c.intercepted(ctx, what, func(context.Context, *Call) error {
 		m, err := request()
-		if err = cmp.Or(c.badHub, err); err == nil {
+		if err = cmp.Or(c.check(what), err); err == nil {
+			if _, starts := m.(*reprisev1.SendMessageRequest); starts || c.messageID != nil {
+				send := c.wrap(m)
+				send.Receipt = true
+				m, p.Operation = send, "send"
+			}
 			if c.decrypts != nil {
 				sealing(c.decrypts).apply(m.ProtoReflect())
 			}
@@ -130,7 +137,7 @@ type Receipt struct {
 //
 // Errors: those of [Run], [Raise] and [Signal]; [ErrExpired] if the request was first sent more than
 // [history.ReceiptAge] ago. A node of release 0.3 answers with [ErrNotSupported], and a newer one with [ErrRefused]
-// until the cluster has format level 5.
+// until the cluster has format level 5. The operation "send" needs release 0.5, and with a start level 6.
 func (c *Client) Deliver(ctx context.Context, p Prepared, r Receipt) error {
 	c = c.InTaskHub(p.TaskHub)
 	c.decrypts = nil // the payload is in its final form
@@ -159,6 +166,8 @@ func (p Prepared) unpack() (method string, req, reply proto.Message, err error) 
 		method, req, reply = reprisev1.ReceiptService_RaiseWithReceipt_FullMethodName, &durabletask.RaiseEventRequest{}, &emptypb.Empty{}
 	case "signal":
 		method, req, reply = reprisev1.ReceiptService_SignalWithReceipt_FullMethodName, &durabletask.SignalEntityRequest{}, &emptypb.Empty{}
+	case "send":
+		method, req, reply = reprisev1.MessageService_SendMessage_FullMethodName, &reprisev1.SendMessageRequest{}, &reprisev1.SendMessageResponse{}
 	default:
 		return "", nil, nil, fmt.Errorf("unknown operation %q", p.Operation)
 	}

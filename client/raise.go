@@ -31,17 +31,21 @@ func WithRaiseTrace(t history.Trace) RaiseOption { return func(c *Call) { c.Trac
 // RaiseEvent is like [Raise], with a name and encoded data. Errors: [ErrNotFound];
 // [ErrEnded] if the instance has ended; [ErrFull] if too many events wait for it.
 func (c *Client) RaiseEvent(ctx context.Context, id history.InstanceID, name string, data history.Payload, opts ...RaiseOption) error {
-	what := c.changes(id, "raise", "raise event %q for %q", name, id)
-	what.info.Name = name
+	what := c.sends(id, "raise", name, "raise event %q for %q")
 	for _, opt := range opts {
 		opt(what.info)
 	}
 	return c.do(ctx, what, func(ctx context.Context, conn *grpc.ClientConn, opts ...grpc.CallOption) error {
-		_, err := durabletask.NewTaskHubSidecarServiceClient(conn).RaiseEvent(ctx, &durabletask.RaiseEventRequest{
+		req := &durabletask.RaiseEventRequest{
 			InstanceId: string(id), Name: name, Input: wire.FromPayload(data),
 			RefuseEnded:        true,
 			ParentTraceContext: wire.FromTrace(what.info.Trace.Clean()), // an interceptor may have changed it
-		}, opts...)
+		}
+		if c.messageID != nil {
+			_, err := sendMessage(ctx, conn, c.wrap(req), opts)
+			return err
+		}
+		_, err := durabletask.NewTaskHubSidecarServiceClient(conn).RaiseEvent(ctx, req, opts...)
 		return err
 	})
 }

@@ -88,6 +88,8 @@ type starting struct {
 	name   string
 	input  history.Payload
 	info   *Call
+
+	randomID bool
 }
 
 func (c *Client) newStart(name string, input history.Payload, opts []StartOption) (*starting, error) {
@@ -99,7 +101,7 @@ func (c *Client) newStart(name string, input history.Payload, opts []StartOption
 		return nil, fmt.Errorf("start %q: %w: the ID is empty, so the start cannot use or replace an existing instance; give WithID an ID", name, ErrInvalid)
 	}
 	if s.id == "" {
-		s.id = history.InstanceID(newID())
+		s.id, s.randomID = history.InstanceID(newID()), true
 	}
 	if err := history.ValidateOrchestrationID(s.id); err != nil {
 		return nil, fmt.Errorf("start: %w: %w", ErrInvalid, err)

@@ -25,9 +25,14 @@ func Update[In, Out any](ctx context.Context, c *Client, id history.InstanceID, 
 		return none, err
 	}
 	reply, err := c.AskUpdate(ctx, id, u.Name(), payload)
-	switch {
-	case err != nil:
+	if err != nil {
 		return none, err
+	}
+	return decodeReply[Out](ctx, c, what, reply)
+}
+
+func decodeReply[Out any](ctx context.Context, c *Client, what string, reply Reply) (none Out, _ error) {
+	switch {
 	case reply.Refused:
 		return none, fmt.Errorf("%s: %w: %w", what, ErrRefused, reprise.ErrorOf(c.config.codec, reply.Failure))
 	case reply.Failure != nil:
@@ -46,20 +51,34 @@ type Reply struct {
 
 // AskUpdate is like [Update], with a name and encoded values. Errors: [ErrNotFound];
 // [ErrNoHandler] if the orchestration has no handler for the update; [ErrEnded] if it ended
-// before it replied, and also [ErrNotTaken] if it had not begun the update; [ErrFull].
+// before it replied, and also [ErrNotTaken] if it had not begun the update; [ErrFull];
+// [ErrReplyGone].
 func (c *Client) AskUpdate(ctx context.Context, id history.InstanceID, name string, in history.Payload) (Reply, error) {
-	what := c.changes(id, "update", "update %q of %q", name, id)
-	what.info.Name, what.long = name, true
+	what := c.sends(id, "update", name, "update %q of %q")
+	what.long = true
 	req := &reprisev1.UpdateInstanceRequest{InstanceId: string(id), Name: name, Input: wire.FromPayload(in)}
+	if c.messageID != nil {
+		m, err := ask(ctx, c, what, reprisev1.NewMessageServiceClient, reprisev1.MessageServiceClient.SendUpdate, c.wrap(req))
+		if err != nil {
+			return Reply{}, err
+		}
+		return replyFromWire(what, m.GetReply())
+	}
 	m, err := ask(ctx, c, what, reprisev1.NewOrchestrationServiceClient, reprisev1.OrchestrationServiceClient.UpdateInstance, req)
 	if err != nil {
 		return Reply{}, err
 	}
+	return replyFromWire(what, m)
+}
+
+func replyFromWire(what call, m *reprisev1.UpdateInstanceResponse) (Reply, error) {
 	failure := wire.Failure(m.GetFailure())
 	if failure != nil {
 		switch failure.Type {
 		case history.FailureNoHandler:
 			return Reply{}, what.failed(&callError{failure.Message, ErrNoHandler})
+		case history.FailureReplyGone:
+			return Reply{}, what.failed(&callError{failure.Message, ErrReplyGone})
 		case history.FailureEnded:
 			if m.GetRefused() {
 				return Reply{}, what.failed(&callError{failure.Message, ErrNotTaken})

@@ -82,6 +82,11 @@ func (n *Node) Query(ctx context.Context, req leader.QueryRequest) (leader.Query
 // Update asks an orchestration to do something, and returns its reply. The request is repeated
 // until there is one, but the orchestration does it only once.
 func (n *Node) Update(ctx context.Context, req leader.UpdateRequest) (leader.UpdateReply, error) {
+	if req.Identity.Receipt {
+		if err := n.awaitEffectsLevel(ctx, "an update with a message ID"); err != nil {
+			return leader.UpdateReply{}, err
+		}
+	}
 	return route.Update.Await(ctx, n.router, req)
 }
 

@@ -69,7 +69,7 @@ func (v Violation) String() string {
 // Check reads everything into memory, so it is only for tests and operators.
 func Check(r Reader, partition uint32) ([]Violation, error) {
 	c := checker{partition: partition, instances: make(map[string]*foundRows)}
-	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkStreams} {
+	for _, check := range []func(Reader) error{c.checkLanes, c.readUnfinished, c.readTables, c.checkPieces, c.checkCounts, c.checkLists, c.checkFailedSignals, c.checkDropped, c.checkLimiters, c.checkQueues, c.checkReceipts, c.checkReplies, c.checkStreams} {
 		if err := check(r); err != nil {
 			return nil, err
 		}

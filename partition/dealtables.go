@@ -31,7 +31,7 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotAtFront}
 	case TableTimers:
 		return dealing{slot: slotOfTimer}
-	case TableReceipts:
+	case TableReceipts, TableReplies:
 		return dealing{slot: slotOfReceipt}
 	case TableUpdates:
 		return dealing{slot: slotOfRequest}

@@ -35,6 +35,8 @@ func describe(key, value []byte) (string, error) {
 		return describeParked(key, value)
 	case TableAnswers:
 		return describeAnswer(key, value)
+	case TableReplies:
+		return describeKeptReply(key, value)
 	case TableReceipts:
 		return describeReceipt(key, value)
 	case TableUpdates:

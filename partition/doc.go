@@ -50,6 +50,7 @@
 //	limiters    the limiters that the partition owns
 //	limiter-keys  what each of their keys has used
 //	receipts    answers to requests that may be repeated for days, by day
+//	replies     replies to updates with a message ID, by day and instance
 //	streams     the streams of instances, with their counts
 //	stream-items    their rows: items of one writer, or a retraction
 //	stream-writers  the attempts that have written, and how many of their items are final

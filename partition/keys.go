@@ -60,6 +60,7 @@ const (
 	TableStreamItems   Table = 45
 	TableStreamWriters Table = 46
 	TableDropped       Table = 47
+	TableReplies       Table = 48
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -73,7 +74,7 @@ var tableNames = map[Table]string{
 	TableListed: "listed", TableWaits: "waits", TableEnded: "ended", TableTallies: "tallies",
 	TableProgress: "progress", TablePurged: "purged", TableKept: "kept", TableFailedSignals: "failed", TableRestored: "restored",
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
-	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts",
+	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
 }
 

@@ -71,9 +71,12 @@ func ReadReceipt(r Reader, a Address, request string, sent, since, until time.Ti
 	return found, nil
 }
 
-// ForgetReceipts deletes the receipts of the days that ended before a time. The same entry must write a partition
+// ForgetReceipts deletes the receipts and replies of the days that ended before a time. The same entry must write a partition
 // clock from which requests of that time are refused.
 func ForgetReceipts(s Store, partition uint32, before time.Time) error {
+	if err := deleteAll(s, repliesOfDay(partition, 0), repliesOfDay(partition, dayOf(before))); err != nil {
+		return err
+	}
 	return deleteAll(s, receiptsOfDay(partition, 0), receiptsOfDay(partition, dayOf(before)))
 }
 

@@ -50,6 +50,9 @@ func RecordReply(s Store, a Address, form KeyForm, first history.ExecutionID, u 
 	}
 	setUpdate(s, key, Update{FirstExecution: first, Done: true, Refused: refused})
 	setRow(s, replyKey(key), history.EncodeEvents([]history.Event{{ID: history.NoID, Body: u}}))
+	if IsMessageRequest(u.Request) {
+		return keepFirstReply(s, a, u, refused)
+	}
 	return nil
 }
 

@@ -46,6 +46,7 @@ protoc -I api/proto \
   reprise/v1/orchestration.proto \
   reprise/v1/queuedstart.proto \
   reprise/v1/receipts.proto \
+  reprise/v1/messages.proto \
   reprise/v1/activity.proto
 
 # The service of the Durable Task protocol: gRPC code without a descriptor; see api/doc.go.

@@ -57,6 +57,7 @@ func kindOf(method string) intake.Kind {
 		reprisev1.ReceiptService_StartWithReceipt_FullMethodName,
 		reprisev1.ReceiptService_RaiseWithReceipt_FullMethodName,
 		reprisev1.ReceiptService_SignalWithReceipt_FullMethodName,
+		reprisev1.MessageService_SendMessage_FullMethodName,
 		reprisev1.ForkService_ForkInstance_FullMethodName:
 		return intake.Adding
 	}

@@ -46,6 +46,9 @@ func taskHub(ctx context.Context) (history.TaskHub, error) {
 
 // identity returns the request ID of a call and its time; the zero value if there is none.
 func identity(ctx context.Context) (leader.RequestIdentity, error) {
+	if who, ok := ctx.Value(identityKey{}).(leader.RequestIdentity); ok {
+		return who, nil
+	}
 	id := first(ctx, "reprise-request-id")
 	if id == "" {
 		return leader.RequestIdentity{}, nil

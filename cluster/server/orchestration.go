@@ -89,5 +89,9 @@ func (s *orchestrationService) UpdateInstance(ctx context.Context, m *reprisev1.
 	if err != nil {
 		return nil, fmt.Errorf("update %q of %q: %w", m.GetName(), ref.ID, err)
 	}
-	return &reprisev1.UpdateInstanceResponse{Result: wire.FromPayload(r.Result), Failure: wire.FromFailure(r.Failure), Refused: r.Refused}, nil
+	return replyToWire(r), nil
+}
+
+func replyToWire(r leader.UpdateReply) *reprisev1.UpdateInstanceResponse {
+	return &reprisev1.UpdateInstanceResponse{Result: wire.FromPayload(r.Result), Failure: wire.FromFailure(r.Failure), Refused: r.Refused}
 }

@@ -166,6 +166,9 @@ var permissions = map[string]access.Need{
 	reprisev1.ReceiptService_RaiseWithReceipt_FullMethodName:  operator,
 	reprisev1.ReceiptService_SignalWithReceipt_FullMethodName: operator,
 
+	reprisev1.MessageService_SendMessage_FullMethodName: operator,
+	reprisev1.MessageService_SendUpdate_FullMethodName:  operator,
+
 	reprisev1.ResumeService_ResumeCluster_FullMethodName: adminOfAll,
 
 	reprisev1.FreezeService_FreezeCluster_FullMethodName:  adminOfAll,
@@ -292,6 +295,8 @@ func subjectOf(req, answer any) (about access.Subject) {
 		switch m := m.(type) {
 		case interface{ GetInstanceId() string }:
 			about.Instance = m.GetInstanceId()
+		case *reprisev1.SendMessageRequest:
+			about.Instance = receiverOf(m)
 		case *reprisev1.ExecuteInstanceRequest:
 			about.Instance = m.GetStart().GetInstanceId()
 		case *reprisev1.ExecuteInstanceResponse:

@@ -106,6 +106,8 @@ const mayCall = `
 /reprise.v1.JobService/ListJobs                  read operate administer root node
 /reprise.v1.JobService/StartJob                  operate administer root node
 /reprise.v1.NewsService/WatchChanges             read operate administer elsewhere root node
+/reprise.v1.MessageService/SendMessage           operate administer root node
+/reprise.v1.MessageService/SendUpdate            operate administer root node
 /reprise.v1.OrchestrationService/ExecuteInstance operate administer root node
 /reprise.v1.OrchestrationService/QueryInstance   read operate administer root node
 /reprise.v1.OrchestrationService/UpdateInstance  operate administer root node

@@ -20,10 +20,12 @@ type receiptService struct {
 // receiptKey marks the context of a call whose [identity] is that of a receipt.
 type receiptKey struct{}
 
+var errNoRequestID = fmt.Errorf("%w: a call with a receipt needs the metadata reprise-request-id", leader.ErrInvalid)
+
 // withReceipt makes a call of the plain service with a receipt.
 func withReceipt[Q, A any](ctx context.Context, call func(context.Context, Q) (*A, error), m Q) (*A, error) {
 	if first(ctx, "reprise-request-id") == "" {
-		return nil, fmt.Errorf("%w: a call with a receipt needs the metadata reprise-request-id", leader.ErrInvalid)
+		return nil, errNoRequestID
 	}
 	return call(context.WithValue(ctx, receiptKey{}, true), m)
 }

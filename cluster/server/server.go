@@ -150,6 +150,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterWhyServiceServer(services, &whyService{backend: b})
 	reprisev1.RegisterEntityServiceServer(services, &entityService{backend: b})
 	reprisev1.RegisterReceiptServiceServer(services, &receiptService{plain: &taskHubService{backend: b}})
+	reprisev1.RegisterMessageServiceServer(services, &messageService{backend: b})
 	reprisev1.RegisterForkServiceServer(services, &forkService{backend: b})
 	reprisev1.RegisterWorkerServiceServer(services, &workerService{backend: b})
 	s.registerReflection(services)
@@ -205,6 +206,7 @@ var waits = map[string]bool{
 	reprisev1.QueuedStartService_ExecuteQueued_FullMethodName:                  true,
 	reprisev1.OrchestrationService_QueryInstance_FullMethodName:                true,
 	reprisev1.OrchestrationService_UpdateInstance_FullMethodName:               true,
+	reprisev1.MessageService_SendUpdate_FullMethodName:                         true,
 	reprisev1.EntityService_CallEntity_FullMethodName:                          true,
 	reprisev1.OrchestrationService_WatchInstance_FullMethodName:                true,
 	reprisev1.StreamService_ReadStream_FullMethodName:                          true,

@@ -18,6 +18,9 @@ type answers struct {
 	byTime       bool // there may be answers under keys of the form [partition.ByTime]
 	// purged says for each slot until when the requests were first sent whose answers were purged.
 	purged map[history.Slot]time.Time
+
+	replies *replies
+	again   []input // see [answers.decideAgain]
 }
 
 // recover reads for which requests the answers were purged.
@@ -58,6 +61,9 @@ const AnswerGrace = time.Minute
 // newMessage returns the message that a request gives its instance. The request is pending
 // until the message is written or dropped.
 func (an *answers) newMessage(q *request, body history.Body) *message {
+	if q.orStart != nil && body.Kind() == history.KindExecutionStarted {
+		return newMessage(an.now, body) // the message behind it answers the request
+	}
 	if q.identity.ID != "" {
 		an.pending[q.key()] = true
 	}
@@ -69,9 +75,12 @@ func (an *answers) newMessage(q *request, body history.Body) *message {
 // messageWritten answers a request whose message the open entry writes.
 func (an *answers) messageWritten(q *request, in *loadedInstance) {
 	a := StartAnswer{Execution: in.record.Execution}
+	if q.orStart != nil || q.identity.Receipt {
+		a = StartAnswer{in.record.StartedAs(), q.orStart != nil && q.orStart.started}
+	}
 	switch r := q.command.(type) {
 	case *UpdateRequest, *CallRequest:
-		an.acceptUpdate(q)
+		an.acceptUpdate(q, in)
 		return
 	case *StartRequest:
 		a = StartAnswer{Execution: r.Execution, Started: true}
@@ -81,6 +90,9 @@ func (an *answers) messageWritten(q *request, in *loadedInstance) {
 
 // messageDropped answers a request whose instance ended before it took the message.
 func (an *answers) messageDropped(q *request) {
+	if an.decideAgain(q) {
+		return
+	}
 	var err error
 	switch r := q.command.(type) {
 	case *UpdateRequest:

@@ -18,6 +18,9 @@ const (
 // share of replays: the turns that follow need as much, so a small node does one or the other.
 func (l *Leader) awaitRoom(ctx context.Context, q *request) (taken int64, err error) {
 	bytes := payloadBytesOf(q)
+	if q.orStart != nil {
+		bytes += len(q.orStart.start.Input)
+	}
 	if bytes <= largeRequestBytes {
 		return 0, nil
 	}

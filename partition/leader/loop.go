@@ -90,7 +90,7 @@ func newLoop(cfg Config) *loop {
 	l.delivery = delivery{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, lanes: &l.lanes, answers: &l.answers}
 	l.queueOwners, l.delivery.queueOwners = queueOwners{base: b, lanes: &l.lanes}, &l.queueOwners
 	l.backpressure = backpressure{base: b, instances: &l.instances, lanes: &l.lanes, parking: &l.parking, full: make(map[InstanceRef]*fullEntity)}
-	l.answers = answers{base: b, pending: make(map[requestKey]bool)}
+	l.answers = answers{base: b, replies: &l.readers.replies, pending: make(map[requestKey]bool)}
 	l.tracer = tracer{base: b, activities: &l.activities}
 	l.failedSignals = failedSignals{base: b}
 	l.limiters = limiters{base: b}
@@ -201,6 +201,7 @@ func (l *loop) step() (wait time.Duration, err error) {
 		if err := next.handle(l); err != nil {
 			return 0, err
 		}
+		l.takeBack()
 		if err := l.proposeIfFull(); err != nil {
 			return 0, err
 		}
@@ -227,6 +228,7 @@ func (l *loop) step() (wait time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
+	l.takeBack()
 	l.instances.unloadIdle()
 	wait = l.wait()
 	if missing, patience := l.gathering.workers.missing(l.state.open, l.uptime); patience > 0 {

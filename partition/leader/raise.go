@@ -24,18 +24,22 @@ type RaiseRequest struct {
 // Raise sends an external event. It returns when the event is committed. Errors: [ErrNotFound],
 // [ErrFull], [ErrInvalid] if it is encrypted and for a worker, and those of all requests.
 func (l *Leader) Raise(ctx context.Context, req RaiseRequest) error {
+	_, err := l.raise(ctx, &req, nil)
+	return err
+}
+
+func (l *Leader) raise(ctx context.Context, req *RaiseRequest, or *orStart) (a StartAnswer, _ error) {
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
-		return err
+		return a, err
 	}
 	if err := history.ValidateEventName(req.Name); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+		return a, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if len(req.Data) > history.MaxPayloadBytes {
-		return fmt.Errorf("%w: event of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Data), history.MaxPayloadBytes)
+		return a, fmt.Errorf("%w: event of %d bytes; at most %d are allowed", ErrTooLarge, len(req.Data), history.MaxPayloadBytes)
 	}
 	req.Trace = req.Trace.Clean()
-	_, err := l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
-	return err
+	return l.call(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: req, orStart: or})
 }
 
 var errEncryptedForWorker = fmt.Errorf("%w: the event is encrypted, but a worker runs the orchestration, and workers have no key; send it without the payload key", ErrInvalid)
@@ -66,7 +70,11 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: err}
 		return nil
 	}
-	return l.instances.post(in, l.answers.newMessage(q, &history.EventRaised{Name: r.Name, Input: r.Data, Trace: r.Trace}))
+	return l.instances.post(in, l.answers.newMessage(q, r.body()))
+}
+
+func (r *RaiseRequest) body() history.Body {
+	return &history.EventRaised{Name: r.Name, Input: r.Data, Trace: r.Trace}
 }
 
 // refuseEvent returns [ErrFull] if too many events wait for an instance.

@@ -11,12 +11,29 @@ import (
 // maxAheadOfClock is how far ahead of the partition's clock a request with a receipt may have been first sent.
 const maxAheadOfClock = 24 * time.Hour
 
+// OfMessage returns the identity for an event, an update or a signal to which its sender has given an ID. All its copies
+// have the same receipt. For an update, that needs format level 6.
+func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (RequestIdentity, error) {
+	if err := history.ValidateMessageID(id); err != nil {
+		return who, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if kind != history.KindUpdateRequested { // the other names are case-insensitive
+		name = history.EventName(name)
+	}
+	who.ID, who.Receipt = partition.MessageRequest(kind, name, id), true
+	return who, nil
+}
+
 // knownByReceipt is [request.known] for a request with a receipt. A restore does not make it too old: the backup has
 // the receipts for exactly the effects that it has.
 func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
+	update, _ := q.command.(*UpdateRequest)
 	switch q.command.(type) {
 	case *StartRequest, *RaiseRequest, *SignalRequest:
 	default:
+		if update != nil && partition.IsMessageRequest(q.identity.ID) {
+			break
+		}
 		q.done <- outcome{err: fmt.Errorf("%w: only starts, events and signals can have a receipt", ErrInvalid)}
 		return true, nil
 	}
@@ -30,6 +47,12 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	switch {
 	case err != nil:
 		return false, err
+	case receipt != nil && receipt.Code == codeOK && update != nil:
+		u, err := partition.ReadUpdateByReceipt(&l.state, in.addr, q.identity.ID, receipt)
+		if err != nil {
+			return false, err
+		}
+		update.answerAgain(l, q, in, u)
 	case receipt != nil:
 		l.answer(q, StartAnswer{Execution: receipt.Execution, Started: receipt.Started}, errorOf(receipt.Code))
 	case sent.Before(since):

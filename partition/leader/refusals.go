@@ -57,7 +57,7 @@ func (ep *episodes) answerRefusedUpdates(in *loadedInstance, j *job) (nothing bo
 		}
 		ep.tellReply(in, reply, true)
 		if m.request != nil {
-			ep.answers.acceptUpdate(m.request)
+			ep.answers.acceptUpdate(m.request, in)
 			m.request = nil
 		}
 	}

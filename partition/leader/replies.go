@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition"
 )
 
 // replies are the callers that wait for replies to updates. It is safe for concurrent use.
@@ -76,11 +75,14 @@ func (rs *replies) tell(r updateReply) {
 	})
 }
 
-// setInstance notes which of the instances that use the ID, one after the other, gets the update.
-func (rs *replies) setInstance(w *replyWaiter, r *partition.Record) {
+// setRun notes which of the instances that use the ID, one after the other, gets the update. w may be nil.
+func (rs *replies) setRun(w *replyWaiter, first history.ExecutionID) {
+	if w == nil {
+		return
+	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	w.firstExecution = r.StartedAs()
+	w.firstExecution = first
 }
 
 // end tells all callers that wait for an instance that it has ended without a reply.

@@ -36,8 +36,8 @@ func (r Run) check(startedAs history.ExecutionID) error {
 type RequestIdentity struct {
 	ID   string
 	Sent time.Time // when the caller first sent it
-	// Receipt makes the leader remember the answer for [history.ReceiptAge], also after a purge. Only starts, events
-	// and signals can have it, and only when all nodes know receipts.
+	// Receipt makes the leader remember the answer for [history.ReceiptAge], also after a purge. Only starts, events,
+	// signals and messages with an ID can have it, and only when all nodes know receipts.
 	Receipt bool `msgpack:",omitempty"`
 	// ByActivity is set if a running activity sends the request. A freeze accepts it until all activities have ended.
 	ByActivity bool `msgpack:",omitempty"`
@@ -50,6 +50,7 @@ type request struct {
 	run      Run
 	identity RequestIdentity
 	command  command
+	orStart  *orStart     // of a message that starts its run if none is open
 	waiter   *replyWaiter // of an update
 	done     chan outcome // capacity 1
 	// sparesLocal is set for a suspension that accepts [errLocalRuns].
@@ -97,6 +98,10 @@ func (l *Leader) await(ctx context.Context, q *request) (outcome, error) {
 
 // handle answers a request that was answered before, and carries out a new one.
 func (q *request) handle(l *loop) error {
+	last := q.command
+	if q.orStart != nil {
+		q.command = q.orStart.message
+	}
 	in, err := l.instances.load(q.instance)
 	if err != nil {
 		return err
@@ -141,6 +146,9 @@ func (q *request) handle(l *loop) error {
 	if l.stillPaused() && !allowedWhilePaused(q.command) {
 		q.done <- outcome{err: ErrPaused}
 		return nil
+	}
+	if q.orStart != nil && (in.record == nil || in.record.Status.Ended()) {
+		return q.orStart.do(l, q, in, last)
 	}
 	if err := l.space.refuse(q.command, in.record != nil); err != nil {
 		q.done <- outcome{err: err}

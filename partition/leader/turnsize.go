@@ -43,6 +43,9 @@ func portion(messages []*message) int {
 			if i+1 < len(messages) && messages[i+1].Event.Body.Kind() == history.KindExecutionRewound {
 				continue // it follows a large start, whose code needs the IDs of the kept children
 			}
+			if _, sent := history.UntakenOf(messages[min(1, len(messages)-1)].Event); sent && m.Event.Body.Kind() == history.KindExecutionStarted {
+				continue // the first turn must see a message that came with the start
+			}
 			return i + 1
 		}
 	}

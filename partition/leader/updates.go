@@ -31,50 +31,60 @@ type UpdateReply struct {
 // as it remembers answers: the same request again gets the same reply. If ctx is done first,
 // the update goes on. Errors: [ErrNotFound], [ErrFull], and those of all requests.
 func (l *Leader) Update(ctx context.Context, req UpdateRequest) (UpdateReply, error) {
+	a, err := l.update(ctx, &req, nil)
+	return a.Reply, err
+}
+
+func (l *Leader) update(ctx context.Context, req *UpdateRequest, or *orStart) (a SendAnswer, _ error) {
 	if err := validateQuestion(req.Instance, req.Name, req.Input); err != nil {
-		return UpdateReply{}, err
+		return a, err
 	}
 	if err := validateTarget(req.Instance, req.Identity); err != nil {
-		return UpdateReply{}, err
+		return a, err
 	}
 	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {
-		return UpdateReply{}, fmt.Errorf("%w: an update needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
+		return a, fmt.Errorf("%w: an update needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
 	}
 	w := &replyWaiter{ref: req.Instance, request: req.Identity.ID, name: req.Name, told: make(chan UpdateReply, 1)}
 	if err := l.loop.readers.replies.add(w); err != nil {
-		return UpdateReply{}, err
+		return a, err
 	}
 	defer l.loop.readers.replies.remove(w)
-	o, err := l.await(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req, waiter: w})
+	o, err := l.await(ctx, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: req, orStart: or, waiter: w})
 	if err != nil {
-		return UpdateReply{}, err
+		return a, err
 	}
+	a.Run.Execution = w.firstExecution // the loop is done with it
 	if o.reply != nil {
-		return *o.reply, nil
+		a.Reply = *o.reply
+		return a, nil
 	}
-	return receive(ctx, w.told, l.loop.readers.ended)
+	a.Reply, err = receive(ctx, w.told, l.loop.readers.ended)
+	return a, err
 }
 
 // known answers an update that came before. It returns false for a new one.
 func (r *UpdateRequest) known(l *loop, q *request, in *loadedInstance) (bool, error) {
-	if in.record != nil {
-		l.readers.replies.setInstance(q.waiter, in.record)
-	}
 	u, err := partition.ReadUpdate(&l.state, in.addr, q.identity.ID, q.identity.Sent)
-	if err != nil {
+	if err != nil || u == nil {
 		return false, err
 	}
+	r.answerAgain(l, q, in, u)
+	return true, nil
+}
+
+// answerAgain answers an update with what is remembered of it.
+func (r *UpdateRequest) answerAgain(l *loop, q *request, in *loadedInstance, u *partition.Update) {
+	l.readers.replies.setRun(q.waiter, u.FirstExecution)
 	switch {
-	case u == nil:
-		return false, nil
 	case u.Done:
 		l.answerUpdate(q, &UpdateReply{Result: u.Result, Failure: u.Failure, Refused: u.Refused})
 	case in.record == nil || !in.record.IsExecution(u.FirstExecution) || in.record.Status.Ended():
 		l.answerUpdate(q, endedReply(r.Name))
 	default:
+		l.readers.replies.setRun(q.waiter, in.record.StartedAs())
 		l.answerUpdate(q, nil)
 	}
-	return true, nil
 }
 
 // do gives an update to an instance. The orchestrator decides whether it accepts the update.
@@ -95,9 +105,12 @@ func (r *UpdateRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: err}
 		return nil
 	}
-	return l.instances.post(in, l.answers.newMessage(q, &history.UpdateRequested{
-		Request: q.identity.ID, Sent: q.identity.Sent, Name: r.Name, Input: r.Input,
-	}))
+	l.readers.replies.setRun(q.waiter, in.record.StartedAs())
+	return l.instances.post(in, l.answers.newMessage(q, r.body()))
+}
+
+func (r *UpdateRequest) body() history.Body {
+	return &history.UpdateRequested{Request: r.Identity.ID, Sent: r.Identity.Sent, Name: r.Name, Input: r.Input}
 }
 
 // endedReply is the reply to an update of an orchestration that ended without one.
@@ -134,7 +147,13 @@ func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.R
 }
 
 // acceptUpdate lets the caller of an update wait for the reply: the open entry writes the update.
-func (an *answers) acceptUpdate(q *request) {
+func (an *answers) acceptUpdate(q *request, in *loadedInstance) {
+	if q.identity.Receipt {
+		an.remember(q, partition.Answer{Execution: in.record.StartedAs()})
+		if err := partition.ExpectReply(&an.state, in.addr, q.identity.ID, q.identity.Sent); err != nil {
+			an.broken = err
+		}
+	}
 	delete(an.pending, q.key())
 	an.answerUpdate(q, nil)
 }

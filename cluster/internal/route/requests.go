@@ -33,6 +33,18 @@ var (
 		identity: Start.identity,
 		call:     (*leader.Leader).Execute,
 	})
+	Send = declare(Request[leader.SendRequest, leader.SendAnswer]{
+		method:   "instance/send",
+		instance: func(q leader.SendRequest) leader.InstanceRef { return q.Start.Instance },
+		identity: func(q *leader.SendRequest) *leader.RequestIdentity { return &q.Start.Identity },
+		call:     (*leader.Leader).Send,
+	})
+	// SendUpdate must come with an identity, like Call.
+	SendUpdate = declare(Request[leader.SendRequest, leader.SendAnswer]{
+		method:   "instance/send-update",
+		instance: Send.instance,
+		call:     (*leader.Leader).Send,
+	})
 	Terminate = declare(Request[leader.TerminateRequest, struct{}]{
 		method:   "instance/terminate",
 		instance: func(q leader.TerminateRequest) leader.InstanceRef { return q.Instance },

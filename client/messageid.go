@@ -1,0 +1,80 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/history"
+)
+
+// ErrReplyGone means that an update with this message ID came before, and its reply was too large to keep, or was
+// purged. The update was not repeated.
+var ErrReplyGone = errors.New("the reply is gone")
+
+// WithMessageID returns a client for one event, update or signal that may be sent several times, also by other
+// processes:
+//
+//	err := client.Raise(ctx, c.WithMessageID(webhook.ID), order, Paid, payment)
+//
+// For [history.ReceiptAge], a message with the same instance, kind, name and ID has no effect and gets the first answer.
+// That holds after the run has ended, or was replaced or purged. A message that the cluster has refused does not
+// use up its ID.
+//
+// The ID applies to [Raise], [Update], [Signal], [RunAndRaise] and [RunAndUpdate], and to their untyped and prepared
+// forms. Other calls that change an instance fail with [ErrInvalid]. Both clients share their connections.
+func (c *Client) WithMessageID(id string) *Client {
+	other := *c
+	other.messageID = &id
+	return &other
+}
+
+// sends returns a call that sends a message to an instance.
+func (c *Client) sends(id history.InstanceID, operation, name, text string) call {
+	what := c.changes(id, operation, text, name, id)
+	what.info.Name, what.message = name, true
+	return what
+}
+
+// check returns why the client cannot make a call.
+func (c *Client) check(what call) error {
+	switch {
+	case c.badHub != nil || c.messageID == nil || !what.identity:
+		return c.badHub
+	case !what.message:
+		return fmt.Errorf("it has the message ID %q, but only events, updates and signals can have one", *c.messageID)
+	}
+	return history.ValidateMessageID(*c.messageID)
+}
+
+// wrap returns the request for an event, a signal or an update with the client's message ID, if it has one.
+func (c *Client) wrap(message proto.Message) *reprisev1.SendMessageRequest {
+	req := &reprisev1.SendMessageRequest{}
+	switch m := message.(type) {
+	case *reprisev1.SendMessageRequest:
+		return m
+	case *durabletask.RaiseEventRequest:
+		req.Message = &reprisev1.SendMessageRequest_Event{Event: m}
+	case *durabletask.SignalEntityRequest:
+		req.Message = &reprisev1.SendMessageRequest_Signal{Signal: m}
+	case *reprisev1.UpdateInstanceRequest:
+		req.Message = &reprisev1.SendMessageRequest_Update{Update: m}
+	}
+	if c.messageID != nil {
+		req.MessageId = *c.messageID
+	}
+	return req
+}
+
+// sendMessage makes the call for a wrapped message.
+func sendMessage(ctx context.Context, conn *grpc.ClientConn, req *reprisev1.SendMessageRequest, opts []grpc.CallOption) (*reprisev1.SendMessageResponse, error) {
+	if req.GetUpdate() != nil {
+		return reprisev1.NewMessageServiceClient(conn).SendUpdate(ctx, req, opts...)
+	}
+	return reprisev1.NewMessageServiceClient(conn).SendMessage(ctx, req, opts...)
+}

@@ -1,0 +1,107 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// SendRequest sends an event or an update to the open run of an instance, or else to a new one. It needs format
+// level 6.
+type SendRequest struct {
+	// Start also has the instance, the trace and the identity of the message. Its policy may only replace an
+	// instance that has ended.
+	Start  StartRequest
+	Update bool // false: it is an event
+	Name   string
+	Data   history.Payload
+}
+
+// SendAnswer says which run has got the message. Started is set only for events.
+type SendAnswer struct {
+	Run   StartAnswer
+	Reply UpdateReply
+}
+
+// Send returns when the event is committed, or the update has its reply. Errors: [ErrExists] if the instance has ended
+// and must not be replaced, and those of [Leader.Start], [Leader.Raise] and [Leader.Update].
+func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err error) {
+	start := req.Start
+	start.Queue, start.Trace = cmp.Or(start.Queue, history.QueueOfTags(start.Tags)), start.Trace.Clean()
+	if err := validateStart(&start); err != nil {
+		return a, err
+	}
+	start.Reuse = ReusePolicy{}
+	for status, action := range req.Start.Reuse {
+		if action != Replace {
+			continue
+		}
+		if !status.Ended() {
+			return a, fmt.Errorf("%w: an open run gets the message, so only ended ones can be replaced", ErrInvalid)
+		}
+		start.Reuse[status] = Replace
+	}
+	if req.Update {
+		update := &UpdateRequest{Instance: start.Instance, Name: req.Name, Input: req.Data, Identity: start.Identity}
+		return l.update(ctx, update, &orStart{start: start, message: update})
+	}
+	raise := &RaiseRequest{Instance: start.Instance, Name: req.Name, Data: req.Data, Trace: start.Trace, Identity: start.Identity, RefuseEnded: true}
+	a.Run, err = l.raise(ctx, raise, &orStart{start: start, message: raise})
+	return a, err
+}
+
+// orStart is the part of a request that starts a run for its message. The command of the request is the message, except
+// while the start is carried out or waits for its queue.
+type orStart struct {
+	start   StartRequest
+	message interface {
+		command
+		body() history.Body
+	}
+	started bool
+}
+
+// do starts a run, and stores the start and the message in one entry. last is the command with which the
+// request has come.
+func (o *orStart) do(l *loop, q *request, in *loadedInstance, last command) error {
+	l.readers.replies.setRun(q.waiter, "") // the end of the old run is no reply
+	start, before := o.start, in.record
+	if asked, ok := last.(*StartRequest); ok {
+		start = *asked // with the answer of its queue
+	}
+	q.command = &start
+	if err := l.space.refuse(q.command, before != nil); err != nil {
+		q.done <- outcome{err: err}
+		return nil
+	}
+	if err := start.do(l, q, in); err != nil || in.record == before {
+		return err
+	}
+	q.command, o.started = o.message, true
+	l.readers.replies.setRun(q.waiter, start.Execution)
+	if err := l.instances.post(in, l.answers.newMessage(q, o.message.body())); err != nil {
+		return err
+	}
+	return l.instances.store(in)
+}
+
+// decideAgain takes back a request whose run has ended without its message, if it can start the next run.
+func (an *answers) decideAgain(q *request) bool {
+	if q.orStart == nil || q.orStart.started {
+		return false
+	}
+	delete(an.pending, q.key())
+	an.replies.setRun(q.waiter, "")
+	an.again = append(an.again, q)
+	return true
+}
+
+// takeBack puts the requests that are decided again before all later inputs.
+func (l *loop) takeBack() {
+	if len(l.answers.again) > 0 {
+		l.taken, l.answers.again = slices.Concat(l.answers.again, l.taken), nil
+	}
+}
