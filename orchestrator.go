@@ -117,7 +117,7 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		child := options.created(d.name, input)
 		compareInput[In](o, child)
-		p := o.h.StartChild(child, settled)
+		p := o.h.StartChildAsOf(a.queueAge, child, settled)
 		f.trail.began(history.AwaitedStep{TaskID: p.ID(), Name: d.name, Child: child.Instance})
 		return p
 	}

@@ -22,7 +22,8 @@ var (
 )
 
 // Queue limits how many orchestrations run at the same time in a task hub. A run has a place in its queue from the
-// start of its code until its end. Until a place is free, it is pending.
+// start of its code until its end. Until a place is free, it is pending. Runs of one key get their places in the order
+// of their starts.
 //
 //	var Runs = reprise.NewQueue("runs", reprise.PerKey(3), reprise.InAll(200))
 //
@@ -59,7 +60,8 @@ func (q Queue) Err() error {
 	return nil
 }
 
-// QueueOption sets a limit of a [Queue]: [PerKey], [InAll], [MaxWaiting], [RefuseWhenFull], [CancelOldest].
+// QueueOption sets a limit of a [Queue]: [PerKey], [InAll], [MaxWaiting], [RefuseWhenFull], [CancelOldest],
+// [CancelWithoutPlace].
 type QueueOption func(*Queue)
 
 // PerKey lets at most n runs of each key have a place.
@@ -83,9 +85,16 @@ func RefuseWhenFull() QueueOption {
 }
 
 // CancelOldest makes a start cancel the oldest run of its key, if the key has no free place. The new run begins when
-// the old one has ended. It needs [PerKey].
+// the old one has ended. A retry, a rewind or a fork cancels nothing, and does not run if newer starts have filled the
+// key. It needs [PerKey].
 func CancelOldest() QueueOption {
 	return func(q *Queue) { q.setWhenFull(history.FullCancelsOldest) }
+}
+
+// CancelWithoutPlace is [CancelOldest], and also cancels a run that is in [Orchestration.WithoutPlace]. Such a run
+// then frees a place of [InAll], but still counts for [PerKey]. The option needs format level 6.
+func CancelWithoutPlace() QueueOption {
+	return func(q *Queue) { q.setWhenFull(history.FullCancelsWithoutPlace) }
 }
 
 // setLimit refuses 0, which would mean "no limit" to the cluster and "none" to the reader.
@@ -98,10 +107,10 @@ func (q *Queue) setLimit(option string, limit *int, n int) {
 }
 
 func (q *Queue) setWhenFull(w history.WhenFull) {
-	if before := q.limits.WhenFull; before != history.FullWaits && before != w {
+	if before := q.limits.WhenFull; before != history.FullWaits && before.Cancels() != w.Cancels() {
 		q.err = errors.Join(q.err, errors.New("it has both RefuseWhenFull and CancelOldest; choose one"))
 	}
-	q.limits.WhenFull = w
+	q.limits.WhenFull = max(q.limits.WhenFull, w)
 }
 
 // InQueue makes the orchestration wait for a place in the queue. Runs with the same key share the places of [PerKey].

@@ -160,6 +160,8 @@ type attempts struct {
 	localTimeout time.Duration
 	// late is true if the future was canceled, and the outcome of the attempt still arrives.
 	late bool
+	// queueAge is that of the first attempt of a sub-orchestration that a queue has taken.
+	queueAge history.QueueAge
 }
 
 // start makes the first attempt.
@@ -207,6 +209,7 @@ func (a *attempts) ended(p *engine.Promise) {
 		a.future.settle(p.Result, nil)
 		return
 	}
+	a.queueAge = max(a.queueAge, p.QueueAge)
 	err := a.o.errorOf(p.Failure)
 	if a.next != nil && !a.future.ending {
 		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done {

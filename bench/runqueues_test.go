@@ -33,7 +33,7 @@ func BenchmarkFreeQueue(b *testing.B) {
 				r := measure(b, c, api, w, n)
 				return float64(r.orchestrations) / r.elapsed.Seconds()
 			}
-			plain, places := rate(hello5), reprise.PerKey(2*n) // a release may arrive after the next start
+			plain, places := rate(hello5), reprise.PerKey(2*n) // so that no start waits for a release
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(plain, "W1/s")
 			b.ReportMetric(rate(through(reprise.NewQueue("waits", places)))/plain, "of-W1")

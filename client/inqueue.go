@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/durabletask"
@@ -11,8 +13,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// InQueue makes the orchestration wait for a place in the queue; see [reprise.Queue]. The instance exists at once, and
-// is pending until it has a place. The start also tells the cluster the limits of the queue.
+// InQueue makes the orchestration wait for a place in the queue; see [reprise.Queue]. The start returns when the run stands
+// in line. The instance is pending until it has a place. The start also tells the cluster the limits of the queue.
 //
 // If the queue refuses the start, the error is [reprise.ErrQueueFull] and [ErrRefused], and there is no instance. A
 // node of release 0.3 answers with [ErrNotSupported].
@@ -40,6 +42,19 @@ func (s *start) checkQueue() error {
 // queued reports whether the request needs a node that knows queues.
 func queued(req *durabletask.CreateInstanceRequest) bool {
 	return req.GetQueue() != nil || history.QueueOfTags(req.GetTags()) != nil
+}
+
+// dateLimits notes in a request that is stored how old the limits of its queue are, if it has any.
+func dateLimits(m proto.Message) {
+	start, _ := m.(*durabletask.CreateInstanceRequest)
+	if outer, ok := m.(interface {
+		GetStart() *durabletask.CreateInstanceRequest
+	}); ok {
+		start = outer.GetStart()
+	}
+	if q := start.GetQueue(); q.GetLimits() != nil {
+		q.Prepared = time.Now().UnixNano()
+	}
 }
 
 // startInstance makes the call for a start.

@@ -107,6 +107,7 @@ func (c *Client) pack(ctx context.Context, what call, request func() (proto.Mess
 			if c.decrypts != nil {
 				sealing(c.decrypts).apply(m.ProtoReflect())
 			}
+			dateLimits(m)
 			p.Message, err = proto.Marshal(m)
 		}
 		if err != nil {

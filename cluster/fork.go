@@ -92,6 +92,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		if err != nil {
 			return 0, err
 		}
+		fork.QueueAge = page.QueueAge
 		episodes := byEpisode(page.Events)
 		if !next.Stored {
 			for _, episode := range episodes {

@@ -44,6 +44,9 @@ func (n *Node) checkQueueEntry(entry *history.QueueEntry) error {
 	if err := entry.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
+	if entry.Limits.CountsAway() {
+		return n.layouts.NeedsLevel(layout.EffectsLevel, "CancelWithoutPlace")
+	}
 	return n.layouts.NeedsLevel(layout.RolloutLevel, "a queue")
 }
 

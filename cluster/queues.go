@@ -54,6 +54,9 @@ func (n *Node) ChangeQueue(ctx context.Context, hub history.TaskHub, c history.Q
 	if err := n.needsRolloutLevel("a queue"); err != nil {
 		return history.QueueState{}, err
 	}
+	if err := n.layouts.NeedsLevel(history.EffectsLevel, "CancelWithoutPlace"); err != nil && c.Declared.CountsAway() {
+		return history.QueueState{}, err
+	}
 	if n.layouts.Hub(hub).Deleted {
 		return history.QueueState{}, fmt.Errorf("%w: task hub %q is being deleted", leader.ErrInvalid, hub)
 	}

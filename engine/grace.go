@@ -50,7 +50,7 @@ func (x *Execution) childEnded(e history.Event, id int32, result history.Payload
 		return
 	}
 	if p := x.pending[id]; p != nil {
-		p.Strays = note.Strays
+		p.Strays, p.QueueAge = note.Strays, note.QueueAge
 	}
 	x.settle(id, childPromise, result, failure)
 }

@@ -25,6 +25,8 @@ type Promise struct {
 	Progress history.Payload
 	// Strays are the functions that a child has left running.
 	Strays []history.Stray
+	// QueueAge is that of a child that has failed in a queue.
+	QueueAge history.QueueAge
 
 	id      int32
 	kind    promiseKind

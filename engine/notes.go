@@ -26,7 +26,8 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	inSaga       bool // a saga has begun a step
+	inSaga       bool             // a saga has begun a step
+	queueAge     history.QueueAge // of the child that is being started
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -106,7 +107,7 @@ func (x *Execution) annotate(e *history.Event) {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	if p.undoes == nil && !local && !inSaga {
+	if p.undoes == nil && !local && !inSaga && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -116,7 +117,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge}, maxMissingBytes
 	if local {
 		note.Local = x.endLocal(e.ID, run)
 	}

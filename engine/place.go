@@ -86,3 +86,11 @@ func (h *Handle) adjustPlace() {
 func without(all []*coroutine, c *coroutine) []*coroutine {
 	return slices.DeleteFunc(all, func(other *coroutine) bool { return other == c })
 }
+
+// StartChildAsOf is [Handle.StartChild] for a retry, which keeps the age of the first try in its queue. age may be 0.
+func (h *Handle) StartChildAsOf(age history.QueueAge, child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
+	h.checkUse("start something")
+	h.x.notes.queueAge = age
+	defer func() { h.x.notes.queueAge = 0 }()
+	return h.StartChild(child, settled)
+}

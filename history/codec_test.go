@@ -123,6 +123,9 @@ func every() []Event {
 		{ID: 44, Time: at, Body: &TimerCreated{FireAt: at, Step: &AwaitedStep{TaskID: 43, Name: "t", Child: "c", Local: true}}},
 		{ID: NoID, Time: at, Body: &TimerFired{TimerID: 44, FireAt: at, NotBegun: true}},
 		{ID: NoID, Time: at, Body: &SagaAbove{}},
+		{ID: NoID, Time: at, Body: &QueueMessage{
+			Op: QueueRelease, Ordered: true, For: "kid", Age: 9, Again: true, Unconfirmed: true, Away: true, Strays: &Strays{at, []Stray{{"kid", time.Second}}}, Prepared: 8,
+		}},
 	}
 }
 

@@ -157,6 +157,12 @@ func (c Cause) QueueObstacle() string {
 		return fmt.Sprintf(taken, "its key")
 	case QueueAllFull:
 		return fmt.Sprintf(taken, "the queue")
+	case QueueRunEnding:
+		of := "an earlier run"
+		if holders := c.Position().Holders; len(holders) > 0 {
+			of = string(holders[0])
+		}
+		return fmt.Sprintf("an activity of %s is still ending; the queue waits at most %v for that", of, QueueGrace)
 	case QueueKeyPaused:
 		return "an operator has paused its key"
 	case QueuePaused:

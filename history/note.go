@@ -23,6 +23,10 @@ type Note struct {
 	Strays []Stray
 	// InSaga is set on the start of a child if a saga has begun a step before.
 	InSaga bool
+	// QueueAge is set on the failure of a child in a queue, and on the decision that retries it.
+	QueueAge QueueAge
+	// Asked is set on the message with a start if its sender has asked for the place.
+	Asked bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -127,7 +131,8 @@ func (e Event) Note() (n Note, err error) {
 
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
-	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga))
+	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
+		n.QueueAge != 0, n.Asked))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -143,6 +148,8 @@ func (n *Note) fields(c *pack.Codec) {
 	list(c, &n.Strays)
 	list(c, &n.Times)
 	c.Bool(&n.InSaga)
+	pack.Number(c, &n.QueueAge)
+	c.Bool(&n.Asked)
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {

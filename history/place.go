@@ -35,8 +35,30 @@ type (
 
 		// Failure is the reason of a [QueueRefuse].
 		Failure *Failure
+
+		// Ordered is set from [EffectsLevel] on. Only then are the next fields stored.
+		Ordered bool
+		// For is the run, if the message comes from the instance that starts it, or goes through that one.
+		For InstanceID
+		// Age is that of the run. An ask without one counts as the newest. In a probe and its echo, it names the round.
+		Age QueueAge
+		// Again is set in the ask of a retry, a rewind or a fork. It displaces no run.
+		Again bool
+		// Unconfirmed is set in an answer if the owner waits for a [QueueConfirm].
+		Unconfirmed bool
+		// Away is set in a release if the run goes on without its place.
+		Away bool
+		// Strays are set in the release of a run that has ended. It is a pointer so that messages can be compared.
+		Strays *Strays
+		// Prepared is when the code has made a start that was sent later, in nanoseconds since 1970; otherwise 0. Its
+		// limits replace none that were declared since.
+		Prepared int64
 	}
 )
+
+// QueueAge orders the starts of a queue: a later one has a greater number. The owner takes it from its clock, in
+// nanoseconds since 1970. 0: it is not known.
+type QueueAge int64
 
 // Ticket names one request of an instance for a place. An instance never uses a ticket twice.
 type Ticket struct {
@@ -47,7 +69,7 @@ type Ticket struct {
 // QueueOp says what a [QueueMessage] is. The numbers are stored.
 type QueueOp uint8
 
-// The first two go to the owner of the queue, the others to the run.
+// The operations; see [QueueOp.ForOwner]. Those from QueueConfirm on need [EffectsLevel].
 const (
 	QueueAsk     QueueOp = 1 // the run wants a place
 	QueueRelease QueueOp = 2 // it does not hold or want the place any more
@@ -55,9 +77,12 @@ const (
 	QueueAccept  QueueOp = 4 // it waits for one
 	QueueRefuse  QueueOp = 5 // it gets none, and the owner has forgotten the ticket
 	QueueEvict   QueueOp = 6 // it is to be canceled, for a newer run
+	QueueConfirm QueueOp = 7 // its start has succeeded, so it may displace others
+	QueueProbe   QueueOp = 8 // the owner wants an echo from the run's partition
+	QueueEcho    QueueOp = 9 // that partition's earlier releases have arrived
 )
 
-var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict"}
+var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict", "confirm", "probe", "echo"}
 
 // String returns the name of the operation.
 func (op QueueOp) String() string {
@@ -68,7 +93,9 @@ func (op QueueOp) String() string {
 }
 
 // ForOwner reports whether the message goes to the owner of the queue.
-func (op QueueOp) ForOwner() bool { return op == QueueAsk || op == QueueRelease }
+func (op QueueOp) ForOwner() bool {
+	return op == QueueAsk || op == QueueRelease || op == QueueConfirm || op == QueueEcho
+}
 
 // Types of the failures with which a run is not started.
 const (
@@ -95,7 +122,7 @@ func (b *PlaceGranted) fields(c *pack.Codec) {
 }
 
 func (b *QueueMessage) fields(c *pack.Codec) {
-	c.Array(11)
+	c.Array(pack.Count(11, b.Ordered), 11, 12)
 	pack.Number(c, &b.Op)
 	pack.Text(c, &b.Entry.Queue)
 	pack.Text(c, &b.Entry.Key)
@@ -107,6 +134,18 @@ func (b *QueueMessage) fields(c *pack.Codec) {
 	c.Bool(&b.Returning)
 	c.Bool(&b.OldLimits)
 	pointer(c, &b.Failure)
+	if !c.Next() {
+		return
+	}
+	c.Array(8)
+	c.Bool(&b.Ordered)
+	pack.Text(c, &b.For)
+	pack.Number(c, &b.Age)
+	c.Bool(&b.Again)
+	c.Bool(&b.Unconfirmed)
+	c.Bool(&b.Away)
+	pointer(c, &b.Strays)
+	pack.Number(c, &b.Prepared)
 }
 
 func (*PlaceReleased) describe(*line)    {}
@@ -116,4 +155,5 @@ func (b *PlaceGranted) describe(l *line) { l.id(b.TaskID) }
 func (b *QueueMessage) describe(l *line) {
 	b.Entry.describe(l.word(b.Op.String()))
 	l.flag("may-refuse", b.MayRefuse).flag("tentative", b.Tentative).flag("returning", b.Returning).failure(b.Failure)
+	l.quoted("for", string(b.For))
 }

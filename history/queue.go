@@ -18,17 +18,23 @@ const (
 	FullWaits         WhenFull = 0 // the run waits
 	FullRefuses       WhenFull = 1 // the run is not started
 	FullCancelsOldest WhenFull = 2 // the oldest run of the key is canceled, and the new one waits for its end
+	// FullCancelsWithoutPlace is [FullCancelsOldest], and a run that has given its place up counts, too. It needs
+	// [EffectsLevel].
+	FullCancelsWithoutPlace WhenFull = 3
 )
 
-var whenFullNames = [...]string{"wait", "refuse", "cancel-oldest"}
+var whenFullNames = [...]string{"wait", "refuse", "cancel-oldest", "cancel-without-place"}
 
-// String returns "wait", "refuse" or "cancel-oldest".
+// String returns "wait", "refuse", "cancel-oldest" or "cancel-without-place".
 func (w WhenFull) String() string {
 	if int(w) < len(whenFullNames) {
 		return whenFullNames[w]
 	}
 	return fmt.Sprintf("when-full-%d", byte(w))
 }
+
+// Cancels reports whether a new run displaces older ones.
+func (w WhenFull) Cancels() bool { return w == FullCancelsOldest || w == FullCancelsWithoutPlace }
 
 // QueueLimits say how many runs a queue admits. 0: no limit.
 type QueueLimits struct {
@@ -42,6 +48,9 @@ type QueueLimits struct {
 
 // MayRefuse reports whether a queue with these limits refuses some starts.
 func (l QueueLimits) MayRefuse() bool { return l.WhenFull == FullRefuses || l.MaxWaiting > 0 }
+
+// CountsAway reports whether a run that has given its place up still counts for its key. l may be nil.
+func (l *QueueLimits) CountsAway() bool { return l != nil && l.WhenFull == FullCancelsWithoutPlace }
 
 // Validate reports what is wrong with the limits.
 func (l QueueLimits) Validate() error {

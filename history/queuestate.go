@@ -44,6 +44,8 @@ type QueuedRun struct {
 	Returning bool `json:"returning,omitempty"`
 	// Evicted is set if it was asked to end, for a newer run.
 	Evicted bool `json:"evicted,omitempty"`
+	// Ending is set if it has ended, and keeps its place until its activities have returned.
+	Ending bool `json:"ending,omitempty"`
 }
 
 // QueueQuery asks for a queue and a page of its keys, or for one key and its runs.
@@ -100,4 +102,8 @@ const (
 	QueueKeyPaused  CauseState = "key-paused"   // an operator has paused its key
 	QueuePaused     CauseState = "queue-paused" // an operator has paused the queue
 	QueueUndeclared CauseState = "undeclared"   // neither code nor an operator has given the queue limits
+	QueueRunEnding  CauseState = "run-ending"   // the holders have ended, but their activities may still run
 )
+
+// QueueGrace is how long a run that has ended keeps its place at most for an activity that was given up.
+const QueueGrace = 30 * time.Second

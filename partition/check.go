@@ -90,6 +90,8 @@ type checker struct {
 	instances  map[string]*foundRows // by path
 	unfinished map[string]bool       // the markers of rows, and of the histories of forks
 	violations []Violation
+
+	queueGraces int // timers that no ticket has accounted for yet
 }
 
 func (c *checker) bad(format string, args ...any) {

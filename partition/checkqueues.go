@@ -26,6 +26,9 @@ func (c *checker) checkQueues(r Reader) error {
 			return fmt.Errorf("check queue %s: %w", a, err)
 		}
 	}
+	if c.queueGraces != 0 {
+		c.bad("queues have %d timers more than their tickets count", c.queueGraces)
+	}
 	for _, t := range []Table{TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns} {
 		found := int64(0)
 		from, to := TableRange(c.partition, t)
@@ -41,7 +44,7 @@ func (c *checker) checkQueues(r Reader) error {
 
 // rowsOfQueue returns how many rows a queue says it has in the other tables.
 func rowsOfQueue(q *queueRow) map[Table]int64 {
-	runs := q.holding + q.waiting
+	runs := q.holding + q.waiting + q.aside
 	return map[Table]int64{
 		TableQueueKeys: q.keys, TableTickets: runs, TableQueueOrder: runs, TableQueueTurns: q.turns[standsReturning].count + q.turns[standsNew].count,
 	}
@@ -94,7 +97,7 @@ func (c *checker) checkTurnOf(q *storedQueue, k *queueKeyRow) error {
 
 // checkRunsOf verifies that the lines of a key and its tickets agree.
 func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
-	var evicted int64
+	var evicted, ending, unconfirmed int64
 	for i, line := range k.lines {
 		stands, count := queueStanding(i), int64(0)
 		for number := line.first; ; number++ {
@@ -115,13 +118,21 @@ func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 			}
 			if count++; t.evicted {
 				evicted++
+			} else if t.unconfirmed {
+				unconfirmed++
+			}
+			if c.queueGraces -= t.graces; t.graces > 0 {
+				ending++
 			}
 		}
 		if count != line.count {
 			c.bad("key %q of queue %s has %d runs %s, and counts %d", k.name, q.addr, count, stands, line.count)
 		}
 	}
-	if evicted != k.evicted || k.holding()+k.waiting() == 0 && k.set == (history.QueueSettings{}) {
+	if ending != k.ending || unconfirmed != k.unconfirmed || (k.echoes > 0) != (k.undecided() > 0) {
+		c.bad("key %q of queue %s has %d ending and %d unconfirmed runs, its row says %s", k.name, q.addr, ending, unconfirmed, k.describe())
+	}
+	if evicted != k.evicted || k.runs()+k.undecided() == 0 && k.set == (history.QueueSettings{}) {
 		c.bad("key %q of queue %s has %d evicted runs, its row says %s", k.name, q.addr, evicted, k.describe())
 	}
 	return nil

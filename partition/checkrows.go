@@ -189,7 +189,9 @@ func (c *checker) readState(key, _ []byte) error {
 
 func (c *checker) readTimer(key, _ []byte) error {
 	t, err := ParseTimer(key)
-	if err == nil {
+	if t.Kind == QueueTimer {
+		c.queueGraces++
+	} else if err == nil {
 		c.instance(t.Address).timers[t] = true
 	}
 	return err

@@ -76,7 +76,7 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 	taskID, b := e.ID, e.Body.(*history.SubOrchestrationInstanceCreated)
 	child := Child{Instance: b.Instance, Execution: history.ChildExecution(r.Execution, taskID), Name: b.Name}
 	if b.Detached {
-		sendStart(a, r, taskID, child, b, fx)
+		sendStart(a, r, taskID, child, b, 0, fx)
 		return nil
 	}
 	ending, err := fx.endingChildren(s, a, r)
@@ -89,14 +89,15 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 	}
 	s.Set(a.childKey(taskID), child.Encode())
 	r.Children++
-	if child.HeldIn == 0 {
-		sendStart(a, r, taskID, child, b, fx)
+	note, err := e.Note()
+	if child.HeldIn == 0 && err == nil {
+		sendStart(a, r, taskID, child, b, note.QueueAge, fx)
 	}
-	return nil
+	return err
 }
 
-// sendStart sends the start of a child.
-func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOrchestrationInstanceCreated, fx *Effects) {
+// sendStart sends the start of a child. age is that of its first try in a queue, or 0.
+func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOrchestrationInstanceCreated, age history.QueueAge, fx *Effects) {
 	started := &history.ExecutionStarted{
 		Name: b.Name, Version: b.Version, Input: b.Input, ExecutionID: child.Execution,
 		Trace: b.Trace, Tags: b.Tags, ScheduledStart: b.ScheduledStart, Queue: QueueOfChild(b),
@@ -121,12 +122,12 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		}
 	}
 	var start history.Body = started
-	note := history.Note{InSaga: !started.Detached() && (r.HasSaga || r.BelowSaga)}
+	note := history.Note{InSaga: !started.Detached() && (r.HasSaga || r.BelowSaga), QueueAge: age}
 	if fx.again != nil { // the child may exist
 		start, note.Undone = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone
 	}
 	m := a.messageTo(r, child.Instance, child.Execution, start)
-	if note.InSaga || note.Undone != "" {
+	if m.resumed = fx.resumed; note.InSaga || note.Undone != "" || age != 0 {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
@@ -259,6 +260,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 		failure = terminatedFailure(a, end.Result)
 	}
 	var body history.Body
+	var note history.Note
 	switch {
 	case p.Operation != "":
 		if failure != nil && failure.Type == history.FailureExists { // that of its own child: this one was started
@@ -271,12 +273,19 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 		if failure = failure.AsBegun(); fx.onlyQueued {
 			failure = failure.AsNotBegun()
 		}
+		if place := r.Place; place != nil && failure != nil {
+			failure, note.QueueAge = new(*failure), place.Age
+			failure.NonRetriable = failure.NonRetriable || place.Displaced
+		}
 		body = &history.SubOrchestrationInstanceFailed{TaskID: p.TaskID, Failure: failure}
 	}
 	m := a.messageTo(r, p.Instance, p.Execution, body)
 	m.FromExecution = r.StartedAs()
-	if r.Strays != nil {
-		m.Event.Extra = history.Note{Strays: r.Strays.All}.Extra()
+	if r.Strays != nil && p.Operation == "" {
+		note.Strays = r.Strays.All
+	}
+	if note.Strays != nil || note.QueueAge != 0 {
+		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
 }

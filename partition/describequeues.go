@@ -8,10 +8,10 @@ import (
 )
 
 func (s queueStanding) String() string {
-	if s > standsHolding {
+	if s >= standings {
 		return fmt.Sprintf("standing-%d", byte(s))
 	}
-	return [...]string{"returning", "waiting", "holding"}[s]
+	return [...]string{"returning", "waiting", "holding", "away", "undecided"}[s]
 }
 
 // queueRowName is the key of a row of a queue, taken apart. Only the parts that its table has are set.
@@ -34,6 +34,12 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 			return n, errShortKey
 		}
 		n.stands, n.number, rest = queueStanding(rest[0]), binary.BigEndian.Uint64(rest[len(rest)-8:]), rest[1:len(rest)-8]
+	}
+	if t == TableQueueFloors {
+		if len(rest) < 8 {
+			return n, errShortKey
+		}
+		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
 	if t != TableQueues && t != TableQueueTurns {
 		n.key, rest, err = cutText(rest)
@@ -68,6 +74,8 @@ func describeQueueRow(t Table, key, value []byte) (string, error) {
 		text, row = fmt.Sprintf("%s %q %s", text, n.key, n.ticket.describe()), &ticketRow{}
 	case TableQueueOrder:
 		text, row = fmt.Sprintf("%s %q %s #%d", text, n.key, n.stands, n.number), &ticketName{}
+	case TableQueueFloors:
+		text, row = fmt.Sprintf("%s %q period=%d", text, n.key, n.number), &floorRow{}
 	default:
 		text, row = fmt.Sprintf("%s %s #%d", text, n.stands, n.number), &turnRow{}
 	}
@@ -95,6 +103,11 @@ func (k *queueKeyRow) describe() string {
 	text := fmt.Sprintf("holding=%d waiting=%d", k.holding(), k.waiting())
 	if k.evicted > 0 {
 		text += fmt.Sprintf(" evicted=%d", k.evicted)
+	}
+	for i, n := range []int64{k.away(), k.undecided(), k.unconfirmed, k.ending, k.echoes} {
+		if n != 0 {
+			text += fmt.Sprintf(" %s=%d", [...]string{"away", "undecided", "unconfirmed", "ending", "echoes"}[i], n)
+		}
 	}
 	if k.hasTurn {
 		text += fmt.Sprintf(" turn=%s#%d", k.turnIn, k.turn)
@@ -124,3 +137,4 @@ func (t *ticketRow) describe() string {
 
 func (t *ticketName) describe() string { return fmt.Sprintf("%s %s", t.instance, t.run) }
 func (t *turnRow) describe() string    { return fmt.Sprintf("%q", t.key) }
+func (f *floorRow) describe() string   { return fmt.Sprintf("age=%d", f.age) }

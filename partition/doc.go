@@ -47,6 +47,7 @@
 //	tickets     the runs that have a place or wait for one
 //	queue-order the order of each key's runs
 //	queue-turns the order of the keys that can be served
+//	queue-floors for a key, the age below which runs are displaced
 //	limiters    the limiters that the partition owns
 //	limiter-keys  what each of their keys has used
 //	receipts    answers to requests that may be repeated for days, by day
@@ -95,7 +96,8 @@
 // Their rows are in the partition of [history.QueueOwner] or [history.LimiterOwner]. A run in a queue
 // has a [Place] in its record, and asks the owner by lane ([AskForPlace]). The owner records each ask
 // and release with the grants that follow ([ApplyQueueMessage]). The entry that ends the run sends the
-// release. While the run waits to begin, a [PlaceTimer] stands for its deadline.
+// release. While the run waits to begin, a [PlaceTimer] stands for its deadline. A [QueueTimer] bounds the
+// wait for the activities of a run that has ended.
 //
 // # Streams
 //

@@ -69,8 +69,9 @@ func values[T any, P history.Value[T]](c *pack.Codec, v *[]T) {
 }
 
 // nested is an array that has the given number of fields, or nil. list writes or reads these
-// fields. When writing, present says whether to write the array or nil.
-func nested(c *pack.Codec, present bool, fields int, list func()) {
+// fields. When writing, present says whether to write the array or nil. When reading, it may also have
+// one of the numbers in known.
+func nested(c *pack.Codec, present bool, fields int, list func(), known ...int) {
 	if !c.Next() {
 		return
 	}
@@ -83,7 +84,7 @@ func nested(c *pack.Codec, present bool, fields int, list func()) {
 		c.Left = fields
 		list()
 	case !c.R.IsNil():
-		if c.Left = c.R.Array(); c.Left != fields {
+		if c.Left = c.R.Array(); c.Left != fields && !slices.Contains(known, c.Left) {
 			c.R.Fail(fmt.Sprintf("%d fields where %d belong", c.Left, fields))
 		}
 		list()

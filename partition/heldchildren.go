@@ -64,7 +64,7 @@ func startHeldChildren(s Store, a Address, r *Record, again *kept, fx *Effects) 
 		if err != nil {
 			return err
 		}
-		sendStart(a, r, h.taskID, h.child, b, fx)
+		sendStart(a, r, h.taskID, h.child, b, 0, fx)
 		if h.child.Ending {
 			fx.Sent = append(fx.Sent, a.messageTo(r, h.child.Instance, h.child.Execution, &history.ExecutionCancelRequested{Reason: h.child.Reason}))
 		}

@@ -61,6 +61,7 @@ const (
 	TableStreamWriters Table = 46
 	TableDropped       Table = 47
 	TableReplies       Table = 48
+	TableQueueFloors   Table = 50
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -76,6 +77,7 @@ var tableNames = map[Table]string{
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
+	TableQueueFloors: "queue-floors",
 }
 
 // String returns the table's name.

@@ -22,6 +22,8 @@ type OutboxMessage struct {
 	// Cut is the sender's cut number when the message was written.
 	Cut   uint64
 	Event history.Event
+
+	resumed bool // not stored: the start was decided before a rewind or a fork
 }
 
 // messageTo returns a message from an instance's present execution.
@@ -39,7 +41,7 @@ func SentBytes(decision history.Body) int {
 	case *history.SubOrchestrationInstanceCreated:
 		queue := 0
 		if e := QueueOfChild(b); e != nil {
-			queue = len(e.Queue) + len(e.Key)
+			queue = 3*len(e.Queue) + 2*len(e.Key) + len(b.Instance) + 256 // with the ask
 		}
 		return InlineBytes(queue + len(b.Name) + 2*len(b.Instance) + len(b.Version) + len(b.TellEnd) + history.TagBytes(b.Tags) + len(b.Input) + b.Trace.Bytes())
 	case *history.EventSent:

@@ -53,10 +53,22 @@ type Place struct {
 	// Rewound is set while the run waits after a rewind, which had the Reason. Its children need both.
 	Rewound bool
 	Reason  string
+
+	// The other fields need [history.EffectsLevel].
+
+	Age history.QueueAge
+	// Away is set while the code has given its place up. The owner may have kept the ticket.
+	Away bool
+	// Displaced is set if the queue has canceled the run.
+	Displaced bool
 }
 
 func placeFields(c *pack.Codec, v **Place) {
-	nested(c, *v != nil, 11, func() {
+	n := 11
+	if p := *v; p != nil && (p.Age != 0 || p.Away || p.Displaced) {
+		n = 14
+	}
+	nested(c, *v != nil, n, func() {
 		if *v == nil {
 			*v = new(Place)
 		}
@@ -72,7 +84,10 @@ func placeFields(c *pack.Codec, v **Place) {
 		c.Time(&p.Until)
 		c.Bool(&p.Rewound)
 		pack.Text(c, &p.Reason)
-	})
+		pack.Number(c, &p.Age)
+		c.Bool(&p.Away)
+		c.Bool(&p.Displaced)
+	}, 11, 14)
 }
 
 func (p *Place) describe(l *line) {
@@ -84,8 +99,10 @@ func (p *Place) describe(l *line) {
 // Waits reports whether the run has asked, and has no grant yet. p may be nil, as in all of its exported methods.
 func (p *Place) Waits() bool { return p != nil && (p.State == PlaceAsked || p.State == PlaceReturning) }
 
-// Has reports whether the run holds a place under a ticket, or waits for one.
-func (p *Place) Has(t history.Ticket) bool { return p != nil && p.State != PlaceNone && p.Ticket == t }
+// Has reports whether the run holds a place under a ticket, waits for one, or is away.
+func (p *Place) Has(t history.Ticket) bool {
+	return p != nil && (p.State != PlaceNone || p.Away) && p.Ticket == t
+}
 
 // Queue returns the queue and the key without the limits, or nil. The limits of a start are out of date later, and
 // must not replace those of newer starts.
@@ -122,15 +139,39 @@ func AskForPlace(s Store, a Address, r *Record, now time.Time, mayRefuse bool) (
 	disarmStart(s, a, r)
 	m := ask(a, r, PlaceAsked, now, &fx)
 	m.OldLimits, m.MayRefuse = scheduled, mayRefuse
+	if scheduled {
+		m.Age = history.QueueAge(r.ScheduledStart.UnixNano())
+	}
 	armDeadline(s, a, r, &fx)
 	return fx
 }
 
-// EnterQueue gives a new instance the ticket that the owner has accepted or granted before the instance existed. The
+// AskAhead returns the ask with which an instance puts a run in line that it starts with m, and notes that in m. So its
+// starts keep their order. It returns nil if m is no such start, or if the run must ask by itself. It needs
+// [history.EffectsLevel].
+func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
+	started, ok := m.Event.Body.(*history.ExecutionStarted)
+	if !ok || started.Queue == nil || started.ScheduledStart.After(now) || WhyNotQueued(Address{ID: m.To}, NewRecord(started, now)) != nil {
+		return nil, nil
+	}
+	note, err := m.Event.Note()
+	if err != nil {
+		return nil, err
+	}
+	note.Asked = true
+	m.Event.Extra = note.Extra()
+	again := m.resumed || note.QueueAge != 0
+	return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
+		Op: history.QueueAsk, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To,
+		MayRefuse: true, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,
+	}, now)), nil
+}
+
+// EnterQueue gives a new instance the ticket that was asked for before the instance existed. The
 // caller writes the record, and carries out the effects.
 func EnterQueue(s Store, a Address, r *Record, answer *history.QueueMessage, now time.Time) (fx Effects) {
 	p := r.Place
-	p.Ticket, p.State = answer.Ticket, PlaceHeld
+	p.Ticket, p.State, p.Age = answer.Ticket, PlaceHeld, answer.Age
 	if answer.Op != history.QueueGrant {
 		p.State, p.Since = PlaceAsked, now
 		armDeadline(s, a, r, &fx)
@@ -154,8 +195,8 @@ func (p *Place) timer(a Address) Timer { return Timer{Due: p.Until, Address: a, 
 func ask(a Address, r *Record, state PlaceState, now time.Time, fx *Effects) *history.QueueMessage {
 	p := r.Place
 	p.Ticket.Number++
-	p.State, p.Since = state, now
-	m := &history.QueueMessage{Op: history.QueueAsk, Entry: p.Entry, Ticket: p.Ticket, OldLimits: true}
+	p.State, p.Since, p.Away = state, now, false
+	m := &history.QueueMessage{Op: history.QueueAsk, Entry: p.Entry, Ticket: p.Ticket, OldLimits: true, Age: p.Age}
 	fx.Sent = append(fx.Sent, MessageToQueue(a, m, now))
 	return m
 }
@@ -165,7 +206,7 @@ func (p *Place) stopWaiting(s Store, a Address, state PlaceState) {
 	if !p.Until.IsZero() {
 		s.Delete(p.timer(a).Key())
 	}
-	*p = Place{Entry: p.Entry, Ticket: p.Ticket, State: state}
+	*p = Place{Entry: p.Entry, Ticket: p.Ticket, State: state, Age: p.Age, Displaced: p.Displaced}
 }
 
 // TakePlace records the grant for a run that waits, and writes the record. The caller carries out the effects. If the
@@ -191,14 +232,20 @@ func TakePlace(s Store, a Address, r *Record, now time.Time) (fx Effects, outcom
 // ForgetTicket notes that the owner has refused the run, so that its end sends no release.
 func ForgetTicket(s Store, a Address, r *Record) { r.Place.stopWaiting(s, a, PlaceNone) }
 
-// releasePlace gives up the place, or the wait for it.
-func releasePlace(s Store, a Address, r *Record, fx *Effects) {
+// releasePlace gives up the place, or the wait for it. end is nil if the run goes on.
+func releasePlace(s Store, a Address, r *Record, t Turn, end *history.ExecutionCompleted, fx *Effects) (err error) {
 	p := r.Place
-	if p == nil || p.State == PlaceNone {
-		return
+	if p == nil || !p.Has(p.Ticket) {
+		return nil
+	}
+	m := &history.QueueMessage{Op: history.QueueRelease, Entry: *p.Queue(), Ticket: p.Ticket, Away: end == nil && !t.Ended.IsZero()}
+	if end != nil && p.State != PlaceAsked {
+		m.Strays, err = straysInPlace(s, a, r, t, end)
 	}
 	p.stopWaiting(s, a, PlaceNone)
-	fx.Sent = append(fx.Sent, MessageToQueue(a, &history.QueueMessage{Op: history.QueueRelease, Entry: *p.Queue(), Ticket: p.Ticket}, r.Updated))
+	p.Away = m.Away
+	fx.Sent = append(fx.Sent, MessageToQueue(a, m, r.Updated))
+	return err
 }
 
 // requestPlace asks for the place that the code wants back.
@@ -224,6 +271,7 @@ func (w *rewinding) askAgain(fx *Effects) {
 	if w.r.Place == nil {
 		return
 	}
+	w.r.Place.Displaced = false
 	state, decision := PlaceHeld, int32(0)
 	for _, events := range w.past.rows[:w.cut] {
 		for _, e := range events {
@@ -236,7 +284,7 @@ func (w *rewinding) askAgain(fx *Effects) {
 	case PlaceReturning:
 		requestPlace(w.a, w.r, decision, fx)
 	case PlaceHeld:
-		ask(w.a, w.r, PlaceAsked, w.now, fx)
+		ask(w.a, w.r, PlaceAsked, w.now, fx).Again = true
 		w.r.Place.Rewound, w.r.Place.Reason = !w.forked, w.reason
 	}
 }

@@ -40,11 +40,16 @@ func ValidateQueueChange(c history.QueueChange) error {
 // ChangeQueue records a valid change, and grants the first of the places that it frees. Only a change that sets a limit
 // creates a queue, so that the pause of a misspelled name is noticed.
 func ChangeQueue(s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
+	return ChangeQueueAt(0, s, a, c, now)
+}
+
+// ChangeQueueAt is [ChangeQueue] at a format level.
+func ChangeQueueAt(level int, s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		switch creates := c.Declared != nil || cmp.Or(c.PerKey, c.InAll, c.MaxWaiting) != nil; {
 		case !o.stored && !creates:
 			return false, ErrQueueUnknown
-		case c.Delete && o.holding+o.waiting > 0:
+		case c.Delete && o.holding+o.waiting+o.aside > 0:
 			return false, ErrQueueInUse
 		case c.Delete:
 			o.queueRow = queueRow{}
@@ -57,7 +62,10 @@ func ChangeQueue(s Store, a QueueAddress, c history.QueueChange, now time.Time) 
 			changeQueueSettings(&k.set, c)
 			o.writeKey(k)
 		default:
-			was := o.limits().PerKey
+			was := o.limits()
+			if c.Declared != nil && level >= history.EffectsLevel {
+				o.declaredAt = now.UnixNano()
+			}
 			o.declared = cmp.Or(c.Declared, o.declared)
 			changeQueueSettings(&o.set, c)
 			o.reviewIfRaised(was)
@@ -76,14 +84,14 @@ func changeQueueSettings(s *history.QueueSettings, c history.QueueChange) {
 	}
 }
 
-var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns}
+var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors}
 
 // DeleteIdleQueues deletes some queues of a task hub that have no runs, and returns how many.
 func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, error) {
 	const most = 8
 	var idle []QueueAddress
 	err := ScanQueues(s, QueueAddress{Partition: partition}, func(q ListedQueue) bool {
-		if q.Address.Hub == hub && q.State.Holding+q.State.Waiting == 0 {
+		if q.Address.Hub == hub && q.State.Holding+q.State.Waiting+q.aside == 0 {
 			idle = append(idle, q.Address)
 		}
 		return len(idle) < most

@@ -35,3 +35,30 @@ func TestGoldenQueues(t *testing.T) {
 		return text
 	})
 }
+
+// TestGoldenOrderedQueues fixes the forms of format level 6.
+func TestGoldenOrderedQueues(t *testing.T) {
+	q := newTestQueue(t)
+	send := func(from history.InstanceID, m history.QueueMessage) {
+		m.Ordered, m.Entry = true, history.QueueEntry{Key: "a", Limits: &history.QueueLimits{PerKey: 2, MaxWaiting: 1, WhenFull: history.FullCancelsWithoutPlace}}
+		q.send(from, m)
+	}
+	send("away", history.QueueMessage{Op: history.QueueAsk})
+	send("ended", history.QueueMessage{Op: history.QueueAsk})
+	send("away", history.QueueMessage{Op: history.QueueRelease, Away: true})
+	send("ended", history.QueueMessage{Op: history.QueueRelease, Strays: &history.Strays{All: []history.Stray{{Instance: "ended"}}}})
+	for _, id := range []history.InstanceID{"unconfirmed", "again", "undecided"} {
+		send("parent", history.QueueMessage{Op: history.QueueAsk, For: id, Tentative: true, MayRefuse: true, Again: id == "again"})
+	}
+	if bad, err := Check(q.store, q.addr.Partition); len(bad) > 0 || err != nil {
+		t.Error(bad, err)
+	}
+	rows := q.store.rows
+	rows[string(anAddress.RecordKey())] = (&Record{Place: &Place{Age: 9, Away: true, Displaced: true}}).Encode()
+	datadriven.RunTest(t, "testdata/orderedqueues.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
+		for _, key := range slices.Sorted(maps.Keys(rows)) {
+			text += fmt.Sprintf("%x\n%x\n%s\n", key, rows[key], Describe([]byte(key), rows[key]))
+		}
+		return text + fmt.Sprintf("%x\n", history.Note{QueueAge: 9, Asked: true}.Extra())
+	})
+}

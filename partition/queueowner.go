@@ -13,6 +13,8 @@ type QueueEffects struct {
 	Messages []OutboxMessage
 	// Unfinished is set if [ServeQueue] has more to do.
 	Unfinished bool
+	// Armed are the graces of runs that have ended; see [EndQueueGrace].
+	Armed []Timer
 }
 
 // How many turns are served with a message, how many runs an ask evicts, and how many turns and keys [ServeQueue] serves.
@@ -25,9 +27,11 @@ const (
 // queueOwner changes the rows of one queue.
 type queueOwner struct {
 	*storedQueue
-	store    Store
-	now      time.Time
-	messages []OutboxMessage
+	store       Store
+	now         time.Time
+	messages    []OutboxMessage
+	armed       []Timer
+	partitionOf func(history.Slot) uint32 // may be nil
 }
 
 // ownQueue calls step, and writes the row of the queue if step reports a change.
@@ -46,23 +50,68 @@ func ownQueue(s Store, a QueueAddress, now time.Time, step func(*queueOwner) (ch
 	case q.stored:
 		s.Delete(q.queueKey())
 	}
-	return QueueEffects{o.messages, q.unfinished()}, nil
+	return QueueEffects{o.messages, q.unfinished(), o.armed}, nil
 }
 
-// ApplyQueueMessage records the ask or the release of an instance. It touches a bounded number of rows.
+// ApplyQueueMessage is [ApplyQueueMessageIn] for a caller that does not know the partitions of slots.
 func ApplyQueueMessage(s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
-	return ownQueue(s, a, now, func(o *queueOwner) (changed bool, err error) {
+	return ApplyQueueMessageIn(nil, s, a, from, m, now)
+}
+
+// ApplyQueueMessageIn records a message for the owner of a queue. It touches a bounded number of rows.
+func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
+	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
+		o.partitionOf = partitionOf
 		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number}
-		if m.Op == history.QueueAsk {
-			changed, err = o.ask(t, m)
-		} else {
-			changed, err = o.release(t, m.Entry.Key)
+		if m.For != "" {
+			t.instance, t.via = m.For, from
 		}
-		if err != nil || !changed {
+		if err := m.Entry.Validate(); err != nil && m.Op == history.QueueAsk { // it can have no row
+			o.tell(m.Entry.Key, t, history.QueueRefuse).Failure = queueFailure(history.FailureNoQueue, "%v", err)
+			return false, nil
+		}
+		k, err := o.readKey(m.Entry.Key)
+		if err != nil {
 			return false, err
 		}
-		return true, o.serveTurns(turnsPerMessage)
+		known, err := o.readTicket(k.name, t.ticketName)
+		switch {
+		case err != nil:
+		case m.Op == history.QueueAsk:
+			err = o.ask(k, t, known, m)
+		case m.Op == history.QueueEcho && m.Age == k.round:
+			k.echoes--
+		case m.Op == history.QueueEcho, known == nil, known.number != t.number: // it is out of date
+			return false, nil
+		case m.Op == history.QueueConfirm:
+			err = o.confirm(k, known)
+		default:
+			err = o.release(k, known, m)
+		}
+		if err != nil {
+			return false, err
+		}
+		return true, o.serveKey(k)
 	})
+}
+
+// serveKey writes a key whose runs have changed, and grants the places that follow from that.
+func (o *queueOwner) serveKey(k *queueKeyRow) error {
+	if k.undecided() > 0 { // a run that is about to get a place must not count as waiting
+		o.writeKey(k)
+		err := o.serveTurns(turnsPerMessage)
+		if err == nil {
+			k, err = o.readKey(k.name)
+		}
+		if err == nil {
+			err = o.decideAsks(k)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	o.writeKey(k)
+	return o.serveTurns(turnsPerMessage)
 }
 
 // ServeQueue grants a page of the places that a raised limit or an ended pause has freed.
@@ -75,51 +124,109 @@ func ServeQueue(s Store, a QueueAddress, now time.Time) (QueueEffects, error) {
 	})
 }
 
-// ask answers a run that wants a place, or puts it in line.
-func (o *queueOwner) ask(t *ticketRow, m *history.QueueMessage) (changed bool, err error) {
-	if err := m.Entry.Validate(); err != nil { // it can have no row
-		o.tell(m.Entry.Key, t, history.QueueRefuse).Failure = queueFailure(history.FailureNoQueue, "%v", err)
-		return false, nil
-	}
-	if m.Entry.Limits != nil && (!m.OldLimits || o.declared == nil) {
-		was, limits := o.limits().PerKey, *m.Entry.Limits
-		o.declared = &limits
-		o.reviewIfRaised(was)
-	}
-	k, err := o.readKey(m.Entry.Key)
-	if err != nil {
-		return false, err
-	}
-	known, err := o.readTicket(k.name, t.ticketName)
-	if err != nil {
-		return false, err
-	}
-	if known != nil {
-		known.number = t.number
-		o.writeTicket(k, known)
-		o.answerAsk(k, known, m.Tentative)
-		return true, nil
-	}
-	if failure := o.refusal(k); failure != nil && m.MayRefuse {
-		o.refused++
-		o.tell(k.name, t, history.QueueRefuse).Failure = failure
-		return true, nil
-	}
-	stands, limits := standsNew, o.limitsOf(k)
-	switch {
-	case o.admitsNow(k):
-		stands = standsHolding
-	case m.Returning:
-		stands = standsReturning
-	case limits.WhenFull == history.FullCancelsOldest:
-		if err := o.makeRoom(k, limits.PerKey); err != nil {
-			return false, err
+// ask answers a run that wants a place, or puts it in line. known is its earlier ticket, or nil.
+func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMessage) error {
+	o.declare(m)
+	if m.Ordered || o.lastAge != 0 {
+		if err := o.advanceAge(); err != nil {
+			return err
+		}
+		if t.age, t.again = min(m.Age, o.lastAge), m.Again; t.age == 0 && !t.again && !m.Returning {
+			t.age = o.lastAge
 		}
 	}
+	switch failure := o.refusal(k); {
+	case known != nil && t.via != "": // the run itself has asked since
+	case known != nil:
+		known.number, known.via = t.number, ""
+		if known.stands == standsAway {
+			o.leaveLine(k, known)
+			o.enterLine(k, known, standsReturning)
+		}
+		o.writeTicket(k, known)
+		o.answerAsk(k, known, m.Tentative)
+	case m.MayRefuse && m.Ordered && !o.undeclared() && (failure != nil || k.undecided() > 0):
+		o.enterLine(k, t, standsUndecided)
+	case m.MayRefuse && failure != nil:
+		o.refuse(k, t, failure)
+	default:
+		return o.admit(k, t, m)
+	}
+	return nil
+}
+
+// declare takes the limits of an ask, unless the queue has newer ones.
+func (o *queueOwner) declare(m *history.QueueMessage) {
+	at := o.now.UnixNano()
+	if m.Prepared != 0 {
+		at = min(at, m.Prepared)
+	}
+	if old := m.OldLimits || m.Prepared != 0 && at < o.declaredAt; m.Entry.Limits == nil || old && o.declared != nil {
+		return
+	}
+	was := o.limits()
+	if o.declared = new(*m.Entry.Limits); m.Ordered && !m.OldLimits {
+		o.declaredAt = at
+	}
+	o.reviewIfRaised(was)
+}
+
+func (o *queueOwner) refuse(k *queueKeyRow, t *ticketRow, why *history.Failure) {
+	o.refused++
+	o.tell(k.name, t, history.QueueRefuse).Failure = why
+}
+
+// admit puts a run in line, unless newer ones have displaced it.
+func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	displaced, err := o.isDisplaced(k, t, m.Returning)
+	if err != nil {
+		return err
+	}
+	if displaced && !m.Returning {
+		o.evictions++
+		o.tell(k.name, t, history.QueueRefuse).Failure = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, Message: fmt.Sprintf(
+			"a newer run has taken its place in queue %q; restart it to make it the newest", o.addr.Name)}
+		return nil
+	}
+	if t.again && t.age == 0 {
+		t.age = o.lastAge
+	}
+	stands, first := standsNew, !m.Returning && !t.again
+	if o.admitsNow(k) {
+		stands = standsHolding
+	} else if m.Returning {
+		stands = standsReturning
+	}
+	cancels := first && o.limits().WhenFull.Cancels()
+	if t.unconfirmed = cancels && m.Ordered && m.Tentative; t.unconfirmed {
+		k.unconfirmed++
+	}
 	o.enterLine(k, t, stands)
-	o.writeKey(k)
+	if displaced {
+		o.evict(k, t) // before the grant, so that its code does not go on
+	}
 	o.answerAsk(k, t, m.Tentative)
-	return true, nil
+	if first && stands == standsNew && t.age < o.lastAge {
+		err = o.overtakeLater(k, t)
+	}
+	if err == nil && cancels && !t.unconfirmed {
+		err = o.makeRoom(k)
+	}
+	return err
+}
+
+// overtakeLater moves the last run of a line before those that count as later: its start time has passed a while ago.
+func (o *queueOwner) overtakeLater(k *queueKeyRow, t *ticketRow) error {
+	last, err := o.ticketsIn(k, standsNew, t.position-min(t.position, queuePage), queuePage)
+	for _, other := range last {
+		if since := other.since; other.age > t.age {
+			o.leaveLine(k, other)
+			o.enterLine(k, other, standsNew)
+			other.since = since
+			o.writeTicket(k, other)
+		}
+	}
+	return err
 }
 
 // refusal returns why a new run of a key is not to be started, or nil.
@@ -127,9 +234,9 @@ func (o *queueOwner) refusal(k *queueKeyRow) *history.Failure {
 	switch l := o.limitsOf(k); {
 	case o.undeclared():
 		return queueFailure(history.FailureNoQueue, "neither code nor an operator has given queue %q limits", o.addr.Name)
-	case l.WhenFull == history.FullRefuses && limitReached(k.holding()+k.waiting(), l.PerKey):
+	case l.WhenFull == history.FullRefuses && limitReached(k.holding()+k.waiting()-k.ending, l.PerKey):
 		return queueFailure(history.FailureQueueFull, "queue %q has no free place for key %q; its limit is %d", o.addr.Name, k.name, l.PerKey)
-	case limitReached(k.waiting(), l.MaxWaiting):
+	case limitReached(k.waiting()-k.ending, l.MaxWaiting):
 		return queueFailure(history.FailureQueueFull, "too many runs wait in queue %q for key %q; its limit is %d", o.addr.Name, k.name, l.MaxWaiting)
 	}
 	return nil
@@ -143,7 +250,7 @@ func queueFailure(kind, format string, args ...any) *history.Failure {
 func (o *queueOwner) answerAsk(k *queueKeyRow, t *ticketRow, tentative bool) {
 	if t.stands == standsHolding {
 		o.tell(k.name, t, history.QueueGrant)
-	} else if tentative {
+	} else if tentative && t.stands != standsUndecided {
 		o.tell(k.name, t, history.QueueAccept)
 	}
 	if t.evicted {
@@ -151,65 +258,31 @@ func (o *queueOwner) answerAsk(k *queueKeyRow, t *ticketRow, tentative bool) {
 	}
 }
 
-// makeRoom evicts the oldest runs of a key until one more fits its limit. That takes several if they came under other
-// limits. What is beyond [evictionsPerAsk] is left to the next asks.
-func (o *queueOwner) makeRoom(k *queueKeyRow, perKey int) error {
-	for n := 0; n < evictionsPerAsk && limitReached(k.holding()+k.waiting()-k.evicted, perKey); n++ {
-		if err := o.evictOldest(k); err != nil {
-			return err
-		}
+// release takes a run out of its line.
+func (o *queueOwner) release(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	if m.Away && o.declared.CountsAway() {
+		o.leaveLine(k, t)
+		o.enterLine(k, t, standsAway)
+		return nil
+	}
+	switch o.forget(k, t); {
+	case m.Strays == nil:
+	case t.stands == standsHolding:
+		return o.awaitStrays(k, t.instance, standsHolding, m.Strays.All)
+	case o.declared.CountsAway():
+		return o.awaitStrays(k, t.instance, standsAway, m.Strays.All)
 	}
 	return nil
 }
 
-// evictOldest has the oldest run of a key canceled that is not evicted yet, one with a place if there is any. The run
-// stays where it is until its release: it may need its place to end.
-func (o *queueOwner) evictOldest(k *queueKeyRow) error {
-	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew} {
-		for line := &k.lines[stands]; ; {
-			number, value, err := line.seek(o.reader, o.orderPrefix(stands, k.name), line.spared)
-			if err != nil {
-				return err
-			}
-			if value == nil {
-				line.spared = line.next
-				break
-			}
-			line.spared = number + 1
-			t, err := o.ticketNamedBy(k.name, value)
-			if err != nil {
-				return err
-			}
-			if !t.evicted {
-				t.evicted = true
-				k.evicted++
-				o.evictions++
-				o.writeTicket(k, t)
-				o.tell(k.name, t, history.QueueEvict)
-				return nil
-			}
-		}
-	}
-	return nil
-}
-
-// release forgets a ticket, unless it is unknown or a later ask has taken it over.
-func (o *queueOwner) release(released *ticketRow, key string) (changed bool, err error) {
-	t, err := o.readTicket(key, released.ticketName)
-	if err != nil || t == nil || t.number != released.number {
-		return false, err
-	}
-	k, err := o.readKey(key)
-	if err != nil {
-		return false, err
-	}
+func (o *queueOwner) forget(k *queueKeyRow, t *ticketRow) {
 	o.leaveLine(k, t)
-	o.store.Delete(o.ticketKey(key, t.ticketName))
+	o.store.Delete(o.ticketKey(k.name, t.ticketName))
 	if t.evicted {
 		k.evicted--
+	} else if t.unconfirmed {
+		k.unconfirmed--
 	}
-	o.writeKey(k)
-	return true, nil
 }
 
 func (o *queueOwner) servePage() error {
@@ -304,9 +377,12 @@ func (o *queueOwner) leaveLine(k *queueKeyRow, t *ticketRow) {
 }
 
 func (o *queueOwner) countRuns(stands queueStanding, n int64) {
-	if stands == standsHolding {
+	switch stands {
+	case standsHolding:
 		o.holding += n
-	} else {
+	case standsAway, standsUndecided:
+		o.aside += n
+	default:
 		o.waiting += n
 	}
 }
@@ -325,7 +401,7 @@ func (o *queueOwner) writeKey(k *queueKeyRow) {
 		k.hasTurn, k.turnIn = true, stands
 		k.turn = o.turns[stands].push(o.store, o.turnPrefix(stands), encodeQueueRecord(&turnRow{k.name}))
 	}
-	needed := k.holding()+k.waiting() > 0 || k.set != history.QueueSettings{}
+	needed := k.runs()+k.undecided() > 0 || k.set != history.QueueSettings{}
 	if needed {
 		o.store.Set(o.keyKey(k.name), encodeQueueRecord(k))
 	}
@@ -347,9 +423,14 @@ func (o *queueOwner) endTurn(k *queueKeyRow) {
 func (o *queueOwner) tell(key string, t *ticketRow, op history.QueueOp) *history.QueueMessage {
 	body := &history.QueueMessage{
 		Op: op, Entry: history.QueueEntry{Queue: o.addr.Name, Key: key}, Ticket: history.Ticket{Run: t.run, Number: t.number},
+		Ordered: o.lastAge != 0 || t.via != "", Age: t.age, Unconfirmed: t.unconfirmed,
+	}
+	to := t.instance
+	if t.via != "" {
+		to, body.For = t.via, t.instance
 	}
 	o.messages = append(o.messages, OutboxMessage{
-		Hub: o.addr.Hub, From: o.owner.ID, To: t.instance, Event: history.Event{ID: history.NoID, Time: o.now, Body: body},
+		Hub: o.addr.Hub, From: o.owner.ID, To: to, Event: history.Event{ID: history.NoID, Time: o.now, Body: body},
 	})
 	return body
 }

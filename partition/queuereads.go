@@ -15,6 +15,8 @@ type ListedQueue struct {
 	Unfinished bool
 	// Refused and Evicted count runs since the queue was created.
 	Refused, Evicted int64
+
+	aside int64
 }
 
 // ScanQueues calls fn with the queues of a partition, of all task hubs and in no useful order, until it returns false.
@@ -30,7 +32,7 @@ func ScanQueues(r Reader, after QueueAddress, fn func(ListedQueue) bool) error {
 		if err = cmp.Or(err, decodeQueueRecord(value, &q)); err != nil {
 			return false, fmt.Errorf("read queue %s: %w", a, err)
 		}
-		return fn(ListedQueue{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions}), nil
+		return fn(ListedQueue{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions, q.aside}), nil
 	})
 }
 
@@ -78,19 +80,14 @@ func ReadQueue(r Reader, a QueueAddress, query history.QueueQuery) (d history.Qu
 // firstRuns returns the first runs in some lines of a key.
 func (q *storedQueue) firstRuns(k *queueKeyRow, most int, lines ...queueStanding) (runs []history.QueuedRun, err error) {
 	for _, stands := range lines {
-		for from := uint64(0); len(runs) < most; from++ {
-			var value []byte
-			if from, value, err = k.lines[stands].seek(q.reader, q.orderPrefix(stands, k.name), from); err != nil {
-				return nil, err
-			}
-			if value == nil {
-				break
-			}
-			t, err := q.ticketNamedBy(k.name, value)
-			if err != nil {
-				return nil, err
-			}
-			runs = append(runs, history.QueuedRun{Instance: t.instance, Key: k.name, Since: t.since, Returning: stands == standsReturning, Evicted: t.evicted})
+		tickets, err := q.ticketsIn(k, stands, 0, most-len(runs))
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range tickets {
+			runs = append(runs, history.QueuedRun{
+				Instance: t.instance, Key: k.name, Since: t.since, Returning: stands == standsReturning, Evicted: t.evicted && !t.ended(), Ending: t.ended(),
+			})
 		}
 	}
 	return runs, nil
@@ -121,6 +118,7 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 	if p.Number, p.AtLeast, err = q.numberOf(k, t); err != nil {
 		return p, "", err
 	}
+	var holders []ticketName
 	switch l := q.limitsOf(k); {
 	case q.undeclared():
 		state = history.QueueUndeclared
@@ -130,12 +128,26 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 		state = history.QueueKeyPaused
 	case !q.keyHasRoom(k):
 		state, p.Limit = history.QueueKeyFull, l.PerKey
-		prefix := q.orderPrefix(standsHolding, key)
-		p.Holders, err = q.holdersIn(lineKey(prefix, k.lines[standsHolding].first), prefixEnd(prefix), k.holding())
+		for _, stands := range []queueStanding{standsHolding, standsAway} {
+			tickets, failed := q.ticketsIn(k, stands, 0, maxNamedHolders-len(holders))
+			for _, t := range tickets {
+				holders = append(holders, t.ticketName)
+			}
+			err = cmp.Or(err, failed)
+		}
 	case !q.hasRoom():
 		state, p.Limit = history.QueueAllFull, l.InAll
 		prefix := append(q.owner.key(TableQueueOrder, 1), byte(standsHolding))
-		p.Holders, err = q.holdersIn(prefix, prefixEnd(prefix), q.holding)
+		holders, err = q.holdersIn(prefix, prefixEnd(prefix), q.holding)
+	}
+	var ended []history.InstanceID
+	for _, h := range holders {
+		if p.Holders = append(p.Holders, h.instance); h.ended() {
+			ended = append(ended, h.instance)
+		}
+	}
+	if len(ended) > 0 && (p.Number <= int64(len(ended)) || len(ended) == len(holders)) {
+		state, p.Holders = history.QueueRunEnding, ended
 	}
 	return p, state, err
 }
@@ -146,7 +158,7 @@ func (q *storedQueue) waitingTicket(key string, id history.InstanceID) (found *t
 	err = Scan(q.reader, from, prefixEnd(from), func(_, value []byte) (bool, error) {
 		t := &ticketRow{}
 		err := decodeQueueRecord(value, t)
-		if t.stands != standsHolding {
+		if t.stands < standsHolding {
 			found = t
 		}
 		return found == nil, err
@@ -172,12 +184,12 @@ func (q *storedQueue) numberOf(k *queueKeyRow, t *ticketRow) (number int64, atLe
 }
 
 // holdersIn returns the first of so many holders in a range of [TableQueueOrder].
-func (q *storedQueue) holdersIn(from, to []byte, count int64) (ids []history.InstanceID, err error) {
+func (q *storedQueue) holdersIn(from, to []byte, count int64) (names []ticketName, err error) {
 	err = Scan(q.reader, from, to, func(_, value []byte) (bool, error) {
 		var name ticketName
 		err := decodeQueueRecord(value, &name)
-		ids = append(ids, name.instance)
-		return int64(len(ids)) < min(count, maxNamedHolders), err
+		names = append(names, name)
+		return int64(len(names)) < min(count, maxNamedHolders), err
 	})
-	return ids, err
+	return names, err
 }

@@ -18,6 +18,7 @@ import (
 //	tickets      key, 0, instance, 0, run     a ticketRow
 //	queue-order  standing, key, 0, number     a ticketName
 //	queue-turns  standing, number             the key whose turn it is
+//	queue-floors period, key, 0               a floorRow
 
 // QueueAddress names a queue in the partition that owns it.
 type QueueAddress struct {
@@ -74,6 +75,9 @@ const (
 	standsReturning queueStanding = 0 // waits to get a place back
 	standsNew       queueStanding = 1 // waits for its first place
 	standsHolding   queueStanding = 2
+	standsAway      queueStanding = 3 // has given its place up, and still counts for its key
+	standsUndecided queueStanding = 4 // is refused, unless a release is on its way
+	standings                     = 5
 )
 
 // waitingStandings are in the order in which they are served.
@@ -184,9 +188,17 @@ type queueRow struct {
 	reviewFrom string
 	// refused and evictions count runs since the row exists.
 	refused, evictions int64
+
+	// The other fields need [history.EffectsLevel].
+
+	lastAge    history.QueueAge // the newest that was given; 0: the queue does not know of that level
+	declaredAt int64            // like [history.QueueMessage].Prepared
+	aside      int64            // runs that are away or undecided
 }
 
-func (*queueRow) fieldCount() int { return 11 }
+func (q *queueRow) fieldCount() int {
+	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0)
+}
 
 func (q *queueRow) fields(c *pack.Codec) {
 	nested(c, q.declared != nil, 4, func() {
@@ -208,6 +220,9 @@ func (q *queueRow) fields(c *pack.Codec) {
 	pack.Text(c, &q.reviewFrom)
 	pack.Number(c, &q.refused)
 	pack.Number(c, &q.evictions)
+	pack.Number(c, &q.lastAge)
+	pack.Number(c, &q.declaredAt)
+	pack.Number(c, &q.aside)
 }
 
 // queueSettingsField stores a limit that is not set as -1.
@@ -236,19 +251,29 @@ type queueKeyRow struct {
 	stored bool   // neither
 
 	set     history.QueueSettings
-	lines   [standsHolding + 1]queueLine
+	lines   [standings]queueLine
 	evicted int64
 	// hasTurn is set if the key is in the turns of the standing turnIn, with the number turn.
 	hasTurn bool
 	turnIn  queueStanding
 	turn    uint64
+
+	unconfirmed int64 // without the evicted runs
+	ending      int64 // these also count as evicted
+	// A round of probes lacks so many echoes. It decides the undecided runs with numbers below covered.
+	round   history.QueueAge
+	echoes  int64
+	covered uint64
 }
 
-func (*queueKeyRow) fieldCount() int { return 6 }
+func (k *queueKeyRow) fieldCount() int {
+	probes := k.undecided() > 0
+	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.away() > 0, probes, probes, probes, probes)
+}
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
 	queueSettingsField(c, &k.set)
-	for i := range k.lines {
+	for i := range standsAway {
 		k.lines[i].fields(c)
 	}
 	pack.Number(c, &k.evicted)
@@ -257,12 +282,23 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 		pack.Number(c, &k.turnIn)
 		pack.Number(c, &k.turn)
 	})
+	pack.Number(c, &k.unconfirmed)
+	pack.Number(c, &k.ending)
+	k.lines[standsAway].fields(c)
+	k.lines[standsUndecided].fields(c)
+	pack.Number(c, &k.round)
+	pack.Number(c, &k.echoes)
+	pack.Number(c, &k.covered)
 	if c.R != nil && k.turnIn >= standsHolding {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
 }
 
-func (k *queueKeyRow) holding() int64 { return k.lines[standsHolding].count }
+// runs counts those that the queue has taken.
+func (k *queueKeyRow) runs() int64      { return k.holding() + k.waiting() + k.away() }
+func (k *queueKeyRow) away() int64      { return k.lines[standsAway].count }
+func (k *queueKeyRow) undecided() int64 { return k.lines[standsUndecided].count }
+func (k *queueKeyRow) holding() int64   { return k.lines[standsHolding].count }
 func (k *queueKeyRow) waiting() int64 {
 	return k.lines[standsReturning].count + k.lines[standsNew].count
 }
@@ -295,9 +331,18 @@ type ticketRow struct {
 	position uint64    // its number in that line
 	since    time.Time // it stands there
 	evicted  bool
+
+	age history.QueueAge
+	// via is the instance that has asked for the run. Messages go through it, so that they arrive after the start.
+	via         history.InstanceID
+	unconfirmed bool // its start may still fail
+	again       bool // see [history.QueueMessage]
+	graces      int  // its armed timers, if the run has ended
 }
 
-func (*ticketRow) fieldCount() int { return 5 }
+func (t *ticketRow) fieldCount() int {
+	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0)
+}
 
 func (t *ticketRow) fields(c *pack.Codec) {
 	pack.Number(c, &t.number)
@@ -305,7 +350,12 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	pack.Number(c, &t.position)
 	c.Time(&t.since)
 	c.Bool(&t.evicted)
-	if c.R != nil && t.stands > standsHolding {
+	pack.Number(c, &t.age)
+	pack.Text(c, &t.via)
+	c.Bool(&t.unconfirmed)
+	c.Bool(&t.again)
+	pack.Number(c, &t.graces)
+	if c.R != nil && t.stands >= standings {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}
 }
@@ -362,4 +412,20 @@ func (q *storedQueue) ticketNamedBy(key string, value []byte) (*ticketRow, error
 		err = fmt.Errorf("%w: %s stands in line for key %q without a ticket", pack.ErrMalformed, name.instance, key)
 	}
 	return t, err
+}
+
+// ticketsIn returns at most so many tickets of a line, from a number on.
+func (q *storedQueue) ticketsIn(k *queueKeyRow, stands queueStanding, from uint64, most int) (all []*ticketRow, err error) {
+	for line := &k.lines[stands]; int64(len(all)) < min(int64(most), line.count); {
+		number, value, err := line.seek(q.reader, q.orderPrefix(stands, k.name), from)
+		if err != nil || value == nil {
+			return all, err
+		}
+		t, err := q.ticketNamedBy(k.name, value)
+		if err != nil {
+			return nil, err
+		}
+		all, from = append(all, t), number+1
+	}
+	return all, nil
 }

@@ -34,7 +34,11 @@ func (q *queueRow) hasRoom() bool {
 
 // keyHasRoom reports whether a key admits another run, if the queue does.
 func (q *queueRow) keyHasRoom(k *queueKeyRow) bool {
-	return !k.set.Paused && !limitReached(k.holding(), q.limitsOf(k).PerKey)
+	taken := k.holding()
+	if q.declared.CountsAway() && k.lines[standsReturning].count == 0 {
+		taken += k.away()
+	}
+	return !k.set.Paused && !limitReached(taken, q.limitsOf(k).PerKey)
 }
 
 // turnDue returns the turns in which a key belongs, or false if it cannot be served.
@@ -67,8 +71,9 @@ func (q *queueRow) unfinished() bool {
 
 // reviewIfRaised notes that keys may have room, if the limit for each key is higher than it was. A pass that is under
 // way goes on, and another one follows: limits that change back and forth must not keep it from the last keys.
-func (q *queueRow) reviewIfRaised(was int) {
-	if now := q.limits().PerKey; was > 0 && (now == 0 || now > was) && q.waiting > 0 {
+func (q *queueRow) reviewIfRaised(before history.QueueLimits) {
+	was, countsFewer := before.PerKey, before.CountsAway() && !q.declared.CountsAway()
+	if now := q.limits().PerKey; was > 0 && (now == 0 || now > was || countsFewer) && q.waiting > 0 {
 		q.reviews = min(q.reviews+1, 2)
 	}
 }

@@ -7,10 +7,10 @@ import (
 )
 
 // The record of a sub-orchestration collects its [history.Strays]. So its parent learns of them however it ends, and
-// in whichever language it is written.
+// in whichever language it is written. So does that of a run in a queue, for the next run.
 
 func collectsStrays(r *Record, t Turn) bool {
-	return !t.Ended.IsZero() && r.Parent != nil && r.Parent.Operation == ""
+	return !t.Ended.IsZero() && (r.Parent != nil && r.Parent.Operation == "" || r.Place != nil)
 }
 
 // noteStrays notes the functions that a turn goes on without.
@@ -79,4 +79,24 @@ func notePendingStrays(a Address, r *Record, t Turn) {
 	default:
 		r.Strays = r.Strays.With(t.Ended)
 	}
+}
+
+// straysInPlace returns the functions for which the next run of a queue waits, or nil. What a run has left behind on
+// purpose does not count: all of a run that simply completes, and the children of one that fails.
+func straysInPlace(s Reader, a Address, r *Record, t Turn, end *history.ExecutionCompleted) (_ *history.Strays, err error) {
+	stopped := end.Status == history.Canceled || end.Status == history.Terminated || !r.CancelRequested.IsZero()
+	if !collectsStrays(r, t) || !stopped && end.Status != history.Failed {
+		return nil, nil
+	}
+	var pending []history.Stray
+	if r.Activities > 0 {
+		pending = append(pending, history.Stray{Instance: a.ID})
+	}
+	if stopped && r.Children > 0 {
+		err = ReadChildren(s, a, func(_ int32, c Child) bool {
+			pending = append(pending, history.Stray{Instance: c.Instance})
+			return len(pending) < queuePage
+		})
+	}
+	return r.Strays.With(t.Ended, pending...), err
 }

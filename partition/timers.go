@@ -19,6 +19,7 @@ const (
 	StartTimer  TimerKind = 3 // a scheduled start
 	SignalTimer TimerKind = 4 // a scheduled operation of an entity; ID is its number
 	PlaceTimer  TimerKind = 5 // the deadline of a run that waits in a queue
+	QueueTimer  TimerKind = 6 // a grace for which a queue keeps the place of a run that has ended
 
 	// The time limits of pending activities. ID is the activity's.
 	OutsideTimer TimerKind = 16 // of an attempt that is completed from outside
@@ -37,6 +38,8 @@ func (k TimerKind) String() string {
 		return "start"
 	case PlaceTimer:
 		return "place"
+	case QueueTimer:
+		return "queue"
 	case OutsideTimer:
 		return "outside"
 	case StartByTimer:

@@ -251,11 +251,13 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 	case *history.EntityUnlockSent:
 		return releaseLock(s, a, r, body.TaskID, t.Waiting, fx)
 	case *history.PlaceReleased:
-		releasePlace(s, a, r, fx)
+		return releasePlace(s, a, r, t, nil, fx)
 	case *history.PlaceRequested:
 		requestPlace(a, r, e.ID, fx)
 	case *history.ExecutionCompleted:
-		releasePlace(s, a, r, fx) // first, so that the parent's next child finds it free
+		if err := releasePlace(s, a, r, t, body, fx); err != nil { // first, so that the parent's next child finds it free
+			return err
+		}
 		r.Status = body.Status
 		r.Completed = t.Began
 		fx.Ended, fx.onlyQueued = true, t.OnlyQueued

@@ -25,7 +25,7 @@ func TestMaxWaitingOfAnOperator(t *testing.T) {
 		q.start(onePerKey, "a", "b")
 		q.want("a=working b=queued")
 		q.change(history.QueueChange{Queue: onePerKey.Name(), MaxWaiting: new(1)})
-		h, err := client.Run(q.Context(), q.c, obedient, reprise.None{}, client.InQueue(onePerKey, "acme"), client.WithID("c"))
+		h, err := client.Run(q.Context(), q.c, obedient, reprise.None{}, client.InQueue(onePerKey, "acme"), client.WithID("c"), client.WithStartAt(time.Now().Add(time.Second)))
 		q.must(err)
 		_, failed := h.Result(q.Context())
 		for _, err := range []error{failed, q.try("c", client.InQueue(onePerKey, "acme"), client.ReplaceExisting(history.Failed))} {

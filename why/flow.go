@@ -89,6 +89,8 @@ func (a advisor) onPlace(c history.Cause) []Advice {
 		return append(all, Advice{"Or give its key more places", a.morePlaces(c)})
 	case history.QueueAllFull:
 		return append(all, Advice{"Or give the queue more places", a.morePlaces(c)})
+	case history.QueueRunEnding:
+		return []Advice{{Text: "Wait. To shorten such waits, let activities return when their context is canceled"}}
 	case history.QueueKeyPaused:
 		return []Advice{{"Resume its key", a.command("queue resume", queue, key)}}
 	case history.QueuePaused:

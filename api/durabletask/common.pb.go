@@ -286,7 +286,10 @@ type QueueEntry struct {
 	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
 	Key   string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// limits are those that the starting code declares. Absent: it knows only the name.
-	Limits        *QueueEntry_Limits `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
+	Limits *QueueEntry_Limits `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
+	// prepared is when the code has made a start that is sent later, in nanoseconds since 1970.
+	// Its limits replace none that were declared since.
+	Prepared      int64 `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -340,6 +343,13 @@ func (x *QueueEntry) GetLimits() *QueueEntry_Limits {
 		return x.Limits
 	}
 	return nil
+}
+
+func (x *QueueEntry) GetPrepared() int64 {
+	if x != nil {
+		return x.Prepared
+	}
+	return 0
 }
 
 // FailedActivity says which activity has failed. Reprise only.
@@ -732,6 +742,7 @@ type QueueEntry_Limits struct {
 	InAll      int64                  `protobuf:"varint,2,opt,name=in_all,json=inAll,proto3" json:"in_all,omitempty"`
 	MaxWaiting int64                  `protobuf:"varint,3,opt,name=max_waiting,json=maxWaiting,proto3" json:"max_waiting,omitempty"`
 	// when_full is 0 to wait, 1 to refuse the run, and 2 to cancel the oldest run of the key.
+	// 3 also cancels a run that has given its place up.
 	WhenFull      uint32 `protobuf:"varint,4,opt,name=when_full,json=whenFull,proto3" json:"when_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -822,12 +833,13 @@ const file_reprise_durabletask_v1_common_proto_rawDesc = "" +
 	"\bactivity\x18Ն\x03 \x01(\v2&.reprise.durabletask.v1.FailedActivityR\bactivity\x1aU\n" +
 	"\x0fPropertiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value:\x028\x01\"\xef\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value:\x028\x01\"\x8b\x02\n" +
 	"\n" +
 	"QueueEntry\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12A\n" +
-	"\x06limits\x18\x03 \x01(\v2).reprise.durabletask.v1.QueueEntry.LimitsR\x06limits\x1av\n" +
+	"\x06limits\x18\x03 \x01(\v2).reprise.durabletask.v1.QueueEntry.LimitsR\x06limits\x12\x1a\n" +
+	"\bprepared\x18\x04 \x01(\x03R\bprepared\x1av\n" +
 	"\x06Limits\x12\x17\n" +
 	"\aper_key\x18\x01 \x01(\x03R\x06perKey\x12\x15\n" +
 	"\x06in_all\x18\x02 \x01(\x03R\x05inAll\x12\x1f\n" +

@@ -28,9 +28,10 @@ const (
 type QueueLimits_WhenFull int32
 
 const (
-	QueueLimits_WHEN_FULL_WAIT          QueueLimits_WhenFull = 0
-	QueueLimits_WHEN_FULL_REFUSE        QueueLimits_WhenFull = 1
-	QueueLimits_WHEN_FULL_CANCEL_OLDEST QueueLimits_WhenFull = 2
+	QueueLimits_WHEN_FULL_WAIT                 QueueLimits_WhenFull = 0
+	QueueLimits_WHEN_FULL_REFUSE               QueueLimits_WhenFull = 1
+	QueueLimits_WHEN_FULL_CANCEL_OLDEST        QueueLimits_WhenFull = 2
+	QueueLimits_WHEN_FULL_CANCEL_WITHOUT_PLACE QueueLimits_WhenFull = 3
 )
 
 // Enum value maps for QueueLimits_WhenFull.
@@ -39,11 +40,13 @@ var (
 		0: "WHEN_FULL_WAIT",
 		1: "WHEN_FULL_REFUSE",
 		2: "WHEN_FULL_CANCEL_OLDEST",
+		3: "WHEN_FULL_CANCEL_WITHOUT_PLACE",
 	}
 	QueueLimits_WhenFull_value = map[string]int32{
-		"WHEN_FULL_WAIT":          0,
-		"WHEN_FULL_REFUSE":        1,
-		"WHEN_FULL_CANCEL_OLDEST": 2,
+		"WHEN_FULL_WAIT":                 0,
+		"WHEN_FULL_REFUSE":               1,
+		"WHEN_FULL_CANCEL_OLDEST":        2,
+		"WHEN_FULL_CANCEL_WITHOUT_PLACE": 3,
 	}
 )
 
@@ -397,7 +400,9 @@ type QueuedRun struct {
 	// returning is set if it has given its place up, and waits to get one back.
 	Returning bool `protobuf:"varint,4,opt,name=returning,proto3" json:"returning,omitempty"`
 	// evicted is set if it was asked to end, for a newer run.
-	Evicted       bool `protobuf:"varint,5,opt,name=evicted,proto3" json:"evicted,omitempty"`
+	Evicted bool `protobuf:"varint,5,opt,name=evicted,proto3" json:"evicted,omitempty"`
+	// ending is set if it has ended, and keeps its place until its activities have returned.
+	Ending        bool `protobuf:"varint,6,opt,name=ending,proto3" json:"ending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +468,13 @@ func (x *QueuedRun) GetReturning() bool {
 func (x *QueuedRun) GetEvicted() bool {
 	if x != nil {
 		return x.Evicted
+	}
+	return false
+}
+
+func (x *QueuedRun) GetEnding() bool {
+	if x != nil {
+		return x.Ending
 	}
 	return false
 }
@@ -1026,17 +1038,18 @@ var File_reprise_v1_queues_proto protoreflect.FileDescriptor
 const file_reprise_v1_queues_proto_rawDesc = "" +
 	"\n" +
 	"\x17reprise/v1/queues.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf0\x01\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x94\x02\n" +
 	"\vQueueLimits\x12\x17\n" +
 	"\aper_key\x18\x01 \x01(\x03R\x06perKey\x12\x15\n" +
 	"\x06in_all\x18\x02 \x01(\x03R\x05inAll\x12\x1f\n" +
 	"\vmax_waiting\x18\x03 \x01(\x03R\n" +
 	"maxWaiting\x12=\n" +
-	"\twhen_full\x18\x04 \x01(\x0e2 .reprise.v1.QueueLimits.WhenFullR\bwhenFull\"Q\n" +
+	"\twhen_full\x18\x04 \x01(\x0e2 .reprise.v1.QueueLimits.WhenFullR\bwhenFull\"u\n" +
 	"\bWhenFull\x12\x12\n" +
 	"\x0eWHEN_FULL_WAIT\x10\x00\x12\x14\n" +
 	"\x10WHEN_FULL_REFUSE\x10\x01\x12\x1b\n" +
-	"\x17WHEN_FULL_CANCEL_OLDEST\x10\x02\"\xae\x01\n" +
+	"\x17WHEN_FULL_CANCEL_OLDEST\x10\x02\x12\"\n" +
+	"\x1eWHEN_FULL_CANCEL_WITHOUT_PLACE\x10\x03\"\xae\x01\n" +
 	"\rQueueSettings\x12\x1c\n" +
 	"\aper_key\x18\x01 \x01(\x03H\x00R\x06perKey\x88\x01\x01\x12\x1a\n" +
 	"\x06in_all\x18\x02 \x01(\x03H\x01R\x05inAll\x88\x01\x01\x12$\n" +
@@ -1060,14 +1073,15 @@ const file_reprise_v1_queues_proto_rawDesc = "" +
 	"\x03set\x18\x02 \x01(\v2\x19.reprise.v1.QueueSettingsR\x03set\x12\x16\n" +
 	"\x06places\x18\x03 \x01(\x03R\x06places\x12\x18\n" +
 	"\aholding\x18\x04 \x01(\x03R\aholding\x12\x18\n" +
-	"\awaiting\x18\x05 \x01(\x03R\awaiting\"\xa8\x01\n" +
+	"\awaiting\x18\x05 \x01(\x03R\awaiting\"\xc0\x01\n" +
 	"\tQueuedRun\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
 	"\treturning\x18\x04 \x01(\bR\treturning\x12\x18\n" +
-	"\aevicted\x18\x05 \x01(\bR\aevicted\"\x84\x01\n" +
+	"\aevicted\x18\x05 \x01(\bR\aevicted\x12\x16\n" +
+	"\x06ending\x18\x06 \x01(\bR\x06ending\"\x84\x01\n" +
 	"\rQueuePosition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x03R\x06number\x12\x19\n" +

@@ -96,6 +96,7 @@ func queuedRuns(m []*reprisev1.QueuedRun) (all []history.QueuedRun) {
 	for _, r := range m {
 		all = append(all, history.QueuedRun{
 			Instance: history.InstanceID(r.GetInstanceId()), Key: r.GetKey(), Since: Time(r.GetSince()), Returning: r.GetReturning(), Evicted: r.GetEvicted(),
+			Ending: r.GetEnding(),
 		})
 	}
 	return all
@@ -103,7 +104,7 @@ func queuedRuns(m []*reprisev1.QueuedRun) (all []history.QueuedRun) {
 
 func fromQueuedRuns(runs []history.QueuedRun) (all []*reprisev1.QueuedRun) {
 	for _, r := range runs {
-		all = append(all, &reprisev1.QueuedRun{InstanceId: string(r.Instance), Key: r.Key, Since: FromTime(r.Since), Returning: r.Returning, Evicted: r.Evicted})
+		all = append(all, &reprisev1.QueuedRun{InstanceId: string(r.Instance), Key: r.Key, Since: FromTime(r.Since), Returning: r.Returning, Evicted: r.Evicted, Ending: r.Ending})
 	}
 	return all
 }

@@ -74,9 +74,9 @@ func startRequest(ctx context.Context, m *durabletask.CreateInstanceRequest) (re
 		Input:     wire.Payload(m.GetInput()),
 		Reuse:     reuse,
 		Tags:      m.GetTags(),
-		Queue:     wire.QueueEntry(m.GetQueue()),
-		Trace:     traceOf(ctx, m.GetParentTraceContext()),
-		Identity:  who,
+		Queue:     wire.QueueEntry(m.GetQueue()), Prepared: m.GetQueue().GetPrepared(),
+		Trace:    traceOf(ctx, m.GetParentTraceContext()),
+		Identity: who,
 	}
 	if d := m.GetTimeout(); d != nil {
 		req.Timeout = d.AsDuration()

@@ -112,6 +112,8 @@ func QueueKeyStatus(q history.QueueState, k history.QueueKeyState) string {
 // RunNote says what is special about a run in a queue; empty if nothing is.
 func RunNote(r history.QueuedRun) string {
 	switch {
+	case r.Ending:
+		return "has ended, but an activity may still run"
 	case r.Evicted:
 		return "canceled for a newer run"
 	case r.Returning:

@@ -112,7 +112,9 @@ func readPlaces(state reader, p, partitions uint32) (*placeReport, error) {
 				return r, err
 			}
 			for _, run := range d.Holders {
-				r.owned[seat{q.Name(), key, run.Instance}] += "H"
+				if !run.Ending {
+					r.owned[seat{q.Name(), key, run.Instance}] += "H"
+				}
 			}
 			for _, run := range d.Waiters {
 				r.owned[seat{q.Name(), key, run.Instance}] += "W"
@@ -141,6 +143,9 @@ func (r *placeReport) readLane(state reader, from, to uint32) (failed error) {
 		if body, ok := m.Event.Body.(*history.QueueMessage); ok {
 			if body.Op.ForOwner() {
 				m.To = m.From
+			}
+			if m.To = cmp.Or(body.For, m.To); body.Op == history.QueueProbe || body.Op == history.QueueEcho {
+				m.To = "" // any run of the key may wait for it
 			}
 			r.sent = append(r.sent, sentSeat{seat{body.Entry.Queue, body.Entry.Key, m.To}, to, number})
 		}
@@ -180,7 +185,7 @@ func (w *placeWatch) flaw() string {
 			}
 			s := seat{rec.Place.Entry.Queue, rec.Place.Entry.Key, id}
 			switch open := !rec.Status.Ended(); {
-			case open == (rec.Place.State == partition.PlaceNone) && (!open || s.queue != simQueues[0].Name()):
+			case open == (rec.Place.State == partition.PlaceNone) && (!open || s.queue != simQueues[0].Name() && s.queue != simQueues[1].Name()):
 				return fmt.Sprintf("the place of %s does not fit its status: %v", id, rec)
 			case rec.HasPlace():
 				claimed[s], w.admitted[ticket{s, rec.Place.Ticket}] = "H", true
@@ -199,7 +204,8 @@ func (w *placeWatch) flaw() string {
 		}
 	}
 	for _, s := range slices.Concat(slices.Collect(maps.Keys(owned)), slices.Collect(maps.Keys(claimed))) {
-		if placeless := claimed[s] == "H" && (owned[s] == "" || owned[s][0] != 'H'); placeless || owned[s] != claimed[s] && !underWay[s] {
+		undecided := claimed[s] == "W" && owned[s] == "" && underWay[seat{s.queue, s.key, ""}]
+		if placeless := claimed[s] == "H" && (owned[s] == "" || owned[s][0] != 'H'); placeless || owned[s] != claimed[s] && !underWay[s] && !undecided {
 			return fmt.Sprintf("%s has %q in queue %s for %s, but the queue counts %q (H: holds a place, W: waits)", s.id, claimed[s], s.queue, s.key, owned[s])
 		}
 	}

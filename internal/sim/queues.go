@@ -13,9 +13,10 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// simQueues are the queues of the simulation. Only the runs of the first one give their places up.
+// simQueues are the queues of the simulation. Only the runs of the first two give their places up.
 var simQueues = []reprise.Queue{
 	reprise.NewQueue("sim.waits", reprise.PerKey(2), reprise.InAll(3)),
+	reprise.NewQueue("sim.newest", reprise.PerKey(1), reprise.CancelWithoutPlace()),
 	reprise.NewQueue("sim.short", reprise.PerKey(1), reprise.MaxWaiting(2)),
 	reprise.NewQueue("sim.refuses", reprise.PerKey(1), reprise.RefuseWhenFull()),
 	reprise.NewQueue("sim.evicts", reprise.PerKey(1), reprise.CancelOldest()),
@@ -112,7 +113,7 @@ func (c *client) queueRequest() func(context.Context, caller, leader.RequestIden
 		Queue: c.rng.IntN(len(simQueues)+1) % len(simQueues), Key: queueKeys[c.rng.IntN(len(queueKeys))], Nap: time.Duration(1+c.rng.IntN(8000)) * time.Millisecond,
 		Again: c.rng.IntN(5) == 0, Fails: c.rng.IntN(3) == 0, Child: clientRuns + c.rng.IntN(queuedRuns-clientRuns),
 	}
-	s.Leaves = s.Queue == 0 && c.rng.IntN(2) == 0
+	s.Leaves = s.Queue < 2 && c.rng.IntN(2) == 0
 	input, err := json.Marshal(s)
 	if err != nil {
 		panic(err)

@@ -37,7 +37,8 @@ type backpressure struct {
 	full  map[InstanceRef]*fullEntity // in all partitions
 	askAt time.Duration               // when to ask next whether they have room, by the loop's uptime
 
-	belowLevel heldSenders // see flowlevel.go
+	belowLevel   heldSenders // see flowlevel.go
+	belowEffects bool        // one of them needs [history.EffectsLevel]
 }
 
 // noRoomError says that an instance has to wait, because what it sends to is full.

@@ -24,6 +24,8 @@ type delivery struct {
 func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	if body, ok := sent.Event.Body.(*history.QueueMessage); ok && body.Op.ForOwner() {
 		return dl.deliverToOwner(sent, body, m)
+	} else if ok && (body.For != "" || body.Op == history.QueueProbe) {
+		return dl.passOn(sent, *body, m)
 	}
 	in, err := dl.instances.load(InstanceRef{sent.Hub, sent.To})
 	if err != nil {
@@ -99,6 +101,9 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	}
 	dl.instances.create(in, started)
 	in.record.BelowSaga, m.Event.Extra = note.InSaga, nil
+	if note.Asked { // the answer of the owner follows on this lane
+		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}}, true)
+	}
 	if started.ScheduledStart.After(dl.now) {
 		return dl.episodes.scheduleStart(in, m)
 	}

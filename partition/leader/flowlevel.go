@@ -31,6 +31,10 @@ func needsFlowControl(decision history.Body) bool {
 
 // checkLevel reports why the cluster cannot record a decision yet.
 func (bp *backpressure) checkLevel(decision history.Body) error {
+	if b, ok := decision.(*history.SubOrchestrationInstanceCreated); ok && b.Queue != nil && b.Queue.Limits.CountsAway() && !bp.cfg.atLevel(history.EffectsLevel) {
+		bp.belowEffects = true
+		return bp.waitForLevel("CancelWithoutPlace needs a newer format level: upgrade all nodes of the cluster")
+	}
 	if !needsFlowControl(decision) || bp.cfg.flowControl() {
 		return nil
 	}
@@ -48,7 +52,7 @@ func (bp *backpressure) levelDue() time.Duration {
 	switch {
 	case !bp.belowLevel.held:
 		return never
-	case bp.cfg.flowControl():
+	case bp.cfg.flowControl() && (!bp.belowEffects || bp.cfg.atLevel(history.EffectsLevel)):
 		return atOnce
 	}
 	return bp.uptime + flowControlPoll

@@ -19,6 +19,8 @@ type ForkRequest struct {
 	Payloads []partition.PayloadRow `msgpack:",omitempty"`
 	// Refusal is the answer if a limit of the task hub refuses the fork.
 	Refusal *LimitError `msgpack:",omitempty"`
+	// QueueAge is that of the other instance.
+	QueueAge history.QueueAge `msgpack:",omitempty"`
 
 	fork    *partition.Fork
 	problem error // why there is none
@@ -58,6 +60,9 @@ func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
 // fork writes a new instance with the history of another one, and lets it run on from there.
 func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	ep.instances.create(in, r.fork.Started(r.Execution, ep.now))
+	if p := in.record.Place; p != nil {
+		p.Age = r.QueueAge
+	}
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
 		return err

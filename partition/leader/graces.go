@@ -120,6 +120,12 @@ func (runs foundFunctions) handle(l *loop) error {
 
 // fireEarly fires a timer that is not due. It stores the message at once, which disarms the timer.
 func (ts *timers) fireEarly(t partition.Timer) error {
+	if t.Kind == partition.QueueTimer {
+		if err := ts.instances.delivery.queueOwners.endGrace(t); err != nil {
+			return err
+		}
+		return ts.proposeIfFull()
+	}
 	in, err := ts.instances.load(InstanceRef{t.Address.Hub, t.Address.ID})
 	if err != nil {
 		return err

@@ -27,6 +27,8 @@ type HistoryPage struct {
 	NextEpisode int64 // where the next page begins; 0: this is the last one
 	// Stored has the same episodes in stored form, if the request has asked for that.
 	Stored []partition.StoredEpisode
+	// QueueAge is that of the run, for a fork.
+	QueueAge history.QueueAge `msgpack:",omitempty"`
 }
 
 // historyPageBytes is the size at which a page of history ends.
@@ -53,7 +55,9 @@ func (l *Leader) History(ctx context.Context, req HistoryRequest) (HistoryPage, 
 		if err := req.Run.check(rec.StartedAs()); err != nil {
 			return err
 		}
-		page.Execution = rec.Execution
+		if page.Execution = rec.Execution; rec.Place != nil {
+			page.QueueAge = rec.Place.Age
+		}
 		size, from := 0, max(req.FromEpisode, 0)
 		add := func(episode int64, events []history.Event, bytes int) (more bool) {
 			page.Events = append(page.Events, events...)

@@ -68,6 +68,9 @@ func (ls *lanes) outLane(to uint32) *outLane {
 func (ls *lanes) send(messages []partition.OutboxMessage) error {
 	for i := range messages {
 		m := &messages[i]
+		if err := ls.orderInQueue(m); err != nil {
+			return err
+		}
 		m.Cut = ls.cut
 		to := ls.cfg.Partition
 		if ls.cfg.PartitionOf != nil {

@@ -24,6 +24,36 @@ func (ls *lanes) lastTicket(hub history.TaskHub, queue string) uint64 {
 	return ls.laneToOwner(hub, queue).next - 1
 }
 
+// orderInQueue prepares a message that is about to be sent, if it concerns a queue.
+func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
+	switch b := m.Event.Body.(type) {
+	case *history.QueueMessage:
+		b.Ordered = b.Ordered || b.Op.ForOwner() && ls.cfg.atLevel(history.EffectsLevel)
+	case *history.ExecutionStarted:
+		if b.Queue == nil || !ls.cfg.atLevel(history.EffectsLevel) {
+			return nil
+		}
+		ask, err := partition.AskAhead(m, ls.now)
+		if ask == nil {
+			return err
+		}
+		return ls.send([]partition.OutboxMessage{*ask})
+	}
+	return nil
+}
+
+// passOn forwards what the owner tells a run through the instance that has started it, or answers a probe. Neither
+// instance needs to exist.
+func (dl *delivery) passOn(sent *partition.OutboxMessage, body history.QueueMessage, m *message) error {
+	next := partition.MessageToQueue(partition.Address{Hub: sent.Hub, ID: sent.To}, &body, dl.now)
+	if body.For != "" {
+		next.To, body.For = body.For, ""
+	} else {
+		body.Op = history.QueueEcho
+	}
+	return dl.replyWith(next, m)
+}
+
 // enqueue stores the start of a new instance, and asks for its place. answer is that of the owner, if the start has
 // asked already.
 func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.QueueMessage, mayRefuse bool) error {
@@ -75,6 +105,17 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 	return nil
 }
 
+// endDisplaced ends a run that is too old for its queue, before anything of it runs. A rewound one fails again,
+// because nothing has cleaned up after its failure.
+func (ep *episodes) endDisplaced(in *loadedInstance, refusal *history.QueueMessage) error {
+	p, end := in.record.Place, &history.ExecutionCompleted{Status: history.Canceled, Failure: new(*refusal.Failure)}
+	if p.Rewound {
+		end.Status, end.Failure.Type = history.Failed, history.FailureQueueFull
+	}
+	p.Age, p.Displaced = refusal.Age, true
+	return ep.endByServer(in, end, nil)
+}
+
 // deliverQueueMessage gives a run what the owner of its queue says. The owner gets back what nobody wants any more.
 func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueMessage, m *message) error {
 	dl.instances.tentative.noteRefusal(in.ref.Hub, body, dl.uptime)
@@ -89,13 +130,29 @@ func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueM
 		dl.discardRecorded(m)
 		return nil
 	}
+	if body.Unconfirmed && (body.Op == history.QueueGrant || body.Op == history.QueueAccept) {
+		confirm := &history.QueueMessage{Op: history.QueueConfirm, Entry: body.Entry, Ticket: body.Ticket, Ordered: true}
+		if err := dl.lanes.send([]partition.OutboxMessage{partition.MessageToQueue(in.addr, confirm, dl.now)}); err != nil {
+			return err
+		}
+	}
 	var err error
-	switch waits := in.record.Place.Waits(); {
+	p := in.record.Place
+	switch waits := p.Waits(); {
 	case body.Op == history.QueueEvict:
+		if body.Ordered && in.record.CancelRequested.IsZero() { // then the record is written
+			p.Age, p.Displaced = body.Age, true
+		}
 		m.Event.Body = &history.ExecutionCancelRequested{Reason: fmt.Sprintf("a newer run needs its place in queue %q", body.Entry.Queue)}
 		return dl.postCancel(in, m)
 	case body.Op == history.QueueGrant && waits:
+		p.Age = body.Age
 		err = dl.episodes.takePlace(in)
+	case body.Op == history.QueueAccept && waits && p.Age != body.Age:
+		p.Age = body.Age
+		err = partition.SaveRecord(&dl.state, in.addr, in.record)
+	case body.Op == history.QueueRefuse && waits && body.Failure.Type == history.FailureCanceled:
+		err = dl.episodes.endDisplaced(in, body)
 	case body.Op == history.QueueRefuse && waits:
 		err = dl.episodes.refuseRun(in, body.Failure)
 	}

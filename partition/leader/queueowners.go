@@ -28,16 +28,26 @@ func (qo *queueOwners) address(hub history.TaskHub, queue string) partition.Queu
 	return partition.QueueAddress{Partition: qo.cfg.Partition, Hub: hub, Name: queue}
 }
 
-// deliverToOwner records an ask or a release, with all that follows from it, in the open entry.
+// deliverToOwner records a message of a run, with all that follows from it, in the open entry.
 func (dl *delivery) deliverToOwner(sent *partition.OutboxMessage, body *history.QueueMessage, m *message) error {
 	a := dl.queueOwners.address(sent.Hub, body.Entry.Queue)
-	effects, err := partition.ApplyQueueMessage(&dl.state, a, sent.From, body, dl.now)
+	effects, err := partition.ApplyQueueMessageIn(dl.cfg.PartitionOf, &dl.state, a, sent.From, body, dl.now)
 	if err != nil {
 		return err
 	}
 	dl.discardRecorded(m)
 	dl.state.open.needed = true // it writes how far the lane is, also if the message has changed nothing
+	dl.episodes.timers.addAll(effects.Armed)
 	return dl.queueOwners.carryOut(a, effects)
+}
+
+// endGrace stops waiting for the activities of a run that has ended.
+func (qo *queueOwners) endGrace(t partition.Timer) error {
+	a, effects, err := partition.EndQueueGrace(&qo.state, t, qo.now)
+	if err != nil {
+		return err
+	}
+	return qo.carryOut(a, effects)
 }
 
 func (qo *queueOwners) carryOut(a partition.QueueAddress, effects partition.QueueEffects) error {

@@ -53,7 +53,7 @@ func (l *Leader) ChangeQueue(ctx context.Context, req ChangeQueueRequest) (histo
 
 func (r *ChangeQueueRequest) do(l *loop, q *request, _ *loadedInstance) error {
 	a := l.queueOwners.address(r.Hub, r.Change.Queue)
-	effects, err := partition.ChangeQueue(&l.state, a, r.Change, l.now)
+	effects, err := partition.ChangeQueueAt(l.cfg.formatLevel(), &l.state, a, r.Change, l.now)
 	switch {
 	case errors.Is(err, partition.ErrQueueUnknown):
 		l.answers.conclude(q, StartAnswer{}, unknownQueueError(a.Name))

@@ -32,6 +32,8 @@ type StartRequest struct {
 	Refusal *LimitError `msgpack:",omitempty"`
 	// Queue is where the run needs a place. Nil: where its tags say, or nowhere.
 	Queue *history.QueueEntry `msgpack:",omitempty"`
+	// Prepared is [history.QueueMessage].Prepared.
+	Prepared int64 `msgpack:",omitempty"`
 
 	answer *history.QueueMessage // of the queue, if the start has waited for it; see [tentativeStarts]
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// tentativeStarts holds the starts of clients that a queue may refuse, until its owner has answered. Only the ask is
+// tentativeStarts holds the starts of clients until the owner of their queue has answered. So a start that is
+// acknowledged stands in line. Below [history.EffectsLevel], only those wait that may be refused. Only the ask is
 // committed meanwhile. With the answer, the request is carried out anew, so all rules of a start apply at that moment.
 // A new leader finds no request for the answer, and releases the ticket.
 type tentativeStarts struct {
@@ -66,7 +67,7 @@ func (ts *tentativeStarts) ask(l *loop, q *request, r *StartRequest, in *loadedI
 	}
 	if t == nil {
 		t = &tentativeStart{loop: l, lane: lane, queue: r.Queue, ticket: history.Ticket{Run: ticketRun(q, r), Number: l.lanes.lastTicket(in.ref.Hub, r.Queue.Queue) + 1}}
-		ask := &history.QueueMessage{Op: history.QueueAsk, Entry: *r.Queue, Ticket: t.ticket, MayRefuse: true, Tentative: true}
+		ask := &history.QueueMessage{Op: history.QueueAsk, Entry: *r.Queue, Ticket: t.ticket, MayRefuse: !r.replacesQueued(in), Tentative: true, Prepared: r.Prepared}
 		if err := l.lanes.send([]partition.OutboxMessage{partition.MessageToQueue(in.addr, ask, l.now)}); err != nil {
 			return err
 		}
@@ -120,6 +121,8 @@ func (r *StartRequest) admit(l *loop, q *request, in *loadedInstance) (bool, err
 	case l.lanes.outstanding(l.lanes.laneToOwner(in.ref.Hub, r.Queue.Queue)) >= int64(l.cfg.Limits.LaneMessages):
 		q.done <- outcome{err: overloaded(fmt.Sprintf("too many messages have not reached the owner of queue %q yet", r.Queue.Queue), 0)}
 		return false, nil
+	case l.cfg.atLevel(history.EffectsLevel):
+		return false, l.instances.tentative.ask(l, q, r, in)
 	case r.replacesQueued(in):
 		return true, nil
 	case partition.MayBeRefused(r.Queue), l.instances.tentative.refusing[QueueOwnerRef(in.ref.Hub, r.Queue.Queue)] > l.uptime:
@@ -129,7 +132,7 @@ func (r *StartRequest) admit(l *loop, q *request, in *loadedInstance) (bool, err
 }
 
 // replacesQueued reports whether the start replaces a run that its key counts. It adds no run, so it is not refused.
-// It must not ask before the other one is released.
+// It must displace nobody before the other one is released.
 func (r *StartRequest) replacesQueued(in *loadedInstance) bool {
 	if r.Queue == nil || in.record == nil {
 		return false

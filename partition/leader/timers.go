@@ -204,7 +204,7 @@ func (ts *timers) fill(r partition.Reader, id uint32) error {
 	}
 	err := partition.Scan(r, from, to, func(key, value []byte) (bool, error) {
 		t, err := partition.ParseTimer(key)
-		if err == nil && t.Kind == partition.UserTimer {
+		if err == nil && (t.Kind == partition.UserTimer || t.Kind == partition.QueueTimer) {
 			t.Step, err = partition.DecodeAwaited(value)
 			ts.watch(t)
 		}
@@ -249,6 +249,8 @@ func (ts *timers) fire(in *loadedInstance, t partition.Timer) error {
 		ts.instances.requestTurn(in)
 	case partition.PlaceTimer:
 		return ts.instances.delivery.episodes.timeOutInQueue(in)
+	case partition.QueueTimer:
+		return ts.instances.delivery.queueOwners.endGrace(t)
 	case partition.SignalTimer:
 		return ts.entities.fireSignal(in, t)
 	}

@@ -1,0 +1,102 @@
+package nodetest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+const runsInOrder = 12
+
+var (
+	orderedQueues = map[string]reprise.Queue{
+		"waits":   reprise.NewQueue("waits", reprise.PerKey(1)),
+		"cancels": reprise.NewQueue("cancels", reprise.PerKey(1), reprise.CancelOldest()),
+		"refuses": reprise.NewQueue("refuses", reprise.PerKey(1), reprise.RefuseWhenFull()),
+	}
+	// orderedRun sleeps. startsInOrder and startInOrder start runs of it in the queue with a name.
+	orderedRun    = reprise.NewOrchestrator[time.Duration, reprise.None]("in-order")
+	startsInOrder = reprise.NewOrchestrator[string, reprise.None]("starts-in-order")
+	orderKeeper   = reprise.NewEntity[int]("order-keeper")
+	startInOrder  = reprise.NewOperation[string, reprise.None](orderKeeper, "start")
+)
+
+func orderedID(queue, key string, i int) history.InstanceID {
+	return history.InstanceID(fmt.Sprint(queue, "-", key, "-", i))
+}
+
+func bindInOrder(r *reprise.Registry, _ string) {
+	reprise.Bind(r, orderedRun, func(o *reprise.Orchestration, d time.Duration) (reprise.None, error) {
+		return reprise.None{}, o.Sleep(d)
+	})
+	reprise.Bind(r, startInOrder, func(e *reprise.EntityContext, _ *int, queue string) (none reprise.None, err error) {
+		for i := 0; i < runsInOrder && err == nil; i++ {
+			_, err = orderedRun.StartDetached(e, time.Second, reprise.InQueue(orderedQueues[queue], "entity"), reprise.ChildID(orderedID(queue, "entity", i)))
+		}
+		return none, err
+	})
+	reprise.Bind(r, startsInOrder, func(o *reprise.Orchestration, queue string) (none reprise.None, err error) {
+		for i := range runsInOrder {
+			f := orderedRun.Start(o, time.Second, reprise.InQueue(orderedQueues[queue], "parent"), reprise.ChildID(orderedID(queue, "parent", i)))
+			if queue != "refuses" {
+				continue
+			}
+			if _, err := f.Await(o); err != nil {
+				return none, err
+			}
+		}
+		return startInOrder.Call(o, orderKeeper.Key(queue), queue)
+	})
+}
+
+// Lanes overtake each other, and a node crashes in the middle.
+func TestQueueKeepsTheOrderOfStarts(t *testing.T) {
+	for name, q := range orderedQueues {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				w.bind = bindInOrder
+				w.three()
+				w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 20 * time.Millisecond})
+				end := func(id history.InstanceID) (history.Status, time.Time) {
+					in, err := w.nodes["a"].Wait(w.within(5*time.Minute), leader.WaitRequest{Instance: leader.InstanceRef{Hub: history.DefaultTaskHub, ID: id}, Ended: true})
+					if err != nil {
+						t.Fatalf("%s: %v", id, err)
+					}
+					return in.Status, in.Completed
+				}
+				w.mustStart(startOf(startsInOrder.Name(), "parent", name))
+				for i := range runsInOrder {
+					req := startOf(orderedRun.Name(), string(orderedID(name, "client", i)), time.Second)
+					req.Queue = &history.QueueEntry{Queue: name, Key: "client", Limits: new(q.Limits())}
+					if w.mustStart(req); i == 1 {
+						w.crash("c")
+					}
+					if name == "refuses" {
+						end(req.Instance.ID)
+					}
+				}
+				if status, _ := end("parent"); status != history.Completed {
+					t.Fatalf("the parent is %v", status)
+				}
+				time.Sleep(10 * time.Second) // simulated; until all starts have arrived
+				for _, key := range []string{"client", "parent", "entity"} {
+					var before time.Time
+					for i := range runsInOrder {
+						status, at := end(orderedID(name, key, i))
+						switch mayLose := name == "cancels" && i < runsInOrder-1 || name == "refuses" && key == "entity" && i > 0; {
+						case status == history.Completed && at.After(before):
+							before = at
+						case status == history.Completed || !mayLose:
+							t.Errorf("run %d of the %s is %v at %v; an earlier one has completed at %v", i, key, status, at, before)
+						}
+					}
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,144 @@
+package partition
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
+)
+
+// In a queue that cancels, the newest runs of a key stay. A run displaces others only when its start is confirmed.
+// Whenever a key is full, the age of its oldest run becomes its floor. Nothing below the floor comes back, even when the
+// key is empty again.
+
+// floorPeriod is how long a floor is remembered at least. A queue has the floors of two periods.
+const floorPeriod = history.QueueAge(30 * 24 * time.Hour)
+
+type floorRow struct{ age history.QueueAge }
+
+func (*floorRow) fieldCount() int        { return 1 }
+func (f *floorRow) fields(c *pack.Codec) { pack.Number(c, &f.age) }
+
+// floorKey is that of a floor that was noted at a time.
+func (k queueKeys) floorKey(at history.QueueAge, key string) []byte {
+	return appendText(binary.BigEndian.AppendUint64(k.owner.key(TableQueueFloors, 9+len(key)), uint64(at/floorPeriod)), key)
+}
+
+// advanceAge makes lastAge a new one.
+func (o *queueOwner) advanceAge() error {
+	was := o.lastAge
+	o.lastAge = max(was+1, history.QueueAge(o.now.UnixNano()))
+	if was == 0 || was/floorPeriod == o.lastAge/floorPeriod {
+		return nil
+	}
+	return deleteAll(o.store, o.floorKey(0, ""), o.floorKey(o.lastAge-floorPeriod, ""))
+}
+
+func (o *queueOwner) readFloor(key string) (history.QueueAge, error) {
+	var f floorRow
+	found, err := readQueueRecord(o.reader, o.floorKey(o.lastAge, key), &f)
+	if !found && err == nil {
+		_, err = readQueueRecord(o.reader, o.floorKey(o.lastAge-floorPeriod, key), &f)
+	}
+	return f.age, err
+}
+
+// isDisplaced reports whether a run that asks is too old. One without an age is, if its key is full.
+func (o *queueOwner) isDisplaced(k *queueKeyRow, t *ticketRow, returning bool) (bool, error) {
+	if t.age == o.lastAge || !o.limits().WhenFull.Cancels() || returning && !o.declared.CountsAway() {
+		return false, nil
+	}
+	_, oldest, err := o.surplus(k)
+	if err != nil || t.age == 0 {
+		return oldest != nil, err
+	}
+	floor, err := o.readFloor(k.name)
+	return t.age < floor || oldest != nil && t.age < oldest.age, err
+}
+
+// confirm notes that the start of a run has succeeded.
+func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
+	if !t.unconfirmed {
+		return nil
+	}
+	if t.unconfirmed = false; !t.evicted {
+		k.unconfirmed--
+	}
+	if o.writeTicket(k, t); !o.limits().WhenFull.Cancels() {
+		return nil
+	}
+	return o.makeRoom(k)
+}
+
+// surplus returns the oldest runs of a key beyond its limit, at most [evictionsPerAsk], and the oldest one after them.
+// That is nil unless the key is full.
+func (o *queueOwner) surplus(k *queueKeyRow) (beyond []*ticketRow, oldest *ticketRow, err error) {
+	count, limit := k.runs()-k.evicted-k.unconfirmed, o.limitsOf(k).PerKey
+	if !limitReached(count, limit) {
+		return nil, nil, nil
+	}
+	var all []*ticketRow
+	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsAway} {
+		line := &k.lines[stands]
+		first, err := o.ticketsIn(k, stands, line.spared, 2*evictionsPerAsk)
+		if err != nil {
+			return nil, nil, err
+		}
+		for ; len(first) > 0 && first[0].evicted; first = first[1:] {
+			line.spared = first[0].position + 1
+		}
+		first = slices.DeleteFunc(first, func(t *ticketRow) bool { return t.evicted })
+		if stands == standsAway && !o.declared.CountsAway() { // they have left under other limits
+			count -= int64(len(first))
+			break
+		}
+		all = append(all, first...)
+	}
+	if !limitReached(count, limit) {
+		return nil, nil, nil
+	}
+	slices.SortStableFunc(all, func(a, b *ticketRow) int { return cmp.Compare(a.age, b.age) })
+	for i, t := range all {
+		if !t.unconfirmed {
+			count--
+		}
+		if count < int64(limit) || i == evictionsPerAsk {
+			return all[:i], t, nil
+		}
+	}
+	return all, nil, nil
+}
+
+// makeRoom evicts the oldest runs of a key until the others fit its limit. That takes several if they came under other
+// limits. What is beyond [evictionsPerAsk] is left to the next starts.
+func (o *queueOwner) makeRoom(k *queueKeyRow) error {
+	beyond, oldest, err := o.surplus(k)
+	if k.lines[standsNew].count > 0 { // otherwise only runs wait that have come back since the start got its place
+		for _, t := range beyond {
+			o.evict(k, t)
+		}
+	}
+	if err != nil || oldest == nil || oldest.age == 0 {
+		return err
+	}
+	floor, err := o.readFloor(k.name)
+	o.store.Set(o.floorKey(o.lastAge, k.name), encodeQueueRecord(&floorRow{max(floor, oldest.age)}))
+	return err
+}
+
+// evict has a run canceled. It stays where it is until its release: it may need its place to end.
+func (o *queueOwner) evict(k *queueKeyRow, t *ticketRow) {
+	if line := &k.lines[t.stands]; t.position == max(line.first, line.spared) {
+		line.spared = t.position + 1
+	}
+	if t.evicted = true; t.unconfirmed {
+		k.unconfirmed--
+	}
+	k.evicted++
+	o.evictions++
+	o.writeTicket(k, t)
+	o.tell(k.name, t, history.QueueEvict)
+}

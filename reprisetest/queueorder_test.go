@@ -1,0 +1,179 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+var newestOnly = reprise.NewQueue("newest-only", reprise.PerKey(1), reprise.CancelOldest())
+
+// insistent retries a child in [newestOnly] after a minute. Its input is the child's ID.
+var insistent = reprise.NewOrchestrator[history.InstanceID, reprise.None]("insistent")
+
+func bindInsistent(r *reprise.Registry) {
+	reprise.Bind(r, insistent, func(o *reprise.Orchestration, id history.InstanceID) (reprise.None, error) {
+		again := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Minute, true })
+		return obedient.Call(o, reprise.None{}, reprise.InQueue(newestOnly, "acme"), reprise.ChildID(id), again)
+	})
+}
+
+func (q queueTest) insist(child history.InstanceID) {
+	q.Helper()
+	_, err := client.Run(q.Context(), q.c, insistent, child, client.WithID("parent"))
+	q.must(err)
+}
+
+func TestDisplacedChildIsNotRetried(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		q.insist("old")
+		q.want("old=working")
+		q.start(newestOnly, "new")
+		q.want("old=Canceled parent=Failed new=working")
+		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.want("old=Failed parent=Failed new=working")
+	}, bindInsistent)
+}
+
+func TestRetryKeepsItsAge(t *testing.T) {
+	for newer, want := range map[string]string{"none": "old=working", "runs": "old=Canceled parent=Failed new=working", "ended": "old=Canceled parent=Failed"} {
+		t.Run(newer, func(t *testing.T) {
+			withQueues(t, func(q queueTest) {
+				q.insist("old")
+				q.want("old=working")
+				q.tell("old", "fail")
+				q.want("old=Failed")
+				if newer != "none" {
+					q.start(newestOnly, "new")
+				}
+				if newer == "ended" {
+					q.tell("new", "end")
+				}
+				q.killCode()
+				time.Sleep(time.Minute) // simulated; until the retry
+				q.want(want)
+			}, bindInsistent)
+		})
+	}
+}
+
+func TestRewindAndForkKeepTheirAge(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		fork := func(of, as history.InstanceID) {
+			_, err := q.c.Fork(q.Context(), of, 2, as)
+			q.must(err)
+		}
+		q.start(newestOnly, "old")
+		q.want("old=working")
+		q.tell("old", "fail")
+		q.want("old=Failed")
+		q.start(newestOnly, "new")
+		q.must(q.c.Rewind(q.Context(), "old", ""))
+		fork("old", "early")
+		q.want("old=Failed early=Canceled new=working")
+		fork("new", "twin")
+		q.want("new=working twin=queued")
+		q.tell("new", "end")
+		q.tell("twin", "end")
+		q.want("twin=Completed")
+		q.must(q.c.Rewind(q.Context(), "old", ""))
+		fork("old", "late")
+		q.want("old=Failed late=Canceled")
+		q.wantCounts(newestOnly, 0, 0)
+	})
+}
+
+func TestFailedStartCancelsNothing(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		q.start(newestOnly, "live")
+		q.must(q.try("taken"))
+		q.insist("taken")
+		q.want("live=working")
+		q.wantCounts(newestOnly, 1, 0)
+	}, bindInsistent)
+}
+
+func TestCancelWithoutPlace(t *testing.T) {
+	strict := reprise.NewQueue("strict", reprise.PerKey(1), reprise.InAll(1), reprise.CancelWithoutPlace(), reprise.CancelOldest())
+	withQueues(t, func(q queueTest) {
+		q.start(newestOnly, "spared")
+		q.start(strict, "old")
+		q.tell("spared", "rest")
+		q.tell("old", "rest")
+		q.must(q.try("other", client.InQueue(strict, "other")))
+		q.want("spared=resting old=resting other=working")
+		q.tell("other", "end")
+		q.Crash()
+		q.start(newestOnly, "beside")
+		q.start(strict, "new")
+		q.want("spared=resting beside=working old=Canceled new=working")
+		q.tell("spared", "wake")
+		q.tell("beside", "end")
+		q.tell("new", "rest")
+		q.want("spared=working new=resting")
+		q.must(q.c.Terminate(q.Context(), "new", nil))
+		q.start(strict, "last")
+		q.want("last=working")
+	})
+}
+
+func TestNextRunWaitsForAnEndingActivity(t *testing.T) {
+	var (
+		slow     = reprise.NewOrchestrator[time.Duration, reprise.None]("slow-to-end")
+		slowStep = reprise.NewActivity[time.Duration, reprise.None]("slow-step")
+	)
+	withQueues(t, func(q queueTest) {
+		for i, c := range []struct {
+			queue        reprise.Queue
+			ends, waited time.Duration
+		}{{newestOnly, 8 * time.Second, 0}, {refusing, 8 * time.Second, 0}, {onePerKey, 40 * time.Second, history.QueueGrace - 9*time.Second}} {
+			h, err := client.Run(q.Context(), q.c, slow, c.ends, client.InQueue(c.queue, "acme"))
+			q.must(err)
+			q.want(string(h.ID()) + "=Running")
+			if !c.queue.Limits().WhenFull.Cancels() {
+				q.must(q.c.Terminate(q.Context(), h.ID(), nil))
+			}
+			next := history.InstanceID(fmt.Sprint("next-", i))
+			q.start(c.queue, next)
+			time.Sleep(c.waited) // simulated
+			q.want(string(next) + "=queued")
+			if a, err := q.c.Why(q.Context(), next); err != nil || !strings.Contains(a.String(), string(h.ID())+" is still ending") {
+				q.Errorf("why: %v, %v", a, err)
+			}
+			q.want(string(next) + "=working")
+			q.wantCounts(c.queue, 1, 0)
+		}
+		time.Sleep(10 * time.Second) // until the last activity has returned
+	}, func(r *reprise.Registry) {
+		reprise.Bind(r, slow, func(o *reprise.Orchestration, d time.Duration) (reprise.None, error) { return slowStep.Call(o, d) })
+		reprise.Bind(r, slowStep, func(ctx context.Context, d time.Duration) (reprise.None, error) {
+			<-ctx.Done()
+			time.Sleep(d) // simulated cleanup
+			return reprise.None{}, errors.New("stopped")
+		})
+	})
+}
+
+func TestPreparedStartBringsNoOldLimitsBack(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		prepare := func() client.Prepared {
+			p, err := client.PrepareRun(q.Context(), q.c, obedient, reprise.None{}, client.InQueue(reprise.NewQueue(onePerKey.Name(), reprise.PerKey(100)), "acme"))
+			q.must(err)
+			return p
+		}
+		old := prepare()
+		time.Sleep(time.Second) // simulated; the deployment comes later
+		q.start(onePerKey, "a", "b")
+		q.must(q.c.Deliver(q.Context(), old, client.Receipt{ID: "1", Sent: time.Now()}))
+		q.want("b=queued")
+		q.must(q.c.Deliver(q.Context(), prepare(), client.Receipt{ID: "2", Sent: time.Now()}))
+		q.want("b=working")
+	})
+}
