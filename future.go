@@ -30,8 +30,12 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 	return f.outcome()
 }
 
-// Done reports whether Await would return without waiting.
+// Done reports whether Await would return without waiting. Right after [Event.Receive], it
+// finds the same events as [Event.TryReceive].
 func (f Future[T]) Done() bool {
+	if f.f != nil && !f.f.done && f.f.arrival != nil {
+		f.f.o.h.Refresh(f.f.arrival)
+	}
 	if f.f == nil || !f.f.done {
 		return false
 	}
@@ -67,6 +71,9 @@ func (f Future[T]) outcome() (T, error) {
 		v, err := r.fromUpdate(f.f)
 		return v.(T), err
 	}
+	if f.f.needsData && f.f.result == nil {
+		return *new(T), &PayloadError{"data of " + f.f.what, errNoData}
+	}
 	value := "output of "
 	if f.f.data {
 		value = "data of "
@@ -99,6 +106,8 @@ type future struct {
 	askToEnd func(reason string) bool
 	// data is true if the value is the data of an event.
 	data bool
+	// needsData is that of [Event.RequireData].
+	needsData bool
 	// begun is true if a decision was made, so that the work may have been done.
 	begun bool
 	// allOrNothing is true for a step of a saga that has no effect if it reports a failure.

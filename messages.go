@@ -16,6 +16,8 @@ type Event[T any] struct {
 	name string
 	what string // names it in errors
 	skip bool
+
+	needsData bool
 }
 
 // NewEvent declares an event.
@@ -37,6 +39,17 @@ func (e Event[T]) SkipInvalid() Event[T] {
 	return e
 }
 
+// RequireData returns the event for waits that treat an event without data as invalid. They return a
+// *[PayloadError], or skip it with [Event.SkipInvalid]. Without RequireData, they return the zero value.
+// It has no effect if T is [None].
+//
+// Together with SkipInvalid, you may add it while instances run: events that they have taken stay valid.
+func (e Event[T]) RequireData() Event[T] {
+	_, none := any(new(T)).(*None)
+	e.needsData = !none
+	return e
+}
+
 // Name returns the name.
 func (e Event[T]) Name() string { return e.name }
 
@@ -45,7 +58,7 @@ func (e Event[T]) Name() string { return e.name }
 // gets the next event. A canceled future gets none.
 func (e Event[T]) Receive(o *Orchestration) Future[T] {
 	f := o.promise(e.what)
-	f.data = true
+	f.data, f.needsData = true, e.needsData && !e.skip // what a filter has let pass stays valid
 	if err := history.ValidateEventName(e.name); err != nil {
 		f.settle(nil, fmt.Errorf("wait for an event: %w", err))
 	}
@@ -55,17 +68,44 @@ func (e Event[T]) Receive(o *Orchestration) Future[T] {
 	f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
 	f.cancel = func(reason string) { o.h.Cancel(f.arrival, reason) }
 	if e.skip {
-		skipInvalid[T](f, "data of "+f.what)
+		skipInvalid[T](f, "data of "+f.what, e.needsData)
 	}
 	return Future[T]{f}
 }
 
+var errNoData = errors.New("the event has no data")
+
+// TryReceive takes the next event of this name if there is one. It never waits for an event, and no
+// coroutine or update handler runs meanwhile. ok says whether it took one. The errors are those of
+// [Event.Await].
+//
+// If ok is false, the orchestration has got every event of this name that a client has raised with
+// success. That stays true until it waits, so it can end without losing one. It may still call a [Local]
+// activity, and send messages.
+//
+// To find that out takes a turn, which the history records. [Orchestration.Now] may advance.
+func (e Event[T]) TryReceive(o *Orchestration) (data T, ok bool, err error) {
+	next := e.Receive(o)
+	if next.f.done {
+		return data, false, next.f.err
+	}
+	if o.h.Poll(next.f.arrival); !next.f.done {
+		next.Cancel(o)
+		return data, false, nil
+	}
+	data, err = next.outcome()
+	return data, true, err
+}
+
 // skipInvalid makes the future of an event or an update skip what cannot be decoded as a T. what names
 // the value in errors.
-func skipInvalid[T any](f *future, what string) {
+func skipInvalid[T any](f *future, what string, needsData bool) {
 	cancel := f.cancel
 	f.o.h.SetFilter(f.arrival, engine.Filter{
 		Check: func(input history.Payload) *history.Failure {
+			if needsData && input == nil {
+				return FailureOf(f.o.codec, &PayloadError{what, errNoData})
+			}
 			err := error(&PayloadError{what, errors.New("the codec called runtime.Goexit")})
 			guard.Run(func() { _, err = DecodePayload[T](codecs.Unseen(f.o.codec), what, input) }, func(v any) {
 				err = &PayloadError{what, fmt.Errorf("decode %T: panic: %s", *new(T), guard.Text(v))}
@@ -87,8 +127,8 @@ func (e Event[T]) Await(o *Orchestration) (T, error) { return e.Receive(o).Await
 
 // Send sends the event to an instance, which may be the sender itself. It is delivered
 // exactly once and in order, after the sender's decision is committed. An instance that
-// does not exist or has ended drops it. The error says that the name, the ID or the data
-// is invalid, or that the scope is canceled.
+// does not exist or has ended drops it, and a metric counts that. The error says that the
+// name, the ID or the data is invalid, or that the scope is canceled.
 func (e Event[T]) Send(from Sender, to history.InstanceID, data T) error {
 	what := fmt.Sprintf("event %q", e.name)
 	if err := history.ValidateEventName(e.name); err != nil {
@@ -213,7 +253,7 @@ func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
 	})
 	f.cancel = func(reason string) { o.h.Cancel(f.arrival, reason) }
 	if u.skip {
-		skipInvalid[In](f, "input of "+f.what)
+		skipInvalid[In](f, "input of "+f.what, false)
 	}
 	return Future[Asked[In, Out]]{f}
 }

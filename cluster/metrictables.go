@@ -104,6 +104,8 @@ var partitionMetrics = []metric[leader.Stats]{
 	counter("reprise_limiter_holds_total", "Holds that activities have asked of limiters.", func(s leader.Stats) float64 { return float64(s.LimiterHolds) }, ofPartition),
 	counter("reprise_stream_items_total", "Items that were written or published to streams.", func(s leader.Stats) float64 { return float64(s.StreamItems) }, ofPartition),
 	counter("reprise_stream_retractions_total", "How often the items of an attempt were taken back from a stream.", func(s leader.Stats) float64 { return float64(s.StreamRetractions) }, ofPartition),
+	counter("reprise_untaken_events_total", "Events that an instance had not taken at its end.", func(s leader.Stats) float64 { return float64(s.UntakenEvents) }, ofPartition),
+	counter("reprise_dropped_events_total", "Events that an orchestration or an entity sent to an instance that had ended or did not exist.", func(s leader.Stats) float64 { return float64(s.DroppedEvents) }, ofPartition),
 	counter("reprise_late_episodes_total", "Episodes that came back to an instance that had ended.", func(s leader.Stats) float64 { return float64(s.LateEpisodes) }, ofPartition),
 }
 

@@ -252,9 +252,9 @@ func (all *arrivals) drop(a arrival) {
 }
 
 // untaken describes the oldest events and updates that the code has not taken.
-func (x *Execution) untaken() []history.Untaken {
+func untaken(lists ...[]arrival) []history.Untaken {
 	var oldest []history.Untaken
-	for _, kept := range [][]arrival{x.events.kept, x.updates.arrivals.kept} {
+	for _, kept := range lists {
 		for _, a := range kept {
 			if len(oldest) == history.MaxUntaken {
 				return oldest

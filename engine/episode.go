@@ -15,7 +15,10 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 	x.noteRewoundTimes(arrived)
 	x.beginCodecLog()
 	defer x.endCodecLog()
-	if x.pause.active {
+	if x.endLook(arrived) {
+		return
+	}
+	if x.pause.fetched = nil; x.pause.active {
 		x.endPause(arrived)
 	}
 	for _, e := range arrived[x.applied:] {

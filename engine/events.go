@@ -31,7 +31,7 @@ func (h *Handle) SendEvent(event *history.EventSent) {
 // [Handle.Schedule], even if the event has arrived before.
 func (h *Handle) Receive(name string, settled func(*Promise)) *Promise {
 	h.checkUse("wait for an event")
-	p := &Promise{kind: eventPromise, settled: settled}
+	p := &Promise{kind: eventPromise, settled: settled, waitsBefore: h.x.waits}
 	if !h.x.unwinding {
 		q := h.x.events.queue(history.EventName(name))
 		q.name = name
@@ -55,17 +55,22 @@ func (x *Execution) noteTraced(p *Promise) {
 	}
 }
 
-// carriedEvents returns the events that the next execution gets: those that the code has
-// not seen. arrived are the events of the last episode.
-func (x *Execution) carriedEvents(arrived []history.Event) []*history.EventRaised {
-	out := []*history.EventRaised{}
-	for _, a := range x.unseen(&x.events) {
-		out = append(out, a.(arrivedEvent).EventRaised)
-	}
+// unseenEvents returns the events that the code has not seen at its end. arrived are those of the last episode.
+func (x *Execution) unseenEvents(arrived []history.Event) []arrival {
+	left := x.unseen(&x.events)
 	for _, e := range arrived[x.applied:] {
 		if b, ok := e.Body.(*history.EventRaised); ok {
-			out = append(out, b)
+			left = append(left, arrivedEvent{EventRaised: b, at: e.Time})
 		}
+	}
+	return left
+}
+
+// carriedEvents returns the events that the next execution gets.
+func (x *Execution) carriedEvents(arrived []history.Event) []*history.EventRaised {
+	out := []*history.EventRaised{}
+	for _, a := range x.unseenEvents(arrived) {
+		out = append(out, a.(arrivedEvent).EventRaised)
 	}
 	return out
 }

@@ -81,6 +81,8 @@ type Execution struct {
 	retries []retry
 	// settled has the promises whose callbacks are still to run, in order.
 	settled []*Promise
+	// waits counts the calls of [Handle.Wait].
+	waits int
 	// events has the external events and the waits for them.
 	events arrivals
 	// codec has the errors of the codec.
@@ -272,6 +274,9 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	if end := episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
 		episode.Carried, episode.Cancel = x.carriedEvents(arrived), x.unseenCancelRequest(arrived)
 		episode.CarriedUpdates = x.carriedUpdates()
+	} else if end != nil && x.level >= history.EffectsLevel {
+		left := x.unseenEvents(arrived)
+		episode.Buffered, episode.Untaken = len(left), untaken(left)
 	}
 	x.decided = nil // their payloads would stay until the next episode
 	return episode, nil
@@ -279,7 +284,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 
 func (x *Execution) episodeSoFar() history.Episode {
 	return history.Episode{
-		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: x.untaken(),
+		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
 		Updates: x.updates.names, Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published,

@@ -35,6 +35,8 @@ type Promise struct {
 	// received.
 	queue *queue
 	got   arrival
+	// waitsBefore is the execution's count of waits when the promise of an event was made.
+	waitsBefore int
 	// filter says what such a promise skips; nil: nothing.
 	filter *Filter
 	// released is true once the critical section was left or its request withdrawn.
@@ -178,6 +180,7 @@ func (h *Handle) Wait(ready func() bool) {
 		}
 		panic("reprise: an update handler must not wait; receive the update in the orchestrator instead, and reply to it there")
 	}
+	x.waits++
 	panicking := x.notePanic(nil)
 	if panicking {
 		p := &x.current.panic
@@ -194,19 +197,7 @@ func (h *Handle) Wait(ready func() bool) {
 		x.failIfForeign()
 		h.skipUnread()
 		for len(x.settled) > 0 {
-			if h.skipSettled() {
-				continue
-			}
-			p := x.settled[0]
-			x.settled[0], x.settled = nil, x.settled[1:]
-			x.work++
-			if p.kind == eventPromise {
-				x.noteTraced(p)
-			}
-			if p.queue != nil {
-				x.received(p)
-			}
-			x.with(p.purpose, func() { p.settled(p) })
+			h.runSettled()
 		}
 		if ready() {
 			return
@@ -230,6 +221,25 @@ func (h *Handle) Wait(ready func() bool) {
 		}
 		x.block()
 	}
+}
+
+// runSettled runs the callback of the first settled promise. It returns false if that has skipped what it had received.
+func (h *Handle) runSettled() bool {
+	x := h.x
+	if h.skipSettled() {
+		return false
+	}
+	p := x.settled[0]
+	x.settled[0], x.settled = nil, x.settled[1:]
+	x.work++
+	if p.kind == eventPromise {
+		x.noteTraced(p)
+	}
+	if p.queue != nil {
+		x.received(p)
+	}
+	x.with(p.purpose, func() { p.settled(p) })
+	return true
 }
 
 // start makes a decision and returns p as the promise of its outcome.

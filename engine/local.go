@@ -80,6 +80,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	} else {
 		x.pause.noteBytes += len(x.decided[len(x.decided)-1].Extra)
 	}
+	x.pause.fetched = nil // time has passed
 	h.afterLocal(task)
 	return run.Result, run.Failure
 }

@@ -18,6 +18,10 @@ type pause struct {
 	committed bool
 	// noteBytes is the size of the notes of the local attempts in this episode.
 	noteBytes int
+	// look is the patch of the pause, if that is for a look; see looks.go. fetched has the looks that have got all their
+	// events since the last wait or local activity.
+	look    string
+	fetched map[string]bool
 }
 
 // Above maxNoteBytes, the next local activity pauses, too. Recorded inputs must not make an episode too large.
@@ -31,8 +35,10 @@ func (h *Handle) CommitBeforeLocal() {
 }
 
 // pauseBefore ends the episode before a local activity, and returns in a later one.
-func (h *Handle) pauseBefore(activity string) {
-	h.decide(&history.PatchApplied{Patch: history.LocalBegins(activity)})
+func (h *Handle) pauseBefore(activity string) { h.pauseWith(history.LocalBegins(activity)) }
+
+func (h *Handle) pauseWith(patch string) {
+	h.decide(&history.PatchApplied{Patch: patch})
 	h.x.pause.active = true
 	h.x.block()
 }

@@ -21,7 +21,8 @@ type Episode struct {
 	// Awaits are the names of the external events that the code waits for after the
 	// episode, sorted and without duplicates.
 	Awaits []string
-	// Buffered counts the external events that have arrived and that no wait has taken.
+	// Buffered counts the external events that have arrived and that no wait has taken. After the end, it counts
+	// all that the code has not seen.
 	Buffered int
 	// Untaken are the oldest of them, for people.
 	Untaken []Untaken

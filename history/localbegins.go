@@ -2,12 +2,16 @@ package history
 
 import "strings"
 
-const localBegins = "reprise.local-begins: "
+const (
+	localBegins = "reprise.local-begins: "
+	looksFor    = "reprise.looks-for: "
+)
 
 // LocalBegins returns the patch that ends an episode just before an attempt of a local activity. The attempt runs
 // when that episode is committed. It needs [EffectsLevel]. A very long name is cut.
-func LocalBegins(activity string) string {
-	patch := localBegins + activity
+func LocalBegins(activity string) string { return cutPatch(localBegins + activity) }
+
+func cutPatch(patch string) string {
 	return strings.ToValidUTF8(patch[:min(len(patch), MaxPatchNameBytes)], "")
 }
 
@@ -19,13 +23,36 @@ func BeginsLocal(decision Body) (activity string, ok bool) {
 	return "", false
 }
 
-// Paused reports whether the episode has ended with [LocalBegins]. The code goes on in an episode in which nothing
-// arrives.
-func (e Episode) Paused() bool {
+// LooksFor returns the patch that ends an episode to fetch the events of a name from the inbox: a look. It needs
+// [EffectsLevel]. A very long name is cut.
+func LooksFor(event string) string { return cutPatch(looksFor + EventName(event)) }
+
+// IsLook reports whether a decision is the patch of [LooksFor], and for which event.
+func IsLook(decision Body) (event string, ok bool) {
+	if p, ok := decision.(*PatchApplied); ok && strings.HasPrefix(p.Patch, looksFor) {
+		return p.Patch[len(looksFor):], true
+	}
+	return "", false
+}
+
+// Finds reports whether a look is for the event.
+func Finds(look string, e Event) bool {
+	raised, ok := e.Body.(*EventRaised)
+	return ok && LooksFor(raised.Name) == look
+}
+
+// Paused reports whether the episode has ended with [LocalBegins] or [LooksFor]. The code goes on in an episode in which
+// nothing arrives but the events that it looks for.
+func (e Episode) Paused() bool { return e.lastPatch(localBegins) != "" || e.Look() != "" }
+
+// Look returns the patch of [LooksFor] with which the episode has ended, or "".
+func (e Episode) Look() string { return e.lastPatch(looksFor) }
+
+func (e Episode) lastPatch(prefix string) string {
 	for i := len(e.Decided) - 1; i >= 0 && e.Decided[i].Body.Kind() == KindPatchApplied; i-- { // other patches may follow
-		if _, ok := BeginsLocal(e.Decided[i].Body); ok {
-			return true
+		if patch := e.Decided[i].Body.(*PatchApplied).Patch; strings.HasPrefix(patch, prefix) {
+			return patch
 		}
 	}
-	return false
+	return ""
 }

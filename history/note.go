@@ -27,6 +27,8 @@ type Note struct {
 	QueueAge QueueAge
 	// Asked is set on the message with a start if its sender has asked for the place.
 	Asked bool
+	// MoreEvents is set on the [OrchestratorStarted] after a look, if not all events have fit. It is not recorded.
+	MoreEvents bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -150,6 +152,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.InSaga)
 	pack.Number(c, &n.QueueAge)
 	c.Bool(&n.Asked)
+	c.Bool(&n.MoreEvents)
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {

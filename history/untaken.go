@@ -15,7 +15,7 @@ type Untaken struct {
 	Bytes   int       `json:"bytes"` // the size of its payload
 	// More is only set in the last one, alone: so many more are not listed.
 	More int64 `json:"more,omitempty"`
-	// Skipped says why the code cannot decode it and has skipped it for good. Empty: it still waits.
+	// Skipped says why the code cannot decode it and has skipped it for good. Empty: it has not seen it.
 	Skipped string `json:"skipped,omitempty"`
 }
 

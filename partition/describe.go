@@ -308,8 +308,11 @@ func describeKept(text string, piece, value []byte) (string, error) {
 	case len(k.Outcome) == 0:
 		return text, nil
 	}
-	e, err := decodeEvent(k.Outcome)
-	return text + ": " + history.Describe(e), err
+	events, err := history.DecodeEvents(k.Outcome)
+	for _, e := range events {
+		text += ": " + history.Describe(e)
+	}
+	return text, err
 }
 
 // describeEvents describes a row that contains events.

@@ -139,6 +139,7 @@ func stored() map[string][2][]byte {
 		"parked":      {anAddress.parkedKey(record.Parked), emptyValue},
 		"panicked":    {anAddress.parkedKey(Parked{Cause: Panicked, Name: "order"}), emptyValue},
 		"codec":       {anAddress.parkedKey(Parked{Cause: CodecFailed, Name: "order"}), emptyValue},
+		"looks":       {anAddress.RecordKey(), (&Record{Name: "order", Look: history.LooksFor("b"), Looked: []string{history.LooksFor("a")}}).Encode()},
 		"sagas":       {anAddress.RecordKey(), (&Record{Name: "order", HasSaga: true, BelowSaga: true}).Encode()},
 		"untried":     {anAddress.RecordKey(), (&Record{Name: "order", UntriedIn: 7}).Encode()},
 		"strays":      {anAddress.RecordKey(), (&Record{Name: "order", Strays: &history.Strays{All: []history.Stray{{Instance: "child", Age: time.Second}, {Age: time.Minute}}}}).Encode()},

@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -32,6 +33,23 @@ type InboxMessage struct {
 // the first in the inbox, gets a turn of its own, and is not recorded.
 func (m *InboxMessage) EndsPause() bool {
 	return m.Event.Body.Kind() == history.KindOrchestratorStarted
+}
+
+// maxLooked bounds [Record].Looked. A full list stands for all names.
+const maxLooked = 32
+
+// HasLooked reports whether a look counts as one of [Record].Looked.
+func (r *Record) HasLooked(look string) bool {
+	return len(r.Looked) >= maxLooked || slices.Contains(r.Looked, look)
+}
+
+func (r *Record) noteLooks(ep history.Episode) {
+	if !ep.Paused() {
+		r.Looked = nil
+	} else if r.Look != "" && !r.HasLooked(r.Look) {
+		r.Looked = append(slices.Clip(r.Looked), r.Look)
+	}
+	r.Look = ep.Look()
 }
 
 // RecordUntried sets [Record].UntriedIn. It needs format level 6.

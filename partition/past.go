@@ -347,18 +347,24 @@ func (p *past) settled(last int64) int64 {
 	for row := range last {
 		// A pause without a name only saves the outcome of a local activity. The code has not gone on from it.
 		name, paused := history.BeginsLocal(p.rows[row][len(p.rows[row])-1].Body)
-		if running += begin[row]; running == 0 && (!paused || name != "") {
+		if running += begin[row]; running == 0 && (!paused || name != "") && !p.looksIn(row) {
 			settled = row + 1
 		}
 	}
 	return settled
 }
 
+// looksIn reports whether an episode has ended with a look. For the code, the next one is a part of it.
+func (p *past) looksIn(row int64) bool { return history.Episode{Decided: p.rows[row]}.Look() != "" }
+
 // failedAtOnce reports whether the instance was rewound before, and failed again before anything ran.
 // Then it did not help to go back so little.
 func (p *past) failedAtOnce() bool {
-	rewound := false
-	for _, e := range p.rows[len(p.rows)-1] {
+	rewound, first := false, int64(len(p.rows)-1)
+	for first > 0 && p.looksIn(first-1) {
+		first--
+	}
+	for _, e := range slices.Concat(p.rows[first:]...) {
 		if of, ok := history.OutcomeOf(e.Body); ok && p.decisions[of] != nil && p.decisions[of].failed() {
 			return false
 		}

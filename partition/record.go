@@ -90,7 +90,7 @@ type Record struct {
 	// HistoryOf is the execution under whose ID the history is stored, if the instance was rewound
 	// since. Empty: it is Execution.
 	HistoryOf history.ExecutionID
-	// Untaken are the oldest of the Buffered events and updates, for people.
+	// Untaken are the oldest of the Buffered events and updates, for people. The events stay after the end.
 	Untaken []history.Untaken
 	// Kept counts the decisions that the instance made before it was rewound, see kept.go.
 	Kept int64
@@ -122,6 +122,9 @@ type Record struct {
 	Strays *history.Strays
 	// HasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
 	HasSaga, BelowSaga bool
+	// Look is the [history.Episode.Look] of the last turn. Looked are the earlier ones since the code has last waited.
+	Look   string
+	Looked []string
 
 	bases []payloadBase // see payloadbases.go
 
@@ -137,7 +140,8 @@ func (r *Record) Encode() []byte {
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
-			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga))
+			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga,
+			r.Look != "", len(r.Looked) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -231,6 +235,8 @@ func (r *Record) fields(c *pack.Codec) {
 	shared(c, &r.Strays)
 	c.Bool(&r.HasSaga)
 	c.Bool(&r.BelowSaga)
+	pack.Text(c, &r.Look)
+	pack.Texts(c, &r.Looked)
 }
 
 // RecordKey is the key of the instance's record.

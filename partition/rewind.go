@@ -85,6 +85,11 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := forgetGroup(s, r, a.triesPrefix(r.Execution), w.shared); err != nil {
 		return fx, err
 	}
+	if len(w.untaken) > 0 {
+		if err := deleteKept(s, r, a.untakenKey()); err != nil {
+			return fx, err
+		}
+	}
 	if err := w.keepDecisions(); err != nil {
 		return fx, err
 	}
@@ -117,6 +122,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	w.children, lost = p.keptChildren(w.cut)
 	left, err := ReadKept(s, a)
 	if err != nil {
+		return nil, err
+	}
+	if w.untaken, err = readUntaken(s, a); err != nil {
 		return nil, err
 	}
 	if err := w.check(left); err != nil {
@@ -185,6 +193,8 @@ type rewinding struct {
 	pause  time.Duration // since the end; timers stood still
 	reason string
 	forked bool // the instance is a new fork, and repeats nothing
+	// untaken are the events that were in the inbox at the end.
+	untaken []history.Event
 	// children keep their generated IDs.
 	children []history.KeptChild
 }
@@ -192,7 +202,7 @@ type rewinding struct {
 // check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
 // holds them in memory, together with the new ones.
 func (w *rewinding) check(left []history.KeptDecision) error {
-	repeated, resent := 0, 0
+	repeated, resent := len(w.untaken), 0
 	for _, d := range w.past.decisions {
 		if d.isOpen(w.cut) && d.isWork() {
 			resent += d.againBytes() + PlaceBytes(w.r, d.Body)
@@ -368,6 +378,7 @@ func (w *rewinding) returnMessages() {
 			messages = append(messages, *d.outcome)
 		}
 	}
+	messages = append(messages, w.untaken...)
 	inline := rowBytes
 	if copiedBytes(messages) > littleCarried {
 		inline = briefCarried

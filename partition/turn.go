@@ -19,6 +19,8 @@ type Turn struct {
 	Messages []*InboxMessage
 	// Waiting are the messages that have arrived since.
 	Waiting []*InboxMessage
+	// Untaken are the accepted events among them, if the turn ends the instance. They need Ended.
+	Untaken []*InboxMessage
 	// Episode is what was decided.
 	Episode history.Episode
 	// ByServer is set if the server decided, not an orchestrator. Then the custom status, the
@@ -156,7 +158,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	for _, m := range fx.Returned {
 		storeMessage(s, a, r, m, r.nextNumber(), rowBytes)
 	}
-	if t.Episode.Paused() {
+	if r.noteLooks(t.Episode); t.Episode.Paused() {
 		fx.EndOfPause = &InboxMessage{Event: arrivedEvent(t.Began, history.OrchestratorStarted{})}
 		storeFirst(s, a, r, []*InboxMessage{fx.EndOfPause}, rowBytes)
 	}
@@ -293,9 +295,12 @@ func dropOutcome(s Store, a Address, r *Record, decision int32, waiting []*Inbox
 
 // endExecution deletes everything that an instance still has pending when it ends.
 func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
-	r.Awaits, r.Updates, r.Untaken, r.Retries, r.bases = nil, nil, nil, nil, nil
+	r.Awaits, r.Updates, r.Retries, r.bases = nil, nil, nil, nil
 	r.CancelRequested, r.CancelReason = time.Time{}, ""
 	r.Suspended, r.SuspendReason = time.Time{}, ""
+	if err := keepUntaken(s, a, r, t); err != nil {
+		return err
+	}
 	if err := keepForRewind(s, a, r, t, fx); err != nil {
 		return err
 	}

@@ -45,6 +45,9 @@ func textOf(body history.Body, about topic) string {
 		} else if ok {
 			return "local activity " + activity + " begins"
 		}
+		if event, ok := history.IsLook(b); ok {
+			return "looks for event " + event
+		}
 		return "patch " + b.Patch + " applied"
 	case *history.PlaceReleased:
 		return "place in the queue given up"

@@ -41,7 +41,11 @@ func atRest(a advisor, f Facts) Answer {
 			},
 		}
 	}
-	return Answer{Sentences: []string{fmt.Sprintf("%s has ended: %v.", a.id, f.Status)}}
+	ended := []string{fmt.Sprintf("%s has ended: %v.", a.id, f.Status)}
+	if len(f.Untaken) > 0 && f.Untaken[0].Skipped == "" {
+		ended = append(ended, fmt.Sprintf("This has arrived, but its code has not taken it: %s.", f.Untaken[0]))
+	}
+	return Answer{Sentences: ended}
 }
 
 // hasFullStream reports whether a stream was full, which a rewind does not change.

@@ -76,11 +76,15 @@ func (p *program) printUntaken(ctx context.Context, c *client.Client, id, execut
 	if err != nil || execution != "" && history.ExecutionID(execution) != in.Execution {
 		return err
 	}
+	label := "not taken yet"
+	if in.Status.Ended() {
+		label = "not taken"
+	}
 	for _, u := range in.Untaken {
 		if u.Skipped != "" {
 			continue // the history shows it
 		}
-		if err := printf(p.stdout, "not taken yet: %s\n", u); err != nil {
+		if err := printf(p.stdout, "%s: %s\n", label, u); err != nil {
 			return err
 		}
 	}

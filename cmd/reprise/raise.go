@@ -19,7 +19,8 @@ func (p *program) raiseCommand() *cobra.Command {
 		Long: `Raise the external event EVENT for an instance. The event is kept until the instance
 waits for it. If the instance has ended, the command fails with exit code 5.
 
-Without --data, code that expects data gets a zero value, such as false.`,
+Without --data, code that expects data gets a zero value, such as false,
+unless it declares the event with RequireData.`,
 		Args: m.orID(idAndName(oneID, "an instance ID and the name of an event"), oneEvent),
 	}
 	t.flags(cmd)

@@ -29,7 +29,10 @@ func runCollect(o *reprise.Orchestration, c collection) ([]int, error) {
 		if len(c.Have) == c.Want {
 			return c.Have, nil
 		}
-		n, err := item.Await(o)
+		n, ok, err := item.TryReceive(o)
+		if !ok {
+			n, err = item.Await(o)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -117,6 +117,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 // refused, so an instance that never takes its events fails before they fill the partition.
 func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 	if in.record == nil || in.record.Status.Ended() {
+		dl.stats.DroppedEvents++
 		return dl.instances.post(in, m)
 	}
 	untakenNow := ""
@@ -132,6 +133,7 @@ func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 			Type: history.FailureFlooded, NonRetriable: true,
 			Message: fmt.Sprintf("orchestration %q has %s that it has not taken, and other orchestrations send it more", in.addr.ID, untakenNow),
 		}}
+		dl.stats.DroppedEvents++
 		if err := dl.episodes.endByServer(in, end, nil); err != nil {
 			return err
 		}

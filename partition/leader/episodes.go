@@ -28,6 +28,7 @@ type episodes struct {
 	readers      *readers
 	workerLines  *workerLines
 	memoryLines  *memoryLines
+	heldEvents   *heldEvents
 
 	// spawn executes a job beside the loop. [Leader.Run] sets it.
 	spawn     func(*job)
@@ -123,14 +124,14 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 		return ep.entities.startNext(in, line)
 	case len(in.messages) == 0:
 		ep.afterQueries(in)
-	case in.paused() && in.unapplied > 0:
+	case in.beforeLocal() && in.unapplied > 0:
 		in.wantsTurn = true // it is queued again when its last turn is applied
 	case line != nil && !ep.workerLines.hasPlace(line):
 		return ep.workerLines.wait(line, in)
 	case !ep.mayStart(in):
 		ep.instances.checkIdle(in)
 		return ep.parkBehind(in)
-	case in.paused() && (in.suspendsSoon || ep.activities.handsOver()):
+	case in.beforeLocal() && (in.suspendsSoon || ep.activities.handsOver()):
 		in.suspendsSoon = false
 		return ep.instances.retryLater(in)
 	case in.record.UntriedIn != 0:
@@ -143,10 +144,7 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 
 // start starts an episode with the messages of an instance.
 func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
-	n := in.limitMessages(portion(in.messages))
-	if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
-		n = max(i, 1)
-	}
+	n, note := in.nextMessages()
 	j := &job{line: line, messages: slices.Clone(in.messages[:n])}
 	if admitted, err := ep.memoryLines.admit(in, j, 0); err != nil {
 		return err
@@ -156,7 +154,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	clear(in.messages[:n]) // or their payloads would stay in memory with the instance
 	in.messages = in.messages[n:]
 	arrived := make([]history.Event, 0, 1+len(j.messages))
-	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}})
+	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}, Extra: note})
 	for _, m := range j.messages {
 		if !m.EndsPause() {
 			arrived = append(arrived, m.Event)
@@ -388,10 +386,10 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 // messages. If there was only one, the code gets the reason as a panic. If even that episode is
 // too large, the instance fails.
 func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
-	if reason != "" && len(j.messages) > 1 {
+	if taken := len(j.request.Arrived) - 1; reason != "" && taken > 1 {
 		in.messages = append(j.messages, in.messages...)
 		ep.cfg.Executor.Forget(j.request.Key)
-		ep.retryWithHalf(in, len(j.messages))
+		ep.retryWithHalf(in, taken)
 		return nil
 	}
 	if reason != "" && j.request.TooLarge == "" {

@@ -42,6 +42,9 @@ func (is *instances) post(in *loadedInstance, m *message) error {
 		return nil
 	}
 	in.messages = append(in.messages, m)
+	if m.isTimer() && len(in.timingOut) == 0 {
+		in.timingOut = in.record.Awaits
+	}
 	if in.record.IsHeld() || in.resting {
 		return is.store(in)
 	}
@@ -227,7 +230,10 @@ func untaken(in *loadedInstance) int {
 	return n
 }
 
-// paused reports whether the next turn runs a local activity that has waited for a commit.
+// beforeLocal reports whether the next turn runs a local activity that has waited for a commit.
+func (in *loadedInstance) beforeLocal() bool { return in.paused() && in.record.Look == "" }
+
+// paused reports whether the next turn ends a pause.
 func (in *loadedInstance) paused() bool { return len(in.messages) > 0 && in.messages[0].EndsPause() }
 
 // startOf returns the index of the message that starts the execution, or -1.

@@ -91,6 +91,8 @@ type loadedInstance struct {
 	tooLarge string
 	// suspendsSoon makes it rest before its next local attempt, because a suspension waits for that gap.
 	suspendsSoon bool
+	// timingOut are the events that the code waited for when a timer fired, until it waits again.
+	timingOut []string
 	// justPaused is set if no episode has started since a turn of this leader has paused.
 	justPaused bool
 	losesNote  bool // rests only until that is committed; see untried.go

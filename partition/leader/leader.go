@@ -125,6 +125,8 @@ type Stats struct {
 	Delivered      uint64 // messages from other instances that were delivered
 	Outbox         uint64 // messages to other partitions that those have not recorded yet
 	StaleResults   uint64 // results refused as stale
+	UntakenEvents  uint64 // that the status of an ended instance got
+	DroppedEvents  uint64 // that orchestrations and entities sent to no open instance
 	LateEpisodes   uint64 // episodes that came back after the instance had gone on without them
 	Parked         uint64 // how often an instance was parked
 	Purged         uint64 // instances whose time of retention was over

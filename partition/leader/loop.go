@@ -33,6 +33,7 @@ type loop struct {
 	delivery     delivery
 	backpressure backpressure
 	answers      answers
+	heldEvents   heldEvents
 	tracer       tracer
 	cuts         cuts
 	lister       lister
@@ -91,6 +92,7 @@ func newLoop(cfg Config) *loop {
 	l.queueOwners, l.delivery.queueOwners = queueOwners{base: b, lanes: &l.lanes}, &l.queueOwners
 	l.backpressure = backpressure{base: b, instances: &l.instances, lanes: &l.lanes, parking: &l.parking, full: make(map[InstanceRef]*fullEntity)}
 	l.answers = answers{base: b, replies: &l.readers.replies, pending: make(map[requestKey]bool)}
+	l.heldEvents.base, l.episodes.heldEvents = b, &l.heldEvents
 	l.tracer = tracer{base: b, activities: &l.activities}
 	l.failedSignals = failedSignals{base: b}
 	l.limiters = limiters{base: b}
@@ -131,6 +133,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.state.countsDue, l.state.countPage},
 		{l.state.unboundDue, l.state.countUnboundPage},
 		{l.queueOwners.due, l.queueOwners.step},
+		{l.heldEvents.due, l.retryHeldEvents},
 		{l.heldDue, l.deliverAllHeld},
 		{l.lanes.localDue, l.lanes.deliverLocal},
 		{l.instances.surplusDue, l.instances.leaveSurplus},

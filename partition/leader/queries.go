@@ -65,6 +65,8 @@ type query struct {
 	QueryRequest
 	ctx  context.Context
 	done chan queryOutcome // capacity 1
+	// behind is above the numbers of the messages that were in the inbox when it came.
+	behind uint64
 }
 
 type queryOutcome struct {
@@ -104,16 +106,24 @@ func (q *query) handle(l *loop) error {
 		q.refuse(errStuck)
 		return nil
 	}
+	in.queries = slices.DeleteFunc(in.queries, func(old *query) bool { return old.ctx.Err() != nil })
 	if len(in.queries) >= maxWaitingQueries {
 		q.refuse(ErrOverloaded)
 		return nil
 	}
-	in.queries = append(in.queries, q)
+	in.queries, q.behind = append(in.queries, q), in.record.NextMessage
 	if in.inLine { // messages may have come since the last turn
 		in.queriesFirst = false
 	}
 	l.instances.queue(in)
 	return nil
+}
+
+// deferQueries is called after a turn. Another one comes first if it has left messages that are older than the queries.
+func (in *loadedInstance) deferQueries() {
+	if len(in.queries) > 0 && len(in.messages) > 0 && in.messages[0].Number != 0 && in.messages[0].Number < in.queries[0].behind {
+		in.queriesFirst = false
+	}
 }
 
 // refuseQueries refuses all waiting queries of an instance.
@@ -132,7 +142,7 @@ func (ep *episodes) startQueries(in *loadedInstance) bool {
 	}
 	hasNoTurns := in.record.Status.Ended() || in.record.IsHeld() || in.record.StartArmed
 	switch {
-	case !hasNoTurns && (!in.queriesFirst || in.paused() && in.justPaused) && (len(in.messages) > 0 || in.record.Stored > 0):
+	case !hasNoTurns && (!in.queriesFirst || in.record.Episodes == 0 || in.paused() && in.justPaused) && (len(in.messages) > 0 || in.record.Stored > 0):
 		in.queriesFirst, in.wantsTurn = true, true
 		return false
 	case in.unapplied > 0:

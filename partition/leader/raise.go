@@ -61,13 +61,16 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	case in.record.Status.Ended():
 		l.answers.conclude(q, StartAnswer{}, r.ended())
-		return nil
+		return l.instances.noteLate(in, q)
 	case in.record.Worker != nil && r.Data.Encrypted(): // the orchestration would fail
 		q.done <- outcome{err: errEncryptedForWorker}
 		return nil
 	}
 	if err := cmp.Or(refuseEvent(in.record.Buffered+int64(untaken(in)), l.cfg.Limits.Events), l.instances.refuseBytes(in, r.Data)); err != nil {
 		q.done <- outcome{err: err}
+		return nil
+	}
+	if l.heldEvents.hold(q, in, r.Name, len(r.Data)) {
 		return nil
 	}
 	return l.instances.post(in, l.answers.newMessage(q, r.body()))

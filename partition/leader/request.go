@@ -55,6 +55,8 @@ type request struct {
 	done     chan outcome // capacity 1
 	// sparesLocal is set for a suspension that accepts [errLocalRuns].
 	sparesLocal bool
+	// heldUntil ends its wait among the [heldEvents], by the loop's uptime.
+	heldUntil time.Duration
 }
 
 // command is what a request wants from its instance.

@@ -26,6 +26,11 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 	if err := ep.addEffects(in, key, fx); err != nil {
 		return err
 	}
+	if !t.Episode.Paused() {
+		in.noteTimers()
+	}
+	in.deferQueries()
+	ep.heldEvents.release(in.ref)
 	ep.state.open.noteTurn(in.ref, ep.state.open.size()-before)
 	if pending || fx.Ended {
 		n := &notice{instance: in.ref, state: describe(in.ref, in.record), started: in.record.StartedAs(), custom: in.record.CustomStatus != 0}
@@ -54,13 +59,18 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 		return fx, err
 	}
 	if ep.cfg.atLevel(history.EffectsLevel) {
-		t.Ended = ep.now
+		t.Ended, t.Untaken = ep.now, in.leftBy(t.Episode)
 	}
 	t.OnlyQueued = t.ByServer && ep.onlyQueued(in)
 	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)
 	if err != nil {
 		return fx, err
+	}
+	if fx.Ended {
+		if err := ep.instances.countUntaken(in); err != nil {
+			return fx, err
+		}
 	}
 	ep.countTurn()
 	e := ep.state.open
@@ -86,6 +96,8 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 	}
 	if in.justPaused = fx.EndOfPause != nil; in.justPaused {
 		in.messages = slices.Insert(in.messages, 0, &message{InboxMessage: *fx.EndOfPause})
+	}
+	if in.justPaused && in.beforeLocal() {
 		if err := ep.activities.planUntried(in, slotWait); err != nil {
 			return fx, err
 		}

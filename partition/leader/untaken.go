@@ -8,9 +8,9 @@ import (
 )
 
 // addUntaken adds the events and updates that have arrived and that the code has not taken. Some are
-// in its history, others are stored until it runs. Those that it has skipped follow, also after its end.
+// in its history, others are stored until it runs. Those that it has skipped follow.
 func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
-	if rec.Status.Ended() || rec.Buffered+rec.Stored == 0 {
+	if rec.Status.Ended() && len(rec.Untaken) == 0 || rec.Buffered+rec.Stored == 0 {
 		in.Untaken = rec.Skipped
 		return nil
 	}
@@ -37,3 +37,49 @@ func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Recor
 
 // maxInboxRead is how many stored messages a status reads at most.
 const maxInboxRead = 100
+
+// leftBy returns the accepted events that wait for a turn, if the episode is the last one.
+func (in *loadedInstance) leftBy(ep history.Episode) (left []*partition.InboxMessage) {
+	if ep.Completion() == nil {
+		return nil
+	}
+	for _, m := range in.messages {
+		if m.staysUntaken() {
+			left = append(left, &m.InboxMessage)
+		}
+	}
+	return left
+}
+
+// staysUntaken reports whether the message is an event that can no longer be refused.
+func (m *message) staysUntaken() bool {
+	return m.request == nil && m.Event.Body.Kind() == history.KindEventRaised
+}
+
+// countUntaken is called when a turn has ended an instance, before its waiting messages are discarded.
+func (is *instances) countUntaken(in *loadedInstance) error {
+	if len(in.record.Untaken) > 0 {
+		is.stats.UntakenEvents += uint64(in.record.Buffered)
+	}
+	for _, m := range in.messages {
+		if m.request == nil {
+			continue
+		}
+		if err := is.noteLate(in, m.request); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteLate is called for a request whose instance has ended. The status shows an event whose sender gets no error. So
+// it is with an outbox, too, because the transaction has committed before.
+func (is *instances) noteLate(in *loadedInstance, q *request) error {
+	r, ok := q.command.(*RaiseRequest)
+	if !ok || r.RefuseEnded && !r.Identity.Receipt || !is.cfg.atLevel(history.EffectsLevel) {
+		return nil
+	}
+	is.stats.UntakenEvents++
+	in.record.AddUntaken(history.Untaken{Name: r.Name, Arrived: is.now, Bytes: len(r.Data)})
+	return partition.SaveRecord(&is.state, in.addr, in.record)
+}

@@ -287,6 +287,8 @@ func added(sum, s leader.Stats) leader.Stats {
 	sum.Stored += s.Stored
 	sum.Delivered += s.Delivered
 	sum.StaleResults += s.StaleResults
+	sum.UntakenEvents += s.UntakenEvents
+	sum.DroppedEvents += s.DroppedEvents
 	sum.LateEpisodes += s.LateEpisodes
 	sum.Parked += s.Parked
 	sum.Purged += s.Purged
