@@ -134,7 +134,7 @@ func (e Event) Note() (n Note, err error) {
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
-		n.QueueAge != 0, n.Asked))
+		n.QueueAge != 0, n.Asked, n.MoreEvents))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
