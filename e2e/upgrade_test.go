@@ -52,6 +52,7 @@ var newForms = []struct {
 		}
 		return nil
 	}},
+	{"CancelWithoutPlace", 6, useQueue(client.InQueue(strictQueue, ""))},
 	{"an overview", 4, func(ctx context.Context, api *client.Client) error {
 		_, err := api.Overview(ctx)
 		return err

@@ -11,6 +11,7 @@ import (
 
 var (
 	upgradeQueue = reprise.NewQueue("upgrade", reprise.PerKey(1))
+	strictQueue  = reprise.NewQueue("strict", reprise.PerKey(1), reprise.CancelWithoutPlace())
 	upgradeTags  = map[string]string{history.QueueTag: upgradeQueue.Name()}
 )
 

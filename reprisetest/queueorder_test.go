@@ -39,6 +39,10 @@ func TestDisplacedChildIsNotRetried(t *testing.T) {
 		q.want("old=Canceled parent=Failed new=working")
 		q.must(q.c.Rewind(q.Context(), "parent", ""))
 		q.want("old=Failed parent=Failed new=working")
+		_, err := q.c.Purge(q.Context(), "old")
+		q.must(err)
+		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.want("old=Canceled parent=Failed new=working")
 	}, bindInsistent)
 }
 

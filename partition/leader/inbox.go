@@ -23,6 +23,8 @@ type message struct {
 	// withdrawn. since is when it came, by the loop's uptime.
 	done  bool
 	since time.Duration
+
+	rewound bool // a start that a rewound parent has sent again
 }
 
 // newMessage returns a message to an instance. now is the time of its event.

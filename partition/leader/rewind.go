@@ -175,7 +175,7 @@ func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history
 // it does not exist any more, it is started.
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
 	if !partition.IsWantedAgain(in.record, rewound.Start) {
-		m.Event.Body = rewound.Start
+		m.Event.Body, m.rewound = rewound.Start, true
 		return dl.deliverStart(in, rewound.Start, m)
 	}
 	if in.fresh {
