@@ -47,7 +47,11 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 		return Future[Out]{f}
 	}
 	input, err := EncodePayload(o.codec, "input of "+f.what, in)
-	if problem := errors.Join(checkName(a.name), options.problem()); problem != nil {
+	problem := errors.Join(checkName(a.name), options.problem())
+	if problem == nil && err == nil {
+		problem = o.h.CheckRates(a.name, options.use.recorded(), options.use.ratesProblem())
+	}
+	if problem != nil {
 		err = fmt.Errorf("start %s: %w", f.what, problem)
 	}
 	if err != nil {
@@ -97,7 +101,7 @@ func (a Activity[In, Out]) bind(r *Registry, fn func(context.Context, In) (Out, 
 	if err := checkBinding[In, Out](r, "activity", a.name, fn == nil, taken); err != nil {
 		return err
 	}
-	if err := a.options.problem(); err != nil {
+	if err := cmp.Or(a.options.problem(), a.options.use.ratesProblem()); err != nil {
 		return fmt.Errorf("bind activity %q: %w", a.name, err)
 	}
 	run := intercepted(r.aroundActivities, activityOverPayloads(r, fmt.Sprintf("activity %q", a.name), fn))

@@ -21,7 +21,7 @@ type Limiter struct {
 }
 
 // NewLimiter declares a limiter. A new release may change its options: the rates of the activity that
-// was scheduled last apply. What operators have set wins over them. A limiter without options limits
+// the code has started last apply. What operators have set wins over them. A limiter without options limits
 // nothing, but it can be held.
 func NewLimiter(name string, opts ...LimiterOption) Limiter {
 	l := Limiter{name: name}
@@ -134,15 +134,21 @@ func (s *limiterOptions) recorded() *history.LimiterUse {
 	return use
 }
 
-// problem returns what is wrong with the options, or nil.
+// problem returns what is wrong with the options, whatever the rates are, or nil.
 func (s *limiterOptions) problem() error {
-	switch units := s.limiter.rates.Units; {
-	case !s.hasLimiter && (s.key != "" || s.hasCost):
+	use := s.recorded()
+	if use != nil {
+		use.Rates = history.Rates{}
+	} else if s.key != "" || s.hasCost {
 		return errors.New("the options LimiterKey and Cost need the option Uses")
-	case s.limiter.err != nil:
-		return s.limiter.err
-	case units.Amount > 0 && s.cost > units.Amount:
+	}
+	return use.Validate()
+}
+
+// ratesProblem returns why the rates do not allow the call, or nil.
+func (s *limiterOptions) ratesProblem() error {
+	if units := s.limiter.rates.Units; s.limiter.err == nil && units.Amount > 0 && s.cost > units.Amount {
 		return fmt.Errorf("a cost of %d units, but limiter %q has only %d in %v", s.cost, s.limiter.name, units.Amount, units.Window)
 	}
-	return s.recorded().Validate()
+	return s.limiter.err
 }

@@ -134,6 +134,11 @@ func (d *descent) visitExisting(ctx context.Context, m *member) (complete bool, 
 	case d.ends: // somebody has rewound or started the root since, and wants it to run
 		return true, nil
 	}
+	d.mu.Lock()
+	for _, r := range in.Restarts { // their histories are gone
+		d.unclear = append(d.unclear, member{lineage: lineage{m.ref, r.First, r.Last, r.Created}, began: in.Created})
+	}
+	d.mu.Unlock()
 	return d.readChildren(ctx, m)
 }
 

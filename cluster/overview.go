@@ -42,10 +42,47 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 	if err != nil {
 		return history.Overview{}, err
 	}
+	paused, err := n.pausedQueues(ctx, hub)
+	if err != nil {
+		return history.Overview{}, err
+	}
 	d, told, err := n.describeWithInfo(ctx)
-	o.Troubles, o.NodeProblems = slices.Concat(o.Troubles, preflightTroubles(d), n.withheldByGoWorkers(hub)), append(nodeProblems(d), overloadProblems(hub, told)...)
+	o.Troubles, o.NodeProblems = slices.Concat(o.Troubles, paused, preflightTroubles(d), n.withheldByGoWorkers(hub)), append(nodeProblems(d), overloadProblems(hub, told)...)
 	partition.SortTroubles(o.Troubles)
 	return o, err
+}
+
+// overviewKeys is how many keys of all queues an overview reads, and maxOverviewKeys how many of one.
+const overviewKeys, maxOverviewKeys = 10_000, 1000
+
+// pausedQueues returns a group for each queue in which runs wait because it, or their key, is paused.
+func (n *Node) pausedQueues(ctx context.Context, hub history.TaskHub) ([]history.Trouble, error) {
+	if !n.layouts.AtLevel(layout.RolloutLevel) {
+		return nil, nil
+	}
+	queues, err := n.Queues(ctx, hub)
+	if err != nil {
+		return nil, err
+	}
+	queues = slices.DeleteFunc(queues, func(q history.QueueState) bool { return q.Waiting == 0 })
+	all := make([]history.Trouble, len(queues))
+	err = route.InParallel(len(queues), func(i int) error {
+		q, t := queues[i], &all[i]
+		t.Kind, t.Name, t.Filter.WaitsFor = history.TroubleHeld, q.Name, history.Wait{Kind: history.WaitsForQueue, Target: q.Name}.String()
+		if q.Set.Paused {
+			t.Count, t.Title, t.Detail = q.Waiting, fmt.Sprintf("queue %q is paused", q.Name), `It gets no place until "reprise queue resume".`
+			return nil
+		}
+		d, err := n.Queue(ctx, hub, history.QueueQuery{Queue: q.Name, Max: min(1+overviewKeys/len(queues), maxOverviewKeys)})
+		t.Title, t.AtLeast = fmt.Sprintf("queue %q has a paused key", q.Name), d.Next != ""
+		for _, k := range d.KeyStates {
+			if k.Set.Paused && k.Waiting > 0 {
+				t.Count, t.Detail = t.Count+k.Waiting, fmt.Sprintf(`Key %q gets no place until "reprise queue resume --key".`, k.Key)
+			}
+		}
+		return unlessGone(err)
+	})
+	return slices.DeleteFunc(all, func(t history.Trouble) bool { return t.Count == 0 }), err
 }
 
 // addHolder says who holds the entity for which a group waits. Only the entity's partition knows that.

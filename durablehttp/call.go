@@ -18,7 +18,7 @@ var (
 	send    = reprise.NewActivity[exchange, Response]("reprise.http")
 	calling = reprise.NewOrchestrator[Request, Response]("reprise.http.call")
 	// limited has a name of its own, because a node of release 0.3 would run a call without its limit.
-	limited = reprise.NewOrchestrator[Request, Response]("reprise.http.limited_call")
+	limited = reprise.NewOrchestrator[Request, Response](history.LimitedHTTPCall)
 )
 
 // exchange is the input of the activity that sends one request.

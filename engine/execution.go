@@ -278,6 +278,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		left := x.unseenEvents(arrived)
 		episode.Buffered, episode.Untaken = len(left), untaken(left)
 	}
+	episode.UnseenResults = x.unseenResults(arrived)
 	x.decided = nil // their payloads would stay until the next episode
 	return episode, nil
 }

@@ -18,3 +18,13 @@ func (x *Execution) publish(item history.Published) {
 		x.publishedBytes += len(item.Value) + history.StreamItemOverhead
 	}
 }
+
+// unseenResults returns [history.Episode].UnseenResults.
+func (x *Execution) unseenResults(arrived []history.Event) (n int) {
+	for _, e := range arrived[x.applied:] {
+		if x.ended && e.Body.Kind() == history.KindTaskCompleted && e.HasNote() {
+			n++
+		}
+	}
+	return n
+}

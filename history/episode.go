@@ -60,6 +60,8 @@ type Episode struct {
 	BufferedBytes int64
 	// Published are the items that the code has added to streams in this episode, in their order.
 	Published []Published
+	// UnseenResults counts the results with a [WriterNote] that arrived in this episode, but after the end of the code.
+	UnseenResults int
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,
@@ -108,7 +110,7 @@ const publishingVersion = pack.Version + 1
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0)
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	data := c.W.Bytes()
@@ -166,6 +168,7 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	list(c, &e.Jitter)
 	pack.Number(c, &e.BufferedBytes)
 	list(c, &e.Published)
+	pack.Number(c, &e.UnseenResults)
 }
 
 func (p *Published) fields(c *pack.Codec) {

@@ -93,3 +93,7 @@ func ValidateLimiterName(name string) error { return validatePlainName("limiter"
 
 // LimiterOwner returns the ID whose slot has the rows of a limiter. No instance is stored under it.
 func LimiterOwner(limiter string) InstanceID { return InstanceID("limiter:" + limiter) }
+
+// LimitedHTTPCall is the orchestrator of package durablehttp that has rates in its input. All its activities declare
+// them as of its start.
+const LimitedHTTPCall = "reprise.http.limited_call"

@@ -29,6 +29,8 @@ type Note struct {
 	Asked bool
 	// MoreEvents is set on the [OrchestratorStarted] after a look, if not all events have fit. It is not recorded.
 	MoreEvents bool
+	// Writer is set on the result of an attempt that has written to streams.
+	Writer *WriterNote
 
 	// The other fields are for [ExecutionRewound].
 
@@ -88,6 +90,18 @@ type LocalNote struct {
 	Settled bool
 }
 
+// WriterNote names the items that become final when the code gets a result.
+type WriterNote struct {
+	Task    int64 // as in [StreamItem]
+	Streams []string
+}
+
+func (w *WriterNote) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &w.Task)
+	pack.Texts(c, &w.Streams)
+}
+
 // RemovedStep is a decision with its outcome. Both lack their options, and large payloads.
 type RemovedStep struct {
 	Event
@@ -134,7 +148,7 @@ func (e Event) Note() (n Note, err error) {
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
-		n.QueueAge != 0, n.Asked, n.MoreEvents))
+		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -153,6 +167,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.QueueAge)
 	c.Bool(&n.Asked)
 	c.Bool(&n.MoreEvents)
+	pointer(c, &n.Writer)
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {

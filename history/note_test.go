@@ -43,3 +43,14 @@ func FuzzNote(f *testing.F) {
 		}
 	})
 }
+
+func TestGoldenWriterNote(t *testing.T) {
+	note := Note{Writer: &WriterNote{Task: 3, Streams: []string{"s"}}}
+	e := Event{Extra: note.Extra()}
+	if got := hex.EncodeToString(e.Extra); got != "a2bb181301009cc0c0a090009090c200c2c2920391a173" {
+		t.Errorf("the stored form has changed: %s", got)
+	}
+	if got, err := e.Note(); err != nil || !reflect.DeepEqual(got, note) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -37,6 +37,7 @@ const (
 	TroublePreflight = "preflight" // new code has not passed preflight; Count is that of its nodes or Go workers
 	TroubleActivity  = "activity"  // an activity or a called operation keeps failing, or no node runs the activity
 	TroubleLock      = "lock"      // a long wait for a locked entity
+	TroubleHeld      = "held"      // work waits for a paused queue or a held limiter, which Name names
 	TroubleDropped   = "dropped"   // an older release has dropped fields of entities' states
 	TroubleFailed    = "failed"    // orchestrations have failed
 	TroubleSuspended = "suspended" // orchestrations are suspended

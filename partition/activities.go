@@ -64,6 +64,10 @@ type Activity struct {
 	// that stays true. Both need [history.EffectsLevel].
 	WaitedIn uint64
 	Waits    bool
+	// Resumes is set if the progress outlasts the activity, for a rewind. It needs [history.EffectsLevel].
+	Resumes bool
+	// Declared is when the code chose the rates of the limiter. Zero: at First. It needs [history.EffectsLevel].
+	Declared time.Time
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -82,6 +86,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.Resumes && a.Progress || !a.Declared.IsZero():
+		fields = 35
 	case a.WaitedIn != 0:
 		fields = 33
 	case a.Writing != nil:
@@ -140,6 +146,8 @@ func (a *Activity) fields(c *pack.Codec) {
 	writingFields(c, &a.Writing)
 	pack.Number(c, &a.WaitedIn)
 	c.Bool(&a.Waits)
+	c.Bool(&a.Resumes)
+	c.Time(&a.Declared)
 }
 
 // DemandBytes returns how many bytes of a pending activity's row depend on the orchestrator:

@@ -11,18 +11,28 @@ import (
 )
 
 // scheduleActivity writes a pending activity that a turn has decided.
-func scheduleActivity(s Store, a Address, r *Record, taskID int32, b *history.TaskScheduled, now time.Time, fx *Effects) {
-	scheduleFrom(s, a, r, taskID, b, r.Episodes, now, fx)
+func scheduleActivity(s Store, a Address, r *Record, taskID int32, b *history.TaskScheduled, t Turn, fx *Effects) error {
+	var declared time.Time
+	if !t.Ended.IsZero() {
+		declared = r.ratesInInput()
+	}
+	return scheduleFrom(s, a, r, taskID, b, r.Episodes, t.Began, declared, fx)
 }
 
-// scheduleFrom writes a pending activity that was decided in the given episode.
-func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskScheduled, episode int64, now time.Time, fx *Effects) {
+// scheduleFrom writes a pending activity that was decided in the given episode. declared is [Activity].Declared.
+func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskScheduled, episode int64, now, declared time.Time, fx *Effects) error {
 	activity := &Activity{
 		Execution: r.Execution, Name: b.Name, Version: cmp.Or(b.Version, r.Version),
 		Episode: episode, Attempt: 1, First: now, Retry: b.Retry, Options: withQueueKey(r, b.Options),
 	}
 	if fx.again != nil {
 		activity.TaskKey, activity.MayHaveActed = fx.again.TaskKey, fx.again.Unclear
+		if err := resumeProgress(s, a, r, taskID, activity); err != nil {
+			return err
+		}
+	}
+	if b.Options != nil && b.Options.Limiter != nil {
+		activity.Declared = declared
 	}
 	activity.setLimits(now)
 	s.Set(a.ActivityKey(taskID), activity.Encode())
@@ -35,6 +45,7 @@ func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskSc
 		r.Limited++
 	}
 	fx.Tasks = append(fx.Tasks, Task{ID: taskID, Scheduled: b, Activity: activity})
+	return nil
 }
 
 // cancelActivity deletes a pending activity, or its result if that still waits.
@@ -49,11 +60,11 @@ func cancelActivity(s Store, a Address, r *Record, b *history.TaskCanceled, wait
 
 // removeActivity deletes a pending activity with its timers and its progress, if it is there. It retracts its open items.
 func removeActivity(s Store, a Address, r *Record, taskID int32) error {
-	return endActivity(s, a, r, taskID, nil)
+	return endActivity(s, a, r, taskID, &InboxMessage{})
 }
 
-// endActivity is like removeActivity, but keeps the items of the attempt that has succeeded. Nil: none has.
-func endActivity(s Store, a Address, r *Record, taskID int32, succeeded *history.Fence) error {
+// endActivity is like removeActivity, but does not retract the items of an attempt whose success m reports.
+func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) error {
 	key := a.ActivityKey(taskID)
 	value, err := s.Get(key)
 	if err != nil || value == nil {
@@ -63,14 +74,19 @@ func endActivity(s Store, a Address, r *Record, taskID int32, succeeded *history
 	if err != nil {
 		return err
 	}
-	if err := closeWriters(s, a, r, activity.Writing, succeeded != nil && activity.Writing.isOf(*succeeded)); err != nil {
-		return err
+	success := succeeded(m.Event.Body)
+	if !success || !m.Event.HasNote() {
+		if err := closeWriters(s, a, r, activity.Writing, m.Succeeded != nil && activity.Writing.isOf(*m.Succeeded)); err != nil {
+			return err
+		}
 	}
 	for _, t := range activity.Timers(a, taskID) {
 		s.Delete(t.Key())
 	}
 	if activity.Progress {
-		s.Delete(a.progressKey(taskID))
+		if err := leaveProgress(s, a, r, taskID, activity, success); err != nil {
+			return err
+		}
 	}
 	s.Delete(key)
 	r.Activities--

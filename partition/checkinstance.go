@@ -128,7 +128,7 @@ func (in *foundRows) checkActivities() {
 		}
 	}
 	for id := range in.progress {
-		if in.activities[id] == nil {
+		if in.activities[id] == nil && !in.leftProgress {
 			in.bad("progress of activity %d, which is not pending", id)
 		}
 	}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -32,6 +33,8 @@ type foundRows struct {
 	listed  bool
 
 	violations []Violation
+
+	leftProgress bool // see leaveProgress
 }
 
 // stateRow is the state of an entity. If the first piece is missing, the row is unfinished.
@@ -153,7 +156,9 @@ func (c *checker) readStatus(key, _ []byte) error {
 func (c *checker) readKept(key, _ []byte) error {
 	a, _, err := ParseAddress(key)
 	if err == nil && firstPiece(key) {
-		c.instance(a).kept++
+		in := c.instance(a)
+		in.kept++
+		in.leftProgress = in.leftProgress || bytes.HasPrefix(key, a.keptProgressKey(""))
 	}
 	return err
 }

@@ -45,7 +45,11 @@ func (c *checker) checkStreams(r Reader) error {
 	uses := make(map[*foundRows]StreamUse)
 	for _, key := range slices.Sorted(maps.Keys(found)) {
 		st := found[key]
-		st.check()
+		inbox, err := ReadInbox(r, st.of.addr)
+		if err != nil {
+			return err
+		}
+		st.check(inbox)
 		use := uses[st.of]
 		use.Count, use.Bytes, use.Open = use.Count+1, use.Bytes+st.sum.size(), use.Open+st.sum.Open
 		for task := range st.writers {
@@ -128,7 +132,7 @@ func (st *foundStream) add(position int64, row streamRow) {
 	}
 }
 
-func (st *foundStream) check() {
+func (st *foundStream) check(inbox []*InboxMessage) {
 	for task := range st.stored {
 		if _, ok := st.writers[task]; !ok && task != 0 {
 			st.bad("task %d has items, and is no writer", task)
@@ -138,6 +142,13 @@ func (st *foundStream) check() {
 	for _, a := range st.of.activities {
 		if a.Writing != nil && slices.Contains(a.Writing.Streams, st.name) {
 			pending[a.Writing.Task] = true
+		}
+	}
+	for _, m := range inbox {
+		if w, err := writingOf(m.Event); err != nil {
+			st.bad("%v", err)
+		} else if w != nil && slices.Contains(w.Streams, st.name) {
+			pending[w.Task] = true
 		}
 	}
 	for task, w := range st.writers {
@@ -151,7 +162,7 @@ func (st *foundStream) check() {
 		if w.Open {
 			st.sum.Open++
 			if !pending[task] {
-				st.bad("task %d is open, and belongs to no pending activity", task)
+				st.bad("task %d is open, and belongs to no pending activity or waiting result", task)
 			}
 		}
 	}

@@ -71,6 +71,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.FirstExecution, next.Ready, next.CustomStatus, next.Stored, next.Listing = r.StartedAs(), r.Ready, r.CustomStatus, stored, r.Listing
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
 	next.Streams, next.Strays, next.BelowSaga = r.Streams, r.Strays, r.BelowSaga
+	next.Restarts = r.Restarts
 	*r = *next
 	carryPlace(a, r, fx)
 	storeFirst(s, a, r, fx.Continued, carriedLimit(t.Episode))

@@ -93,7 +93,7 @@ func (f *Findings) Overview() history.Overview {
 
 var worstFirst = []string{
 	history.TroubleMismatch, history.TroubleUnbound, history.TroubleStuck, history.TroubleCapacity, history.TroublePreflight,
-	history.TroubleActivity, history.TroubleLock, history.TroubleDropped, history.TroubleFailed, history.TroubleSignal, history.TroubleSuspended, history.TroubleUnchecked,
+	history.TroubleActivity, history.TroubleLock, history.TroubleHeld, history.TroubleDropped, history.TroubleFailed, history.TroubleSignal, history.TroubleSuspended, history.TroubleUnchecked,
 }
 
 // SortTroubles puts the worst kind first, and within a kind the largest group.
@@ -107,7 +107,7 @@ func SortTroubles(all []history.Trouble) {
 func (f *Findings) qualify(t *history.Trouble) {
 	t.AtLeast = t.AtLeast || f.Partial
 	switch {
-	case t.Kind == history.TroubleActivity || t.Kind == history.TroubleLock:
+	case t.Kind == history.TroubleActivity || t.Kind == history.TroubleLock || t.Kind == history.TroubleHeld:
 		t.AtLeast = t.AtLeast || f.Unchecked > 0
 		t.Exact = !t.AtLeast && t.Count == f.Waits[t.Filter.WaitsFor]
 	case t.Filter.WaitsFor == history.WaitsForCode.String() && !t.Entities:

@@ -22,6 +22,7 @@ var ErrNotForkable = errors.New("a fork cannot begin there")
 type Fork struct {
 	Rows     [][]byte // by episode, in stored form
 	Payloads []PayloadRow
+	Dated    bool // it may write [Activity].Declared
 	size     historySize
 	past     *past
 	started  *history.ExecutionStarted
@@ -194,7 +195,7 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
 	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rowBytes)
 	f.past.fork(r.Episodes, r.Execution)
-	w := rewinding{Store: s, a: a, r: r, past: f.past, way: way{cut: r.Episodes}, now: now, pause: f.pause(now), forked: true}
+	w := rewinding{Store: s, a: a, r: r, past: f.past, way: way{cut: r.Episodes}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
 	}

@@ -24,6 +24,7 @@ type InboxMessage struct {
 	// Pieces is how many pieces the row has that the message comes from.
 	Pieces int
 	// Succeeded is the attempt whose success the message reports, if that has written to streams. It is not stored.
+	// From format level 6 on, the event has an [Activity.ResultNote] instead.
 	Succeeded *history.Fence
 
 	omitted int // bytes of payload that are only in the row; see [InboxMessage.OmitPayload]
@@ -183,7 +184,7 @@ func deleteSource(s Store, a Address, r *Record, m *InboxMessage) error {
 	decision, _ := history.OutcomeOf(m.Event.Body)
 	switch m.Event.Body.(type) {
 	case *history.TaskCompleted, *history.TaskFailed:
-		return endActivity(s, a, r, decision, m.Succeeded)
+		return endActivity(s, a, r, decision, m)
 	case *history.TimerFired:
 		return removeTimer(s, a, r, decision)
 	case *history.SubOrchestrationInstanceCompleted, *history.SubOrchestrationInstanceFailed:

@@ -81,6 +81,9 @@ func deletePending(s Store, a Address, r *Record) error {
 			return err
 		}
 	}
+	if err := retractOpen(s, a, r); err != nil {
+		return err
+	}
 	if r.Timers > 0 {
 		if err := removeAll(s, a, r, ReadTimers, removeTimer); err != nil {
 			return err

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -217,7 +218,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 			return err
 		}
 		if m.Succeeded != nil { // it will not write its items again
-			if err := endActivity(s, a, r, id, m.Succeeded); err != nil {
+			if err := endActivity(s, a, r, id, m); err != nil {
 				return err
 			}
 		}
@@ -239,7 +240,7 @@ func keepItemsForRewind(s Store, a Address, r *Record, taskID int32, t Turn) err
 	}
 	for _, m := range t.Waiting {
 		if id, _ := history.OutcomeOf(m.Event.Body); m.Succeeded != nil && id == taskID {
-			return endActivity(s, a, r, id, m.Succeeded)
+			return endActivity(s, a, r, id, m)
 		}
 	}
 	return nil
@@ -264,6 +265,6 @@ func forgetKept(s Store, a Address, r *Record) error {
 		return nil
 	}
 	r.Kept = 0
-	from := a.key(TableKept, 0)
-	return deleteAll(s, from, prefixEnd(from))
+	from, progress := a.key(TableKept, 0), a.key(TableProgress, 0)
+	return errors.Join(deleteAll(s, from, prefixEnd(from)), deleteAll(s, progress, prefixEnd(progress)))
 }

@@ -14,14 +14,16 @@ import (
 //	group                  rows
 //	lateGroup              outcomes that came too late for the history; see keepForRewind
 //	untakenGroup           one row with the events that were in the inbox at the end
+//	progressGroup          the progress of activities; a hash of their key follows the group; see keptprogress.go
 //	intentGroup            decisions with an input; a hash of their intent follows the group
 //	even, below triesEnd   what the tries of an activity share; see tries.go
 //	odd                    timers, and the decisions of [HashedInputs]; the group is their sameness
 const (
-	lateGroup    = 0
-	untakenGroup = 2
-	intentGroup  = 4
-	triesEnd     = 1 << 48
+	lateGroup     = 0
+	untakenGroup  = 2
+	intentGroup   = 4
+	progressGroup = 6
+	triesEnd      = 1 << 48
 )
 
 // keptPrefix is what the keys of a group begin with.

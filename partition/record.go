@@ -125,6 +125,8 @@ type Record struct {
 	// Look is the [history.Episode.Look] of the last turn. Looked are the earlier ones since the code has last waited.
 	Look   string
 	Looked []string
+	// Restarts are the runs before this one, oldest first. They need format level 6.
+	Restarts []history.RestartedRun
 
 	bases []payloadBase // see payloadbases.go
 
@@ -141,7 +143,7 @@ func (r *Record) Encode() []byte {
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga,
-			r.Look != "", len(r.Looked) > 0))
+			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -237,6 +239,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.BelowSaga)
 	pack.Text(c, &r.Look)
 	pack.Texts(c, &r.Looked)
+	values(c, &r.Restarts)
 }
 
 // RecordKey is the key of the instance's record.

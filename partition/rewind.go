@@ -99,6 +99,9 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.keepTries(); err != nil {
 		return fx, err
 	}
+	if err := w.moveProgress(); err != nil {
+		return fx, err
+	}
 	w.returnMessages()
 	if err := w.resume(&fx); err != nil {
 		return fx, err
@@ -114,7 +117,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err != nil {
 		return nil, err
 	}
-	w := &rewinding{a: a, r: r, past: p, hashed: o.Form < WholeInputs}
+	w := &rewinding{a: a, r: r, past: p, hashed: o.Form < WholeInputs, dated: o.Form >= WithNotes}
 	if w.way, err = p.wayBack(o.Undone); err != nil {
 		return w, err
 	}
@@ -164,8 +167,14 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 			return w, err
 		}
 	}
+	if err := w.checkItems(s, o.Undone.AllowsRepeats()); err != nil {
+		return w, err
+	}
 	if err := w.joinTries(shared); err != nil {
 		return nil, err
+	}
+	if err := w.findProgress(s, o.Undone.AllowsRepeats()); err != nil {
+		return w, err
 	}
 	w.skipRetried()
 	w.keepSettled()
@@ -195,8 +204,10 @@ type rewinding struct {
 	forked bool // the instance is a new fork, and repeats nothing
 	// untaken are the events that were in the inbox at the end.
 	untaken []history.Event
+	dated   bool // it may write [Activity].Declared
 	// children keep their generated IDs.
 	children []history.KeptChild
+	progress leftProgress
 }
 
 // check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
@@ -430,7 +441,9 @@ func (w *rewinding) resume(fx *Effects) error {
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:
-			scheduleFrom(w, w.a, w.r, d.ID, b, d.row, w.now, fx)
+			if err := scheduleFrom(w, w.a, w.r, d.ID, b, d.row, w.now, w.declared(d), fx); err != nil {
+				return err
+			}
 			if d.Omitted > 0 {
 				fx.Tasks[len(fx.Tasks)-1].Scheduled = nil
 			}
@@ -446,7 +459,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			if b.Detached {
 				continue
 			}
-			if err := startChild(w, w.a, w.r, d.Event, d.row, fx); err != nil {
+			if err := startChild(w, w.a, w.r, withAgeOfRates(d.Event), d.row, fx); err != nil {
 				return err
 			}
 		}

@@ -106,6 +106,7 @@ type streamWriter struct {
 	Stored   int64 // items
 	Final    int64
 	Open     bool
+	Repeated bool // its retracted items were appended again; it needs format level 6
 }
 
 func (w *streamWriter) fields(c *pack.Codec) {
@@ -114,10 +115,11 @@ func (w *streamWriter) fields(c *pack.Codec) {
 	pack.Number(c, &w.Stored)
 	pack.Number(c, &w.Final)
 	c.Bool(&w.Open)
+	c.Bool(&w.Repeated)
 }
 
 func (w *streamWriter) encode() []byte {
-	c := pack.NewRecord(24+len(w.Activity), 5)
+	c := pack.NewRecord(24+len(w.Activity), pack.Count(5, w.Repeated))
 	w.fields(c)
 	return c.W.Bytes()
 }
@@ -242,6 +244,7 @@ func describeStreamRow(t Table, key, value []byte) (string, error) {
 		w, err = decodeStreamWriter(value)
 		l.add("%s stored=%d final=%d", w.Activity, w.Stored, w.Final)
 		l.flag("open", w.Open)
+		l.flag("repeated", w.Repeated)
 	default:
 		var row streamRow
 		row, err = decodeStreamRow(value)

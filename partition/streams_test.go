@@ -330,3 +330,39 @@ func FuzzStreamRows(f *testing.F) {
 		}
 	})
 }
+
+// A stored result and the progress of a pending activity go through two ends and rewinds, and then a purge.
+func TestResultsAndProgressLeaveSoundRows(t *testing.T) {
+	in := newWritingInstance(t, 2)
+	sound := func(err error, items int) {
+		t.Helper()
+		got := slices.DeleteFunc(in.read("").Items, func(it history.StreamItem) bool { return it.Retract })
+		if err != nil || len(got) != items {
+			t.Fatalf("%v, %v; want %d items", got, err, items)
+		}
+		in.mustBeSound()
+	}
+	in.write(0, nil, itemsOf("s", 0, 0, `"a"`))
+	row := in.activity(1)
+	row.Resumes = true
+	RecordHeartbeat(in, anAddress, 1, row, history.Payload("7"), at(1))
+	result := &InboxMessage{Event: event(&history.TaskCompleted{})}
+	result.Event.Extra = in.activity(0).ResultNote(fenceOf(0))
+	sound(StoreMessages(in, anAddress, in.r, []*InboxMessage{result}), 1)
+	fails := history.Episode{Decided: []history.Event{{ID: 2, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Message: "no"}}}}}
+	apply(t, in, in.r, Turn{Began: at(2), Waiting: []*InboxMessage{result}, Episode: fails})
+	for items := range 2 {
+		_, err := RewindAs(WithNotes, in, anAddress, in.r, "", at(3))
+		sound(err, items)
+		if progress, err := ReadProgress(in, anAddress, 1); string(progress) != "7" {
+			t.Fatalf("the progress is %q, %v", progress, err)
+		}
+		inbox, err := ReadInbox(in, anAddress)
+		apply(t, in, in.r, Turn{Began: at(4), Messages: inbox, Episode: fails})
+		sound(err, 1)
+	}
+	sound(DeleteInstance(in, anAddress, in.r), 0)
+	if progress, err := ReadProgress(in, anAddress, 1); progress != nil || err != nil {
+		t.Errorf("a purge has left the progress %q, %v", progress, err)
+	}
+}

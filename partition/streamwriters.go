@@ -8,7 +8,8 @@ import (
 )
 
 // An attempt that writes to a stream is an open writer there. The row of its activity lists these streams, so
-// whatever deletes that row also closes the writers. It keeps their items only for the success of this very attempt.
+// whatever deletes that row also closes the writers. The success of this very attempt takes them over instead; see
+// streamresults.go. Below format level 6, it makes their items final.
 
 // MaxOpenWriters bounds the open writers of an instance, because one entry may have to close all of them.
 const MaxOpenWriters = 2000
@@ -21,7 +22,8 @@ type StreamWrites struct {
 	Written  history.Written
 	// Limit is [history.MaxStreamBytes], or less in tests.
 	Limit int64
-	// Closing is set if the caller records the outcome in the same entry. Then [MaxOpenWriters] does not hold.
+	// Closing is set if the caller has the outcome. Then twice [MaxOpenWriters] may be open: the next turn closes the
+	// additional ones, so no attempt waits for one that runs.
 	Closing bool
 }
 
@@ -123,7 +125,7 @@ func planWrites(s Reader, a Address, r *Record, w *StreamWrites) (writes []pendi
 			return nil, Refused, fmt.Sprintf("stream %q is full: activities may write %d bytes to it, retracted items included"+staysFull, sw.Stream, w.Limit), nil
 		}
 		if !p.writer.Open {
-			if use.Open++; use.Open > MaxOpenWriters && !w.Closing {
+			if use.Open++; use.Open > MaxOpenWriters && !w.Closing || use.Open > 2*MaxOpenWriters {
 				outcome = TooManyWriters
 			}
 		}
@@ -248,6 +250,9 @@ func closeWriters(s Store, a Address, r *Record, w *Writing, keep bool) error {
 		writer, err := readStreamWriter(s, a, name, w.Task)
 		if err != nil {
 			return err
+		}
+		if !writer.Open {
+			continue
 		}
 		if keep {
 			writer.Final = writer.Stored

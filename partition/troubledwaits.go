@@ -140,7 +140,7 @@ func (f *finder) keepsFailing(attempt int, first, next time.Time) bool {
 	return attempt > 2 || attempt == 2 && next.After(f.Now) && next.Sub(first) >= longWait
 }
 
-// checkActivities completes and notes t if an activity with its name keeps failing, or has no node or no room.
+// checkActivities completes and notes t if an activity with its name keeps failing, is held, or has no node or no room.
 func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) error {
 	left := min(rec.Activities, maxWaitRows, int64(max(f.rows, 1)))
 	if left < rec.Activities {
@@ -152,9 +152,16 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 			return left > 0
 		}
 		t.Kind = history.TroubleActivity
+		var held *history.LimiterWait
+		if f.Held != nil {
+			held = f.Held(a, id, x)
+		}
 		switch err := f.NoNode(x); {
 		case err != nil:
 			t.Title, t.Detail = fmt.Sprintf("no node runs activity %q", x.Name), detail(err.Error())
+		case held != nil:
+			t.Kind, t.Name, t.Title = history.TroubleHeld, held.Limiter, fmt.Sprintf("limiter %q is held, and activity %q waits", held.Limiter, x.Name)
+			t.Detail = detail(fmt.Sprintf(`The %v. "reprise limiter open" ends the hold.`, held))
 		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt):
 			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(x.LastFailure)
 		default:

@@ -27,6 +27,8 @@ type Surroundings struct {
 	NoNode func(*Activity) error
 	// NoRoom returns why an activity waits for room on the nodes or workers that run it; nil if it does not. It may be nil.
 	NoRoom func(a Address, taskID int32, activity *Activity) error
+	// Held returns the hold of the limiter for which an activity waits, or nil. It may be nil.
+	Held func(a Address, taskID int32, activity *Activity) *history.LimiterWait
 }
 
 // finder collects the findings of a partition.

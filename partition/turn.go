@@ -94,6 +94,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := noteStrays(a, r, t); err != nil {
 		return Effects{}, err
 	}
+	if err := settleItems(s, a, r, t); err != nil {
+		return Effects{}, err
+	}
 	if err := publish(s, a, r, t.Episode.Published); err != nil {
 		return Effects{}, err
 	}
@@ -213,7 +216,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 	}
 	switch body := e.Body.(type) {
 	case *history.TaskScheduled:
-		scheduleActivity(s, a, r, e.ID, body, t.Began, fx)
+		return scheduleActivity(s, a, r, e.ID, body, t, fx)
 	case *history.TaskCanceled:
 		if err := keepItemsForRewind(s, a, r, body.TaskID, t); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -21,12 +22,15 @@ import (
 // The stream begins after the cursor in the header Last-Event-ID, or else in the parameter "after". With the
 // parameter "final=true", or the option [client.FinalOnly], it has only final items.
 //
+// A browser does not come back after a 404, and the start may still be on its way. So a reader without a cursor waits up
+// to ten seconds for the instance.
+//
 // Serve writes the whole answer, also for an error, and replaces the server's WriteTimeout. The error that it
 // returns is for your log: the reader learns only its kind. It is nil if the reader leaves or the server shuts down.
 func Serve[T any](w http.ResponseWriter, r *http.Request, c *client.Client, id history.InstanceID, s reprise.Stream[T], opts ...client.ReadOption) error {
 	query := r.URL.Query()
 	_, err := streamhttp.Serve(r.Context(), w, r, streamhttp.Stream{
-		After: query.Get("after"), Final: query.Get("final"), Explain: explain,
+		After: query.Get("after"), Final: query.Get("final"), Explain: explain, AwaitStart: 10 * time.Second,
 		Status: func(ctx context.Context) (history.Status, error) {
 			in, err := c.Status(ctx, id)
 			return in.Status, err

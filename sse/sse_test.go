@@ -127,3 +127,23 @@ func TestErrors(t *testing.T) {
 		}
 	})
 }
+
+func TestServeWaitsForTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startChat(t)
+		time.AfterFunc(5*time.Second, func() {
+			if _, err := client.Run(t.Context(), c, chat, "", client.WithID("late")); err != nil {
+				t.Error(err)
+			}
+		})
+		w, err := get(c, "late", tokens, "?final=true", "")
+		ids, got := events(w)
+		if got != `item"searching" item"right\n" end"Completed"` || err != nil {
+			t.Fatalf("got %d %s, %v", w.Code, got, err)
+		}
+		began := time.Now()
+		if w, _ := get(c, "purged", tokens, "", ids[0]); w.Code != 404 || time.Since(began) > time.Second {
+			t.Errorf("a reader with a cursor got %d after %v", w.Code, time.Since(began))
+		}
+	})
+}

@@ -110,6 +110,8 @@ type program struct {
 	connection []string
 	// logsJSON is set if the command is a node with --log-format json.
 	logsJSON bool
+	// rawText is --raw of "tail".
+	rawText bool
 }
 
 // note writes a remark to standard error, where programs that read the output do not see

@@ -30,6 +30,9 @@ Strings are joined to one text, and each other item is a line of JSON. If an att
 its items are retracted, and a note on standard error says so. A pipe or a file cannot take
 text back, so it gets only final items, unless you set --final=false.
 
+Control characters are escaped. A pipe or a file keeps CRLF and the marks for
+right-to-left text, and --raw keeps everything.
+
 With -o json, each item and each retraction is a line with its cursor.`,
 		Example: `  reprise tail run-7
   reprise tail run-7 tokens > answer.txt
@@ -40,7 +43,11 @@ With -o json, each item and each retraction is a line with its cursor.`,
 	cmd.Flags().StringVar(&after, "after", "", "begin behind the item with this `cursor`; set --final as in the read that gave it")
 	cmd.Flags().BoolVar(&final, "final", false, "hold each item back until it cannot be retracted; the default for text in a pipe or a file")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "end at the present end of the stream")
+	cmd.Flags().BoolVar(&p.rawText, "raw", false, "escape nothing in the text, not even what steers a terminal")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if p.rawText && t.output == "json" {
+			return usage("--raw is for text; -o json has the exact values already")
+		}
 		id := history.InstanceID(args[0])
 		name, err := p.chooseStream(ctx, c, id, strings.Join(args[1:], ""), !noWait)
 		if err != nil {

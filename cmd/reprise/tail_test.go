@@ -198,6 +198,9 @@ func TestTailChoosesAndDecrypts(t *testing.T) {
 	} {
 		has(t, exits(t, c.code, c.line), c.want)
 	}
+	if got := exits(t, exitOK, "tail b tokens --no-wait --raw"+withKey); got != oddText {
+		t.Errorf("with --raw: %q", got)
+	}
 	if got := exits(t, exitOK, "tail b tokens --no-wait"+withKey); got != escaped(oddText, "\n\t") {
 		t.Errorf("got %q", got)
 	}
@@ -230,6 +233,21 @@ func TestTailOnATerminal(t *testing.T) {
 		}, false, c.resumed)
 		if out.String() != c.want || err != nil {
 			t.Errorf("got %q, %v; want %q", &out, err, c.want)
+		}
+	}
+}
+
+func TestTailIntoAFile(t *testing.T) {
+	items := []string{"a\r\n\u200fb\r", "", "\n\u2067c\u2069\rd\x1b[2J\u202e\r"}
+	for raw, want := range map[bool]string{true: strings.Join(items, ""), false: "a\r\n\u200fb\r\n\u2067c\u2069" + `\rd\u001b[2J\u202e\r`} {
+		var out bytes.Buffer
+		err := (&program{stdout: guarded{&out}, rawText: raw}).printStream(func(yield func(client.Item[history.Payload], error) bool) {
+			for _, text := range items {
+				yield(client.Item[history.Payload]{Value: orPanic(json.Marshal(text))}, nil)
+			}
+		}, false, false)
+		if out.String() != want || err != nil {
+			t.Errorf("got %q, %v; want %q", &out, err, want)
 		}
 	}
 }

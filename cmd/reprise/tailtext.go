@@ -20,7 +20,7 @@ type itemJSON struct {
 // printStream prints items as they come. If the read is resumed, another one may have printed earlier items.
 func (p *program) printStream(items iter.Seq2[client.Item[history.Payload], error], asJSON, resumed bool) (err error) {
 	text := &streamText{program: p, terminal: showsOnTerminal(p.stdout), resumed: resumed, shown: map[int64]shownItems{}}
-	defer func() { err = cmp.Or(err, text.endLineOnTerminal()) }()
+	defer func() { err = cmp.Or(err, text.printCR(), text.endLineOnTerminal()) }()
 	for it, err := range items {
 		switch {
 		case err != nil:
@@ -47,6 +47,7 @@ type streamText struct {
 	shown     map[int64]shownItems // by task
 	task      int64                // of the last item
 	inLine    bool                 // the last line has no end yet
+	heldCR    bool                 // the text so far ends with a carriage return that is not printed yet
 	encrypted bool                 // an item was
 }
 
@@ -78,7 +79,39 @@ func (s *streamText) add(it client.Item[history.Payload]) (err error) {
 	if text != "" {
 		s.inLine = !strings.HasSuffix(text, "\n")
 	}
-	return cmp.Or(err, printf(s.stdout, "%s", layout(escaped(text, "\n\t"))))
+	switch {
+	case s.rawText:
+	case s.terminal:
+		text = escaped(text, "\n\t")
+	default:
+		text = s.forFile(text)
+	}
+	return cmp.Or(err, printf(unguarded(s.stdout), "%s", layout(text)))
+}
+
+// keptInFiles are the control characters that are a part of ordinary text: ends of lines, tabs, and its direction.
+const keptInFiles = "\n\t\u061c\u200e\u200f\u202a\u202b\u202c\u2066\u2067\u2068\u2069"
+
+// forFile escapes a text for a file or a pipe. A carriage return stays before a line feed, even that of the next item.
+func (s *streamText) forFile(text string) string {
+	if s.heldCR {
+		text = "\r" + text
+	}
+	text, s.heldCR = strings.CutSuffix(text, "\r")
+	lines := strings.Split(text, "\r\n")
+	for i, line := range lines {
+		lines[i] = escaped(line, keptInFiles)
+	}
+	return strings.Join(lines, "\r\n")
+}
+
+// printCR prints a carriage return that no line feed has followed.
+func (s *streamText) printCR() error {
+	if !s.heldCR {
+		return nil
+	}
+	s.heldCR = false
+	return printf(s.stdout, `\r`)
 }
 
 func (s *streamText) retract(it client.Item[history.Payload]) error {
@@ -112,5 +145,5 @@ func (s *streamText) endLine() error {
 		return nil
 	}
 	s.inLine = false
-	return printf(s.stdout, "\n")
+	return cmp.Or(s.printCR(), printf(s.stdout, "\n"))
 }

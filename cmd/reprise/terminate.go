@@ -23,8 +23,8 @@ func (p *program) terminateCommand() *cobra.Command {
 Sub-orchestrations continue, unless --recursive is given.
 
 With --recursive, the command returns when all sub-orchestrations have ended, at any depth. That
-includes those that nothing waits for, and those of an instance that had ended before. If it fails
-or is interrupted, repeat it. Detached orchestrations continue.`,
+includes those that nothing waits for, those from before a restart, and those of an instance that
+had ended before. If it fails or is interrupted, repeat it. Detached orchestrations continue.`,
 		Args: m.orID(oneID, noArguments),
 	}
 	t.flags(cmd)
@@ -70,7 +70,7 @@ func (p *program) noteEarlierChildren(ctx context.Context, c *client.Client, id 
 	case err != nil:
 		p.note("could not look for children of an earlier instance with this ID: %v", err)
 	case n > 0:
-		p.note("children of %q that still run, for example from before a restart: %d; to end them: %s",
+		p.note("children of %q that still run, for example of an earlier instance with this ID: %d; to end them: %s",
 			id, n, p.hint(c, "terminate --recursive --parent "+shell.Quote(string(id))))
 	}
 }

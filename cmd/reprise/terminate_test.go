@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/embedded"
 )
 
-func TestTerminateNamesChildrenFromBeforeARestart(t *testing.T) {
+func TestTerminateNamesChildrenOfAnEarlierInstance(t *testing.T) {
 	table := reprise.NewOrchestrator[bool, int]("table")
 	seated := reprise.NewActivity[reprise.None, reprise.None]("seated")
 	started := make(chan struct{}, 2)
@@ -41,11 +41,12 @@ func TestTerminateNamesChildrenFromBeforeARestart(t *testing.T) {
 	exits(t, exitOK, "start table --input true --id t1"+there)
 	<-started
 	exits(t, exitOK, "terminate t1"+there)
-	exits(t, exitOK, "restart t1"+there)
+	exits(t, exitOK, "purge t1"+there)
+	exits(t, exitOK, "start table --input true --id t1"+there)
 	<-started
 
 	const advice = "terminate --recursive --parent t1"
-	if text := exits(t, exitOK, "terminate t1 --recursive"+there); !strings.Contains(text, "restart: 1; to end them: reprise "+advice) {
+	if text := exits(t, exitOK, "terminate t1 --recursive"+there); !strings.Contains(text, "this ID: 1; to end them: reprise "+advice) {
 		t.Error(text)
 	}
 	exits(t, exitOK, advice+" --yes"+there)

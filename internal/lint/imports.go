@@ -112,7 +112,7 @@ var layers = []layer{
 	{packages: []string{"internal/units"}, imports: []string{"schedule"}},
 	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"internal/roster"}, imports: []string{"cluster", "internal/peer"}},
-	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"encryption", "api/durabletask", "preflight", "schedule", "timeline", "worker"}},
+	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"durablehttp", "encryption", "api/durabletask", "preflight", "schedule", "timeline", "worker"}},
 
 	// built only on the authoring API
 	{packages: []string{"durablehttp"}, imports: []string{".", "history"}, tests: []string{"cluster", "engine", "partition/leader"}},

@@ -32,6 +32,8 @@ type chat struct {
 	Published int
 	// Replies are the outcomes that the code has seen, by part. That of a failure is the zero value.
 	Replies map[int]reply `json:",omitempty"`
+
+	unclear map[int]bool // for the checker: the history has the reply, but the code may not have got it
 }
 
 // word is an item of a stream.

@@ -33,6 +33,7 @@ type chats struct {
 type startedChat struct {
 	ref     leader.InstanceRef
 	readers []*reading
+	exact   bool // it began at the newest format level, where only the results that the code gets keep their items
 }
 
 // startChats starts chats until ctx ends, and interferes with some. A few begin before the cluster has the format
@@ -51,11 +52,12 @@ func (c *client) startChats(ctx context.Context) {
 
 // startChat starts a chat and its readers. turn is the timeout of their requests.
 func (c *client) startChat(turn time.Duration) (leader.InstanceRef, bool) {
+	exact := c.managed.Load()
 	ref, ok := c.startIn("sim", "chat-", chatter.Name(), chat{Seed: 1 + c.rng.Uint64()>>12})
 	if !ok {
 		return ref, false
 	}
-	s := startedChat{ref: ref}
+	s := startedChat{ref: ref, exact: exact}
 	kinds := []readerKind{slowReader, finalReader, clientReader}
 	for _, stream := range []reprise.Stream[word]{plainWords, keptWords} {
 		s.readers = append(s.readers, &reading{kind: liveReader, stream: stream}, &reading{kind: kinds[c.rng.IntN(len(kinds))], stream: stream})
@@ -140,7 +142,7 @@ func (l *workload) checkStreams() {
 
 // checkChat compares all readers of a chat with one that begins now, and that one with what the chat has done.
 func (c *client) checkChat(s startedChat) error {
-	did, err := c.recordOf(s.ref)
+	did, err := c.recordOf(s.ref, s.exact)
 	if err != nil {
 		return err
 	}
@@ -175,13 +177,14 @@ func (c *client) checkChat(s startedChat) error {
 
 // recordOf waits for the end of a chat, and returns what its history and its status say of all its executions.
 // Replies is complete for the parts from Round on. Of earlier rounds, it has those that the code has waited for.
-func (c *client) recordOf(ref leader.InstanceRef) (did chat, err error) {
+func (c *client) recordOf(ref leader.InstanceRef, exact bool) (did chat, err error) {
 	got, err := c.awaitEnd(ref)
 	if err != nil || got.Status == history.Failed {
 		return did, fmt.Errorf("it is %v; %v, failure %+v, parked %q, waits for %q", got.Status, err, got.Failure, got.Parked, got.Waiting)
 	}
 	events, err := c.history(ref, got.Execution)
-	did.Replies = map[int]reply{}
+	did.Replies, did.unclear = map[int]reply{}, map[int]bool{}
+	arrived := map[int32]int{} // the parts whose results the present episode has, by task
 	for _, e := range events {
 		var result history.Payload
 		switch b := e.Body.(type) {
@@ -194,6 +197,14 @@ func (c *client) recordOf(ref leader.InstanceRef) (did chat, err error) {
 			}
 		case *history.TaskCompleted:
 			result = b.Result
+		case history.OrchestratorStarted:
+			clear(arrived)
+		case *history.TaskCanceled:
+			if number, ok := arrived[b.TaskID]; ok && exact {
+				did.Replies[number] = reply{}
+			} else if ok {
+				did.unclear[number] = true
+			}
 		case *history.LocalTaskRun:
 			result = b.Result
 		}
@@ -201,10 +212,16 @@ func (c *client) recordOf(ref leader.InstanceRef) (did chat, err error) {
 			var r reply
 			if err = errors.Join(err, json.Unmarshal(result, &r)); r.Attempt != 0 {
 				did.Replies[r.Part] = r
+				if id, ok := history.OutcomeOf(e.Body); ok {
+					arrived[id] = r.Part
+				}
 			}
 		}
 	}
-	if got.Status == history.Terminated { // a success that waited in the inbox is final, but not in the history
+	for _, number := range arrived { // the code may have ended before
+		did.unclear[number] = true
+	}
+	if got.Status == history.Terminated && !exact { // a success that waited in the inbox is final, but not in the history
 		did.Round++
 	}
 	if got.CustomStatus != nil {
@@ -254,6 +271,9 @@ func (t *transcript) compare(id history.InstanceID, did chat, plain, kept []word
 		s, got := t.parts[id][number], found[number]
 		want, known := did.Replies[number]
 		failed := got.Plain == 0 && (got.Kept == nil || slices.ContainsFunc(s.beats, func(beat []int) bool { return slices.Equal(beat, got.Kept) }))
+		if failed && did.unclear[number] && !answered[want.Attempt] {
+			want = reply{}
+		}
 		switch {
 		case want.Attempt != 0 && !got.sameWords(want):
 			return 0, fmt.Errorf("part %d has succeeded with %+v", number, want)

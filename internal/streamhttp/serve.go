@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
@@ -37,6 +38,8 @@ type Read struct {
 type Stream struct {
 	// After and Final are the parameters of the request with these names.
 	After, Final string
+	// AwaitStart is how long a reader without a cursor waits for an instance that does not exist.
+	AwaitStart time.Duration
 	// Items yields items until its context ends. An error ends them.
 	Items func(context.Context, Read) iter.Seq2[history.StreamItem, error]
 	// Status reads the status of the instance after its last item.
@@ -114,7 +117,18 @@ func (s Stream) send(ctx context.Context, out *sender, read Read, headersOnly bo
 		out.write("")
 		return nil
 	}
-	if err := sendItems(false); err != nil || headersOnly {
+	deadline := time.Now().Add(s.AwaitStart)
+	err := sendItems(false)
+	for pause := 25 * time.Millisecond; err != nil && read.After == "" && time.Now().Before(deadline) && s.Explain(err).Status == http.StatusNotFound; pause *= 2 {
+		pause = min(pause, 500*time.Millisecond, time.Until(deadline))
+		select {
+		case <-time.After(pause):
+			err = sendItems(false)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	if err != nil || headersOnly {
 		return err
 	}
 	var end struct {

@@ -55,9 +55,6 @@ type attempt struct {
 	scheduled *history.TaskScheduled
 	// waitingBytes is what it has taken from the node's pool while it is queued.
 	waitingBytes int64
-	// neverDispatched is set while no attempt of the activity was dispatched, so none can
-	// have saved progress.
-	neverDispatched bool
 	// ticket is its place among those that wait; zero: it has none yet.
 	ticket ticket
 	// turn is the turn of its fairness key in which it has left its queue; zero: it has not waited.
@@ -95,7 +92,7 @@ const (
 // schedule takes a new activity. It is dispatched once its row is committed.
 func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
-	a.scheduled, a.neverDispatched = task.Scheduled, true
+	a.scheduled = task.Scheduled
 	if ac.handsOver() && ac.needsNote(a) {
 		partition.RecordWaits(&ac.state, in.addr, task.ID, a.row, ac.epoch, true)
 	}
@@ -233,7 +230,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		Progress: scheduled.Progress,
 		Unread:   strings.HasPrefix(a.row.LastFailure, history.FailureNoKey), // it begins with the type
 	}
-	if !a.neverDispatched && a.row.Progress {
+	if a.row.Progress {
 		if task.Progress, err = partition.ReadProgress(&ac.state, a.instance.addr, a.id.TaskID); err != nil {
 			ac.broken = err
 			return false
@@ -250,7 +247,7 @@ func (ac *activities) tryDispatch(a *attempt) bool {
 		ac.readInVain(a, &task)
 		return false
 	}
-	a.neverDispatched, a.refused = false, false
+	a.refused = false
 	ac.unnoted.remove(taskRef{a.instance.ref, a.id.TaskID})
 	ac.setState(a, attemptRunning)
 	a.scheduled = nil // it may be large, and is rarely needed again

@@ -63,6 +63,7 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	if p := in.record.Place; p != nil {
 		p.Age = r.QueueAge
 	}
+	r.fork.Dated = ep.cfg.atLevel(history.EffectsLevel)
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
 		return err

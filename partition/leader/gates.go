@@ -124,9 +124,9 @@ func (ac *activities) gateOf(key gateKey) *gate {
 
 // noteDeclared keeps the rates of the newest activity. It reports whether they have changed.
 func (g *gate) noteDeclared(row *partition.Activity) (changed bool) {
-	if row.First.After(g.declared) {
+	if at := row.DeclaredAt(); at.After(g.declared) {
 		rates := limiterUseOf(row).Rates
-		changed, g.rates, g.declared = rates != g.rates, rates, row.First
+		changed, g.rates, g.declared = rates != g.rates, rates, at
 	}
 	return changed
 }

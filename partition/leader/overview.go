@@ -39,9 +39,19 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 		}
 		return nil
 	}
+	dispatched := func(addr partition.Address, taskID int32, a *partition.Activity) bool {
+		_, found := rd.attempts.find(AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: taskID})
+		return found
+	}
+	held := func(addr partition.Address, taskID int32, a *partition.Activity) *history.LimiterWait {
+		var c history.Cause
+		if rd.describePermit(req.Hub, &c, a); c.Limiter == nil || c.Limiter.Hold == nil || dispatched(addr, taskID, a) {
+			return nil
+		}
+		return c.Limiter
+	}
 	noRoom := func(addr partition.Address, taskID int32, a *partition.Activity) error {
-		_, dispatched := rd.attempts.find(AttemptID{Partition: addr.Partition, Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: taskID})
-		if err := obstacle(a); !dispatched && !errors.Is(err, ErrLimited) { // a limit is what somebody has asked for
+		if err := obstacle(a); !dispatched(addr, taskID, a) && !errors.Is(err, ErrLimited) { // a limit is what somebody has asked for
 			return err
 		}
 		return nil
@@ -51,7 +61,7 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 		if open, err = countOpen(s, rd.cfg.Partition, req.Hub); err != nil {
 			return err
 		}
-		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), Paused: rd.paused(), Frozen: rd.inFreeze.Load(), NoNode: noNode, NoRoom: noRoom})
+		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), Paused: rd.paused(), Frozen: rd.inFreeze.Load(), NoNode: noNode, NoRoom: noRoom, Held: held})
 		return err
 	})
 	if err == nil {

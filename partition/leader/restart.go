@@ -65,3 +65,10 @@ func (r *StartRequest) restart(rec *partition.Record, started *history.Execution
 		r.Timeout = max(started.Deadline.Sub(later(created, started.ScheduledStart)), time.Nanosecond)
 	}
 }
+
+// noteRestart tells a new run which ones came before it, if the start is a restart.
+func (r *StartRequest) noteRestart(l *loop, in *loadedInstance) {
+	if old := in.replaced; old != nil && r.Replaces != "" && l.cfg.atLevel(history.EffectsLevel) {
+		in.record.Restarts = history.RestartedRun{First: old.StartedAs(), Last: old.Execution, Created: old.Created}.After(old.Restarts)
+	}
+}

@@ -81,7 +81,11 @@ func (r *result) handle(l *loop) error {
 // finishAttempt is like finish for an outcome that is the attempt's own. So a success keeps what it has written.
 func (ac *activities) finishAttempt(a *attempt, m *message) error {
 	if _, ok := m.Event.Body.(*history.TaskCompleted); ok && a.row.HasWriter() {
-		m.Succeeded = new(a.id.Fence)
+		if ac.cfg.atLevel(history.EffectsLevel) {
+			m.Event.Extra = a.row.ResultNote(a.id.Fence)
+		} else {
+			m.Succeeded = new(a.id.Fence)
+		}
 	}
 	if err := ac.finish(a, m); err != nil || a.instance.record.Streams.Open <= partition.MaxOpenWriters {
 		return err

@@ -128,6 +128,7 @@ func (r *StartRequest) do(l *loop, q *request, in *loadedInstance) error {
 		started.Deadline = later(l.now, r.ScheduledStart).Add(r.Timeout)
 	}
 	l.instances.create(in, started)
+	r.noteRestart(l, in)
 	m := l.answers.newMessage(q, started)
 	if r.ScheduledStart.After(l.now) {
 		return l.episodes.scheduleStart(in, m)

@@ -46,6 +46,8 @@ type Instance struct {
 	Untaken []history.Untaken `msgpack:",omitempty"`
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
 	Parked string `msgpack:",omitempty"`
+	// Restarts are the runs that restarts have replaced.
+	Restarts []history.RestartedRun `msgpack:",omitempty"`
 	// Deadline is when the orchestration is canceled if it has not ended. Zero: never.
 	Deadline time.Time `msgpack:",omitempty"`
 	// CancelRequested is when a client or another instance asked the orchestration to end, for
@@ -165,7 +167,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Ref: ref, Execution: rec.Execution, Name: rec.Name, Version: rec.Version, Status: rec.ShownStatus(),
 		Created: rec.Created, Updated: rec.Updated, Completed: rec.Completed, ScheduledStart: rec.ScheduledStart,
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
-		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga,
+		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
 	}
 }

@@ -259,3 +259,37 @@ func TestTerminateTreeRepeatedAfterARestart(t *testing.T) {
 		})
 	}
 }
+
+func TestTerminateTreeAfterRestarts(t *testing.T) {
+	for _, restarts := range []int{1, 10} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			w.bind = func(r *reprise.Registry, node string) {
+				bindAncestor(r, node)
+				renewing := reprise.NewOrchestrator[int, int]("renewing")
+				reprise.Bind(r, renewing, func(o *reprise.Orchestration, _ int) (int, error) {
+					ancestor.Start(o, kin{})
+					if err := o.Sleep(2 * time.Second); err != nil {
+						return 0, err
+					}
+					return 0, renewing.ContinueAsNew(o, 0)
+				})
+			}
+			a := w.start("a", 1)
+			w.ready()
+			w.found("root", kin{Children: kids("unrelated"), Ends: true})
+			w.mustStart(startOf("renewing", "root", 0))
+			for i := range restarts {
+				err := a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: refOf("root")})
+				if err == nil {
+					_, err = a.Restart(w.within(time.Minute), cluster.RestartRequest{Instance: refOf("root"), As: "root", Execution: history.ExecutionID(fmt.Sprint("again", i))})
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(3 * time.Second) // of simulated time, until it has continued as new
+			}
+			w.terminateTree("root")
+			w.expectListed(stillOpen, "unrelated")
+		})
+	}
+}

@@ -1,0 +1,71 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// refusedByRates begins the name of the patch that records a call which the rates of its limiter do not allow. The
+// reason follows.
+const refusedByRates = "reprise.refused-by-rates: "
+
+// CheckRates returns why an activity must not be scheduled, or nil. problem is the answer by the present rates of its
+// limiter; use is nil if it has none. Rates may change with each release, so a replay gives the recorded answer.
+func (h *Handle) CheckRates(activity string, use *history.LimiterUse, problem error) error {
+	x := h.x
+	if x.replay.active {
+		return h.recordedRefusal(use, problem)
+	}
+	if problem == nil || x.level < history.EffectsLevel || x.unwinding {
+		return problem
+	}
+	if use.Rates.Validate() == nil && x.hasKeptResult(activity) {
+		return nil
+	}
+	h.checkUse("start something")
+	reason := history.Shorten(problem.Error(), 500)
+	h.decide(&history.PatchApplied{Patch: refusedByRates + reason})
+	return errors.New(reason)
+}
+
+func (h *Handle) recordedRefusal(use *history.LimiterUse, problem error) error {
+	for i, e := range h.x.replay.recorded[h.x.replay.cursor:] {
+		switch b := e.Body.(type) {
+		case *history.PatchApplied:
+			if reason, ok := strings.CutPrefix(b.Patch, refusedByRates); ok && i == 0 && !h.x.unwinding {
+				h.checkUse("start something")
+				h.decide(b)
+				return errors.New(reason)
+			}
+			if problem != nil {
+				continue
+			}
+		case *history.TaskScheduled:
+			// Release 0.4 recorded no refusals, so this may be a later, cheaper call. It has the rates of that time.
+			if problem != nil && b.Options != nil && allowed(b.Options.Limiter, use) {
+				return nil
+			}
+		}
+		break
+	}
+	return problem
+}
+
+// allowed reports whether a use was possible when another one, which may be nil, was recorded.
+func allowed(recorded, use *history.LimiterUse) bool {
+	if recorded == nil || recorded.Limiter != use.Limiter {
+		return false
+	}
+	units := recorded.Rates.Units.Amount
+	return units == 0 || use.Cost <= max(units, recorded.Cost)
+}
+
+// hasKeptResult reports whether the next call of an activity may be one that has finished before a rewind.
+func (x *Execution) hasKeptResult(activity string) bool {
+	intent, _ := history.IntentOf(&history.TaskScheduled{Name: activity})
+	group := x.kept.groups[intent.Group()]
+	return group != nil && slices.ContainsFunc(group.all, func(d *keptDecision) bool { return d.Done && !d.repeated })
+}

@@ -1,0 +1,195 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+func succeeds(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantSpoken reads the stream to its end, with and without retractions.
+func wantSpoken(t *testing.T, c *client.Client, want string) {
+	t.Helper()
+	for _, opts := range [][]client.ReadOption{{client.FinalOnly()}, nil} {
+		var items []client.Item[string]
+		for item, err := range client.Read(t.Context(), c, "talk", spoken, opts...) {
+			succeeds(t, err)
+			items = item.Apply(items)
+		}
+		var got strings.Builder
+		for _, item := range items {
+			got.WriteString(item.Value)
+		}
+		if got.String() != want {
+			t.Fatalf("the stream has %.50q, want %.50q", got.String(), want)
+		}
+	}
+}
+
+// The result comes after two seconds, and waits in the inbox through a crash.
+func TestItemsAreFinalOnlyIfTheCodeGetsTheResult(t *testing.T) {
+	type speech = reprise.Future[reprise.None]
+	within := func(d time.Duration) func(*reprise.Orchestration, speech) error {
+		return func(o *reprise.Orchestration, f speech) error {
+			if _, err := reprise.WithTimeout(o, d, f); err != nil {
+				return errors.Join(spoken.Publish(o, "fallback."), o.Sleep(time.Second))
+			}
+			return nil
+		}
+	}
+	for name, c := range map[string]struct {
+		code func(*reprise.Orchestration, speech) error
+		want string
+	}{
+		"in time":    {within(3 * time.Second), "slow."},
+		"too late":   {within(time.Second), "fallback."},
+		"ended":      {func(o *reprise.Orchestration, _ speech) error { return o.Sleep(time.Second) }, ""},
+		"terminated": {within(time.Hour), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r, ctx := reprise.NewRegistry(), t.Context()
+				reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) error {
+					time.Sleep(1500 * time.Millisecond) // simulated
+					return sayAll(ctx, spoken, "slow.")
+				}))
+				reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error { return c.code(o, speak.Start(o, in)) }))
+				s := start(t, r)
+				_, err := client.Run(ctx, s.Client(), speaking, reprise.None{}, client.WithID("talk"))
+				time.Sleep(500 * time.Millisecond) // simulated; the activity begins
+				succeeds(t, err, s.Client().Suspend(ctx, "talk", ""))
+				time.Sleep(4 * time.Second) // simulated; the timer and the result arrive
+				if s.Crash(); name == "terminated" {
+					succeeds(t, s.Client().Terminate(ctx, "talk", nil))
+				} else {
+					succeeds(t, s.Client().Resume(ctx, "talk", ""))
+				}
+				wantSpoken(t, s.Client(), c.want)
+			})
+		})
+	}
+}
+
+// The code fails before it reaches a result. It then fails once more, so that a second rewind returns that result, too.
+func TestRewindAppendsRetractedItemsOnce(t *testing.T) {
+	for _, size := range []int{1, 250 << 10} {
+		bothWays(t, func(t *testing.T, start starter) {
+			const items = 17
+			r, ctx := reprise.NewRegistry(), t.Context()
+			sibling := bindFailsOnce(r)
+			var runs atomic.Int32
+			reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) (err error) {
+				runs.Add(1)
+				time.Sleep(2 * time.Second) // simulated; the sibling fails first
+				for range items {
+					err = errors.Join(err, spoken.Write(ctx, strings.Repeat("x", size)))
+				}
+				return err
+			}))
+			reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error {
+				speech, other := speak.Start(o, in), sibling.Start(o, in)
+				reprise.Select(o, speech, other)
+				return errStutter
+			}))
+			c := start(t, r).Client()
+			defer time.Sleep(2 * time.Second) // simulated; canceled attempts return
+			_, err := client.Run(ctx, c, speaking, reprise.None{}, client.WithID("talk"))
+			time.Sleep(500 * time.Millisecond) // simulated; the activities begin
+			succeeds(t, err, c.Suspend(ctx, "talk", ""))
+			time.Sleep(4 * time.Second) // simulated; both outcomes arrive
+			succeeds(t, c.Resume(ctx, "talk", ""))
+			wantSpoken(t, c, "")
+			if size > 1 {
+				if err := c.Rewind(ctx, "talk", ""); err == nil || !strings.Contains(err.Error(), "--allow-repeats") {
+					t.Fatalf("got %v", err)
+				}
+				succeeds(t, c.RewindWith(ctx, "talk", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
+				if wantSpoken(t, c, ""); runs.Load() != 2 {
+					t.Errorf("%d runs", runs.Load())
+				}
+				return
+			}
+			for range 2 {
+				succeeds(t, c.Rewind(ctx, "talk", ""))
+				if wantSpoken(t, c, strings.Repeat("x", items)); runs.Load() != 1 {
+					t.Errorf("%d runs", runs.Load())
+				}
+			}
+		})
+	}
+}
+
+// Each attempt writes one digit, and each run has two attempts.
+func TestRewoundActivityGoesOnFromItsProgress(t *testing.T) {
+	twice := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Second, c.Attempt%2 == 1 })
+	for name, retries := range map[string]reprise.Retries{"policy": reprise.Retry(2, time.Second), "handler": twice} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry()
+				reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) error {
+					done, err := reprise.Progress[int](ctx)
+					if err = errors.Join(err, spoken.KeepAtHeartbeats().Write(ctx, fmt.Sprint(done))); done == 5 {
+						return err
+					}
+					return errors.Join(err, reprise.Heartbeat(ctx, done+1), spoken.KeepAtHeartbeats().Write(ctx, "x"), errStutter)
+				}))
+				reprise.Bind(r, speaking, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+					return speak.Call(o, in, retries)
+				})
+				c := start(t, r).Client()
+				_, _, err := listen(t, c)
+				for i := 0; err != nil && i < 4; i++ {
+					succeeds(t, c.Rewind(t.Context(), "talk", ""))
+					in, failed := c.Wait(t.Context(), "talk")
+					err = errors.Join(failed, c.Outcome(in))
+				}
+				wantSpoken(t, c, "012345")
+			})
+		})
+	}
+}
+
+// The activity begins after the failure to which the rewind goes back, and still runs at the end.
+func TestProgressFindsAnActivityThatIsStartedAgain(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		sibling := bindFailsOnce(r)
+		reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) error {
+			done, err := reprise.Progress[int](ctx)
+			if done > 0 {
+				return sayAll(ctx, spoken, "345")
+			}
+			err = errors.Join(err, sayAll(ctx, spoken.KeepAtHeartbeats(), "012"), reprise.Heartbeat(ctx, 3))
+			<-ctx.Done()
+			return err
+		}))
+		reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error {
+			_, err := sibling.Call(o, in)
+			if err == nil {
+				err = o.Sleep(time.Second) // the activity gets another ID
+			}
+			speak.Start(o, in)
+			return errors.Join(err, o.Sleep(5*time.Second), o.Sleep(time.Second))
+		}))
+		c := start(t, r).Client()
+		if _, left, err := listen(t, c); left != "012" || err == nil {
+			t.Fatalf("got %q, %v", left, err)
+		}
+		succeeds(t, c.Rewind(t.Context(), "talk", ""))
+		wantSpoken(t, c, "012345")
+	})
+}
