@@ -41,6 +41,9 @@ func TestRowsWaitForTheUpgrade(t *testing.T) {
 	if receiptLevel != layout.RolloutLevel {
 		t.Fatalf("receipts come with format level %d, not %d", layout.RolloutLevel, receiptLevel)
 	}
+	if sendLevel != layout.EffectsLevel {
+		t.Fatalf("the operation send comes with format level %d, not %d", layout.EffectsLevel, sendLevel)
+	}
 	onDialects(t, func(t *testing.T, dialect Dialect) {
 		d, ctx := newDatabase(t, dialect), t.Context()
 		config := cluster.Config{DataDir: t.TempDir(), FormatLevel: receiptLevel - 1, UpgradeAfter: -1}

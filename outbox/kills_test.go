@@ -73,7 +73,7 @@ func TestRelayProcessesAreKilled(t *testing.T) {
 		}
 		copies.Wait()
 		w.stop()
-		r.after(time.Duration(started.Add(1)) * claimTime)
+		r.after(time.Hour)
 		r.relay()
 		w.check()
 	})
@@ -164,7 +164,8 @@ func relayMain(config string) error {
 	if err != nil {
 		return err
 	}
-	box.now = func() time.Time { return time.Now().Add(p.Ahead) }
+	began := time.Now() // the clock runs fast, to outlast the claims of later relays
+	box.now = func() time.Time { return began.Add(p.Ahead + 30*time.Since(began)) }
 	box.Relay(ctx)
 	return ctx.Err()
 }
@@ -224,7 +225,7 @@ func sentenceID(n int) history.InstanceID { return history.InstanceID(fmt.Sprint
 // transaction calls meanwhile when it has written its rows.
 func (w *writer) transaction(n int, meanwhile func() error) error {
 	ctx, undo := context.Background(), errors.New("undo")
-	err := w.box.inTransaction(ctx, func(tx *sql.Tx) error {
+	err := w.box.inTransaction(ctx, nil, func(tx *sql.Tx) error {
 		_, err := Run(ctx, w.box, tx, sentence, "", client.WithID(sentenceID(n)))
 		for _, text := range strings.Split("ab.", "") {
 			err = errors.Join(err, Raise(ctx, w.box, tx, sentenceID(n), word, text))

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,12 @@ import (
 // the same result and does not call do, even in the same attempt. So in a loop, put the item's ID into the name.
 // Such a call is logged, and counted in [RepeatedSteps]. [WithStrictSteps] makes it an error.
 func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (T, error)) (T, error) {
+	return OnceWith(ctx, b, step, nil, do)
+}
+
+// OnceWith is like [Once], with options for the transaction. If PostgreSQL cannot serialize the commit or a statement
+// of the outbox, both begin again, a few times. An error of do is returned, and the activity's retries apply.
+func OnceWith[T any](ctx context.Context, b *Outbox, step string, opts *sql.TxOptions, do func(*sql.Tx) (T, error)) (T, error) {
 	var none T
 	key, what := reprise.Attempt(ctx).Key, fmt.Sprintf("result of step %q", step)
 	if key == "" {
@@ -35,6 +42,9 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 	}
 	if step == "" || len(step) > history.MaxNameBytes || asText(step) != step {
 		return none, reprise.NonRetryable(fmt.Errorf("outbox: the name of step %q must be text of 1 to %d bytes", step, history.MaxNameBytes))
+	}
+	if opts != nil && opts.ReadOnly {
+		return none, reprise.NonRetryable(fmt.Errorf("outbox: step %q: a read-only transaction cannot store the result", step))
 	}
 	var stored []byte
 	var result T
@@ -54,12 +64,10 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 		if found = n == 0; found {
 			return tx.QueryRowContext(ctx, b.sql(`SELECT result FROM {results} WHERE activity = $1 AND step = $2`), key, step).Scan(&stored)
 		}
-		forgetInnerSteps := attemptmarks.Savepoint(ctx)
 		if result, failure = do(tx); failure != nil {
 			return failure
 		}
 		if stored, unencoded = reprise.EncodePayload(codec, what, result); unencoded != nil {
-			forgetInnerSteps() // do may run again, with the calls of Once in it
 			return unencoded
 		}
 		_, err = tx.ExecContext(ctx, b.sql(`UPDATE {results} SET result = $1 WHERE activity = $2 AND step = $3`), stored, key, step)
@@ -72,10 +80,22 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 				return unencoded
 			}
 		}
-		if err := b.inTransaction(ctx, change); failure == nil {
-			return err
+		for conflicts := 0; ; conflicts++ {
+			committing = false
+			forgetInnerSteps := attemptmarks.Savepoint(ctx)
+			err := b.inTransaction(ctx, opts, change)
+			if failure != nil {
+				return nil // an error of do never waits
+			}
+			again := sqlState(err) == serialization && conflicts < maxConflicts
+			if again || unencoded != nil {
+				forgetInnerSteps() // do may run again, with the calls of Once in it
+			}
+			if !again {
+				return err
+			}
+			rest(ctx, rand.N(time.Millisecond<<conflicts))
 		}
-		return nil // an error of do never waits
 	})
 	switch {
 	case failure != nil:
@@ -95,12 +115,23 @@ func Once[T any](ctx context.Context, b *Outbox, step string, do func(*sql.Tx) (
 	return result, nil
 }
 
-// isRefusal reports whether the database has answered that it does not commit.
-func (b *Outbox) isRefusal(err error) bool {
+// maxConflicts is how often [Once] begins again.
+const maxConflicts = 10
+
+// Error codes of PostgreSQL.
+const constraints, serialization, deadlock = "23", "40001", "40P01"
+
+func sqlState(err error) string {
 	var postgres interface{ SQLState() string }
 	if errors.As(err, &postgres) {
-		const constraints, serialization, deadlock = "23", "40001", "40P01"
-		state := postgres.SQLState()
+		return postgres.SQLState()
+	}
+	return ""
+}
+
+// isRefusal reports whether the database has answered that it does not commit.
+func (b *Outbox) isRefusal(err error) bool {
+	if state := sqlState(err); state != "" {
 		return strings.HasPrefix(state, constraints) || state == serialization || state == deadlock
 	}
 	const busy, constraint = 5, 19
@@ -145,15 +176,15 @@ func (b *Outbox) noteStep(ctx context.Context, step string) error {
 func (b *Outbox) ForgetResults(ctx context.Context, before time.Time) (deleted int64, _ error) {
 	for {
 		n, err := b.exec(ctx, `DELETE FROM {results} WHERE (activity, step) IN
-			(SELECT activity, step FROM {results} WHERE created < $1 LIMIT $2)`, before.UnixMilli(), forgottenAtOnce)
+			(SELECT activity, step FROM {results} WHERE created < $1 LIMIT $2)`, before.UnixMilli(), changedAtOnce)
 		if deleted += n; err != nil {
 			return deleted, fmt.Errorf("outbox: forget results: %w", err)
 		}
-		if n < forgottenAtOnce {
+		if n < changedAtOnce {
 			return deleted, nil
 		}
 	}
 }
 
-// forgottenAtOnce keeps each deletion short, because SQLite lets nobody else write meanwhile.
-const forgottenAtOnce = 1000
+// changedAtOnce keeps each statement short, because SQLite lets nobody else write meanwhile.
+const changedAtOnce = 1000

@@ -39,6 +39,20 @@ func TestOnceWithARepeatedStep(t *testing.T) {
 	})
 }
 
+func TestOnceWithOptions(t *testing.T) {
+	r, ctx := newRig(t, PostgreSQL), reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{Key: "k"})
+	isolation := func(tx *sql.Tx) (level string, err error) {
+		err = tx.QueryRow(`SHOW transaction_isolation`).Scan(&level)
+		return level, err
+	}
+	if _, err := OnceWith(ctx, r.box, "s", &sql.TxOptions{ReadOnly: true}, isolation); !reprise.IsNonRetryable(err) {
+		t.Errorf("a read-only transaction gives %v", err)
+	}
+	if got, err := OnceWith(ctx, r.box, "s", &sql.TxOptions{Isolation: sql.LevelRepeatableRead}, isolation); got != "repeatable read" {
+		t.Errorf("the isolation is %q, %v", got, err)
+	}
+}
+
 // deafConnector makes connections that lose the answer to a successful commit.
 type deafConnector struct {
 	inner  driver.Driver

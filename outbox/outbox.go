@@ -2,7 +2,6 @@ package outbox
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -30,15 +29,18 @@ type Outbox struct {
 	strictSteps bool
 	// These are the constants of the same names, except in tests.
 	firstTimeout, statementTimeout time.Duration
-	// upgraded is set when the cluster is known to take requests with receipts.
-	upgraded atomic.Bool
+	// level is a format level that the cluster is known to have reached.
+	level atomic.Int64
+	// turn has a value while a relay uses the database. It also protects nextWrite.
+	turn      chan struct{}
+	nextWrite time.Time
 }
 
 // Option configures an [Outbox].
 type Option func(*Outbox)
 
 // WithTable sets the name of the table. The default is reprise_outbox. The table of [Once] has the same name
-// followed by _results. Each cluster needs a table of its own.
+// followed by _results. Each cluster needs a table of its own. The name may begin with a schema, as in "shop.outbox".
 func WithTable(name string) Option { return func(b *Outbox) { b.table = name } }
 
 // WithLogger sets where the relay reports errors and refused rows, and [Once] repeated steps. The default is [slog.Default].
@@ -52,6 +54,7 @@ func WithPollInterval(d time.Duration) Option { return func(b *Outbox) { b.poll 
 func New(db *sql.DB, dialect Dialect, c *client.Client, opts ...Option) (*Outbox, error) {
 	b := &Outbox{db: db, dialect: dialect, client: c, table: "reprise_outbox", log: slog.Default(), poll: time.Second, now: time.Now, wake: make(chan struct{}, 1)}
 	b.firstTimeout, b.statementTimeout = firstTimeout, statementTimeout
+	b.turn = make(chan struct{}, 1)
 	for _, opt := range opts {
 		opt(b)
 	}
@@ -61,7 +64,7 @@ func New(db *sql.DB, dialect Dialect, c *client.Client, opts ...Option) (*Outbox
 	case dialect != PostgreSQL && dialect != SQLite:
 		return nil, fmt.Errorf("outbox: unknown dialect %q; use outbox.PostgreSQL or outbox.SQLite", dialect)
 	case !tableName.MatchString(b.table):
-		return nil, fmt.Errorf("outbox: the table name %q is not valid; use at most 48 lower-case letters, digits and underscores, and no digit first", b.table)
+		return nil, fmt.Errorf("outbox: the table name %q is not valid; use at most 48 lower-case letters, digits and underscores, and no digit first; a schema and a dot may come before it", b.table)
 	case b.poll <= 0:
 		return nil, fmt.Errorf("outbox: the poll interval is %v; it must be positive", b.poll)
 	}
@@ -94,6 +97,19 @@ func Run[In, Out any](ctx context.Context, b *Outbox, tx Tx, d reprise.Orchestra
 	return p.Instance, nil
 }
 
+// RunAndRaise raises an event if the transaction commits, and starts the run if there is none; see
+// [client.RunAndRaise]. It returns the ID of the instance.
+func RunAndRaise[In, Out, T any](ctx context.Context, b *Outbox, tx Tx, d reprise.Orchestrator[In, Out], input In, e reprise.Event[T], data T, opts ...client.StartOption) (history.InstanceID, error) {
+	p, err := client.PrepareRunAndRaise(ctx, b.client, d, input, e, data, opts...)
+	if err == nil {
+		err = b.Add(ctx, tx, p)
+	}
+	if err != nil {
+		return "", err
+	}
+	return p.Instance, nil
+}
+
 // Raise raises an event if the transaction commits; see [client.Raise].
 func Raise[T any](ctx context.Context, b *Outbox, tx Tx, id history.InstanceID, e reprise.Event[T], data T, opts ...client.RaiseOption) error {
 	p, err := client.PrepareRaise(ctx, b.client, id, e, data, opts...)
@@ -117,16 +133,35 @@ func (b *Outbox) Add(ctx context.Context, tx Tx, p client.Prepared) error {
 	if len(p.Message) == 0 {
 		return fmt.Errorf("outbox: %w: the request was not prepared", client.ErrInvalid)
 	}
-	if _, pool := tx.(*sql.DB); pool {
-		return fmt.Errorf("outbox: %w: a *sql.DB is no transaction, so no rollback could undo the request; pass the *sql.Tx", client.ErrInvalid)
+	if tx == nil || isPool(tx) {
+		return fmt.Errorf("outbox: %w: a %T is no transaction, so no rollback could undo the request; pass the *sql.Tx", client.ErrInvalid, tx)
 	}
-	_, err := tx.ExecContext(ctx, b.sql(`INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message)
-		VALUES ($1, $2, $3, $4, $5, $6, $7)`),
-		rand.Text(), b.now().UnixMilli(), p.Operation, string(p.TaskHub), string(p.Instance), asText(p.Name), p.Message)
+	now, due := b.now(), int64(0)
+	receipt, hasLane := newReceipt(p)
+	if hasLane || p.Operation == send {
+		due = now.Add(firstReserve).UnixMilli()
+	}
+	_, err := tx.ExecContext(ctx, b.sql(`INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message, due)
+		VALUES ($1, $2, $3, $4, $5, $6, $7, $8)`),
+		receipt, now.UnixMilli(), p.Operation, string(p.TaskHub), string(p.Instance), asText(p.Name), p.Message, due)
 	if err != nil {
 		return fmt.Errorf("outbox: write %s %q for %q: %w", p.Operation, p.Name, p.Instance, err)
 	}
 	return nil
+}
+
+// isPool reports whether tx has the methods of a pool, as a type has that wraps a *[sql.DB].
+func isPool(tx Tx) bool {
+	type beginner interface {
+		BeginTx(context.Context, *sql.TxOptions) (*sql.Tx, error)
+	}
+	switch tx.(type) {
+	case driver.Tx, interface{ Raw(func(any) error) error }: // on a *sql.Conn, a statement can begin a transaction
+		return false
+	case beginner, interface{ SetMaxOpenConns(int) }, interface{ Stats() sql.DBStats }:
+		return true
+	}
+	return false
 }
 
 // Wake makes the relay of this process look for rows now. Call it after a commit to save the poll interval.

@@ -31,7 +31,7 @@ func TestOnlyCommitsTakeEffect(t *testing.T) {
 			_, err := Run(ctx, r.box, tx, waiter, "", client.WithID(id))
 			return errors.Join(err, Raise(ctx, r.box, tx, id, word, "hello"), Signal(ctx, r.box, tx, journal.Key("a"), note, n))
 		}
-		if err := r.box.inTransaction(ctx, func(tx *sql.Tx) error { r.must(write(tx, "undone", 1)); return undo }); err != undo {
+		if err := r.box.inTransaction(ctx, nil, func(tx *sql.Tx) error { r.must(write(tx, "undone", 1)); return undo }); err != undo {
 			r.Fatal(err)
 		}
 		r.commit(func(tx *sql.Tx) error { return write(tx, "it's $1", 2) })
@@ -45,6 +45,35 @@ func TestOnlyCommitsTakeEffect(t *testing.T) {
 		if got := r.noted("a"); !slices.Equal(got, []int{2}) {
 			r.Errorf("the entity has %v", got)
 		}
+	})
+}
+
+func TestRunAndRaise(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		ctx, queue := r.Context(), client.InQueue(reprise.NewQueue("runs", reprise.PerKey(1)), "acme")
+		say := func(text string) {
+			_, err := RunAndRaise(ctx, r.box, r.alone(), sentence, ">", word, text, client.WithID("s"), queue)
+			r.must(err)
+		}
+		r.after(-time.Hour)
+		say("a")
+		say("b")
+		say(".")
+		if name, key := r.sendAndDie(1).request.Queue(); name != "runs" || key != "acme" {
+			r.Errorf("the queue is %q, and the key %q", name, key)
+		}
+		r.claim(2)
+		_, err := r.box.exec(ctx, `UPDATE {rows} SET refused = 1 WHERE id = 2`) // as a relay of release 0.4 does
+		r.after(0)
+		r.must(errors.Join(err, r.box.keepReserved(ctx)))
+		r.tryDue()
+		if out, err := client.Attach(r.c, sentence, "s").Result(ctx); err != nil || out != ">ab." {
+			r.Errorf("the result is %q, %v", out, err)
+		}
+		say("late")
+		r.tryDue()
+		r.must(r.box.keepReserved(ctx))
+		r.refused("already exists")
 	})
 }
 
@@ -114,8 +143,7 @@ func TestRefusedRowsStayAndBlockNothing(t *testing.T) {
 			_, err := Run(ctx, r.box, tx, waiter, "", client.WithID("w"))
 			return errors.Join(early, err, Signal(ctx, r.box, tx, journal.Key("a"), note, 1), Signal(ctx, r.box, tx, journal.Key("a"), note, 2))
 		})
-		_, err := r.box.claim(ctx, candidate{id: 3}) // only this row is first sent so long ago
-		r.must(err)
+		r.claim(3) // only this row is first sent so long ago
 		r.after(0)
 		r.relay()
 		r.drained()

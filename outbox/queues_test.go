@@ -50,6 +50,26 @@ func TestStartWaitsInItsQueue(t *testing.T) {
 	})
 }
 
+func TestLaterTransactionWins(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		newest := reprise.NewQueue("newest", reprise.PerKey(1), reprise.CancelOldest())
+		keys := []history.InstanceID{"a", "b", "c", "d", "e", "f", "g", "h"}
+		for _, key := range keys {
+			r.startIn(key+"-old", client.InQueue(newest, string(key)))
+			r.startIn(key+"-new", client.InQueue(newest, string(key)))
+		}
+		r.relay()
+		r.relay()
+		r.drained()
+		for _, key := range keys {
+			r.end(key + "-new")
+			if in, err := r.c.Status(r.Context(), key+"-old"); err != nil || in.Status != history.Canceled {
+				r.Errorf("the older run of %s is %v, %v", key, in.Status, err)
+			}
+		}
+	})
+}
+
 func TestQueueRefusesRows(t *testing.T) {
 	onDatabases(t, func(r rig) {
 		ctx, runs := r.Context(), reprise.NewQueue("runs", reprise.PerKey(1), reprise.RefuseWhenFull())
@@ -58,7 +78,7 @@ func TestQueueRefusesRows(t *testing.T) {
 		r.startIn("second", client.InQueue(runs, "acme"))
 		r.must(Raise(ctx, r.box, r.alone(), "second", word, "early"))
 		r.startIn("unknown", client.InQueueNamed("later", "acme"))
-		_, err := r.box.exec(ctx, `UPDATE {rows} SET attempts = $1 WHERE instance = 'unknown'`, noQueueAttempts)
+		_, err := r.box.exec(ctx, `UPDATE {rows} SET due = 0, attempts = $1 WHERE instance = 'unknown'`, noQueueAttempts)
 		r.must(err)
 		r.startIn("other", client.InQueue(runs, "other"))
 		r.relay()

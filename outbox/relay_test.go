@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 )
@@ -52,10 +53,6 @@ func TestOnePassDrainsAnInstance(t *testing.T) {
 		r.must(Raise(t.Context(), r.box, r.alone(), "a", word, ""))
 	}
 	r.intercept(func(context.Context, *client.Call) error { return nil })
-	r.must(r.box.deliverInOrder(t.Context(), candidate{id: 1}, func() bool { return true }))
-	if rows, err := r.box.Waiting(t.Context(), 0, 1000); err != nil || len(rows) != rowsInTurn+1 {
-		t.Fatalf("a crowded relay leaves %d rows, %v", len(rows), err)
-	}
 	r.tryDue()
 	if rows, err := r.box.Waiting(t.Context(), 0, 1000); err != nil || len(rows) > 0 {
 		t.Errorf("an idle relay leaves %d rows, %v", len(rows), err)
@@ -69,10 +66,9 @@ func TestStatementsOfTheRelayEnd(t *testing.T) {
 	held, err := r.box.db.Conn(ctx)
 	r.must(err)
 	defer held.Close()
-	_, passErr := r.box.pass(ctx, untried, nil)
-	_, findErr := r.box.find(ctx, "")
-	_, claimErr := r.box.claim(ctx, candidate{})
-	for i, err := range []error{passErr, findErr, claimErr} {
+	l := r.box.newLine(untried)
+	l.asked = true
+	for i, err := range []error{l.round(ctx), l.write(ctx), r.box.keepReserved(ctx)} {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("statement %d: %v", i, err)
 		}
@@ -100,9 +96,43 @@ func TestStartWaitsForTheDeclaration(t *testing.T) {
 
 func TestPoolIsNoTransaction(t *testing.T) {
 	r := newRig(t, SQLite)
-	if _, err := Run(t.Context(), r.box, r.box.db, echo, ""); !errors.Is(err, client.ErrInvalid) {
-		t.Errorf("a start with the pool: %v", err)
+	type narrow interface {
+		Tx
+		BeginTx(context.Context, *sql.TxOptions) (*sql.Tx, error)
 	}
+	for _, pool := range []Tx{nil, r.box.db, &struct{ *sql.DB }{r.box.db}, struct{ narrow }{r.box.db}} {
+		if _, err := Run(t.Context(), r.box, pool, echo, ""); !errors.Is(err, client.ErrInvalid) {
+			t.Errorf("a start with a %T: %v", pool, err)
+		}
+	}
+	for _, tx := range []Tx{struct{ *sql.Tx }{}, &sql.Conn{}} {
+		if isPool(tx) {
+			t.Errorf("a %T is refused", tx)
+		}
+	}
+}
+
+func TestTableInASchema(t *testing.T) {
+	onDialects(t, func(t *testing.T, dialect Dialect) {
+		plain, d, schema := newRig(t, dialect), newDatabase(t, dialect), "main"
+		if dialect != SQLite {
+			schema = d.Table
+			_, err := plain.box.db.Exec(`CREATE SCHEMA ` + schema)
+			plain.must(err)
+			t.Cleanup(func() {
+				_, err := plain.box.db.Exec(`DROP SCHEMA ` + schema)
+				plain.must(err)
+			})
+		}
+		d.Table = schema + ".box"
+		r, ctx := d.rig(t, plain.c), reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{Key: "k"})
+		_, err := Once(ctx, r.box, "s", func(tx *sql.Tx) (int, error) { return 0, Signal(ctx, r.box, tx, journal.Key("a"), note, 1) })
+		r.must(errors.Join(err, r.box.db.QueryRow(`SELECT step FROM `+schema+`.box_results`).Scan(new(string))))
+		r.tryDue()
+		if got := r.noted("a"); !slices.Equal(got, []int{1}) {
+			t.Errorf("the entity has %v", got)
+		}
+	})
 }
 
 func TestExistingTablesNeedNoPrivilege(t *testing.T) {

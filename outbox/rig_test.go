@@ -28,6 +28,12 @@ import (
 // postgresVariable names a database in which the tests may create tables. .ci/run sets it.
 const postgresVariable = "REPRISE_TEST_POSTGRES"
 
+// bouncerVariable names one behind PgBouncer in transaction mode, whose default isolation is serializable.
+const bouncerVariable = "REPRISE_TEST_PGBOUNCER"
+
+// bounced asks [newDatabase] for that one.
+const bounced Dialect = "pgbouncer"
+
 var (
 	echo     = reprise.NewOrchestrator[string, string]("echo")
 	waiter   = reprise.NewOrchestrator[string, string]("waiter")
@@ -51,7 +57,7 @@ func onDatabases(t *testing.T, test func(rig), opts ...reprise.RegistryOption) {
 }
 
 func onDialects(t *testing.T, test func(*testing.T, Dialect)) {
-	for _, dialect := range []Dialect{SQLite, PostgreSQL} {
+	for _, dialect := range []Dialect{SQLite, PostgreSQL, bounced} {
 		t.Run(string(dialect), func(t *testing.T) { test(t, dialect) })
 	}
 }
@@ -74,11 +80,15 @@ var drivers = map[Dialect]string{PostgreSQL: "pgx", SQLite: "sqlite"}
 
 // newDatabase skips the test if there is no such database.
 func newDatabase(t *testing.T, dialect Dialect) database {
-	d := database{dialect, os.Getenv(postgresVariable), "t" + strings.ToLower(rand.Text())}
+	variable := postgresVariable
+	if dialect == bounced {
+		dialect, variable = PostgreSQL, bouncerVariable
+	}
+	d := database{dialect, os.Getenv(variable), "t" + strings.ToLower(rand.Text())}
 	if dialect == SQLite {
 		d.Source = "file:" + filepath.Join(t.TempDir(), "db") + "?_pragma=busy_timeout(30000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)"
 	} else if d.Source == "" {
-		t.Skip(postgresVariable + " is not set")
+		t.Skip(variable + " is not set") // the server is optional
 	}
 	return d
 }
@@ -166,7 +176,7 @@ func (r rig) must(err error) {
 
 func (r rig) commit(do func(*sql.Tx) error) {
 	r.Helper()
-	r.must(r.box.inTransaction(r.Context(), do))
+	r.must(r.box.inTransaction(r.Context(), nil, do))
 }
 
 // relay runs a relay until the test ends.
@@ -183,12 +193,31 @@ func (r rig) relay() {
 func (r rig) tryDue() {
 	r.Helper()
 	r.box.firstTimeout = attemptTimeout // the machine may be busy
-	_, err := r.box.pass(r.Context(), "TRUE", func(c candidate) { r.must(r.box.deliverInOrder(r.Context(), c, func() bool { return false })) })
-	r.must(err)
+	r.settle(r.box.newLine("TRUE"))
+}
+
+// settle polls once, and returns when the line has nothing left to do.
+func (r rig) settle(l *line) {
+	r.Helper()
+	for l.asked = true; l.hasWork(); l.gather(nil) {
+		r.must(l.round(r.Context()))
+		l.nextSweep = time.Now().Add(time.Hour)
+	}
 }
 
 // alone returns a transaction that commits each statement.
-func (r rig) alone() Tx { return struct{ *sql.DB }{r.box.db} }
+func (r rig) alone() Tx { return struct{ Tx }{r.box.db} }
+
+// claim claims one row.
+func (r rig) claim(id int64) *claimed {
+	r.Helper()
+	var begun []*delivery
+	r.must(r.box.takeTurn(r.Context(), true, func(s session) (err error) {
+		begun, _, err = s.claim([]int64{id}, 1, 1)
+		return err
+	}))
+	return begun[0].rows[0]
+}
 
 // refused returns the refused rows, and fails the test unless their reasons contain these texts.
 func (r rig) refused(reasons ...string) []Row {
@@ -220,8 +249,7 @@ func (r rig) drained() {
 // sendAndDie does what a relay does that is killed before it records the outcome of the oldest row.
 func (r rig) sendAndDie(id int64) *claimed {
 	r.Helper()
-	c, err := r.box.claim(r.Context(), candidate{id: id})
-	r.must(err)
+	c := r.claim(id)
 	r.must(r.c.Deliver(r.Context(), c.request, c.receipt))
 	return c
 }

@@ -17,7 +17,7 @@ var ErrNoRow = errors.New("no such row")
 type Row struct {
 	ID        int64
 	Created   time.Time
-	Operation string // "start", "raise" or "signal"
+	Operation string // "start", "raise", "signal" or "send"; see [client.Prepared]
 	TaskHub   history.TaskHub
 	Instance  history.InstanceID
 	Name      string // of the orchestration, the event or the entity's operation
@@ -40,7 +40,7 @@ func (b *Outbox) list(ctx context.Context, refused int, after int64, limit int) 
 	if limit <= 0 {
 		return nil, fmt.Errorf("outbox: list rows: the limit is %d; it must be positive", limit)
 	}
-	err = b.query(ctx, func(rows *sql.Rows) error {
+	err = session{Outbox: b, ctx: ctx}.query(func(rows *sql.Rows) error {
 		var r Row
 		var created int64
 		err := rows.Scan(&r.ID, &created, &r.Operation, &r.TaskHub, &r.Instance, &r.Name, &r.Attempts, &r.Reason)
@@ -59,7 +59,7 @@ func (b *Outbox) list(ctx context.Context, refused int, after int64, limit int) 
 // was refused as too old, it may have taken effect before, and then does so again. Error: [ErrNoRow].
 func (b *Outbox) Retry(ctx context.Context, id int64) error {
 	// The cluster repeats its refusal unless the time is later than the old one.
-	return b.changeRow(ctx, "retry refused", id, `UPDATE {rows} SET refused = 0, due = 0, attempts = attempts + 1,
+	return b.changeRow(ctx, "retry refused", id, `UPDATE {rows} SET refused = 0, due = `+dueAt("$2")+`, attempts = attempts + 1,
 		sent = CASE WHEN sent >= $2 AND sent < $3 THEN sent + 1 ELSE $2 END WHERE id = $1 AND refused = 1`,
 		b.now().UnixMilli(), b.now().Add(time.Hour).UnixMilli())
 }

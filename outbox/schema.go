@@ -3,7 +3,6 @@ package outbox
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -18,7 +17,7 @@ const (
 	SQLite     Dialect = "sqlite"
 )
 
-var tableName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,47}$`)
+var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,47}$`)
 
 // Times are milliseconds since 1970. An ID is never used again, because a slow relay may still refer to it.
 // The indexes are constraints: CREATE INDEX IF NOT EXISTS would wait for all open transactions, at each start.
@@ -65,7 +64,7 @@ func (b *Outbox) CreateTables(ctx context.Context) error {
 	if b.dialect == PostgreSQL { // there, one of two concurrent creations fails
 		statements = append([]string{`SELECT pg_advisory_xact_lock(hashtext('reprise outbox'))`}, statements...)
 	}
-	err := b.inTransaction(ctx, func(tx *sql.Tx) error {
+	err := b.inTransaction(ctx, nil, func(tx *sql.Tx) error {
 		if b.dialect == PostgreSQL { // there, CREATE needs its privilege even if the table exists
 			var exist bool
 			err := tx.QueryRowContext(ctx, b.sql(`SELECT to_regclass('{rows}') IS NOT NULL AND to_regclass('{results}') IS NOT NULL`)).Scan(&exist)
@@ -88,38 +87,26 @@ func (b *Outbox) CreateTables(ctx context.Context) error {
 
 // sql completes a statement for the tables and the dialect. SQLite takes $1 for a name, and ?1 for a position.
 func (b *Outbox) sql(statement string) string {
-	statement = strings.ReplaceAll(statement, "{rows}", `"`+b.table+`"`)
-	statement = strings.ReplaceAll(statement, "{results}", `"`+b.table+`_results"`)
+	table := strings.Replace(b.table, ".", `"."`, 1)
+	statement = strings.ReplaceAll(statement, "{rows}", `"`+table+`"`)
+	statement = strings.ReplaceAll(statement, "{results}", `"`+table+`_results"`)
 	if b.dialect == SQLite {
 		return strings.ReplaceAll(statement, "$", "?")
 	}
 	return statement
 }
 
-// exec runs a statement in a transaction of its own, and returns how many rows it has changed.
-func (b *Outbox) exec(ctx context.Context, statement string, args ...any) (int64, error) {
-	result, err := b.db.ExecContext(ctx, b.sql(statement), args...)
-	if err != nil {
-		return 0, err
+// either returns the text for the dialect.
+func (b *Outbox) either(postgres, sqlite string) string {
+	if b.dialect == SQLite {
+		return sqlite
 	}
-	return result.RowsAffected()
-}
-
-// query calls scan for each row of a statement. What the statement has changed is committed if there is no error.
-func (b *Outbox) query(ctx context.Context, scan func(*sql.Rows) error, statement string, args ...any) error {
-	rows, err := b.db.QueryContext(ctx, b.sql(statement), args...)
-	if err != nil {
-		return err
-	}
-	for err == nil && rows.Next() {
-		err = scan(rows)
-	}
-	return errors.Join(err, rows.Err(), rows.Close())
+	return postgres
 }
 
 // inTransaction commits what do does, unless that fails or panics.
-func (b *Outbox) inTransaction(ctx context.Context, do func(*sql.Tx) error) error {
-	tx, err := b.db.BeginTx(ctx, nil)
+func (b *Outbox) inTransaction(ctx context.Context, opts *sql.TxOptions, do func(*sql.Tx) error) error {
+	tx, err := b.db.BeginTx(ctx, opts)
 	if err != nil {
 		return fmt.Errorf("begin a transaction: %w", err)
 	}

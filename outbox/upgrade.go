@@ -11,32 +11,33 @@ import (
 const (
 	// receiptLevel is the format level from which a cluster takes requests with receipts.
 	receiptLevel = 5
+	// sendLevel is the same for the operation "send".
+	sendLevel = 6
 	// renewAfter is how long after its first attempt a row that waits for the upgrade gets a new time.
 	renewAfter = 24 * time.Hour
 )
 
 // renew keeps a row from getting too old while it waits for an upgrade of the cluster. A format level never falls. So
-// below [receiptLevel] no attempt has had an effect, and the present one can count as the first.
+// below its level no attempt has had an effect, and the present one can count as the first.
 //
 // The failure alone does not prove that: a proxy may give the same answer as an old node.
-func (b *Outbox) renew(ctx context.Context, c *claimed, failure error) error {
-	now := b.now()
-	if b.upgraded.Load() || !errors.Is(failure, client.ErrRefused) || now.Sub(c.receipt.Sent) < renewAfter {
-		return nil
+func (b *Outbox) renew(ctx context.Context, c *claimed, failure error) {
+	now, needed := b.now(), int64(receiptLevel)
+	if c.request.Operation == send {
+		needed = sendLevel
+	}
+	if b.level.Load() >= needed || !errors.Is(failure, client.ErrRefused) || now.Sub(c.receipt.Sent) < renewAfter {
+		return
 	}
 	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	cluster, err := b.client.Cluster(limited)
 	switch {
-	case err != nil && ctx.Err() == nil:
+	case err == nil && int64(cluster.FormatLevel) < needed:
+		c.receipt.Sent = now
+	case err == nil:
+		b.level.Store(int64(cluster.FormatLevel))
+	case ctx.Err() == nil:
 		b.log.Warn("failed to read the format level of the cluster", "table", b.table, "row", c.id, "error", err)
-		return nil
-	case err != nil:
-		return nil
-	case cluster.FormatLevel >= receiptLevel:
-		b.upgraded.Store(true)
-		return nil
 	}
-	_, err = b.exec(ctx, `UPDATE {rows} SET sent = $1 WHERE id = $2 AND sent < $1 AND refused = 0`, now.UnixMilli(), c.id)
-	return err
 }
