@@ -130,20 +130,25 @@ func (e Event[T]) Await(o *Orchestration) (T, error) { return e.Receive(o).Await
 // does not exist or has ended drops it, and a metric counts that. The error says that the
 // name, the ID or the data is invalid, or that the scope is canceled.
 func (e Event[T]) Send(from Sender, to history.InstanceID, data T) error {
-	what := fmt.Sprintf("event %q", e.name)
-	if err := history.ValidateEventName(e.name); err != nil {
-		return fmt.Errorf("send an event: %w", err)
-	}
-	if err := history.ValidateOrchestrationID(to); err != nil {
-		return fmt.Errorf("send %s: %w", what, err)
-	}
-	input, err := EncodePayload(from.payloads(), "data of "+what, data)
+	sent, err := e.sent(from, to, data)
 	if err != nil {
 		return err
 	}
-	sent := &history.EventSent{Instance: to, Name: e.name, Input: input}
 	compareInput[T](from, sent)
 	return from.sendEvent(sent)
+}
+
+// sent returns the decision to send the event.
+func (e Event[T]) sent(from Sender, to history.InstanceID, data T) (*history.EventSent, error) {
+	what := fmt.Sprintf("event %q", e.name)
+	if err := history.ValidateEventName(e.name); err != nil {
+		return nil, fmt.Errorf("send an event: %w", err)
+	}
+	if err := history.ValidateOrchestrationID(to); err != nil {
+		return nil, fmt.Errorf("send %s: %w", what, err)
+	}
+	input, err := EncodePayload(from.payloads(), "data of "+what, data)
+	return &history.EventSent{Instance: to, Name: e.name, Input: input}, err
 }
 
 // Query declares a query: a question that callers ask an orchestration, and that it

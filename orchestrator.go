@@ -138,31 +138,41 @@ func (d Orchestrator[In, Out]) Call(o *Orchestration, in In, opts ...ChildOption
 // twice. The error says that the input or an option is invalid; [Retry] and [RetryWith] are not
 // allowed.
 func (d Orchestrator[In, Out]) StartDetached(from Sender, in In, opts ...ChildOption) (history.InstanceID, error) {
-	what := fmt.Sprintf("orchestration %q", d.name)
-	options := applyChild(opts)
-	options.version = cmp.Or(options.version, d.version)
-	input, err := d.input(from.payloads(), what, in, options)
+	child, err := d.detached(from, in, applyChild(opts))
 	if err != nil {
 		return "", err
 	}
-	if options.retries.policy != nil || options.retries.handler != nil {
-		return "", fmt.Errorf("start %s: a detached orchestration cannot be retried, because its outcome is not reported", what)
-	}
-	if err := options.checkTellEnd(from); err != nil {
-		return "", fmt.Errorf("start %s: %w", what, err)
-	}
-	child := options.created(d.name, input)
 	compareInput[In](from, child)
 	if err := from.startDetached(child); err != nil {
-		return "", fmt.Errorf("start %s: %w", what, err)
+		return "", fmt.Errorf("start orchestration %q: %w", d.name, err)
 	}
 	return child.Instance, nil
+}
+
+// detached checks a start without a parent, and returns its decision.
+func (d Orchestrator[In, Out]) detached(from Sender, in In, options childOptions) (*history.SubOrchestrationInstanceCreated, error) {
+	what := fmt.Sprintf("orchestration %q", d.name)
+	options.version = cmp.Or(options.version, d.version)
+	input, err := d.input(from.payloads(), what, in, options)
+	if err != nil {
+		return nil, err
+	}
+	if options.retries.policy != nil || options.retries.handler != nil {
+		return nil, fmt.Errorf("start %s: a detached orchestration cannot be retried, because its outcome is not reported", what)
+	}
+	if err := options.checkTellEnd(from); err != nil {
+		return nil, fmt.Errorf("start %s: %w", what, err)
+	}
+	return options.created(d.name, input), nil
 }
 
 // input checks a start and returns its encoded input.
 func (d Orchestrator[In, Out]) input(c Codec, what string, in In, options childOptions) (history.Payload, error) {
 	if err := errors.Join(checkName(d.name), checkVersion(options.version), options.err, options.retries.err); err != nil {
 		return nil, fmt.Errorf("start %s: %w", what, err)
+	}
+	if options.replacesEnded {
+		return nil, fmt.Errorf("start %s: ReplaceEnded is only for StartAndSend", what)
 	}
 	return EncodePayload(c, "input of "+what, in)
 }
@@ -172,7 +182,7 @@ func (d Orchestrator[In, Out]) input(c Codec, what string, in In, options childO
 func (o *Orchestration) Parent() *history.ParentInstance { return o.h.Started().Parent }
 
 // ChildOption sets how an orchestration is started by another one: [ChildID], [ChildTags],
-// [ChildVersion], [InQueue], [Retry], [RetryWith], [TellEnd], [TellEndTo], [Timeout].
+// [ChildVersion], [InQueue], [ReplaceEnded], [Retry], [RetryWith], [TellEnd], [TellEndTo], [Timeout].
 type ChildOption interface{ child(*childOptions) }
 
 type childOptions struct {
@@ -185,7 +195,8 @@ type childOptions struct {
 	queue   *history.QueueEntry
 	err     error
 
-	tellEndOf string // the entity that has the operation tellEnd, if that is known
+	replacesEnded bool
+	tellEndOf     string // the entity that has the operation tellEnd, if that is known
 }
 
 func applyChild(opts []ChildOption) childOptions {

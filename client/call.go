@@ -135,7 +135,7 @@ func (c *Client) repeat(ctx context.Context, what call, try attempt) error {
 	if what.identity {
 		r.id = newID()
 	}
-	r.stamped = c.stamped(ctx, what, r.id, r.since)
+	r.stamped = c.stamped(ctx, what, r.id, c.firstSent(r.since))
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		if err := r.passGate(ctx); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -50,6 +51,18 @@ func (c *Client) check(what call) error {
 		return fmt.Errorf("it has the message ID %q, but only events, updates and signals can have one", *c.messageID)
 	}
 	return history.ValidateMessageID(*c.messageID)
+}
+
+// firstSent returns the time of a request. Only that tells a new call with a message ID from a copy of one that was
+// refused, so it must rise even if the clock does not.
+func (c *Client) firstSent(now time.Time) time.Time {
+	for c.messageID != nil {
+		last := c.nodes.lastSent.Load()
+		if next := max(now.UnixNano(), last+1); c.nodes.lastSent.CompareAndSwap(last, next) {
+			return time.Unix(0, next)
+		}
+	}
+	return now
 }
 
 // wrap returns the request for an event, a signal or an update with the client's message ID, if it has one.

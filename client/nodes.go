@@ -54,6 +54,8 @@ type nodes struct {
 
 	// knowTopLevel is set once all nodes are known to understand [Filter].TopLevel.
 	knowTopLevel atomic.Bool
+	// lastSent is the newest result of [Client.firstSent] for a message ID, in nanoseconds.
+	lastSent atomic.Int64
 	// stale is set if a call failed or a connection was replaced since the routes were requested.
 	stale atomic.Bool
 	gates gates

@@ -62,6 +62,7 @@ const maxFormBytes = 1 << 20
 func act(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visit) error {
 	if r.Method != http.MethodPost {
 		v.query.Del("data") // a link could hide it below empty lines
+		v.query.Del("eventData")
 		v.query.Del("form") // each dialog gets its own
 	}
 	p, err := makePlan(ctx, v)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -26,9 +27,14 @@ func planStart(ctx context.Context, v *visit) *plan {
 			{"name", "Name of the orchestration", "order.place"},
 			{"id", "ID (optional)", "a random one"},
 			{"data", "Input, as JSON (optional)", `{"item": "lamp"}`},
+			{"event", "Event to raise with the start (optional)", "added"},
+			{"eventData", "Data of the event, as JSON (optional)", `{"count": 2}`},
 		},
 	}
-	p.Consequences = []string{"If no node or worker runs the name, the instance waits for one that does."}
+	p.Consequences = []string{
+		"If no node or worker runs the name, the instance waits for one that does.",
+		"With an event, an open run that has the ID gets the event, and nothing is started.",
+	}
 	p.do = func() (string, error) { return start(ctx, v) }
 	return p
 }
@@ -41,13 +47,33 @@ func start(ctx context.Context, v *visit) (string, error) {
 		return "", badInput("the name of the orchestration is empty")
 	}
 	generated := id == ""
-	if generated { // a person may go back, change the form, and send it again: that is another start
-		sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", v.Get("form"), name, v.Get("data")))
-		id = history.InstanceID(fmt.Sprintf("%x", sum[:16]))
+	event, data := strings.TrimSpace(v.Get("event")), strings.TrimSpace(v.Get("eventData"))
+	// A person may go back, change the form, and send it again: that is another start.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q", v.Get("form"), name, v.Get("data"), event, data))
+	form := fmt.Sprintf("%x", sum[:16])
+	if generated {
+		id = history.InstanceID(form)
+	}
+	if event != "" || data != "" {
+		return v.Of(id), startAndRaise(ctx, v.client.WithMessageID(form), name, v.data(), id, event, data)
 	}
 	_, err := v.client.Start(ctx, name, v.data(), append(only(generated, client.UseExisting()), client.WithID(id))...)
 	if errors.Is(err, client.ErrExists) {
 		err = badInput("nothing was started, because the instance %q exists already. Search for it, or choose another ID", id)
 	}
 	return v.Of(id), err
+}
+
+func startAndRaise(ctx context.Context, c *client.Client, name string, input history.Payload, id history.InstanceID, event, text string) error {
+	var data history.Payload
+	if text != "" {
+		if data = history.Payload(text); !json.Valid(data) {
+			return badInput("the data of the event is not JSON")
+		}
+	}
+	_, _, err := c.StartAndRaise(ctx, name, input, event, data, client.WithID(id))
+	if errors.Is(err, client.ErrEnded) {
+		return badInput("nothing was done, because the instance %q has ended. Purge it, or choose another ID", id)
+	}
+	return err
 }

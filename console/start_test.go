@@ -68,3 +68,21 @@ func TestListShowsParentsAndDurations(t *testing.T) {
 		}
 	})
 }
+
+func TestStartFormWithEvent(t *testing.T) {
+	withSite(t, func(s *site) {
+		form := s.dialog("action=start", "Event to raise")
+		form.Set("name", order.Name())
+		form.Set("id", "cart")
+		form.Set("event", "added")
+		for _, data := range []string{"1", "1", "2"} {
+			form.Set("eventData", data)
+			s.confirm(form, "cart")
+		}
+		form.Set("eventData", "lamp")
+		s.expect(s.ask("act", form), http.StatusBadRequest, "not JSON")
+		if in, err := s.client.Status(s.t.Context(), "cart"); err != nil || len(in.Untaken) != 2 {
+			s.t.Errorf("want two events, got %v, %v", in.Untaken, err)
+		}
+	})
+}

@@ -52,6 +52,19 @@ var newForms = []struct {
 		}
 		return nil
 	}},
+	{"a start with an event", 6, func(ctx context.Context, api *client.Client) error {
+		id, _, err := api.StartAndRaise(ctx, "nobody-binds-this", nil, "event", nil)
+		if err != nil {
+			return err
+		}
+		return api.Terminate(ctx, id, nil)
+	}},
+	{"an update with a message ID", 6, func(ctx context.Context, api *client.Client) error {
+		if _, err := api.WithMessageID("m").AskUpdate(ctx, "nobody", "update", nil); !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		return nil
+	}},
 	{"CancelWithoutPlace", 6, useQueue(client.InQueue(strictQueue, ""))},
 	{"an overview", 4, func(ctx context.Context, api *client.Client) error {
 		_, err := api.Overview(ctx)

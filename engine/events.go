@@ -26,6 +26,20 @@ func (h *Handle) SendEvent(event *history.EventSent) {
 	}
 }
 
+// StartAndSend is [Handle.SendEvent] with a start for the case that the receiver has no open run. It needs
+// [history.EffectsLevel].
+func (h *Handle) StartAndSend(child *history.SubOrchestrationInstanceCreated, event *history.EventSent) {
+	if h.checkUse("send an event"); h.x.unwinding {
+		return
+	}
+	child.Detached = true
+	h.x.prepare(child)
+	event.Instance = child.Instance
+	h.x.notes.with = child
+	defer func() { h.x.notes.with = nil }()
+	h.decide(event)
+}
+
 // Receive waits for the next external event of a name. This is not a decision: the order
 // of events and waits determines which wait gets which event. The callback runs as in
 // [Handle.Schedule], even if the event has arrived before.

@@ -22,7 +22,8 @@ type purpose struct {
 
 // notes is what an execution needs to write a [history.Note].
 type notes struct {
-	local *LocalTask // the newest attempt
+	local *LocalTask   // the newest attempt
+	with  history.Body // the start that comes with the event that is being sent
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
@@ -107,7 +108,7 @@ func (x *Execution) annotate(e *history.Event) {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	if p.undoes == nil && !local && !inSaga && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -117,14 +118,14 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with}, maxMissingBytes
 	if local {
 		note.Local = x.endLocal(e.ID, run)
 	}
 	if p.undoes == nil {
 		room /= 2
 	}
-	if extra := note.Extra(); writes {
+	if extra := note.Extra(); writes || note.With != nil { // a new leader may not know the level yet
 		e.Extra = extra
 	} else if x.notes.missingBytes+len(extra) <= room {
 		if x.notes.missing == nil {

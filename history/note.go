@@ -31,6 +31,8 @@ type Note struct {
 	MoreEvents bool
 	// Writer is set on the result of an attempt that has written to streams.
 	Writer *WriterNote
+	// With is the start that comes with an event, or the event that comes with a start.
+	With Body
 
 	// The other fields are for [ExecutionRewound].
 
@@ -148,7 +150,7 @@ func (e Event) Note() (n Note, err error) {
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
-		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil))
+		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -168,6 +170,26 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Asked)
 	c.Bool(&n.MoreEvents)
 	pointer(c, &n.Writer)
+	bodyField(c, &n.With)
+}
+
+// bodyField stores a body that may be nil.
+func bodyField(c *pack.Codec, body *Body) {
+	var data []byte
+	if *body != nil {
+		data = EncodeEvents([]Event{{ID: NoID, Body: *body}})
+	}
+	if pack.Binary(c, &data); c.W != nil || len(data) == 0 {
+		return
+	}
+	switch events, err := DecodeEvents(data); {
+	case err != nil:
+		c.R.Fail(err.Error())
+	case len(events) != 1:
+		c.R.Fail("want one event")
+	default:
+		*body = events[0].Body
+	}
 }
 
 func (u *UndoNote) fields(c *pack.Codec) {

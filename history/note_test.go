@@ -30,6 +30,18 @@ func TestGoldenNote(t *testing.T) {
 	}
 }
 
+func TestGoldenNotesOfEvents(t *testing.T) {
+	for stored, note := range map[string]Note{
+		"a2bb180e01009bc0c0a090009090c200c2c3":                                 {MoreEvents: true},
+		"a2bb181e01009dc0c0a090009090c200c2c2c0c40d010091919511ff00c092a165c0": {With: &EventRaised{Name: "e"}},
+	} {
+		e := Event{Extra: note.Extra()}
+		if got, err := e.Note(); err != nil || !reflect.DeepEqual(got, note) || hex.EncodeToString(e.Extra) != stored {
+			t.Errorf("want %s, got %x, which is %+v, %v", stored, e.Extra, got, err)
+		}
+	}
+}
+
 func FuzzNote(f *testing.F) {
 	whole := fullNote().Extra()
 	f.Add(whole)

@@ -13,13 +13,17 @@ import (
 const maxWaitingPayload = 512
 
 // PayloadBytes returns the size of the message's payload, also if that is omitted.
-func (m *InboxMessage) PayloadBytes() int { return m.omitted + len(history.PayloadOf(m.Event.Body)) }
+func (m *InboxMessage) PayloadBytes() int {
+	return m.omitted + m.startBytes() + len(history.PayloadOf(m.Event.Body))
+}
 
 // OmitPayload lets go of the payload if the message is stored. A turn can take the message only after
 // [RestorePayload].
 func (m *InboxMessage) OmitPayload() {
-	if n := len(history.PayloadOf(m.Event.Body)); m.Number != 0 && n > maxWaitingPayload {
+	if n := m.PayloadBytes() - m.omitted; m.Number != 0 && n > maxWaitingPayload {
 		if body := withoutPayload(m.Event.Body); body != nil {
+			m.startOmitted = m.HasStart()
+			m.Event = m.Recorded()
 			m.Event.Body, m.omitted = body, n
 		}
 	}
@@ -70,6 +74,9 @@ func RestorePayload(r Reader, a Address, m *InboxMessage) error {
 	}
 	if err != nil {
 		return fmt.Errorf("read inbox of %s: %w", a, err)
+	}
+	if m.startOmitted {
+		m.Event.Extra, m.startOmitted = stored.Extra, false
 	}
 	m.Event.Body, m.omitted = stored.Body, 0
 	return nil

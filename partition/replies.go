@@ -154,6 +154,22 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 	return u, nil
 }
 
+// withdrawReceipt is the part of [WithdrawUpdate] for a message ID.
+func withdrawReceipt(s Store, a Address, u *history.UpdateRequested, until time.Time) (bool, error) {
+	key := a.keptReplyKey(u.Request, u.Sent)
+	if k, found, err := readKeptReply(s, key); !found || len(k.event) > 0 {
+		return false, err
+	}
+	if receipt, err := ReadReceipt(s, a, u.Request, u.Sent, u.Sent, until); receipt == nil || receipt.Started {
+		return false, err
+	}
+	for day := dayOf(u.Sent); day <= dayOf(until); day++ {
+		s.Delete(append(receiptsOfDay(a.Partition, day), a.receiptName(u.Request)...))
+	}
+	s.Delete(key)
+	return true, nil
+}
+
 // purgeReplies deletes the kept replies of an instance. It looks once into each day that has any.
 func purgeReplies(s Store, a Address) error {
 	from, end := TableRange(a.Partition, TableReplies)

@@ -176,7 +176,7 @@ func recordedEvents(t Turn) []history.Event {
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
 	for _, m := range t.Messages {
 		if !m.EndsPause() {
-			events = append(events, m.Event)
+			events = append(events, m.Recorded())
 		}
 	}
 	for _, e := range t.Episode.Decided {
@@ -238,7 +238,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		}
 		return cancelChild(s, a, r, body.TaskID, t.Waiting, fx)
 	case *history.EventSent:
-		fx.Sent = append(fx.Sent, a.messageTo(r, body.Instance, "", &history.EventRaised{Name: body.Name, Input: body.Input, Trace: body.Trace}))
+		return sendEvent(s, a, r, e, fx)
 	case *history.UpdateCompleted:
 		fx.Replied = append(fx.Replied, body)
 		return RecordReply(s, a, r.keyForm(), r.StartedAs(), body, false)

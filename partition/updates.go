@@ -74,6 +74,29 @@ func RefuseUpdate(s Store, a Address, r *Record, m *InboxMessage, failure *histo
 	return reply, deleteSource(s, a, r, m)
 }
 
+// WithdrawUpdate deletes all traces of an update that its run has not seen, so that its request is new again. It does so
+// only if the request has an answer besides, which those with a start or a message ID have, and has not started
+// the run. until is as for [ReadReceipt].
+func WithdrawUpdate(s Store, a Address, u *history.UpdateRequested, until time.Time) (bool, error) {
+	key := a.updateKey(ByMinute, u.Sent, u.Request)
+	if reply, err := s.Get(pieceKey(replyKey(key), 0)); err != nil || reply != nil { // from before a rewind
+		return false, err
+	}
+	if IsMessageRequest(u.Request) {
+		if ok, err := withdrawReceipt(s, a, u, until); !ok {
+			return false, err
+		}
+	} else {
+		if answer, err := ReadAnswer(s, a, ByMinute, u.Request, u.Sent); answer == nil || answer.Started {
+			return false, err
+		}
+		s.Delete(a.requestKey(TableAnswers, ByMinute, u.Sent, u.Request, 0))
+	}
+	s.Delete(key)
+	s.Delete(a.updateKey(ByTime, u.Sent, u.Request))
+	return true, nil
+}
+
 // ReadUpdate returns what is remembered of an update, or nil.
 func ReadUpdate(r Reader, a Address, request string, sent time.Time) (*Update, error) {
 	key := a.updateKey(ByTime, sent, request) // first, because the reply stands where the update was accepted

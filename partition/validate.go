@@ -29,6 +29,13 @@ func Validate(r *Record, ep history.Episode) error {
 		if err := decision.Check(e.Body); err != nil && (ep.Worker == nil || decision.RefusedCall(e) == nil) {
 			return fmt.Errorf("%w: %w", ErrUnsupported, err)
 		}
+		child, err := StartOfEvent(e)
+		if child != nil {
+			err = decision.Check(child)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrUnsupported, err)
+		}
 		if r.Entity == nil && onlyForEntities(e.Body) {
 			return fmt.Errorf("%w: an orchestration decides what only entities may: %s", ErrUnsupported, history.Describe(e))
 		}

@@ -63,9 +63,16 @@ func (h *Handler) signal(ctx context.Context, c *call) (_ answer, err error) {
 	} else if req.Input, err = c.jsonBody(); err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Signal(ctx, req)
+	return h.sendSignal(ctx, c, req)
 }
 
 func (h *Handler) deleteEntity(ctx context.Context, c *call) (answer, error) {
-	return accepted, h.node.Signal(ctx, leader.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace()})
+	return h.sendSignal(ctx, c, leader.SignalRequest{Entity: c.ref, Operation: "delete", Trace: c.trace()})
+}
+
+func (h *Handler) sendSignal(ctx context.Context, c *call, req leader.SignalRequest) (_ answer, err error) {
+	if req.Identity, err = c.identity(history.KindEntityOperationSignaled, req.Operation); err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Signal(ctx, req)
 }

@@ -39,6 +39,9 @@ x-shared:
   - &lastOperationTimeTo {name: lastOperationTimeTo, in: query, schema: {type: string, format: date-time}, description: Changed before this time.}
   - &fetchState {name: fetchState, in: query, schema: {type: boolean, default: false}, description: Show states.}
   - &op {name: op, in: query, schema: {type: string}, description: The name of the operation. Without it the name is empty.}
+  - &input {name: input, in: query, schema: {type: string}, description: The input of a new run as JSON.}
+  - &replaceExisting {name: replaceExisting, in: query, schema: {type: boolean, default: false}, description: Replace an instance that has ended.}
+  - &key {name: Idempotency-Key, in: header, schema: {type: string}, description: An ID for the message. For 7 days a repetition has no effect.}
   - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
   - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}
   - &poll {Location: {schema: {type: string}}, Retry-After: {schema: {type: integer}}}
@@ -102,6 +105,17 @@ paths:
       parameters: [*functionName, *instanceId, *taskHub, *connection, *version, *queue, *queueKey, *timeout, *pollingInterval, *showInput, *showHistory, *showHistoryOutput, *failureIsError]
       requestBody: {content: *json}
       responses: *started
+  /orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}:
+    post:
+      operationId: startAndRaise
+      summary: Raise an event, and start the run if none is open
+      x-role: operate
+      parameters: [*functionName, *instanceId, *eventName, *taskHub, *connection, *input, *replaceExisting, *version, *queue, *queueKey, *timeout, *pollingInterval, *failureIsError, *key]
+      requestBody: {content: *json}
+      responses:
+        <<: *started
+        "409": {description: The cluster needs an upgrade., content: *problem}
+        "410": {description: The instance has ended., content: *problem}
   /instances:
     get:
       operationId: listInstances
@@ -176,7 +190,7 @@ paths:
       operationId: raiseEvent
       summary: Raise an event
       x-role: operate
-      parameters: [*instanceId, *eventName, *taskHub, *connection]
+      parameters: [*instanceId, *eventName, *taskHub, *connection, *key]
       requestBody: {content: *json}
       responses: *steered
   /instances/{instanceId}/terminate:
@@ -242,14 +256,14 @@ paths:
       operationId: signalEntity
       summary: Signal an entity
       x-role: operate
-      parameters: [*entityName, *entityKey, *taskHub, *connection, *op]
+      parameters: [*entityName, *entityKey, *taskHub, *connection, *op, *key]
       requestBody: {content: {<<: *json, text/plain: {schema: {type: string}}}}
       responses: *signaled
     delete:
       operationId: deleteEntity
       summary: Signal the operation delete
       x-role: operate
-      parameters: [*entityName, *entityKey, *taskHub, *connection]
+      parameters: [*entityName, *entityKey, *taskHub, *connection, *key]
       responses: *signaled
 
 components:

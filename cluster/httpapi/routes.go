@@ -29,6 +29,7 @@ var routes = []route{
 
 	{"POST", "/orchestrators/{functionName}", operator, (*Handler).start},
 	{"POST", "/orchestrators/{functionName}/{instanceId}", operator, (*Handler).start},
+	{"POST", "/orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}", operator, (*Handler).startAndRaise},
 
 	{"GET", "/instances", reader, (*Handler).listInstances},
 	{"DELETE", "/instances", admin, (*Handler).purgeMatching},

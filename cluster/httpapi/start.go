@@ -15,24 +15,37 @@ import (
 )
 
 func (h *Handler) start(ctx context.Context, c *call) (answer, error) {
-	timeout, v, queue := c.query.timeout(), c.query.view(), c.query.queue()
+	timeout, v := c.query.timeout(), c.query.view()
 	input, err := c.jsonBody()
 	if err = cmp.Or(c.query.err, err); err != nil {
 		return answer{}, err
 	}
-	work := history.Work{Hub: c.ref.Hub, Kind: history.OrchestratorWork, Name: c.path["functionName"], Version: c.query.text("version")}
-	if work.Name, err = h.code.resolve(ctx, work); err != nil {
+	req, err := h.startRequest(ctx, c, input)
+	if err != nil {
 		return answer{}, err
 	}
-	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
-	started, err := h.node.StartInstance(ctx, leader.StartRequest{
-		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
-		Trace: c.trace(), Queue: queue,
-	})
+	started, err := h.node.StartInstance(ctx, req)
 	if err != nil {
 		return answer{}, err
 	}
 	return h.started(c, leader.Run(started.Execution), timeout, v)
+}
+
+// startRequest returns the start that the URL of a call describes.
+func (h *Handler) startRequest(ctx context.Context, c *call, input history.Payload) (req leader.StartRequest, err error) {
+	queue := c.query.queue()
+	if c.query.err != nil {
+		return req, c.query.err
+	}
+	work := history.Work{Hub: c.ref.Hub, Kind: history.OrchestratorWork, Name: c.path["functionName"], Version: c.query.text("version")}
+	if work.Name, err = h.code.resolve(ctx, work); err != nil {
+		return req, err
+	}
+	c.setID(cmp.Or(c.ref.ID, history.InstanceID(newID())))
+	return leader.StartRequest{
+		Instance: c.ref, Execution: history.ExecutionID(newID()), Name: work.Name, Version: work.Version, Input: input,
+		Trace: c.trace(), Queue: queue,
+	}, nil
 }
 
 func (h *Handler) restart(ctx context.Context, c *call) (answer, error) {

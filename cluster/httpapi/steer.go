@@ -9,19 +9,6 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
-	if !c.saysJSON() {
-		return answer{}, invalid("an event needs the header Content-Type: application/json")
-	}
-	data, err := c.jsonBody()
-	if err != nil {
-		return answer{}, err
-	}
-	return accepted, h.node.Raise(ctx, leader.RaiseRequest{
-		Instance: c.ref, Name: c.path["eventName"], Data: data, Trace: c.trace(), RefuseEnded: true,
-	})
-}
-
 func (h *Handler) terminate(ctx context.Context, c *call) (answer, error) {
 	if err := h.refuseEnded(ctx, c); err != nil {
 		return answer{}, err

@@ -35,6 +35,7 @@ its error, use "reprise call". If no node or worker has code for it, the operati
 	t.flags(cmd)
 	input := p.inputFlag(cmd, "data", "input of the operation")
 	cmd.Flags().StringVar(&at, "at", "", "earliest `time` for the operation: such as 2027-01-31 or \"2027-01-31 08:00\", or a duration from now (90s, 7d)")
+	sender := messageIDFlag(cmd)
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		payload, err := input()
 		if err != nil {
@@ -48,7 +49,7 @@ its error, use "reprise call". If no node or worker has code for it, the operati
 			}
 			options = append(options, client.WithSignalAt(due))
 		}
-		return c.SignalEntity(ctx, entityID(args[0]), args[1], payload, options...)
+		return sender(c).SignalEntity(ctx, entityID(args[0]), args[1], payload, options...)
 	})
 	return cmd
 }

@@ -45,8 +45,9 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 			printf(notes, "reprise: %s=%s is no time zone; it counts as the zone of a node, and has no effect here\n", s.Name, shell.Quote(s.Value))
 		case name == "encrypt-to" && flags.Lookup("archive") != nil: // it is for backups, and would replace the keys of an archive
 			printf(notes, "reprise: %s has no effect on archives; put --encrypt-to on the command line\n", s.Name)
-		case name == "expect":
-			printf(notes, "reprise: %s has no effect; put --expect on the command line\n", s.Name)
+		case name == "data" && flags.Lookup("raise") != nil && !flags.Changed("raise"): // a plain start has no event
+		case name == "expect", name == "raise", name == "message-id": // the last would make all messages one
+			printf(notes, "reprise: %s has no effect; put --%s on the command line\n", s.Name, name)
 		case slices.Contains(ambiguousFlags, name) && nodeVariable() != "":
 			errs = append(errs, usage("environment variable %s=%s would act as --%s of this command, but %s is set too, so it may describe the node\n"+
 				"To go on without it, run \"env -u %[1]s reprise …\". To use it, put --%[3]s on the command line.", s.Name, shell.Quote(s.Value), name, nodeVariable()))

@@ -46,6 +46,7 @@ func exitCode(err error) int {
 	}{
 		{context.Canceled, exitInterrupted},
 		{client.ErrNotFound, exitNotFound},
+		{client.ErrReplyGone, exitNotFound},
 		{client.ErrNoNode, exitNotFound},
 		{client.ErrRefused, exitRefused},
 		{client.ErrTLS, exitUsage},               // it is also ErrUnavailable

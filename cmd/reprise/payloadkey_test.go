@@ -242,7 +242,7 @@ func TestNoSecretInFilesOrLogs(t *testing.T) {
 				}
 				return got.stdout + got.stderr
 			}
-			command(key, 0, "start", "order", "--id", "o1", "--input", s.json("input"))
+			command(key, 0, "start", "order", "--id", "o1", "--input", s.json("input"), "--raise", "go", "--data", s.json("event"), "--message-id", "m")
 			command(key, 0, "raise", "o1", "go", "--data", s.json("event"))
 			shown := command(key, 0, "update", "o1", "echo", "--data", s.json("update"))
 			command(key, 0, "raise", "all", "--name", "order", "--data", s.json("bulk event"), "--yes")

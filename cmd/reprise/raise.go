@@ -17,7 +17,8 @@ func (p *program) raiseCommand() *cobra.Command {
 		Use:   "raise ID EVENT | raise EVENT FILTERS",
 		Short: "Raise an external event for an instance",
 		Long: `Raise the external event EVENT for an instance. The event is kept until the instance
-waits for it. If the instance has ended, the command fails with exit code 5.
+waits for it. If the instance has ended, the command fails with exit code 5. To start
+the run if none is open, use "reprise start --raise".
 
 Without --data, code that expects data gets a zero value, such as false,
 unless it declares the event with RequireData.`,
@@ -26,12 +27,16 @@ unless it declares the event with RequireData.`,
 	t.flags(cmd)
 	m.flags(cmd)
 	data := p.inputFlag(cmd, "data", "data of the event")
+	sender := messageIDFlag(cmd)
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
 		payload, err := data()
 		if err != nil {
 			return err
 		}
 		if len(args) == 1 {
+			if cmd.Flags().Changed("message-id") {
+				return usage("--message-id is for one instance; it does not go with filters")
+			}
 			if payload == nil {
 				p.note("the event has no data; code that expects data gets a zero value, such as false; see --data")
 			}
@@ -40,7 +45,7 @@ unless it declares the event with RequireData.`,
 		if m.dryRun {
 			return p.previewOne(ctx, c, &t, args[0], client.Change{Action: history.Raise, Event: args[1], Data: payload})
 		}
-		return c.RaiseEvent(ctx, history.InstanceID(args[0]), args[1], payload)
+		return sender(c).RaiseEvent(ctx, history.InstanceID(args[0]), args[1], payload)
 	})
 	return cmd
 }

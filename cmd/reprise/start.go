@@ -18,7 +18,7 @@ import (
 
 func (p *program) startCommand() *cobra.Command {
 	var t target
-	var id, version string
+	var id, version, event string
 	var exists existing
 	var queue queueFlags
 	var wait bool
@@ -48,6 +48,9 @@ interrupted can be repeated: it starts only what is missing. Without --id-prefix
 depends on the content of the file. The file can also be a pipe, - for standard input, or one
 JSON array over several lines, whose items are the inputs.
 
+With --raise, send an event to the open run with the --id, or else start a run whose first
+turn sees it. That is one atomic call. An instance that has ended needs --replace.
+
 With --queue, the instance is pending until it has a place in that queue. The start is refused
 (exit code 5) if nobody has declared the queue, or if it is full and takes no more runs.
 
@@ -72,8 +75,18 @@ instance waits until a node with the code joins.`,
 	f.StringArrayVar(&tags, "tag", nil, "`NAME=VALUE` of a tag; can be repeated")
 	f.StringVar(&many.file, "inputs", "", "start an instance for each line of this `FILE.jsonl`")
 	f.StringVar(&many.prefix, "id-prefix", "", "with --inputs: how the `IDs` begin")
+	f.StringVar(&event, "raise", "", "raise this `EVENT`, and start a run only if none is open")
+	data := p.inputFlag(cmd, "data", "with --raise: data of the event")
+	sender := messageIDFlag(cmd)
 	f.BoolVar(&wait, "wait", false, "wait for the end and print the output")
 	cmd.RunE = t.asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if err := checkRaiseFlags(cmd); err != nil {
+			return err
+		}
+		eventData, err := data()
+		if err != nil {
+			return err
+		}
 		payload, err := input()
 		if err != nil {
 			return err
@@ -134,7 +147,16 @@ instance waits until a node with the code joins.`,
 		if len(ifExists) > 0 && !f.Changed("id") {
 			p.note("without --id, each start makes a new instance; --use-existing and --replace have no effect")
 		}
-		started, err := client.Run(ctx, c, reprise.NewOrchestrator[reprise.Raw, reprise.Raw](args[0]), reprise.Raw(payload), append(options, ifExists...)...)
+		var started client.Handle[reprise.Raw]
+		code, options := reprise.NewOrchestrator[reprise.Raw, reprise.Raw](args[0]), append(options, ifExists...)
+		if f.Changed("raise") {
+			started, err = client.RunAndRaise(ctx, sender(c), code, reprise.Raw(payload), reprise.NewEvent[reprise.Raw](event), reprise.Raw(eventData), options...)
+		} else {
+			started, err = client.Run(ctx, c, code, reprise.Raw(payload), options...)
+		}
+		if errors.Is(err, client.ErrEnded) {
+			return &answerError{fmt.Sprintf("start %q with %q: the instance has ended; --replace ended starts the next run", id, event)}
+		}
 		if err != nil {
 			return withFlags(err)
 		}
@@ -145,6 +167,21 @@ instance waits until a node with the code joins.`,
 		return p.printOutcome(ctx, started.Client(), started.ID())
 	})
 	return cmd
+}
+
+// checkRaiseFlags refuses what does not fit a start with an event, or one without.
+func checkRaiseFlags(cmd *cobra.Command) error {
+	switch f := cmd.Flags(); {
+	case !f.Changed("raise") && f.Changed("data"):
+		return usage("--data needs --raise; the orchestration gets --input")
+	case !f.Changed("raise") && f.Changed("message-id"):
+		return usage("--message-id needs --raise; to repeat a start safely, use --id and --use-existing")
+	case f.Changed("raise") && !f.Changed("id"):
+		return usage("--raise needs --id")
+	case f.Lookup("input").Value.String() == "-" && f.Lookup("data").Value.String() == "-":
+		return usage("--input and --data cannot both read standard input")
+	}
+	return nil
 }
 
 // noteUnbound writes a note if no node or worker runs an orchestration, and who waits then. That may be intended, or

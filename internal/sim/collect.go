@@ -59,12 +59,17 @@ func (c *client) collect(ctx context.Context) {
 		Instance:  leader.InstanceRef{Hub: "sim", ID: history.InstanceID("list-" + identity.ID)},
 		Execution: c.newExecution(), Name: collect.Name(), Input: input, Identity: identity,
 	}
-	err, _ = c.ask(&req.Identity, func(ctx context.Context, node caller) error {
-		req.Execution = tried(req.Execution)
-		_, err := node.StartInstance(ctx, req)
-		return err
-	})
-	for i := 0; err == nil && i < want; i++ {
+	first := 0
+	if want%2 == 0 {
+		first, err = 2, c.startWithItems(req, 0, 0, 1, 0)
+	} else {
+		err, _ = c.ask(&req.Identity, func(ctx context.Context, node caller) error {
+			req.Execution = tried(req.Execution)
+			_, err := node.StartInstance(ctx, req)
+			return err
+		})
+	}
+	for i := first; err == nil && i < want; i++ {
 		if i%4 == 1 {
 			invalid := leader.RaiseRequest{Instance: req.Instance, Name: item.Name(), Data: history.Payload(`"no number"`), Identity: c.identity()}
 			// The collection skips this event, so it does not matter whether it has arrived.
@@ -83,6 +88,28 @@ func (c *client) collect(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.collected = append(c.collected, collecting{req.Instance, want})
+}
+
+// startWithItems sends events that bring the start along. Equal ones have the same message ID.
+func (c *client) startWithItems(start leader.StartRequest, items ...int) (err error) {
+	for _, n := range items {
+		req := leader.SendRequest{Start: start, Name: item.Name(), Data: history.Payload(fmt.Sprint(n))}
+		if req.Start.Identity, err = c.identity().OfMessage(history.KindEventRaised, req.Name, fmt.Sprint(n)); err != nil {
+			panic(err)
+		}
+		err, _ = c.ask(&req.Start.Identity, func(ctx context.Context, node caller) error {
+			req.Start.Execution = tried(req.Start.Execution)
+			a, err := node.Send(ctx, req)
+			if err == nil && a.Run.Started != (n == 0) {
+				c.complain("G5: event %d for %s got the answer %+v", n, start.Instance.ID, a.Run)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkCollections checks that each collection got every event once, in the order in which they were

@@ -210,6 +210,7 @@ type caller interface {
 	Terminate(context.Context, leader.TerminateRequest) error
 	Cancel(context.Context, leader.CancelRequest) error
 	Update(context.Context, leader.UpdateRequest) (leader.UpdateReply, error)
+	Send(context.Context, leader.SendRequest) (leader.SendAnswer, error)
 	Raise(context.Context, leader.RaiseRequest) error
 	Status(context.Context, leader.StatusRequest) (leader.Instance, error)
 	Wait(context.Context, leader.WaitRequest) (leader.Instance, error)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
 )
 
 // backpressure holds senders back while an entity or a lane is full.
@@ -78,7 +79,8 @@ func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error
 				return err
 			}
 		case *history.EventSent:
-			to = body.Instance
+			start, _ := partition.StartOfEvent(e) // the decision is valid
+			to, detached = body.Instance, start != nil
 		case *history.SubOrchestrationInstanceCreated:
 			to, detached = body.Instance, body.Detached
 		case *history.SubOrchestrationInstanceCanceled:

@@ -36,6 +36,11 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	m.Event.Time = dl.now
 	switch body := sent.Event.Body.(type) {
 	case *history.ExecutionStarted:
+		if note, err := m.Event.Note(); err != nil {
+			return err
+		} else if note.With != nil {
+			return dl.deliverWithStart(in, body, note.With, m)
+		}
 		return dl.deliverStart(in, body, m)
 	case *history.ExecutionRewound:
 		return dl.deliverRewind(in, body, m)

@@ -157,7 +157,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 	arrived = append(arrived, history.Event{ID: history.NoID, Time: ep.now, Body: history.OrchestratorStarted{}, Extra: note})
 	for _, m := range j.messages {
 		if !m.EndsPause() {
-			arrived = append(arrived, m.Event)
+			arrived = append(arrived, m.Recorded())
 		}
 	}
 	ep.requested++
@@ -410,7 +410,14 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		return err
 	}
 	if !nothing {
+		passed, err := ep.forNextRun(in, j.episode)
+		if err != nil {
+			return err
+		}
 		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode}, j.messages); err != nil {
+			return err
+		}
+		if err := ep.delivery.passToNextRun(in, passed); err != nil {
 			return err
 		}
 	}

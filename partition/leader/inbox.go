@@ -23,6 +23,8 @@ type message struct {
 	// withdrawn. since is when it came, by the loop's uptime.
 	done  bool
 	since time.Duration
+	// passed is set if the next run gets it; see [episodes.forNextRun].
+	passed bool
 
 	rewound bool // a start that a rewound parent has sent again
 }

@@ -32,7 +32,9 @@ const (
 	maxLocalBytes    = 1 << 20
 )
 
-func (m localMessage) payloadBytes() int { return len(history.PayloadOf(m.message.Event.Body)) }
+func (m localMessage) payloadBytes() int {
+	return len(history.PayloadOf(m.message.Event.Body)) + len(m.message.Event.Extra)
+}
 
 // add takes a new message, or leaves it in the state if there is no room.
 func (q *localLane) add(m localMessage) {

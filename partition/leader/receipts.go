@@ -20,7 +20,7 @@ func (who RequestIdentity) OfMessage(kind history.Kind, name, id string) (Reques
 	if kind != history.KindUpdateRequested { // the other names are case-insensitive
 		name = history.EventName(name)
 	}
-	who.ID, who.Receipt = partition.MessageRequest(kind, name, id), true
+	who.ID, who.Direct, who.Receipt = partition.MessageRequest(kind, name, id), !who.Receipt, true
 	return who, nil
 }
 

@@ -39,6 +39,8 @@ type RequestIdentity struct {
 	// Receipt makes the leader remember the answer for [history.ReceiptAge], also after a purge. Only starts, events,
 	// signals and messages with an ID can have it, and only when all nodes know receipts.
 	Receipt bool `msgpack:",omitempty"`
+	// Direct is set if the receipt is only for a message ID: the sender waits for the answer, unlike that of an outbox.
+	Direct bool `msgpack:",omitempty"`
 	// ByActivity is set if a running activity sends the request. A freeze accepts it until all activities have ended.
 	ByActivity bool `msgpack:",omitempty"`
 }

@@ -13,7 +13,7 @@ import (
 // level 6.
 type SendRequest struct {
 	// Start also has the instance, the trace and the identity of the message. Its policy may only replace an
-	// instance that has ended.
+	// instance that has ended. Nil replaces none.
 	Start  StartRequest
 	Update bool // false: it is an event
 	Name   string
@@ -34,15 +34,10 @@ func (l *Leader) Send(ctx context.Context, req SendRequest) (a SendAnswer, err e
 	if err := validateStart(&start); err != nil {
 		return a, err
 	}
-	start.Reuse = ReusePolicy{}
-	for status, action := range req.Start.Reuse {
-		if action != Replace {
-			continue
-		}
-		if !status.Ended() {
+	for status, action := range start.Reuse {
+		if action == Replace && !status.Ended() {
 			return a, fmt.Errorf("%w: an open run gets the message, so only ended ones can be replaced", ErrInvalid)
 		}
-		start.Reuse[status] = Replace
 	}
 	if req.Update {
 		update := &UpdateRequest{Instance: start.Instance, Name: req.Name, Input: req.Data, Identity: start.Identity}
@@ -69,6 +64,10 @@ type orStart struct {
 func (o *orStart) do(l *loop, q *request, in *loadedInstance, last command) error {
 	l.readers.replies.setRun(q.waiter, "") // the end of the old run is no reply
 	start, before := o.start, in.record
+	if before != nil && start.Reuse[before.Status] != Replace {
+		l.answers.conclude(q, StartAnswer{}, ErrExists)
+		return l.instances.noteLate(in, q)
+	}
 	if asked, ok := last.(*StartRequest); ok {
 		start = *asked // with the answer of its queue
 	}

@@ -101,7 +101,7 @@ func (s *turnSize) add(e history.Event) {
 		s.pending++
 	case *history.SubOrchestrationInstanceCreated, *history.EventSent, *history.EntityOperationSignaled, *history.EntityOperationCalled:
 		s.pending++
-		s.inline += partition.SentBytes(body)
+		s.inline += partition.SentBytes(body) + partition.InlineBytes(len(e.Extra))
 	case *history.EntityLockRequested:
 		s.pending += int64(len(body.LockSet))
 	case *history.SubOrchestrationInstanceCanceled:

@@ -53,7 +53,7 @@ func (in *loadedInstance) leftBy(ep history.Episode) (left []*partition.InboxMes
 
 // staysUntaken reports whether the message is an event that can no longer be refused.
 func (m *message) staysUntaken() bool {
-	return m.request == nil && m.Event.Body.Kind() == history.KindEventRaised
+	return m.request == nil && !m.passed && m.Event.Body.Kind() == history.KindEventRaised
 }
 
 // countUntaken is called when a turn has ended an instance, before its waiting messages are discarded.
@@ -62,7 +62,7 @@ func (is *instances) countUntaken(in *loadedInstance) error {
 		is.stats.UntakenEvents += uint64(in.record.Buffered)
 	}
 	for _, m := range in.messages {
-		if m.request == nil {
+		if m.request == nil || m.request.orStart != nil { // the latter is decided again
 			continue
 		}
 		if err := is.noteLate(in, m.request); err != nil {
@@ -76,7 +76,7 @@ func (is *instances) countUntaken(in *loadedInstance) error {
 // it is with an outbox, too, because the transaction has committed before.
 func (is *instances) noteLate(in *loadedInstance, q *request) error {
 	r, ok := q.command.(*RaiseRequest)
-	if !ok || r.RefuseEnded && !r.Identity.Receipt || !is.cfg.atLevel(history.EffectsLevel) {
+	if !ok || r.RefuseEnded && (!r.Identity.Receipt || r.Identity.Direct) || !is.cfg.atLevel(history.EffectsLevel) {
 		return nil
 	}
 	is.stats.UntakenEvents++

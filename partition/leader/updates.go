@@ -45,6 +45,14 @@ func (l *Leader) update(ctx context.Context, req *UpdateRequest, or *orStart) (a
 	if err := validateText(req.Identity.ID); err != nil || req.Identity.ID == "" {
 		return a, fmt.Errorf("%w: an update needs a valid request ID; %q is not one", ErrInvalid, req.Identity.ID)
 	}
+	for {
+		if a, err := l.awaitReply(ctx, req, or); a.Reply.Failure != withdrawn {
+			return a, err
+		}
+	}
+}
+
+func (l *Leader) awaitReply(ctx context.Context, req *UpdateRequest, or *orStart) (a SendAnswer, _ error) {
 	w := &replyWaiter{ref: req.Instance, request: req.Identity.ID, name: req.Name, told: make(chan UpdateReply, 1)}
 	if err := l.loop.readers.replies.add(w); err != nil {
 		return a, err
@@ -148,8 +156,10 @@ func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.R
 
 // acceptUpdate lets the caller of an update wait for the reply: the open entry writes the update.
 func (an *answers) acceptUpdate(q *request, in *loadedInstance) {
+	if q.identity.Receipt || q.orStart != nil {
+		an.remember(q, partition.Answer{Execution: in.record.StartedAs(), Started: q.orStart != nil && q.orStart.started})
+	}
 	if q.identity.Receipt {
-		an.remember(q, partition.Answer{Execution: in.record.StartedAs()})
 		if err := partition.ExpectReply(&an.state, in.addr, q.identity.ID, q.identity.Sent); err != nil {
 			an.broken = err
 		}

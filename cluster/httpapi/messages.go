@@ -1,0 +1,86 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
+	event, err := c.event()
+	if err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Raise(ctx, event)
+}
+
+// startAndRaise takes the event from the body, so that the URL can be that of a webhook.
+func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
+	timeout, v, replace := c.query.timeout(), c.query.view(), c.query.flag("replaceExisting", false)
+	var input history.Payload
+	if text := c.query.text("input"); text != "" {
+		if input = history.Payload(text); !json.Valid(input) {
+			c.query.refuse("input", "JSON")
+		}
+	}
+	event, err := c.event()
+	if err = cmp.Or(c.query.err, err); err != nil {
+		return answer{}, err
+	}
+	start, err := h.startRequest(ctx, c, input)
+	if err != nil {
+		return answer{}, err
+	}
+	if start.Identity = event.Identity; replace {
+		start.Reuse = leader.DefaultReuse()
+	}
+	sent, err := h.node.Send(ctx, leader.SendRequest{Start: start, Name: event.Name, Data: event.Data})
+	if errors.Is(err, leader.ErrExists) {
+		err = fmt.Errorf("%w; replaceExisting=true starts the next run", leader.ErrEnded)
+	}
+	if err != nil {
+		return answer{}, err
+	}
+	return h.started(c, leader.Run(sent.Run.Execution), timeout, v)
+}
+
+// event returns the event of a call.
+func (c *call) event() (req leader.RaiseRequest, err error) {
+	if !c.saysJSON() {
+		return req, invalid("an event needs the header Content-Type: application/json")
+	}
+	req = leader.RaiseRequest{Instance: c.ref, Name: c.path["eventName"], Trace: c.trace(), RefuseEnded: true}
+	if req.Data, err = c.jsonBody(); err != nil {
+		return req, err
+	}
+	req.Identity, err = c.identity(history.KindEventRaised, req.Name)
+	return req, err
+}
+
+// identity returns the identity of a message with the header Idempotency-Key, and otherwise the zero value.
+func (c *call) identity(kind history.Kind, name string) (who leader.RequestIdentity, err error) {
+	keys := c.request.Header.Values("Idempotency-Key")
+	if len(keys) == 0 {
+		return who, nil
+	}
+	if len(keys) > 1 {
+		return who, invalid("the header Idempotency-Key comes %d times", len(keys))
+	}
+	key := keys[0]
+	if bare, err := strconv.Unquote(key); err == nil && strings.HasPrefix(key, `"`) { // senders use both forms
+		key = bare
+	}
+	who.Sent = time.Now()
+	if who, err = who.OfMessage(kind, name, key); err != nil {
+		return who, fmt.Errorf("header Idempotency-Key: %w", err)
+	}
+	return who, nil
+}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/embedded"
+)
+
+func TestStartWithEventAndMessageIDs(t *testing.T) {
+	r := reprise.NewRegistry()
+	reprise.Bind(r, reprise.NewOrchestrator[int, int]("sum"), func(o *reprise.Orchestration, sum int) (int, error) {
+		reprise.NewUpdate[int, int]("add").Handle(o, func(n int) (int, error) { sum += n; return sum, nil })
+		for {
+			n, err := reprise.NewEvent[int]("add").Await(o)
+			if sum += n; n == 0 {
+				return sum, err
+			}
+		}
+	})
+	reprise.Bind(r, reprise.NewOperation[int, int](reprise.NewEntity[int]("sum"), "add"), func(_ *reprise.EntityContext, sum *int, n int) (int, error) {
+		*sum += n
+		return *sum, nil
+	})
+	node, err := embedded.Start(t.Context(), cluster.Config{
+		Name: "n1", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Partitions: 1, Logger: slog.New(slog.DiscardHandler),
+	}, r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := node.Stop(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	for _, c := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{"start sum --id s --input 100 --raise add --data 1 --message-id a", 0, "s\n"},
+		{"raise s add --data 1 --message-id a", 0, ""},
+		{"update s add --data 10 --message-id a", 0, "111"},
+		{"update s add --data 10 --message-id a", 0, "111"},
+		{"start sum --id s --raise add --wait", 0, "111"},
+		{"start sum --id s --raise add", exitRefused, "--replace ended"},
+		{"start sum --id s --raise add --input 7 --replace ended --wait", 0, "7"},
+		{"signal @sum@k add --data 1 --message-id a", 0, ""},
+		{"signal @sum@k add --data 1 --message-id a", 0, ""},
+		{"call @sum@k add --data 0", 0, "1"},
+		{"raise s add --message-id=", exitRefused, "the message ID is empty"},
+		{"raise add --name sum --message-id a", exitUsage, "filters"},
+		{"start sum --raise add", exitUsage, "needs --id"},
+		{"start sum --data 1", exitUsage, "needs --raise"},
+		{"start sum --message-id a", exitUsage, "needs --raise"},
+	} {
+		got := try(t, "", append(strings.Fields(c.line), "--address", node.APIAddr())...)
+		if got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {
+			t.Errorf("%s: got %+v, want %d and %q", c.line, got, c.code, c.want)
+		}
+	}
+	t.Setenv("REPRISE_DATA", "1")
+	t.Setenv("REPRISE_MESSAGE_ID", "a")
+	if got := try(t, "", "start", "sum", "--address", node.APIAddr()); got.code != 0 {
+		t.Errorf("variables for messages disturb a plain start: %+v", got)
+	}
+}

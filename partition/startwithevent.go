@@ -1,0 +1,63 @@
+package partition
+
+import (
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// An orchestration starts a run and sends it an event with one message: the start, with the event in its note. For an
+// open run, the two change places, because the start is still needed if the run ends first. No history gets that note.
+
+// sendEvent carries out the decision to send an event.
+func sendEvent(s Store, a Address, r *Record, e history.Event, fx *Effects) error {
+	sent := e.Body.(*history.EventSent)
+	raised := &history.EventRaised{Name: sent.Name, Input: sent.Input, Trace: sent.Trace}
+	child, err := StartOfEvent(e)
+	if child == nil {
+		fx.Sent = append(fx.Sent, a.messageTo(r, sent.Instance, "", raised))
+		return err
+	}
+	if err := startChild(s, a, r, history.Event{ID: e.ID, Body: child}, r.Episodes, fx); err != nil {
+		return err
+	}
+	fx.Sent[len(fx.Sent)-1].Event.Extra = history.Note{With: raised}.Extra()
+	return nil
+}
+
+// StartOfEvent returns the start that comes with the decision to send an event, or nil.
+func StartOfEvent(e history.Event) (*history.SubOrchestrationInstanceCreated, error) {
+	sent, ok := e.Body.(*history.EventSent)
+	if !ok {
+		return nil, nil
+	}
+	note, err := e.Note()
+	if note.With == nil {
+		return nil, err
+	}
+	child, ok := note.With.(*history.SubOrchestrationInstanceCreated)
+	if !ok || !child.Detached || child.TellEnd != "" || child.Instance != sent.Instance {
+		return nil, fmt.Errorf("event %q comes with something else than a detached start of its receiver", sent.Name)
+	}
+	return child, nil
+}
+
+// startBytes returns the size of the start that an event has in its note, unless that is omitted.
+func (m *InboxMessage) startBytes() int {
+	if m.Event.HasNote() && m.Event.Body.Kind() == history.KindEventRaised {
+		return len(m.Event.Extra)
+	}
+	return 0
+}
+
+// HasStart reports whether the message is an event that can start the next run.
+func (m *InboxMessage) HasStart() bool { return m.startOmitted || m.startBytes() > 0 }
+
+// Recorded returns the message as the code and the history get it.
+func (m *InboxMessage) Recorded() history.Event {
+	e := m.Event
+	if m.HasStart() {
+		e.Extra = nil
+	}
+	return e
+}

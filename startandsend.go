@@ -1,0 +1,57 @@
+package reprise
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// startsAndSends is the patch that an execution records before its first [StartAndSend].
+const startsAndSends = "reprise.start-and-send"
+
+// StartAndSend sends an event to the open run that has the ID of [ChildID]. If there is none, it starts a detached one
+// whose first turn sees the event:
+//
+//	err := reprise.StartAndSend(o, Cart, owner, Added, item, reprise.ChildID("cart-7"), reprise.ReplaceEnded())
+//
+// The input and the other options count only for a new run. An instance that has ended drops the event, unless
+// [ReplaceEnded] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
+// It fails in a cluster below format level 6.
+func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in In, e Event[T], data T, opts ...ChildOption) error {
+	options := applyChild(opts)
+	replaces := options.replacesEnded
+	options.replacesEnded = false
+	child, err := d.detached(o, in, options)
+	if err != nil {
+		return err
+	}
+	if child.Instance == "" {
+		return fmt.Errorf("start orchestration %q with %s: name its instance with ChildID", d.name, e.what)
+	}
+	child.ReplacesEnded = replaces
+	sent, err := e.sent(o, child.Instance, data)
+	if err != nil {
+		return err
+	}
+	switch size := len(child.Input) + len(sent.Input); {
+	case size > history.MaxPayloadBytes:
+		err = fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", ErrTooLarge, size, history.MaxPayloadBytes)
+	case o.Canceled() != nil:
+		err = o.Canceled()
+	case !o.h.PatchedFrom(history.EffectsLevel, startsAndSends):
+		err = errors.New(`it needs a newer format level of the cluster; run "reprise cluster upgrade" when all nodes have the new release`)
+	}
+	if err != nil {
+		return fmt.Errorf("start orchestration %q with %s: %w", d.name, e.what, err)
+	}
+	compareInput[T](o, sent)
+	o.h.StartAndSend(child, sent)
+	return nil
+}
+
+// ReplaceEnded lets [StartAndSend] replace an instance that has ended, or whose code ends before the event reaches it.
+// The old result and history are deleted. Other starts refuse this option.
+func ReplaceEnded() ChildOption {
+	return childOption(func(s *childOptions) { s.replacesEnded = true })
+}
