@@ -42,7 +42,7 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 	if err != nil {
 		return history.Overview{}, err
 	}
-	paused, err := n.pausedQueues(ctx, hub)
+	paused, err := n.pausedQueues(ctx, hub, sum.Waits)
 	if err != nil {
 		return history.Overview{}, err
 	}
@@ -56,26 +56,23 @@ func (n *Node) Overview(ctx context.Context, hub history.TaskHub) (history.Overv
 const overviewKeys, maxOverviewKeys = 10_000, 1000
 
 // pausedQueues returns a group for each queue in which runs wait because it, or their key, is paused.
-func (n *Node) pausedQueues(ctx context.Context, hub history.TaskHub) ([]history.Trouble, error) {
-	if !n.layouts.AtLevel(layout.RolloutLevel) {
-		return nil, nil
+// It asks only those in waits, because a task hub may have too many queues to list.
+func (n *Node) pausedQueues(ctx context.Context, hub history.TaskHub, waits map[string]int64) ([]history.Trouble, error) {
+	var all []history.Trouble
+	for wait := range waits {
+		if w, err := history.ParseWait(wait); err == nil && w.Kind == history.WaitsForQueue {
+			all = append(all, history.Trouble{Kind: history.TroubleHeld, Name: w.Target, Filter: history.Filter{WaitsFor: wait}})
+		}
 	}
-	queues, err := n.Queues(ctx, hub)
-	if err != nil {
-		return nil, err
-	}
-	queues = slices.DeleteFunc(queues, func(q history.QueueState) bool { return q.Waiting == 0 })
-	all := make([]history.Trouble, len(queues))
-	err = route.InParallel(len(queues), func(i int) error {
-		q, t := queues[i], &all[i]
-		t.Kind, t.Name, t.Filter.WaitsFor = history.TroubleHeld, q.Name, history.Wait{Kind: history.WaitsForQueue, Target: q.Name}.String()
+	err := route.InParallel(len(all), func(i int) error {
+		t := &all[i]
+		q, err := n.Queue(ctx, hub, history.QueueQuery{Queue: t.Name, Max: min(1+overviewKeys/len(all), maxOverviewKeys)})
 		if q.Set.Paused {
 			t.Count, t.Title, t.Detail = q.Waiting, fmt.Sprintf("queue %q is paused", q.Name), `It gets no place until "reprise queue resume".`
 			return nil
 		}
-		d, err := n.Queue(ctx, hub, history.QueueQuery{Queue: q.Name, Max: min(1+overviewKeys/len(queues), maxOverviewKeys)})
-		t.Title, t.AtLeast = fmt.Sprintf("queue %q has a paused key", q.Name), d.Next != ""
-		for _, k := range d.KeyStates {
+		t.Title, t.AtLeast = fmt.Sprintf("queue %q has a paused key", q.Name), q.Next != ""
+		for _, k := range q.KeyStates {
 			if k.Set.Paused && k.Waiting > 0 {
 				t.Count, t.Detail = t.Count+k.Waiting, fmt.Sprintf(`Key %q gets no place until "reprise queue resume --key".`, k.Key)
 			}

@@ -64,7 +64,7 @@ type Activity struct {
 	// that stays true. Both need [history.EffectsLevel].
 	WaitedIn uint64
 	Waits    bool
-	// Resumes is set if the progress outlasts the activity, for a rewind. It needs [history.EffectsLevel].
+	// Resumes is set if items were kept with the progress, so a rewind needs it. It needs [history.EffectsLevel].
 	Resumes bool
 	// Declared is when the code chose the rates of the limiter. Zero: at First. It needs [history.EffectsLevel].
 	Declared time.Time

@@ -74,8 +74,7 @@ func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) e
 	if err != nil {
 		return err
 	}
-	success := succeeded(m.Event.Body)
-	if !success || !m.Event.HasNote() {
+	if !succeeded(m.Event.Body) || !m.Event.HasNote() {
 		if err := closeWriters(s, a, r, activity.Writing, m.Succeeded != nil && activity.Writing.isOf(*m.Succeeded)); err != nil {
 			return err
 		}
@@ -84,7 +83,7 @@ func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) e
 		s.Delete(t.Key())
 	}
 	if activity.Progress {
-		if err := leaveProgress(s, a, r, taskID, activity, success); err != nil {
+		if err := leaveProgress(s, a, r, taskID, activity); err != nil {
 			return err
 		}
 	}

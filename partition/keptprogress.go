@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// A rewound activity goes on from its progress, as any further attempt with its key does. So the row with the progress
-// stays when the activity ends, and one kept row says that there are such rows. A rewind gives other IDs to decisions.
-// So it moves the progress to kept rows, where the idempotency key finds it.
+// A rewound activity that has kept items at heartbeats goes on from its progress, because they are final. So the row
+// with the progress stays when the activity ends, and one kept row says that there are such rows. A rewind gives other
+// IDs to decisions. So it moves the progress to kept rows, where the idempotency key finds it.
 
 // maxMovedProgressBytes bounds what one rewind moves.
 const maxMovedProgressBytes = 4 << 20
@@ -24,8 +24,8 @@ func (a Address) keptProgressKey(taskKey string) []byte {
 
 // leaveProgress deletes the progress of an activity that ends, unless a rewind may need it. The code may never get a
 // success, and then the items that were kept at heartbeats must not be written again.
-func leaveProgress(s Store, a Address, r *Record, taskID int32, x *Activity, success bool) error {
-	if !x.Resumes || r.Status == history.Completed || success && r.Streams.LastTask == 0 {
+func leaveProgress(s Store, a Address, r *Record, taskID int32, x *Activity) error {
+	if !x.Resumes || r.Status == history.Completed {
 		s.Delete(a.progressKey(taskID))
 		return nil
 	}
@@ -38,7 +38,7 @@ type leftProgress struct {
 	byKey map[string]history.Payload // of the last try of each activity that may run again
 }
 
-// findProgress reads the progress. What is too much to move is dropped, unless that could double items of a stream.
+// findProgress reads the progress. What is too much to move is dropped, if repeats are allowed.
 func (w *rewinding) findProgress(s Reader, allowRepeats bool) error {
 	p, bytes, dropped := &w.progress, 0, false
 	p.byKey = make(map[string]history.Payload)
@@ -53,7 +53,7 @@ func (w *rewinding) findProgress(s Reader, allowRepeats bool) error {
 		}
 		return true
 	})
-	if err == nil && dropped && w.r.Streams.LastTask > 0 && !allowRepeats {
+	if err == nil && dropped && !allowRepeats {
 		err = fmt.Errorf("%w: its activities have saved more than %d bytes of progress; add --allow-repeats to let some begin anew, and write their items again",
 			ErrNotRewindable, maxMovedProgressBytes)
 	}

@@ -59,6 +59,12 @@ func TestItemsAreFinalOnlyIfTheCodeGetsTheResult(t *testing.T) {
 		"too late":   {within(time.Second), "fallback."},
 		"ended":      {func(o *reprise.Orchestration, _ speech) error { return o.Sleep(time.Second) }, ""},
 		"terminated": {within(time.Hour), ""},
+		"canceled after a look": {func(o *reprise.Orchestration, f speech) error {
+			slept := o.Sleep(time.Second)
+			_, _, err := reprise.NewEvent[int]("none").TryReceive(o)
+			f.Cancel(o)
+			return errors.Join(slept, err, o.Sleep(time.Second))
+		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
@@ -191,5 +197,65 @@ func TestProgressFindsAnActivityThatIsStartedAgain(t *testing.T) {
 		}
 		succeeds(t, c.Rewind(t.Context(), "talk", ""))
 		wantSpoken(t, c, "012345")
+	})
+}
+
+// The code has cleaned up what the progress stands for.
+func TestProgressWithoutKeptItemsEndsWithItsActivity(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		var failed atomic.Bool
+		reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) error {
+			done, err := reprise.Progress[int](ctx)
+			if err = errors.Join(err, spoken.Write(ctx, fmt.Sprint("from ", done))); failed.Swap(true) {
+				return err
+			}
+			return errors.Join(err, reprise.Heartbeat(ctx, 3), errStutter)
+		}))
+		reprise.Bind(r, speaking, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+			return speak.Call(o, in, reprise.Retry(1, time.Second))
+		})
+		c := start(t, r).Client()
+		if _, _, err := listen(t, c); err == nil {
+			t.Fatal("the run has completed")
+		}
+		succeeds(t, c.Rewind(t.Context(), "talk", ""))
+		wantSpoken(t, c, "from 0")
+	})
+}
+
+// The first execution continues as new before it reaches a result. The second one gets its own, and never ends.
+func TestFinalItemsReachReadersOfAnOpenRun(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r, ctx := reprise.NewRegistry(), t.Context()
+		say, rounds := reprise.NewActivity[string, reprise.None]("say"), reprise.NewOrchestrator[string, reprise.None]("rounds")
+		reprise.Bind(r, say, reprise.NoOutput(func(ctx context.Context, text string) error {
+			defer time.Sleep(1500 * time.Millisecond) // simulated
+			return spoken.Write(ctx, text)
+		}))
+		reprise.Bind(r, rounds, reprise.NoOutput(func(o *reprise.Orchestration, text string) error {
+			if say.Start(o, text); text == "new" {
+				return o.Sleep(time.Hour)
+			}
+			if err := o.Sleep(time.Second); err != nil {
+				return err
+			}
+			return rounds.ContinueAsNew(o, "new")
+		}))
+		c := start(t, r).Client()
+		_, err := client.Run(ctx, c, rounds, "old", client.WithID("talk"))
+		time.Sleep(500 * time.Millisecond) // simulated; the activity begins
+		succeeds(t, err, c.Suspend(ctx, "talk", ""))
+		time.Sleep(2 * time.Second) // simulated; the timer and the result arrive
+		succeeds(t, c.Resume(ctx, "talk", ""))
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		for item, err := range client.Read(ctx, c, "talk", spoken, client.FinalOnly()) {
+			if item.Value != "new" || err != nil {
+				t.Errorf("got %q, %v", item.Value, err)
+			}
+			return
+		}
+		t.Error("the stream has ended")
 	})
 }

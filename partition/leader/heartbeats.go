@@ -59,7 +59,6 @@ func (h *heartbeats) handle(l *loop) error {
 
 // recordHeartbeat records that an attempt still runs, and its progress unless that is nil.
 func (ac *activities) recordHeartbeat(a *attempt, progress history.Payload) {
-	a.row.Resumes = ac.cfg.atLevel(history.EffectsLevel)
 	ac.timers.addAll(partition.RecordHeartbeat(&ac.state, a.instance.addr, a.id.TaskID, a.row, progress, ac.now))
 }
 

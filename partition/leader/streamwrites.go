@@ -185,7 +185,7 @@ func (ac *activities) hasUnwrittenOutcome(id AttemptID) bool {
 func (c *Config) streamBytes() int64 { return cmp.Or(c.StreamBytes, history.MaxStreamBytes) }
 
 func (ac *activities) storeWritten(a *attempt, w history.Written, closing bool) (partition.WriteOutcome, error) {
-	a.row.Resumes = ac.cfg.atLevel(history.EffectsLevel)
+	a.row.Resumes = a.row.Resumes || w.Progress != nil && ac.cfg.atLevel(history.EffectsLevel)
 	return partition.WriteStreams(&ac.state, a.instance.addr, a.instance.record, partition.StreamWrites{
 		TaskID: a.id.TaskID, Activity: a.row, Fence: a.id.Fence, Written: w, Limit: ac.cfg.streamBytes(), Closing: closing,
 	})
