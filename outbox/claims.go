@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// rowsInTurn is how many rows of one instance are claimed together.
+	// rowsInTurn is how many rows of one instance are claimed together. A row that has failed is claimed alone.
 	rowsInTurn = 32
 	// noQueueAttempts is how often a start is tried whose queue is not declared. That takes about an hour.
 	noQueueAttempts = 128
@@ -27,6 +27,7 @@ const (
 type delivery struct {
 	rows    []*claimed
 	bytes   int
+	until   int64 // the end of the claim
 	arrived int   // how many rows
 	failure error // of the row after those
 	refused bool  // the failure is final
@@ -66,6 +67,8 @@ func (s session) claim(found []int64, places, bytes int) (begun []*delivery, lef
 	var ids []int64
 	var d *delivery // it can take more rows
 	byID, first := map[int64]*claimed{}, s.firstOfInstance(`o.id >= r.id`, rowsInTurn)
+	// An older row may have been committed since the search. The head may overtake it, but rows written after it may not.
+	mayFollow := `r.attempts = 0 AND f.attempts = 0 AND NOT f.` + inLane + ` AND r.id = (` + s.firstOfInstance("TRUE", 1) + `)`
 	err = s.among(heads, func(rows *sql.Rows) error {
 		var head, id int64
 		var size int
@@ -73,7 +76,7 @@ func (s session) claim(found []int64, places, bytes int) (begun []*delivery, lef
 		err := rows.Scan(&head, &id, &size, &follows)
 		switch {
 		case id == head && bytes > 0:
-			d = &delivery{}
+			d = &delivery{until: now.Add(claimTime).UnixMilli()}
 			begun = append(begun, d)
 		case id == head:
 			d, left = nil, append(left, id)
@@ -85,7 +88,7 @@ func (s session) claim(found []int64, places, bytes int) (begun []*delivery, lef
 			ids, d.rows, d.bytes, bytes = append(ids, id), append(d.rows, byID[id]), d.bytes+size, bytes-size
 		}
 		return err
-	}, `SELECT r.id, f.id, length(f.message), f.attempts = 0 AND NOT f.`+inLane+` FROM {rows} r, {rows} f
+	}, `SELECT r.id, f.id, length(f.message), `+mayFollow+` FROM {rows} r, {rows} f
 		WHERE r.id {ids} AND f.id `+s.either(`= ANY(ARRAY(`+first+`))`, `IN (`+first+`)`)+` ORDER BY r.id, f.id`+s.either(` FOR UPDATE OF f`, ``))
 	if err != nil {
 		return nil, nil, err
@@ -134,21 +137,36 @@ func (s session) record(ended []*delivery) error {
 			arrived = append(arrived, c.id)
 			receipts.WriteString(c.receipt.ID + " ")
 		}
-		for i, c := range d.rows[d.arrived:] {
-			change, args := `attempts = 0, sent = NULL, due = `+dueAt("$4"), []any{s.now().UnixMilli()} // it was never sent
-			switch {
-			case i == 0 && d.refused:
-				change, args = `refused = 1, due = 0, reason = $4`, []any{asText(d.failure.Error())}
-			case i == 0 && d.failure != nil:
-				change, args = `reason = $4, sent = $5, due = `+dueAt("$6"), []any{asText(d.failure.Error()), c.receipt.Sent.UnixMilli(), d.retryAt.UnixMilli()}
-			}
-			if err := s.query(nil, `UPDATE {rows} SET `+change+` WHERE id = $1 AND attempts = $2 AND due = $3`, append([]any{c.id, c.attempts, c.due}, args...)...); err != nil {
-				return err
-			}
+		if err := s.release(d); err != nil {
+			return err
 		}
 	}
 	// A database that has lost commits may have given an ID to another row.
 	return s.among(arrived, nil, `DELETE FROM {rows} WHERE id {ids} AND `+s.either("strpos", "instr")+`($1, receipt) > 0`, receipts.String())
+}
+
+// release ends the claims on the rows of a delivery that have not arrived.
+func (s session) release(d *delivery) error {
+	unsent := d.rows[d.arrived:]
+	if d.failure != nil {
+		c := unsent[0]
+		change, args := `refused = 1, due = 0`, []any{c.id, c.attempts, c.due, asText(d.failure.Error())}
+		if unsent = unsent[1:]; !d.refused {
+			change, args = `sent = $5, due = `+dueAt("$6"), append(args, c.receipt.Sent.UnixMilli(), d.retryAt.UnixMilli())
+			if len(s.retries) < maxNext {
+				s.retries = append(s.retries, retry{c.id, d.retryAt})
+			}
+		}
+		if err := s.query(nil, `UPDATE {rows} SET reason = $4, `+change+` WHERE id = $1 AND attempts = $2 AND due = $3`, args...); err != nil {
+			return err
+		}
+	}
+	var ids []int64
+	for _, c := range unsent {
+		ids = append(ids, c.id)
+	}
+	return s.among(ids, nil, `UPDATE {rows} SET attempts = 0, sent = NULL, due = `+dueAt("$1")+`
+		WHERE id {ids} AND attempts = 1 AND due = `+dueAt("$2"), s.now().UnixMilli(), d.until)
 }
 
 // finalErrors are the refusals that are about the request itself. All others can pass, such as a full disk, a

@@ -89,6 +89,45 @@ func TestRowsWaitForTheUpgrade(t *testing.T) {
 	})
 }
 
+// Each message is written twice. The start waits for an upgrade, and the last event is refused at first.
+func TestMessageIDs(t *testing.T) {
+	config, ctx := cluster.Config{DataDir: t.TempDir(), FormatLevel: sendLevel - 1, UpgradeAfter: -1}, t.Context()
+	t.Run("create the cluster", func(t *testing.T) { startNode(t, config) })
+	config.FormatLevel = 0
+	r := newDatabase(t, SQLite).rig(t, startNode(t, config).Client())
+	add := func(p client.Prepared, err error) { r.must(errors.Join(err, r.box.Add(ctx, r.alone(), p))) }
+	for range 2 {
+		add(client.PrepareRunAndRaise(ctx, r.c.WithMessageID("1"), sentence, ">", word, "a", client.WithID("s")))
+		add(client.PrepareRaise(ctx, r.c.WithMessageID("2"), "s", word, "b"))
+		add(client.PrepareSignal(ctx, r.c.WithMessageID("3"), journal.Key("a"), note, 1))
+		add(client.PrepareRaise(ctx, r.c.WithMessageID("4"), "later", word, "c"))
+	}
+	r.tryDue()
+	if rows, err := r.box.Waiting(ctx, 0, 10); err != nil || len(rows) < 4 || !strings.Contains(rows[0].Reason, "upgrade") {
+		t.Fatalf("before the upgrade: %+v, %v", rows, err)
+	}
+	_, err := r.c.UpgradeCluster(ctx)
+	r.must(err)
+	r.relay()
+	r.drained()
+	_, err = client.Run(ctx, r.c, sentence, ">", client.WithID("later"))
+	r.must(err)
+	for _, row := range r.refused("no such instance", "no such instance") {
+		r.must(r.box.Retry(ctx, row.ID))
+	}
+	r.drained()
+	r.refused()
+	for id, want := range map[history.InstanceID]string{"s": ">ab.", "later": ">c."} {
+		r.must(client.Raise(ctx, r.c, id, word, "."))
+		if out, err := client.Attach(r.c, sentence, id).Result(ctx); err != nil || out != want {
+			t.Errorf("%s: %q, %v", id, out, err)
+		}
+	}
+	if got := r.noted("a"); !slices.Equal(got, []int{1}) {
+		t.Errorf("the entity has %v", got)
+	}
+}
+
 // A proxy can answer like an old node, although an earlier attempt has succeeded.
 func TestUpgradedClusterRenewsNoRow(t *testing.T) {
 	node := startNode(t, cluster.Config{})

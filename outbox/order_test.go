@@ -60,7 +60,7 @@ func (r rig) raiseMany(id history.InstanceID, n int) {
 }
 
 func TestOnlyStartsOfOneKeyWait(t *testing.T) {
-	onDatabases(t, func(r rig) {
+	onTables(t, func(r rig) {
 		arrived, key := r.watch(), client.InQueueNamed("q", "k")
 		r.startIn("stuck", key)
 		r.raiseMany("near", 1)
@@ -87,6 +87,7 @@ func TestCopiesShareTheRows(t *testing.T) {
 	onDialects(t, func(t *testing.T, dialect Dialect) {
 		d := newDatabase(t, dialect)
 		r := d.rig(t, newRig(t, SQLite).c)
+		r.dropIndex()
 		arrived, want := r.watch(), map[byte][]history.InstanceID{}
 		for n := range 200 {
 			id := history.InstanceID(fmt.Sprintf("%c%d", 'a'+n/2%20, n))
@@ -128,6 +129,37 @@ func TestNewRowNeedsNoSweep(t *testing.T) {
 	}
 }
 
+func TestBacklogDelaysNoOtherRow(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		ctx, arrived, fresh, again := r.Context(), r.watch(), r.box.newLine(untried), r.box.newLine(tried)
+		change := func(statement string) {
+			_, err := r.box.exec(ctx, statement)
+			r.must(err)
+		}
+		r.must(r.box.maintain(ctx))
+		r.settle(again) // neither line sweeps after its first poll
+		r.startIn("stuck", client.InQueueNamed("q", "k"))
+		r.raiseMany("stuck", pageRows)
+		r.startIn("far", client.InQueueNamed("q", "k"))
+		r.raiseMany("late", 1)
+		change(`UPDATE {rows} SET refused = 1 WHERE instance = 'late'`) // as if it were not committed
+		r.raiseMany("delivered", pageRows)
+		change(`DELETE FROM {rows} WHERE instance = 'delivered'`)
+		r.raiseMany("stuck", 1)
+		r.settle(fresh)
+
+		change(`UPDATE {rows} SET refused = 0`)
+		if r.settle(fresh); fmt.Sprint(arrived()) != "[late]" {
+			r.Fatalf("after a late commit: %v", arrived())
+		}
+		change(`UPDATE {rows} SET instance = 'retried' WHERE id = 1`)
+		r.after(firstPause)
+		if r.settle(again); fmt.Sprint(arrived()) != "[late retried far]" {
+			r.Errorf("after the pause: %v", arrived())
+		}
+	})
+}
+
 func TestClaimsAreBoundedInBytes(t *testing.T) {
 	r := newRig(t, SQLite)
 	r.raiseMany("a", 2)
@@ -139,6 +171,20 @@ func TestClaimsAreBoundedInBytes(t *testing.T) {
 		}
 		return err
 	}))
+}
+
+// The search has found the second row. Then the first one was committed, and after that the third was written.
+func TestClaimKeepsTheOrderAfterALateCommit(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		r.raiseMany("a", 3)
+		r.must(r.box.takeTurn(r.Context(), true, func(s session) error {
+			begun, _, err := s.claim([]int64{2}, maxDeliveries, maxBytes)
+			if len(begun) != 1 || len(begun[0].rows) != 1 {
+				r.Error("the second row is not claimed alone")
+			}
+			return err
+		}))
+	})
 }
 
 func TestReservations(t *testing.T) {
@@ -194,6 +240,7 @@ func TestBesideAnOldRelay(t *testing.T) {
 	onDialects(t, func(t *testing.T, dialect Dialect) {
 		d, node := newDatabase(t, dialect), startNode(t, cluster.Config{})
 		r, ctx := d.rig(t, node.Client()), t.Context()
+		r.dropIndex()
 		config, err := json.Marshal(relayProcess{Database: d, Address: node.APIAddr(), Death: anyTime})
 		old := exec.CommandContext(ctx, program)
 		old.Env, old.Stderr = append(os.Environ(), relayVariable+"="+string(config)), t.Output()

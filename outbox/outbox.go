@@ -31,9 +31,12 @@ type Outbox struct {
 	firstTimeout, statementTimeout time.Duration
 	// level is a format level that the cluster is known to have reached.
 	level atomic.Int64
-	// turn has a value while a relay uses the database. It also protects nextWrite.
+	// turn has a value while a relay uses the database. It also protects the fields after it.
 	turn      chan struct{}
 	nextWrite time.Time
+	indexed   bool        // see [session.findIndex]
+	blockers  firstOfLane // see [session.unblocked]
+	retries   []retry     // at most maxNext
 }
 
 // Option configures an [Outbox].
@@ -54,7 +57,7 @@ func WithPollInterval(d time.Duration) Option { return func(b *Outbox) { b.poll 
 func New(db *sql.DB, dialect Dialect, c *client.Client, opts ...Option) (*Outbox, error) {
 	b := &Outbox{db: db, dialect: dialect, client: c, table: "reprise_outbox", log: slog.Default(), poll: time.Second, now: time.Now, wake: make(chan struct{}, 1)}
 	b.firstTimeout, b.statementTimeout = firstTimeout, statementTimeout
-	b.turn = make(chan struct{}, 1)
+	b.turn, b.blockers = make(chan struct{}, 1), firstOfLane{}
 	for _, opt := range opts {
 		opt(b)
 	}
@@ -133,7 +136,11 @@ func (b *Outbox) Add(ctx context.Context, tx Tx, p client.Prepared) error {
 	if len(p.Message) == 0 {
 		return fmt.Errorf("outbox: %w: the request was not prepared", client.ErrInvalid)
 	}
-	if tx == nil || isPool(tx) {
+	bare, err := b.isBareConn(ctx, tx)
+	if err != nil {
+		return fmt.Errorf("outbox: check the transaction: %w", err)
+	}
+	if bare || tx == nil || isPool(tx) {
 		return fmt.Errorf("outbox: %w: a %T is no transaction, so no rollback could undo the request; pass the *sql.Tx", client.ErrInvalid, tx)
 	}
 	now, due := b.now(), int64(0)
@@ -141,7 +148,7 @@ func (b *Outbox) Add(ctx context.Context, tx Tx, p client.Prepared) error {
 	if hasLane || p.Operation == send {
 		due = now.Add(firstReserve).UnixMilli()
 	}
-	_, err := tx.ExecContext(ctx, b.sql(`INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message, due)
+	_, err = tx.ExecContext(ctx, b.sql(`INSERT INTO {rows} (receipt, created, operation, task_hub, instance, name, message, due)
 		VALUES ($1, $2, $3, $4, $5, $6, $7, $8)`),
 		receipt, now.UnixMilli(), p.Operation, string(p.TaskHub), string(p.Instance), asText(p.Name), p.Message, due)
 	if err != nil {
@@ -156,12 +163,36 @@ func isPool(tx Tx) bool {
 		BeginTx(context.Context, *sql.TxOptions) (*sql.Tx, error)
 	}
 	switch tx.(type) {
-	case driver.Tx, interface{ Raw(func(any) error) error }: // on a *sql.Conn, a statement can begin a transaction
+	case driver.Tx, conn:
 		return false
 	case beginner, interface{ SetMaxOpenConns(int) }, interface{ Stats() sql.DBStats }:
 		return true
 	}
 	return false
+}
+
+// conn is a *[sql.Conn], or wraps one. On it, a statement can begin a transaction.
+type conn interface{ Raw(func(any) error) error }
+
+// isBareConn reports whether tx is a connection on which, as the database says, no transaction has begun.
+func (b *Outbox) isBareConn(ctx context.Context, tx Tx) (bool, error) {
+	if _, ok := tx.(conn); !ok {
+		return false, nil
+	}
+	if b.dialect == PostgreSQL { // the INSERT takes the same lock
+		const noTransaction = "25P01"
+		_, err := tx.ExecContext(ctx, b.sql(`LOCK TABLE {rows} IN ROW EXCLUSIVE MODE`))
+		if sqlState(err) == noTransaction {
+			return true, nil
+		}
+		return false, err
+	}
+	ctx = context.WithoutCancel(ctx) // neither statement waits
+	if _, err := tx.ExecContext(ctx, `BEGIN`); err != nil {
+		return false, nil // one has begun, or the INSERT fails, too
+	}
+	_, err := tx.ExecContext(ctx, `ROLLBACK`)
+	return true, err
 }
 
 // Wake makes the relay of this process look for rows now. Call it after a commit to save the poll interval.

@@ -65,14 +65,14 @@ func TestRunAndRaise(t *testing.T) {
 		r.claim(2)
 		_, err := r.box.exec(ctx, `UPDATE {rows} SET refused = 1 WHERE id = 2`) // as a relay of release 0.4 does
 		r.after(0)
-		r.must(errors.Join(err, r.box.keepReserved(ctx)))
+		r.must(errors.Join(err, r.box.takeBack(ctx)))
 		r.tryDue()
 		if out, err := client.Attach(r.c, sentence, "s").Result(ctx); err != nil || out != ">ab." {
 			r.Errorf("the result is %q, %v", out, err)
 		}
 		say("late")
 		r.tryDue()
-		r.must(r.box.keepReserved(ctx))
+		r.must(r.box.takeBack(ctx))
 		r.refused("already exists")
 	})
 }

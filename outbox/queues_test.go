@@ -51,7 +51,7 @@ func TestStartWaitsInItsQueue(t *testing.T) {
 }
 
 func TestLaterTransactionWins(t *testing.T) {
-	onDatabases(t, func(r rig) {
+	onTables(t, func(r rig) {
 		newest := reprise.NewQueue("newest", reprise.PerKey(1), reprise.CancelOldest())
 		keys := []history.InstanceID{"a", "b", "c", "d", "e", "f", "g", "h"}
 		for _, key := range keys {

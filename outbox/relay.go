@@ -26,15 +26,25 @@ const (
 // Relay delivers rows until ctx is done. Run it on every copy of the service. It uses one connection at a time, and
 // none while it waits for the cluster. It logs the errors of the database and of the cluster, and tries again.
 func (b *Outbox) Relay(ctx context.Context) {
-	b.report(ctx, b.keepReserved(ctx)) // first, so that nothing overtakes the rows that it takes back
+	b.report(ctx, b.maintain(ctx)) // first, so that nothing overtakes the rows that it takes back
 	// Rows that have failed get places of their own, so that they cannot hold up new ones.
 	var lines sync.WaitGroup
 	lines.Go(func() { b.newLine(untried).run(ctx, b.wake) })
 	lines.Go(func() { b.newLine(tried).run(ctx, nil) })
-	for rest(ctx, reserveEvery); ctx.Err() == nil; rest(ctx, reserveEvery) {
+	for ctx.Err() == nil {
 		b.report(ctx, b.keepReserved(ctx))
+		rest(ctx, reserveEvery)
+		b.report(ctx, b.maintain(ctx))
 	}
 	lines.Wait()
+}
+
+// maintain catches up with what others have done to the table.
+func (b *Outbox) maintain(ctx context.Context) error {
+	if err := b.takeTurn(ctx, false, session.findIndex); err != nil {
+		return err
+	}
+	return b.takeBack(ctx)
 }
 
 // The conditions for the two kinds of rows.

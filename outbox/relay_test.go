@@ -112,6 +112,27 @@ func TestPoolIsNoTransaction(t *testing.T) {
 	}
 }
 
+func TestConnNeedsATransaction(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		ctx := r.Context()
+		c, err := r.box.db.Conn(ctx)
+		r.must(err)
+		defer c.Close()
+		if err := Raise(ctx, r.box, c, "bare", word, ""); !errors.Is(err, client.ErrInvalid) {
+			r.Errorf("without a transaction: %v", err)
+		}
+		for _, end := range []string{"ROLLBACK", "COMMIT"} {
+			_, err := c.ExecContext(ctx, "BEGIN")
+			r.must(errors.Join(err, Raise(ctx, r.box, c, history.InstanceID(end), word, "")))
+			_, err = c.ExecContext(ctx, end)
+			r.must(err)
+		}
+		if rows, err := r.box.Waiting(ctx, 0, 10); err != nil || len(rows) != 1 || rows[0].Instance != "COMMIT" {
+			r.Errorf("waiting: %+v, %v", rows, err)
+		}
+	})
+}
+
 func TestTableInASchema(t *testing.T) {
 	onDialects(t, func(t *testing.T, dialect Dialect) {
 		plain, d, schema := newRig(t, dialect), newDatabase(t, dialect), "main"
@@ -129,8 +150,8 @@ func TestTableInASchema(t *testing.T) {
 		_, err := Once(ctx, r.box, "s", func(tx *sql.Tx) (int, error) { return 0, Signal(ctx, r.box, tx, journal.Key("a"), note, 1) })
 		r.must(errors.Join(err, r.box.db.QueryRow(`SELECT step FROM `+schema+`.box_results`).Scan(new(string))))
 		r.tryDue()
-		if got := r.noted("a"); !slices.Equal(got, []int{1}) {
-			t.Errorf("the entity has %v", got)
+		if got := r.noted("a"); !slices.Equal(got, []int{1}) || !r.box.indexed {
+			t.Errorf("the entity has %v; the index is found: %v", got, r.box.indexed)
 		}
 	})
 }

@@ -193,7 +193,25 @@ func (r rig) relay() {
 func (r rig) tryDue() {
 	r.Helper()
 	r.box.firstTimeout = attemptTimeout // the machine may be busy
+	r.must(r.box.takeTurn(r.Context(), false, session.findIndex))
 	r.settle(r.box.newLine("TRUE"))
+}
+
+// dropIndex leaves the table of release 0.4.
+func (r rig) dropIndex() {
+	_, err := r.box.exec(r.Context(), `DROP INDEX {lanes}`)
+	r.must(err)
+}
+
+// onTables runs a test on each database, with the optional index and without it.
+func onTables(t *testing.T, test func(rig)) {
+	t.Run("index", func(t *testing.T) { onDatabases(t, test) })
+	t.Run("none", func(t *testing.T) {
+		onDatabases(t, func(r rig) {
+			r.dropIndex()
+			test(r)
+		})
+	})
 }
 
 // settle polls once, and returns when the line has nothing left to do.

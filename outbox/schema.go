@@ -20,7 +20,7 @@ const (
 var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,47}$`)
 
 // Times are milliseconds since 1970. An ID is never used again, because a slow relay may still refer to it.
-// The indexes are constraints: CREATE INDEX IF NOT EXISTS would wait for all open transactions, at each start.
+// The required indexes are constraints: CREATE INDEX IF NOT EXISTS would wait for all open transactions, at each start.
 const (
 	rowsTable = `CREATE TABLE IF NOT EXISTS {rows} (
 	id        {id},
@@ -47,15 +47,37 @@ const (
 	PRIMARY KEY (activity, step),
 	UNIQUE (created, activity, step)
 )`
+	// laneIndex is optional. On PostgreSQL it is created only together with the tables.
+	laneIndex = `CREATE INDEX IF NOT EXISTS %s ON %s (` + lane + `, id) WHERE refused = 0 AND %s`
 )
 
-// Schema returns the statements that create the tables, for a tool that migrates the database.
+// Schema returns the statements that create the tables and an optional index, for a tool that migrates the database.
 func (b *Outbox) Schema() []string {
 	types := strings.NewReplacer("{id}", "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "{bytes}", "BYTEA")
 	if b.dialect == SQLite {
 		types = strings.NewReplacer("{id}", "INTEGER PRIMARY KEY AUTOINCREMENT", "{bytes}", "BLOB")
 	}
-	return []string{b.sql(types.Replace(rowsTable)), b.sql(types.Replace(resultsTable))}
+	// The schema belongs to the table in PostgreSQL, and to the index in SQLite.
+	_, table := b.splitTable()
+	index := fmt.Sprintf(laneIndex, b.either(`"`+table+`_lanes"`, `{lanes}`), b.either(`{rows}`, `"`+table+`"`), inLane)
+	return []string{b.sql(types.Replace(rowsTable)), b.sql(types.Replace(resultsTable)), b.sql(index)}
+}
+
+// splitTable returns the quoted schema with its dot, if there is one, and the name of the table.
+func (b *Outbox) splitTable() (prefix, table string) {
+	if schema, table, ok := strings.Cut(b.table, "."); ok {
+		return `"` + schema + `".`, table
+	}
+	return "", b.table
+}
+
+// findIndex notes whether the table has [laneIndex].
+func (s session) findIndex() error {
+	prefix, table := s.splitTable()
+	found, err := s.ids(s.either(`SELECT 1 FROM pg_index WHERE indexrelid = to_regclass('{lanes}') AND indisvalid`,
+		`SELECT 1 FROM `+prefix+`sqlite_master WHERE type = 'index' AND name = '`+table+`_lanes'`))
+	s.indexed = len(found) > 0
+	return err
 }
 
 // CreateTables creates the tables that are missing. All copies of a service may call it at the same time.
@@ -90,6 +112,7 @@ func (b *Outbox) sql(statement string) string {
 	table := strings.Replace(b.table, ".", `"."`, 1)
 	statement = strings.ReplaceAll(statement, "{rows}", `"`+table+`"`)
 	statement = strings.ReplaceAll(statement, "{results}", `"`+table+`_results"`)
+	statement = strings.ReplaceAll(statement, "{lanes}", `"`+table+`_lanes"`)
 	if b.dialect == SQLite {
 		return strings.ReplaceAll(statement, "$", "?")
 	}

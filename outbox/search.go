@@ -1,9 +1,12 @@
 package outbox
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
+	"database/sql"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,8 +18,10 @@ const (
 	pageRows = 256
 	// sweepRest is how long sweeps pause for each row that the last one has read in vain.
 	sweepRest = time.Millisecond
-	// maxNext bounds the successors that a search remembers. A sweep finds the others.
+	// maxNext bounds the successors, and the retries, that a relay remembers. A sweep finds the others.
 	maxNext = 4096
+	// maxBlockers bounds the lanes whose first row a relay remembers.
+	maxBlockers = 1 << 16
 )
 
 // A lane is the starts with one task hub, queue and key. The table has no column for it, so it begins the receipt.
@@ -31,8 +36,8 @@ func newReceipt(p client.Prepared) (id string, hasLane bool) {
 	return fmt.Sprintf("+%x%s", sum[:12], rand.Text()), true
 }
 
-// search finds rows that wait for no other. It looks at new rows, and at the successors of delivered ones. Sweeps
-// through the whole table find the rest: rows that are due again, or were committed long after they got their IDs.
+// search finds rows that wait for no other. It looks at new rows, at the successors of delivered ones, and at retries.
+// Sweeps through the whole table find the rest: rows that another relay has left, or that were committed late.
 // Only [session.ready] decides about the order.
 type search struct {
 	kind          string
@@ -41,6 +46,12 @@ type search struct {
 	nextSweep     time.Time
 	next          []int64 // successors that are yet to be checked
 	found         []int64
+}
+
+// retry is a row at which this relay has failed, and when it is due again.
+type retry struct {
+	id int64
+	at time.Time
 }
 
 // walk is a range of IDs that is yet to be read. Its end is fixed, so that a steady flow of rows cannot prolong it.
@@ -65,7 +76,7 @@ func (f *search) advance(s session, gone []int64) error {
 	}
 	next, err := s.idsAmong(gone, `SELECT id FROM (
 		SELECT (`+s.firstOfInstance(`o.id > r.id`, 1)+`) AS id FROM {rows} r WHERE id {ids}
-		UNION ALL SELECT `+neighbour(">", "ASC")+` FROM {rows} r WHERE id {ids} AND `+inLane+`) n WHERE id IS NOT NULL`)
+		UNION ALL SELECT `+s.neighbour(">", "ASC")+` FROM {rows} r WHERE id {ids} AND `+inLane+`) n WHERE id IS NOT NULL`)
 	f.next = append(f.next, next[:min(len(next), maxNext-len(f.next))]...)
 	return err
 }
@@ -79,9 +90,23 @@ func (f *search) look(s session) (err error) {
 		end := last[0]
 		if f.kind == untried {
 			if !f.recent.open() { // transactions do not commit in the order of their IDs
-				f.recent.after = max(min(f.recent.after, end)-pageRows/2, 0)
+				back, err := s.ids(`SELECT COALESCE((SELECT id FROM {rows} WHERE refused = 0 AND id <= $1
+					ORDER BY id DESC LIMIT 1 OFFSET $2), 0)`, f.recent.after, pageRows/2)
+				if err != nil {
+					return err
+				}
+				f.recent.after = back[0]
 			}
 			f.recent.last, end = end, f.recent.after
+		} else {
+			now := s.now()
+			s.retries = slices.DeleteFunc(s.retries, func(r retry) bool {
+				due := !r.at.After(now)
+				if due {
+					f.next = append(f.next, r.id)
+				}
+				return due
+			})
 		}
 		if f.asked = false; !f.sweep.open() && !time.Now().Before(f.nextSweep) {
 			f.sweep = walk{last: end}
@@ -118,19 +143,67 @@ func (f *search) look(s session) (err error) {
 // ready returns those of the rows that are of a kind, due, and the first of their instance and of their lane. That
 // stays true: a row with a lower ID that appears later is from a concurrent transaction, or from [Outbox.Retry].
 func (s session) ready(ids []int64, kind string) ([]int64, error) {
-	ids, err := s.idsAmong(ids, `SELECT id FROM {rows} r WHERE id {ids} AND `+kind+` AND `+isDue+`
-		AND id = (`+s.firstOfInstance("TRUE", 1)+`) AND (NOT `+inLane+` OR `+neighbour("<", "DESC")+` IS NULL)`, s.now().UnixMilli())
+	from := ` FROM {rows} r WHERE id {ids} AND ` + kind + ` AND ` + isDue + ` AND id = (` + s.firstOfInstance("TRUE", 1) + `)`
+	if s.indexed {
+		return s.idsAmong(ids, `SELECT id`+from+` AND (NOT `+inLane+` OR `+s.neighbour("<", "DESC")+` IS NULL)`, s.now().UnixMilli())
+	}
+	var plain []int64
+	starts := firstOfLane{}
+	err := s.among(ids, func(rows *sql.Rows) error {
+		var id int64
+		var lane sql.NullString
+		err := rows.Scan(&id, &lane)
+		if lane.Valid {
+			starts[lane.String] = min(cmp.Or(starts[lane.String], id), id)
+		} else {
+			plain = append(plain, id)
+		}
+		return err
+	}, `SELECT id, CASE WHEN `+inLane+` THEN `+lane+` END`+from, s.now().UnixMilli())
 	if err != nil {
 		return nil, err
 	}
-	starts, err := s.idsAmong(ids, `SELECT id FROM {rows} WHERE id {ids} AND `+inLane)
-	if err != nil || len(starts) == 0 {
-		return ids, err
+	first, err := s.unblocked(starts)
+	return append(plain, first...), err
+}
+
+// firstOfLane has the ID of a row for each lane.
+type firstOfLane map[string]int64
+
+// unblocked returns those of the starts that are the first of their lanes, without the index. To know that, it must
+// read all older rows. So it remembers what blocks a lane, and reads them again only when that row has gone.
+func (s session) unblocked(starts firstOfLane) (first []int64, _ error) {
+	var known []int64
+	for lane, id := range starts {
+		if blocker, ok := s.blockers[lane]; ok && blocker < id {
+			known = append(known, blocker)
+		}
 	}
-	// Without an index on the lane, this reads all older rows. So it runs once for the batch.
-	first, err := s.idsAmong(starts, `SELECT MIN(id) FROM {rows} WHERE refused = 0 AND id <= $1
-		AND `+lane+` IN (SELECT `+lane+` FROM {rows} WHERE id {ids}) GROUP BY `+lane, slices.Max(starts))
-	return slices.DeleteFunc(ids, func(id int64) bool { return slices.Contains(starts, id) && !slices.Contains(first, id) }), err
+	err := s.among(known, func(rows *sql.Rows) error {
+		var lane string
+		err := rows.Scan(&lane)
+		delete(starts, lane)
+		return err
+	}, `SELECT `+lane+` FROM {rows} WHERE id {ids} AND refused <> 1`)
+	if err != nil || len(starts) == 0 {
+		return nil, err
+	}
+	if len(s.blockers) > maxBlockers {
+		clear(s.blockers)
+	}
+	ids := slices.Collect(maps.Values(starts))
+	// IS TRUE makes PostgreSQL hash the lanes. A join could read the table once for each of them.
+	err = s.among(ids, func(rows *sql.Rows) error {
+		var id int64
+		var lane string
+		err := rows.Scan(&id, &lane)
+		if s.blockers[lane] = id; starts[lane] == id {
+			first = append(first, id)
+		}
+		return err
+	}, `SELECT MIN(id), `+lane+` FROM {rows} WHERE refused = 0 AND id <= $1
+		AND (`+lane+` IN (SELECT `+lane+` FROM {rows} WHERE id {ids})) IS TRUE GROUP BY `+lane, slices.Max(ids))
+	return first, err
 }
 
 // firstOfInstance returns a query for the first n waiting rows o of the instance of the row r that meet a condition.
@@ -143,8 +216,16 @@ func (b *Outbox) firstOfInstance(condition string, n int) string {
 		ORDER BY o.instance, o.id LIMIT %d`, same, condition, n)
 }
 
-// neighbour returns an expression for the nearest row in the lane of the row r, on one side and within a page.
-func neighbour(side, order string) string {
+// neighbour returns an expression for the nearest row in the lane of the row r, on one side. Without the index, it
+// looks only within a page.
+func (s session) neighbour(side, order string) string {
+	const own = `substr(r.receipt, 1, 25)`
+	if s.indexed { // for the two forms, see [Outbox.firstOfInstance]
+		_, table := s.splitTable()
+		return fmt.Sprintf(`(SELECT id FROM {rows} o %s WHERE refused = 0 AND %s AND id %s r.id AND %s %s id %s LIMIT 1)`,
+			s.either(``, `INDEXED BY "`+table+`_lanes"`), inLane, side, lane,
+			s.either(`BETWEEN `+own+` AND `+own+` ORDER BY `+lane+` `+order+`,`, `= `+own+` ORDER BY`), order)
+	}
 	return fmt.Sprintf(`(SELECT id FROM (SELECT id, receipt FROM {rows} WHERE refused = 0 AND id %s r.id ORDER BY id %s LIMIT %d) o
-		WHERE %s = substr(r.receipt, 1, 25) LIMIT 1)`, side, order, pageRows, lane)
+		WHERE %s = %s LIMIT 1)`, side, order, pageRows, lane, own)
 }
