@@ -30,8 +30,8 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 	return f.outcome()
 }
 
-// Done reports whether Await would return without waiting. Right after [Event.Receive], it
-// finds the same events as [Event.TryReceive].
+// Done reports whether Await would return without waiting. From [Event.Receive] until the
+// orchestrator next has to wait, it finds the same events as [Event.TryReceive], and is a step like it.
 func (f Future[T]) Done() bool {
 	if f.f != nil && !f.f.done && f.f.arrival != nil {
 		f.f.o.h.Refresh(f.f.arrival)
@@ -71,7 +71,7 @@ func (f Future[T]) outcome() (T, error) {
 		v, err := r.fromUpdate(f.f)
 		return v.(T), err
 	}
-	if f.f.needsData && f.f.result == nil {
+	if f.f.needsData && lacksData[T](f.f.o.codec, f.f.result) {
 		return *new(T), &PayloadError{"data of " + f.f.what, errNoData}
 	}
 	value := "output of "

@@ -1,12 +1,15 @@
 package reprise
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
 )
 
@@ -41,7 +44,7 @@ func (e Event[T]) SkipInvalid() Event[T] {
 
 // RequireData returns the event for waits that treat an event without data as invalid. They return a
 // *[PayloadError], or skip it with [Event.SkipInvalid]. Without RequireData, they return the zero value.
-// It has no effect if T is [None].
+// In JSON, null is no data either, unless T is a slice or a map. It has no effect if T is [None].
 //
 // Together with SkipInvalid, you may add it while instances run: events that they have taken stay valid.
 func (e Event[T]) RequireData() Event[T] {
@@ -75,11 +78,21 @@ func (e Event[T]) Receive(o *Orchestration) Future[T] {
 
 var errNoData = errors.New("the event has no data")
 
+// lacksData is the test of [Event.RequireData]. An empty slice or map of Go may be encoded as null.
+func lacksData[T any](c Codec, data history.Payload) bool {
+	if isCustom(c) {
+		return data == nil
+	}
+	keys, _ := envelope.Split(c)
+	plain, kind := keys.OpenIfPossible(data), reflect.TypeFor[T]().Kind()
+	return len(plain) == 0 || string(bytes.TrimSpace(plain)) == "null" && kind != reflect.Slice && kind != reflect.Map
+}
+
 // TryReceive takes the next event of this name if there is one. It never waits for an event, and no
 // coroutine or update handler runs meanwhile. ok says whether it took one. The errors are those of
-// [Event.Await].
+// [Event.Await]. A canceled scope takes nothing; use [Orchestration.Shielded] then.
 //
-// If ok is false, the orchestration has got every event of this name that a client has raised with
+// If ok is false and err is nil, the orchestration has got every event of this name that a client has raised with
 // success. That stays true until it waits, so it can end without losing one. It may still call a [Local]
 // activity, and send messages.
 //
@@ -103,7 +116,7 @@ func skipInvalid[T any](f *future, what string, needsData bool) {
 	cancel := f.cancel
 	f.o.h.SetFilter(f.arrival, engine.Filter{
 		Check: func(input history.Payload) *history.Failure {
-			if needsData && input == nil {
+			if needsData && lacksData[T](f.o.codec, input) {
 				return FailureOf(f.o.codec, &PayloadError{what, errNoData})
 			}
 			err := error(&PayloadError{what, errors.New("the codec called runtime.Goexit")})

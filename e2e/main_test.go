@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 		bind(r, newLedgerClient(spec.Extra, spec.Name))
 		bindLimited(r)
 		bindGreeter(r)
+		bindLooker(r)
 	}
 	testcluster.Main(map[string]func(){
 		"node":       func() { testcluster.RunNode(binding) },

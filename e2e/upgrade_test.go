@@ -117,6 +117,7 @@ var newForms = []struct {
 	{"a call of an entity", 5, useEntityCall},
 	{"a list of streams", 5, listStreams},
 	{"an event that nobody receives", 1, useUntakenEvent},
+	{"a look for an event", 6, useLook},
 	{"a payload that is stored once", 5, usePayloadTwice},
 	{"a drain", 5, func(ctx context.Context, api *client.Client) error {
 		if err := api.BeginDrain(ctx, "no-such-node"); !errors.Is(err, client.ErrNoNode) {

@@ -21,6 +21,8 @@ type coroutine struct {
 	// ready reports whether the coroutine can continue; nil until it has waited.
 	ready func() bool
 	ended bool
+	// inCondition is set while it calls the ready function of a wait.
+	inCondition bool
 
 	purpose purpose
 	panic   runningPanic
@@ -136,7 +138,7 @@ func (x *Execution) runCoroutines() bool {
 	progress, ended := false, false
 	for i := 0; i < len(x.coroutines); i++ { // also those that are created meanwhile
 		c := x.coroutines[i]
-		if c.ready != nil && !c.ready() {
+		if c.ready != nil && !x.isReady(c.ready) {
 			continue
 		}
 		progress = true

@@ -81,7 +81,7 @@ type Execution struct {
 	retries []retry
 	// settled has the promises whose callbacks are still to run, in order.
 	settled []*Promise
-	// waits counts the calls of [Handle.Wait].
+	// waits counts how often [Handle.Wait] could not return.
 	waits int
 	// events has the external events and the waits for them.
 	events arrivals

@@ -180,7 +180,6 @@ func (h *Handle) Wait(ready func() bool) {
 		}
 		panic("reprise: an update handler must not wait; receive the update in the orchestrator instead, and reply to it there")
 	}
-	x.waits++
 	panicking := x.notePanic(nil)
 	if panicking {
 		p := &x.current.panic
@@ -199,9 +198,10 @@ func (h *Handle) Wait(ready func() bool) {
 		for len(x.settled) > 0 {
 			h.runSettled()
 		}
-		if ready() {
+		if x.isReady(ready) {
 			return
 		}
+		x.waits++
 		if !x.onOwnGoroutine() {
 			x.refuseForeign("reprise: an orchestrator waited on a goroutine made with the go statement; use Orchestration.Go instead")
 		}

@@ -15,14 +15,26 @@ const doneSeesArrival = "reprise.done-sees-event"
 
 // Poll runs the callback of the promise of an event, if there is an event for it. No other code runs meanwhile.
 func (h *Handle) Poll(p *Promise) {
+	if h.x.current.inCondition && !h.x.unwinding { // no event would wake it, and a second call would take a second event
+		h.x.cancelReceive(p)
+		panic("reprise: the condition of WaitUntil must not call TryReceive; call Receive before, and ask whether its future is Done")
+	}
 	for !h.x.unwinding && !h.deliverTo(p) && h.look(p.queue.key) {
 	}
 }
 
-// Refresh is called when the code asks whether the promise of an event or an update has received something. Until the
-// first wait of a promise for an event, it is [Handle.Poll]. Later ones get their events in the order of the inbox.
+// isReady calls the condition of a wait.
+func (x *Execution) isReady(ready func() bool) bool {
+	c := x.current
+	c.inCondition = true
+	defer func() { c.inCondition = false }()
+	return ready()
+}
+
+// Refresh is called when the code asks whether the promise of an event or an update has received something. For an event,
+// it is [Handle.Poll] until the code has had to wait. From then on, the promise gets it in the order of the inbox.
 func (h *Handle) Refresh(p *Promise) {
-	polls := p.kind == eventPromise && p.waitsBefore == h.x.waits
+	polls := p.kind == eventPromise && p.waitsBefore == h.x.waits && !h.x.current.inCondition
 	switch {
 	case !polls && p.got == nil, h.x.readOnly, !h.MayDecide(), !h.PatchedFrom(history.EffectsLevel, doneSeesArrival):
 	case polls:

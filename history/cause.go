@@ -13,7 +13,7 @@ import (
 type Cause struct {
 	Kind WaitKind `json:"kind"`
 	// Target is that of a [Wait]. It can also be the ID of a sub-orchestration, of a full entity or of
-	// the holder of a lock, or the number of a partition.
+	// the holder of a lock, the number of a partition, or an event that a suspended or parked instance refuses.
 	Target string `json:"target,omitempty"`
 	// Name is that of the sub-orchestration, of the operation of an entity, or of the orchestrator
 	// whose code is missing in Version.

@@ -189,6 +189,7 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	s.Delete(marker)
 	r.Status = history.Running
 	r.measure(f.past.rows)
+	r.recallLooks(f.past.rows)
 	if f.cancel != nil {
 		r.CancelRequested, r.CancelReason = f.cancel.Time, f.cancel.Body.(*history.ExecutionCancelRequested).Reason
 	}

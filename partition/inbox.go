@@ -54,6 +54,27 @@ func (r *Record) noteLooks(ep history.Episode) {
 	r.Look = ep.Look()
 }
 
+// recallLooks sets the looks as they were after these rows of the history.
+func (r *Record) recallLooks(rows [][]history.Event) {
+	r.Look, r.Looked = "", nil
+	for _, events := range rows {
+		if last := events[len(events)-1].Body.Kind(); last != history.KindExecutionSuspended && last != history.KindExecutionResumed {
+			r.noteLooks(history.Episode{Decided: events})
+		}
+	}
+}
+
+// RefusedEvent returns the name of an event that the instance cannot get before its code has gone on, or "".
+func (r *Record) RefusedEvent() string {
+	for _, look := range r.Looked {
+		if look != r.Look {
+			name, _ := history.IsLook(&history.PatchApplied{Patch: look})
+			return name
+		}
+	}
+	return ""
+}
+
 // RecordUntried sets [Record].UntriedIn. It needs format level 6.
 func RecordUntried(s Store, a Address, r *Record, epoch uint64) error {
 	r.UntriedIn = epoch

@@ -345,6 +345,7 @@ func (w *rewinding) shorten() error {
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken = 0, 0, nil
 	r.measure(w.past.rows[:w.cut])
+	r.recallLooks(w.past.rows[:w.cut])
 	r.setHistorySize(w.past.sizes[w.cut])
 	return nil
 }

@@ -187,6 +187,9 @@ func details(c history.Cause, f Facts) (all []string) {
 			all = append(all, fmt.Sprintf("Functions that ignore the end of their context take %d of its places.", c.Overdue))
 		}
 	}
+	if (c.Kind == history.WaitsForCode || c.Kind == history.WaitsForResume) && c.Target != "" {
+		all = append(all, fmt.Sprintf("Until it goes on, it refuses event %q: its code has looked for the last one, and may be about to end.", c.Target))
+	}
 	return append(all, aboutWorkers(c, f)...)
 }
 

@@ -20,7 +20,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	}
 	cs := causes{state: s, addr: addr, since: rec.Updated}
 	if !rec.Suspended.IsZero() {
-		cs.add(history.Cause{Kind: history.WaitsForResume, Since: rec.Suspended, Reason: rec.SuspendReason})
+		cs.add(history.Cause{Kind: history.WaitsForResume, Target: rec.RefusedEvent(), Since: rec.Suspended, Reason: rec.SuspendReason})
 	}
 	cs.addParked(rec)
 	cs.addPlace(rec.Place)
@@ -139,7 +139,7 @@ var entityStates = map[partition.ParkCause]history.CauseState{
 
 // addParked says why the instance is parked.
 func (cs *causes) addParked(rec *partition.Record) {
-	c := history.Cause{Kind: history.WaitsForCode, State: codeStates[rec.Parked.Cause], Reason: rec.Parked.Reason}
+	c := history.Cause{Kind: history.WaitsForCode, Target: rec.RefusedEvent(), State: codeStates[rec.Parked.Cause], Reason: rec.Parked.Reason}
 	switch rec.Parked.Cause {
 	case partition.NotParked:
 		return

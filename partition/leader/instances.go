@@ -93,6 +93,8 @@ type loadedInstance struct {
 	suspendsSoon bool
 	// timingOut are the events that the code waited for when a timer fired, until it waits again.
 	timingOut []string
+	// emptyLooks counts the looks since the last one that has found an event.
+	emptyLooks int
 	// justPaused is set if no episode has started since a turn of this leader has paused.
 	justPaused bool
 	losesNote  bool // rests only until that is committed; see untried.go

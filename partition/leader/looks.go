@@ -38,8 +38,15 @@ type heldEvent struct {
 // hold takes over a request with an event for an open instance, unless the instance can get the event now.
 func (he *heldEvents) hold(q *request, in *loadedInstance, name string, bytes int) bool {
 	must := in.hasLookedFor(name)
-	if !must && !in.mayTimeOut(name) {
+	if !must && !in.mayTimeOut(name) && !in.mayStarve(name) {
 		return false
+	}
+	if in.record.IsHeld() { // no turn comes soon
+		if must {
+			reason := fmt.Sprintf("orchestration %q is suspended or parked just after it has looked for event %q, and accepts none until it goes on", in.ref.ID, name)
+			q.done <- outcome{err: overloaded(reason, maxEventHold)}
+		}
+		return must
 	}
 	if q.orStart != nil {
 		bytes += len(q.orStart.start.Input)
@@ -119,7 +126,19 @@ func (in *loadedInstance) hasLookedFor(name string) bool {
 // mayTimeOut reports whether a timer is about to end a wait for the event. Code often ends then, without another look.
 func (in *loadedInstance) mayTimeOut(name string) bool {
 	same := func(awaited string) bool { return history.EventName(awaited) == history.EventName(name) }
-	return slices.ContainsFunc(in.timingOut, same) && !in.record.IsHeld() && in.record.Look != history.LooksFor(name)
+	return slices.ContainsFunc(in.timingOut, same) && in.record.Look != history.LooksFor(name)
+}
+
+// mayStarve reports whether the code looks for the event again and again, while other messages or queries wait. They
+// reach it only when it waits. So it gets no new events until a whole round of its looks has found none.
+func (in *loadedInstance) mayStarve(name string) bool {
+	r := in.record
+	if in.emptyLooks >= len(r.Looked) || !r.HasLooked(history.LooksFor(name)) {
+		return false
+	}
+	return len(in.queries) > 0 || slices.ContainsFunc(in.messages, func(m *message) bool {
+		return !m.EndsPause() && !history.Finds(r.Look, m.Event)
+	})
 }
 
 // noteTimers updates timingOut after a turn in which the code has begun to wait, or has ended.
@@ -150,8 +169,10 @@ func (in *loadedInstance) nextMessages() (n int, note []byte) {
 		return finds
 	})
 	if in.messages = slices.Insert(rest, 1, found...); len(found) == 0 {
+		in.emptyLooks++
 		return 1, nil
 	}
+	in.emptyLooks = 0
 	if n = in.limitMessages(portion(found)); n < len(found) {
 		note = history.Note{MoreEvents: true}.Extra()
 	}

@@ -1,0 +1,176 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+func workLocally(o *reprise.Orchestration, takes time.Duration) {
+	_, _ = closeUp.Call(o, closing{takes, true}, reprise.Local())
+}
+
+func TestDoneAfterALocalActivity(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+			next := putIn.Receive(o)
+			if workLocally(o, time.Second); !next.Done() {
+				return "", nil
+			}
+			return next.Await(o)
+		})
+		b.must(b.put("a"))
+		b.ends("a", 0)
+	})
+}
+
+func TestLooksInHandlersAndConditions(t *testing.T) {
+	peek := reprise.NewUpdate[reprise.None, string]("peek")
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (all string, _ error) {
+			peek.Handle(o, func(reprise.None) (string, error) { return drain(o, putIn), nil })
+			_ = o.WaitUntil(takenOut.Receive(o).Done)
+			defer func() {
+				all = fmt.Sprint(strings.Contains(fmt.Sprint(recover()), "TryReceive"), drain(o, putIn))
+			}()
+			return "", o.WaitUntil(func() bool { return drain(o, putIn) != "" })
+		})
+		b.must(b.put("a"))
+		if got, err := client.Update(t.Context(), b.Client(), "b", peek, reprise.None{}); got != "a" {
+			t.Errorf("the handler took %q, %v", got, err)
+		}
+		b.Crash()
+		b.must(b.put("b"))
+		b.must(client.Raise(t.Context(), b.Client(), "b", takenOut, ""))
+		b.ends("trueb", 0)
+	})
+}
+
+func TestSteadyEventsStarveNothing(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, n int) (string, error) {
+			basketSize.Handle(o, func(reprise.None) (int, error) { return n, nil })
+			for ; n < 100; n++ {
+				if drain(o, putIn)+drain(o, takenOut) == "" {
+					if _, err := putIn.Await(o); err != nil {
+						return "canceled", nil
+					}
+				}
+				workLocally(o, 100*time.Millisecond)
+			}
+			return "starved", nil
+		})
+		var sender sync.WaitGroup
+		defer sender.Wait()
+		sender.Go(func() {
+			for b.put("a") == nil {
+				time.Sleep(30 * time.Millisecond) // a steady flow
+			}
+		})
+		time.Sleep(time.Second) // into the loop
+		if n, err := client.Query(t.Context(), b.Client(), "b", basketSize, reprise.None{}); n == 100 || err != nil {
+			t.Errorf("the query got %d, %v", n, err)
+		}
+		b.must(b.handle.Cancel(t.Context()))
+		if got, err := b.handle.Result(t.Context()); got != "canceled" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+func TestCodeThatNeverWaitsGetsItsEvent(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, n int) (all string, _ error) {
+			for ; n < 10 && len(all) < 2; n++ {
+				all += drain(o, putIn)
+				workLocally(o, time.Second)
+			}
+			return all, nil
+		})
+		b.must(client.Raise(t.Context(), b.Client(), "b", takenOut, "waits in the inbox"))
+		b.must(errors.Join(b.put("a"), b.put("b")))
+		b.ends("ab", 1)
+	})
+}
+
+// Wherever they begin, an event is either taken or refused.
+func TestRewindsAndForksKnowOfTheLastLook(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var repaired atomic.Bool
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+			all := drain(o, putIn) + drain(o, takenOut)
+			if workLocally(o, time.Second); !repaired.Load() {
+				return "", errors.New("a bug")
+			}
+			workLocally(o, time.Second)
+			return all, nil
+		})
+		check := func(id history.InstanceID) {
+			raised := client.Raise(t.Context(), b.Client(), id, putIn, "a")
+			in, err := b.Client().Wait(t.Context(), id)
+			b.must(err)
+			if in.Status != history.Completed || (raised == nil) != (string(in.Output) == `"a"`) {
+				t.Errorf("%s is %v with %s; raise: %v", id, in.Status, in.Output, raised)
+			}
+		}
+		_, _ = b.handle.Result(t.Context())
+		repaired.Store(true)
+		for _, event := range []int{3, 5, 7} { // the turns after the first one
+			id := history.InstanceID(fmt.Sprint("fork-", event))
+			_, err := b.Client().Fork(t.Context(), "b", event, id)
+			b.must(err)
+			check(id)
+		}
+		b.must(b.Client().Rewind(t.Context(), "b", ""))
+		check("b")
+	})
+}
+
+func TestSuspendedAfterALook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startBasket(t, startInNode, func(o *reprise.Orchestration, _ int) (string, error) {
+			drain(o, putIn)
+			workLocally(o, time.Second)
+			workLocally(o, time.Second)
+			return putIn.Await(o)
+		})
+		time.Sleep(900 * time.Millisecond) // into the first local activity
+		b.must(b.Client().Suspend(t.Context(), "b", ""))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := client.Raise(ctx, b.Client(), "b", putIn, "a"); !strings.Contains(fmt.Sprint(err), "suspended") {
+			t.Errorf("raise: %v", err)
+		}
+		if answer, err := b.Client().Why(t.Context(), "b"); !strings.Contains(fmt.Sprint(answer), `refuses event "put"`) {
+			t.Errorf("why: %v, %v", answer, err)
+		}
+		b.must(b.Client().Resume(t.Context(), "b", ""))
+		b.must(b.put("b"))
+		b.ends("b", 0)
+	})
+}
+
+func TestNullIsNoData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startBasket(t, startInNode, func(o *reprise.Orchestration, _ int) (string, error) {
+			_, asList := reprise.NewEvent[[]int]("put").RequireData().Await(o)
+			_, asText := putIn.RequireData().Await(o)
+			item, err := putIn.RequireData().SkipInvalid().Await(o)
+			return fmt.Sprint(asList == nil, asText == nil, item), err
+		})
+		for _, data := range []string{"null", "null", " null\n", "", `"null"`} {
+			b.must(b.Client().RaiseEvent(t.Context(), "b", "put", history.Payload(data)))
+		}
+		b.ends("true falsenull", 2)
+	})
+}
