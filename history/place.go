@@ -41,6 +41,7 @@ type (
 		// For is the run, if the message comes from the instance that starts it, or goes through that one.
 		For InstanceID
 		// Age is that of the run. An ask without one counts as the newest. In a probe and its echo, it names the round.
+		// In a release, it names the booking.
 		Age QueueAge
 		// Again is set in the ask of a retry, a rewind or a fork. It displaces no run.
 		Again bool
@@ -71,18 +72,20 @@ type QueueOp uint8
 
 // The operations; see [QueueOp.ForOwner]. Those from QueueConfirm on need [EffectsLevel].
 const (
-	QueueAsk     QueueOp = 1 // the run wants a place
-	QueueRelease QueueOp = 2 // it does not hold or want the place any more
-	QueueGrant   QueueOp = 3 // it has a place
-	QueueAccept  QueueOp = 4 // it waits for one
-	QueueRefuse  QueueOp = 5 // it gets none, and the owner has forgotten the ticket
-	QueueEvict   QueueOp = 6 // it is to be canceled, for a newer run
-	QueueConfirm QueueOp = 7 // its start has succeeded, so it may displace others
-	QueueProbe   QueueOp = 8 // the owner wants an echo from the run's partition
-	QueueEcho    QueueOp = 9 // that partition's earlier releases have arrived
+	QueueAsk     QueueOp = 1  // the run wants a place
+	QueueRelease QueueOp = 2  // it does not hold or want the place any more
+	QueueGrant   QueueOp = 3  // it has a place
+	QueueAccept  QueueOp = 4  // it waits for one
+	QueueRefuse  QueueOp = 5  // it gets none, and the owner has forgotten the ticket
+	QueueEvict   QueueOp = 6  // it is to be canceled, for a newer run
+	QueueConfirm QueueOp = 7  // its start has succeeded, so it may displace others
+	QueueProbe   QueueOp = 8  // the owner wants an echo from the run's partition
+	QueueEcho    QueueOp = 9  // that partition's earlier releases have arrived
+	QueueBook    QueueOp = 10 // the run will ask at its start time, which is the age
+	QueueRefer   QueueOp = 11 // it must ask by itself: the ask of its rewound parent does not say enough
 )
 
-var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict", "confirm", "probe", "echo"}
+var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict", "confirm", "probe", "echo", "book", "refer"}
 
 // String returns the name of the operation.
 func (op QueueOp) String() string {
@@ -94,7 +97,7 @@ func (op QueueOp) String() string {
 
 // ForOwner reports whether the message goes to the owner of the queue.
 func (op QueueOp) ForOwner() bool {
-	return op == QueueAsk || op == QueueRelease || op == QueueConfirm || op == QueueEcho
+	return op == QueueAsk || op == QueueRelease || op == QueueConfirm || op == QueueEcho || op == QueueBook
 }
 
 // Types of the failures with which a run is not started.

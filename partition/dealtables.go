@@ -26,7 +26,7 @@ func dealingOf(t Table) dealing {
 	case TableHistory, TableInbox, TableActivities, TableProgress, TableKept, TableTimersOf, TableCustomStatus,
 		TableChildren, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
-		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors, // under the slot of the queue's name
+		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors, TableQueueBookings, // under the slot of the queue's name
 		TableLimiters, TableLimiterKeys, TablePurged:
 		return dealing{slot: slotAtFront}
 	case TableTimers:

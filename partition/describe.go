@@ -62,7 +62,7 @@ func describe(key, value []byte) (string, error) {
 		return describeDropped(key, value)
 	case TableFailedSignals:
 		return describeFailed(key, value)
-	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors:
+	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors, TableQueueBookings:
 		return describeQueueRow(t, key, value)
 	case TableStreams, TableStreamItems, TableStreamWriters:
 		return describeStreamRow(t, key, value)

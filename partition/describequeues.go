@@ -44,7 +44,13 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 	if t != TableQueues && t != TableQueueTurns {
 		n.key, rest, err = cutText(rest)
 	}
-	if t == TableTickets && err == nil {
+	if t == TableQueueBookings && err == nil {
+		if len(rest) < 8 {
+			return n, errShortKey
+		}
+		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
+	}
+	if (t == TableTickets || t == TableQueueBookings) && err == nil {
 		var instance string
 		instance, rest, err = cutText(rest)
 		n.ticket, rest = ticketName{history.InstanceID(instance), history.ExecutionID(rest)}, nil
@@ -76,6 +82,8 @@ func describeQueueRow(t Table, key, value []byte) (string, error) {
 		text, row = fmt.Sprintf("%s %q %s #%d", text, n.key, n.stands, n.number), &ticketName{}
 	case TableQueueFloors:
 		text, row = fmt.Sprintf("%s %q period=%d", text, n.key, n.number), &floorRow{}
+	case TableQueueBookings:
+		text, row = fmt.Sprintf("%s %q age=%d %s", text, n.key, n.number, n.ticket.describe()), &bookingRow{}
 	default:
 		text, row = fmt.Sprintf("%s %s #%d", text, n.stands, n.number), &turnRow{}
 	}
@@ -137,4 +145,5 @@ func (t *ticketRow) describe() string {
 
 func (t *ticketName) describe() string { return fmt.Sprintf("%s %s", t.instance, t.run) }
 func (t *turnRow) describe() string    { return fmt.Sprintf("%q", t.key) }
+func (b *bookingRow) describe() string { return fmt.Sprintf("number=%d", b.number) }
 func (f *floorRow) describe() string   { return fmt.Sprintf("age=%d", f.age) }

@@ -48,6 +48,7 @@
 //	queue-order the order of each key's runs
 //	queue-turns the order of the keys that can be served
 //	queue-floors for a key, the age below which runs are displaced
+//	queue-bookings the start times of runs that have not asked yet
 //	limiters    the limiters that the partition owns
 //	limiter-keys  what each of their keys has used
 //	receipts    answers to requests that may be repeated for days, by day

@@ -64,7 +64,11 @@ func startHeldChildren(s Store, a Address, r *Record, again *kept, fx *Effects) 
 		if err != nil {
 			return err
 		}
-		sendStart(a, r, h.taskID, h.child, b, 0, fx)
+		note, err := decided[h.taskID].Note()
+		if err != nil {
+			return err
+		}
+		sendStart(a, r, h.taskID, h.child, b, note.QueueAge, fx)
 		if h.child.Ending {
 			fx.Sent = append(fx.Sent, a.messageTo(r, h.child.Instance, h.child.Execution, &history.ExecutionCancelRequested{Reason: h.child.Reason}))
 		}
@@ -76,21 +80,21 @@ func startHeldChildren(s Store, a Address, r *Record, again *kept, fx *Effects) 
 }
 
 // heldDecisions has the decisions of one type from the episode that was read last, by their IDs.
-type heldDecisions[B history.Body] map[int32]B
+type heldDecisions[B history.Body] map[int32]history.Event
 
 // read returns a decision that was held back. heldIn is its row of history, from 1.
 func (d heldDecisions[B]) read(s Store, a Address, r *Record, heldIn int64, taskID int32) (B, error) {
-	if b, ok := d[taskID]; ok {
+	if b, ok := d[taskID].Body.(B); ok {
 		return b, nil
 	}
 	clear(d)
 	events, err := ReadEpisode(s, a, r.StoredAs(), heldIn-1)
 	for _, e := range events {
-		if b, ok := e.Body.(B); ok {
-			d[e.ID] = b
+		if _, ok := e.Body.(B); ok {
+			d[e.ID] = e
 		}
 	}
-	b, ok := d[taskID]
+	b, ok := d[taskID].Body.(B)
 	if err == nil && !ok {
 		err = fmt.Errorf("carry out decision %d of %s: episode %d does not have it", taskID, a, heldIn-1)
 	}

@@ -62,6 +62,7 @@ const (
 	TableDropped       Table = 47
 	TableReplies       Table = 48
 	TableQueueFloors   Table = 50
+	TableQueueBookings Table = 52
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -77,7 +78,7 @@ var tableNames = map[Table]string{
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
 	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
-	TableQueueFloors: "queue-floors",
+	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings",
 }
 
 // String returns the table's name.

@@ -57,7 +57,7 @@ type Place struct {
 	// The other fields need [history.EffectsLevel].
 
 	Age history.QueueAge
-	// Away is set while the code has given its place up. The owner may have kept the ticket.
+	// Away is set while the code has given its place up, or the run has booked one. The owner may have the ticket.
 	Away bool
 	// Displaced is set if the queue has canceled the run.
 	Displaced bool
@@ -138,19 +138,28 @@ func AskForPlace(s Store, a Address, r *Record, now time.Time, mayRefuse bool) (
 	scheduled := r.StartArmed
 	disarmStart(s, a, r)
 	m := ask(a, r, PlaceAsked, now, &fx)
-	m.OldLimits, m.MayRefuse = scheduled, mayRefuse
-	if scheduled {
-		m.Age = history.QueueAge(r.ScheduledStart.UnixNano())
-	}
+	m.OldLimits, m.MayRefuse, m.Age = scheduled, mayRefuse, r.scheduledAge()
 	armDeadline(s, a, r, &fx)
 	return fx
 }
 
-// AskAhead returns the ask with which an instance puts a run in line that it starts with m, and notes that in m. So its
+// AskInstead makes the ask that follows a [history.QueueRefer]. The caller writes the record, and sends the messages.
+func AskInstead(a Address, r *Record, now time.Time) []OutboxMessage {
+	var fx Effects
+	m := ask(a, r, PlaceAsked, now, &fx)
+	m.Again, m.MayRefuse = true, !r.Place.Rewound
+	return fx.Sent
+}
+
+// AskAhead returns the ask with which an instance puts a run in line that it starts or rewinds with m, and notes that in m. So its
 // starts keep their order. It returns nil if m is no such start, or if the run must ask by itself. It needs
 // [history.EffectsLevel].
 func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	started, ok := m.Event.Body.(*history.ExecutionStarted)
+	rewind, rewinds := m.Event.Body.(*history.ExecutionRewound)
+	if rewinds {
+		started, ok = rewind.Start, rewind.Start != nil
+	}
 	if !ok || started.Queue == nil || started.ScheduledStart.After(now) || WhyNotQueued(Address{ID: m.To}, NewRecord(started, now)) != nil {
 		return nil, nil
 	}
@@ -160,10 +169,10 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	}
 	note.Asked = true
 	m.Event.Extra = note.Extra()
-	again := m.resumed || note.QueueAge != 0
+	again := rewinds || m.resumed || note.QueueAge != 0
 	return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
 		Op: history.QueueAsk, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To,
-		MayRefuse: true, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,
+		MayRefuse: !rewinds, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,
 	}, now)), nil
 }
 
@@ -239,6 +248,9 @@ func releasePlace(s Store, a Address, r *Record, t Turn, end *history.ExecutionC
 		return nil
 	}
 	m := &history.QueueMessage{Op: history.QueueRelease, Entry: *p.Queue(), Ticket: p.Ticket, Away: end == nil && !t.Ended.IsZero()}
+	if p.Away {
+		m.Age = r.scheduledAge()
+	}
 	if end != nil && p.State != PlaceAsked {
 		m.Strays, err = straysInPlace(s, a, r, t, end)
 	}
@@ -284,7 +296,11 @@ func (w *rewinding) askAgain(fx *Effects) {
 	case PlaceReturning:
 		requestPlace(w.a, w.r, decision, fx)
 	case PlaceHeld:
-		ask(w.a, w.r, PlaceAsked, w.now, fx).Again = true
+		if p, s := w.r.Place, w.asked; s != nil && s.Queue.Queue == p.Entry.Queue && s.Queue.Key == p.Entry.Key {
+			p.Ticket, p.State, p.Since = history.Ticket{Run: s.ExecutionID}, PlaceAsked, w.now
+		} else {
+			ask(w.a, w.r, PlaceAsked, w.now, fx).Again = true
+		}
 		w.r.Place.Rewound, w.r.Place.Reason = !w.forked, w.reason
 	}
 }

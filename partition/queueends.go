@@ -12,8 +12,9 @@ import (
 
 // A run and its place do not end at the same moment.
 //
-// A caller can have the result before the owner has the release. So before it refuses a start, the owner probes the
-// partitions of the key's runs. Each echo comes on the lane of the releases, behind them.
+// A caller can have the result before the owner has the release. So before it refuses a start, or cancels one of
+// several runs for it, the owner probes the partitions of the key's runs.
+// Each echo comes on the lane of the releases, behind them.
 //
 // Activities can outlive their run. Then the release names them, and another ticket takes the place, with a grace for
 // each stray. That depends on no row of the run, which may be purged, replaced or rewound meanwhile.
@@ -25,7 +26,8 @@ const probedRuns = 256
 func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 	for n := 0; n < probedRuns && k.undecided() > 0; n++ {
 		failure := o.refusal(k)
-		if failure != nil && k.echoes > 0 {
+		needsRound := failure != nil || o.mayEvictNeedlessly(k)
+		if needsRound && k.echoes > 0 {
 			return nil
 		}
 		value, err := k.lines[standsUndecided].front(o.reader, o.orderPrefix(standsUndecided, k.name))
@@ -36,7 +38,7 @@ func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 		if err != nil {
 			return err
 		}
-		if failure != nil && t.position >= k.covered {
+		if needsRound && t.position >= k.covered {
 			break
 		}
 		if o.forget(k, t); failure != nil {
@@ -51,6 +53,12 @@ func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 	return o.probe(k)
 }
 
+// mayEvictNeedlessly reports whether a further run would displace the oldest one, although another may have ended.
+func (o *queueOwner) mayEvictNeedlessly(k *queueKeyRow) bool {
+	l := o.limitsOf(k)
+	return l.WhenFull.Cancels() && l.PerKey > 1 && limitReached(k.runs()-k.evicted, l.PerKey)
+}
+
 // probe begins a round. A probe takes the way of the answers, so it also finds a start that has failed.
 func (o *queueOwner) probe(k *queueKeyRow) error {
 	if err := o.advanceAge(); err != nil {
@@ -58,7 +66,7 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 	}
 	k.round, k.covered = o.lastAge, k.lines[standsUndecided].next
 	probed := make(map[[2]uint32]bool)
-	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsUndecided} {
+	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsAway, standsUndecided} {
 		if stands == standsUndecided && k.echoes > 0 { // these only make sure that the round ends
 			break
 		}

@@ -50,6 +50,7 @@ func TestGoldenOrderedQueues(t *testing.T) {
 	for _, id := range []history.InstanceID{"unconfirmed", "again", "undecided"} {
 		send("parent", history.QueueMessage{Op: history.QueueAsk, For: id, Tentative: true, MayRefuse: true, Again: id == "again"})
 	}
+	send("booked", history.QueueMessage{Op: history.QueueBook, Age: 9, Ticket: history.Ticket{Run: "fd", Number: 3}})
 	if bad, err := Check(q.store, q.addr.Partition); len(bad) > 0 || err != nil {
 		t.Error(bad, err)
 	}

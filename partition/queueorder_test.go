@@ -76,3 +76,56 @@ func TestLateAskCountsFromItsStartTime(t *testing.T) {
 	send("b", history.QueueMessage{Op: history.QueueAsk, Age: history.QueueAge(at(2).UnixNano())}, "")
 	send("a", plainRelease, "grant b")
 }
+
+func TestBookedRunsComeBeforeLaterOnes(t *testing.T) {
+	now := at(1)
+	send := orderedQueue(t, &now, history.QueueLimits{PerKey: 1})
+	of := func(op history.QueueOp, start time.Time) history.QueueMessage {
+		return history.QueueMessage{Op: op, Age: history.QueueAge(start.UnixNano())}
+	}
+	for id, start := range map[history.InstanceID]time.Time{"canceled": at(2), "a": at(3), "b": at(4), "c": at(5), "later": at(9)} {
+		send(id, of(history.QueueBook, start), "")
+	}
+	send("canceled", of(history.QueueRelease, at(2)), "")
+	now = at(6)
+	send("b", of(history.QueueAsk, at(4)), "grant a")
+	send("d", tentativeAsk, "accept c, accept d")
+	send("a", of(history.QueueAsk, at(3)), "grant a")
+	send("a", plainRelease, "grant b")
+	send("b", plainRelease, "grant c")
+}
+
+func TestLateReleaseCancelsNothing(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})
+	for _, id := range []history.InstanceID{"a", "b"} {
+		send(id, tentativeAsk, "grant "+string(id))
+		send(id, confirmation, "")
+	}
+	send("c", tentativeAsk, "probe a, probe b")
+	send("b", plainRelease, "grant c")
+	send("c", confirmation, "")
+	echo := history.QueueMessage{Op: history.QueueEcho, Age: send("d", tentativeAsk, "probe a, probe c")}
+	send("a", echo, "")
+	send("c", echo, "accept d")
+	send("d", confirmation, "evict a")
+}
+
+// Without an answer it would never confirm its start, and never displace the older run.
+func TestRunThatTakesItsTicketOverIsAnswered(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest})
+	send("a", tentativeAsk, "grant a")
+	ahead := tentativeAsk
+	ahead.For = "b"
+	send("parent", ahead, "accept parent")
+	send("b", history.QueueMessage{Op: history.QueueAsk}, "accept b")
+}
+
+func TestChildWithMalformedNoteIsRefused(t *testing.T) {
+	e := history.Event{ID: 1, Body: &history.SubOrchestrationInstanceCreated{Instance: "kid", Name: "kid"}, Extra: history.Note{QueueAge: 9}.Extra()}
+	episode := history.Episode{Decided: []history.Event{e}}
+	must(t, Validate(&Record{}, episode))
+	e.Extra[len(e.Extra)-1] = 0xc1
+	if Validate(&Record{}, episode) == nil {
+		t.Error("the turn is accepted, and would stop the partition")
+	}
+}

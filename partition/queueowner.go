@@ -45,7 +45,7 @@ func ownQueue(s Store, a QueueAddress, now time.Time, step func(*queueOwner) (ch
 	case err != nil:
 		return QueueEffects{}, fmt.Errorf("queue %s: %w", a, err)
 	case !changed:
-	case q.declared != nil || q.set != history.QueueSettings{} || q.keys > 0:
+	case q.declared != nil || q.set != history.QueueSettings{} || q.keys > 0 || q.booked > 0:
 		s.Set(q.queueKey(), encodeQueueRecord(&q.queueRow))
 	case q.stored:
 		s.Delete(q.queueKey())
@@ -74,15 +74,21 @@ func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a Queue
 		if err != nil {
 			return false, err
 		}
+		unbooked, err := o.unbook(k, t, m.Age)
+		if err != nil {
+			return false, err
+		}
 		known, err := o.readTicket(k.name, t.ticketName)
 		switch {
 		case err != nil:
 		case m.Op == history.QueueAsk:
 			err = o.ask(k, t, known, m)
+		case m.Op == history.QueueBook:
+			o.book(k, t, m.Age)
 		case m.Op == history.QueueEcho && m.Age == k.round:
 			k.echoes--
 		case m.Op == history.QueueEcho, known == nil, known.number != t.number: // it is out of date
-			return false, nil
+			return unbooked, nil
 		case m.Op == history.QueueConfirm:
 			err = o.confirm(k, known)
 		default:
@@ -135,17 +141,34 @@ func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMe
 			t.age = o.lastAge
 		}
 	}
-	switch failure := o.refusal(k); {
-	case known != nil && t.via != "": // the run itself has asked since
-	case known != nil:
+	switch {
+	case known == nil:
+		before := t.age
+		if t.again {
+			before = o.lastAge
+		}
+		if err := o.callBooked(k, before); err != nil {
+			return err
+		}
+		return o.judge(k, t, m)
+	case t.via == "": // otherwise the run itself has asked since
 		known.number, known.via = t.number, ""
 		if known.stands == standsAway {
 			o.leaveLine(k, known)
 			o.enterLine(k, known, standsReturning)
 		}
 		o.writeTicket(k, known)
-		o.answerAsk(k, known, m.Tentative)
-	case m.MayRefuse && m.Ordered && !o.undeclared() && (failure != nil || k.undecided() > 0):
+		o.answerAsk(k, known, m.Tentative || known.unconfirmed)
+	}
+	return nil
+}
+
+// judge answers the ask of a run that has no ticket, or leaves it undecided.
+func (o *queueOwner) judge(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	switch failure := o.refusal(k); {
+	case t.via != "" && !m.MayRefuse && (o.undeclared() || o.limits().WhenFull != history.FullWaits):
+		o.tell(k.name, t, history.QueueRefer) // a rewound parent knows neither whether its child exists, nor its age
+	case m.MayRefuse && m.Ordered && !o.undeclared() && (failure != nil || o.mayEvictNeedlessly(k) || k.undecided() > 0):
 		o.enterLine(k, t, standsUndecided)
 	case m.MayRefuse && failure != nil:
 		o.refuse(k, t, failure)

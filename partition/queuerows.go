@@ -19,6 +19,7 @@ import (
 //	queue-order  standing, key, 0, number     a ticketName
 //	queue-turns  standing, number             the key whose turn it is
 //	queue-floors period, key, 0               a floorRow
+//	queue-bookings key, 0, age, instance, 0, run: a bookingRow
 
 // QueueAddress names a queue in the partition that owns it.
 type QueueAddress struct {
@@ -76,7 +77,7 @@ const (
 	standsNew       queueStanding = 1 // waits for its first place
 	standsHolding   queueStanding = 2
 	standsAway      queueStanding = 3 // has given its place up, and still counts for its key
-	standsUndecided queueStanding = 4 // is refused, unless a release is on its way
+	standsUndecided queueStanding = 4 // is refused or displaces a run, unless a release is on its way
 	standings                     = 5
 )
 
@@ -174,7 +175,7 @@ func readQueueRecord(r Reader, key []byte, into queueRecord) (found bool, err er
 	return true, decodeQueueRecord(value, into)
 }
 
-// queueRow is a queue. It has a row while it has limits, settings or keys.
+// queueRow is a queue. It has a row while it has limits, settings, keys or bookings.
 type queueRow struct {
 	declared               *history.QueueLimits
 	set                    history.QueueSettings
@@ -194,10 +195,11 @@ type queueRow struct {
 	lastAge    history.QueueAge // the newest that was given; 0: the queue does not know of that level
 	declaredAt int64            // like [history.QueueMessage].Prepared
 	aside      int64            // runs that are away or undecided
+	booked     int64
 }
 
 func (q *queueRow) fieldCount() int {
-	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0)
+	return pack.Count(11, q.lastAge != 0, q.declaredAt != 0, q.aside != 0, q.booked != 0)
 }
 
 func (q *queueRow) fields(c *pack.Codec) {
@@ -223,6 +225,7 @@ func (q *queueRow) fields(c *pack.Codec) {
 	pack.Number(c, &q.lastAge)
 	pack.Number(c, &q.declaredAt)
 	pack.Number(c, &q.aside)
+	pack.Number(c, &q.booked)
 }
 
 // queueSettingsField stores a limit that is not set as -1.
@@ -258,8 +261,9 @@ type queueKeyRow struct {
 	turnIn  queueStanding
 	turn    uint64
 
-	unconfirmed int64 // without the evicted runs
-	ending      int64 // these also count as evicted
+	unconfirmed int64            // without the evicted runs
+	ending      int64            // these also count as evicted
+	bookedFrom  history.QueueAge // no booking is earlier; reading from there avoids the traces of deleted rows
 	// A round of probes lacks so many echoes. It decides the undecided runs with numbers below covered.
 	round   history.QueueAge
 	echoes  int64
@@ -268,7 +272,7 @@ type queueKeyRow struct {
 
 func (k *queueKeyRow) fieldCount() int {
 	probes := k.undecided() > 0
-	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.away() > 0, probes, probes, probes, probes)
+	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes)
 }
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
@@ -284,6 +288,7 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	})
 	pack.Number(c, &k.unconfirmed)
 	pack.Number(c, &k.ending)
+	pack.Number(c, &k.bookedFrom)
 	k.lines[standsAway].fields(c)
 	k.lines[standsUndecided].fields(c)
 	pack.Number(c, &k.round)

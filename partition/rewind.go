@@ -50,6 +50,8 @@ type RewindOptions struct {
 	// Undone and Notes need the form [WithNotes]. Notes are those that the history lacks.
 	Undone history.Undone
 	Notes  history.Notes
+	// Asked is the start by which a parent wants the instance again, if [AskAhead] has asked for it.
+	Asked *history.ExecutionStarted
 
 	forecast bool // nothing will be written
 }
@@ -78,7 +80,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 		w.children = nil
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
-	r.Undone = o.Undone
+	r.Undone, w.asked = o.Undone, o.Asked
 	if err := w.forgetLate(); err != nil {
 		return fx, err
 	}
@@ -208,6 +210,7 @@ type rewinding struct {
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress
+	asked    *history.ExecutionStarted // see [RewindOptions]
 }
 
 // check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor

@@ -92,7 +92,9 @@ func straysInPlace(s Reader, a Address, r *Record, t Turn, end *history.Executio
 	if r.Activities > 0 {
 		pending = append(pending, history.Stray{Instance: a.ID})
 	}
-	if stopped && r.Children > 0 {
+	if r.Children > 0 && recursiveTermination(t.Messages) != nil { // nobody knows what runs below them, or when they hear of it
+		pending = append(pending, history.Stray{})
+	} else if stopped && r.Children > 0 {
 		err = ReadChildren(s, a, func(_ int32, c Child) bool {
 			pending = append(pending, history.Stray{Instance: c.Instance})
 			return len(pending) < queuePage

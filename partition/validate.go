@@ -39,6 +39,11 @@ func Validate(r *Record, ep history.Episode) error {
 		if r.Entity == nil && onlyForEntities(e.Body) {
 			return fmt.Errorf("%w: an orchestration decides what only entities may: %s", ErrUnsupported, history.Describe(e))
 		}
+		if e.Body.Kind() == history.KindSubOrchestrationInstanceCreated {
+			if _, err := e.Note(); err != nil {
+				return fmt.Errorf("%w: %w", ErrUnsupported, err)
+			}
+		}
 		if e.Body.Kind() == history.KindExecutionCompleted && i != len(ep.Decided)-1 {
 			return fmt.Errorf("%w: a decision after the completion", ErrUnsupported)
 		}

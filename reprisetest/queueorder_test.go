@@ -181,3 +181,86 @@ func TestPreparedStartBringsNoOldLimitsBack(t *testing.T) {
 		q.want("b=working")
 	})
 }
+
+func TestNewestRunCanBeRewound(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		q.start(newestOnly, "old", "new")
+		q.tell("new", "fail")
+		q.want("old=Canceled new=Failed")
+		q.must(q.c.Rewind(q.Context(), "new", ""))
+		q.want("new=working")
+	})
+}
+
+func TestEndedBookingLeavesNothing(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		q.start(newestOnly, "live")
+		q.must(q.try("booked", client.InQueue(newestOnly, "acme"), client.WithStartAt(time.Now().Add(time.Second))))
+		q.must(q.try("typo", client.InQueueNamed("typo", "acme"), client.WithStartAt(time.Now().Add(time.Hour))))
+		q.must(client.Cancel(q.Context(), q.c, "booked"))
+		q.must(q.c.Terminate(q.Context(), "typo", nil))
+		q.want("live=working booked=Canceled")
+		if d, err := q.c.Queues().Get(q.Context(), history.QueueQuery{Queue: "typo"}); err == nil {
+			q.Errorf("the queue is still there: %+v", d)
+		}
+	})
+}
+
+func TestMessagesThatStartOneRunDoNotDisplaceIt(t *testing.T) {
+	sender := reprise.NewOrchestrator[reprise.None, reprise.None]("sends-twice")
+	withQueues(t, func(q queueTest) {
+		errs := make(chan error, 2)
+		for range cap(errs) {
+			go func() {
+				_, err := client.RunAndRaise(q.Context(), q.c, obedient, reprise.None{}, instruction, "rest", client.WithID("a"), client.InQueue(newestOnly, "acme"))
+				errs <- err
+			}()
+		}
+		q.must(errors.Join(<-errs, <-errs))
+		q.want("a=working") // the second event has ended its rest
+		_, err := client.Run(q.Context(), q.c, sender, reprise.None{})
+		q.must(err)
+		q.want("a=Canceled b=working")
+		q.wantCounts(newestOnly, 1, 0)
+	}, func(r *reprise.Registry) {
+		reprise.Bind(r, sender, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+			send := func() error {
+				return reprise.StartAndSend(o, obedient, none, instruction, "rest", reprise.ChildID("b"), reprise.InQueue(newestOnly, "acme"))
+			}
+			return none, errors.Join(send(), send())
+		})
+	})
+}
+
+func TestNextRunWaitsForGrandchildren(t *testing.T) {
+	var (
+		nested  = reprise.NewOrchestrator[int, reprise.None]("nested")
+		lingers = reprise.NewActivity[reprise.None, reprise.None]("lingers")
+	)
+	withQueues(t, func(q queueTest) {
+		_, err := client.Run(q.Context(), q.c, nested, 2, client.WithID("top"), client.InQueue(onePerKey, "acme"))
+		q.must(err)
+		q.start(onePerKey, "next")
+		q.want("top=Running")
+		q.must(q.c.Terminate(q.Context(), "top", nil, client.Recursive()))
+		q.want("next=queued")
+		_, err = q.c.Purge(q.Context(), "top")
+		q.must(err)
+		q.Crash()
+		q.want("next=queued")
+		time.Sleep(history.QueueGrace) // simulated
+		q.want("next=working")
+	}, func(r *reprise.Registry) {
+		reprise.Bind(r, nested, func(o *reprise.Orchestration, depth int) (reprise.None, error) {
+			if depth > 0 {
+				return nested.Call(o, depth-1)
+			}
+			return lingers.Call(o, reprise.None{})
+		})
+		reprise.Bind(r, lingers, func(ctx context.Context, none reprise.None) (reprise.None, error) {
+			<-ctx.Done()
+			time.Sleep(12 * time.Second) // simulated cleanup
+			return none, ctx.Err()
+		})
+	})
+}

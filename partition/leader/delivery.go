@@ -107,7 +107,7 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 	dl.instances.create(in, started)
 	in.record.BelowSaga, m.Event.Extra = note.InSaga, nil
 	if note.Asked { // the answer of the owner follows on this lane
-		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}}, true)
+		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)
 	}
 	if started.ScheduledStart.After(dl.now) {
 		return dl.episodes.scheduleStart(in, m)

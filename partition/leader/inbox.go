@@ -25,8 +25,6 @@ type message struct {
 	since time.Duration
 	// passed is set if the next run gets it; see [episodes.forNextRun].
 	passed bool
-
-	rewound bool // a start that a rewound parent has sent again
 }
 
 // newMessage returns a message to an instance. now is the time of its event.

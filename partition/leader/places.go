@@ -29,8 +29,8 @@ func (ls *lanes) orderInQueue(m *partition.OutboxMessage) error {
 	switch b := m.Event.Body.(type) {
 	case *history.QueueMessage:
 		b.Ordered = b.Ordered || b.Op.ForOwner() && ls.cfg.atLevel(history.EffectsLevel)
-	case *history.ExecutionStarted:
-		if b.Queue == nil || !ls.cfg.atLevel(history.EffectsLevel) {
+	case *history.ExecutionStarted, *history.ExecutionRewound:
+		if !ls.cfg.atLevel(history.EffectsLevel) {
 			return nil
 		}
 		ask, err := partition.AskAhead(m, ls.now)
@@ -62,7 +62,7 @@ func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.
 		return err
 	}
 	if answer == nil {
-		return ep.askForPlace(in, mayRefuse, start.rewound)
+		return ep.askForPlace(in, mayRefuse)
 	}
 	fx := partition.EnterQueue(&ep.state, in.addr, in.record, answer, ep.now)
 	ep.timers.addAll(fx.Armed)
@@ -72,16 +72,12 @@ func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.
 	return ep.instances.store(in)
 }
 
-// askForPlace makes the first ask of an instance: a new one, or one whose scheduled start has come. again is
-// set if the start is an old one.
-func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse, again bool) error {
+// askForPlace makes the first ask of an instance: a new one, or one whose scheduled start has come.
+func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse bool) error {
 	if why := partition.WhyNotQueued(in.addr, in.record); why != nil {
 		return ep.refuseRun(in, why)
 	}
 	fx := partition.AskForPlace(&ep.state, in.addr, in.record, ep.now, mayRefuse)
-	if ask := fx.Sent[0].Event.Body.(*history.QueueMessage); again {
-		ask.Again, ask.OldLimits = true, true
-	}
 	ep.timers.addAll(fx.Armed)
 	if err := ep.lanes.send(fx.Sent); err != nil {
 		return err
@@ -155,6 +151,10 @@ func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueM
 	case body.Op == history.QueueAccept && waits && p.Age != body.Age:
 		p.Age = body.Age
 		err = partition.SaveRecord(&dl.state, in.addr, in.record)
+	case body.Op == history.QueueRefer && waits:
+		if err = dl.lanes.send(partition.AskInstead(in.addr, in.record, dl.now)); err == nil {
+			err = partition.SaveRecord(&dl.state, in.addr, in.record)
+		}
 	case body.Op == history.QueueRefuse && waits && body.Failure.Type == history.FailureCanceled:
 		err = dl.episodes.endDisplaced(in, body)
 	case body.Op == history.QueueRefuse && waits:

@@ -175,7 +175,7 @@ func RewoundWithParent(s history.Status) bool { return s.Ended() && s != history
 // it does not exist any more, it is started.
 func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.ExecutionRewound, m *message) error {
 	if !partition.IsWantedAgain(in.record, rewound.Start) {
-		m.Event.Body, m.rewound = rewound.Start, true
+		m.Event.Body = rewound.Start
 		return dl.deliverStart(in, rewound.Start, m)
 	}
 	if in.fresh {
@@ -199,7 +199,11 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	}
 	var problem error
 	if RewoundWithParent(in.record.Status) {
-		problem = dl.episodes.rewind(in, partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone})
+		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone}
+		if note.Asked {
+			o.Asked = rewound.Start
+		}
+		problem = dl.episodes.rewind(in, o)
 		if problem == nil {
 			dl.discardRecorded(m)
 			return nil

@@ -171,6 +171,11 @@ func (ep *episodes) scheduleStart(in *loadedInstance, start *message) error {
 	if err := ep.instances.removeReplaced(in); err != nil {
 		return err
 	}
+	if ep.cfg.atLevel(history.EffectsLevel) {
+		if err := ep.lanes.send(partition.BookPlace(in.addr, in.record, ep.now)); err != nil {
+			return err
+		}
+	}
 	timer, err := partition.ScheduleStart(&ep.state, in.addr, in.record, &start.InboxMessage)
 	if err != nil {
 		return err

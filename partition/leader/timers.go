@@ -244,7 +244,7 @@ func (ts *timers) fire(in *loadedInstance, t partition.Timer) error {
 			return nil
 		}
 		if in.record.Place != nil {
-			return ts.instances.delivery.episodes.askForPlace(in, true, false)
+			return ts.instances.delivery.episodes.askForPlace(in, true)
 		}
 		ts.instances.requestTurn(in)
 	case partition.PlaceTimer:

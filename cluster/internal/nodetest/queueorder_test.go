@@ -1,7 +1,9 @@
 package nodetest
 
 import (
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -93,6 +95,73 @@ func TestQueueKeepsTheOrderOfStarts(t *testing.T) {
 							before = at
 						case status == history.Completed || !mayLose:
 							t.Errorf("run %d of the %s is %v at %v; an earlier one has completed at %v", i, key, status, at, before)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
+	parent := reprise.NewOrchestrator[string, reprise.None]("awaits-in-order")
+	child := reprise.NewOrchestrator[reprise.None, reprise.None]("fails-until-repaired")
+	for _, name := range []string{"waits", "cancels"} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *testCluster) {
+				var repaired atomic.Bool
+				w.bind = func(r *reprise.Registry, node string) {
+					bindInOrder(r, node)
+					reprise.Bind(r, child, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+						//reprisevet:ignore it stands for a repair of the code
+						if !repaired.Load() {
+							return none, errors.New("broken")
+						}
+						return none, o.Sleep(time.Second)
+					})
+					reprise.Bind(r, parent, func(o *reprise.Orchestration, queue string) (none reprise.None, err error) {
+						var all []reprise.Future[reprise.None]
+						for i := range runsInOrder {
+							all = append(all, child.Start(o, none, reprise.InQueue(orderedQueues[queue], "rewound"), reprise.ChildID(orderedID(queue, "rewound", i))))
+						}
+						for _, f := range all {
+							_, failed := f.Await(o)
+							err = errors.Join(err, failed)
+						}
+						return none, err
+					})
+				}
+				w.three()
+				w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 20 * time.Millisecond})
+				a, ref := w.nodes["a"], leader.InstanceRef{Hub: history.DefaultTaskHub, ID: "parent"}
+				w.mustStart(startOf(parent.Name(), "parent", name))
+				if _, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); err != nil {
+					t.Fatal(err)
+				}
+				repaired.Store(true)
+				due := time.Now().Add(10 * time.Second)
+				for i := runsInOrder - 1; i >= 0; i-- {
+					req := startOf(orderedRun.Name(), string(orderedID(name, "timed", i)), time.Second)
+					req.Queue, req.ScheduledStart = &history.QueueEntry{Queue: name, Key: "timed"}, due.Add(time.Duration(i)*time.Millisecond)
+					w.mustStart(req)
+				}
+				time.Sleep(time.Until(due) - time.Millisecond) // simulated; they fall due during the outage
+				w.crash("c")
+				if err := a.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * time.Second) // simulated; until all are rewound
+				for _, key := range []string{"timed", "rewound"} {
+					var before time.Time
+					for i := range runsInOrder {
+						ref.ID = orderedID(name, key, i)
+						switch in, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true}); {
+						case err != nil:
+							t.Fatalf("%s: %v", ref.ID, err)
+						case in.Status == history.Completed && in.Completed.After(before):
+							before = in.Completed
+						case in.Status == history.Completed || name == "waits" || i == runsInOrder-1:
+							t.Errorf("%s is %v at %v; an earlier one has completed at %v", ref.ID, in.Status, in.Completed, before)
 						}
 					}
 				}
