@@ -188,7 +188,7 @@ func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err err
 	case Debit:
 		r, err = c.debit(ctx, s, q, lost)
 	default:
-		if r = book.act(q, 0, s.Do == Charge); lost {
+		if r = book.act(q, 0, s.Do != Mail); lost {
 			err = unknown(errNoAnswer)
 		}
 	}

@@ -12,6 +12,7 @@
 //	order.go        what callers and operators do with one program
 //	fates.go        faults, aimed at moments of a step
 //	judge.go        the rules, which read only evidence.go
+//	scenes.go       programs about what callers send; chat.go, line.go, rates.go and feed.go have code and rules
 //	shrink.go       from a failure to a small case
 //	newest.go       the only uses of API that the previous release lacks
 //

@@ -93,6 +93,11 @@ type evidence struct {
 	runs       map[reprise.InstanceID]run
 	replies    map[string][]receipt
 	undosShown int // in the history of the root, after a repair
+
+	// Only scenes have the rest.
+	program Program
+	sent    []sending
+	read    [2][]client.Item[receipt] // what each reader of the stream has
 }
 
 // run is what callers are told about an instance.
@@ -120,7 +125,7 @@ func (o *order) gather(e *evidence) bool {
 	e.runs = map[reprise.InstanceID]run{}
 	for _, id := range ids {
 		r, err := o.readRun(id)
-		if errors.Is(err, client.ErrNotFound) && id != e.root { // a fork that was refused
+		if errors.Is(err, client.ErrNotFound) && id != e.root { // a fork or a start that was refused
 			continue
 		}
 		if r.life = e.life(); r.Completed.Equal(before[id].Completed) {
@@ -138,6 +143,12 @@ func (o *order) gather(e *evidence) bool {
 
 func (o *order) readRun(id reprise.InstanceID) (r run, err error) {
 	if r.Instance, err = o.client.Status(o.ctx, id); err != nil {
+		return r, err
+	}
+	if o.program.Scene != "" {
+		if len(r.CustomStatus) > 0 {
+			err = json.Unmarshal(r.CustomStatus, &r.seen)
+		}
 		return r, err
 	}
 	err = json.Unmarshal(r.Input, &r.job)

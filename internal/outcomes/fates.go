@@ -31,11 +31,11 @@ func (c code) at(m Moment, path string) {
 		case f.Do == CodecFails || f.Do == CodecOutage:
 			o.armCodec(f)
 		case delay == 0:
-			o.strike(f, c.process)
+			o.strike(f, path, c.process)
 		default:
 			o.spawn(func() {
 				if pause(o.ctx, delay) {
-					o.strike(f, c.process)
+					o.strike(f, path, c.process)
 				}
 			})
 		}
@@ -56,8 +56,8 @@ func (o *order) due(m Moment, path string) []Fate {
 }
 
 // strike begins a fate. The process is the one in which its moment came.
-func (o *order) strike(f Fate, p *process) {
-	root := o.currentRoot()
+func (o *order) strike(f Fate, path string, p *process) {
+	root := o.instanceOf(path)
 	ask := func(request func() error) {
 		o.meet(f.Do)
 		o.spawn(func() {

@@ -70,6 +70,48 @@ const (
 	UndoLost      Feature = "UndoLost" // it undoes the step, and the first answer is lost
 )
 
+// Scenes: programs whose code is fixed, and whose steps are mostly what callers do.
+const (
+	Chat  Feature = "Chat"  // messages to a run that ends when it is idle
+	Line  Feature = "Line"  // starts with one key of a queue that has one place
+	Rates Feature = "Rates" // releases that lower the rates of a limiter
+	Feed  Feature = "Feed"  // activities that write one stream
+)
+
+// Kinds of steps in scenes.
+const (
+	RunAndRaise  Feature = "RunAndRaise"
+	RunAndUpdate Feature = "RunAndUpdate"
+	Raise        Feature = "Raise"
+	Start        Feature = "Start"
+	Write        Feature = "Write"
+)
+
+// Options of steps in scenes. A client sends a step, unless it names another sender.
+const (
+	ByParent Feature = "ByParent"
+	ByEntity Feature = "ByEntity"
+	ByOutbox Feature = "ByOutbox"
+	AtEnd    Feature = "AtEnd"    // it is sent during the last turn
+	AfterEnd Feature = "AfterEnd" // it is sent when the earlier runs have ended
+	Repeated Feature = "Repeated" // it has a message ID, and is sent again at once and after the end
+	TakenID  Feature = "TakenID"  // the start fails, because its ID is taken
+	Aside    Feature = "Aside"    // the run waits in WithoutPlace
+	Deadline Feature = "Deadline" // the code waits with WithTimeout
+	Resumes  Feature = "Resumes"  // the activity keeps its items at heartbeats
+)
+
+// Options of whole scenes. A scene can also have a sender for all steps, and a chat can be Queued, or Continue.
+const (
+	Lingers        Feature = "Lingers" // the last turn is slow before it looks for events
+	Tidies         Feature = "Tidies"  // it is slow after it has found none
+	Polls          Feature = "Polls"   // the code asks a future whether it is done, instead of TryReceive
+	CancelOldest   Feature = "CancelOldest"
+	CancelAside    Feature = "CancelAside" // CancelOldest, also for runs that are Aside
+	Belated        Feature = "Belated"     // the repairs come when all runs have ended
+	RefuseWhenFull Feature = "RefuseWhenFull"
+)
+
 // Fates, which strike at a [Moment] of a step.
 const (
 	Crash       Feature = "Crash"     // of the node or worker that runs the code
@@ -114,6 +156,8 @@ const (
 	asFate
 	asRepair
 	asSetting
+	asScene
+	inScene
 )
 
 type features = []Feature
@@ -164,4 +208,21 @@ var catalog = []struct {
 	{role: asRepair, percent: 12, all: features{RewindKeep, Restart, Fork, ForkRedo}},
 	{role: asSetting, percent: 35, all: features{Workers, Replays, FarApart}},
 	{role: asSetting, percent: 15, all: features{Crowded}},
+
+	{role: asScene, percent: 55, all: features{Chat, Line}},
+	{role: asScene, percent: 25, all: features{Feed, Rates}},
+	{role: inScene, percent: 100, all: features{Start, Write, Raise}},
+	{role: inScene, percent: 75, all: features{RunAndRaise, RunAndUpdate, AtEnd, AfterEnd, Deadline, Resumes, Lingers, Tidies, Belated, CancelOldest}},
+	{role: inScene, percent: 50, all: features{ByParent, ByEntity, ByOutbox, Repeated, TakenID, Aside, Polls, CancelAside, RefuseWhenFull}},
+}
+
+// sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
+// Earlier options are chosen more often.
+var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
+	Chat: {features{RunAndRaise, Raise, RunAndUpdate, Signal}, features{AtEnd, Repeated, AfterEnd, ByParent, ByEntity, ByOutbox, Slow, Down},
+		features{Lingers, Tidies, Continue, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
+	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, AfterEnd, Aside, Down, TakenID, ByParent, ByEntity, ByOutbox},
+		features{CancelOldest, RefuseWhenFull, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
+	Rates: {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
+	Feed:  {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

@@ -1,10 +1,15 @@
 package outcomes
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
-// TestFound runs programs that hunts have found. Each has a wrong effect on release 0.4; those of "keys" only in some runs.
+// TestFound runs programs that hunts have found. Each has a wrong effect on release 0.4; those of "keys" and "queues" only in some runs.
 func TestFound(t *testing.T) {
 	charge := func(with ...Feature) Step { return Step{Do: Charge, With: with} }
+	step := func(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }
+	starts := slices.Repeat([]Step{step(Start)}, 6)
 	struck := func(s Step, by Feature, at Moment) Step {
 		s.Fates = []Fate{{Do: by, At: at}}
 		return s
@@ -27,6 +32,23 @@ func TestFound(t *testing.T) {
 			{Steps: []Step{charge(), charge(Busy)}, Then: []Repair{{Do: Rewind}, {Do: RewindRedo}}},
 			{Steps: []Step{charge(), charge(Busy)}, Then: []Repair{{Do: Fork, Back: 3}, {Do: ForkRedo, Back: 5}}},
 			{Steps: []Step{charge(Local, NoUndo, AnswerLost)}, Then: []Repair{{Do: Rewind}}},
+		},
+		"messages": {
+			{Scene: Chat, With: features{Tidies, Polls}, Steps: []Step{step(Raise), step(Raise, AtEnd)}},
+			{Scene: Chat, Steps: []Step{step(Raise, Slow), step(Raise, Down), step(Raise)}},
+		},
+		"queues": {
+			{Scene: Line, With: features{ByParent}, Steps: starts},
+			{Scene: Line, With: features{ByEntity, CancelOldest}, Steps: starts},
+			{Scene: Line, With: features{ByOutbox, CancelOldest}, Steps: starts},
+			{Scene: Line, With: features{CancelOldest}, Steps: []Step{step(Start, Stubborn), step(Start)}},
+			{Scene: Line, With: features{CancelOldest}, Steps: []Step{step(Start, Down), step(Start, AfterEnd)}, Then: []Repair{{Do: Rewind}}},
+			{Scene: Line, With: features{CancelOldest, ByParent}, Steps: []Step{step(Start, Retry), step(Start)}},
+		},
+		"limiters": {{Scene: Rates, Steps: []Step{step(Start, Down), step(Start)}, Then: []Repair{{Do: Rewind}}}},
+		"streams": {
+			{Scene: Feed, Steps: []Step{step(Write, Resumes, Down)}, Then: []Repair{{Do: Rewind}}},
+			{Scene: Feed, Steps: []Step{{Do: Write, With: features{Slow, Deadline}, Fates: []Fate{{Do: Suspend, At: Began, N: 1}}}}},
 		},
 		"codecs and releases": {
 			{Steps: []Step{struck(charge(), CodecFails, Acted)}},

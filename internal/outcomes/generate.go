@@ -9,6 +9,7 @@ import (
 
 const (
 	programsPerCase = 40
+	sceneEvery      = 4 // programs
 	maxDepth        = 2
 )
 
@@ -16,19 +17,25 @@ const (
 type Generator struct {
 	seed int
 	on   map[role][]Feature
+	off  []Feature // in scenes
+	only []Feature // the scenes that were asked for
 }
 
 // NewGenerator returns the generator of a positive seed. The features in with are always on, those in without never.
+// If with has scenes, each program is one of them.
 func NewGenerator(seed int, with, without []Feature) Generator {
-	g := Generator{seed, map[role][]Feature{}}
+	g := Generator{seed: seed, on: map[role][]Feature{}}
 	dice := rand.New(rand.NewPCG(uint64(seed), 0))
 	for _, row := range catalog {
 		for _, f := range row.all {
 			if dice.IntN(100) < row.percent && (row.percent == 100 || !slices.Contains(without, f)) || slices.Contains(with, f) {
 				g.on[row.role] = append(g.on[row.role], f)
+			} else if row.role == inScene || slices.Contains(without, f) {
+				g.off = append(g.off, f)
 			}
 		}
 	}
+	g.only = slices.DeleteFunc(slices.Clone(with), func(f Feature) bool { return !slices.Contains(g.on[asScene], f) })
 	return g
 }
 
@@ -45,14 +52,15 @@ func (g Generator) Case() Case {
 func (g Generator) seedOf(program int) int { return g.seed*programsPerCase + program }
 
 func (g Generator) program(number int) *rapid.Generator[Program] {
+	if len(g.only) > 0 {
+		return g.scene(number, g.only[number%len(g.only)])
+	}
+	if on := g.on[asScene]; on != nil && number%sceneEvery == 0 {
+		return g.scene(number, on[number/sceneEvery%len(on)])
+	}
 	return rapid.Custom(func(t *rapid.T) Program {
 		p := Program{Number: number, Steps: rapid.SliceOfN(g.step(nil), 1, 6).Draw(t, "steps")}
-		p.Then = some(t, g.on[asRepair], 3, func(t *rapid.T, f Feature) Repair {
-			if back := rapid.IntRange(0, 9).Draw(t, "back"); f == Fork || f == ForkRedo {
-				return Repair{f, back}
-			}
-			return Repair{Do: f}
-		})
+		p.Then = repairs(t, g.on[asRepair])
 		p.Queued = rapid.Bool().Draw(t, "queued") && slices.Contains(g.on[asOption], Queued)
 		return p
 	})
@@ -70,17 +78,56 @@ func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
 	return rapid.Custom(func(t *rapid.T) Step {
 		s := Step{Do: rapid.SampledFrom(kinds).Draw(t, "kind")}
 		s.With = fitting(s.Do, some(t, g.on[asOption], 6, func(_ *rapid.T, f Feature) Feature { return f }))
-		s.Fates = some(t, g.on[asFate], 1, func(t *rapid.T, f Feature) Fate {
-			moments := []Moment{Reached, Passed}
-			if s.has(activities...) || s.has(operations...) {
-				moments = []Moment{Acted, Reached, Passed, Began, Undone}
-			}
-			return Fate{f, rapid.SampledFrom(moments).Draw(t, "moment"), rapid.IntRange(0, len(delays)-1).Draw(t, "n")}
-		})
+		s.Fates = g.fates(t, s)
 		if slices.Contains(g.on[asBlock], s.Do) {
 			s.Steps = rapid.SliceOfN(g.step(append(slices.Clone(inside), s.Do)), 1, 4).Draw(t, "steps")
 		}
 		return s
+	})
+}
+
+func (g Generator) scene(number int, scene Feature) *rapid.Generator[Program] {
+	parts := sceneParts[scene]
+	on := func(all features) features {
+		return slices.DeleteFunc(slices.Clone(all), func(f Feature) bool { return slices.Contains(g.off, f) })
+	}
+	options := func(t *rapid.T, from features) (with features) {
+		for i, f := range on(from) {
+			if coins := min(1+i/2, 3); !slices.Contains(rapid.SliceOfN(rapid.Bool(), coins, coins).Draw(t, "option"), false) {
+				with = append(with, f)
+			}
+		}
+		return with
+	}
+	step := rapid.Custom(func(t *rapid.T) Step {
+		s := Step{Do: rapid.SampledFrom(on(parts.kinds)).Draw(t, "kind"), With: options(t, parts.options)}
+		s.Fates = g.fates(t, s)
+		return s
+	})
+	return rapid.Custom(func(t *rapid.T) Program {
+		return Program{Number: number, Scene: scene, With: options(t, parts.whole),
+			Steps: rapid.SliceOfN(step, 2, 6).Draw(t, "steps"), Then: repairs(t, on(parts.repairs))}
+	})
+}
+
+func (g Generator) fates(t *rapid.T, s Step) []Fate {
+	return some(t, g.on[asFate], 1, func(t *rapid.T, f Feature) Fate {
+		moments := []Moment{Reached, Passed}
+		if s.has(activities...) || s.has(operations...) {
+			moments = []Moment{Acted, Reached, Passed, Began, Undone}
+		} else if s.has(RunAndRaise, RunAndUpdate, Raise, Start, Write) {
+			moments = []Moment{Acted, Sent, Reached, Passed, Began}
+		}
+		return Fate{f, rapid.SampledFrom(moments).Draw(t, "moment"), rapid.IntRange(0, len(delays)-1).Draw(t, "n")}
+	})
+}
+
+func repairs(t *rapid.T, from features) []Repair {
+	return some(t, from, 3, func(t *rapid.T, f Feature) Repair {
+		if back := rapid.IntRange(0, 9).Draw(t, "back"); f == Fork || f == ForkRedo {
+			return Repair{f, back}
+		}
+		return Repair{Do: f}
 	})
 }
 

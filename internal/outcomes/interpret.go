@@ -2,7 +2,6 @@ package outcomes
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -74,8 +73,7 @@ func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 		return nil, err
 	}
 	f.seen.of(j.Path).end(err)
-	text, problem := json.Marshal(f.seen)
-	return append(j.Kept, kept...), cmp.Or(problem, o.SetCustomStatus(reprise.Raw(text)), err)
+	return append(j.Kept, kept...), cmp.Or(f.seen.show(o), err)
 }
 
 func (f frame) inSaga(o *reprise.Orchestration, body func(frame) ([]receipt, error)) (kept []receipt, err error) {

@@ -33,6 +33,16 @@ const (
 	undoIsNeeded     Rule = "no undo runs for a step that cannot have acted"
 )
 
+// Messages, order and streams, which the scenes check.
+const (
+	messageCountsOnce Rule = "an acknowledged message is received once, or shown as untaken"
+	repeatIsAnswered  Rule = "a repeated message gets the first answer"
+	laterIsLater      Rule = "what was sent later counts as later"
+	newestWins        Rule = "only a newer run displaces a run"
+	placeIsExclusive  Rule = "a place has one run, until its activities have ended"
+	streamFitsResult  Rule = "readers keep the items of the results that the code saw"
+)
+
 // Transient trouble changes when a run ends, not how.
 const (
 	errorIsAskedFor Rule = "each error comes from a service, an operator or a limit of the code"
@@ -164,10 +174,10 @@ func (j judge) answers(r run, s Step, saw *sight) {
 			j.complain(callersAreTold, "the caller of %s got %q, and the code replied %q", s.Path, reply, saw.Receipt)
 		}
 	}
-	if s.has(Streamed) && !saw.is(failed) && j.life() == 0 {
+	if s.has(Streamed) && j.life() == 0 {
 		items := slices.DeleteFunc(slices.Clone(r.streamed), func(item receipt) bool { return !strings.HasPrefix(string(item), s.Path+"#") })
-		if !slices.Equal(items, []receipt{saw.Receipt}) {
-			j.complain(callersAreTold, "the stream of %s has %q, and the code saw %q", r.ID, items, saw.Receipt)
+		if len(items) > 1 || (len(items) == 0) != (saw.Receipt == "") || len(items) == 1 && items[0] != saw.Receipt {
+			j.complain(streamFitsResult, "the stream of %s has %q, and the code saw %q", r.ID, items, saw.Receipt)
 		}
 	}
 }

@@ -41,3 +41,26 @@ func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event in
 	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: choices[how]})
 	return err
 }
+
+var (
+	runAndRaise        = client.RunAndRaise[string, none, string]
+	runAndUpdate       = client.RunAndUpdate[string, none, string, receipt]
+	prepareRunAndRaise = client.PrepareRunAndRaise[string, none, string]
+	cancelAside        = reprise.CancelWithoutPlace
+)
+
+func tryReceive(o *reprise.Orchestration) (string, bool, error) { return said.TryReceive(o) }
+
+func clientFor(c *client.Client, s Step) *client.Client {
+	if s.has(Repeated) {
+		return c.WithMessageID(s.Path)
+	}
+	return c
+}
+
+func startAndSend(from *reprise.Orchestration, d reprise.Orchestrator[string, none], in, path string, replace bool, opts []reprise.ChildOption) error {
+	if replace {
+		opts = append(opts, reprise.ReplaceEnded())
+	}
+	return reprise.StartAndSend(from, d, in, said, path, opts...)
+}

@@ -24,7 +24,9 @@ type order struct {
 	program Program
 	steps   tree
 	ledger  ledger
-	asking  atomic.Int32 // requests of fates that are under way
+	asking  atomic.Int32  // requests of fates that are under way
+	ending  chan struct{} // tells a waiting caller that a chat is in its last turn
+	rate    atomic.Int64  // that the present code declares
 
 	mu       sync.Mutex // guards the fields below
 	root     reprise.InstanceID
@@ -52,6 +54,7 @@ func (t tree) around(path string, some ...Feature) bool {
 func newOrder(r *trial, p Program) *order {
 	o := &order{trial: r, name: fmt.Sprint("p", p.Number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
+	o.ending = make(chan struct{})
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
 		o.steps[s.Path] = s
@@ -63,6 +66,11 @@ func newOrder(r *trial, p Program) *order {
 func (o *order) run() {
 	time.Sleep(time.Duration(o.program.Number) * stagger)
 	e := &evidence{steps: o.steps, began: time.Now()}
+	defer o.noteTroubles(e)
+	if o.program.Scene != "" {
+		o.play(e)
+		return
+	}
 	if err := o.place(); err != nil {
 		o.complain(callsSucceed, "start: %v", err)
 	}
@@ -78,6 +86,9 @@ func (o *order) run() {
 		}
 		repairs = repairs[1:]
 	}
+}
+
+func (o *order) noteTroubles(e *evidence) {
 	for _, t := range o.troublesSince(e.began) {
 		o.mu.Lock()
 		if e.ended.IsZero() || t.from.Before(e.ended) {
@@ -124,7 +135,7 @@ func (o *order) await() bool {
 	for {
 		before, _, ids := o.ledger.read()
 		for _, id := range ids {
-			if _, err := o.client.Wait(ctx, id); err != nil && !errors.Is(err, client.ErrNotFound) {
+			if _, err := o.client.Wait(ctx, id); err != nil && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplaced) {
 				why, problem := o.client.Why(o.ctx, id)
 				o.complain(runsEnd, "%s: %v: %q", id, errors.Join(err, problem), why.Sentences)
 				return false

@@ -39,6 +39,12 @@ var bugs = []struct {
 		"for n := 1; n < tries", "for n := 1; !BUG && n < tries", []Rule{errorIsAskedFor}},
 	{"an old release drops fields of an entity", "entitystate.go",
 		"refuseLoss() error {", "refuseLoss() error { if BUG { return nil }", []Rule{stateIsKept}},
+	{"an event is acknowledged during the last turn", "partition/leader/looks.go",
+		"must := in.hasLookedFor(name)", "if BUG { return false }; must := in.hasLookedFor(name)", []Rule{messageCountsOnce}},
+	{"a displaced run comes back", "partition/queueowner.go",
+		"if displaced && !m.Returning {", "if displaced = displaced && !BUG; displaced && !m.Returning {", []Rule{laterIsLater, newestWins}},
+	{"the items of a canceled call become final", "partition/streamresults.go",
+		"closeWriters(s, a, r, w, false)", "closeWriters(s, a, r, w, BUG)", []Rule{streamFitsResult}},
 }
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.

@@ -17,8 +17,11 @@ type Program struct {
 	// Number gives the program its name, its partition and the time of its start. Each of a case has another one.
 	Number int
 	Queued bool
-	Steps  []Step
-	Then   []Repair
+	// Scene is empty if the interpreter runs the steps. With has the options of a scene.
+	Scene Feature
+	With  []Feature
+	Steps []Step
+	Then  []Repair
 }
 
 // Step is a node in the tree of a program.
@@ -48,6 +51,7 @@ const (
 	Reached Moment = "Reached" // in the turn that starts the step
 	Passed  Moment = "Passed"  // in the turn that sees its outcome
 	Began   Moment = "Began"   // an attempt has begun
+	Sent    Moment = "Sent"    // a caller is about to send the step of a scene
 	Undone  Moment = "Undone"  // the undo has just had its effect
 )
 
@@ -88,6 +92,9 @@ func flat(steps []Step) (all []Step) {
 
 // features lists each use of a feature.
 func (p Program) features() (all []Feature) {
+	if p.Scene != "" {
+		all = append(features{p.Scene}, p.With...)
+	}
 	if p.Queued {
 		all = append(all, Queued)
 	}
@@ -102,6 +109,8 @@ func (p Program) features() (all []Feature) {
 	}
 	return all
 }
+
+func (p Program) has(some ...Feature) bool { return overlap(p.features(), some) }
 
 func (c Case) features() []Feature {
 	all := slices.Clone(c.With)
@@ -120,7 +129,8 @@ func (c Case) String() string {
 
 // String returns the program as an element of a Go slice.
 func (p Program) String() string {
-	return literal(field("Number", p.Number), field("Queued", p.Queued), inline("Then: []Repair", p.Then), lines("Steps: []Step", p.Steps))
+	return literal(field("Number", p.Number), field("Queued", p.Queued), field("Scene", p.Scene), inline("With: []Feature", p.With),
+		inline("Then: []Repair", p.Then), lines("Steps: []Step", p.Steps))
 }
 
 // String returns the step as an element of a Go slice.

@@ -2,6 +2,7 @@ package outcomes
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"slices"
 	"strings"
@@ -35,6 +36,7 @@ type trial struct {
 	*world
 	client *client.Client
 	codec  reprise.Codec
+	db     *sql.DB
 	box    *outbox.Outbox
 	orders map[string]*order // by name; it does not change
 	blows  blows
@@ -102,13 +104,16 @@ func (r *trial) prepare(c Case) {
 			must(r.client.Queues().Declare(r.ctx, q.Name(), q.Limits()))
 		}
 	}
-	if c.has(Debit) {
-		db, err := openDatabase()
+	if c.has(Debit) || c.has(ByOutbox) {
+		r.db, err = openDatabase()
 		must(err)
-		r.t.Cleanup(func() { must(db.Close()) })
-		r.box, err = outbox.New(db, outbox.SQLite, r.client.UsingCodec(r.codec), append(outboxOptions(), outbox.WithLogger(r.log))...)
+		r.t.Cleanup(func() { must(r.db.Close()) })
+		r.box, err = outbox.New(r.db, outbox.SQLite, r.client.UsingCodec(r.codec), append(outboxOptions(), outbox.WithLogger(r.log))...)
 		must(err)
 		must(r.box.CreateTables(r.ctx))
+	}
+	if c.has(ByOutbox) {
+		r.spawn(func() { r.box.Relay(r.ctx) })
 	}
 }
 
@@ -124,6 +129,7 @@ func (r *trial) registry(p *process) *reprise.Registry {
 	reprise.Bind(registry, interpret, c.interpret)
 	c.bindActivities(registry)
 	c.bindAccount(registry)
+	c.bindScenes(registry)
 	return registry
 }
 

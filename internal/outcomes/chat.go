@@ -1,0 +1,165 @@
+package outcomes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+var (
+	chat   = reprise.NewOrchestrator[string, none]("chat")
+	linger = reprise.NewActivity[none, none]("linger", reprise.Local())
+	said   = reprise.NewEvent[string]("said")
+	asked  = reprise.NewUpdate[string, receipt]("asked")
+)
+
+// reopens reports whether each run of a chat completes. Other runs are never replaced: their status is evidence.
+func (p Program) reopens() bool { return p.Scene == Chat && !p.has(Down, Cancel, Terminate) }
+
+// chat gives each message to a service, and ends when it is idle and none is left. Its report has those that it took.
+func (c code) chat(o *reprise.Orchestration, name string) error {
+	program, taken, todo := c.order(name).program, report{}, []string(nil)
+	take := func(path string) error {
+		c.at(Reached, path)
+		taken.of(path)
+		todo = append(todo, path)
+		return taken.show(o)
+	}
+	asked.Handle(o, func(path string) (receipt, error) {
+		return receipt(fmt.Sprint(path, "#", o.Now().UnixMicro())), take(path)
+	})
+	for last := ""; ; {
+		path, err := reprise.WithTimeout(o, lag/2, said.Receive(o))
+		got := err == nil
+		if errors.Is(err, reprise.ErrTimeout) {
+			path, got, err = c.lastLook(o, name, last)
+		}
+		if !got && err == nil && program.has(Tidies) {
+			_, err = linger.Call(o, none{})
+		}
+		if got && err == nil {
+			err = take(path)
+		}
+		if err != nil || len(todo) == 0 {
+			return err
+		}
+		for ; len(todo) > 0; last, todo = todo[0], todo[1:] {
+			if _, err := act.Call(o, call{Path: todo[0]}); err != nil {
+				return err
+			}
+		}
+		if program.has(Continue) {
+			c.at(Passed, last)
+			return chat.ContinueAsNew(o, name)
+		}
+	}
+}
+
+// lastLook is the last turn of a chat, unless it finds an event. It is the moment Passed of the last message.
+func (c code) lastLook(o *reprise.Orchestration, name, last string) (string, bool, error) {
+	program := c.order(name).program
+	if c.order(name).tellEnding(); last != "" {
+		c.at(Passed, last)
+	}
+	if program.has(Lingers) {
+		if _, err := linger.Call(o, none{}); err != nil {
+			return "", false, err
+		}
+	}
+	if !program.has(Polls) {
+		return tryReceive(o)
+	}
+	next := said.Receive(o)
+	if !next.Done() {
+		next.Cancel(o)
+		return "", false, nil
+	}
+	path, err := next.Await(o)
+	return path, true, err
+}
+
+//reprisevet:ignore no decision depends on it
+func (o *order) tellEnding() {
+	select {
+	case o.ending <- struct{}{}:
+	default:
+	}
+}
+
+func (o *order) playChat(ctx context.Context, e *evidence) error {
+	d, name, opts := o.startOf(Step{})
+	h, err := client.Run(ctx, o.client, d, name, opts...)
+	err = cmp.Or(err, o.sendSteps(ctx, e, func(s Step) {
+		if s.has(AtEnd) {
+			select {
+			case <-o.ending:
+			case <-time.After(longLimit):
+			}
+		} else if s.has(AfterEnd) {
+			_, err := o.client.Wait(ctx, h.ID())
+			o.tolerate("wait", err)
+		}
+	}))
+	if err != nil {
+		return err
+	}
+	o.settle(e, judge.chat)
+	for _, s := range e.sent {
+		o.repeat(ctx, s)
+	}
+	if o.sound() {
+		o.repairFirst(ctx, e)
+		o.settle(e, judge.chat)
+	}
+	return nil
+}
+
+// repeat sends a message with an ID again, if it was acknowledged.
+func (o *order) repeat(ctx context.Context, s sending) {
+	if again := []sending{s}; s.has(Repeated) && s.err == nil {
+		if err := o.sendBatch(ctx, again); err != nil || again[0].err != nil || again[0].reply != s.reply {
+			o.complain(repeatIsAnswered, "%s got %q, and then %q, %v", s.Path, s.reply, again[0].reply, cmp.Or(err, again[0].err))
+		}
+	}
+}
+
+func (j judge) chat() {
+	j.sceneEnds(nil)
+	end := j.runs[j.root]
+	heard := map[string][]int{}
+	for i, f := range j.effects {
+		heard[f.Path] = append(heard[f.Path], i)
+	}
+	var missing, unsure []string
+	for _, s := range j.sent {
+		switch n := len(heard[s.Path]); {
+		case n > 1 || n > 0 && s.err != nil:
+			j.complain(messageCountsOnce, "%s was received %d times, and its sender got the error %v", s.Path, n, s.err)
+		case s.err != nil && s.Do != Raise && end.Status == history.Completed && j.life() == 0:
+			j.complain(callsSucceed, "%s: %v", s.Path, s.err)
+		case s.err != nil && s.by == ByOutbox: // the status shows it, too, until its run is replaced
+			unsure = append(unsure, s.Path)
+		case n == 1 || s.err != nil || end.Status != history.Completed && end.seen[s.Path] != nil:
+		case !s.answered() && (s.Do == Raise || !j.program.reopens()): // it may have found no run
+			unsure = append(unsure, s.Path)
+		default:
+			missing = append(missing, s.Path)
+		}
+		for _, t := range j.sent {
+			if a, b := heard[s.Path], heard[t.Path]; s.before(t) && s.has(Raise, RunAndRaise) && t.has(Raise, RunAndRaise) && a != nil && b != nil && a[0] > b[0] {
+				j.complain(laterIsLater, "%s was received before %s", t.Path, s.Path)
+			}
+		}
+	}
+	shown := len(slices.DeleteFunc(slices.Clone(end.Untaken), func(u history.Untaken) bool { return u.Update }))
+	if shown < len(missing) || shown > len(missing)+len(unsure) || missing != nil && end.Status == history.Completed {
+		j.complain(messageCountsOnce, "%s is %v with %d untaken events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)
+	}
+}
