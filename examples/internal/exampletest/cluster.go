@@ -26,6 +26,8 @@ func Main(m *testing.M, bind func(*reprise.Registry, outside.World)) {
 			spec := testcluster.Self()
 			testcluster.RunNode(func(r *reprise.Registry) { bind(r, outside.World{URL: spec.Extra, Node: spec.Name}) })
 		},
+		"server": func() { testcluster.RunNode(func(*reprise.Registry) {}) },
+		"worker": func() { runWorker(bind) },
 	})
 	os.Exit(heavy.Run(m))
 }
@@ -47,7 +49,12 @@ type Cluster struct {
 // Start starts the nodes. Their activities call the server world, which may be nil.
 func Start(t *testing.T, world *Server) *Cluster {
 	t.Helper()
-	config := testcluster.Config{Dir: t.ArtifactDir(), Nodes: 3, Role: "node"}
+	return start(t, world, "node")
+}
+
+func start(t *testing.T, world *Server, role string) *Cluster {
+	t.Helper()
+	config := testcluster.Config{Dir: t.ArtifactDir(), Nodes: 3, Role: role}
 	if world != nil {
 		config.Extra = world.URL()
 	}
