@@ -92,6 +92,7 @@ func (ac *activities) usePermits(g *gate) error {
 // permitUsed tells the owner what it does not know yet about a permit that an attempt has taken. It reports whether the attempt
 // waits for a commit.
 func (ac *activities) permitUsed(g *gate, p gatePermit) (committing bool) {
+	g.noteDeclared(p.user.row) // the permit may have been asked for another attempt
 	if p.standby {
 		g.reports.settle(p, p.usedAt(ac.uptime))
 		if !g.waits && g.failures == 0 && !g.hasStandbyPermits() {

@@ -16,13 +16,14 @@ type gateReports struct {
 	more    int64            // units that were spent beyond the permits
 	less    []CostCorrection // one for each batch of permits
 	settled []SettledPermit
+	rates   bool // the rates of the gate have changed
 	// hold ends at closedUntil, by the loop's uptime.
 	hold        *HoldRequest
 	closedUntil time.Duration
 }
 
 func (r *gateReports) empty() bool {
-	return r.more == 0 && len(r.less)+len(r.settled) == 0 && r.hold == nil
+	return r.more == 0 && len(r.less)+len(r.settled) == 0 && r.hold == nil && !r.rates
 }
 
 // correct notes that so many units more were spent than were granted at a time.
@@ -58,6 +59,7 @@ func (r *gateReports) close(hold *HoldRequest, until time.Duration) {
 func (r *gateReports) repeat(sent gateReports) {
 	r.correct(time.Time{}, sent.more)
 	r.close(sent.hold, sent.closedUntil)
+	r.rates = r.rates || sent.rates
 }
 
 func (r *gateReports) addTo(call *PermitCall, uptime time.Duration) {

@@ -127,6 +127,7 @@ func (g *gate) noteDeclared(row *partition.Activity) (changed bool) {
 	if at := row.DeclaredAt(); at.After(g.declared) {
 		rates := limiterUseOf(row).Rates
 		changed, g.rates, g.declared = rates != g.rates, rates, at
+		g.reports.rates = g.reports.rates || changed
 	}
 	return changed
 }
@@ -329,7 +330,7 @@ func (ac *activities) callOwner(g *gate) error {
 	}
 	reports, replaces := g.reports, g.unheard || g.unmet
 	g.reports, g.outdated, g.waits, g.unmet, g.yields = gateReports{}, false, false, false, false
-	if reports.addTo(&call, ac.uptime); len(call.Demands)+len(call.Settled)+len(call.Corrections) == 0 && call.Hold == nil && !replaces {
+	if reports.addTo(&call, ac.uptime); len(call.Demands)+len(call.Settled)+len(call.Corrections) == 0 && call.Hold == nil && !replaces && !reports.rates {
 		if g.failures, g.nextAt = 0, ac.uptime+gatePause; g.hasStandbyPermits() {
 			g.nextAt = ac.uptime + StandbyLife // or when they are gone
 		}

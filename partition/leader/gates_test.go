@@ -83,6 +83,25 @@ func TestGateAsksForFreeSlots(t *testing.T) {
 	})
 }
 
+func TestAttemptWithASparePermitDeclaresItsRates(t *testing.T) {
+	withGateRigs(t, func(b *gateRig) {
+		b.start("old", gated("", steps(1, 0, ""))...)
+		b.grant("", rank{}, 2, "old#0")
+		b.pass(time.Millisecond)
+		tasks := gated("", steps(1, 0, ""))
+		use := tasks[0].Options.Limiter
+		use.Rates.Calls.Amount++
+		b.start("new", tasks...)
+		if got := b.begun(); !slices.Contains(got, "new#0") {
+			b.t.Fatalf("began %v", got)
+		}
+		b.pass(time.Second)
+		if calls := b.takeCalls(); len(calls) == 0 || calls[len(calls)-1].Rates != use.Rates {
+			b.t.Errorf("the owner has got %+v, want the rates %v", calls, use.Rates)
+		}
+	})
+}
+
 func TestEachAttemptNeedsItsOwnPermit(t *testing.T) {
 	for _, once := range []bool{false, true} {
 		withGateRigs(t, func(b *gateRig) {
