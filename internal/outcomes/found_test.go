@@ -45,6 +45,9 @@ func TestFound(t *testing.T) {
 			{Scene: Line, With: features{CancelOldest}, Steps: []Step{step(Start, Down), step(Start, AfterEnd)}, Then: []Repair{{Do: Rewind}}},
 			{Scene: Line, With: features{CancelOldest, ByParent}, Steps: []Step{step(Start, Retry), step(Start)}},
 		},
+		"forks through each node": slices.Repeat([]Program{
+			{Scene: Line, With: features{CancelOldest, Belated}, Steps: []Step{step(Start), step(Start, AfterEnd)}, Then: []Repair{{Do: Fork, Back: 5}}},
+		}, 12),
 		"limiters": {{Scene: Rates, Steps: []Step{step(Start, Down), step(Start)}, Then: []Repair{{Do: Rewind}}}},
 		"streams": {
 			{Scene: Feed, Steps: []Step{step(Write, Resumes, Down)}, Then: []Repair{{Do: Rewind}}},

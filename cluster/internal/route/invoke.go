@@ -190,10 +190,11 @@ type historyPage struct {
 	Events      []byte
 	NextEpisode int64
 	Stored      []partition.StoredEpisode `msgpack:",omitempty"`
+	QueueAge    history.QueueAge          `msgpack:",omitempty"`
 }
 
 func encodeHistoryPage(p leader.HistoryPage) ([]byte, error) {
-	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored})
+	return msgpack.Marshal(historyPage{p.Execution, history.EncodeEvents(p.Events), p.NextEpisode, p.Stored, p.QueueAge})
 }
 
 func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
@@ -205,5 +206,5 @@ func decodeHistoryPage(b []byte) (leader.HistoryPage, error) {
 	if err != nil {
 		return leader.HistoryPage{}, fmt.Errorf("decode history: %w", err)
 	}
-	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored}, nil
+	return leader.HistoryPage{Execution: sent.Execution, Events: events, NextEpisode: sent.NextEpisode, Stored: sent.Stored, QueueAge: sent.QueueAge}, nil
 }
