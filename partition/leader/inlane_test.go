@@ -41,3 +41,33 @@ func TestGapsOfManyLanesDoNotOverfillAnEntry(t *testing.T) {
 	}
 	s.expect("recorded messages", recorded, lanes*(waiting+1))
 }
+
+// An event starts the next run while an earlier message of its lane is only in memory. Unless the lane records both, the
+// next leader gets the event again.
+func TestEventForNextRunLeavesNoGap(t *testing.T) {
+	s := newStepper(t)
+	s.step(s.start("a", "echo"))
+	lastTurn := s.episodes()
+	run, recorded := LaneRun{From: 8, To: 7, First: 1}, uint64(0)
+	for _, to := range []history.InstanceID{"other", "a"} {
+		m := partition.OutboxMessage{
+			Hub: history.DefaultTaskHub, From: "sender", FromExecution: "x", To: to,
+			Event: history.Event{ID: history.NoID, Body: &history.ExecutionStarted{Name: "sleep:1h", ExecutionID: "next", ReplacesEnded: true}},
+		}
+		if to == "a" {
+			m.Event.Extra = history.Note{With: &history.EventRaised{Name: "e"}}.Extra()
+		}
+		run.Messages = append(run.Messages, m.Encode())
+	}
+	s.step(&laneDelivery{LaneRun: run, done: func(a LaneAnswer, _ error) { recorded = a.Received }})
+	s.step(lastTurn...)
+	if err := s.loop.propose(); err != nil {
+		t.Fatal(err)
+	}
+	s.log.commit(1)
+	s.step()
+	in, err := s.loop.readers.status(StatusRequest{Instance: ref("a")})
+	s.expect("error of the status", err, nil)
+	s.expect("the committed run", in.Name, "sleep:1h")
+	s.expect("recorded messages", recorded, uint64(2))
+}

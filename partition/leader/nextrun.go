@@ -47,6 +47,9 @@ func (ep *episodes) forNextRun(in *loadedInstance, episode history.Episode) (pas
 			break // the others stay untaken
 		}
 		passed, m.passed = append(passed, m), true
+		if m.lane != nil { // the turn would drop it as one without effects
+			m.lane.record(m)
+		}
 	}
 	return passed, ep.instances.restorePayloads(in, passed)
 }
