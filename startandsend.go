@@ -1,14 +1,10 @@
 package reprise
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
 )
-
-// startsAndSends is the patch that an execution records before its first [StartAndSend].
-const startsAndSends = "reprise.start-and-send"
 
 // StartAndSend sends an event to the open run that has the ID of [ChildID]. If there is none, it starts a detached one
 // whose first turn sees the event:
@@ -17,7 +13,7 @@ const startsAndSends = "reprise.start-and-send"
 //
 // The input and the other options count only for a new run. An instance that has ended drops the event, unless
 // [ReplaceEnded] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
-// It fails in a cluster below format level 6.
+// In a cluster below format level 6, the orchestration waits for the upgrade.
 func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in In, e Event[T], data T, opts ...ChildOption) error {
 	options := applyChild(opts)
 	replaces := options.replacesEnded
@@ -39,8 +35,6 @@ func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in 
 		err = fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", ErrTooLarge, size, history.MaxPayloadBytes)
 	case o.Canceled() != nil:
 		err = o.Canceled()
-	case !o.h.PatchedFrom(history.EffectsLevel, startsAndSends):
-		err = errors.New(`it needs a newer format level of the cluster; run "reprise cluster upgrade" when all nodes have the new release`)
 	}
 	if err != nil {
 		return fmt.Errorf("start orchestration %q with %s: %w", d.name, e.what, err)

@@ -125,7 +125,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if p.undoes == nil {
 		room /= 2
 	}
-	if extra := note.Extra(); writes || note.With != nil { // a new leader may not know the level yet
+	if extra := note.Extra(); writes || note.With != nil { // the leader waits for the level
 		e.Extra = extra
 	} else if x.notes.missingBytes+len(extra) <= room {
 		if x.notes.missing == nil {

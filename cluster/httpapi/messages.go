@@ -3,13 +3,16 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -19,7 +22,17 @@ func (h *Handler) raise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return accepted, h.node.Raise(ctx, event)
+	return accepted, sendWithKey(&event.Identity, func() error { return h.node.Raise(ctx, event) })
+}
+
+// sendWithKey sends a message, without its key if the cluster has no receipts yet. Many senders add a key unasked, and
+// do not repeat what was refused.
+func sendWithKey(who *leader.RequestIdentity, send func() error) error {
+	if err := send(); !who.Receipt || !errors.Is(err, cluster.ErrNeedsUpgrade) {
+		return err
+	}
+	*who = leader.RequestIdentity{}
+	return send()
 }
 
 // startAndRaise takes the event from the body, so that the URL can be that of a webhook.
@@ -66,21 +79,17 @@ func (c *call) event() (req leader.RaiseRequest, err error) {
 }
 
 // identity returns the identity of a message with the header Idempotency-Key, and otherwise the zero value.
-func (c *call) identity(kind history.Kind, name string) (who leader.RequestIdentity, err error) {
-	keys := c.request.Header.Values("Idempotency-Key")
-	if len(keys) == 0 {
-		return who, nil
-	}
-	if len(keys) > 1 {
-		return who, invalid("the header Idempotency-Key comes %d times", len(keys))
-	}
-	key := keys[0]
+// It takes any key, because programs have sent keys before these had a meaning.
+func (c *call) identity(kind history.Kind, name string) (leader.RequestIdentity, error) {
+	key := strings.Join(slices.Compact(slices.Clone(c.request.Header.Values("Idempotency-Key"))), ", ")
 	if bare, err := strconv.Unquote(key); err == nil && strings.HasPrefix(key, `"`) { // senders use both forms
 		key = bare
 	}
-	who.Sent = time.Now()
-	if who, err = who.OfMessage(kind, name, key); err != nil {
-		return who, fmt.Errorf("header Idempotency-Key: %w", err)
+	if key == "" {
+		return leader.RequestIdentity{}, nil
 	}
-	return who, nil
+	if history.ValidateMessageID(key) != nil {
+		key = fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
+	}
+	return leader.RequestIdentity{Sent: time.Now()}.OfMessage(kind, name, key)
 }

@@ -67,7 +67,7 @@ var errFlooded = errors.New("an orchestration in a critical section signals a fu
 // [errFlooded].
 func (bp *backpressure) check(in *loadedInstance, decided []history.Event) error {
 	for _, e := range decided {
-		if err := bp.checkLevel(e.Body); err != nil {
+		if err := bp.checkLevel(e); err != nil {
 			return err
 		}
 		var to history.InstanceID

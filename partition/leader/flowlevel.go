@@ -30,7 +30,12 @@ func needsFlowControl(decision history.Body) bool {
 }
 
 // checkLevel reports why the cluster cannot record a decision yet.
-func (bp *backpressure) checkLevel(decision history.Body) error {
+func (bp *backpressure) checkLevel(e history.Event) error {
+	decision := e.Body
+	if decision.Kind() == history.KindEventSent && e.HasNote() && !bp.cfg.atLevel(history.EffectsLevel) { // other notes are left out
+		bp.belowEffects = true
+		return bp.waitForLevel("StartAndSend needs a newer format level: upgrade all nodes of the cluster")
+	}
 	if b, ok := decision.(*history.SubOrchestrationInstanceCreated); ok && b.Queue != nil && b.Queue.Limits.CountsAway() && !bp.cfg.atLevel(history.EffectsLevel) {
 		bp.belowEffects = true
 		return bp.waitForLevel("CancelWithoutPlace needs a newer format level: upgrade all nodes of the cluster")
