@@ -65,7 +65,8 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 	}
 	var point partition.ForkPoint
 	checks, unchecked := req.Undone.Choice() != history.KeepUndone, false
-	switch in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run}); {
+	in, err := n.Status(ctx, leader.StatusRequest{Instance: req.Instance, Run: req.Run})
+	switch {
 	case err != nil:
 		return 0, err
 	case in.OnWorker:
@@ -80,9 +81,10 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 	type end struct {
 		events   int64
 		payloads int
+		hasPlace bool
 	}
 	var ends []end // of each episode that is copied
-	size, seen := 0, int64(0)
+	size, seen, hasPlace := 0, int64(0), true
 	next := leader.HistoryRequest{Instance: req.Instance, Run: req.Run, Stored: n.layouts.StoreOnce()}
 	for {
 		page, err := n.History(ctx, next)
@@ -116,7 +118,8 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 				return 0, fmt.Errorf("%w: the history up to event %d has more than %d MiB; choose an earlier event", leader.ErrNotForkable, req.Event, maxForkBytes>>20)
 			}
 			fork.Past, fork.Payloads, events = append(fork.Past, stored.Row), append(fork.Payloads, stored.Payloads...), seen
-			ends = append(ends, end{seen, len(fork.Payloads)})
+			hasPlace = partition.HoldsPlaceAfter(episode, hasPlace)
+			ends = append(ends, end{seen, len(fork.Payloads), hasPlace})
 		}
 		if seen >= req.Event && (!checks || page.NextEpisode == 0) {
 			break
@@ -140,6 +143,15 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, preview.NoNotes)
 	}
 	last := ends[episodes-1]
+	if last.hasPlace {
+		refusal, err := n.displacement(ctx, in, fork.QueueAge)
+		if err != nil {
+			return 0, err
+		}
+		if refusal != "" {
+			return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, refusal)
+		}
+	}
 	fork.Past, fork.Payloads = fork.Past[:episodes], fork.Payloads[:last.payloads]
 	return last.events, nil
 }

@@ -87,4 +87,20 @@ func (n *Node) addQueuePositions(ctx context.Context, ref leader.InstanceRef, ca
 		return
 	}
 	c.Queue, c.State = &a.Position, a.State
+	if a.State == history.QueueRunEnding && slices.Index(a.Position.Holders, ref.ID) == 0 {
+		c.Reason = "an activity of the run that it replaced is still ending"
+	}
+}
+
+// displacement returns why the queue of a run would not take it back at an age, or "". A newer run may still come
+// afterwards, so the owner checks again when the run asks.
+func (n *Node) displacement(ctx context.Context, in leader.Instance, age history.QueueAge) (string, error) {
+	if in.Queue == nil || age == 0 || in.Queue.Validate() != nil || !n.layouts.AtLevel(history.EffectsLevel) {
+		return "", nil
+	}
+	a, err := route.QueuePosition.Invoke(ctx, n.router, leader.PositionRequest{Instance: in.Ref, Queue: in.Queue.Queue, Key: in.Queue.Key, Age: age})
+	if err != nil {
+		return "", fmt.Errorf("ask the owner of queue %q: %w", in.Queue.Queue, err)
+	}
+	return a.Refusal, nil
 }

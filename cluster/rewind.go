@@ -51,7 +51,7 @@ func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice hi
 }
 
 func (n *Node) rewindSource() preview.Source {
-	return preview.Source{Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove}
+	return preview.Source{Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, Displacement: n.displacement}
 }
 
 // undoneAbove implements [preview.Source].UndoneAbove.
@@ -153,17 +153,17 @@ func (n *Node) missingNotes(ctx context.Context, ref leader.InstanceRef) (notes 
 	return notes, true, nil
 }
 
-// undoneSteps returns the steps for which a rewind needs a choice. If that cannot be found out soon, there are none:
-// the rewind checks for itself.
-func (n *Node) undoneSteps(ctx context.Context, ref leader.InstanceRef) []history.UndoneStep {
+// rewindObstacles returns the steps for which a rewind needs a choice, and whether the queue refuses it. If that cannot
+// be found out soon, there are no obstacles: the rewind checks for itself.
+func (n *Node) rewindObstacles(ctx context.Context, ref leader.InstanceRef) (undone []history.UndoneStep, displaced bool) {
 	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		return nil
+		return nil, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
 	plan, err := n.planRewind(ctx, ref, history.KeepUndone)
 	if err != nil {
-		return nil
+		return nil, false
 	}
-	return plan.Undone
+	return plan.Undone, plan.Displaced
 }

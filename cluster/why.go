@@ -29,7 +29,7 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 			return n.codecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
 		if id == ref.ID && facts.Status == history.Failed {
-			facts.Undone = n.undoneSteps(ctx, ref)
+			facts.Undone, facts.Displaced = n.rewindObstacles(ctx, ref)
 		}
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return n.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)
@@ -65,7 +65,10 @@ func (n *Node) orchestrationFacts(ctx context.Context, ref leader.InstanceRef) (
 	}
 	in.Causes = n.causesWithDrains(history.WorkOf(ref.Hub, in.Name, in.Version), in.Causes)
 	n.addQueuePositions(ctx, ref, in.Causes)
-	return why.Facts{Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections, OnWorker: in.OnWorker, Workers: in.Workers}, nil
+	return why.Facts{
+		Status: in.Status, Failure: in.Failure, Causes: in.Causes, Untaken: in.Untaken, Sections: in.Sections, OnWorker: in.OnWorker, Workers: in.Workers,
+		Canceling: !in.CancelRequested.IsZero(),
+	}, nil
 }
 
 // isIdleTimer reports whether a cause is a timer that lets no code go on. One at the last time, as that of

@@ -162,7 +162,11 @@ func (c Cause) QueueObstacle() string {
 		if holders := c.Position().Holders; len(holders) > 0 {
 			of = string(holders[0])
 		}
-		return fmt.Sprintf("an activity of %s is still ending; the queue waits at most %v for that", of, QueueGrace)
+		ending := fmt.Sprintf("an activity of %s is still ending", of)
+		if c.Reason != "" {
+			ending = c.Reason
+		}
+		return fmt.Sprintf("%s; the queue waits at most %v for that", ending, QueueGrace)
 	case QueueKeyPaused:
 		return "an operator has paused its key"
 	case QueuePaused:

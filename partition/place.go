@@ -284,15 +284,10 @@ func (w *rewinding) askAgain(fx *Effects) {
 		return
 	}
 	w.r.Place.Displaced = false
-	state, decision := PlaceHeld, int32(0)
-	for _, events := range w.past.rows[:w.cut] {
-		for _, e := range events {
-			if next, ok := placeAfter(e.Body); ok {
-				state, decision = next, e.ID
-			}
-		}
+	if w.dated && !w.forked {
+		w.r.Place.Age = w.r.QueueAge()
 	}
-	switch state {
+	switch state, decision := w.placeAtCut(); state {
 	case PlaceReturning:
 		requestPlace(w.a, w.r, decision, fx)
 	case PlaceHeld:
@@ -303,6 +298,29 @@ func (w *rewinding) askAgain(fx *Effects) {
 		}
 		w.r.Place.Rewound, w.r.Place.Reason = !w.forked, w.reason
 	}
+}
+
+// placeAtCut returns what the code has of its queue where it runs on, and the event since which it has that.
+func (w *rewinding) placeAtCut() (state PlaceState, decision int32) {
+	state = PlaceHeld
+	for _, events := range w.past.rows[:w.cut] {
+		for _, e := range events {
+			if next, ok := placeAfter(e.Body); ok {
+				state, decision = next, e.ID
+			}
+		}
+	}
+	return state, decision
+}
+
+// HoldsPlaceAfter reports whether the code has its place after an episode. held says whether it had before.
+func HoldsPlaceAfter(episode []history.Event, held bool) bool {
+	for _, e := range episode {
+		if next, ok := placeAfter(e.Body); ok {
+			held = next == PlaceHeld
+		}
+	}
+	return held
 }
 
 // placeAfter returns what the code has of its queue after an event, or false if the event is about something else.

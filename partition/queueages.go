@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 
@@ -56,7 +57,39 @@ func (o *queueOwner) isDisplaced(k *queueKeyRow, t *ticketRow, returning bool) (
 		return oldest != nil, err
 	}
 	floor, err := o.readFloor(k.name)
+	if oldest != nil && oldest.age == 0 && t.again { // it has asked before there were ages
+		floor = max(floor, history.QueueAge(oldest.since.UnixNano()))
+	}
 	return t.age < floor || oldest != nil && t.age < oldest.age, err
+}
+
+func displacedText(a QueueAddress) string {
+	return fmt.Sprintf("a newer run has taken its place in queue %q; restart it to make it the newest", a.Name)
+}
+
+// ReadDisplacement returns why the owner would refuse a rewound or forked run of an age, or "". r must not change
+// meanwhile.
+func ReadDisplacement(r Reader, a QueueAddress, key string, age history.QueueAge, now time.Time) (string, error) {
+	q, err := readQueue(r, a)
+	if err != nil {
+		return "", err
+	}
+	k, err := q.readKey(key)
+	if err != nil {
+		return "", err
+	}
+	o := queueOwner{storedQueue: q}
+	o.lastAge = max(o.lastAge+1, history.QueueAge(now.UnixNano()))
+	if displaced, err := o.isDisplaced(k, &ticketRow{age: min(age, o.lastAge), again: true}, false); err != nil || !displaced {
+		return "", err
+	}
+	return displacedText(a), nil
+}
+
+// QueueAge returns the age with which a run in a queue comes back. If the owner has told it none, as before
+// [history.EffectsLevel], the time of its start stands in.
+func (r *Record) QueueAge() history.QueueAge {
+	return cmp.Or(r.Place.Age, max(history.QueueAge(r.Created.UnixNano()), r.scheduledAge()))
 }
 
 // confirm notes that the start of a run has succeeded.

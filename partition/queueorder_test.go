@@ -129,3 +129,28 @@ func TestChildWithMalformedNoteIsRefused(t *testing.T) {
 		t.Error("the turn is accepted, and would stop the partition")
 	}
 }
+
+func TestRunWithoutAnAgeCountsFromItsCreation(t *testing.T) {
+	entry := history.QueueEntry{Queue: "q", Limits: &history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest}}
+	for _, otherHasAge := range []bool{false, true} {
+		for created, loses := range map[time.Time]bool{at(1): true, at(3): false} {
+			q := newTestQueue(t)
+			q.result(ApplyQueueMessage(q.store, q.addr, "other", &history.QueueMessage{Op: history.QueueAsk, Entry: entry, Ordered: otherHasAge}, at(2)))
+			if otherHasAge {
+				q.result(ApplyQueueMessage(q.store, q.addr, "other", &plainRelease, at(2)))
+			}
+			w := rewinding{a: anAddress, r: &Record{Created: created, Place: &Place{Entry: entry}}, past: &past{}, dated: true}
+			refusal, err := ReadDisplacement(q.store, q.addr, "", w.r.QueueAge(), at(4))
+			must(t, err)
+			var fx Effects
+			w.askAgain(&fx)
+			m := fx.Sent[0].Event.Body.(*history.QueueMessage)
+			m.Ordered = true
+			sent := q.result(ApplyQueueMessage(q.store, q.addr, "old", m, at(4)))
+			refused := len(sent) == 1 && sent[0].Event.Body.(*history.QueueMessage).Op == history.QueueRefuse
+			if refused != loses || (refusal != "") != loses {
+				t.Errorf("created %v, the other has an age: %v: refused: %v, forecast %q", created, otherHasAge, refused, refusal)
+			}
+		}
+	}
+}

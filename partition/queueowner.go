@@ -207,8 +207,7 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 	}
 	if displaced && !m.Returning {
 		o.evictions++
-		o.tell(k.name, t, history.QueueRefuse).Failure = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, Message: fmt.Sprintf(
-			"a newer run has taken its place in queue %q; restart it to make it the newest", o.addr.Name)}
+		o.tell(k.name, t, history.QueueRefuse).Failure = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, Message: displacedText(o.addr)}
 		return nil
 	}
 	if t.again && t.age == 0 {

@@ -19,6 +19,8 @@ type RewindForecast struct {
 	LacksNotes bool `msgpack:",omitempty"`
 	// NeedsNotes is set if the rewind is not safe without them.
 	NeedsNotes bool `msgpack:",omitempty"`
+	// QueueAge is set if nothing runs before its queue has taken the instance back.
+	QueueAge history.QueueAge `msgpack:",omitempty"`
 }
 
 // MaxWantedChildren is how many children a [RewindForecast] lists.
@@ -48,6 +50,9 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	if w != nil {
 		f.Undone, f.LacksNotes = undoneSteps(a.ID, w.undone), r.Worker == nil && w.past.mayLackNotes()
 		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
+		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
+			f.QueueAge = r.QueueAge()
+		}
 	}
 	if err != nil {
 		return f, err

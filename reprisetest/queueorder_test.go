@@ -37,6 +37,9 @@ func TestDisplacedChildIsNotRetried(t *testing.T) {
 		q.want("old=working")
 		q.start(newestOnly, "new")
 		q.want("old=Canceled parent=Failed new=working")
+		if p, err := q.c.Preview(q.Context(), "parent", client.Change{Action: history.Rewind}); err != nil || !strings.Contains(fmt.Sprint(p.Consequences), `"old" fails again`) {
+			q.Errorf("preview: %+v, %v", p, err)
+		}
 		q.must(q.c.Rewind(q.Context(), "parent", ""))
 		q.want("old=Failed parent=Failed new=working")
 		_, err := q.c.Purge(q.Context(), "old")
@@ -70,27 +73,59 @@ func TestRetryKeepsItsAge(t *testing.T) {
 
 func TestRewindAndForkKeepTheirAge(t *testing.T) {
 	withQueues(t, func(q queueTest) {
-		fork := func(of, as history.InstanceID) {
-			_, err := q.c.Fork(q.Context(), of, 2, as)
-			q.must(err)
+		wantRefusals := func() {
+			_, err := q.c.Fork(q.Context(), "old", 2, "fork")
+			for _, err := range []error{err, q.c.Rewind(q.Context(), "old", "")} {
+				if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "restart it") {
+					q.Errorf("got %v, want a refusal that names the restart", err)
+				}
+			}
+			if p, err := q.c.Preview(q.Context(), "old", client.Change{Action: history.Rewind}); err != nil || p.Refusal == "" || len(p.RunsAgain) > 0 {
+				q.Errorf("preview: %+v, %v", p, err)
+			}
+			q.wantWhy("old", "not this time", "reprise restart old", "reprise rewind")
 		}
 		q.start(newestOnly, "old")
 		q.want("old=working")
 		q.tell("old", "fail")
 		q.want("old=Failed")
 		q.start(newestOnly, "new")
-		q.must(q.c.Rewind(q.Context(), "old", ""))
-		fork("old", "early")
-		q.want("old=Failed early=Canceled new=working")
-		fork("new", "twin")
+		q.want("new=working")
+		wantRefusals()
+		_, err := q.c.Fork(q.Context(), "new", 2, "twin")
+		q.must(err)
 		q.want("new=working twin=queued")
 		q.tell("new", "end")
 		q.tell("twin", "end")
 		q.want("twin=Completed")
-		q.must(q.c.Rewind(q.Context(), "old", ""))
-		fork("old", "late")
-		q.want("old=Failed late=Canceled")
+		wantRefusals()
 		q.wantCounts(newestOnly, 0, 0)
+	})
+}
+
+func (q queueTest) wantWhy(id history.InstanceID, says, advises, avoids string) {
+	q.Helper()
+	a, err := q.c.Why(q.Context(), id)
+	q.must(err)
+	advice := ""
+	for _, one := range a.Advice {
+		advice += strings.Join(one.Command, " ") + "; "
+	}
+	if !strings.Contains(a.String(), says) || !strings.Contains(advice, advises) || strings.Contains(advice, avoids) {
+		q.Errorf("why %s: %v, with the advice %q; want %q and %q, but not %q", id, a, advice, says, advises, avoids)
+	}
+}
+
+func TestWhyBehindASuspendedDisplacedRun(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		q.start(newestOnly, "old")
+		q.want("old=working")
+		q.must(q.c.Suspend(q.Context(), "old", ""))
+		q.start(newestOnly, "new")
+		q.want("new=queued")
+		q.wantWhy("new", "it is suspended", "reprise resume old; reprise terminate old", "--per-key")
+		q.must(q.c.Resume(q.Context(), "old", ""))
+		q.want("old=Canceled new=working")
 	})
 }
 
@@ -154,6 +189,12 @@ func TestNextRunWaitsForAnEndingActivity(t *testing.T) {
 			q.want(string(next) + "=working")
 			q.wantCounts(c.queue, 1, 0)
 		}
+		_, err := client.Run(q.Context(), q.c, slow, 8*time.Second, client.WithID("same"), client.InQueue(onePerKey, "other"))
+		q.must(err)
+		q.want("same=Running")
+		q.must(q.try("same", client.InQueue(onePerKey, "other"), client.ReplaceExisting(history.Running)))
+		q.want("same=queued")
+		q.wantWhy("same", "an activity of the run that it replaced is still ending;", "", "--per-key")
 		time.Sleep(10 * time.Second) // until the last activity has returned
 	}, func(r *reprise.Registry) {
 		reprise.Bind(r, slow, func(o *reprise.Orchestration, d time.Duration) (reprise.None, error) { return slowStep.Call(o, d) })

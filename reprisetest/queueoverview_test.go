@@ -2,6 +2,7 @@ package reprisetest_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +19,13 @@ func TestOverviewCountsQueuedRuns(t *testing.T) {
 			if err != nil || !slices.Contains(o.Waits, history.WaitCount{WaitsFor: "queue:one-per-key", Count: 2}) {
 				q.Errorf("after %v: %+v, %v", age, o.Waits, err)
 			}
+		}
+		_, err := q.c.Queues().Change(q.Context(), history.QueueChange{Queue: onePerKey.Name(), Paused: new(true)})
+		q.must(err)
+		time.Sleep(time.Minute) // simulated; until the overview is made anew
+		o, err := q.c.Overview(q.Context())
+		if err != nil || !slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return strings.HasPrefix(t.Detail, "These runs wait until") }) {
+			q.Errorf("paused: %+v, %v", o.Troubles, err)
 		}
 	})
 }

@@ -15,6 +15,10 @@ type Facts struct {
 	Failure *history.Failure
 	// Undone are the steps of a failed orchestration for which a rewind needs a choice.
 	Undone []history.UndoneStep
+	// Displaced is set if it has failed, and its queue refuses a rewind because of a newer run.
+	Displaced bool
+	// Canceling is set if its cancellation was requested.
+	Canceling bool
 	// Causes has at least one element, unless the orchestration has ended or the entity has nothing to do.
 	Causes  []history.Cause
 	Untaken []history.Untaken
@@ -79,10 +83,12 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		if c := &t.links[len(t.links)-1].Cause; c.State == history.ActivityRunning && c.Reason == "" && last.CodecWait != nil {
 			c.Reason = last.CodecWait(*c, worker)
 		}
-		return Answer{
+		answer := Answer{
 			Chain: t.links, Cycle: t.cycle,
 			Sentences: slices.Concat(sentences(t, last), aboutBacklog(worker), howWorkerIs(worker), otherWaits(t, w.seen)), Advice: advise(hub, t, last),
-		}, nil
+		}
+		answer.noteSuspendedHolder(hub, t.last().Cause, w.seen)
+		return answer, nil
 	}
 }
 

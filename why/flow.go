@@ -104,6 +104,23 @@ func (a advisor) onPlace(c history.Cause) []Advice {
 	return append(all, Advice{"If a place is free and this answer stays the same, look for a node that is down or overloaded", showCluster()})
 }
 
+// noteSuspendedHolder replaces the advice if the key's place would be free but for the suspension of a canceled run.
+func (a *Answer) noteSuspendedHolder(hub history.TaskHub, c history.Cause, facts map[history.InstanceID]Facts) {
+	if a.Cycle || c.State != history.QueueKeyFull {
+		return
+	}
+	for _, id := range c.Position().Holders {
+		if f := facts[id]; f.Canceling && slices.ContainsFunc(f.Causes, func(c history.Cause) bool { return c.Kind == history.WaitsForResume }) {
+			a.Sentences = append(a.Sentences, fmt.Sprintf("%s was asked to end, but it is suspended, so it keeps its place.", id))
+			a.Advice = []Advice{
+				{"Resume that run, so that it can clean up and end", advisor{hub, id}.about("resume")},
+				{"Or end it without its cleanup", advisor{hub, id}.about("terminate")},
+			}
+			return
+		}
+	}
+}
+
 // morePlaces returns the command that raises the limit for which a run waits.
 func (a advisor) morePlaces(c history.Cause) []string {
 	if c.State == history.QueueKeyFull {

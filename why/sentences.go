@@ -19,6 +19,12 @@ func atRest(a advisor, f Facts) Answer {
 		if f.OnWorker { // repro needs Go code
 			examine = Advice{"See which steps led to the failure", a.about("history")}
 		}
+		if f.Displaced {
+			return Answer{
+				Sentences: append(failed(a.id, f.Failure), "A newer run has taken its place in its queue, so it cannot be rewound."),
+				Advice:    []Advice{examine, {"If you still need it, start it again as the newest run. That may cancel another run of its key", a.about("restart")}},
+			}
+		}
 		if f.OnWorker && f.Failure.IsSDKMismatch() {
 			return a.onFailedMismatch(f.Failure)
 		}

@@ -60,7 +60,7 @@ func (r *ForkRequest) do(l *loop, q *request, in *loadedInstance) error {
 // fork writes a new instance with the history of another one, and lets it run on from there.
 func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	ep.instances.create(in, r.fork.Started(r.Execution, ep.now))
-	if p := in.record.Place; p != nil {
+	if p := in.record.Place; p != nil && ep.cfg.atLevel(history.EffectsLevel) {
 		p.Age = r.QueueAge
 	}
 	r.fork.Dated = ep.cfg.atLevel(history.EffectsLevel)

@@ -56,7 +56,7 @@ func (l *Leader) History(ctx context.Context, req HistoryRequest) (HistoryPage, 
 			return err
 		}
 		if page.Execution = rec.Execution; rec.Place != nil {
-			page.QueueAge = rec.Place.Age
+			page.QueueAge = rec.QueueAge()
 		}
 		size, from := 0, max(req.FromEpisode, 0)
 		add := func(episode int64, events []history.Event, bytes int) (more bool) {

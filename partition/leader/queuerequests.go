@@ -167,12 +167,16 @@ func (l *Leader) OwnedQueues(most int) (all []partition.ListedQueue, err error) 
 type PositionRequest struct {
 	Instance   InstanceRef
 	Queue, Key string
+	// Age asks instead whether a run of that age could come back.
+	Age history.QueueAge `msgpack:",omitempty"`
 }
 
 // PositionAnswer has no state if nothing keeps the instance waiting, or the owner has not learned of it.
 type PositionAnswer struct {
 	Position history.QueuePosition
 	State    history.CauseState
+	// Refusal says why a run of the requested age cannot come back.
+	Refusal string `msgpack:",omitempty"`
 }
 
 // QueuePosition sees everything that was committed before the call.
@@ -184,7 +188,11 @@ func (l *Leader) QueuePosition(ctx context.Context, req PositionRequest) (a Posi
 		return a, err
 	}
 	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) (err error) {
-		a.Position, a.State, err = partition.ReadQueuePosition(s, l.loop.queueOwners.address(req.Instance.Hub, req.Queue), req.Key, req.Instance.ID)
+		if queue := l.loop.queueOwners.address(req.Instance.Hub, req.Queue); req.Age != 0 {
+			a.Refusal, err = partition.ReadDisplacement(s, queue, req.Key, req.Age, l.loop.readers.cfg.Clock())
+		} else {
+			a.Position, a.State, err = partition.ReadQueuePosition(s, queue, req.Key, req.Instance.ID)
+		}
 		return err
 	})
 	return a, err

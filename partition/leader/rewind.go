@@ -27,7 +27,7 @@ type RewindRequest struct {
 type RewindFindings struct {
 	Execution history.ExecutionID // that was looked at
 	Notes     history.Notes       // those that its history lacks
-	Refusal   string              // because of a sub-orchestration
+	Refusal   string              // because of another instance, or of its queue
 }
 
 // about returns the findings, unless the instance has run since.

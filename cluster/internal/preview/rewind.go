@@ -24,6 +24,8 @@ type Source struct {
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
 	// clause follows the name of that parent in the refusal.
 	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
+	// Displacement returns why the queue of an instance would not take it back, or "".
+	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
 }
 
 // UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
@@ -37,6 +39,8 @@ const (
 type RewindPlan struct {
 	history.Preview
 	Found *leader.RewindFindings
+	// Displaced is set if the refusal is that of the queue.
+	Displaced bool
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches.
@@ -46,6 +50,16 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 	found, err := t.complete(ctx, from, req, &root)
 	if err != nil {
 		return RewindPlan{}, err
+	}
+	if age := root.Rewind.QueueAge; age != 0 {
+		refusal, err := from.Displacement(ctx, root.Instance, age)
+		if err != nil {
+			return RewindPlan{}, err
+		}
+		if refusal != "" {
+			found.Refusal = refusal
+			return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal)}, Found: found, Displaced: true}, nil
+		}
 	}
 	if root.Instance.Parent != nil && root.Instance.Status == history.Failed && choice.Choice() != history.KeepUndone {
 		above, clause, err := from.UndoneAbove(ctx, root.Instance)
@@ -57,7 +71,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		}
 	}
 	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
-		return RewindPlan{history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, found}, nil
+		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found}, nil
 	}
 	t.addRewound(root, false)
 	next := 0
@@ -69,17 +83,20 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 			found.Refusal, err = t.checkChild(ctx, from, req, f)
 		}
 		if found.Refusal != "" {
-			return RewindPlan{history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, found}, nil
+			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found}, nil
+		}
+		if age := f.Rewind.QueueAge; err == nil && age != 0 && f.Obstacle == "" {
+			f.Obstacle, err = from.Displacement(ctx, f.Instance, age)
 		}
 		if err := t.addChild(child, f, err); err != nil {
 			return RewindPlan{}, fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
 		}
 	}
 	t.sum.MoreChildren += len(t.sum.Children) - next
-	return RewindPlan{history.Preview{
+	return RewindPlan{Preview: history.Preview{
 		Consequences: t.consequences(root.Instance), RunsAgain: t.sum.Reruns, MoreRunAgain: t.sum.Activities - len(t.sum.Reruns),
 		Incomplete: t.sum.MoreChildren > 0 || t.purged > 0, Undone: t.sum.Undone,
-	}, found}, nil
+	}, Found: found}, nil
 }
 
 // complete reads a forecast again if its history lacks notes, and adds its undone steps.
