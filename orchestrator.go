@@ -171,8 +171,8 @@ func (d Orchestrator[In, Out]) input(c Codec, what string, in In, options childO
 	if err := errors.Join(checkName(d.name), checkVersion(options.version), options.err, options.retries.err); err != nil {
 		return nil, fmt.Errorf("start %s: %w", what, err)
 	}
-	if options.replacesEnded {
-		return nil, fmt.Errorf("start %s: ReplaceEnded is only for StartAndSend", what)
+	if options.replacesCompleted {
+		return nil, fmt.Errorf("start %s: ReplaceCompleted is only for StartAndSend", what)
 	}
 	return EncodePayload(c, "input of "+what, in)
 }
@@ -182,7 +182,7 @@ func (d Orchestrator[In, Out]) input(c Codec, what string, in In, options childO
 func (o *Orchestration) Parent() *history.ParentInstance { return o.h.Started().Parent }
 
 // ChildOption sets how an orchestration is started by another one: [ChildID], [ChildTags],
-// [ChildVersion], [InQueue], [ReplaceEnded], [Retry], [RetryWith], [TellEnd], [TellEndTo], [Timeout].
+// [ChildVersion], [InQueue], [ReplaceCompleted], [Retry], [RetryWith], [TellEnd], [TellEndTo], [Timeout].
 type ChildOption interface{ child(*childOptions) }
 
 type childOptions struct {
@@ -195,8 +195,8 @@ type childOptions struct {
 	queue   *history.QueueEntry
 	err     error
 
-	replacesEnded bool
-	tellEndOf     string // the entity that has the operation tellEnd, if that is known
+	replacesCompleted bool
+	tellEndOf         string // the entity that has the operation tellEnd, if that is known
 }
 
 func applyChild(opts []ChildOption) childOptions {

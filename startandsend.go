@@ -9,15 +9,15 @@ import (
 // StartAndSend sends an event to the open run that has the ID of [ChildID]. If there is none, it starts a detached one
 // whose first turn sees the event:
 //
-//	err := reprise.StartAndSend(o, Cart, owner, Added, item, reprise.ChildID("cart-7"), reprise.ReplaceEnded())
+//	err := reprise.StartAndSend(o, Cart, owner, Added, item, reprise.ChildID("cart-7"), reprise.ReplaceCompleted())
 //
-// The input and the other options count only for a new run. An instance that has ended drops the event, unless
-// [ReplaceEnded] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
+// The input and the other options count only for a new run. An instance that has completed drops the event, unless
+// [ReplaceCompleted] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
 // In a cluster below format level 6, the orchestration waits for the upgrade.
 func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in In, e Event[T], data T, opts ...ChildOption) error {
 	options := applyChild(opts)
-	replaces := options.replacesEnded
-	options.replacesEnded = false
+	replaces := options.replacesCompleted
+	options.replacesCompleted = false
 	child, err := d.detached(o, in, options)
 	if err != nil {
 		return err
@@ -44,8 +44,11 @@ func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in 
 	return nil
 }
 
-// ReplaceEnded lets [StartAndSend] replace an instance that has ended, or whose code ends before the event reaches it.
+// ReplaceCompleted lets [StartAndSend] replace an instance that has completed, or completes before the event reaches it.
 // The old result and history are deleted. Other starts refuse this option.
-func ReplaceEnded() ChildOption {
-	return childOption(func(s *childOptions) { s.replacesEnded = true })
+//
+// A failed, canceled or terminated instance is never replaced. Its status lists the event as untaken, and a rewind gives
+// it to the code.
+func ReplaceCompleted() ChildOption {
+	return childOption(func(s *childOptions) { s.replacesCompleted = true })
 }

@@ -24,8 +24,8 @@ func UseExisting() StartOption { return func(s *start) { s.useExisting = true } 
 // statuses. Without statuses, it replaces any instance that has ended. A live instance is
 // terminated first.
 //
-// The old result and history are deleted. All activities run again, with new idempotency
-// keys.
+// The old result or failure, the history and the untaken events are deleted. All activities run
+// again, with new idempotency keys.
 func ReplaceExisting(statuses ...history.Status) StartOption {
 	if len(statuses) == 0 {
 		statuses = endedStatuses

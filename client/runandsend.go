@@ -15,14 +15,18 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/ended"
 )
 
 // RunAndRaise raises an event for the open run that has the ID of [WithID]. If there is none, it starts one whose first
 // turn sees the event. Both happen in one commit. The input and the other options count only for a new run. The handle
 // refers to the run that got the event.
 //
-// An instance that has ended is replaced only with [ReplaceExisting]. Otherwise the error is both [ErrExists] and
-// [ErrEnded]. Other errors: those of [Run] and [Raise]. To repeat the call safely, use [Client.WithMessageID].
+// To start the next run after the end, pass [ReplaceExisting] with [history.Completed]. To replace a run with another
+// status deletes its failure, and the events that it has accepted and not handled. Rewind a failed run instead.
+//
+// If the instance has ended and is not replaced, the error is both [ErrExists] and [ErrEnded]. Other errors: those of
+// [Run] and [Raise]. To repeat the call safely, use [Client.WithMessageID].
 func RunAndRaise[In, Out, T any](ctx context.Context, c *Client, d reprise.Orchestrator[In, Out], input In, e reprise.Event[T], data T, opts ...StartOption) (Handle[Out], error) {
 	s, err := newSending(c, d, input, "data of event %q", e.Name(), data, opts)
 	if err != nil {
@@ -139,7 +143,12 @@ func (s *sending) send(ctx context.Context) (m *reprisev1.SendMessageResponse, e
 	})
 	if errors.Is(err, ErrExists) {
 		both := errors.Join(s.client.withExisting(ctx, s.id, err), ErrNotTaken)
-		err = what.failed(&callError{"the instance has ended; client.ReplaceExisting starts the next run", both})
+		text := "the instance has ended; client.ReplaceExisting(history.Completed) starts the next run if it has completed"
+		if exists := new(ExistsError); errors.As(both, &exists) {
+			status := exists.Instance.Status
+			text = "the instance has ended: " + ended.Advice(status, "Client.Rewind", fmt.Sprintf("client.ReplaceExisting(history.%v)", status))
+		}
+		err = what.failed(&callError{text, both})
 	}
 	return m, err
 }

@@ -86,3 +86,24 @@ func TestStartFormWithEvent(t *testing.T) {
 		}
 	})
 }
+
+func TestStartFormReplacesOnlyWhatItNames(t *testing.T) {
+	withSite(t, func(s *site) {
+		form := s.dialog("action=start", "replace an ended run")
+		form.Set("name", order.Name())
+		form.Set("event", goOn.Name())
+		s.expect(s.ask("act", form), http.StatusBadRequest, "needs the ID")
+		form.Set("id", "cart")
+		form.Set("replace", "done")
+		s.expect(s.ask("act", form), http.StatusBadRequest, "not a status")
+		form.Set("replace", "Completed")
+		for _, data := range []string{`"completes"`, `["fails"]`} {
+			form.Set("eventData", data)
+			s.confirm(form, "cart")
+			_, err := s.client.Wait(s.t.Context(), "cart")
+			s.must(err)
+		}
+		form.Set("eventData", `"late"`)
+		s.expect(s.ask("act", form), http.StatusBadRequest, "Rewind on its page")
+	})
+}

@@ -13,7 +13,7 @@ import (
 //
 //	group                  rows
 //	lateGroup              outcomes that came too late for the history; see keepForRewind
-//	untakenGroup           one row with the events that were in the inbox at the end
+//	untakenGroup           one row with the events that were in the inbox at the end, and one for each of [KeepLateEvent]
 //	progressGroup          the progress of activities; a hash of their key follows the group; see keptprogress.go
 //	intentGroup            decisions with an input; a hash of their intent follows the group
 //	even, below triesEnd   what the tries of an activity share; see tries.go

@@ -103,7 +103,8 @@ type Record struct {
 	Retries []history.CodeRetry
 	// Skipped are the newest events and updates that the code has skipped, for people. They stay after the end.
 	Skipped []history.Untaken
-	// BufferedBytes is the payload of what Buffered counts. It is 0 below format level 5.
+	// BufferedBytes is the payload of what Buffered counts. It is 0 below format level 5. After the end, it is the
+	// count of reserveUntaken.
 	BufferedBytes int64
 	// Place is what the instance has of its queue. Nil: it is in none.
 	Place *Place

@@ -87,10 +87,8 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := forgetGroup(s, r, a.triesPrefix(r.Execution), w.shared); err != nil {
 		return fx, err
 	}
-	if len(w.untaken) > 0 {
-		if err := deleteKept(s, r, a.untakenKey()); err != nil {
-			return fx, err
-		}
+	if err := forgetGroup(s, r, a.keptPrefix(untakenGroup), w.untakenRows); err != nil {
+		return fx, err
 	}
 	if err := w.keepDecisions(); err != nil {
 		return fx, err
@@ -129,7 +127,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err != nil {
 		return nil, err
 	}
-	if w.untaken, err = readUntaken(s, a); err != nil {
+	if w.untaken, w.untakenRows, err = readUntaken(s, a); err != nil {
 		return nil, err
 	}
 	if err := w.check(left); err != nil {
@@ -204,9 +202,10 @@ type rewinding struct {
 	pause  time.Duration // since the end; timers stood still
 	reason string
 	forked bool // the instance is a new fork, and repeats nothing
-	// untaken are the events that were in the inbox at the end.
-	untaken []history.Event
-	dated   bool // it may write [Activity].Declared
+	// untaken are the events that were in the inbox at the end, or came later.
+	untaken     []history.Event
+	untakenRows int
+	dated       bool // it may write [Activity].Declared
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

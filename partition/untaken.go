@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// An instance that ends keeps maxUntakenBytes of the events in its inbox for a rewind. Each counts with untakenRowBytes
-// besides its data.
+// An instance that ends keeps maxUntakenBytes of the events in its inbox, and of later ones, for a rewind. Each counts
+// with untakenRowBytes besides its data.
 const (
 	maxUntakenBytes = 16 << 20
 	untakenRowBytes = 1 << 10
@@ -34,12 +34,12 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	}
 	var shown []history.Untaken
 	var events []history.Event
-	bytes, final := 0, r.Status == history.Completed || r.Status == history.Terminated && r.Parent == nil
+	r.BufferedBytes = 0
 	for _, m := range t.Untaken {
 		u, _ := history.UntakenOf(m.Event)
 		u.Bytes = m.PayloadBytes()
 		shown = append(shown, u)
-		if bytes += u.Bytes + untakenRowBytes; bytes > maxUntakenBytes || final {
+		if !r.reserveUntaken(u.Bytes) {
 			continue
 		}
 		if err := RestorePayload(s, a, m); err != nil {
@@ -53,13 +53,42 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	return keep(s, r, a.untakenKey(), kept{Outcome: history.EncodeEvents(events)}, briefCarried)
 }
 
-// readUntaken returns the events that keepUntaken has kept for a rewind.
-func readUntaken(s Reader, a Address) ([]history.Event, error) {
-	k, err := readKept(s, a.untakenKey())
-	if k == nil || err != nil {
-		return nil, err
+// reserveUntaken counts an event of an ended instance, and reports whether it is to be kept for a rewind.
+func (r *Record) reserveUntaken(bytes int) bool {
+	if r.Status == history.Completed || r.Status == history.Terminated && r.Parent == nil {
+		return false
 	}
-	return history.DecodeEvents(k.Outcome)
+	r.BufferedBytes += int64(bytes + untakenRowBytes)
+	return r.BufferedBytes <= maxUntakenBytes
+}
+
+// KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end. It needs
+// [history.EffectsLevel].
+func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
+	u, _ := history.UntakenOf(e)
+	r.AddUntaken(u)
+	if r.reserveUntaken(u.Bytes + len(e.Extra)) {
+		key := keptKey(a.keptPrefix(untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
+		if err := keep(s, r, key, kept{Outcome: history.EncodeEvents([]history.Event{e})}, briefCarried); err != nil {
+			return err
+		}
+	}
+	return writeRecord(s, a, r)
+}
+
+// readUntaken returns the events that are kept for a rewind, and the number of their rows.
+func readUntaken(s Reader, a Address) (all []history.Event, rows int, err error) {
+	prefix := a.keptPrefix(untakenGroup)
+	err = scanRows(s, prefix, prefixEnd(prefix), func(_, value []byte, _ int) (bool, error) {
+		k, err := decodeKept(slices.Clone(value))
+		if err != nil {
+			return false, err
+		}
+		events, err := history.DecodeEvents(k.Outcome)
+		all, rows = append(all, events...), rows+1
+		return true, err
+	})
+	return all, rows, err
 }
 
 func (a Address) untakenKey() []byte { return keptKey(a.keptPrefix(untakenGroup), 0) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -240,12 +241,12 @@ func TestStartAndSend(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		r, shopper := baskets(), reprise.NewOrchestrator[order, reprise.None]("shopper")
 		reprise.Bind(r, shopper, func(o *reprise.Orchestration, in order) (_ reprise.None, err error) {
-			if _, err := basketCode.StartDetached(o, "", reprise.ReplaceEnded()); err == nil || reprise.StartAndSend(o, basketCode, "", basketItem, "") == nil {
+			if _, err := basketCode.StartDetached(o, "", reprise.ReplaceCompleted()); err == nil || reprise.StartAndSend(o, basketCode, "", basketItem, "") == nil {
 				return reprise.None{}, errors.New("wrong options were accepted")
 			}
 			opts := []reprise.ChildOption{reprise.ChildID("b")}
 			if in.Replace {
-				opts = append(opts, reprise.ReplaceEnded())
+				opts = append(opts, reprise.ReplaceCompleted())
 			}
 			if in.Queued {
 				opts = append(opts, reprise.InQueue(reprise.NewQueue("baskets", reprise.PerKey(1), reprise.CancelOldest()), "k"))
@@ -279,6 +280,51 @@ func TestStartAndSend(t *testing.T) {
 	})
 }
 
+func TestStartAndSendSparesFailedRun(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var repaired atomic.Bool
+		r, open := reprise.NewRegistry(), reprise.NewActivity[string, string]("open", reprise.Local())
+		shopper := reprise.NewOrchestrator[[]string, reprise.None]("shopper")
+		reprise.Bind(r, open, func(context.Context, string) (string, error) {
+			time.Sleep(200 * time.Millisecond) // simulated; the second item arrives in the last turn
+			if !repaired.Load() {
+				return "", errors.New("closed")
+			}
+			return "", nil
+		})
+		reprise.Bind(r, basketCode, func(o *reprise.Orchestration, content string) (string, error) {
+			item, err := open.Call(o, "")
+			for ; err == nil && item != "."; item, err = basketItem.Await(o) {
+				content += item
+			}
+			return content, err
+		})
+		reprise.Bind(r, shopper, func(o *reprise.Orchestration, items []string) (_ reprise.None, err error) {
+			for _, item := range items {
+				err = errors.Join(err, reprise.StartAndSend(o, basketCode, "", basketItem, item, reprise.ChildID("b"), reprise.ReplaceCompleted()), o.Sleep(150*time.Millisecond))
+			}
+			return reprise.None{}, errors.Join(err, o.Sleep(time.Second))
+		})
+		n, items := start(t, r), []string{"a", "b", "c", strings.Repeat("x", 5000), "d"}
+		c, ctx := n.Client(), t.Context()
+		for round := 1; round <= 2; round++ { // the first rewind fails again
+			_, err := client.Execute(ctx, c, shopper, items)
+			wantKinds(t, err, nil)
+			n.Crash()
+			_, err = client.RunAndRaise(ctx, c, basketCode, "", basketItem, "refused", inBasket, client.ReplaceExisting(history.Completed))
+			if wantKinds(t, err, client.ErrEnded); !strings.Contains(err.Error(), "Rewind") {
+				t.Errorf("the refusal advises no rewind: %v", err)
+			}
+			if in, err := c.Status(ctx, "b"); err != nil || in.Status != history.Failed || len(in.Untaken) != round*len(items) {
+				t.Fatalf("round %d: it is %v with %v; %v", round, in.Status, in.Untaken, err)
+			}
+			repaired.Store(round == 2)
+			wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+		}
+		wantBasket(t, client.Attach(c, basketCode, "b"), strings.Repeat(strings.Join(items, ""), 2))
+	})
+}
+
 // Runs are nearly always in their last turn, while orchestrations of several partitions send to them.
 func TestStartAndSendThroughKills(t *testing.T) {
 	const letters, senders = "abcdefghijklmnopqrstuvwxyz", "1234"
@@ -306,7 +352,7 @@ func TestStartAndSendThroughKills(t *testing.T) {
 		})
 		reprise.Bind(r, send, func(o *reprise.Orchestration, from string) (_ reprise.None, err error) {
 			for i, letter := range letters {
-				err = errors.Join(err, reprise.StartAndSend(o, drain, "", basketItem, from+string(letter), reprise.ChildID("b"), reprise.ReplaceEnded()))
+				err = errors.Join(err, reprise.StartAndSend(o, drain, "", basketItem, from+string(letter), reprise.ChildID("b"), reprise.ReplaceCompleted()))
 				err = errors.Join(err, o.Sleep(time.Duration(i%7)*97*time.Millisecond))
 			}
 			return reprise.None{}, err

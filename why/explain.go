@@ -59,7 +59,9 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 			return Answer{}, err
 		}
 		if len(first.Causes) == 0 {
-			return atRest(advisor{hub, id}, first), nil
+			a := atRest(advisor{hub, id}, first)
+			a.Sentences = append(a.Sentences, aboutUntaken(first.Untaken)...)
+			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}
 		t, err := w.from(nil, id, first.Causes)

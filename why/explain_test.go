@@ -177,3 +177,14 @@ func TestAnEventDoesNotHideWork(t *testing.T) {
 		}
 	}
 }
+
+func TestEndedInstanceCountsUntakenEvents(t *testing.T) {
+	untaken := []history.Untaken{{Name: "first"}, {Name: "second"}, {Name: "bad", Skipped: "no data"}, {More: 2}}
+	for _, status := range []history.Status{history.Failed, history.Terminated} {
+		w := world{"a": {Status: status, Failure: &history.Failure{Message: "broken"}, Untaken: untaken}}
+		a, err := Explain(history.DefaultTaskHub, "a", w.look)
+		if text := strings.Join(a.Sentences, " "); err != nil || !strings.Contains(text, `event "first"`) || !strings.Contains(text, "and 3 more") {
+			t.Errorf("%v: %s, %v", status, text, err)
+		}
+	}
+}

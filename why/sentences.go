@@ -47,11 +47,25 @@ func atRest(a advisor, f Facts) Answer {
 			},
 		}
 	}
-	ended := []string{fmt.Sprintf("%s has ended: %v.", a.id, f.Status)}
-	if len(f.Untaken) > 0 && f.Untaken[0].Skipped == "" {
-		ended = append(ended, fmt.Sprintf("This has arrived, but its code has not taken it: %s.", f.Untaken[0]))
+	return Answer{Sentences: []string{fmt.Sprintf("%s has ended: %v.", a.id, f.Status)}}
+}
+
+// aboutUntaken names the oldest event that an ended instance has not taken, and counts the others.
+func aboutUntaken(all []history.Untaken) []string {
+	var n int64
+	for _, u := range all {
+		if u.Skipped == "" {
+			n += max(u.More, 1)
+		}
 	}
-	return Answer{Sentences: ended}
+	if n == 0 {
+		return nil
+	}
+	what := all[0].String()
+	if n > 1 {
+		what += fmt.Sprintf(", and %d more", n-1)
+	}
+	return []string{fmt.Sprintf("This has arrived, but its code has not taken it: %s.", what)}
 }
 
 // hasFullStream reports whether a stream was full, which a rewind does not change.

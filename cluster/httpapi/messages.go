@@ -14,6 +14,8 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/ended"
+	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -37,7 +39,7 @@ func sendWithKey(who *leader.RequestIdentity, send func() error) error {
 
 // startAndRaise takes the event from the body, so that the URL can be that of a webhook.
 func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
-	timeout, v, replace := c.query.timeout(), c.query.view(), c.query.flag("replaceExisting", false)
+	timeout, v, replace := c.query.timeout(), c.query.view(), c.query.replaced("replaceExisting")
 	var input history.Payload
 	if text := c.query.text("input"); text != "" {
 		if input = history.Payload(text); !json.Valid(input) {
@@ -52,17 +54,31 @@ func (h *Handler) startAndRaise(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if start.Identity = event.Identity; replace {
-		start.Reuse = leader.DefaultReuse()
-	}
+	start.Identity, start.Reuse = event.Identity, replace
 	sent, err := h.node.Send(ctx, leader.SendRequest{Start: start, Name: event.Name, Data: event.Data})
 	if errors.Is(err, leader.ErrExists) {
-		err = fmt.Errorf("%w; replaceExisting=true starts the next run", leader.ErrEnded)
+		err = leader.ErrEnded
+		if in, unread := h.node.Status(ctx, leader.StatusRequest{Instance: start.Instance}); unread == nil { // else no advice
+			err = fmt.Errorf("%w: %s", err, ended.Advice(in.Status, "a rewind", "replaceExisting="+in.Status.String()))
+		}
 	}
 	if err != nil {
 		return answer{}, err
 	}
 	return h.started(c, leader.Run(sent.Run.Execution), timeout, v)
+}
+
+// replaced reads which instances a start replaces: those with some statuses, or for true all that have ended.
+func (q *query) replaced(name string) leader.ReusePolicy {
+	policy := leader.ReusePolicy{}
+	if all, err := parse.Bool(cmp.Or(q.text(name), "false")); err != nil {
+		for _, status := range q.statuses(name) {
+			policy[status] = leader.Replace
+		}
+	} else if all {
+		return leader.DefaultReuse()
+	}
+	return policy
 }
 
 // event returns the event of a call.

@@ -23,6 +23,11 @@ func TestStartAndRaiseWithKeys(t *testing.T) {
 	a.want(send+`&input=in "two"`, 400, `…"invalid"}`)
 	a.want(send+`&replaceExisting=true "two"`, 200, `"two"`)
 	a.want(send+` "again"`, 202, "…", "Idempotency-Key: 1") // its output is gone
+	a.want(send+`&replaceExisting=Running "three"`, 400, `…"invalid"}`)
+	a.want(send+`&replaceExisting=done "three"`, 400, `…"invalid"}`)
+	a.want(send+`&replaceExisting=Completed 3`, 200, `…Failed…`)
+	a.want(send+`&replaceExisting=Completed "four"`, 410, `…rewind…`)
+	a.want(send+`&replaceExisting=Completed,Failed "four"`, 200, `"four"`)
 
 	for _, key := range []string{"a", "a", "b"} {
 		a.want(`POST /entities/note/k?op=write "`+key+`"`, 202, "", "Idempotency-Key: "+key)

@@ -40,7 +40,7 @@ x-shared:
   - &fetchState {name: fetchState, in: query, schema: {type: boolean, default: false}, description: Show states.}
   - &op {name: op, in: query, schema: {type: string}, description: The name of the operation. Without it the name is empty.}
   - &input {name: input, in: query, schema: {type: string}, description: The input of a new run as JSON.}
-  - &replaceExisting {name: replaceExisting, in: query, schema: {type: boolean, default: false}, description: Replace an instance that has ended.}
+  - &replaceExisting {name: replaceExisting, in: query, schema: {type: string, example: Completed}, description: "Replace an ended instance that has one of these statuses, separated by commas; true stands for all. Its failure and its untaken events are deleted."}
   - &key {name: Idempotency-Key, in: header, schema: {type: string}, description: An ID for the message. For 7 days a repetition has no effect.}
   - &continuation {name: x-ms-continuation-token, in: header, schema: {type: string}, description: From the answer with the page before.}
   - &next {x-ms-continuation-token: {schema: {type: string}, description: Absent on the last page.}}

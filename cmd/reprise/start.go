@@ -13,6 +13,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/ended"
 	"github.com/reprise-run/reprise/internal/parse"
 )
 
@@ -49,7 +50,9 @@ depends on the content of the file. The file can also be a pipe, - for standard 
 JSON array over several lines, whose items are the inputs.
 
 With --raise, send an event to the open run with the --id, or else start a run whose first
-turn sees it. That is one atomic call. An instance that has ended needs --replace.
+turn sees it. That is one atomic call. Add --replace Completed to start the next run after
+the end. To replace other runs deletes their failure, and the events that they have accepted
+and not handled. Rewind a failed run instead.
 
 With --queue, the instance is pending until it has a place in that queue. The start is refused
 (exit code 5) if nobody has declared the queue, or if it is full and takes no more runs.
@@ -154,8 +157,9 @@ instance waits until a node with the code joins.`,
 		} else {
 			started, err = client.Run(ctx, c, code, reprise.Raw(payload), options...)
 		}
-		if errors.Is(err, client.ErrEnded) {
-			return &answerError{fmt.Sprintf("start %q with %q: the instance has ended; --replace ended starts the next run", id, event)}
+		if old := new(client.ExistsError); errors.Is(err, client.ErrEnded) && errors.As(err, &old) {
+			advice := ended.Advice(old.Instance.Status, `"reprise rewind"`, "--replace "+old.Instance.Status.String())
+			return &answerError{fmt.Sprintf("start %q with %q: the instance has ended: %s", id, event, advice)}
 		}
 		if err != nil {
 			return withFlags(err)

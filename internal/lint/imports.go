@@ -42,6 +42,7 @@ var layers = []layer{
 	{packages: []string{"internal/attemptmarks", "internal/oneof"}, imports: []string{"internal/goroutine"}, tests: []string{"api/durabletask"}},
 	{packages: []string{"internal/codecs"}, imports: []string{"history", "internal/envelope", "internal/guard"}},
 	{packages: []string{"internal/streamhttp"}, imports: []string{"history", "internal/eventjson", "internal/parse"}},
+	{packages: []string{"internal/ended"}, imports: []string{"history"}},
 	{packages: []string{"internal/certtest"}, imports: []string{"internal/certs"}},
 
 	// pure logic: no clock, no goroutine, no network, no disk
@@ -75,7 +76,7 @@ var layers = []layer{
 	{packages: []string{"cluster/server/..."}, imports: []string{"api/...", "cluster", "cluster/access", "cluster/internal/intake", "cluster/internal/purgejob", "cluster/jobs", "cluster/rpc", "cluster/server/...", "cluster/workers", "history", "partition/leader", "schedule", "timeline", "why", "internal/certs", "internal/peer", "internal/tether", "internal/wiretext", "internal/memory", "internal/parse"}, tests: []string{".", "client"}},
 	{packages: []string{"cluster/internal/intake"}, imports: []string{"history", "internal/memory", "partition/leader"}},
 	{packages: []string{"cluster/internal/purgejob"}, imports: []string{"cluster", "cluster/access", "cluster/jobs", "history", "partition/leader"}},
-	{packages: []string{"cluster/httpapi"}, imports: []string{"cluster", "cluster/access", "cluster/internal/intake", "cluster/internal/purgejob", "cluster/jobs", "history", "internal/eventjson", "internal/streamhttp", "partition/leader", "internal/memory", "internal/userfile", "internal/parse"}, tests: []string{".", "embedded"}},
+	{packages: []string{"cluster/httpapi"}, imports: []string{"cluster", "cluster/access", "cluster/internal/intake", "cluster/internal/purgejob", "cluster/jobs", "history", "internal/ended", "internal/eventjson", "internal/streamhttp", "partition/leader", "internal/memory", "internal/userfile", "internal/parse"}, tests: []string{".", "embedded"}},
 	{packages: []string{"cluster/layout"}, imports: []string{"internal/freeze", "history", "internal/peer"}},
 	{packages: []string{"cluster/gossip"}, imports: []string{"cluster/layout", "internal/peer", "internal/userfile"}},
 	{packages: []string{"cluster/rpc"}, imports: []string{"cluster/layout", "internal/peer", "partition/leader", "internal/memory"}},
@@ -98,7 +99,7 @@ var layers = []layer{
 	},
 	{
 		packages: []string{"client/..."},
-		imports:  []string{".", "api/...", "client/...", "history", "internal/tether", "schedule", "timeline", "why", "internal/certs", "internal/codecs", "internal/cron", "internal/envelope", "internal/wiretext", "internal/userfile"},
+		imports:  []string{".", "api/...", "client/...", "history", "internal/ended", "internal/tether", "schedule", "timeline", "why", "internal/certs", "internal/codecs", "internal/cron", "internal/envelope", "internal/wiretext", "internal/userfile"},
 	},
 	{packages: []string{"backup/..."}, imports: []string{"backup/...", "client", "cluster", "history", "internal/agekeys", "internal/rowpage"}},
 	{packages: []string{"preflight"}, imports: []string{".", "client", "engine", "history", "replay"}, tests: []string{"cluster", "embedded", "reprisetest"}},
@@ -110,7 +111,7 @@ var layers = []layer{
 	{packages: []string{"internal/fleet"}, imports: []string{"history"}},
 	{packages: []string{"internal/flowview"}, imports: []string{"history", "internal/parse"}},
 	{packages: []string{"internal/units"}, imports: []string{"schedule"}},
-	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"cluster", "embedded", "reprisetest"}},
+	{packages: []string{"console"}, imports: []string{".", "client", "history", "internal/ended", "internal/fleet", "internal/flowview", "internal/units", "internal/userfile", "internal/eventjson", "internal/shell", "internal/streamhttp", "schedule", "timeline", "why", "internal/parse"}, tests: []string{"cluster", "embedded", "reprisetest"}},
 	{packages: []string{"internal/roster"}, imports: []string{"cluster", "internal/peer"}},
 	{packages: []string{"reprisetest/..."}, imports: []string{".", "api/historyfile", "client", "cluster", "cluster/server", "engine", "history", "internal/guard", "internal/keygate", "internal/peer", "internal/roster", "partition/leader", "raftlog", "replay"}, tests: []string{"durablehttp", "encryption", "api/durabletask", "preflight", "schedule", "timeline", "worker"}},
 

@@ -60,7 +60,7 @@ func clientFor(c *client.Client, s Step) *client.Client {
 
 func startAndSend(from *reprise.Orchestration, d reprise.Orchestrator[string, none], in, path string, replace bool, opts []reprise.ChildOption) error {
 	if replace {
-		opts = append(opts, reprise.ReplaceEnded())
+		opts = append(opts, reprise.ReplaceCompleted())
 	}
 	return reprise.StartAndSend(from, d, in, said, path, opts...)
 }

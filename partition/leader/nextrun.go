@@ -7,13 +7,23 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// deliverWithStart gives an event of another orchestration to the open run, or to a new one. m has the start.
+// deliverWithStart gives an event of another orchestration to the open run, or to a new one. m has the start,
+// which replaces only a completed run: others may have accepted events that they have not handled.
 func (dl *delivery) deliverWithStart(in *loadedInstance, started *history.ExecutionStarted, event history.Body, m *message) error {
-	if in.record != nil && !partition.MayReplace(in.record, started) {
+	spared := in.record != nil && in.record.Status.Ended() && in.record.Status != history.Completed
+	if spared || in.record != nil && !partition.MayReplace(in.record, started) {
 		if m.Event.Body, m.Event.Extra = event, nil; started.ReplacesEnded {
 			m.Event.Extra = history.Note{With: started}.Extra()
 		}
-		return dl.deliverEvent(in, m)
+		if !spared {
+			return dl.deliverEvent(in, m)
+		}
+		if err := partition.KeepLateEvent(&dl.state, in.addr, in.record, m.Event); err != nil {
+			return err
+		}
+		dl.stats.UntakenEvents++
+		dl.discardRecorded(m)
+		return nil
 	}
 	if err := dl.deliverStart(in, started, m); err != nil {
 		return err
@@ -30,10 +40,10 @@ const (
 	passedBytes       = 2 * history.MaxPayloadBytes
 )
 
-// forNextRun returns the waiting events that start the next run if an episode is the last one. Their senders cannot be
+// forNextRun returns the waiting events that start the next run if an episode completes this one. Their senders cannot be
 // asked to wait, so they may be stored. Call it before the turn deletes their rows.
 func (ep *episodes) forNextRun(in *loadedInstance, episode history.Episode) (passed []*message, _ error) {
-	if end := episode.Completion(); end == nil || !end.Status.Ended() {
+	if end := episode.Completion(); end == nil || end.Status != history.Completed {
 		return nil, nil
 	}
 	inline, all := 0, 0
