@@ -72,7 +72,7 @@ func TestQueuesAndLimiters(t *testing.T) {
 }
 
 func TestUnknownWhenFullStaysInvalid(t *testing.T) {
-	for _, n := range []reprisev1.QueueLimits_WhenFull{-256, 3, 256, 257} {
+	for _, n := range []reprisev1.QueueLimits_WhenFull{-256, 4, 256, 257} {
 		if l := QueueLimits(&reprisev1.QueueLimits{PerKey: 1, WhenFull: n}); l.Validate() == nil {
 			t.Errorf("%d became %v", n, l.WhenFull)
 		}

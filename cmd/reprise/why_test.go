@@ -91,8 +91,9 @@ func TestWhy(t *testing.T) {
 	_, advised, _ := strings.Cut(text, "    reprise ")
 	exits(t, exitOK, strings.Replace(advised, "JSON", "3", 1))
 	exits(t, exitOK, "wait"+there+" -- -t1")
-	for id, want := range map[string]string{"-t1": "-t1 has ended: Completed.\n", "@till@1": "@till@1 has nothing to do, and is not locked.\n"} {
-		if text := exits(t, exitOK, "why"+there+" -- "+id); text != want {
+	const ended = "-t1 has ended: Completed.\nThis has arrived, but its code has not taken it: event \"guest\""
+	for id, want := range map[string]string{"-t1": ended, "@till@1": "@till@1 has nothing to do, and is not locked.\n"} {
+		if text := exits(t, exitOK, "why"+there+" -- "+id); !strings.HasPrefix(text, want) {
 			t.Errorf("%q, want %q", text, want)
 		}
 	}

@@ -258,6 +258,9 @@ func TestPreviewRefusesWhatChangesNothing(t *testing.T) {
 		}
 		status := func(id string) string {
 			in, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: refOf(id)})
+			if in.Status.Ended() {
+				in.Untaken = nil // it only lists an event that a job has raised too late
+			}
 			return fmt.Sprint(in.Status, in.Execution, in.CancelRequested.IsZero(), len(in.Untaken), err)
 		}
 		each(func(id, plot string, _ history.Change) { w.launch(n, startOf(scene.Name(), id, plot)) })
