@@ -19,7 +19,7 @@ import (
 
 var double = reprise.NewOrchestrator[int, int]("double")
 
-func ended(s history.Status, output string) *durabletask.OrchestrationState {
+func endedState(s history.Status, output string) *durabletask.OrchestrationState {
 	return &durabletask.OrchestrationState{InstanceId: "i", OrchestrationStatus: durabletask.OrchestrationStatus(s), Output: wrapperspb.Bytes([]byte(output))}
 }
 
@@ -32,7 +32,7 @@ func TestExecuteIsRepeated(t *testing.T) {
 	}}}
 	there := &fakeNode{fakeAsked: fakeAsked{execute: func(m *reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
 		asked = append(asked, m.GetStart())
-		return &reprisev1.ExecuteInstanceResponse{State: ended(history.Completed, "42")}, nil
+		return &reprisev1.ExecuteInstanceResponse{State: endedState(history.Completed, "42")}, nil
 	}}}
 	got, err := Execute(t.Context(), connect(t, []*fakeNode{lost, there}), double, 21, WithTags(map[string]string{"a": "b"}))
 	if err != nil || got != 42 {
@@ -63,7 +63,7 @@ func TestExecuteGoesOnWithAWait(t *testing.T) {
 			if run := metadata.ValueFromIncomingContext(ctx, "reprise-execution"); !slices.Equal(run, []string{"x1"}) {
 				t.Errorf("waits for the run %q", run)
 			}
-			return ended(history.Completed, "42"), nil
+			return endedState(history.Completed, "42"), nil
 		},
 	}})
 	if got, err := Execute(t.Context(), c, double, 21); err != nil || got != 42 {
@@ -73,7 +73,7 @@ func TestExecuteGoesOnWithAWait(t *testing.T) {
 
 func TestExecuteTellsHowItEnded(t *testing.T) {
 	c := connect(t, []*fakeNode{{fakeAsked: fakeAsked{execute: func(*reprisev1.ExecuteInstanceRequest) (*reprisev1.ExecuteInstanceResponse, error) {
-		return &reprisev1.ExecuteInstanceResponse{State: ended(history.Terminated, `"enough"`)}, nil
+		return &reprisev1.ExecuteInstanceResponse{State: endedState(history.Terminated, `"enough"`)}, nil
 	}}}})
 	var end *EndedError
 	if _, err := Execute(t.Context(), c, double, 21); !errors.As(err, &end) || end.Instance.Status != history.Terminated {

@@ -53,7 +53,7 @@ func TestExistingInstanceIsInTheError(t *testing.T) {
 			return nil, fails(codes.AlreadyExists)(nil)
 		}},
 		detail: func(context.Context) (*reprisev1.GetInstanceDetailResponse, error) {
-			return &reprisev1.GetInstanceDetailResponse{Exists: true, State: ended(history.Completed, "42")}, nil
+			return &reprisev1.GetInstanceDetailResponse{Exists: true, State: endedState(history.Completed, "42")}, nil
 		},
 	}})
 	_, started := Run(t.Context(), c, double, 21, WithID("i"))

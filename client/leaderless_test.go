@@ -46,7 +46,7 @@ func TestLeaderComesBack(t *testing.T) {
 		calls := 0
 		c := connect(t, []*fakeNode{{wait: func(ctx context.Context) (*durabletask.OrchestrationState, error) {
 			if calls++; calls > 1 {
-				return ended(history.Completed, "42"), nil
+				return endedState(history.Completed, "42"), nil
 			}
 			time.Sleep(2 * time.Second) // it has reached the leader, and loses it
 			return nil, refused(ctx, "no-leader")
@@ -64,7 +64,7 @@ func TestLeaderIsLostAgain(t *testing.T) {
 			outages := 0
 			c := connect(t, []*fakeNode{{wait: func(ctx context.Context) (*durabletask.OrchestrationState, error) {
 				if outages == 5 {
-					return ended(history.Completed, "42"), nil
+					return endedState(history.Completed, "42"), nil
 				}
 				outages++
 				time.Sleep(between + leaderTimeout) // simulated; a leader serves the wait, then the node looks for the next

@@ -65,6 +65,9 @@ func (r *Record) reserveUntaken(bytes int) bool {
 // KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end. It needs
 // [history.EffectsLevel].
 func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
+	if len(r.Untaken) == 0 {
+		r.BufferedBytes = 0 // release 0.4 leaves it as it was before the end
+	}
 	u, _ := history.UntakenOf(e)
 	r.AddUntaken(u)
 	if r.reserveUntaken(u.Bytes + len(e.Extra)) {

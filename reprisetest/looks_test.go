@@ -174,3 +174,41 @@ func TestNullIsNoData(t *testing.T) {
 		b.ends("true falsenull", 2)
 	})
 }
+
+func TestLateEventStartsTheNextRunAfterARewind(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var repaired atomic.Bool
+		r, settle := reprise.NewRegistry(), reprise.NewActivity[string, string]("settle", reprise.Local())
+		shopper := reprise.NewOrchestrator[string, reprise.None]("shopper")
+		reprise.Bind(r, settle, func(_ context.Context, items string) (string, error) {
+			if !repaired.Load() {
+				return "", errors.New("closed")
+			}
+			return items, nil
+		})
+		reprise.Bind(r, closeUp, func(ctx context.Context, _ closing) (reprise.None, error) {
+			reprise.Attempt(ctx) // commits the look
+			return reprise.None{}, nil
+		})
+		reprise.Bind(r, basketCode, func(o *reprise.Orchestration, _ string) (string, error) {
+			items := drain(o, basketItem)
+			workLocally(o, 0)
+			return settle.Call(o, items)
+		})
+		reprise.Bind(r, shopper, func(o *reprise.Orchestration, item string) (reprise.None, error) {
+			err := reprise.StartAndSend(o, basketCode, "", basketItem, item, reprise.ChildID("b"), reprise.ReplaceCompleted())
+			return reprise.None{}, errors.Join(err, o.Sleep(time.Second))
+		})
+		c, ctx := start(t, r).Client(), t.Context()
+		for _, item := range []string{"a", "b"} {
+			_, err := client.Execute(ctx, c, shopper, item)
+			wantKinds(t, err, nil)
+		}
+		repaired.Store(true)
+		wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+		time.Sleep(time.Second) // of simulated time, until both runs have ended
+		if got, err := client.Attach(c, basketCode, "b").Result(ctx); got != "b" {
+			t.Errorf("the last run has %q, %v", got, err)
+		}
+	})
+}

@@ -53,7 +53,7 @@ func (o *order) playRates(ctx context.Context, e *evidence) error {
 			in.Cost = 1
 		}
 		h, err := client.Run(ctx, o.client, limited, in, client.WithID(id))
-		for status := (client.Instance{}); err == nil && status.Completed.IsZero() && newest != rate; time.Sleep(lag / 4) {
+		for status := (client.Instance{}); err == nil && status.Completed.IsZero() && newest != rate; time.Sleep(lag / 4) { // polls in simulated time
 			status, err = h.Status(ctx)
 			if requests, _, _ := o.ledger.read(); slices.ContainsFunc(requests, func(q request) bool { return q.Path == s.Path }) {
 				newest = rate

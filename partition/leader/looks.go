@@ -158,6 +158,12 @@ func (in *loadedInstance) nextMessages() (n int, note []byte) {
 		if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
 			n = max(i, 1)
 		}
+		// Code that is rewound to behind its last look may complete at once. Only events that still wait start the next run.
+		if len(in.record.Looked) > 0 {
+			if i := slices.IndexFunc(in.messages[:n], (*message).HasStart); i > 0 {
+				n = i
+			}
+		}
 		return n, nil
 	}
 	var found []*message
