@@ -108,7 +108,7 @@ func (j judge) line() {
 	}
 	for i, b := range j.requests {
 		for _, a := range j.requests[:i] {
-			if a.instance != b.instance && a.to.After(b.from) && !j.crashed(a.from, a.to) { // nobody can wait for an attempt that is lost
+			if a.instance != b.instance && a.to.After(b.from) && !j.crashed(a.from, a.to) && !errors.Is(a.err, errDead) { // nobody can wait for an attempt that is lost
 				j.complain(placeIsExclusive, "%s began an activity while one of %s ran", b.instance, a.instance)
 			}
 		}
