@@ -95,7 +95,8 @@ func (ts *tentativeStarts) answer(ref InstanceRef, m *history.QueueMessage) erro
 	for i, q := range t.requests {
 		r := q.command.(*StartRequest)
 		if i == 0 || m.Op == history.QueueRefuse && r.Queue.Queue == t.queue.Queue && r.Queue.Key == t.queue.Key && r.Queue.Limits == nil == (t.queue.Limits == nil) {
-			r.answer = m
+			answered := *r // the answer is only for this leader, also if the request is sent again
+			answered.answer, q.command = m, &answered
 		}
 		if err := q.handle(t.loop); err != nil {
 			return err
