@@ -72,7 +72,7 @@ func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) (_ []hist
 		unknown := []history.UndoneStep{{Instance: ref.ID, Step: preview.UnknownSteps}}
 		if errors.Is(err, leader.ErrNotFound) {
 			if !child.BelowSaga {
-				break
+				return nil, gone, nil
 			}
 			return unknown, gone, nil
 		}
@@ -98,7 +98,7 @@ func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) (_ []hist
 			return undone, "whose saga has undone " + history.UndoneText(undone) + rewindIt, nil
 		case !known:
 			return unknown, "whose saga has undone " + preview.UnknownSteps + rewindIt, nil
-		case child.BelowSaga && !parent.OnWorker && !saga.KnowsChild():
+		case (child.BelowSaga || parent.BelowSaga) && !parent.OnWorker && !saga.KnowsChild():
 			return unknown, gone, nil
 		case !parent.Status.Ended() && saga.MayUndo() && child.Status != history.Completed:
 			return unknown, "whose saga may still undo steps; wait for its end, or use --undone keep", nil

@@ -122,7 +122,7 @@ func every() []Event {
 		{ID: NoID, Time: at, Body: &ExecutionStarted{Name: "o", Parent: &ParentInstance{Name: "p", Instance: "i", Execution: "e", Depth: 1, Places: "runs\x00"}}},
 		{ID: 44, Time: at, Body: &TimerCreated{FireAt: at, Step: &AwaitedStep{TaskID: 43, Name: "t", Child: "c", Local: true}}},
 		{ID: NoID, Time: at, Body: &TimerFired{TimerID: 44, FireAt: at, NotBegun: true}},
-		{ID: NoID, Time: at, Body: &SagaAbove{}},
+		{ID: NoID, Time: at, Body: &SagaAbove{Episode: 3, Decision: 4000}},
 		{ID: NoID, Time: at, Body: &QueueMessage{
 			Op: QueueRelease, Ordered: true, For: "kid", Age: 9, Again: true, Unconfirmed: true, Away: true, Strays: &Strays{at, []Stray{{"kid", time.Second}}}, Prepared: 8,
 		}},

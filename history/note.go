@@ -46,13 +46,23 @@ type Note struct {
 }
 
 // SagaAbove tells a child what [Note].InSaga could not say at its start. It is never recorded.
-type SagaAbove struct{}
+//
+// A run with many children sends it to itself, too, and then tells those from this episode and decision on.
+type SagaAbove struct {
+	Episode  int64
+	Decision int32
+}
 
 // Kind implements [Body].
 func (*SagaAbove) Kind() Kind { return KindSagaAbove }
 
-func (*SagaAbove) fields(c *pack.Codec) { c.Array(0) }
-func (*SagaAbove) describe(*line)       {}
+func (b *SagaAbove) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &b.Episode)
+	pack.Number(c, &b.Decision)
+}
+
+func (*SagaAbove) describe(*line) {}
 
 // MaxRewoundTimes bounds [Note].Times.
 const MaxRewoundTimes = 10_000

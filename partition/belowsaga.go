@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -11,7 +10,6 @@ import (
 // Most children hear that with their start. The others get a message when the saga first shows in the history.
 
 // maxToldChildren keeps the messages within the room that a turn leaves in its entry, also with the longest IDs.
-// Children that have completed get at most half of them.
 const maxToldChildren = 4000
 
 // noteSaga sets [Record].HasSaga if a turn is the first to show a saga. Call it before the turn's children start.
@@ -20,7 +18,7 @@ func noteSaga(s Reader, a Address, r *Record, t Turn) ([]OutboxMessage, error) {
 		return nil, nil
 	}
 	r.HasSaga = true
-	return tellChildrenOfSaga(s, a, r)
+	return tellChildrenOfSaga(s, a, r, history.SagaAbove{})
 }
 
 func showsSaga(e history.Event) bool {
@@ -34,7 +32,7 @@ func showsSaga(e history.Event) bool {
 // PutBelowSaga records a [history.SagaAbove], and returns the messages that pass it on.
 func PutBelowSaga(s Store, a Address, r *Record) (sent []OutboxMessage, err error) {
 	if !r.HasSaga && !r.BelowSaga {
-		if sent, err = tellChildrenOfSaga(s, a, r); err != nil {
+		if sent, err = tellChildrenOfSaga(s, a, r, history.SagaAbove{}); err != nil {
 			return nil, err
 		}
 	}
@@ -42,26 +40,33 @@ func PutBelowSaga(s Store, a Address, r *Record) (sent []OutboxMessage, err erro
 	return sent, writeRecord(s, a, r)
 }
 
-func tellChildrenOfSaga(s Reader, a Address, r *Record) (sent []OutboxMessage, _ error) {
-	children := map[int32]history.InstanceID{}
+// TellMoreChildren acts on the [history.SagaAbove] that an execution has sent to its own instance. If its history is
+// gone, the record stands in for the children that were not told.
+func TellMoreChildren(s Store, a Address, r *Record, sender history.ExecutionID, from history.SagaAbove) ([]OutboxMessage, error) {
+	if sender != r.Execution {
+		r.BelowSaga, from = true, history.SagaAbove{}
+		if err := writeRecord(s, a, r); err != nil {
+			return nil, err
+		}
+	}
+	return tellChildrenOfSaga(s, a, r, from)
+}
+
+func tellChildrenOfSaga(s Reader, a Address, r *Record, from history.SagaAbove) (sent []OutboxMessage, _ error) {
 	past := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(history.Event) bool { return true }}
-	err := past.Read(s, 0, r.Episodes, func(_ int64, events []history.Event, _ int) (bool, error) {
+	err := past.Read(s, from.Episode, r.Episodes, func(episode int64, events []history.Event, _ int) (bool, error) {
 		for _, e := range events {
-			switch b := e.Body.(type) {
-			case *history.SubOrchestrationInstanceCreated:
-				if !b.Detached {
-					children[e.ID] = b.Instance
-				}
-			case *history.SubOrchestrationInstanceCompleted:
-				if len(children) > maxToldChildren/2 {
-					delete(children, b.TaskID)
-				}
+			b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
+			switch {
+			case !ok || b.Detached || b.Instance == a.ID || episode == from.Episode && e.ID < from.Decision:
+			case len(sent) < maxToldChildren:
+				sent = append(sent, a.messageTo(r, b.Instance, "", &history.SagaAbove{}))
+			default:
+				sent = append(sent, a.messageTo(r, a.ID, "", &history.SagaAbove{Episode: episode, Decision: e.ID}))
+				return false, nil
 			}
 		}
 		return true, nil
 	})
-	for _, id := range slices.Sorted(maps.Keys(children))[max(0, len(children)-maxToldChildren):] {
-		sent = append(sent, a.messageTo(r, children[id], "", &history.SagaAbove{}))
-	}
 	return sent, err
 }

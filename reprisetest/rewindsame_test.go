@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestRewindRepeatsNoStepWithTheTime(t *testing.T) {
@@ -116,6 +117,10 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 					w.ends("ship", err, history.Failed, paid)
 				}
 				w.breaks()
+				plan, err := c.Preview(ctx, "ship", client.Change{Action: history.Rewind})
+				if warns := strings.Contains(fmt.Sprint(plan.Consequences), "Check that first"); err != nil || warns != (plain && name == "purged") {
+					t.Errorf("the dry run says %q, %v", plan.Consequences, err)
+				}
 				if err = c.Rewind(ctx, "ship", ""); refusal != "" {
 					w.refused(err, refusal)
 					err = c.RewindWith(ctx, "ship", client.RewindOptions{Undone: history.KeepUndone})
@@ -276,4 +281,43 @@ func TestRewindRunsAStepForALaterTimeByDefault(t *testing.T) {
 		later := nextMinute()
 		w.ends("order", w.rewind(""), history.Completed, "ship "+later)
 	})
+}
+
+func TestSagaReachesAllEarlyChildren(t *testing.T) {
+	dose.FullOnly(t, "it needs more children than one entry can tell")
+	const children = 4002
+	for _, end := range []history.Status{history.Failed, history.Completed} {
+		t.Run(end.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+					if o.Now().Sub(began) > time.Minute {
+						return nil
+					}
+					s.Add("pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay", reprise.Local()); return err })
+					_, err := kioskDo.Call(o, "pay")
+					for i := range children {
+						kioskChild.Start(o, "ship", reprise.ChildID(history.InstanceID(fmt.Sprint("ship", i))))
+					}
+					if err = errors.Join(err, o.Sleep(2*time.Minute), errors.New("nothing was shipped")); end == history.Failed {
+						return err
+					}
+					s.Compensate(o, &err)
+					return kioskOrder.ContinueAsNew(o, reprise.None{})
+				}, "ship")
+				c, ctx := w.Client(), t.Context()
+				_, err := client.Run(ctx, c, kioskOrder, reprise.None{}, client.WithID("order"))
+				w.ends("order", err, end, "pay -pay")
+				time.Sleep(time.Second) // of simulated time, until the messages have arrived
+				if end == history.Failed {
+					if _, err := c.Purge(ctx, "order"); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for _, i := range []int{0, children - 3, children - 2, children - 1} {
+					w.refused(c.Rewind(ctx, history.InstanceID(fmt.Sprint("ship", i)), ""), "history is gone")
+				}
+			})
+		})
+	}
 }

@@ -57,7 +57,7 @@ func (dl *delivery) deliver(sent *partition.OutboxMessage, m *message) error {
 	case *history.QueueMessage:
 		return dl.deliverQueueMessage(in, body, m)
 	case *history.SagaAbove:
-		return dl.deliverSagaAbove(in, sent.From, m)
+		return dl.deliverSagaAbove(in, sent, *body, m)
 	case *history.EventRaised:
 		return dl.deliverEvent(in, m)
 	case *history.SubOrchestrationInstanceCompleted:

@@ -188,7 +188,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	}
 	note, err := m.Event.Note()
 	if err == nil && note.InSaga && !in.record.BelowSaga {
-		err = dl.putBelowSaga(in)
+		err = dl.tellOfSaga(partition.PutBelowSaga(&dl.state, in.addr, in.record))
 	}
 	if err != nil {
 		return err
@@ -224,8 +224,9 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 }
 
 // deliverSagaAbove lets a child remember that it cannot be rewound alone without a look at its parent.
-func (dl *delivery) deliverSagaAbove(in *loadedInstance, from history.InstanceID, m *message) error {
-	if r := in.record; r == nil || r.Parent == nil || r.Parent.Instance != from || r.BelowSaga {
+func (dl *delivery) deliverSagaAbove(in *loadedInstance, sent *partition.OutboxMessage, body history.SagaAbove, m *message) (err error) {
+	r, own := in.record, sent.From == sent.To
+	if r == nil || !own && (r.Parent == nil || r.Parent.Instance != sent.From || r.BelowSaga) {
 		dl.discard(m)
 		return nil
 	}
@@ -234,15 +235,19 @@ func (dl *delivery) deliverSagaAbove(in *loadedInstance, from history.InstanceID
 			return err
 		}
 	}
-	if err := dl.putBelowSaga(in); err != nil {
+	if own {
+		err = dl.tellOfSaga(partition.TellMoreChildren(&dl.state, in.addr, r, sent.FromExecution, body))
+	} else {
+		err = dl.tellOfSaga(partition.PutBelowSaga(&dl.state, in.addr, r))
+	}
+	if err != nil {
 		return err
 	}
 	dl.discardRecorded(m)
 	return nil
 }
 
-func (dl *delivery) putBelowSaga(in *loadedInstance) error {
-	passed, err := partition.PutBelowSaga(&dl.state, in.addr, in.record)
+func (dl *delivery) tellOfSaga(passed []partition.OutboxMessage, err error) error {
 	if err != nil || len(passed) == 0 {
 		return err
 	}

@@ -22,7 +22,7 @@ type Source struct {
 	// Notes returns those that a history lacks. known is false if nobody can tell.
 	Notes func(context.Context, leader.InstanceRef) (notes history.Notes, known bool, err error)
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
-	// clause follows the name of that parent in the refusal.
+	// clause follows the name of that parent in the refusal. Without steps, it says that a parent was purged.
 	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
@@ -69,6 +69,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		if len(above) > 0 {
 			t.sum.Undone, found.Refusal = above, fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause)
 		}
+		t.unchecked = t.unchecked || clause != ""
 	}
 	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
 		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found}, nil
@@ -142,7 +143,7 @@ type rewoundTree struct {
 	sum       partition.RewindForecast // its lists have the same bounds as for one instance
 	events    int64                    // that were read
 	choice    history.Undone
-	unchecked bool // a history lacks notes, and no code can replay it
+	unchecked bool // a history lacks notes, and no code can replay it; or that of a parent is gone
 	// These count children by what happens to them.
 	revived, running, purged, refused int
 	firstRefusal                      string
