@@ -103,9 +103,11 @@ func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) (_ []hist
 		case !parent.Status.Ended() && saga.MayUndo() && child.Status != history.Completed:
 			return unknown, "whose saga may still undo steps; wait for its end, or use --undone keep", nil
 		}
-		child = parent
+		if child = parent; !parent.OnWorker && !saga.KnowsChild() {
+			clause = gone
+		}
 	}
-	return nil, "", nil
+	return nil, clause, nil
 }
 
 // mayHaveUndone reports whether a status is one with which sagas end after their undo steps.

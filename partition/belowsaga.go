@@ -9,8 +9,8 @@ import (
 // A child may outlive the history of its parent, so its own record says whether a saga above it may undo steps.
 // Most children hear that with their start. The others get a message when the saga first shows in the history.
 
-// maxToldChildren keeps the messages within the room that a turn leaves in its entry, also with the longest IDs.
-const maxToldChildren = 4000
+// maxToldBytes keeps the messages within the room that a turn leaves in its entry. Each takes toldBytes and its names.
+const maxToldBytes, toldBytes = 512 << 10, 96
 
 // noteSaga sets [Record].HasSaga if a turn is the first to show a saga. Call it before the turn's children start.
 func noteSaga(s Reader, a Address, r *Record, t Turn) ([]OutboxMessage, error) {
@@ -54,12 +54,14 @@ func TellMoreChildren(s Store, a Address, r *Record, sender history.ExecutionID,
 
 func tellChildrenOfSaga(s Reader, a Address, r *Record, from history.SagaAbove) (sent []OutboxMessage, _ error) {
 	past := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(history.Event) bool { return true }}
+	bytes := 0
 	err := past.Read(s, from.Episode, r.Episodes, func(episode int64, events []history.Event, _ int) (bool, error) {
 		for _, e := range events {
 			b, ok := e.Body.(*history.SubOrchestrationInstanceCreated)
 			switch {
 			case !ok || b.Detached || b.Instance == a.ID || episode == from.Episode && e.ID < from.Decision:
-			case len(sent) < maxToldChildren:
+			case bytes < maxToldBytes:
+				bytes += toldBytes + len(a.Hub) + len(a.ID) + len(b.Instance)
 				sent = append(sent, a.messageTo(r, b.Instance, "", &history.SagaAbove{}))
 			default:
 				sent = append(sent, a.messageTo(r, a.ID, "", &history.SagaAbove{Episode: episode, Decision: e.ID}))

@@ -118,7 +118,7 @@ func TestChildAloneNeedsASettledParent(t *testing.T) {
 				}
 				w.breaks()
 				plan, err := c.Preview(ctx, "ship", client.Change{Action: history.Rewind})
-				if warns := strings.Contains(fmt.Sprint(plan.Consequences), "Check that first"); err != nil || warns != (plain && name == "purged") {
+				if warns := strings.Contains(fmt.Sprint(plan.Consequences), "Check that first"); err != nil || warns != (plain && name != "waits") {
 					t.Errorf("the dry run says %q, %v", plan.Consequences, err)
 				}
 				if err = c.Rewind(ctx, "ship", ""); refusal != "" {
@@ -285,7 +285,10 @@ func TestRewindRunsAStepForALaterTimeByDefault(t *testing.T) {
 
 func TestSagaReachesAllEarlyChildren(t *testing.T) {
 	dose.FullOnly(t, "it needs more children than one entry can tell")
-	const children = 4002
+	const children = 1600
+	ship := func(i int) history.InstanceID {
+		return history.InstanceID(fmt.Sprintf("%0*d", history.MaxInstanceIDBytes, i))
+	}
 	for _, end := range []history.Status{history.Failed, history.Completed} {
 		t.Run(end.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -297,7 +300,7 @@ func TestSagaReachesAllEarlyChildren(t *testing.T) {
 					s.Add("pay", func(o *reprise.Orchestration) error { _, err := kioskUndo.Call(o, "pay", reprise.Local()); return err })
 					_, err := kioskDo.Call(o, "pay")
 					for i := range children {
-						kioskChild.Start(o, "ship", reprise.ChildID(history.InstanceID(fmt.Sprint("ship", i))))
+						kioskChild.Start(o, "ship", reprise.ChildID(ship(i)))
 					}
 					if err = errors.Join(err, o.Sleep(2*time.Minute), errors.New("nothing was shipped")); end == history.Failed {
 						return err
@@ -314,8 +317,8 @@ func TestSagaReachesAllEarlyChildren(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				for _, i := range []int{0, children - 3, children - 2, children - 1} {
-					w.refused(c.Rewind(ctx, history.InstanceID(fmt.Sprint("ship", i)), ""), "history is gone")
+				for i := range children {
+					w.refused(c.Rewind(ctx, ship(i), ""), "history is gone")
 				}
 			})
 		})

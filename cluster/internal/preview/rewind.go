@@ -22,7 +22,7 @@ type Source struct {
 	// Notes returns those that a history lacks. known is false if nobody can tell.
 	Notes func(context.Context, leader.InstanceRef) (notes history.Notes, known bool, err error)
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
-	// clause follows the name of that parent in the refusal. Without steps, it says that a parent was purged.
+	// clause follows the name of that parent in the refusal. Without steps, it says that a parent's history is gone.
 	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
