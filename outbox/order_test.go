@@ -209,7 +209,30 @@ func TestReservations(t *testing.T) {
 			r.must(r.box.keepReserved(r.Context()))
 		}
 		now = now.Add(firstReserve)
+		WithoutOldRelays()(r.box)
+		r.must(r.box.keepReserved(r.Context()))
 		check(3)
+	})
+}
+
+func TestReservationsSkipTheBacklog(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		r.startIn("first", client.InQueueNamed("q", "k"))
+		r.raiseMany("backlog", 3)
+		// A row that turns into a "send" shows whether it is still read. The first one is like a late commit.
+		for id := 2; id <= 3; id++ {
+			for range firstReserve / reserveEvery {
+				r.must(r.box.keepReserved(r.Context()))
+			}
+			_, err := r.box.exec(r.Context(), `UPDATE {rows} SET operation = 'send' WHERE id = $1`, id)
+			r.must(err)
+		}
+		r.after(time.Hour)
+		r.must(r.box.keepReserved(r.Context()))
+		renewed, err := session{Outbox: r.box, ctx: r.Context()}.ids(`SELECT id FROM {rows} WHERE due > $1 ORDER BY id`, r.box.now().UnixMilli())
+		if err != nil || !slices.Equal(renewed, []int64{1, 2}) {
+			r.Errorf("renewed %v, %v", renewed, err)
+		}
 	})
 }
 

@@ -27,6 +27,7 @@ type Outbox struct {
 	wake    chan struct{} // capacity 1
 	// strictSteps is set by [WithStrictSteps].
 	strictSteps bool
+	noOldRelays bool // see [WithoutOldRelays]
 	// These are the constants of the same names, except in tests.
 	firstTimeout, statementTimeout time.Duration
 	// level is a format level that the cluster is known to have reached.
@@ -37,6 +38,7 @@ type Outbox struct {
 	indexed   bool        // see [session.findIndex]
 	blockers  firstOfLane // see [session.unblocked]
 	retries   []retry     // at most maxNext
+	reserved  reservations
 }
 
 // Option configures an [Outbox].
@@ -51,6 +53,10 @@ func WithLogger(log *slog.Logger) Option { return func(b *Outbox) { b.log = log 
 
 // WithPollInterval sets how often an idle relay looks for rows. The default is one second. See also [Outbox.Wake].
 func WithPollInterval(d time.Duration) Option { return func(b *Outbox) { b.poll = d } }
+
+// WithoutOldRelays promises that no relay of release 0.4 runs beside this one. The relay then does not write waiting
+// rows again and again to keep them from such relays.
+func WithoutOldRelays() Option { return func(b *Outbox) { b.noOldRelays = true } }
 
 // New returns the outbox in a database. New requests get the task hub, the codec and the interceptors of the
 // client. It calls neither the database nor the cluster.

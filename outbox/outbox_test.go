@@ -77,6 +77,34 @@ func TestRunAndRaise(t *testing.T) {
 	})
 }
 
+func TestRowsOutlastARollback(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		ctx := r.Context()
+		_, err := RunAndRaise(ctx, r.box, r.alone(), sentence, ">", word, "a", client.WithID("s"))
+		r.must(errors.Join(err, Raise(ctx, r.box, r.alone(), "s", word, "."), Raise(ctx, r.box, r.alone(), "nobody", word, ".")))
+		// A relay of release 0.4 refuses the first row unsent. The others find no run.
+		r.after(-history.ReceiptAge - time.Hour)
+		_, err = r.box.exec(ctx, `UPDATE {rows} SET attempts = 1, sent = $1, due = $1 WHERE id = 1`, r.box.now().UnixMilli())
+		r.must(err)
+		r.after(-time.Hour)
+		for id := int64(2); id <= 3; id++ {
+			if c := r.claim(id); !errors.Is(r.c.Deliver(ctx, c.request, c.receipt), client.ErrNotFound) {
+				r.Fatalf("row %d was not refused", id)
+			}
+		}
+		_, err = r.box.exec(ctx, `UPDATE {rows} SET refused = 1, reason = 'by 0.4'`)
+		r.must(err)
+		r.after(0)
+		r.must(r.box.maintain(ctx))
+		r.relay()
+		r.drained()
+		r.refused("by 0.4")
+		if out, err := client.Attach(r.c, sentence, "s").Result(ctx); err != nil || out != ">a." {
+			r.Errorf("the result is %q, %v", out, err)
+		}
+	})
+}
+
 func TestSeveralRelaysKeepTheOrder(t *testing.T) {
 	onDatabases(t, func(r rig) {
 		keys, want := []string{"a", "b", "c"}, []int{}
