@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ErrReplyGone means that an update with this message ID came before, and its reply was too large to keep, or was
+// ErrReplyGone means that an update with this message ID came before, and its reply found no room, or was
 // purged. The update was not repeated.
 var ErrReplyGone = errors.New("the reply is gone")
 
@@ -25,7 +25,7 @@ var ErrReplyGone = errors.New("the reply is gone")
 //
 // For [history.ReceiptAge], a message with the same instance, kind, name and ID has no effect and gets the first answer.
 // That holds after the run has ended, or was replaced or purged. A message that the cluster has refused does not
-// use up its ID.
+// use up its ID, nor does an update that got [ErrNoHandler].
 //
 // The ID applies to [Raise], [Update], [Signal], [RunAndRaise] and [RunAndUpdate], and to their untyped and prepared
 // forms. Other calls that change an instance fail with [ErrInvalid]. Both clients share their connections.

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -31,7 +32,7 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotAtFront}
 	case TableTimers:
 		return dealing{slot: slotOfTimer}
-	case TableReceipts, TableReplies:
+	case TableReceipts:
 		return dealing{slot: slotOfReceipt}
 	case TableUpdates:
 		return dealing{slot: slotOfRequest}
@@ -46,6 +47,8 @@ func dealingOf(t Table) dealing {
 		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(joinMeta)}
 	case TableAnswers:
 		return dealing{slot: slotOfRequest, deal: (*Dealer).dealAnswer, gather: joinWith(keepFirst)}
+	case TableReplies:
+		return dealing{slot: slotOfReceipt, deal: (*Dealer).dealReply, gather: joinWith(joinReplyCounts)}
 	case TableUnfinished:
 		return dealing{deal: (*Dealer).dealMarker}
 	case TableDropped:
@@ -147,6 +150,21 @@ func (d *Dealer) dealAnswer(key, value []byte) error {
 
 // keepFirst joins the answers to two purges with the same identity. One partition would have had only one, too.
 func keepFirst(a, _ []byte) ([]byte, error) { return a, nil }
+
+// dealReply gives the count of a day to every heir. It is then too high, until the day is over.
+func (d *Dealer) dealReply(key, value []byte) error {
+	if len(key) == tableHeader+dayBytes {
+		return d.copyToHeirs(key, value)
+	}
+	_, err := d.move(key, value)
+	return err
+}
+
+func joinReplyCounts(a, b []byte) ([]byte, error) {
+	x, err1 := decodeKeptReply(a)
+	y, err2 := decodeKeptReply(b)
+	return keptReply{bytes: x.bytes + y.bytes}.encode(), errors.Join(err1, err2)
+}
 
 // dealMarker lets the marker of an unfinished row follow the pieces, which the new leader then deletes.
 func (d *Dealer) dealMarker(key, value []byte) error {

@@ -19,7 +19,7 @@ func Purge(s Store, a Address, r *Record, since time.Time) (newest time.Time, er
 	if err := DeleteInstance(s, a, r); err != nil {
 		return time.Time{}, fmt.Errorf("purge %s: %w", a, err)
 	}
-	if err := purgeReplies(s, a); err != nil {
+	if err := PurgeReplies(s, a); err != nil {
 		return time.Time{}, fmt.Errorf("purge the replies of %s: %w", a, err)
 	}
 	return forgetRequests(s, a, since)

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,12 +16,12 @@ import (
 )
 
 // The reply to an update with a message ID stays as long as its receipt. But it has data of users, so its key names
-// the instance, behind the day, and a purge deletes it. The row whose key ends there counts the bytes of that day.
+// the instance, behind the day, and a purge deletes it. The rows whose keys end with the day, or with the instance,
+// count the bytes below them.
 
 const (
-	// maxKeptReplyBytes bounds one reply, and maxKeptDayBytes those of one instance and day.
-	maxKeptReplyBytes = 64 << 10
-	maxKeptDayBytes   = 8 << 20
+	// These bound the replies of one day.
+	maxInstanceReplyBytes, maxPartitionReplyBytes = 32 << 20, 256 << 20
 	// smallReplyBytes is the size up to which a reply is always kept, and not counted.
 	smallReplyBytes = 256
 
@@ -40,7 +42,7 @@ func IsMessageRequest(request string) bool { return strings.HasPrefix(request, m
 type keptReply struct {
 	event   []byte // empty: there is no reply yet
 	refused bool
-	bytes   int // only in the row that counts
+	bytes   int // in a row that counts; or of a result that follows in pieces
 }
 
 func (k *keptReply) fields(c *pack.Codec) {
@@ -100,28 +102,60 @@ func ExpectReply(s Store, a Address, request string, sent time.Time) error {
 	return err
 }
 
-// keepFirstReply stores the first reply to an update with a message ID, or why there is no room for it.
-func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool) error {
-	key, sumKey := a.keptReplyKey(u.Request, u.Sent), a.repliesKey(dayOf(u.Sent))
-	if before, _, err := readKeptReply(s, key); err != nil || len(before.event) > 0 {
+// hasFinalReply reports whether the kept reply to an update must stay. A rewind can take back only a failure.
+func hasFinalReply(r Reader, key []byte) (bool, error) {
+	k, _, err := readKeptReply(r, key)
+	if err != nil || len(k.event) == 0 {
+		return false, err
+	}
+	reply, err := decodeReply(k.event)
+	return err == nil && (reply.Failure == nil || reply.Failure.Type == history.FailureReplyGone), err
+}
+
+// keepFirstReply stores the reply to an update with a message ID, or why there is no room for it.
+func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool) (err error) {
+	key := a.keptReplyKey(u.Request, u.Sent)
+	if final, err := hasFinalReply(s, key); err != nil || final {
 		return err
 	}
-	reply := &history.UpdateCompleted{Result: u.Result, Failure: u.Failure}
-	if size := len(u.Result) + u.Failure.Bytes(); size > smallReplyBytes {
-		sum, _, err := readKeptReply(s, sumKey)
-		switch sum.bytes += size; {
-		case err != nil:
-			return err
-		case size > maxKeptReplyBytes:
-			reply.Result, reply.Failure = nil, replyGone(fmt.Sprintf("it had %d bytes, and at most %d are kept", size, maxKeptReplyBytes))
-		case sum.bytes > maxKeptDayBytes:
-			reply.Result, reply.Failure = nil, replyGone(fmt.Sprintf("an instance keeps at most %d bytes of replies a day", maxKeptDayBytes))
-		default:
-			s.Set(sumKey, sum.encode())
-		}
+	k, reply, noRoom := keptReply{refused: refused}, &history.UpdateCompleted{Result: u.Result, Failure: u.Failure}, ""
+	switch size := len(u.Result) + u.Failure.Bytes(); {
+	case u.Failure != nil && size > rowBytes: // pieces cannot be replaced in one entry
+		noRoom = fmt.Sprintf("it was an error of %d bytes, and at most %d are kept", size, rowBytes)
+	case size > smallReplyBytes && (u.Failure == nil || u.Failure.Type != history.FailureNoHandler):
+		noRoom, err = countReply(s, a, dayOf(u.Sent), size)
+	case size > smallReplyBytes: // it may be repeated without end
+		reply.Failure = &history.Failure{Type: u.Failure.Type, Message: "the orchestration had no handler for the update"}
 	}
-	s.Set(key, keptReply{event: history.EncodeEvents([]history.Event{{ID: history.NoID, Body: reply}}), refused: refused}.encode())
+	switch {
+	case err != nil:
+		return err
+	case noRoom != "":
+		reply.Result, reply.Failure = nil, replyGone(noRoom)
+	case len(u.Result) > rowBytes:
+		setRow(s, replyKey(key), u.Result)
+		reply.Result, k.bytes = nil, len(u.Result)
+	}
+	k.event = history.EncodeEvents([]history.Event{{ID: history.NoID, Body: reply}})
+	s.Set(key, k.encode())
 	return nil
+}
+
+// countReply adds a size to the counts of a day, or says why there is no room for it.
+func countReply(s Store, a Address, day uint32, size int) (noRoom string, _ error) {
+	own, _, err1 := readKeptReply(s, a.repliesKey(day))
+	all, _, err2 := readKeptReply(s, repliesOfDay(a.Partition, day))
+	switch own.bytes, all.bytes = own.bytes+size, all.bytes+size; {
+	case err1 != nil || err2 != nil:
+		return "", errors.Join(err1, err2)
+	case own.bytes > maxInstanceReplyBytes:
+		return fmt.Sprintf("an instance keeps at most %d bytes of replies a day", maxInstanceReplyBytes), nil
+	case all.bytes > maxPartitionReplyBytes && size > 0:
+		return fmt.Sprintf("a partition keeps at most %d bytes of replies a day", maxPartitionReplyBytes), nil
+	}
+	s.Set(a.repliesKey(day), own.encode())
+	s.Set(repliesOfDay(a.Partition, day), all.encode())
+	return "", nil
 }
 
 func replyGone(why string) *history.Failure {
@@ -133,11 +167,8 @@ func replyGone(why string) *history.Failure {
 
 // ReadUpdateByReceipt is [ReadUpdate] for an update that has left a receipt. It never returns nil without an error.
 func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) (*Update, error) {
-	if u, err := ReadUpdate(r, a, request, receipt.Sent); err != nil || u != nil {
-		return u, err
-	}
-	u := &Update{FirstExecution: receipt.Execution}
-	switch k, found, err := readKeptReply(r, a.keptReplyKey(request, receipt.Sent)); {
+	key, u := a.keptReplyKey(request, receipt.Sent), &Update{FirstExecution: receipt.Execution}
+	switch k, found, err := readKeptReply(r, key); {
 	case err != nil:
 		return nil, err
 	case !found:
@@ -146,12 +177,62 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 		u.Done, u.Failure = true, &history.Failure{Type: history.FailureEnded, Message: "the orchestration ended before it replied", NonRetriable: true}
 	default:
 		reply, err := decodeReply(k.event)
+		if err == nil && k.bytes > 0 {
+			reply.Result, err = readRow(r, replyKey(key))
+		}
 		if err != nil {
 			return nil, fmt.Errorf("read the kept reply to update %q of %s: %w", request, a, err)
 		}
 		u.Done, u.Refused, u.Result, u.Failure = true, k.refused, reply.Result, reply.Failure
 	}
+	if u.Failure != nil { // the update may be open, also again after a rewind
+		if recent, err := ReadUpdate(r, a, request, receipt.Sent); err != nil || recent != nil && (recent.Done || receipt.Code == 0) {
+			return recent, err
+		}
+	}
 	return u, nil
+}
+
+// reopenUpdates lets the repetitions of the updates wait that have no reply in the rest of the history.
+func (w *rewinding) reopenUpdates() {
+	replied := map[string]bool{}
+	for _, events := range slices.Backward(w.past.rows[:w.cut]) {
+		for _, e := range slices.Backward(events) {
+			switch u := e.Body.(type) {
+			case *history.UpdateCompleted:
+				replied[u.Request] = true
+			case *history.UpdateRequested:
+				if !w.forked && IsMessageRequest(u.Request) && !replied[u.Request] {
+					acceptUpdate(w, w.a, w.r, u)
+				}
+			}
+		}
+	}
+}
+
+// FreeMessageID turns the receipt of an update that no handler has got into a refusal with a code, so that a later
+// call can use the ID. sameRun sets [Answer].Started. until is as for [ReadReceipt].
+func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, sameRun bool, until time.Time) error {
+	if !IsMessageRequest(u.Request) {
+		return nil
+	}
+	if final, err := hasFinalReply(s, a.keptReplyKey(u.Request, u.Sent)); err != nil || final {
+		return err
+	}
+	receipt, err := ReadReceipt(s, a, u.Request, u.Sent, u.Sent, until)
+	if receipt == nil || !receipt.Sent.Equal(u.Sent) {
+		return err
+	}
+	receipt.Code, receipt.Started = code, receipt.Started || sameRun
+	deleteReceipts(s, a, u, until)
+	SetReceipt(s, a, u.Request, u.Sent, *receipt)
+	return nil
+}
+
+func deleteReceipts(s Store, a Address, u *history.UpdateRequested, until time.Time) {
+	for day := dayOf(u.Sent); day <= dayOf(until); day++ {
+		s.Delete(append(receiptsOfDay(a.Partition, day), a.receiptName(u.Request)...))
+	}
 }
 
 // withdrawReceipt is the part of [WithdrawUpdate] for a message ID.
@@ -163,15 +244,13 @@ func withdrawReceipt(s Store, a Address, u *history.UpdateRequested, until time.
 	if receipt, err := ReadReceipt(s, a, u.Request, u.Sent, u.Sent, until); receipt == nil || receipt.Started {
 		return false, err
 	}
-	for day := dayOf(u.Sent); day <= dayOf(until); day++ {
-		s.Delete(append(receiptsOfDay(a.Partition, day), a.receiptName(u.Request)...))
-	}
+	deleteReceipts(s, a, u, until)
 	s.Delete(key)
 	return true, nil
 }
 
-// purgeReplies deletes the kept replies of an instance. It looks once into each day that has any.
-func purgeReplies(s Store, a Address) error {
+// PurgeReplies deletes the kept replies of an instance. It looks once into each day that has any.
+func PurgeReplies(s Store, a Address) error {
 	from, end := TableRange(a.Partition, TableReplies)
 	for {
 		var first []byte
@@ -183,7 +262,11 @@ func purgeReplies(s Store, a Address) error {
 			return err
 		}
 		day := binary.BigEndian.Uint32(first[tableHeader:])
-		if err := deleteAll(s, a.repliesKey(day), prefixEnd(a.repliesKey(day))); err != nil {
+		own, counted, err := readKeptReply(s, a.repliesKey(day))
+		if counted {
+			_, err = countReply(s, a, day, -own.bytes)
+		}
+		if err := errors.Join(err, deleteAll(s, a.repliesKey(day), prefixEnd(a.repliesKey(day)))); err != nil {
 			return err
 		}
 		from = repliesOfDay(a.Partition, day+1)
@@ -202,9 +285,16 @@ func describeKeptReply(key, value []byte) (string, error) {
 	if len(key) < tableHeader+dayBytes {
 		return "", errShortKey
 	}
+	if len(key) == tableHeader+dayBytes {
+		k, err := decodeKeptReply(value)
+		return fmt.Sprintf("replies bytes=%d", k.bytes), err
+	}
 	a, rest, err := parseAddress(binary.BigEndian.Uint32(key), key[tableHeader+dayBytes:])
 	if err != nil {
 		return "", err
+	}
+	if n := len(rest) - 3; n > timeBytes && rest[n] == 1 { // see [replyKey]
+		return fmt.Sprintf("replies %s %s %s piece %d", a, clockText(timeOfKey(rest)), rest[timeBytes:n], binary.BigEndian.Uint16(rest[n+1:])), nil
 	}
 	k, err := decodeKeptReply(value)
 	if len(rest) < timeBytes {

@@ -26,9 +26,8 @@ func keepReplyOf(t *testing.T, s Store, a Address, id string, sent time.Time, si
 
 func TestKeptRepliesAreBounded(t *testing.T) {
 	s, tomorrow, other := newMapStore(), at(1).Add(24*time.Hour), NewAddress(anAddress.Partition, "default", "other")
-	for i := range maxKeptDayBytes / maxKeptReplyBytes {
-		keepReplyOf(t, s, anAddress, fmt.Sprint("fill", i), at(1), maxKeptReplyBytes)
-	}
+	s.Set(anAddress.repliesKey(dayOf(at(1))), keptReply{bytes: maxInstanceReplyBytes}.encode())
+	s.Set(repliesOfDay(other.Partition, dayOf(at(1))), keptReply{bytes: maxPartitionReplyBytes - 1000}.encode())
 	for i, c := range []struct {
 		of   Address
 		sent time.Time
@@ -37,19 +36,38 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 	}{
 		{anAddress, at(1), smallReplyBytes + 1, false},
 		{anAddress, at(1), smallReplyBytes, true},
-		{anAddress, tomorrow, maxKeptReplyBytes, true},
-		{anAddress, tomorrow, maxKeptReplyBytes + 1, false},
-		{other, at(1), 1, true},
+		{anAddress, tomorrow, rowBytes, true},
+		{anAddress, tomorrow, rowBytes + 1, true},
+		{other, at(1), 600, true},
+		{other, at(1), 600, false},
 	} {
 		if u := keepReplyOf(t, s, c.of, fmt.Sprint(i), c.sent, c.size); (len(u.Result) == c.size) != c.kept || (u.Failure == nil) != c.kept {
 			t.Errorf("%v: got %d bytes, %v", c, len(u.Result), u.Failure)
 		}
 	}
-	if err := purgeReplies(s, anAddress); err != nil || len(s.rows) != 1 {
-		t.Errorf("the purge has left %d rows, want that of the other instance; %v", len(s.rows), err)
+	if err := (&checker{partition: other.Partition}).checkReplies(s); err != nil {
+		t.Error(err)
 	}
-	if err := ForgetReceipts(s, other.Partition, tomorrow); err != nil || len(s.rows) != 0 {
+	if err := PurgeReplies(s, anAddress); err != nil || len(s.rows) != 5 {
+		t.Errorf("the purge has left %d rows, want those of the other instance and of the days; %v", len(s.rows), err)
+	}
+	if u := keepReplyOf(t, s, other, "after", at(1), 600); u.Failure != nil {
+		t.Errorf("the purge has made no room: %v", u.Failure)
+	}
+	if err := ForgetReceipts(s, other.Partition, tomorrow.Add(24*time.Hour)); err != nil || len(s.rows) != 0 {
 		t.Errorf("%d old rows are left; %v", len(s.rows), err)
+	}
+}
+
+func TestDealReplies(t *testing.T) {
+	s := newMapStore()
+	for p := range uint32(2) {
+		keepReplyOf(t, s, NewAddress(p+1, "default", idIn("a", p+1, 2)), "m", at(1), rowBytes+1)
+	}
+	dealt, _ := mustDeal(t, s, 2, 1)
+	u := keepReplyOf(t, dealt, NewAddress(1, "default", idIn("a", 2, 2)), "m", at(1), 0)
+	if all, _, err := readKeptReply(dealt, repliesOfDay(1, dayOf(at(1)))); err != nil || len(u.Result) != rowBytes+1 || all.bytes != 2*len(u.Result) {
+		t.Errorf("the reply has %d bytes, and the day %d; %v", len(u.Result), all.bytes, err)
 	}
 }
 
@@ -57,12 +75,13 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 func TestGoldenReplies(t *testing.T) {
 	s := newMapStore()
 	keepReplyOf(t, s, anAddress, "counted", at(1), smallReplyBytes+1)
+	keepReplyOf(t, s, anAddress, "pieces", at(3), rowBytes+1)
 	if err := ExpectReply(s, anAddress, MessageRequest(history.KindUpdateRequested, "u", "open"), at(2)); err != nil {
 		t.Fatal(err)
 	}
 	datadriven.RunTest(t, "testdata/replies.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
-			text += fmt.Sprintf("%x\n%x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))
+			text += fmt.Sprintf("%x\n%.320x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))
 		}
 		return text
 	})

@@ -365,6 +365,7 @@ func (r *Record) measure(rows [][]history.Event) {
 
 // returnMessages puts what had arrived back into the inbox, without the failures.
 func (w *rewinding) returnMessages() {
+	w.reopenUpdates()
 	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.past.failureText(), Children: w.children})
 	rewound.Extra = w.extra
 	messages := []history.Event{rewound}

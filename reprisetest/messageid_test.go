@@ -1,7 +1,10 @@
 package reprisetest_test
 
 import (
+	"context"
+	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,7 +59,7 @@ func TestMessageIDOfUpdate(t *testing.T) {
 		first, _, err := client.RunAndUpdate(ctx, c.WithMessageID("small"), basketCode, "1", basketRepeat, 1, inBasket)
 		wantKinds(t, err, nil)
 		for range 2 {
-			update("large", 30_000, strings.Repeat("1uu", 30_000), nil)
+			update("large", 100_000, strings.Repeat("1uu", 100_000), nil)
 			update("small", 2, "1u", nil)
 		}
 		wantBasket(t, first, "1uu")
@@ -65,7 +68,7 @@ func TestMessageIDOfUpdate(t *testing.T) {
 			putItem(t, c, "2", "a", client.ReplaceExisting())
 		}
 		update("small", 1, "1u", nil)
-		update("large", 1, "", client.ErrReplyGone)
+		update("large", 1, strings.Repeat("1uu", 100_000), nil)
 		wantBasket(t, client.Attach(c, basketCode, "b"), "2aa")
 		_, err = c.Purge(ctx, "b")
 		wantKinds(t, err, nil)
@@ -88,5 +91,131 @@ func TestMessageIDOfSignal(t *testing.T) {
 		if got, err := client.CallEntity(ctx, c, log.Key("k"), add, "."); got != "ab." || err != nil {
 			t.Errorf("got %q, %v", got, err)
 		}
+	})
+}
+
+// forgetAnswers lets the ten minutes of plain answers pass for the instance "b".
+func forgetAnswers(t *testing.T, c *client.Client) {
+	for _, pause := range []time.Duration{12 * time.Minute, 2 * time.Minute} {
+		time.Sleep(pause) // simulated; the second entry deletes them
+		_, err := client.Run(t.Context(), c, basketCode, "", inBasket)
+		wantKinds(t, err, client.ErrExists)
+	}
+}
+
+func TestMessageIDAfterRewind(t *testing.T) {
+	for _, fails := range []string{"before it", "without a reply", "with a reply"} {
+		t.Run(fails, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var repaired atomic.Bool
+				r, step := reprise.NewRegistry(), reprise.NewActivity[int, string]("step")
+				reprise.Bind(r, step, func(context.Context, int) (string, error) {
+					time.Sleep(time.Second) // simulated; the repetition comes meanwhile
+					if !repaired.Load() {
+						return "", errors.New("broken")
+					}
+					return "done", nil
+				})
+				reprise.Bind(r, basketCode, func(o *reprise.Orchestration, _ string) (string, error) {
+					if fails == "before it" && !repaired.Load() {
+						return "", errors.New("broken")
+					}
+					u, err := basketRepeat.Receive(o).Await(o)
+					if err != nil {
+						return "", err
+					}
+					out, err := step.Call(o, u.In)
+					if err == nil || fails == "with a reply" {
+						u.Reply(out, err)
+					}
+					return out, err
+				})
+				c, ctx := reprisetest.Start(t, r, reprisetest.Keep()).Client(), t.Context()
+				send := func(want string) {
+					t.Helper()
+					_, got, err := client.RunAndUpdate(ctx, c.WithMessageID("m"), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting())
+					if got != want || (err == nil) != (want != "") {
+						t.Fatalf("got %q, %v; want %q", got, err, want)
+					}
+				}
+				send("")
+				repaired.Store(true)
+				send("")
+				wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+				send("done")
+				if fails == "without a reply" {
+					forgetAnswers(t, c)
+				}
+				send("done")
+			})
+		})
+	}
+}
+
+func TestMessageIDWithoutHandler(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, basketCode, func(o *reprise.Orchestration, content string) (string, error) {
+			if _, err := basketItem.Await(o); err != nil {
+				return "", err
+			}
+			basketRepeat.Handle(o, func(int) (string, error) {
+				content += "u"
+				return content, nil
+			})
+			_, err := basketItem.Await(o)
+			return content, err
+		})
+		n := start(t, r)
+		c, ctx := n.Client(), t.Context()
+		send := func(id, want string, wantErr error) {
+			t.Helper()
+			_, got, err := client.RunAndUpdate(ctx, c.WithMessageID(id), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting())
+			if wantKinds(t, err, wantErr); got != want {
+				t.Fatalf("got %q, want %q", got, want)
+			}
+		}
+		for _, id := range []string{"starts", "starts", "other"} {
+			send(id, "", client.ErrNoHandler)
+		}
+		wantKinds(t, c.Terminate(ctx, "b", nil), nil)
+		send("starts", "", client.ErrNoHandler)
+		wantKinds(t, client.Raise(ctx, c, "b", basketItem, "no second run"), client.ErrEnded)
+		send("next", "", client.ErrNoHandler)
+		n.Crash()
+		h := putItem(t, c, "", "deployed")
+		for range 2 {
+			send("other", "u", nil)
+			send("next", "uu", nil)
+		}
+		wantBasket(t, h, "uu")
+	})
+}
+
+func TestRefusedChildLeavesNoReplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, parent := baskets(), reprise.NewOrchestrator[string, string]("parent")
+		full := reprise.InQueue(reprise.NewQueue("q", reprise.PerKey(1), reprise.RefuseWhenFull()), "k")
+		reprise.Bind(r, parent, func(o *reprise.Orchestration, _ string) (string, error) {
+			if _, err := basketCode.StartDetached(o, "", full); err != nil {
+				return "", err
+			}
+			if _, err := basketCode.Call(o, "", reprise.ChildID("b")); err != nil {
+				return "", err
+			}
+			return basketCode.Call(o, "", reprise.ChildID("b"), full)
+		})
+		c, ctx := reprisetest.Start(t, r, reprisetest.Keep()).Client(), t.Context()
+		h, err := client.Run(ctx, c, parent, "")
+		wantKinds(t, err, nil)
+		time.Sleep(time.Second) // simulated; the child begins
+		_, err = client.Update(ctx, c.WithMessageID("m"), "b", basketRepeat, 1)
+		wantKinds(t, errors.Join(err, client.Raise(ctx, c, "b", basketItem, ".")), nil)
+		_, err = h.Result(ctx)
+		wantKinds(t, err, reprise.ErrQueueFull)
+		putItem(t, c, "", "a")
+		forgetAnswers(t, c)
+		_, err = client.Update(ctx, c.WithMessageID("m"), "b", basketRepeat, 1)
+		wantKinds(t, err, client.ErrReplyGone)
 	})
 }

@@ -70,6 +70,7 @@ const (
 	codeNotEnded  = 5
 	codeQueueFull = 6
 	codeNoQueue   = 7
+	codeUnhandled = 8 // only in the receipt of an update; see [partition.FreeMessageID]
 )
 
 // codeOf returns the code of an answer that is remembered. Only these errors are.

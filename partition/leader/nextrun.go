@@ -98,6 +98,8 @@ func (ep *episodes) withdrawUpdate(in *loadedInstance, m *message) error {
 	again, err := partition.WithdrawUpdate(&ep.state, in.addr, u, ep.now.Add(maxAheadOfClock))
 	if again {
 		ep.tellReply(in, &history.UpdateCompleted{Request: u.Request, Failure: withdrawn}, true)
+	} else if err == nil { // no rewind brings it back, but a repetition then can
+		err = partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, true, ep.now.Add(maxAheadOfClock))
 	}
 	return err
 }

@@ -102,7 +102,7 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 		return err
 	}
 	ep.instances.purged(in)
-	return nil
+	return partition.PurgeReplies(&ep.state, in.addr) // also of the run that it has replaced: no purge would find them
 }
 
 // endDisplaced ends a run that is too old for its queue, before anything of it runs. A rewound one fails again,

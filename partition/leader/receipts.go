@@ -44,10 +44,13 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 	}
 	sent, since, until := q.identity.Sent, l.now.Add(-history.ReceiptAge), l.now.Add(maxAheadOfClock)
 	receipt, err := partition.ReadReceipt(&l.state, in.addr, q.identity.ID, sent, since, until)
+	if err == nil && receipt == nil && update != nil {
+		receipt, err = q.tiedToEndedRun(l, in, since, until)
+	}
 	switch {
 	case err != nil:
 		return false, err
-	case receipt != nil && receipt.Code == codeOK && update != nil:
+	case receipt != nil && (receipt.Code == codeOK || receipt.Code == codeUnhandled) && update != nil:
 		u, err := partition.ReadUpdateByReceipt(&l.state, in.addr, q.identity.ID, receipt)
 		if err != nil {
 			return false, err
@@ -65,6 +68,21 @@ func (q *request) knownByReceipt(l *loop, in *loadedInstance) (bool, error) {
 		return false, nil
 	}
 	return true, nil
+}
+
+// tiedToEndedRun returns the receipt of an unhandled update that cannot be tried again. One that has had an effect,
+// such as the start of its run, may go only to that run.
+func (q *request) tiedToEndedRun(l *loop, in *loadedInstance, since, until time.Time) (*partition.Receipt, error) {
+	receipt, err := partition.ReadReceipt(&l.state, in.addr, q.identity.ID, time.Time{}, since, until)
+	switch {
+	case receipt == nil || !receipt.Started:
+		return nil, err
+	case in.record == nil || in.record.Status.Ended() || !in.record.IsExecution(receipt.Execution):
+		return receipt, nil
+	case q.orStart != nil:
+		q.orStart.started = true
+	}
+	return nil, nil
 }
 
 // remember stores the answer to a request with an identity.

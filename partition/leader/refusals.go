@@ -60,6 +60,12 @@ func (ep *episodes) answerRefusedUpdates(in *loadedInstance, j *job) (nothing bo
 			ep.answers.acceptUpdate(m.request, in)
 			m.request = nil
 		}
+		if failure.Type == history.FailureNoHandler {
+			u := m.Event.Body.(*history.UpdateRequested)
+			if err := partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, false, ep.now.Add(maxAheadOfClock)); err != nil {
+				return false, err
+			}
+		}
 	}
 	if len(later) > 0 && j.episode.Paused() {
 		in.maxMessages = len(taken) // or each turn would read and send the whole backlog, and take one message
