@@ -20,6 +20,9 @@ func limiterRows() *mapStore {
 	var l Limiter
 	l.Declare(rates, at(1), at(2))
 	WriteLimiter(s, plain, l)
+	lowered := l
+	lowered.DeclareInOrder(history.Rates{Calls: history.Quota{Amount: 1, Window: time.Second}}, at(2), at(3))
+	WriteLimiter(s, LimiterAddress(7, "default", "lowered"), lowered)
 
 	set := history.RateSettings{Calls: &history.Quota{Amount: 300, Window: time.Hour}, Units: &history.Quota{}, Burst: new(int64(2))}
 	l.Change(nil, history.LimiterChange{Open: true}, at(3))

@@ -39,7 +39,7 @@ func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
 
 // WriteLimiter writes the row of a limiter.
 func WriteLimiter(s Store, a Address, l Limiter) {
-	c := pack.NewRecord(96, 12)
+	c := pack.NewRecord(96, pack.Count(12, l.replaced[0] != 0, l.replaced[1] != 0, l.replaced[2] != 0, l.replaced[3] != 0))
 	l.fields(c)
 	s.Set(a.key(TableLimiters, 0), c.W.Bytes())
 }
@@ -124,6 +124,9 @@ func (l *Limiter) fields(c *pack.Codec) {
 	rateSettingsFields(c, &l.Set)
 	optionalFields(c, &l.hold, 3, holdFields)
 	pack.Number(c, &l.opened)
+	for i := range l.replaced {
+		pack.Number(c, &l.replaced[i])
+	}
 }
 
 func (k *LimiterKey) fields(c *pack.Codec) {

@@ -2,7 +2,9 @@ package partition
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -19,6 +21,8 @@ type Limiter struct {
 
 	hold   *history.Hold
 	opened int64 // how often the holds of all keys were ended
+	// replaced has hashes of the rates that newer ones have replaced, the latest first. It needs [history.EffectsLevel].
+	replaced [4]int64
 }
 
 // LimiterKey is the row of a key of a limiter. The zero value stands for a key without a row.
@@ -43,6 +47,34 @@ func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
 	}
 	l.Declared, l.DeclaredAt = r, scheduled
 	return true
+}
+
+// rollbackAfter is how long no code must have used the present rates until a call with earlier ones is a rollback.
+const rollbackAfter = time.Minute
+
+// DeclareInOrder is [Limiter.Declare], except that an old release cannot raise the rates of a newer one that is in use.
+// It needs [history.EffectsLevel].
+func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool {
+	switch since := normalTime(scheduled).Sub(l.DeclaredAt); {
+	case since <= 0 || r == l.Declared || l.DeclaredAt.IsZero():
+	case !slices.Contains(l.replaced[:], hashOfRates(r)):
+		if last := hashOfRates(l.Declared); !slices.Contains(l.replaced[:], last) {
+			copy(l.replaced[1:], l.replaced[:])
+			l.replaced[0] = last
+		}
+	case since < rollbackAfter && (allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst):
+		return false
+	}
+	return l.Declare(r, scheduled, now)
+}
+
+// hashOfRates is stored, so it must never change. It is not 0.
+func hashOfRates(r history.Rates) int64 {
+	return int64(hashOf(0, fmt.Sprintf("%d %d %d %d %d", r.Calls.Amount, r.Calls.Window, r.Units.Amount, r.Units.Window, r.Burst))>>1 | 1)
+}
+
+func allowsMore(q, than history.Quota) bool {
+	return than.Amount > 0 && (q.Amount == 0 || float64(q.Amount)/q.Window.Seconds() > float64(than.Amount)/than.Window.Seconds())
 }
 
 // DeclaredAt returns the time with which an activity declares the rates of its limiter.

@@ -130,3 +130,32 @@ func TestOverviewShowsPausesAndHoldsThatWorkWaitsFor(t *testing.T) {
 		})
 	}
 }
+
+// The input of a run stands for the release that runs it.
+func TestOldReleaseRaisesRatesOnlyAfterARollback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ctx := reprise.NewRegistry(), t.Context()
+		reprise.Bind(r, limitedCall, func(context.Context, int) (int, error) { return 0, nil })
+		reprise.Bind(r, limitedCalls, func(o *reprise.Orchestration, rate int) (int, error) {
+			return limitedCall.Call(o, 0, reprise.Uses(reprise.NewLimiter("provider", reprise.AtMost(rate, time.Second))))
+		})
+		n := reprisetest.Start(t, r)
+		for i, step := range []struct{ seconds, declared, want int }{
+			{1, 100, 100}, {1, 2, 2}, {1, 100, 2}, {1, 1, 1}, {1, 2, 1}, // three releases run
+			{30, 1, 1}, {35, 100, 1}, {30, 100, 100}, // only the first one is left
+			{1, 500, 500}, {1, 100, 100}, {1, 500, 500}, // lower rates come back at once
+		} {
+			if i == 2 {
+				n.Crash()
+			}
+			time.Sleep(time.Duration(step.seconds) * time.Second) // simulated
+			run, err := client.Run(ctx, n.Client(), limitedCalls, step.declared)
+			succeeds(t, err)
+			_, err = run.Result(ctx)
+			l, read := n.Client().Limiters().Get(ctx, history.LimiterQuery{Limiter: "provider"})
+			if succeeds(t, err, read); l.Rates.Calls.Amount != int64(step.want) {
+				t.Fatalf("step %d: the limiter has %v, want %d", i, l.Rates, step.want)
+			}
+		}
+	})
+}

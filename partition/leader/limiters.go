@@ -134,8 +134,11 @@ func (ls *limiters) take(q *permitAsk) error {
 	if err != nil {
 		return err
 	}
-	version := lim.Version
-	if lim.Declare(q.Rates, q.Declared, ls.now) {
+	version, declare := lim.Version, lim.Declare
+	if ls.cfg.atLevel(history.EffectsLevel) {
+		declare = lim.DeclareInOrder
+	}
+	if declare(q.Rates, q.Declared, ls.now) {
 		partition.WriteLimiter(&ls.state, a, lim)
 	}
 	if lim.Version == 0 {
