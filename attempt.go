@@ -35,12 +35,19 @@ type AttemptInfo struct {
 	Execution history.ExecutionID
 	// TaskID is the ID of the decision that scheduled it.
 	TaskID int32
+
+	flush func() // nil outside of a running attempt
 }
 
 // Token returns the text with which an outside program completes the attempt or sends its
 // heartbeats. It has letters, digits, - and _, and at most [history.MaxTokenBytes]. It is
 // not a secret: any client of the cluster may complete the attempt.
+//
+// If the attempt has written to a [Stream], Token waits until those items are stored, so that no completion overtakes them.
 func (a AttemptInfo) Token() string {
+	if a.flush != nil {
+		a.flush()
+	}
 	return history.AttemptToken{
 		Hub: a.TaskHub, Instance: a.Instance, Execution: a.Execution, TaskID: a.TaskID, Fence: a.Fence,
 	}.String()
@@ -59,13 +66,20 @@ type attemptKey struct{}
 // runs again. So call it first, or release locks with defer.
 func Attempt(ctx context.Context) AttemptInfo {
 	keygate.Pass(ctx)
+	return attemptOf(ctx)
+}
+
+func attemptOf(ctx context.Context) AttemptInfo {
 	a, _ := ctx.Value(attemptKey{}).(AttemptInfo)
+	if p, _ := ctx.Value(pulseKey{}).(Pulse); p.Flush != nil {
+		a.flush = func() { _ = FlushStreams(ctx) } // the context or the attempt's outcome reports the same error
+	}
 	return a
 }
 
 // AttemptWithoutKey is [Attempt] with an empty Key. It never waits or costs a commit, so use it for logs and metrics.
 func AttemptWithoutKey(ctx context.Context) AttemptInfo {
-	a, _ := ctx.Value(attemptKey{}).(AttemptInfo)
+	a := attemptOf(ctx)
 	a.Key = ""
 	return a
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Stream declares output that callers read while it is made, such as the tokens of a model's answer. Each
@@ -17,6 +18,7 @@ type Stream[T any] struct {
 	name  string
 	what  string // names an item in errors
 	keeps bool
+	skips bool
 }
 
 // ErrStreamFull says that a stream has reached [history.MaxStreamBytes], or that an instance would have more than
@@ -38,6 +40,14 @@ func (s Stream[T]) Name() string { return s.name }
 // Call Heartbeat after the writes that its progress stands for.
 func (s Stream[T]) KeepAtHeartbeats() Stream[T] {
 	s.keeps = true
+	return s
+}
+
+// SkipRepeats returns the same stream for items whose order does not matter, such as "row 7 is done". After a rewind,
+// [Stream.Publish] skips each item that the rewound code has published already. Without the option, it does so only until
+// the stream gets a new item, because a status or an end mark must follow that.
+func (s Stream[T]) SkipRepeats() Stream[T] {
+	s.skips = true
 	return s
 }
 
@@ -66,9 +76,9 @@ func (s Stream[T]) Write(ctx context.Context, item T) error {
 	return nil
 }
 
-// FlushStreams waits until the items that the attempt has written so far are stored. They stay open. Call it
-// before you hand out the attempt's token, because a completion by token does not wait for items that are on
-// their way. An activity that returns its result does not need it. The errors are those of [Stream.Write].
+// FlushStreams waits until the items that the attempt has written so far are stored. They stay open. [AttemptInfo.Token]
+// does the same. Call it if you write between that and handing the token out, because a completion by token does not
+// wait for items that are on their way. The errors are those of [Stream.Write].
 func FlushStreams(ctx context.Context) error {
 	p, ok := ctx.Value(pulseKey{}).(Pulse)
 	if !ok {
@@ -98,7 +108,12 @@ func (s Stream[T]) Publish(o *Orchestration, item T) error {
 	if err != nil {
 		return err
 	}
-	o.h.Publish(history.Published{Stream: s.name, Value: payload})
+	p := history.Published{Stream: s.name, Value: payload}
+	if o.h.MayRepeat() {
+		p.Repeats = o.h.KeptItem(p, inputsOf[T]{codecs.Unseen(o.codec)})
+		p.SkipRepeats = s.skips && p.Repeats != 0
+	}
+	o.h.Publish(p)
 	return nil
 }
 

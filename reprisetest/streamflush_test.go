@@ -9,7 +9,7 @@ import (
 )
 
 // A token may complete an attempt whose function still runs.
-func TestFlushedItemsOutliveACompletionByToken(t *testing.T) {
+func TestItemsOutliveACompletionByToken(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		tokens := make(chan string, 1)
 		c := start(t, speaker(func(ctx context.Context) error {
@@ -18,9 +18,6 @@ func TestFlushedItemsOutliveACompletionByToken(t *testing.T) {
 				if err := spoken.Write(ctx, letter); err != nil {
 					return err
 				}
-			}
-			if err := reprise.FlushStreams(ctx); err != nil {
-				return err
 			}
 			tokens <- reprise.Attempt(ctx).Token()
 			<-ctx.Done()
