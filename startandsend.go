@@ -45,10 +45,10 @@ func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in 
 }
 
 // ReplaceCompleted lets [StartAndSend] replace an instance that has completed, or completes before the event reaches it.
-// The old result and history are deleted. Other starts refuse this option.
+// The old result, history and untaken events are deleted. Other starts refuse this option.
 //
-// A failed, canceled or terminated instance is never replaced. Its status lists the event as untaken, and a rewind gives
-// it to the code.
+// A failed, canceled or terminated instance is never replaced. Its status lists the event as untaken. Only the
+// rewind of a failed run brings the event back.
 func ReplaceCompleted() ChildOption {
 	return childOption(func(s *childOptions) { s.replacesCompleted = true })
 }

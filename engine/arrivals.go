@@ -15,8 +15,8 @@ type arrivals struct {
 	kept      []arrival // those that wait to be received, in arrival order
 	keptBytes int64     // their payload
 	// unread has the promises whose callbacks have run, while the code has not looked at what
-	// they received; see [Handle.Read].
-	unread map[*Promise]struct{}
+	// they received; see [Handle.Read]. They are in arrival order.
+	unread []*Promise
 	// awaited are the queues that have waits. There may be many queues without one.
 	awaited      map[*queue]struct{}
 	cachedNames  []string // the last result of awaitedNames
@@ -180,30 +180,29 @@ func (x *Execution) received(p *Promise) {
 	if q.handle != nil {
 		return
 	}
-	if q.arrivals.unread == nil {
-		q.arrivals.unread = make(map[*Promise]struct{})
-	}
-	q.arrivals.unread[p] = struct{}{}
+	p.unread, q.arrivals.unread = true, slices.Insert(q.arrivals.unread, p.unreadIndex(), p)
 }
 
-// isUnread reports whether the promise has received something that the code has not looked
-// at.
-func (p *Promise) isUnread() bool {
-	if p.queue == nil {
-		return false
-	}
-	_, unread := p.queue.arrivals.unread[p]
-	return unread
+// unreadIndex returns the place of the promise among the unread ones.
+func (p *Promise) unreadIndex() int {
+	at, _ := slices.BinarySearchFunc(p.queue.arrivals.unread, p, func(a, b *Promise) int { return byOrder(a.got, b.got) })
+	return at
+}
+
+// dropUnread removes the promise from the unread ones.
+func (p *Promise) dropUnread() {
+	all, at := p.queue.arrivals, p.unreadIndex()
+	p.unread, all.unread = false, slices.Delete(all.unread, at, at+1)
 }
 
 // Read notes that the code looks at what the promise of an event or an update has received.
 // What it never looks at goes to the next execution if the instance continues as new. Read
 // returns false if the code has looked at it before, or if a query looks.
 func (h *Handle) Read(p *Promise) bool {
-	if h.x.readOnly || !p.isUnread() { // replay does not repeat queries
+	if h.x.readOnly || !p.unread { // replay does not repeat queries
 		return false
 	}
-	delete(p.queue.arrivals.unread, p)
+	p.dropUnread()
 	return true
 }
 
@@ -218,10 +217,10 @@ const (
 // wait gets it. It returns false, and does nothing, if the code has looked at it. patch is
 // [LostRace] or [CanceledWait].
 func (h *Handle) Return(p *Promise, patch string) bool {
-	if !p.isUnread() || !h.Patched(patch) || h.x.unwinding {
+	if !p.unread || !h.Patched(patch) || h.x.unwinding {
 		return false
 	}
-	delete(p.queue.arrivals.unread, p)
+	p.dropUnread()
 	if u, ok := p.got.(*Update); ok {
 		h.x.updates.open = slices.DeleteFunc(h.x.updates.open, func(other *Update) bool { return other == u })
 	}
@@ -278,7 +277,7 @@ func (x *Execution) unseen(of *arrivals) []arrival {
 			left = append(left, p.got)
 		}
 	}
-	for p := range of.unread {
+	for _, p := range of.unread {
 		left = append(left, p.got)
 	}
 	slices.SortFunc(left, byOrder)

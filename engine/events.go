@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -75,6 +76,24 @@ func (x *Execution) noteTraced(p *Promise) {
 	if e := p.got.(arrivedEvent); e.Trace.Parent != "" {
 		x.tracedEvents = append(x.tracedEvents, history.TakenEvent{Number: e.number, Name: e.Name, Arrived: e.at, Trace: e.Trace})
 	}
+}
+
+// unreadEvents returns [history.Episode].Unread and OldestUnread.
+func (x *Execution) unreadEvents() (int, []history.Untaken) {
+	if x.ended || x.level < history.EffectsLevel {
+		return 0, nil
+	}
+	listed := min(len(x.events.unread), history.MaxUntaken)
+	var got []arrival
+	for _, promises := range [][]*Promise{x.events.unread[:listed], x.settled} {
+		for _, p := range promises {
+			if p.kind == eventPromise {
+				got = append(got, p.got)
+			}
+		}
+	}
+	slices.SortFunc(got, byOrder)
+	return len(got) + len(x.events.unread) - listed, untaken(got)
 }
 
 // unseenEvents returns the events that the code has not seen at its end. arrived are those of the last episode.

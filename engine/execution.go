@@ -284,11 +284,12 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 }
 
 func (x *Execution) episodeSoFar() history.Episode {
+	unread, oldestUnread := x.unreadEvents()
 	return history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
 		Updates: x.updates.names, Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
-		Published: x.published,
+		Published: x.published, Unread: unread, OldestUnread: oldestUnread,
 	}
 }
 

@@ -37,6 +37,8 @@ type Promise struct {
 	got   arrival
 	// waitsBefore is the execution's count of waits when the promise of an event was made.
 	waitsBefore int
+	// unread is true if its callback has run, but the code has not looked at got.
+	unread bool
 	// filter says what such a promise skips; nil: nothing.
 	filter *Filter
 	// released is true once the critical section was left or its request withdrawn.

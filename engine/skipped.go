@@ -133,19 +133,18 @@ func (h *Handle) skipUnread() {
 	x.skips.unchecked = x.replay.active
 	for _, all := range []*arrivals{&x.events, &x.updates.arrivals} {
 		var unread []*Promise
-		for p := range all.unread {
+		for _, p := range all.unread {
 			if p.filter != nil {
 				unread = append(unread, p)
 			}
 		}
-		slices.SortFunc(unread, func(a, b *Promise) int { return byOrder(a.got, b.got) })
 		for _, p := range unread {
 			failure, patch := x.whySkip(p)
 			if failure == nil || !p.filter.Reopen() {
 				continue
 			}
 			h.recordSkip(p, failure, patch)
-			delete(all.unread, p)
+			p.dropUnread()
 			q := all.queue(p.queue.key) // the old one may have been dropped
 			q.name, p.queue = p.queue.name, q
 			if len(q.arrived) > 0 {

@@ -62,6 +62,10 @@ type Episode struct {
 	Published []Published
 	// UnseenResults counts the results with a [WriterNote] that arrived in this episode, but after the end of the code.
 	UnseenResults int
+	// Unread counts the events that waits have taken, but that the code has not looked at. OldestUnread lists them like
+	// Untaken. They need [EffectsLevel]. After the end, Buffered has them.
+	Unread       int
+	OldestUnread []Untaken
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,
@@ -110,7 +114,7 @@ const publishingVersion = pack.Version + 1
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0)
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	data := c.W.Bytes()
@@ -169,6 +173,8 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	pack.Number(c, &e.BufferedBytes)
 	list(c, &e.Published)
 	pack.Number(c, &e.UnseenResults)
+	pack.Number(c, &e.Unread)
+	list(c, &e.OldestUnread)
 }
 
 func (p *Published) fields(c *pack.Codec) {

@@ -128,6 +128,9 @@ type Record struct {
 	Looked []string
 	// Restarts are the runs before this one, oldest first. They need format level 6.
 	Restarts []history.RestartedRun
+	// Unread and OldestUnread are those of the last [history.Episode], for an end without the code. No limit counts them.
+	Unread       int
+	OldestUnread []history.Untaken
 
 	bases []payloadBase // see payloadbases.go
 
@@ -144,7 +147,7 @@ func (r *Record) Encode() []byte {
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga,
-			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0))
+			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -241,6 +244,8 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Text(c, &r.Look)
 	pack.Texts(c, &r.Looked)
 	values(c, &r.Restarts)
+	pack.Number(c, &r.Unread)
+	values(c, &r.OldestUnread)
 }
 
 // RecordKey is the key of the instance's record.
@@ -310,6 +315,7 @@ func (r *Record) String() string {
 	}
 	l.number("before", r.Prepended)
 	l.number("buffered", r.Buffered)
+	l.number("unread", int64(r.Unread))
 	if len(r.Awaits) > 0 {
 		l.add("awaits=%q", r.Awaits)
 	}

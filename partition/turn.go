@@ -146,9 +146,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 		setTags(r, t.Episode.Tags)
-		r.Awaits, r.Buffered = t.Episode.Awaits, int64(t.Episode.Buffered)
-		r.Skipped, r.BufferedBytes = t.Episode.Skipped, t.Episode.BufferedBytes
-		r.Updates, r.Untaken = t.Episode.Updates, t.Episode.Untaken
+		r.Awaits, r.Updates = t.Episode.Awaits, t.Episode.Updates
+		r.noteUntaken(t)
 		if err := setRetries(s, a, r, t.Episode.Retries); err != nil {
 			return fx, err
 		}

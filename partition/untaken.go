@@ -13,13 +13,44 @@ const (
 	untakenRowBytes = 1 << 10
 )
 
-// AddUntaken adds events to those that an ended instance has not taken. The caller writes the record.
-func (r *Record) AddUntaken(events ...history.Untaken) {
-	if len(r.Untaken) == 0 { // an earlier release has kept only the number
-		r.Buffered = 0
+// AddUntaken adds an event to those that an ended instance has not taken. The caller writes the record.
+func (r *Record) AddUntaken(u history.Untaken) {
+	if len(r.Untaken) == 0 { // an earlier release has kept only the numbers
+		r.Buffered, r.BufferedBytes = 0, 0
 	}
-	r.Buffered += int64(len(events))
-	r.Untaken = slices.Concat(r.Untaken, events[:min(len(events), max(0, history.MaxUntaken-len(r.Untaken)))])
+	if r.Buffered++; len(r.Untaken) < history.MaxUntaken {
+		r.Untaken = append(slices.Clip(r.Untaken), u)
+	}
+}
+
+// endsWithoutCode reports whether the turn ends the instance, and nothing counts that its code may have done in it.
+func (t Turn) endsWithoutCode() bool {
+	return t.Episode.Completion() != nil && (t.ByServer || t.Episode.Decided[0].ID == history.NoID)
+}
+
+// noteUntaken notes what the code has left in a turn.
+func (r *Record) noteUntaken(t Turn) {
+	ep := &t.Episode
+	if !t.Ended.IsZero() {
+		if t.endsWithoutCode() {
+			return
+		}
+		r.Unread, r.OldestUnread = ep.Unread, ep.OldestUnread
+	}
+	r.Buffered, r.BufferedBytes, r.Untaken, r.Skipped = int64(ep.Buffered), ep.BufferedBytes, ep.Untaken, ep.Skipped
+}
+
+// addUnseen adds the events in the history that the code would have reported if it had seen its end.
+func (r *Record) addUnseen(t Turn) {
+	all := slices.Concat(r.OldestUnread, r.Untaken)
+	slices.SortStableFunc(all, func(a, b history.Untaken) int { return a.Arrived.Compare(b.Arrived) })
+	r.Untaken, r.Buffered = all[:min(len(all), history.MaxUntaken)], r.Buffered+int64(r.Unread)
+	r.Unread, r.OldestUnread = 0, nil
+	for _, m := range t.Messages {
+		if u, ok := history.UntakenOf(m.Event); ok && !u.Update {
+			r.AddUntaken(u)
+		}
+	}
 }
 
 // keepUntaken keeps the events that an instance has not taken at its end, for its status and for a rewind. It leaves
@@ -32,13 +63,15 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	if i := slices.IndexFunc(r.Untaken, func(u history.Untaken) bool { return u.Update }); i >= 0 { // events come first
 		r.Untaken, r.Buffered = r.Untaken[:i], int64(i)
 	}
-	var shown []history.Untaken
+	if t.endsWithoutCode() {
+		r.addUnseen(t)
+	}
 	var events []history.Event
 	r.BufferedBytes = 0
 	for _, m := range t.Untaken {
 		u, _ := history.UntakenOf(m.Event)
 		u.Bytes = m.PayloadBytes()
-		shown = append(shown, u)
+		r.AddUntaken(u)
 		if !r.reserveUntaken(u.Bytes) {
 			continue
 		}
@@ -47,7 +80,7 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 		}
 		events = append(events, m.Event)
 	}
-	if r.AddUntaken(shown...); len(events) == 0 {
+	if len(events) == 0 {
 		return nil
 	}
 	return keep(s, r, a.untakenKey(), kept{Outcome: history.EncodeEvents(events)}, briefCarried)
@@ -65,9 +98,6 @@ func (r *Record) reserveUntaken(bytes int) bool {
 // KeepLateEvent treats an event for an ended instance like one that was in its inbox at the end. It needs
 // [history.EffectsLevel].
 func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
-	if len(r.Untaken) == 0 {
-		r.BufferedBytes = 0 // release 0.4 leaves it as it was before the end
-	}
 	u, _ := history.UntakenOf(e)
 	r.AddUntaken(u)
 	if r.reserveUntaken(u.Bytes + len(e.Extra)) {

@@ -241,6 +241,55 @@ func TestUntakenEventsStayAfterATermination(t *testing.T) {
 	})
 }
 
+func TestTerminationListsUnreadEvents(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+			for range history.MaxUntaken + 1 {
+				putIn.Receive(o) // and never looks at it
+			}
+			_, _ = putIn.Await(o)
+			return takenOut.Await(o)
+		})
+		for range history.MaxUntaken + 3 {
+			b.must(b.put("a"))
+		}
+		b.Crash()
+		b.must(b.Client().Terminate(t.Context(), "b", nil))
+		if n := b.untaken(); n != history.MaxUntaken+2 {
+			t.Errorf("%d untaken events", n)
+		}
+	})
+}
+
+func TestTerminationKeepsTheDataOfEvents(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (item string, err error) {
+			basketSize.Handle(o, func(reprise.None) (int, error) { return len(item), nil })
+			return putIn.Await(o)
+		})
+		c, ctx, item := b.Client(), t.Context(), strings.Repeat("a", 1000)
+		_, err := client.Run(ctx, c, basket, 0, client.WithID("later"), client.WithStartAt(time.Now().Add(time.Hour)))
+		b.must(errors.Join(err, c.Suspend(ctx, "b", "")))
+		for _, id := range []history.InstanceID{"b", "later"} {
+			b.must(errors.Join(client.Raise(ctx, c, id, putIn, item), c.Terminate(ctx, id, nil)))
+			var data string
+			for e, err := range c.History(ctx, id, "") {
+				b.must(err)
+				if raised, ok := e.Body.(*history.EventRaised); ok {
+					data += string(raised.Input)
+				}
+			}
+			if in, err := c.Status(ctx, id); len(in.Untaken) != 1 || data != `"`+item+`"` {
+				t.Errorf("%s has %d bytes of events, and lists %v, %v", id, len(data), in.Untaken, err)
+			}
+			n, err := client.Query(ctx, c, id, basketSize, reprise.None{})
+			if n != 0 || id == "b" && err != nil || id == "later" && !strings.Contains(fmt.Sprint(err), "terminated before") {
+				t.Errorf("a replay of %s got %d bytes, %v", id, n, err)
+			}
+		}
+	})
+}
+
 // The rewind goes back to a look. Some events are in the last turn, and others were stored while it ran.
 func TestRewindBringsEventsBack(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {

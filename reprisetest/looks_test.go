@@ -212,3 +212,41 @@ func TestLateEventStartsTheNextRunAfterARewind(t *testing.T) {
 		}
 	})
 }
+
+func TestSentEventsStarveNoTimerOrCancellation(t *testing.T) {
+	for _, until := range []string{"timer", "cancellation"} {
+		t.Run(until, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				const events = 10
+				b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+					slept, noticed := false, false
+					if until == "timer" {
+						o.Go(func(o *reprise.Orchestration) { slept = o.Sleep(time.Second) == nil })
+					}
+					_ = o.Sleep(time.Millisecond)
+					err := o.Shielded(func(s *reprise.Orchestration) error {
+						for n := range events {
+							_ = putIn.Send(s, "b", fmt.Sprint(n))
+							workLocally(s, time.Second)
+							item, ok, _ := putIn.TryReceive(s)
+							if !ok {
+								item, _ = putIn.Await(s)
+							}
+							if item != fmt.Sprint(n) {
+								return fmt.Errorf("event %d is %q", n, item)
+							}
+							noticed = slept || o.Canceled() != nil
+						}
+						return nil
+					})
+					return fmt.Sprint(noticed), err
+				})
+				if until == "cancellation" {
+					time.Sleep(time.Second) // into the loop
+					b.must(b.handle.Cancel(t.Context()))
+				}
+				b.ends("true", 0)
+			})
+		})
+	}
+}

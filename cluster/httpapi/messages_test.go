@@ -29,6 +29,10 @@ func TestStartAndRaiseWithKeys(t *testing.T) {
 	a.want(send+`&replaceExisting=Completed "four"`, 410, `…rewind…`)
 	a.want(send+`&replaceExisting=Completed,Failed "four"`, 200, `"four"`)
 
+	a.want(`POST /orchestrators/GATE/left/raiseEvent/other "five"`, 202, "…")
+	a.want(`POST /instances/left/terminate`, 202, "")
+	a.want("GET /instances/left", 200, `…"untaken":[{"name":"other",…`)
+
 	for _, key := range []string{"a", "a", "b"} {
 		a.want(`POST /entities/note/k?op=write "`+key+`"`, 202, "", "Idempotency-Key: "+key)
 	}

@@ -300,6 +300,18 @@ components:
         createdTime: {type: string, format: date-time}
         lastUpdatedTime: {type: string, format: date-time}
         historyEvents: {type: array, items: {$ref: "#/components/schemas/Event"}}
+        untaken:
+          description: The oldest events and updates that the code has not taken. A last item with "more" counts the rest.
+          type: array
+          items:
+            type: object
+            properties:
+              name: {type: string}
+              update: {type: boolean}
+              arrived: {type: string, format: date-time}
+              bytes: {type: integer}
+              more: {type: integer}
+              skipped: {type: string}
     Event:
       type: object
       properties:

@@ -36,12 +36,13 @@ type instanceStatus struct {
 	Created      string             `json:"createdTime"`
 	Updated      string             `json:"lastUpdatedTime"`
 	History      []*event           `json:"historyEvents,omitzero"`
+	Untaken      []history.Untaken  `json:"untaken,omitempty"`
 }
 
 func statusOf(in leader.Instance, showInput bool) instanceStatus {
 	s := instanceStatus{
 		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: eventjson.Payload(in.CustomStatus), Output: eventjson.Payload(in.Output),
-		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339),
+		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339), Untaken: in.Untaken,
 	}
 	if showInput {
 		s.Input = eventjson.Payload(in.Input)

@@ -143,6 +143,7 @@ func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 			return err
 		}
 	}
+	m.yields = in.starves(dl.now)
 	return dl.instances.post(in, m)
 }
 

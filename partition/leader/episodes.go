@@ -144,7 +144,7 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 
 // start starts an episode with the messages of an instance.
 func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
-	n, note := in.nextMessages()
+	n, note := in.nextMessages(ep.now)
 	j := &job{line: line, messages: slices.Clone(in.messages[:n])}
 	if admitted, err := ep.memoryLines.admit(in, j, 0); err != nil {
 		return err

@@ -25,6 +25,8 @@ type message struct {
 	since time.Duration
 	// passed is set if the next run gets it; see [episodes.forNextRun].
 	passed bool
+	// yields is set for an event of an orchestration that came while [loadedInstance.starves].
+	yields bool
 }
 
 // newMessage returns a message to an instance. now is the time of its event.

@@ -141,6 +141,27 @@ func (in *loadedInstance) mayStarve(name string) bool {
 	})
 }
 
+// starves reports whether looks keep a timer or a cancellation from the code for too long. A lane cannot be held, so its
+// new events yield instead: the looks treat them as still on their way. The code may end without them, so
+// nothing less urgent has this effect.
+func (in *loadedInstance) starves(now time.Time) bool {
+	return len(in.record.Looked) > 0 && !in.record.IsHeld() && slices.ContainsFunc(in.messages, func(m *message) bool {
+		return (m.isTimer() || m.Event.Body.Kind() == history.KindExecutionCancelRequested) && now.Sub(m.Event.Time) >= maxEventHold
+	})
+}
+
+// reachOfLook returns how many messages a look searches. An event yields until a whole round of looks has found
+// nothing, unless one behind it must be found.
+func (in *loadedInstance) reachOfLook(now time.Time) int {
+	n, r := len(in.messages), in.record
+	if in.emptyLooks < len(r.Looked) && r.HasLooked(r.Look) && in.starves(now) {
+		for n > 0 && (in.messages[n-1].yields || !history.Finds(r.Look, in.messages[n-1].Event)) {
+			n--
+		}
+	}
+	return n
+}
+
 // noteTimers updates timingOut after a turn in which the code has begun to wait, or has ended.
 func (in *loadedInstance) noteTimers() {
 	if in.timingOut = nil; len(in.record.Awaits) > 0 && slices.ContainsFunc(in.messages, (*message).isTimer) {
@@ -152,7 +173,7 @@ func (m *message) isTimer() bool { return m.Event.Body.Kind() == history.KindTim
 
 // nextMessages returns how many messages the next episode takes, and the note of its first event. If the code looks for
 // events, it first moves these to the front.
-func (in *loadedInstance) nextMessages() (n int, note []byte) {
+func (in *loadedInstance) nextMessages(now time.Time) (n int, note []byte) {
 	if in.record.Look == "" || !in.paused() {
 		n = in.limitMessages(portion(in.messages))
 		if i := slices.IndexFunc(in.messages[:n], (*message).EndsPause); i >= 0 {
@@ -167,8 +188,10 @@ func (in *loadedInstance) nextMessages() (n int, note []byte) {
 		return n, nil
 	}
 	var found []*message
+	reach := in.reachOfLook(now)
 	rest := slices.DeleteFunc(in.messages, func(m *message) bool {
-		finds := history.Finds(in.record.Look, m.Event)
+		reach--
+		finds := reach >= 0 && history.Finds(in.record.Look, m.Event)
 		if finds {
 			found = append(found, m)
 		}

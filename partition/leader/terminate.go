@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -85,11 +86,18 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 		taken = append(taken, in.messages[i])
 		in.messages = append(in.messages[:i:i], in.messages[i+1:]...)
 	}
+	begun := taken == nil
+	if end.Status != history.Failed && ep.cfg.atLevel(history.EffectsLevel) { // a rewind brings back those of a failed run
+		taken = append(taken, in.takeLastEvents()...)
+	}
 	if err := ep.instances.restorePayloads(in, taken); err != nil {
 		return err
 	}
 	ep.parking.probeAnother(in)
-	if cause != nil {
+	// A replay must not give these events to the code. It stops at a termination, and begins no code if that comes last.
+	if cause != nil && begun {
+		taken = slices.Insert(taken, 0, cause)
+	} else if cause != nil {
 		taken = append(taken, cause)
 	}
 	ep.cfg.Executor.Forget(ep.instances.key(in))

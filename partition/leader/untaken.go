@@ -51,6 +51,30 @@ func (in *loadedInstance) leftBy(ep history.Episode) (left []*partition.InboxMes
 	return left
 }
 
+// lastEventsBytes bounds [loadedInstance.takeLastEvents].
+const lastEventsBytes = 4 << 20
+
+// takeLastEvents removes the oldest accepted events from the inbox of an instance that is ended by force. Its history gets
+// them, so that people can read their data.
+func (in *loadedInstance) takeLastEvents() (taken []*message) {
+	room := lastEventsBytes
+	in.messages = slices.DeleteFunc(in.messages, func(m *message) bool {
+		if !m.staysUntaken() {
+			return false
+		}
+		event := m.Event.Body.(*history.EventRaised)
+		room -= m.PayloadBytes() + len(event.Name) + event.Trace.Bytes() + pendingRowBytes
+		if m.HasStart() && in.record.Parent != nil { // a rewind of the parent needs the start, which no history has
+			room = -1
+		}
+		if room >= 0 {
+			taken = append(taken, m)
+		}
+		return room >= 0
+	})
+	return taken
+}
+
 // staysUntaken reports whether the message is an event that can no longer be refused.
 func (m *message) staysUntaken() bool {
 	return m.request == nil && !m.passed && m.Event.Body.Kind() == history.KindEventRaised

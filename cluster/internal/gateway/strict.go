@@ -168,10 +168,10 @@ func checkCarried(e *history.Episode, began time.Time) error {
 // checkNotes checks what an episode says about the state of the code.
 func checkNotes(e *history.Episode) error {
 	switch {
-	case e.Buffered < 0 || e.BufferedBytes < 0:
+	case e.Buffered < 0 || e.BufferedBytes < 0 || e.Unread < 0:
 		return errors.New("it counts less than no events")
-	case len(e.Untaken) > history.MaxUntaken+1 || len(e.Skipped) > history.MaxSkipped || len(e.Retries) > history.MaxCodeRetries:
-		return fmt.Errorf("it lists %d untaken events, %d skipped ones and %d retries", len(e.Untaken), len(e.Skipped), len(e.Retries))
+	case max(len(e.Untaken), len(e.OldestUnread)) > history.MaxUntaken+1 || len(e.Skipped) > history.MaxSkipped || len(e.Retries) > history.MaxCodeRetries:
+		return fmt.Errorf("it lists %d untaken events, %d skipped ones and %d retries", len(e.Untaken)+len(e.OldestUnread), len(e.Skipped), len(e.Retries))
 	}
 	const overhead = 8 // of a name
 	bytes := 0
@@ -180,7 +180,7 @@ func checkNotes(e *history.Episode) error {
 			bytes += len(name) + overhead
 		}
 	}
-	for _, list := range [][]history.Untaken{e.Untaken, e.Skipped} {
+	for _, list := range [][]history.Untaken{e.Untaken, e.OldestUnread, e.Skipped} {
 		for _, u := range list {
 			bytes += len(u.Name) + len(u.Skipped)
 		}
