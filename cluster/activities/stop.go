@@ -46,8 +46,16 @@ func (w *Runner) giveBack(result *leader.ActivityResult) {
 }
 
 // AwaitAttempts returns when no attempt runs. Each of the two kinds counts until its context is done.
+// So does a function that runs on after its attempt: queues and sagas stop waiting for it when this node has left.
 func (w *Runner) AwaitAttempts(inGo, onWorkers context.Context) {
-	w.await(inGo, func() bool { return w.running == 0 })
+	w.await(inGo, func() bool {
+		for a := range w.runningOn {
+			if !a.task.ForWorker {
+				return false
+			}
+		}
+		return w.running == 0
+	})
 	w.await(onWorkers, func() bool {
 		return w.dependOnNode(func(a *attempt) bool { return a.task.ForWorker && a.result == nil }) == 0
 	})

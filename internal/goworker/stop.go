@@ -57,7 +57,7 @@ func (w *Worker) stop(hopeless <-chan struct{}) {
 	if running, _ := w.attempts.unrecorded(); len(running) > 0 {
 		w.cfg.Log.Info("waiting for activities before the stop", "activities", len(running), "stop-grace", max(w.cfg.StopGrace, 0))
 	}
-	await(w.cfg.StopGrace, finished)
+	await(w.cfg.StopGrace, func() bool { return finished() && !w.attempts.anyRunsOn() })
 	running, _ := w.attempts.unrecorded()
 	w.attempts.abort()
 	if len(running) > 0 {
@@ -90,6 +90,19 @@ type calls = map[tether.Method]func(context.Context, []byte) ([]byte, error)
 func withFlush(all calls) calls {
 	all[workerwire.CallFlush] = func(context.Context, []byte) ([]byte, error) { return nil, nil }
 	return all
+}
+
+// anyRunsOn reports whether a function runs on after its attempt. Queues and sagas stop waiting for it when this
+// worker has left.
+func (as *attempts) anyRunsOn() bool {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	for _, a := range as.byID {
+		if a.runsOn {
+			return true
+		}
+	}
+	return false
 }
 
 // unrecorded returns the activity of each attempt that runs, and how many outcomes wait to be recorded.
