@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -16,7 +15,7 @@ import (
 var (
 	chat   = reprise.NewOrchestrator[string, none]("chat")
 	linger = reprise.NewActivity[none, none]("linger", reprise.Local())
-	said   = reprise.NewEvent[string]("said")
+	latest = reprise.NewQuery[none, time.Time]("latest") // when the execution began, or took a message
 	asked  = reprise.NewUpdate[string, receipt]("asked")
 )
 
@@ -26,7 +25,12 @@ func (p Program) reopens() bool { return p.Scene == Chat && !p.has(Down, Cancel,
 // chat gives each message to a service, and ends when it is idle and none is left. Its report has those that it took.
 func (c code) chat(o *reprise.Orchestration, name string) error {
 	program, taken, todo := c.order(name).program, report{}, []string(nil)
+	changed := o.Now()
+	latest.Handle(o, func(none) (time.Time, error) { return changed, nil })
 	take := func(path string) error {
+		if changed = o.Now(); path == "" {
+			return errors.New("the code has got an event without data")
+		}
 		c.at(Reached, path)
 		taken.of(path)
 		todo = append(todo, path)
@@ -94,10 +98,16 @@ func (o *order) tellEnding() {
 }
 
 func (o *order) playChat(ctx context.Context, e *evidence) error {
-	d, name, opts := o.startOf(Step{})
+	d, name, opts := o.startOf(sending{})
 	h, err := client.Run(ctx, o.client, d, name, opts...)
 	err = cmp.Or(err, o.sendSteps(ctx, e, func(s Step) {
-		if s.has(AtEnd) {
+		if s.has(Purged) && o.program.reopens() {
+			err := o.purge(ctx, h.ID())
+			o.tolerate("purge", err)
+			for i, earlier := range e.sent {
+				e.sent[i].purged = earlier.purged || err == nil && earlier.Do == RunAndUpdate
+			}
+		} else if s.has(AtEnd) {
 			select {
 			case <-o.ending:
 			case <-time.After(longLimit):
@@ -105,6 +115,9 @@ func (o *order) playChat(ctx context.Context, e *evidence) error {
 		} else if s.has(AfterEnd) {
 			_, err := o.client.Wait(ctx, h.ID())
 			o.tolerate("wait", err)
+		}
+		if s.has(Blank) {
+			o.tolerate("raise without data", o.client.RaiseEvent(ctx, h.ID(), said.Name(), nil))
 		}
 	}))
 	if err != nil {
@@ -124,10 +137,35 @@ func (o *order) playChat(ctx context.Context, e *evidence) error {
 // repeat sends a message with an ID again, if it was acknowledged.
 func (o *order) repeat(ctx context.Context, s sending) {
 	if again := []sending{s}; s.has(Repeated) && s.err == nil {
-		if err := o.sendBatch(ctx, again); err != nil || again[0].err != nil || again[0].reply != s.reply {
+		if s.purged {
+			s.reply, s.err = "", errReplyGone
+		}
+		if err := o.sendBatch(ctx, again); err != nil || !errors.Is(again[0].err, s.err) || again[0].reply != s.reply {
 			o.complain(repeatIsAnswered, "%s got %q, and then %q, %v", s.Path, s.reply, again[0].reply, cmp.Or(err, again[0].err))
 		}
 	}
+}
+
+// query asks a few times in a row. A new execution must answer, unless something keeps it from its first turn.
+func (o *order) query() error {
+	var before time.Time
+	for range 4 {
+		began := time.Now()
+		at, err := client.Query(o.ctx, o.client, o.currentRoot(), latest, none{})
+		switch {
+		case errors.Is(err, client.ErrNotFound) && o.program.has(Purged):
+		case errors.Is(err, client.ErrNoHandler) && o.program.has(Queued, Suspend, Cancel, Terminate):
+		case err != nil && o.program.has(CodecOutage): // a query does not wait for the codec
+		case errors.Is(err, client.ErrUnbound) && o.troublesSince(began.Add(-downtime)) != nil:
+		case err != nil:
+			o.complain(callsSucceed, "%v", err)
+		case at.Before(before):
+			o.complain(laterIsLater, "a query saw the state of %v, and the next one that of %v", before, at)
+		default:
+			before = at
+		}
+	}
+	return nil
 }
 
 func (j judge) chat() {
@@ -158,7 +196,14 @@ func (j judge) chat() {
 			}
 		}
 	}
-	shown := len(slices.DeleteFunc(slices.Clone(end.Untaken), func(u history.Untaken) bool { return u.Update }))
+	shown := 0
+	for _, u := range end.Untaken {
+		if !u.Update && u.Bytes > 0 {
+			shown++
+		} else if !u.Update && u.Skipped == "" && end.Status == history.Completed {
+			j.complain(blankIsSkipped, "%s has completed, and not looked at %+v", end.ID, u)
+		}
+	}
 	if shown < len(missing) || shown > len(missing)+len(unsure) || missing != nil && end.Status == history.Completed {
 		j.complain(messageCountsOnce, "%s is %v with %d untaken events; it has not received %v, nor the unanswered %v", end.ID, end.Status, shown, missing, unsure)
 	}

@@ -45,6 +45,26 @@ func (c code) debit(ctx context.Context, s Step, q *request, lost bool) (receipt
 	return r, nil
 }
 
+// relay runs one relay after the other. One that has died commits nothing, so its claims stay.
+func (r *trial) relay() {
+	for r.ctx.Err() == nil {
+		alive, die := context.WithCancel(r.ctx)
+		r.spawn(func() {
+			r.box.Relay(context.WithValue(alive, commitKey{}, func(tx driver.Tx) error {
+				if alive.Err() != nil {
+					return errors.Join(errDead, tx.Rollback())
+				}
+				return tx.Commit()
+			}))
+		})
+		select {
+		case <-r.relayDies:
+		case <-r.ctx.Done():
+		}
+		die()
+	}
+}
+
 // commitKey is the key of a context's value that replaces the commit of a transaction.
 type commitKey struct{}
 

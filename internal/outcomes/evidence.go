@@ -115,6 +115,7 @@ func (e *evidence) life() int { return len(e.repairs) }
 // gather brings the evidence up to date, and reports whether it could.
 func (o *order) gather(e *evidence) bool {
 	o.mu.Lock()
+	purged := maps.Clone(o.purged)
 	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
@@ -125,6 +126,9 @@ func (o *order) gather(e *evidence) bool {
 	e.runs = map[reprise.InstanceID]run{}
 	for _, id := range ids {
 		r, err := o.readRun(id)
+		if last, ok := purged[id]; ok && errors.Is(err, client.ErrNotFound) {
+			r, err = last, nil
+		}
 		if errors.Is(err, client.ErrNotFound) && id != e.root { // a fork or a start that was refused
 			continue
 		}

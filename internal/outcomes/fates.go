@@ -1,6 +1,8 @@
 package outcomes
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"regexp"
 	"slices"
@@ -52,6 +54,9 @@ func (o *order) due(m Moment, path string) []Fate {
 	}
 	o.come[name] = true
 	o.met = append(append(o.met, s.Do), s.With...)
+	if m == Passed && s.has(Queried) {
+		o.beside("query", o.query)
+	}
 	return slices.DeleteFunc(slices.Clone(s.Fates), func(f Fate) bool { return f.At != m })
 }
 
@@ -60,11 +65,7 @@ func (o *order) strike(f Fate, path string, p *process) {
 	root := o.instanceOf(path)
 	ask := func(request func() error) {
 		o.meet(f.Do)
-		o.spawn(func() {
-			o.asking.Add(1)
-			defer o.asking.Add(-1)
-			o.tolerate(string(f.Do), request())
-		})
+		o.beside(string(f.Do), request)
 	}
 	switch f.Do {
 	case Cancel:
@@ -87,6 +88,31 @@ func (o *order) strike(f Fate, path string, p *process) {
 	default:
 		o.strikeHosts(f, p)
 	}
+}
+
+// beside makes a request in the background. The judge waits for it.
+func (o *order) beside(what string, request func() error) {
+	o.spawn(func() {
+		o.asking.Add(1)
+		defer o.asking.Add(-1)
+		o.tolerate(what, request())
+	})
+}
+
+// purge deletes an instance as soon as it has ended, and keeps its status for the judge.
+func (o *order) purge(ctx context.Context, id reprise.InstanceID) error {
+	if _, err := o.client.Wait(ctx, id); err != nil {
+		return err
+	}
+	last, err := o.readRun(id)
+	if err != nil || !last.Status.Ended() {
+		return cmp.Or(err, client.ErrRefused)
+	}
+	o.mu.Lock()
+	o.purged[id] = last
+	o.mu.Unlock()
+	_, err = o.client.Purge(ctx, id)
+	return err
 }
 
 func (o *order) strikeHosts(f Fate, p *process) {

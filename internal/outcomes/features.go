@@ -73,7 +73,7 @@ const (
 // Scenes: programs whose code is fixed, and whose steps are mostly what callers do.
 const (
 	Chat  Feature = "Chat"  // messages to a run that ends when it is idle
-	Line  Feature = "Line"  // starts with one key of a queue that has one place
+	Line  Feature = "Line"  // starts with one key of a queue
 	Rates Feature = "Rates" // releases that lower the rates of a limiter
 	Feed  Feature = "Feed"  // activities that write one stream
 )
@@ -99,6 +99,10 @@ const (
 	Aside    Feature = "Aside"    // the run waits in WithoutPlace
 	Deadline Feature = "Deadline" // the code waits with WithTimeout
 	Resumes  Feature = "Resumes"  // the activity keeps its items at heartbeats
+	Timed    Feature = "Timed"    // it has a start time
+	Blank    Feature = "Blank"    // an event without data comes before it
+	Queried  Feature = "Queried"  // queries begin in the turn that ends or continues the chat after it
+	Purged   Feature = "Purged"   // its run is purged at the end; in a chat, the run before it
 )
 
 // Options of whole scenes. A scene can also have a sender for all steps, and a chat can be Queued, or Continue.
@@ -110,6 +114,8 @@ const (
 	CancelAside    Feature = "CancelAside" // CancelOldest, also for runs that are Aside
 	Belated        Feature = "Belated"     // the repairs come when all runs have ended
 	RefuseWhenFull Feature = "RefuseWhenFull"
+	TwoPlaces      Feature = "TwoPlaces"
+	RelayDies      Feature = "RelayDies" // while it delivers the first rows
 )
 
 // Fates, which strike at a [Moment] of a step.
@@ -214,15 +220,17 @@ var catalog = []struct {
 	{role: inScene, percent: 100, all: features{Start, Write, Raise}},
 	{role: inScene, percent: 75, all: features{RunAndRaise, RunAndUpdate, AtEnd, AfterEnd, Deadline, Resumes, Lingers, Tidies, Belated, CancelOldest}},
 	{role: inScene, percent: 50, all: features{ByParent, ByEntity, ByOutbox, Repeated, TakenID, Aside, Polls, CancelAside, RefuseWhenFull}},
+	{role: inScene, percent: 50, all: features{Timed, Blank, Queried, Purged, TwoPlaces}},
+	{role: inScene, percent: 25, all: features{RelayDies}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
 // Earlier options are chosen more often.
 var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
-	Chat: {features{RunAndRaise, Raise, RunAndUpdate, Signal}, features{AtEnd, Repeated, AfterEnd, ByParent, ByEntity, ByOutbox, Slow, Down},
-		features{Lingers, Tidies, Continue, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
-	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, AfterEnd, Aside, Down, TakenID, ByParent, ByEntity, ByOutbox},
-		features{CancelOldest, RefuseWhenFull, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
+	Chat: {features{RunAndRaise, Raise, RunAndUpdate, Signal}, features{AtEnd, Repeated, Queried, Blank, AfterEnd, Purged, ByParent, ByEntity, ByOutbox, Slow, Down},
+		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
+	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
+		features{CancelOldest, RefuseWhenFull, TwoPlaces, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
 	Rates: {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
 	Feed:  {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

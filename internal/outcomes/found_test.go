@@ -8,7 +8,6 @@ import (
 // TestFound runs programs that hunts have found. Each has a wrong effect on release 0.4; those of "keys" and "queues" only in some runs.
 func TestFound(t *testing.T) {
 	charge := func(with ...Feature) Step { return Step{Do: Charge, With: with} }
-	step := func(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }
 	starts := slices.Repeat([]Step{step(Start)}, 6)
 	struck := func(s Step, by Feature, at Moment) Step {
 		s.Fates = []Fate{{Do: by, At: at}}
@@ -65,3 +64,24 @@ func TestFound(t *testing.T) {
 		t.Run(name, func(t *testing.T) { check(t, Case{Programs: programs}) })
 	}
 }
+
+// A program can outlive its node or worker. Its canceled function would then run beside the next run of the queue.
+func TestStopWaitsForCanceledFunctions(t *testing.T) {
+	first := Step{Do: Start, With: features{Stubborn}, Fates: []Fate{{Do: Stop, At: Began}}}
+	for _, with := range []features{nil, {Workers}} {
+		check(t, Case{With: with, Programs: []Program{{Scene: Line, With: features{CancelOldest}, Steps: []Step{first, step(Start)}}}})
+	}
+}
+
+// TestRareScenes runs combinations that the fixed seeds seldom have.
+func TestRareScenes(t *testing.T) {
+	check(t, Case{Programs: []Program{
+		{Number: 0, Scene: Chat, With: features{Continue}, Steps: []Step{step(Raise, Queried), step(RunAndRaise, Blank, Queried)}},
+		{Number: 1, Scene: Chat, Steps: []Step{step(RunAndUpdate, Repeated), step(RunAndRaise, Repeated), step(RunAndRaise, Purged)}},
+		{Number: 2, Scene: Line, Steps: []Step{step(Start, Timed), step(Start, Timed), step(Start), step(Start)}},
+		{Number: 3, Scene: Line, With: features{CancelOldest, TwoPlaces}, Steps: slices.Repeat([]Step{step(Start, Stubborn, Purged)}, 4)},
+		{Number: 4, Scene: Line, With: features{ByOutbox, RelayDies}, Steps: []Step{step(Start, Purged), step(Start)}},
+	}})
+}
+
+func step(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }

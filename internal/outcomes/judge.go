@@ -37,6 +37,7 @@ const (
 const (
 	messageCountsOnce Rule = "an acknowledged message is received once, or shown as untaken"
 	repeatIsAnswered  Rule = "a repeated message gets the first answer"
+	blankIsSkipped    Rule = "an event without data is skipped"
 	laterIsLater      Rule = "what was sent later counts as later"
 	newestWins        Rule = "only a newer run displaces a run"
 	placeIsExclusive  Rule = "a place has one run, until its activities have ended"
@@ -47,6 +48,7 @@ const (
 const (
 	errorIsAskedFor Rule = "each error comes from a service, an operator or a limit of the code"
 	runsEnd         Rule = "each run ends"
+	stopWaits       Rule = "a planned stop waits for the functions of activities"
 	callsSucceed    Rule = "a patient caller gets an answer"
 )
 

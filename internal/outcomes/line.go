@@ -3,6 +3,7 @@ package outcomes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,15 +16,23 @@ var contender = reprise.NewOrchestrator[string, none]("contender")
 
 // lineOf returns the queue of a scene. Its key is the name of the program.
 func lineOf(p Program) reprise.Queue {
+	n, limit := fmt.Sprint(p.places()), reprise.PerKey(p.places())
 	switch {
 	case p.has(CancelAside):
-		return reprise.NewQueue("only", reprise.PerKey(1), cancelAside())
+		return reprise.NewQueue("only"+n, limit, cancelAside())
 	case p.has(CancelOldest):
-		return reprise.NewQueue("newest", reprise.PerKey(1), reprise.CancelOldest())
+		return reprise.NewQueue("newest"+n, limit, reprise.CancelOldest())
 	case p.has(RefuseWhenFull):
-		return reprise.NewQueue("first", reprise.PerKey(1), reprise.RefuseWhenFull())
+		return reprise.NewQueue("first"+n, limit, reprise.RefuseWhenFull())
 	}
-	return reprise.NewQueue("line", reprise.PerKey(1))
+	return reprise.NewQueue("line"+n, limit)
+}
+
+func (p Program) places() int {
+	if p.has(TwoPlaces) {
+		return 2
+	}
+	return 1
 }
 
 // contend calls a service when it begins, and again before it ends.
@@ -77,7 +86,18 @@ func (o *order) playLine(ctx context.Context, e *evidence) error {
 	return err
 }
 
+// purgeLater purges the run of a step when it has ended. It spares a child with retries, which would lose its age.
+func (o *order) purgeLater(ctx context.Context, s Step) {
+	if o.program.Scene == Line && s.has(Purged) && !(s.has(Retry) && o.senderOf(s) == ByParent) {
+		o.beside("purge "+s.Path, func() error {
+			pause(ctx, lag/4) // the start arrives
+			return o.purge(ctx, o.instanceOf(s.Path))
+		})
+	}
+}
+
 func (j judge) line() {
+	places := j.program.places()
 	cancels := j.program.has(CancelOldest, CancelAside)
 	refuses := !cancels && j.program.has(RefuseWhenFull)
 	j.sceneEnds(func(r run) bool {
@@ -86,33 +106,41 @@ func (j judge) line() {
 	})
 	for _, s := range j.sent {
 		r, exists := j.runs[reprise.InstanceID(s.Path)]
-		newer, rival := false, false
-		for _, t := range j.sent {
-			if t.index != s.index && t.err == nil {
-				newer = newer || !t.before(s)
-				rival = rival || !s.before(t) && !(s.has(AfterEnd) && t.index < s.index && t.answered())
-			}
-			if s.before(t) {
-				j.inOrder(s, t)
-			}
-		}
+		newer := count(j.sent, func(t sending) bool { return t.index != s.index && t.err == nil && !t.before(s) })
+		rivals := count(j.sent, func(t sending) bool {
+			return t.index != s.index && t.err == nil && !s.before(t) && !(s.has(AfterEnd) && t.index < s.index && t.answered())
+		})
+		passed := count(j.sent, func(t sending) bool { return t.before(s) && j.outlasts(t, s) })
+		effects := count(j.effects, func(f effect) bool { return f.instance == r.ID })
 		repaired := j.life() > 0 && (s.index == 0 || !s.answered() && refuses)
 		switch {
 		case exists && s.err != nil, s.has(TakenID) && s.err == nil, !exists && s.err == nil && s.answered():
 			j.complain(callersAreTold, "the start of %s had the error %v; it exists: %t", s.Path, s.err, exists)
-		case !exists && !s.has(TakenID) && (!refuses || !rival && !repaired):
+		case !exists && !s.has(TakenID) && (!refuses || rivals < places && !repaired):
 			j.complain(callsSucceed, "%s has not started, with nothing in its way: %v", s.Path, s.err)
-		case r.Status == history.Canceled && !newer && !repaired && !s.forced():
-			j.complain(newestWins, "%s is canceled, and no start is newer", s.Path)
+		case r.Status == history.Canceled && newer < places && !repaired && !s.forced():
+			j.complain(newestWins, "%s is canceled, and %d starts are newer", s.Path, newer)
+		case passed >= places:
+			j.complain(laterIsLater, "%d older runs made requests after %s had begun", passed, s.Path)
+		case effects > 2 && !repaired && !(s.by == ByParent && s.has(Retry)):
+			j.complain(callActsOnce, "the two calls of %s had %d effects", s.Path, effects)
 		}
 	}
 	for i, b := range j.requests {
+		running := map[reprise.InstanceID]bool{b.instance: true}
 		for _, a := range j.requests[:i] {
-			if a.instance != b.instance && a.to.After(b.from) && !j.crashed(a.from, a.to) && !errors.Is(a.err, errDead) { // nobody can wait for an attempt that is lost
-				j.complain(placeIsExclusive, "%s began an activity while one of %s ran", b.instance, a.instance)
+			if a.to.After(b.from) && !j.crashed(a.from, a.to) { // nobody can wait for an attempt that is lost
+				running[a.instance] = true
 			}
 		}
+		if len(running) > places {
+			j.complain(placeIsExclusive, "when %s began an activity, these ran: %v", b.instance, running)
+		}
 	}
+}
+
+func count[T any](all []T, match func(T) bool) int {
+	return len(all) - len(slices.DeleteFunc(slices.Clone(all), match))
 }
 
 // forced reports whether an operator may have ended the run of a step.
@@ -120,11 +148,11 @@ func (s Step) forced() bool {
 	return slices.ContainsFunc(s.Fates, func(f Fate) bool { return f.Do == Cancel || f.Do == Terminate })
 }
 
-// inOrder checks that an older run does nothing after a newer one has begun.
-func (j judge) inOrder(older, newer sending) {
+// outlasts reports whether an older run has used its place after a newer one has begun.
+func (j judge) outlasts(older, newer sending) bool {
 	began := slices.IndexFunc(j.requests, func(q request) bool { return q.Path == newer.Path })
 	if began < 0 {
-		return
+		return false
 	}
 	for _, q := range j.requests[began:] {
 		switch {
@@ -133,7 +161,8 @@ func (j judge) inOrder(older, newer sending) {
 		case older.by == ByParent && older.has(Retry) && (older.forced() || j.program.has(RefuseWhenFull)) && !j.program.has(CancelOldest, CancelAside): // its parent does
 		case older.has(Aside) && q.After != "" && !j.program.has(CancelAside):
 		default:
-			j.complain(laterIsLater, "%s made a request after %s had begun", q.instance, newer.Path)
+			return true
 		}
 	}
+	return false
 }

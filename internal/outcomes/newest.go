@@ -46,6 +46,8 @@ var (
 	runAndRaise        = client.RunAndRaise[string, none, string]
 	runAndUpdate       = client.RunAndUpdate[string, none, string, receipt]
 	prepareRunAndRaise = client.PrepareRunAndRaise[string, none, string]
+	errReplyGone       = client.ErrReplyGone
+	said               = reprise.NewEvent[string]("said").RequireData().SkipInvalid()
 	cancelAside        = reprise.CancelWithoutPlace
 )
 

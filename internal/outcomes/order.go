@@ -20,20 +20,22 @@ const holdTime = 8 * time.Second
 // order is one run of a program, with its callers and its operator. It is safe for concurrent use.
 type order struct {
 	*trial
-	name    string
-	program Program
-	steps   tree
-	ledger  ledger
-	asking  atomic.Int32  // requests of fates that are under way
-	ending  chan struct{} // tells a waiting caller that a chat is in its last turn
-	rate    atomic.Int64  // that the present code declares
+	name      string
+	program   Program
+	steps     tree
+	ledger    ledger
+	asking    atomic.Int32  // requests of fates that are under way
+	ending    chan struct{} // tells a waiting caller that a chat is in its last turn
+	relayDied atomic.Bool
+	rate      atomic.Int64 // that the present code declares
 
 	mu       sync.Mutex // guards the fields below
 	root     reprise.InstanceID
 	come     map[string]bool // moments
 	met      []Feature
 	keys     keyService
-	replies  map[string][]receipt // to the updates of the present life, by path
+	replies  map[string][]receipt       // to the updates of the present life, by path
+	purged   map[reprise.InstanceID]run // the last status of each
 	notes    []note
 	problems []Problem
 }
@@ -54,7 +56,7 @@ func (t tree) around(path string, some ...Feature) bool {
 func newOrder(r *trial, p Program) *order {
 	o := &order{trial: r, name: fmt.Sprint("p", p.Number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
-	o.ending = make(chan struct{})
+	o.ending, o.purged = make(chan struct{}), map[reprise.InstanceID]run{}
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
 		o.steps[s.Path] = s
@@ -238,7 +240,7 @@ func (o *order) meet(f Feature) {
 // tolerate notes the answer to a request that the cluster may refuse. Any other error is a problem.
 func (o *order) tolerate(request string, err error) {
 	o.note("%s: error %v", request, err)
-	if err != nil && o.ctx.Err() == nil && !errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrNotFound) {
+	if err != nil && o.ctx.Err() == nil && !errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, errReplyGone) {
 		o.complain(callsSucceed, "%s: %v", request, err)
 	}
 }

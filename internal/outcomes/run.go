@@ -34,12 +34,13 @@ type Result struct {
 // trial is one run of a case. It is safe for concurrent use.
 type trial struct {
 	*world
-	client *client.Client
-	codec  reprise.Codec
-	db     *sql.DB
-	box    *outbox.Outbox
-	orders map[string]*order // by name; it does not change
-	blows  blows
+	client    *client.Client
+	codec     reprise.Codec
+	db        *sql.DB
+	box       *outbox.Outbox
+	relayDies chan struct{}
+	orders    map[string]*order // by name; it does not change
+	blows     blows
 }
 
 // Run runs a case in a synctest bubble of its own. Nodes and workers write to log.
@@ -113,7 +114,8 @@ func (r *trial) prepare(c Case) {
 		must(r.box.CreateTables(r.ctx))
 	}
 	if c.has(ByOutbox) {
-		r.spawn(func() { r.box.Relay(r.ctx) })
+		r.relayDies = make(chan struct{}, 1)
+		r.spawn(r.relay)
 	}
 }
 

@@ -34,6 +34,9 @@ type sending struct {
 	by    Feature // empty for a client
 	reply receipt
 	err   error
+	// It counts from some moment between these two. A start time is the first one.
+	from, to time.Time
+	purged   bool // its reply is deleted
 }
 
 // answered reports whether the sender hears what has become of the step.
@@ -41,6 +44,9 @@ func (s sending) answered() bool { return s.by != ByParent && s.by != ByEntity }
 
 // before reports whether the cluster must count s as the earlier one.
 func (s sending) before(t sending) bool {
+	if s.has(Timed) || t.has(Timed) {
+		return s.answered() && s.to.Before(t.from)
+	}
 	return s.index < t.index && (s.answered() || s.batch == t.batch || s.by == ByEntity && t.by == ByEntity)
 }
 
@@ -119,7 +125,7 @@ func (o *order) repairFirst(ctx context.Context, e *evidence) {
 
 func (o *order) senderOf(s Step) Feature {
 	for _, f := range slices.Concat(s.With, o.program.With) {
-		if !s.has(RunAndUpdate, TakenID) && (f == ByOutbox || !s.has(Repeated, Signal) && (f == ByParent || f == ByEntity && s.Do != RunAndRaise)) {
+		if !s.has(RunAndUpdate, TakenID) && (f == ByOutbox || !s.has(Repeated, Signal, Timed) && (f == ByParent || f == ByEntity && s.Do != RunAndRaise)) {
 			return f
 		}
 	}
@@ -137,13 +143,23 @@ func (o *order) sendSteps(ctx context.Context, e *evidence, wait func(Step)) err
 			if i > 0 && (by == "" || by != o.senderOf(s) || s.has(AtEnd, AfterEnd) || by == ByOutbox && o.program.Scene == Chat) {
 				break
 			}
-			e.sent = append(e.sent, sending{Step: s, index: first + i, batch: first, by: by})
+			from := time.Now()
+			if s.has(Timed) {
+				from = from.Add(lag / 8 << ((o.program.Number + 3*len(e.sent)) % 5))
+			}
+			e.sent = append(e.sent, sending{Step: s, index: first + i, batch: first, by: by, from: from, to: from})
+			if by != "" {
+				o.purgeLater(ctx, s)
+			}
 			if p := o.processOf(o.nodes[(o.program.Number+first)%nodeCount]); p != nil {
 				code{o.trial, p}.at(Sent, s.Path)
 			}
 		}
 		if err := o.sendBatch(ctx, e.sent[first:]); err != nil {
 			return err
+		}
+		if by == "" { // not earlier: after a purge, a client's retry is a new start
+			o.purgeLater(ctx, steps[first])
 		}
 		o.repeat(ctx, e.sent[first])
 	}
@@ -166,22 +182,29 @@ func (o *order) sendBatch(ctx context.Context, batch []sending) (err error) {
 	case ByOutbox:
 		err = o.sendRows(ctx, batch)
 	default:
-		first.reply, first.err = o.call(ctx, first.Step)
+		first.reply, first.err = o.call(ctx, *first)
 	}
-	for _, s := range batch {
+	for i, s := range batch {
+		if now := time.Now(); now.After(s.to) {
+			batch[i].to = now
+		}
 		o.tolerate(fmt.Sprint("sent ", s.Path, " ", s.by, s.reply), s.err)
 	}
 	return err
 }
 
 // startOf returns what a step starts. The input of a run is its ID.
-func (o *order) startOf(s Step) (reprise.Orchestrator[string, none], string, []client.StartOption) {
+func (o *order) startOf(s sending) (reprise.Orchestrator[string, none], string, []client.StartOption) {
 	if o.program.Scene == Line {
 		id := reprise.InstanceID(s.Path)
 		if s.has(TakenID) {
 			id = reprise.InstanceID(o.name)
 		}
-		return contender, s.Path, []client.StartOption{client.WithID(id), client.InQueue(lineOf(o.program), o.name)}
+		opts := []client.StartOption{client.WithID(id), client.InQueue(lineOf(o.program), o.name)}
+		if s.has(Timed) {
+			opts = append(opts, client.WithStartAt(s.from))
+		}
+		return contender, s.Path, opts
 	}
 	opts := []client.StartOption{client.WithID(reprise.InstanceID(o.name)), client.ReplaceExisting(history.Completed)}
 	if o.program.has(Queued) {
@@ -191,8 +214,8 @@ func (o *order) startOf(s Step) (reprise.Orchestrator[string, none], string, []c
 }
 
 // call sends a step as a client.
-func (o *order) call(ctx context.Context, s Step) (reply receipt, err error) {
-	c := clientFor(o.client, s)
+func (o *order) call(ctx context.Context, s sending) (reply receipt, err error) {
+	c := clientFor(o.client, s.Step)
 	switch d, in, opts := o.startOf(s); s.Do {
 	case Start:
 		_, err = client.Run(ctx, c, d, in, opts...)
@@ -209,8 +232,8 @@ func (o *order) call(ctx context.Context, s Step) (reply receipt, err error) {
 }
 
 // commitRow writes a step to the outbox, in a transaction of its own.
-func (o *order) commitRow(ctx context.Context, s Step) (err error) {
-	c, row := clientFor(o.client, s), client.Prepared{}
+func (o *order) commitRow(ctx context.Context, s sending) (err error) {
+	c, row := clientFor(o.client, s.Step), client.Prepared{}
 	switch d, in, opts := o.startOf(s); s.Do {
 	case Start:
 		row, err = client.PrepareRun(ctx, c, d, in, opts...)
@@ -235,11 +258,15 @@ func (o *order) commitRow(ctx context.Context, s Step) (err error) {
 func (o *order) sendRows(ctx context.Context, batch []sending) error {
 	const all = 1000
 	for _, s := range batch {
-		if err := o.commitRow(ctx, s.Step); err != nil {
+		if err := o.commitRow(ctx, s); err != nil {
 			return err
 		}
 	}
 	o.box.Wake()
+	if o.program.has(RelayDies) && !o.relayDied.Swap(true) && pause(ctx, time.Duration(1+o.program.Number%7)*time.Millisecond) {
+		o.note("the relay dies")
+		o.relayDies <- struct{}{}
+	}
 	indexOf := func(r outbox.Row) int {
 		return slices.IndexFunc(batch, func(s sending) bool {
 			return r.Instance == o.instanceOf(s.Path) || r.Instance == accountOf(s.Path).ID()
@@ -266,7 +293,7 @@ func (c code) forward(from reprise.Sender, paths []string) (children []reprise.F
 	o := c.order(paths[0])
 	for _, path := range paths {
 		s := o.steps[path]
-		d, in, _ := o.startOf(s)
+		d, in, _ := o.startOf(sending{Step: s})
 		opts := []reprise.ChildOption{reprise.ChildID(reprise.InstanceID(in))}
 		if o.program.has(Line, Queued) {
 			opts = append(opts, reprise.InQueue(lineOf(o.program), o.name))
@@ -296,8 +323,14 @@ func (r report) show(o *reprise.Orchestration) error {
 	return cmp.Or(err, o.SetCustomStatus(reprise.Raw(text)))
 }
 
-// sceneEnds checks that each run has completed, unless a service or an operator was against it.
+// sceneEnds checks that each run has completed, unless a service or an operator was against it, and that only
+// crashes have cut activities off.
 func (j judge) sceneEnds(also func(run) bool) {
+	for _, q := range j.requests {
+		if errors.Is(q.err, errDead) && !j.crashed(q.from, q.to) {
+			j.complain(stopWaits, "%s has stopped during a request of %s", q.host, q.instance)
+		}
+	}
 	for _, r := range j.runs {
 		err := reprise.ErrorOf(reprise.JSON, r.Failure)
 		if r.Status != history.Completed && !errors.Is(err, errRefused) && (also == nil || !also(r)) &&
