@@ -117,6 +117,9 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		child := options.created(d.name, input)
 		compareInput[In](o, child)
+		if a.count > 1 && a.queueAge == 0 && (child.Queue != nil || history.QueueOfTags(child.Tags) != nil) {
+			a.queueAge = history.QueueAge(a.about.First.UnixNano()) // the queue has refused it, or gave no ages yet
+		}
 		p := o.h.StartChildAsOf(a.queueAge, child, settled)
 		f.trail.began(history.AwaitedStep{TaskID: p.ID(), Name: d.name, Child: child.Instance})
 		return p

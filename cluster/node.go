@@ -363,6 +363,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Partition: partition, Log: log, Executor: n.executor, Entities: entityExecutor{n}, Dispatcher: n.warden, Warden: n.warden, Programs: n.programs,
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode, LateSurvey: n.dispatcher.LateSurvey,
 		FindFunctions: n.dispatcher.FindFunctions,
+		TurnRunsOn:    n.dispatcher.TurnRunsOn,
 		PartitionOf:   n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, Spans: n.spanTaker(),
 		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,

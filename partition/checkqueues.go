@@ -98,7 +98,7 @@ func (c *checker) checkTurnOf(q *storedQueue, k *queueKeyRow) error {
 
 // checkRunsOf verifies that the lines of a key and its tickets agree.
 func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
-	var evicted, ending, unconfirmed int64
+	var evicted, ending, unconfirmed, referred int64
 	for i, line := range k.lines {
 		stands, count := queueStanding(i), int64(0)
 		for number := line.first; ; number++ {
@@ -122,6 +122,9 @@ func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 			} else if t.unconfirmed {
 				unconfirmed++
 			}
+			if t.referred() && count == 1 {
+				referred++
+			}
 			if c.queueGraces -= t.graces; t.graces > 0 {
 				ending++
 			}
@@ -130,7 +133,7 @@ func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 			c.bad("key %q of queue %s has %d runs %s, and counts %d", k.name, q.addr, count, stands, line.count)
 		}
 	}
-	if ending != k.ending || unconfirmed != k.unconfirmed || (k.echoes > 0) != (k.undecided() > 0) {
+	if ending != k.ending || unconfirmed != k.unconfirmed || k.echoes+referred == 0 && k.undecided() > 0 {
 		c.bad("key %q of queue %s has %d ending and %d unconfirmed runs, its row says %s", k.name, q.addr, ending, unconfirmed, k.describe())
 	}
 	if evicted != k.evicted || k.runs()+k.undecided() == 0 && k.set == (history.QueueSettings{}) {

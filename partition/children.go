@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -127,7 +128,8 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		start, note.Undone = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone
 	}
 	m := a.messageTo(r, child.Instance, child.Execution, start)
-	if m.resumed = fx.resumed; note.InSaga || note.Undone != "" || age != 0 {
+	m.again = fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID })
+	if note.InSaga || note.Undone != "" || age != 0 {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)

@@ -23,7 +23,7 @@ type OutboxMessage struct {
 	Cut   uint64
 	Event history.Event
 
-	resumed bool // not stored: the start was decided before a rewind or a fork
+	again bool // not stored: the start is a retry, or was decided before a rewind or a fork
 }
 
 // messageTo returns a message from an instance's present execution.

@@ -152,7 +152,8 @@ func AskInstead(a Address, r *Record, now time.Time) []OutboxMessage {
 }
 
 // AskAhead returns the ask with which an instance puts a run in line that it starts or rewinds with m, and notes that in m. So its
-// starts keep their order. It returns nil if m is no such start, or if the run must ask by itself. It needs
+// starts keep their order. For a later start time, it is a booking.
+// It returns nil if m is no such start, or if the run must ask by itself. It needs
 // [history.EffectsLevel].
 func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	started, ok := m.Event.Body.(*history.ExecutionStarted)
@@ -160,8 +161,17 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	if rewinds {
 		started, ok = rewind.Start, rewind.Start != nil
 	}
-	if !ok || started.Queue == nil || started.ScheduledStart.After(now) || WhyNotQueued(Address{ID: m.To}, NewRecord(started, now)) != nil {
+	if !ok || started.Queue == nil || WhyNotQueued(Address{ID: m.To}, NewRecord(started, now)) != nil {
 		return nil, nil
+	}
+	if started.ScheduledStart.After(now) {
+		age := StartAge(started.ScheduledStart)
+		if age == 0 {
+			return nil, nil
+		}
+		return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
+			Op: history.QueueBook, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To, Tentative: true, Age: age,
+		}, now)), nil
 	}
 	note, err := m.Event.Note()
 	if err != nil {
@@ -169,7 +179,7 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	}
 	note.Asked = true
 	m.Event.Extra = note.Extra()
-	again := rewinds || m.resumed || note.QueueAge != 0
+	again := rewinds || m.again || note.QueueAge != 0
 	return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
 		Op: history.QueueAsk, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To,
 		MayRefuse: !rewinds, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,

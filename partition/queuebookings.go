@@ -11,8 +11,11 @@ import (
 // A run with a start time asks for its place at that time, but its partition may be late. So it books when it is
 // created. Before the owner puts a run in line, it puts those there that have booked an earlier time. Such a run ignores
 // a grant or a refusal: its own ask finds the ticket, and gets the answer again.
+//
+// That booking can be late, too. So the starter makes a tentative one first, as it would ask for a run without a start
+// time. The run's partition always releases that, behind the run's own booking, which has a higher ticket number.
 
-// bookingsPerAsk bounds the bookings that one ask puts in line. The others overtake it later.
+// bookingsPerAsk bounds the bookings that one message puts in line. If more are due, the ask becomes a booking behind them.
 const bookingsPerAsk = 16
 
 // BookPlace returns the booking of a new instance with a start time, if it needs one. The caller writes the record. It
@@ -28,47 +31,97 @@ func BookPlace(a Address, r *Record, now time.Time) []OutboxMessage {
 }
 
 // scheduledAge returns the start time as an age, or 0 if there is none that fits.
-func (r *Record) scheduledAge() history.QueueAge {
-	if n := r.ScheduledStart.UnixNano(); n > 0 && time.Unix(0, n).Equal(r.ScheduledStart) {
+func (r *Record) scheduledAge() history.QueueAge { return StartAge(r.ScheduledStart) }
+
+// StartAge returns the age for which a run with a start time books, or 0 if it does not.
+func StartAge(start time.Time) history.QueueAge {
+	if n := start.UnixNano(); n > 0 && time.Unix(0, n).Equal(start) {
 		return history.QueueAge(n)
 	}
 	return 0
 }
 
-type bookingRow struct{ number uint64 } // of the ticket
+// bookingRow has the fields of the later [ticketRow].
+type bookingRow struct {
+	number   uint64
+	via      history.InstanceID
+	mustWait bool
+}
 
-func (*bookingRow) fieldCount() int        { return 1 }
-func (b *bookingRow) fields(c *pack.Codec) { pack.Number(c, &b.number) }
+func (b *bookingRow) fieldCount() int { return pack.Count(1, b.via != "", b.mustWait) }
+
+func (b *bookingRow) fields(c *pack.Codec) {
+	pack.Number(c, &b.number)
+	pack.Text(c, &b.via)
+	c.Bool(&b.mustWait)
+}
 
 func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []byte {
 	row := appendText(k.owner.key(TableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
 	return append(appendText(binary.BigEndian.AppendUint64(row, uint64(at)), t.instance), t.run...)
 }
 
-func (o *queueOwner) book(k *queueKeyRow, t *ticketRow, at history.QueueAge) {
-	o.store.Set(o.bookingKey(k.name, at, t.ticketName), encodeQueueRecord(&bookingRow{t.number}))
-	o.booked++
-	k.bookedFrom = min(k.bookedFrom, at)
+// takeBooking records a [history.QueueBook]. known is the run's ticket, if it is in line already.
+func (o *queueOwner) takeBooking(k *queueKeyRow, t, known *ticketRow, m *history.QueueMessage) error {
+	if m.Tentative {
+		answer := o.tell(k.name, t, history.QueueAccept)
+		answer.Ordered, answer.Tentative, answer.Age = true, true, m.Age
+	}
+	if known == nil {
+		return o.book(k, t, m.Age)
+	}
+	if known.number < t.number {
+		known.number, known.via = t.number, ""
+		o.writeTicket(k, known)
+	}
+	return nil
 }
 
-// unbook deletes a booking, and reports whether there was one.
+// book writes a booking, unless unbook has left a newer one.
+func (o *queueOwner) book(k *queueKeyRow, t *ticketRow, at history.QueueAge) error {
+	key := o.bookingKey(k.name, at, t.ticketName)
+	if newer, err := o.reader.Get(key); newer != nil || err != nil {
+		return err
+	}
+	o.store.Set(key, encodeQueueRecord(&bookingRow{t.number, t.via, t.mustWait}))
+	o.booked++
+	k.bookedFrom = min(k.bookedFrom, at)
+	return nil
+}
+
+// unbook deletes a booking that is not newer than the ticket, and reports whether there was one.
 func (o *queueOwner) unbook(k *queueKeyRow, t *ticketRow, at history.QueueAge) (bool, error) {
 	if o.booked == 0 || at == 0 {
 		return false, nil
 	}
 	key := o.bookingKey(k.name, at, t.ticketName)
-	value, err := o.reader.Get(key)
-	if value != nil {
-		o.store.Delete(key)
-		o.booked--
+	var b bookingRow
+	if found, err := readQueueRecord(o.reader, key, &b); !found || err != nil || b.number > t.number {
+		return false, err
 	}
-	return value != nil, err
+	o.store.Delete(key)
+	o.booked--
+	return true, nil
 }
 
-// callBooked asks for the runs of a key whose start times are before an age.
-func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) error {
+// callLater makes the owner go on with callRest, by an echo to itself.
+func (o *queueOwner) callLater(k *queueKeyRow, before history.QueueAge) {
+	m := o.tell(k.name, &ticketRow{ticketName: ticketName{instance: o.owner.ID}, age: before}, history.QueueEcho)
+	m.Again = true
+}
+
+func (o *queueOwner) callRest(k *queueKeyRow, before history.QueueAge) error {
+	more, err := o.callBooked(k, before)
+	if more {
+		o.callLater(k, before)
+	}
+	return err
+}
+
+// callBooked asks for the first runs of a key whose start times are before an age, and reports whether there may be more.
+func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, error) {
 	if o.booked == 0 || before <= k.bookedFrom {
-		return nil
+		return false, nil
 	}
 	var due []*ticketRow
 	from, to := o.bookingKey(k.name, k.bookedFrom, ticketName{}), o.bookingKey(k.name, before, ticketName{})
@@ -78,22 +131,23 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) error {
 		if err == nil {
 			err = decodeQueueRecord(value, &b)
 		}
-		due = append(due, &ticketRow{ticketName: n.ticket, number: b.number, age: history.QueueAge(n.number)})
+		due = append(due, &ticketRow{ticketName: n.ticket, number: b.number, via: b.via, mustWait: b.mustWait, age: history.QueueAge(n.number)})
 		return len(due) < bookingsPerAsk, err
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
-	if k.bookedFrom = before; len(due) == bookingsPerAsk {
+	more := len(due) == bookingsPerAsk
+	if k.bookedFrom = before; more {
 		k.bookedFrom = due[len(due)-1].age
 	}
 	for _, t := range due {
 		if _, err := o.unbook(k, t, t.age); err != nil {
-			return err
+			return false, err
 		}
-		if err := o.judge(k, t, &history.QueueMessage{Ordered: true, Tentative: true, MayRefuse: true}); err != nil {
-			return err
+		if err := o.enterAnew(k, t, &history.QueueMessage{Ordered: true, Tentative: true, MayRefuse: !t.mustWait}); err != nil {
+			return false, err
 		}
 	}
-	return nil
+	return more, nil
 }

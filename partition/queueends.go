@@ -19,17 +19,12 @@ import (
 // Activities can outlive their run. Then the release names them, and another ticket takes the place, with a grace for
 // each stray. That depends on no row of the run, which may be purged, replaced or rewound meanwhile.
 
-// probedRuns bounds the runs of a line whose partitions are probed, and the asks that one round decides.
+// probedRuns bounds the runs at each end of a line whose partitions are probed, and the asks that one round decides.
 const probedRuns = 256
 
 // decideAsks admits or refuses the undecided runs of a key in their order, and begins a round for the rest.
 func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 	for n := 0; n < probedRuns && k.undecided() > 0; n++ {
-		failure := o.refusal(k)
-		needsRound := failure != nil || o.mayEvictNeedlessly(k)
-		if needsRound && k.echoes > 0 {
-			return nil
-		}
 		value, err := k.lines[standsUndecided].front(o.reader, o.orderPrefix(standsUndecided, k.name))
 		if err != nil {
 			return err
@@ -37,6 +32,14 @@ func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 		t, err := o.ticketNamedBy(k.name, value)
 		if err != nil {
 			return err
+		}
+		var failure *history.Failure
+		if !t.mustWait {
+			failure = o.refusal(k)
+		}
+		needsRound := failure != nil || o.mayDisplaceNeedlessly(k, t)
+		if t.referred() || needsRound && k.echoes > 0 {
+			return nil
 		}
 		if needsRound && t.position >= k.covered {
 			break
@@ -53,10 +56,11 @@ func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 	return o.probe(k)
 }
 
-// mayEvictNeedlessly reports whether a further run would displace the oldest one, although another may have ended.
-func (o *queueOwner) mayEvictNeedlessly(k *queueKeyRow) bool {
+// mayDisplaceNeedlessly reports whether a run would displace the oldest one or be displaced, although another may have
+// ended. For a retry, that can be its own last try.
+func (o *queueOwner) mayDisplaceNeedlessly(k *queueKeyRow, t *ticketRow) bool {
 	l := o.limitsOf(k)
-	return l.WhenFull.Cancels() && l.PerKey > 1 && limitReached(k.runs()-k.evicted, l.PerKey)
+	return l.WhenFull.Cancels() && (l.PerKey > 1 || t.again) && limitReached(k.runs()-k.evicted, l.PerKey)
 }
 
 // probe begins a round. A probe takes the way of the answers, so it also finds a start that has failed.
@@ -71,6 +75,11 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 			break
 		}
 		tickets, err := o.ticketsIn(k, stands, 0, probedRuns)
+		if line := k.lines[stands]; err == nil && line.count > probedRuns { // a start that fails is among the newest
+			var newest []*ticketRow
+			newest, err = o.ticketsIn(k, stands, line.next-probedRuns, probedRuns)
+			tickets = append(tickets, newest...)
+		}
 		if err != nil {
 			return err
 		}

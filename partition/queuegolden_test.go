@@ -50,7 +50,10 @@ func TestGoldenOrderedQueues(t *testing.T) {
 	for _, id := range []history.InstanceID{"unconfirmed", "again", "undecided"} {
 		send("parent", history.QueueMessage{Op: history.QueueAsk, For: id, Tentative: true, MayRefuse: true, Again: id == "again"})
 	}
+	send("again", history.QueueMessage{Op: history.QueueAsk, Again: true, MayRefuse: true})
+	send("parent", history.QueueMessage{Op: history.QueueAsk, For: "rewound", Tentative: true, Again: true})
 	send("booked", history.QueueMessage{Op: history.QueueBook, Age: 9, Ticket: history.Ticket{Run: "fd", Number: 3}})
+	send("parent", history.QueueMessage{Op: history.QueueBook, For: "booked-ahead", Age: 9, Tentative: true})
 	if bad, err := Check(q.store, q.addr.Partition); len(bad) > 0 || err != nil {
 		t.Error(bad, err)
 	}

@@ -154,3 +154,101 @@ func TestRunWithoutAnAgeCountsFromItsCreation(t *testing.T) {
 		}
 	}
 }
+
+func askFor(child history.InstanceID, rewound bool) history.QueueMessage {
+	return history.QueueMessage{Op: history.QueueAsk, For: child, Tentative: true, MayRefuse: !rewound, Again: rewound}
+}
+
+func TestRewoundChildrenKeepTheirOrder(t *testing.T) {
+	for _, whenFull := range []history.WhenFull{history.FullRefuses, history.FullCancelsOldest} {
+		send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: whenFull})
+		for _, id := range []history.InstanceID{"completed", "a", "b"} {
+			send("parent", askFor(id, true), "refer parent")
+		}
+		send("b", history.QueueMessage{Op: history.QueueAsk, Again: true, Age: 2}, "")
+		send("a", history.QueueMessage{Op: history.QueueAsk, Again: true, Age: 1}, "")
+		send("completed", plainRelease, "grant a, grant b")
+	}
+}
+
+func TestFailedStartCausesNoRefusal(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullRefuses})
+	send("a", tentativeAsk, "grant a")
+	send("parent", askFor("fails", false), "refer parent")
+	send("b", tentativeAsk, "")
+	send("a", plainRelease, "")
+	send("fails", plainRelease, "grant b")
+}
+
+func TestRetryOfAnOldWorkerCancelsNothing(t *testing.T) {
+	now := at(1)
+	start := history.Event{ID: 3, Body: &history.SubOrchestrationInstanceCreated{Instance: "kid", Name: "kid", Queue: &history.QueueEntry{Queue: "q"}}}
+	var fx Effects
+	must(t, decide(newMapStore(), anAddress, &Record{}, start, Turn{Episode: history.Episode{Retries: []history.CodeRetry{{Decision: 3}}}}, &fx))
+	ahead, err := AskAhead(&fx.Sent[0], now)
+	must(t, err)
+	retry := *ahead.Event.Body.(*history.QueueMessage)
+	for _, lives := range []bool{true, false} { // if not, the other run is the last try, whose release is late
+		send := orderedQueue(t, &now, history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest})
+		send("other", history.QueueMessage{Op: history.QueueAsk}, "grant other")
+		send("parent", retry, "refer parent")
+		round := send("kid", history.QueueMessage{Op: history.QueueAsk, Ticket: retry.Ticket, Again: true, MayRefuse: true}, "probe other")
+		if lives {
+			send("other", history.QueueMessage{Op: history.QueueEcho, Age: round}, "refuse kid")
+		} else {
+			send("other", plainRelease, "grant kid")
+		}
+	}
+}
+
+func TestStarterBooksAhead(t *testing.T) {
+	now := at(1)
+	start := &history.ExecutionStarted{Name: "kid", ScheduledStart: at(2), Queue: &history.QueueEntry{Queue: "q"}}
+	sent, err := AskAhead(&OutboxMessage{From: "parent", To: "kid", Event: history.Event{Body: start}}, now)
+	if sent == nil {
+		t.Fatal("no booking:", err)
+	}
+	ahead := *sent.Event.Body.(*history.QueueMessage)
+	own := history.QueueMessage{Op: history.QueueBook, Age: ahead.Age, Ticket: history.Ticket{Number: 1}}
+	for order, want := range map[string]string{
+		"ahead": "grant parent, accept later", "ahead release": "grant later",
+		"ahead own release": "grant kid, accept later", "own ahead release": "grant kid, accept later",
+	} {
+		send := orderedQueue(t, new(at(3)), history.QueueLimits{PerKey: 1})
+		for step := range strings.FieldsSeq(order) {
+			switch step {
+			case "ahead":
+				send("parent", ahead, "accept parent")
+			case "own":
+				send("kid", own, "")
+			default:
+				send("kid", history.QueueMessage{Op: history.QueueRelease, Age: ahead.Age}, "")
+			}
+		}
+		send("later", tentativeAsk, want)
+	}
+}
+
+func TestManyOverdueStartsAreNotOvertaken(t *testing.T) {
+	const overdue = 6 * bookingsPerAsk
+	q := newTestQueue(t)
+	q.change(history.QueueChange{PerKey: new(1)})
+	for i := range overdue {
+		q.send(history.InstanceID(fmt.Sprint(i)), history.QueueMessage{Op: history.QueueBook, Ordered: true, Age: history.QueueAge(i + 1)})
+	}
+	next := 0
+	for sent := q.send(history.InstanceID(fmt.Sprint(overdue)), history.QueueMessage{Op: history.QueueAsk, Ordered: true}); len(sent) > 0; sent = sent[1:] {
+		switch to, m := sent[0].To, *sent[0].Event.Body.(*history.QueueMessage); m.Op {
+		case history.QueueEcho:
+			sent = append(sent, q.send(to, m)...)
+		case history.QueueGrant:
+			if string(to) != fmt.Sprint(next) {
+				t.Fatalf("run %s begins before run %d", to, next)
+			}
+			next, sent = next+1, append(sent, q.send(to, plainRelease)...)
+		}
+	}
+	if q.check(); next != overdue+1 {
+		t.Errorf("only %d runs have begun", next)
+	}
+}

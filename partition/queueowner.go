@@ -62,7 +62,7 @@ func ApplyQueueMessage(s Store, a QueueAddress, from history.InstanceID, m *hist
 func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		o.partitionOf = partitionOf
-		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number}
+		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
 		if m.For != "" {
 			t.instance, t.via = m.For, from
 		}
@@ -84,7 +84,9 @@ func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a Queue
 		case m.Op == history.QueueAsk:
 			err = o.ask(k, t, known, m)
 		case m.Op == history.QueueBook:
-			o.book(k, t, m.Age)
+			err = o.takeBooking(k, t, known, m)
+		case m.Op == history.QueueEcho && m.Again:
+			err = o.callRest(k, m.Age)
 		case m.Op == history.QueueEcho && m.Age == k.round:
 			k.echoes--
 		case m.Op == history.QueueEcho, known == nil, known.number != t.number: // it is out of date
@@ -141,17 +143,42 @@ func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMe
 			t.age = o.lastAge
 		}
 	}
+	if known != nil || o.booked == 0 {
+		return o.enter(k, t, known, m)
+	}
+	before := t.age
+	if t.again {
+		before = o.lastAge
+	}
+	more, err := o.callBooked(k, before)
+	if err != nil {
+		return err
+	}
+	if more && !t.again && !m.Returning {
+		o.callLater(k, t.age+1)
+		return o.book(k, t, t.age)
+	}
+	return o.enterAnew(k, t, m)
+}
+
+// enterAnew is enter after bookings were called: one of them may have been that of the same run.
+func (o *queueOwner) enterAnew(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	known, err := o.readTicket(k.name, t.ticketName)
+	if err != nil || known != nil && known.number > t.number {
+		return err
+	}
+	return o.enter(k, t, known, m)
+}
+
+// enter gives a run a ticket, or lets it take the known one over.
+func (o *queueOwner) enter(k *queueKeyRow, t, known *ticketRow, m *history.QueueMessage) error {
 	switch {
 	case known == nil:
-		before := t.age
-		if t.again {
-			before = o.lastAge
-		}
-		if err := o.callBooked(k, before); err != nil {
-			return err
-		}
 		return o.judge(k, t, m)
 	case t.via == "": // otherwise the run itself has asked since
+		if known.referred() && known.again {
+			known.age, known.mustWait = t.age, t.mustWait
+		}
 		known.number, known.via = t.number, ""
 		if known.stands == standsAway {
 			o.leaveLine(k, known)
@@ -165,11 +192,13 @@ func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMe
 
 // judge answers the ask of a run that has no ticket, or leaves it undecided.
 func (o *queueOwner) judge(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	rewound := t.via != "" && !m.MayRefuse // its parent knows neither whether it exists, nor its age
 	switch failure := o.refusal(k); {
-	case t.via != "" && !m.MayRefuse && (o.undeclared() || o.limits().WhenFull != history.FullWaits):
-		o.tell(k.name, t, history.QueueRefer) // a rewound parent knows neither whether its child exists, nor its age
-	case m.MayRefuse && m.Ordered && !o.undeclared() && (failure != nil || o.mayEvictNeedlessly(k) || k.undecided() > 0):
-		o.enterLine(k, t, standsUndecided)
+	case rewound && (o.undeclared() || o.limits().WhenFull != history.FullWaits || k.undecided() > 0),
+		m.MayRefuse && m.Ordered && !o.undeclared() && (failure != nil || o.mayDisplaceNeedlessly(k, t) || k.undecided() > 0):
+		if o.enterLine(k, t, standsUndecided); t.referred() {
+			o.tell(k.name, t, history.QueueRefer)
+		}
 	case m.MayRefuse && failure != nil:
 		o.refuse(k, t, failure)
 	default:

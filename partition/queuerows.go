@@ -77,7 +77,7 @@ const (
 	standsNew       queueStanding = 1 // waits for its first place
 	standsHolding   queueStanding = 2
 	standsAway      queueStanding = 3 // has given its place up, and still counts for its key
-	standsUndecided queueStanding = 4 // is refused or displaces a run, unless a release is on its way
+	standsUndecided queueStanding = 4 // waits for a round of probes, for its own ask, or behind such a run
 	standings                     = 5
 )
 
@@ -343,10 +343,14 @@ type ticketRow struct {
 	unconfirmed bool // its start may still fail
 	again       bool // see [history.QueueMessage]
 	graces      int  // its armed timers, if the run has ended
+	mustWait    bool // it cannot be refused; only stored while it is undecided
 }
 
+// referred reports whether the ticket only keeps a child's position, until the child asks or its partition releases it.
+func (t *ticketRow) referred() bool { return t.stands == standsUndecided && t.via != "" }
+
 func (t *ticketRow) fieldCount() int {
-	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0)
+	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided)
 }
 
 func (t *ticketRow) fields(c *pack.Codec) {
@@ -360,6 +364,7 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	c.Bool(&t.unconfirmed)
 	c.Bool(&t.again)
 	pack.Number(c, &t.graces)
+	c.Bool(&t.mustWait)
 	if c.R != nil && t.stands >= standings {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}

@@ -18,6 +18,9 @@ func noteStrays(a Address, r *Record, t Turn) error {
 	if !collectsStrays(r, t) {
 		return nil
 	}
+	if t.Interrupted {
+		r.Strays = r.Strays.With(t.Ended, history.Stray{Instance: a.ID})
+	}
 	events := slices.Clone(t.Episode.Decided)
 	for _, m := range t.Messages {
 		if !m.EndsPause() {

@@ -26,6 +26,8 @@ type Turn struct {
 	// ByServer is set if the server decided, not an orchestrator. Then the custom status, the
 	// tags and what the code waits for stay the same.
 	ByServer bool
+	// Interrupted is set if an episode still runs, whose result will be ignored. It may be in a local activity.
+	Interrupted bool
 	// Payloads is set if large payloads are to be stored once. That needs format level 5.
 	Payloads *PayloadCache
 	// NotBegun has the activities that never began, among those for which the episode starts a grace.
@@ -78,6 +80,7 @@ type Effects struct {
 	again      *kept                       // what the instance has kept of the decision that is carried out
 	onlyQueued bool                        // that of the turn
 	resumed    bool                        // the decisions are from before a rewind or a fork
+	retries    []history.CodeRetry         // all that a Go worker of release 0.4 tells of a child's earlier tries
 	kept       *keptSearch                 // nil until the turn needs it
 }
 
@@ -226,6 +229,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 	case *history.TimerCanceled:
 		return cancelTimer(s, a, r, body.TimerID, t.Waiting, fx)
 	case *history.SubOrchestrationInstanceCreated:
+		fx.retries = t.Episode.Retries
 		return startChild(s, a, r, e, r.Episodes, fx)
 	case *history.SubOrchestrationInstanceCanceled:
 		if body.Instance != "" {

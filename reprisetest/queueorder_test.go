@@ -305,3 +305,45 @@ func TestNextRunWaitsForGrandchildren(t *testing.T) {
 		})
 	})
 }
+
+// A first try below format level 6 leaves no age either.
+func TestRetryWithoutAnAgeCountsFromItsFirstTry(t *testing.T) {
+	withQueues(t, func(q queueTest) {
+		q.must(q.try("old"))
+		q.insist("old")
+		q.want("parent=Running")
+		q.tell("old", "end")
+		q.start(newestOnly, "new")
+		q.tell("new", "end")
+		q.want("old=Completed new=Completed")
+		_, err := q.c.Purge(q.Context(), "old")
+		q.must(err)
+		time.Sleep(time.Minute) // simulated; until the retry
+		q.want("old=Canceled parent=Failed")
+	}, bindInsistent)
+}
+
+func TestNextRunWaitsForALocalActivity(t *testing.T) {
+	var (
+		busy  = reprise.NewOrchestrator[reprise.None, reprise.None]("busy-in-its-turn")
+		local = reprise.NewActivity[reprise.None, reprise.None]("slow-local")
+	)
+	withQueues(t, func(q queueTest) {
+		_, err := client.Run(q.Context(), q.c, busy, reprise.None{}, client.WithID("old"), client.InQueue(onePerKey, "acme"))
+		q.must(err)
+		q.start(onePerKey, "next")
+		time.Sleep(time.Second) // simulated; until the function runs
+		q.must(q.c.Terminate(q.Context(), "old", nil))
+		time.Sleep(time.Second) // simulated; it still runs
+		q.wantWhy("next", "old is still ending", "", "--per-key")
+		q.want("next=working")
+	}, func(r *reprise.Registry) {
+		reprise.Bind(r, busy, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+			return local.Call(o, none, reprise.Local())
+		})
+		reprise.Bind(r, local, func(_ context.Context, none reprise.None) (reprise.None, error) {
+			time.Sleep(4 * time.Second) // simulated work
+			return none, nil
+		})
+	})
+}

@@ -23,6 +23,7 @@ type Dispatcher struct {
 
 	whereabouts whereabouts
 	requests    atomic.Uint64 // the number of the last [runStamp]
+	turns       sync.Map      // has a *leader.AttemptID for each open call of TurnRunsOn
 
 	mu           sync.Mutex // guards all below
 	targets      map[peer.NodeID]*target

@@ -48,6 +48,13 @@ func (d *Dispatcher) FindFunctions(ids []leader.AttemptID, done func(runs []bool
 	})
 }
 
+// TurnRunsOn is that of a [leader.Config].
+func (d *Dispatcher) TurnRunsOn(ref leader.InstanceRef) (returned func()) {
+	id := &leader.AttemptID{Hub: ref.Hub, Instance: ref.ID, TaskID: history.NoID}
+	d.turns.Store(id, nil)
+	return func() { d.turns.Delete(id) }
+}
+
 func (d *Dispatcher) handleFunctions(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 	var ids []leader.AttemptID
 	if err := msgpack.Unmarshal(body, &ids); err != nil {
@@ -70,6 +77,9 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 				found[key] = true
 			}
 		}
+	}
+	for id := range d.turns.Range {
+		note(*id.(*leader.AttemptID))
 	}
 	d.mu.Lock()
 	for id := range d.attempts {

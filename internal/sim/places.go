@@ -144,9 +144,8 @@ func (r *placeReport) readLane(state reader, from, to uint32) (failed error) {
 			if body.Op.ForOwner() {
 				m.To = m.From
 			}
-			if m.To = cmp.Or(body.For, m.To); body.Op == history.QueueProbe || body.Op == history.QueueEcho {
-				m.To = "" // any run of the key may wait for it
-			}
+			m.To = cmp.Or(body.For, m.To)
+			r.sent = append(r.sent, sentSeat{seat{body.Entry.Queue, body.Entry.Key, ""}, to, number}) // undecided runs may wait for it
 			r.sent = append(r.sent, sentSeat{seat{body.Entry.Queue, body.Entry.Key, m.To}, to, number})
 		}
 		return true

@@ -26,6 +26,8 @@ type Config struct {
 	LateSurvey LateSurvey
 	// FindFunctions may be nil. Then each grace takes its full time.
 	FindFunctions FindFunctions
+	// TurnRunsOn makes FindFunctions find an instance that has ended during a turn, until returned is called. It may be nil.
+	TurnRunsOn func(InstanceRef) (returned func())
 	// Warden finds activities that end their process. Nil: lost attempts are repeated without end.
 	Warden suspicion.Warden
 	// Workers may be nil if there never are any.

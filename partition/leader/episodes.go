@@ -57,6 +57,7 @@ type job struct {
 	done     bool
 	bindings uint64 // how often the bindings had changed when the job began
 	claim    claim  // its memory
+	returned func() // from [Config].TurnRunsOn, or nil
 
 	countedAs string // in slowNames; set if it is slow
 
@@ -235,7 +236,7 @@ func (ep *episodes) giveBack(j *job) {
 
 // handle takes the result of a job.
 func (j *job) handle(l *loop) error {
-	defer j.claim.end()
+	defer j.release()
 	l.episodes.ended(j)
 	in := j.instance
 	if in.job != j { // the instance went on without it; see endByServer
@@ -260,7 +261,13 @@ func (j *job) handle(l *loop) error {
 	return l.episodes.finish(in, j)
 }
 
-func (j *job) fail() { j.claim.end() }
+func (j *job) fail() { j.release() }
+
+func (j *job) release() {
+	if j.claim.end(); j.returned != nil {
+		j.returned()
+	}
+}
 
 // ended makes room for another job.
 func (ep *episodes) ended(j *job) {

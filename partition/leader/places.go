@@ -61,7 +61,7 @@ func (ep *episodes) enqueue(in *loadedInstance, start *message, answer *history.
 	if err := ep.instances.removeReplaced(in); err != nil {
 		return err
 	}
-	if answer == nil {
+	if answer == nil || answer.Tentative { // the start time has come while it booked
 		return ep.askForPlace(in, mayRefuse)
 	}
 	fx := partition.EnterQueue(&ep.state, in.addr, in.record, answer, ep.now)
@@ -123,8 +123,11 @@ func (dl *delivery) deliverQueueMessage(in *loadedInstance, body *history.QueueM
 		return err
 	}
 	if in.record == nil || !in.record.Place.Has(body.Ticket) || in.record.Place.Entry.Queue != body.Entry.Queue {
-		if body.Op == history.QueueGrant || body.Op == history.QueueAccept {
+		if body.Op == history.QueueGrant || body.Op == history.QueueAccept || body.Op == history.QueueRefer {
 			release := &history.QueueMessage{Op: history.QueueRelease, Entry: body.Entry, Ticket: body.Ticket}
+			if body.Tentative { // a booking
+				release.Ordered, release.Age = true, body.Age
+			}
 			return dl.replyWith(partition.MessageToQueue(in.addr, release, dl.now), m)
 		}
 		dl.discardRecorded(m)

@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -55,6 +56,24 @@ func TestIgnoredReleaseIsRecorded(t *testing.T) {
 	s := newOwnerStepper(t)
 	s.send(history.QueueRelease, "runs", 1)
 	s.expect("recorded messages", s.recorded, uint64(1))
+}
+
+func TestStartWithATimeWaitsForItsBooking(t *testing.T) {
+	for _, answerTakes := range []time.Duration{0, time.Hour} {
+		s := newOwnerStepper(t)
+		s.loop.cfg.FormatLevel = func() int { return history.EffectsLevel }
+		start := &StartRequest{Instance: InstanceRef{history.DefaultTaskHub, "run"}, Execution: "ff", Name: "o", Queue: &history.QueueEntry{Queue: "runs"}, ScheduledStart: s.now.Add(time.Minute)}
+		q := &request{instance: start.Instance, command: start, done: make(chan outcome, 1)}
+		s.settle(q)
+		s.expect("answers before the owner's", len(q.done), 0)
+		s.now = s.now.Add(answerTakes)
+		accept := &history.QueueMessage{Op: history.QueueAccept, Entry: *start.Queue, Ticket: history.Ticket{Run: "ff", Number: 1}, Tentative: true}
+		m := partition.OutboxMessage{Hub: history.DefaultTaskHub, To: "run", Event: history.Event{ID: history.NoID, Body: accept}}
+		s.settle(&laneDelivery{LaneRun: LaneRun{From: 8, To: 7, First: 1, Messages: [][]byte{m.Encode()}}, done: func(LaneAnswer, error) {}})
+		s.expect("answers", len(q.done), 1)
+		s.expect("messages: the tentative booking, the run's booking or ask, and a release", s.grants(), uint64(3))
+		s.expect("the queue's answer in the caller's request", start.answer != nil, false)
+	}
 }
 
 // More queues than fit into memory have places to grant when their leader dies.

@@ -68,6 +68,10 @@ func (ts *tentativeStarts) ask(l *loop, q *request, r *StartRequest, in *loadedI
 	if t == nil {
 		t = &tentativeStart{loop: l, lane: lane, queue: r.Queue, ticket: history.Ticket{Run: ticketRun(q, r), Number: l.lanes.lastTicket(in.ref.Hub, r.Queue.Queue) + 1}}
 		ask := &history.QueueMessage{Op: history.QueueAsk, Entry: *r.Queue, Ticket: t.ticket, MayRefuse: !r.replacesQueued(in), Tentative: true, Prepared: r.Prepared}
+		if r.ScheduledStart.After(l.now) {
+			t.ticket.Run = r.Execution
+			ask.Op, ask.Ticket, ask.Age = history.QueueBook, t.ticket, partition.StartAge(r.ScheduledStart)
+		}
 		if err := l.lanes.send([]partition.OutboxMessage{partition.MessageToQueue(in.addr, ask, l.now)}); err != nil {
 			return err
 		}
@@ -94,7 +98,7 @@ func (ts *tentativeStarts) answer(ref InstanceRef, m *history.QueueMessage) erro
 	ts.byLane[t.lane] -= t.bytes
 	for i, q := range t.requests {
 		r := q.command.(*StartRequest)
-		if i == 0 || m.Op == history.QueueRefuse && r.Queue.Queue == t.queue.Queue && r.Queue.Key == t.queue.Key && r.Queue.Limits == nil == (t.queue.Limits == nil) {
+		if i == 0 || m.Op == history.QueueRefuse && !r.ScheduledStart.After(t.loop.now) && r.Queue.Queue == t.queue.Queue && r.Queue.Key == t.queue.Key && r.Queue.Limits == nil == (t.queue.Limits == nil) {
 			answered := *r // the answer is only for this leader, also if the request is sent again
 			answered.answer, q.command = m, &answered
 		}
@@ -117,7 +121,7 @@ func (r *StartRequest) admit(l *loop, q *request, in *loadedInstance) (bool, err
 	case !l.cfg.flowControl():
 		q.done <- outcome{err: fmt.Errorf("%w: %s", ErrInvalid, belowFlowControl)}
 		return false, nil
-	case r.ScheduledStart.After(l.now):
+	case r.ScheduledStart.After(l.now) && (!l.cfg.atLevel(history.EffectsLevel) || partition.StartAge(r.ScheduledStart) == 0):
 		return true, nil
 	case l.lanes.outstanding(l.lanes.laneToOwner(in.ref.Hub, r.Queue.Queue)) >= int64(l.cfg.Limits.LaneMessages):
 		q.done <- outcome{err: overloaded(fmt.Sprintf("too many messages have not reached the owner of queue %q yet", r.Queue.Queue), 0)}

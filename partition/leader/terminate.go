@@ -77,6 +77,10 @@ func (ep *episodes) terminate(in *loadedInstance, termination *message) error {
 // endByServer ends an execution without its code, in the open entry. cause is the message that
 // asked for it; it may be nil. If an episode runs, its result will be ignored.
 func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionCompleted, cause *message) error {
+	interrupted := in.job != nil && in.job.queries == nil
+	if interrupted && ep.cfg.TurnRunsOn != nil {
+		in.job.returned = ep.cfg.TurnRunsOn(in.ref)
+	}
 	in.takeBackMessages()
 	if err := ep.instances.loadInbox(in); err != nil {
 		return err
@@ -106,7 +110,7 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 	if end.Status == history.Terminated {
 		episode.Decided[0].ID = in.record.LastID + 1 // on replay, the engine decides this when it sees the message
 	}
-	return ep.recordTurn(in, partition.Turn{Began: ep.now, ByServer: true, Episode: episode}, taken)
+	return ep.recordTurn(in, partition.Turn{Began: ep.now, ByServer: true, Interrupted: interrupted, Episode: episode}, taken)
 }
 
 // endEpisode returns an episode in which the server ends an execution. The end has no ID,

@@ -20,6 +20,7 @@ var (
 		"waits":   reprise.NewQueue("waits", reprise.PerKey(1)),
 		"cancels": reprise.NewQueue("cancels", reprise.PerKey(1), reprise.CancelOldest()),
 		"refuses": reprise.NewQueue("refuses", reprise.PerKey(1), reprise.RefuseWhenFull()),
+		"roomy":   reprise.NewQueue("roomy", reprise.PerKey(runsInOrder), reprise.InAll(1), reprise.RefuseWhenFull()),
 	}
 	// orderedRun sleeps. startsInOrder and startInOrder start runs of it in the queue with a name.
 	orderedRun    = reprise.NewOrchestrator[time.Duration, reprise.None]("in-order")
@@ -58,7 +59,8 @@ func bindInOrder(r *reprise.Registry, _ string) {
 
 // Lanes overtake each other, and a node crashes in the middle.
 func TestQueueKeepsTheOrderOfStarts(t *testing.T) {
-	for name, q := range orderedQueues {
+	for _, name := range []string{"waits", "cancels", "refuses"} {
+		q := orderedQueues[name]
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				w.bind = bindInOrder
@@ -106,7 +108,7 @@ func TestQueueKeepsTheOrderOfStarts(t *testing.T) {
 func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
 	parent := reprise.NewOrchestrator[string, reprise.None]("awaits-in-order")
 	child := reprise.NewOrchestrator[reprise.None, reprise.None]("fails-until-repaired")
-	for _, name := range []string{"waits", "cancels"} {
+	for _, name := range []string{"waits", "cancels", "roomy"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				var repaired atomic.Bool
@@ -160,7 +162,7 @@ func TestQueueOrdersStartTimesAndRewoundChildren(t *testing.T) {
 							t.Fatalf("%s: %v", ref.ID, err)
 						case in.Status == history.Completed && in.Completed.After(before):
 							before = in.Completed
-						case in.Status == history.Completed || name == "waits" || i == runsInOrder-1:
+						case in.Status == history.Completed || name != "cancels" || i == runsInOrder-1:
 							t.Errorf("%s is %v at %v; an earlier one has completed at %v", ref.ID, in.Status, in.Completed, before)
 						}
 					}
