@@ -69,7 +69,7 @@ func (w *rewinding) findPublished(s Reader, allowRepeats bool) error {
 				return fmt.Errorf("%w: stream %q has too many items to recognize those that the code publishes again; add --allow-repeats to accept them twice", ErrNotRewindable, st.name)
 			}
 		}
-		if len(rows) > 0 {
+		if len(rows) > 0 || st.Rewound {
 			w.items = append(w.items, keptItems{st, rows})
 		}
 	}

@@ -55,15 +55,19 @@ const rollbackAfter = time.Minute
 // DeclareInOrder is [Limiter.Declare], except that an old release cannot raise the rates of a newer one that is in use.
 // It needs [history.EffectsLevel].
 func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool {
-	switch since := normalTime(scheduled).Sub(l.DeclaredAt); {
-	case since <= 0 || r == l.Declared || l.DeclaredAt.IsZero():
-	case !slices.Contains(l.replaced[:], hashOfRates(r)):
-		if last := hashOfRates(l.Declared); !slices.Contains(l.replaced[:], last) {
-			copy(l.replaced[1:], l.replaced[:])
-			l.replaced[0] = last
-		}
-	case since < rollbackAfter && (allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst):
+	since := normalTime(scheduled).Sub(l.DeclaredAt)
+	if since <= 0 || r == l.Declared || l.DeclaredAt.IsZero() {
+		return l.Declare(r, scheduled, now)
+	}
+	earlier := slices.Contains(l.replaced[:], hashOfRates(r))
+	if earlier && since < rollbackAfter && (allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst) {
 		return false
+	}
+	// Earlier rates soon after a change come from the release that is being replaced. The version is the time of that change.
+	rollsOut := earlier && time.Duration(nanos(now)-l.Version) < rollbackAfter
+	if last := hashOfRates(l.Declared); !rollsOut && !slices.Contains(l.replaced[:], last) {
+		copy(l.replaced[1:], l.replaced[:])
+		l.replaced[0] = last
 	}
 	return l.Declare(r, scheduled, now)
 }

@@ -200,7 +200,7 @@ func (p *pendingWrite) store(s Store, a Address, r *Record, row *Activity, check
 	p.stream.WrittenBytes += int64(p.Bytes())
 	p.writer.Stored += int64(len(p.Items))
 	if keeps {
-		p.writer.Final = p.Keep
+		p.writer.Final, p.stream.Rewound = p.Keep, false
 	}
 	s.Set(a.streamKey(TableStreamWriters, p.Stream, writing.Task), p.writer.encode())
 	p.stream.save(s, a, r)

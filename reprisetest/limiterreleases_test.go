@@ -144,6 +144,7 @@ func TestOldReleaseRaisesRatesOnlyAfterARollback(t *testing.T) {
 			{1, 100, 100}, {1, 2, 2}, {1, 100, 2}, {1, 1, 1}, {1, 2, 1}, // three releases run
 			{30, 1, 1}, {35, 100, 1}, {30, 100, 100}, // only the first one is left
 			{1, 500, 500}, {1, 100, 100}, {1, 500, 500}, // lower rates come back at once
+			{61, 500, 500}, {1, 100, 100}, {1, 500, 100}, // a release takes the raise back
 		} {
 			if i == 2 {
 				n.Crash()

@@ -94,3 +94,65 @@ func TestRewindSkipsWhatWasPublished(t *testing.T) {
 		})
 	}
 }
+
+func TestEndMarkFollowsItemsKeptAtHeartbeats(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		c := start(t, speaker(func(ctx context.Context) error {
+			return reprise.NonRetryable(errors.Join(sayAll(ctx, spoken.KeepAtHeartbeats(), "w"), reprise.Heartbeat(ctx, 1), errStutter))
+		})).Client()
+		wantAfterRewind(t, c, "", "(w)w)")
+	})
+}
+
+// The instance fails while the result waits for it. So the rewind appends the item again.
+func TestEndMarkFollowsItemsAppendedAgain(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var calls atomic.Int32
+		r, check := reprise.NewRegistry(), reprise.NewActivity[int, int]("check")
+		reprise.Bind(r, speak, reprise.NoOutput(func(ctx context.Context, _ reprise.None) error { return sayAll(ctx, spoken, "w") }))
+		reprise.Bind(r, check, func(context.Context, int) (int, error) {
+			if calls.Add(1) > 1 {
+				return 0, nil
+			}
+			time.Sleep(time.Second) // simulated; the other result arrives
+			return 0, reprise.NonRetryable(errStutter)
+		})
+		reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) error {
+			text, slept := speak.Start(o, in), o.Sleep(time.Millisecond)
+			_, err := check.Call(o, 0, reprise.Local())
+			if err == nil {
+				_, err = text.Await(o)
+			}
+			return errors.Join(slept, err, spoken.Publish(o, "."))
+		}))
+		wantAfterRewind(t, start(t, r).Client(), "", ".w.")
+	})
+}
+
+func TestRedoPublishesAgain(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, speak, reprise.NoOutput(func(context.Context, reprise.None) error { return reprise.NonRetryable(errStutter) }))
+		reprise.Bind(r, limitedCall, func(context.Context, int) (int, error) { return 0, nil })
+		reprise.Bind(r, speaking, reprise.NoOutput(func(o *reprise.Orchestration, in reprise.None) (err error) {
+			var s reprise.Saga
+			defer s.Compensate(o, &err)
+			_, err = reprise.Step(o, &s, limitedCall, limitedCall, 0).Await(o)
+			if err = errors.Join(err, spoken.Publish(o, "a"), spoken.SkipRepeats().Publish(o, "b")); err == nil {
+				_, err = speak.Call(o, in)
+			}
+			return err
+		}))
+		wantAfterRewind(t, start(t, r).Client(), history.RedoUndone, "aba")
+	})
+}
+
+// wantAfterRewind runs the orchestration until it fails, rewinds it, and checks its final items.
+func wantAfterRewind(t *testing.T, c *client.Client, undone history.Undone, want string) {
+	t.Helper()
+	if _, _, err := listen(t, c); err == nil {
+		t.Fatal("it has not failed")
+	}
+	succeeds(t, c.RewindWith(t.Context(), "talk", client.RewindOptions{Undone: undone}))
+	wantSpoken(t, c, want)
+}
