@@ -22,7 +22,8 @@ var ErrNotForkable = errors.New("a fork cannot begin there")
 type Fork struct {
 	Rows     [][]byte // by episode, in stored form
 	Payloads []PayloadRow
-	Dated    bool // it may write [Activity].Declared
+	Dated    bool              // it may write [Activity].Declared
+	Untaken  []history.Untaken // in the status of the other instance; they need Dated
 	size     historySize
 	past     *past
 	started  *history.ExecutionStarted
@@ -190,6 +191,9 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	r.Status = history.Running
 	r.measure(f.past.rows)
 	r.recallLooks(f.past.rows)
+	if f.Dated {
+		r.recallUntaken(f.Untaken, f.past.rows, nil)
+	}
 	if f.cancel != nil {
 		r.CancelRequested, r.CancelReason = f.cancel.Time, f.cancel.Body.(*history.ExecutionCancelRequested).Reason
 	}

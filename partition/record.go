@@ -129,6 +129,7 @@ type Record struct {
 	// Restarts are the runs before this one, oldest first. They need format level 6.
 	Restarts []history.RestartedRun
 	// Unread and OldestUnread are those of the last [history.Episode], for an end without the code. No limit counts them.
+	// After a rewind or a fork, they come from recallUntaken.
 	Unread       int
 	OldestUnread []history.Untaken
 

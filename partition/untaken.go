@@ -53,6 +53,45 @@ func (r *Record) addUnseen(t Turn) {
 	}
 }
 
+// recallUntaken notes the events in rows that the run before a rewind or a fork has left, for an end before the next turn.
+// left has the form of a status. later are events of that run that rows lack.
+func (r *Record) recallUntaken(left []history.Untaken, rows [][]history.Event, later []history.Event) {
+	var more int64
+	left = slices.DeleteFunc(slices.Clone(left), func(u history.Untaken) bool {
+		more += u.More
+		return u.Name == "" || u.Update || u.Skipped != ""
+	})
+	// strike removes an event from left, and reports whether it was there.
+	strike := func(e history.Event) (history.Untaken, bool) {
+		u, ok := history.UntakenOf(e)
+		if !ok || u.Update {
+			return history.Untaken{}, false
+		}
+		u.Bytes += int(e.Omitted)
+		i := slices.IndexFunc(left, func(l history.Untaken) bool {
+			return l.Name == u.Name && l.Arrived.Equal(u.Arrived) && l.Bytes == u.Bytes
+		})
+		if i >= 0 {
+			left = slices.Delete(left, i, i+1)
+		}
+		return u, i >= 0
+	}
+	for _, e := range later { // first, because the code takes the older of two equal events
+		strike(e)
+	}
+	r.Unread, r.OldestUnread = 0, nil
+	waiting := make(map[string]bool) // events of one name are taken in order
+	for _, events := range rows {
+		for _, e := range events {
+			if u, listed := strike(e); listed {
+				r.Unread, r.OldestUnread, waiting[u.Name] = r.Unread+1, append(r.OldestUnread, u), true
+			} else if more > 0 && len(left) == 0 && waiting[u.Name] {
+				r.Unread, more = r.Unread+1, more-1
+			}
+		}
+	}
+}
+
 // keepUntaken keeps the events that an instance has not taken at its end, for its status and for a rewind. It leaves
 // out the updates, whose callers get an error.
 func keepUntaken(s Store, a Address, r *Record, t Turn) error {

@@ -290,6 +290,54 @@ func TestTerminationKeepsTheDataOfEvents(t *testing.T) {
 	})
 }
 
+func TestTerminationRightAfterARewind(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		var slow atomic.Bool
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+			_, _ = putIn.Await(o)
+			if _ = o.Sleep(time.Minute); slow.Load() {
+				workLocally(o, time.Second)
+			}
+			return "", errors.New("a bug")
+		})
+		defer time.Sleep(time.Second) // until the abandoned activity returns
+		c, ctx := b.Client(), t.Context()
+		const left = history.MaxUntaken + 2
+		for n := range left + 1 {
+			b.must(b.put(strings.Repeat("a", n<<10)))
+		}
+		if _, err := b.handle.Result(ctx); err == nil {
+			t.Fatal("it has not failed")
+		}
+		slow.Store(true)
+		b.must(errors.Join(c.Rewind(ctx, "b", ""), c.Terminate(ctx, "b", nil)))
+		if n := b.untaken(); n != left {
+			t.Errorf("%d untaken events", n)
+		}
+	})
+}
+
+func TestTerminationRightAfterAFork(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+			_ = o.Sleep(time.Minute)
+			_, err := closeUp.Call(o, closing{time.Second, true}, reprise.Local()) // the fork begins in the pause before it
+			return "", err
+		})
+		defer time.Sleep(time.Second) // until the abandoned activity returns
+		c, ctx := b.Client(), t.Context()
+		b.must(b.put(strings.Repeat("a", 100<<10)))
+		b.ends("", 1)
+		in, err := c.Status(ctx, "b")
+		b.must(err)
+		_, err = c.Fork(ctx, "b", int(in.HistoryEvents), "fork")
+		b.must(errors.Join(err, c.Terminate(ctx, "fork", nil)))
+		if in, err := c.Status(ctx, "fork"); len(in.Untaken) != 1 {
+			t.Errorf("it lists %v, %v", in.Untaken, err)
+		}
+	})
+}
+
 // The rewind goes back to a look. Some events are in the last turn, and others were stored while it ran.
 func TestRewindBringsEventsBack(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
