@@ -43,7 +43,7 @@ func expect(t *testing.T, got []Finding, want ...string) {
 }
 
 func TestImportEdges(t *testing.T) {
-	const why = " (see the table in internal/lint/imports.go)"
+	const why = " (see internal/lint/layers.go)"
 	for _, c := range []struct {
 		importer, target string
 		refused          string // "" where the edge is allowed
@@ -55,7 +55,12 @@ func TestImportEdges(t *testing.T) {
 		{"partition/leader/a.go", "M/partition", ""},
 		{"partition/leader/a.go", "M/engine", "partition/leader must not import engine" + why},
 		{"partition/leader/a.go", module, "partition/leader must not import the module root" + why},
-		{"cluster/server/a.go", module, "cluster/server must not import the module root" + why},
+		{"engine/a.go", "M/internal/memory", "engine must not import internal/memory" + why},
+		{"internal/new/a.go", "M/history", ""},
+		{"internal/new/a.go", "M/client", "internal/new must not import client" + why},
+		{"cluster/internal/new/a.go", "M/partition", ""},
+		{"cmd/reprise/internal/flow/a.go", "M/cmd/reprise/internal/cli", ""},
+		{"cmd/reprise/internal/flow/a.go", "M/cmd/reprise/internal/admin", "cmd/reprise/internal/flow must not import cmd/reprise/internal/admin" + why},
 		{"cluster/executor/a.go", module, ""},
 		{"client/a.go", module, ""},
 		{"client/a.go", "M/cluster", "client must not import cluster" + why},
@@ -91,7 +96,7 @@ func TestImportEdges(t *testing.T) {
 
 func TestPackageWithoutFloor(t *testing.T) {
 	expect(t, tree(t, "util/a.go\npackage util\n", "util/b.go\npackage util\n").checkImports(),
-		"util: the package belongs to no layer; add it to the table in internal/lint/imports.go")
+		"util: the package belongs to no layer; add it to one in internal/lint/layers.go")
 }
 
 func TestPureCore(t *testing.T) {
@@ -169,4 +174,26 @@ func TestLoadSkipsWhatTheGoCommandSkips(t *testing.T) {
 	if _, err := Load(fstest.MapFS{"go.mod": {Data: []byte("module m\n")}, "a.go": {Data: []byte("package")}}); err == nil {
 		t.Error("a file that does not parse is no error")
 	}
+}
+
+func TestLayersStandOnEarlierOnes(t *testing.T) {
+	for i, l := range layers {
+		for name := range strings.FieldsSeq(l.on) {
+			if !slices.ContainsFunc(layers[:i], func(lower layer) bool { return lower.name == name }) {
+				t.Errorf("%s stands on %s, which is no earlier layer", l.name, name)
+			}
+		}
+	}
+}
+
+func TestFolderCeilings(t *testing.T) {
+	files := []string{"history/a_test.go\npackage p\n"}
+	for i := range maxFiles + 1 {
+		files = append(files, fmt.Sprintf("history/%d.go\npackage p\n", i))
+	}
+	full := tree(t, files...)
+	expect(t, tree(t, files[:maxFiles+1]...).checkFolders(nil))
+	expect(t, full.checkFolders(nil), "history: 61 source files; the ceiling is 60, so give some a package of their own")
+	expect(t, full.checkFolders(map[string]int{"history": 64}))
+	expect(t, full.checkFolders(map[string]int{"history": 65}), "history: 61 source files; lower the ceiling to 64 in internal/lint/folders.go")
 }

@@ -112,6 +112,7 @@ func (t *Tree) Check() []Finding {
 	found = append(found, t.checkPureCore()...)
 	found = append(found, t.checkDocs()...)
 	found = append(found, t.checkSize()...)
+	found = append(found, t.checkFolders(ceilings)...)
 	found = append(found, t.checkUnfinished()...)
 	found = append(found, t.checkDoses()...)
 	sort.SliceStable(found, func(i, j int) bool {
