@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/profiles"
 	"github.com/reprise-run/reprise/internal/parse"
-	"github.com/reprise-run/reprise/internal/profiles"
 )
 
 // healthPatience bounds how long an answer about the health of a node may take.

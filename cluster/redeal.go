@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/internal/spill"
+	"github.com/reprise-run/reprise/cluster/internal/spill"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/raftlog"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/samples"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/samples"
 )
 
 const (

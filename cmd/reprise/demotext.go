@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/reprise-run/reprise/internal/samples"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/samples"
 )
 
 // The size of the generated text.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/samples"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/internal/nodeproc"
-	"github.com/reprise-run/reprise/internal/samples"
 	"github.com/reprise-run/reprise/internal/settings"
 )
 

@@ -22,7 +22,7 @@ var foreign = []struct {
 	{"github.com/hashicorp/cronexpr", []string{"internal/cron"}, "it is how release 0.3 reads cron expressions, for tests"},
 	{"golang.org/x/tools", []string{"reprisevet/...", "cmd/reprisevet", "e2e/install"}, "only the analyzer and checks of the source need it"},
 	{"github.com/golangci/plugin-module-register", []string{"reprisevet/golangci"}, "only the plugin knows golangci-lint"},
-	{"net/http/pprof", []string{"internal/testcluster"}, "it adds its routes to http.DefaultServeMux of each program; use internal/profiles"},
+	{"net/http/pprof", []string{"internal/testcluster"}, "it adds its routes to http.DefaultServeMux of each program; use cluster/internal/profiles"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "only programs have a command line"},
 	{"github.com/minio/minio-go/v7", []string{"backup/s3"}, "only backup/s3 talks to object storage"},
 	{"github.com/johannesboyne/gofakes3", []string{"backup/s3", "cmd/...", "e2e/..."}, "it is object storage for tests"},

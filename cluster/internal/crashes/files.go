@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/reprise-run/reprise/internal/lastwords"
+	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 )
 
 // The files in the data directory. Neither is synced.

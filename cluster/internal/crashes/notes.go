@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/lastwords"
+	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/lastwords"
 	"github.com/reprise-run/reprise/internal/suspicion"
 )
 
