@@ -193,8 +193,8 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 	return u, nil
 }
 
-// reopenUpdates lets the repetitions of the updates wait that have no reply in the rest of the history.
-func (w *rewinding) reopenUpdates() {
+// reopenedUpdates returns the updates with a message ID that have no reply in the rest of the history.
+func (w *rewinding) reopenedUpdates() (open []*history.UpdateRequested) {
 	replied := map[string]bool{}
 	for _, events := range slices.Backward(w.past.rows[:w.cut]) {
 		for _, e := range slices.Backward(events) {
@@ -203,11 +203,12 @@ func (w *rewinding) reopenUpdates() {
 				replied[u.Request] = true
 			case *history.UpdateRequested:
 				if !w.forked && IsMessageRequest(u.Request) && !replied[u.Request] {
-					acceptUpdate(w, w.a, w.r, u)
+					open = append(open, u)
 				}
 			}
 		}
 	}
+	return open
 }
 
 // FreeMessageID turns the receipt of an update that no handler has got into a refusal with a code, so that a later

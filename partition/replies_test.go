@@ -86,3 +86,17 @@ func TestGoldenReplies(t *testing.T) {
 		return text
 	})
 }
+
+// A rewind writes a row for each of them, in one entry.
+func TestReopenedUpdatesAreBounded(t *testing.T) {
+	events := make([]history.Event, maxRewound+1)
+	for i := range events {
+		events[i].Body = &history.UpdateRequested{Request: messageMark}
+	}
+	for n, want := range map[int]error{maxRewound: nil, maxRewound + 1: ErrNotRewindable} {
+		w := rewinding{past: &past{rows: [][]history.Event{events[:n]}}, way: way{cut: 1}}
+		if err := w.check(nil); !errors.Is(err, want) {
+			t.Errorf("%d open updates: got %v, want %v", n, err, want)
+		}
+	}
+}

@@ -254,6 +254,9 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
 		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
 	}
+	if open := len(w.reopenedUpdates()); repeated+open > maxRewound {
+		return fmt.Errorf("%w: %d updates with a message ID have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
+	}
 	return nil
 }
 
@@ -376,7 +379,9 @@ func (r *Record) measure(rows [][]history.Event) {
 
 // returnMessages puts what had arrived back into the inbox, without the failures.
 func (w *rewinding) returnMessages() {
-	w.reopenUpdates()
+	for _, u := range w.reopenedUpdates() {
+		acceptUpdate(w, w.a, w.r, u) // so its repetitions wait
+	}
 	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.past.failureText(), Children: w.children})
 	rewound.Extra = w.extra
 	messages := []history.Event{rewound}
