@@ -219,3 +219,48 @@ func TestRefusedChildLeavesNoReplies(t *testing.T) {
 		wantKinds(t, err, client.ErrReplyGone)
 	})
 }
+
+// The update has had its effect before a rewind gives it to code without a handler.
+func TestRewoundUpdateGoesToNoOtherRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var rolledBack atomic.Bool
+		var charges atomic.Int32
+		r, step := reprise.NewRegistry(), reprise.NewActivity[int32, string]("step")
+		reprise.Bind(r, step, func(_ context.Context, n int32) (string, error) {
+			if charges.Add(n) == 0 {
+				return "", errors.New("broken")
+			}
+			return "", nil
+		})
+		reprise.Bind(r, basketCode, func(o *reprise.Orchestration, in string) (_ string, failure error) {
+			if in == "first" {
+				_, failure = step.Call(o, 0)
+			}
+			if rolledBack.Load() {
+				return "", nil
+			}
+			u, err := basketRepeat.Receive(o).Await(o)
+			if err == nil {
+				_, err = step.Call(o, 1)
+				u.Reply("", failure)
+			}
+			return "", errors.Join(err, failure)
+		})
+		c, ctx := reprisetest.Start(t, r, reprisetest.Keep()).Client(), t.Context()
+		send := func() error {
+			time.Sleep(time.Second) // simulated; the run gets as far as it can
+			rolledBack.Store(false)
+			_, _, err := client.RunAndUpdate(ctx, c.WithMessageID("m"), basketCode, "", basketRepeat, 1, inBasket, client.ReplaceExisting())
+			return err
+		}
+		_, err := client.Run(ctx, c, basketCode, "first", inBasket)
+		if wantKinds(t, err, nil); send() == nil {
+			t.Fatal("the update has not failed")
+		}
+		rolledBack.Store(true)
+		wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+		if err := send(); !errors.Is(err, client.ErrNoHandler) || charges.Load() != 1 {
+			t.Errorf("got %v and %d charges", err, charges.Load())
+		}
+	})
+}
