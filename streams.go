@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Stream declares output that callers read while it is made, such as the tokens of a model's answer. Each
@@ -18,7 +17,6 @@ type Stream[T any] struct {
 	name  string
 	what  string // names an item in errors
 	keeps bool
-	skips bool
 }
 
 // ErrStreamFull says that a stream has reached [history.MaxStreamBytes], or that an instance would have more than
@@ -40,14 +38,6 @@ func (s Stream[T]) Name() string { return s.name }
 // Call Heartbeat after the writes that its progress stands for.
 func (s Stream[T]) KeepAtHeartbeats() Stream[T] {
 	s.keeps = true
-	return s
-}
-
-// SkipRepeats returns the same stream for items whose order does not matter, such as "row 7 is done". After a rewind,
-// [Stream.Publish] skips each item that the rewound code has published already. Without the option, it does so only until
-// the stream gets a new item, because a status or an end mark must follow that.
-func (s Stream[T]) SkipRepeats() Stream[T] {
-	s.skips = true
 	return s
 }
 
@@ -108,12 +98,7 @@ func (s Stream[T]) Publish(o *Orchestration, item T) error {
 	if err != nil {
 		return err
 	}
-	p := history.Published{Stream: s.name, Value: payload}
-	if o.h.MayRepeat() {
-		p.Repeats = o.h.KeptItem(p, inputsOf[T]{codecs.Unseen(o.codec)})
-		p.SkipRepeats = s.skips && p.Repeats != 0
-	}
-	o.h.Publish(p)
+	o.h.Publish(history.Published{Stream: s.name, Value: payload})
 	return nil
 }
 

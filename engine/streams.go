@@ -10,17 +10,6 @@ func (h *Handle) Publish(item history.Published) {
 	}
 }
 
-// KeptItem returns [history.Published].Repeats for an item that the code is about to publish. It needs [Handle.MayRepeat].
-func (h *Handle) KeptItem(item history.Published, values Inputs) int32 {
-	h.checkUse("publish to a stream")
-	d := h.findSame(&history.EventSent{Name: item.Stream}, 0, history.PublishIntent(item.Stream), item.Value, values, func(history.InstanceID) bool { return true })
-	if d == nil {
-		return 0
-	}
-	d.repeated = true
-	return d.ID
-}
-
 // publish collects the items of an episode. Once they exceed [history.MaxStreamBytes], the leader fails the
 // execution, so further ones need no memory.
 func (x *Execution) publish(item history.Published) {

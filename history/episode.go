@@ -178,11 +178,9 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 }
 
 func (p *Published) fields(c *pack.Codec) {
-	c.Array(pack.Count(2, p.Repeats != 0, p.SkipRepeats), 2, 3, 4)
+	c.Array(2)
 	pack.Text(c, &p.Stream)
 	pack.Binary(c, &p.Value)
-	pack.Number(c, &p.Repeats)
-	c.Bool(&p.SkipRepeats)
 }
 
 func (u *UnrecordedUpdate) fields(c *pack.Codec) {

@@ -26,7 +26,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		Taken:          []TakenEvent{{7, "approved", time.Unix(1, 0).UTC(), Trace{"00-1", "a=1"}}, {Number: 9}},
 		Unrecorded:     []UnrecordedUpdate{{Index: 2, Failure: &Failure{Message: "no"}}, {Index: 4}},
 		Refused:        true, Worker: &WorkerState{Span: "00f067aa0ba902b7"},
-		Published: []Published{{Stream: "tokens", Value: Payload(`"a"`), Repeats: 3, SkipRepeats: true}, {Stream: "steps"}},
+		Published: []Published{{"tokens", Payload(`"a"`)}, {Stream: "steps"}},
 		Unread:    21, OldestUnread: []Untaken{{Name: "paid"}},
 		UnseenResults: 2, Compared: true, Repeats: []Repeat{{ID: 3, Ref: []byte{0, 4}}},
 	}

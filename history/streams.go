@@ -26,14 +26,7 @@ func ValidateStreamName(name string) error { return validatePlainName("stream", 
 type Published struct {
 	Stream string
 	Value  Payload
-	// Repeats is the ID of a [KeptDecision] with the same value, or 0. The leader skips such an item until the stream
-	// gets a new one, and with SkipRepeats also then. Both need [EffectsLevel].
-	Repeats     int32
-	SkipRepeats bool
 }
-
-// PublishIntent returns the intent under which a rewind keeps published items: that of an event without a receiver.
-func PublishIntent(stream string) Intent { return Intent{Kind: KindEventSent, Name: stream} }
 
 // Written is what an attempt has written to streams, and no leader has confirmed yet. A leader may get
 // parts of it several times.

@@ -166,7 +166,6 @@ func (st *foundStream) check(inbox []*InboxMessage) {
 			}
 		}
 	}
-	st.sum.Rewound = st.head != nil && st.head.Rewound
 	if st.head == nil || *st.head != st.sum {
 		st.bad("its rows add up to %+v, its own row says %+v", st.sum, st.head)
 	}

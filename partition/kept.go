@@ -26,8 +26,6 @@ type kept struct {
 	Input  history.Payload
 	// Unclear says that an activity may have acted under TaskKey. It needs [WithNotes].
 	Unclear bool
-	// Turn is set for a published item that the code has repeated, as [streamRow].Turn.
-	Turn int64
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
@@ -44,9 +42,7 @@ func onlySends(i history.Intent) bool {
 
 func (k *kept) encode() []byte {
 	fields := 2
-	if k.Turn != 0 {
-		fields = 9
-	} else if k.Unclear {
+	if k.Unclear {
 		fields = 8
 	} else if k.hasInput() {
 		fields = 7
@@ -73,7 +69,6 @@ func (k *kept) fields(c *pack.Codec) {
 	c.Bool(&k.Intent.Detached)
 	pack.Binary(c, &k.Input)
 	c.Bool(&k.Unclear)
-	pack.Number(c, &k.Turn)
 }
 
 // keep writes a row, which may exist.

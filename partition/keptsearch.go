@@ -19,7 +19,7 @@ func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 	table := a.key(TableKept, 0)
 	err = scanRows(r, a.keptPrefix(intentGroup), prefixEnd(table), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
-		if err == nil && k.hasInput() && k.Turn == 0 {
+		if err == nil && k.hasInput() {
 			all = append(all, history.KeptDecision{
 				Ref: slices.Clone(key[len(table):]), ID: keptID(key), Intent: k.Intent, Input: slices.Clone(k.Input), Done: k.isDone(),
 			})

@@ -102,9 +102,6 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.moveProgress(); err != nil {
 		return fx, err
 	}
-	if err := w.keepPublished(); err != nil {
-		return fx, err
-	}
 	w.returnMessages()
 	if err := w.resume(&fx); err != nil {
 		return fx, err
@@ -173,9 +170,6 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err := w.checkItems(s, o.Undone.AllowsRepeats()); err != nil {
 		return w, err
 	}
-	if err := w.findPublished(s, o.Undone.AllowsRepeats()); err != nil {
-		return w, err
-	}
 	if err := w.joinTries(shared); err != nil {
 		return nil, err
 	}
@@ -215,7 +209,6 @@ type rewinding struct {
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress
-	items    []keptItems
 	asked    *history.ExecutionStarted // see [RewindOptions]
 }
 

@@ -138,8 +138,7 @@ func appendAgain(s Store, a Address, r *Record, w *Writing) error {
 		}
 		again := streamWriter{Activity: x.writer.Activity, Began: st.Rows, Stored: n, Final: n}
 		x.writer.Repeated, r.Streams.LastTask = true, task
-		st.addItems(s, a, streamRow{Task: task}, x.Items)
-		st.Rewound = false
+		st.addItems(s, a, task, 0, x.Items)
 		st.WrittenBytes += int64(x.Bytes())
 		s.Set(a.streamKey(TableStreamWriters, name, w.Task), x.writer.encode())
 		s.Set(a.streamKey(TableStreamWriters, name, task), again.encode())

@@ -70,19 +70,16 @@ type streamHead struct {
 	WrittenBytes   int64
 	PublishedBytes int64
 	Published      int64 // items
-	// Rewound is set from a rewind until the stream gets a new item. It needs format level 6.
-	Rewound bool
 }
 
 func (h *streamHead) fields(c *pack.Codec) {
 	for _, n := range [...]*int64{&h.Rows, &h.Stamp, &h.Items, &h.Open, &h.WrittenBytes, &h.PublishedBytes, &h.Published} {
 		pack.Number(c, n)
 	}
-	c.Bool(&h.Rewound)
 }
 
 func (h *streamHead) encode() []byte {
-	c := pack.NewRecord(40, pack.Count(7, h.Rewound))
+	c := pack.NewRecord(40, 7)
 	h.fields(c)
 	return c.W.Bytes()
 }
@@ -156,9 +153,6 @@ type streamRow struct {
 	Task  int64
 	First int64
 	Items []history.Payload
-	// Turn counts the episode that has published the items, from 1, and History is [Record.historyHash]. They need
-	// format level 6.
-	History, Turn int64
 }
 
 func (row *streamRow) fields(c *pack.Codec) {
@@ -177,8 +171,6 @@ func (row *streamRow) fields(c *pack.Codec) {
 			row.Items = append(row.Items, c.R.Binary())
 		}
 	}
-	pack.Number(c, &row.History)
-	pack.Number(c, &row.Turn)
 }
 
 func (row *streamRow) encode() []byte {
@@ -186,7 +178,7 @@ func (row *streamRow) encode() []byte {
 	for _, item := range row.Items {
 		size += 5 + len(item)
 	}
-	c := pack.NewRecord(size, pack.Count(4, row.History != 0, row.Turn != 0))
+	c := pack.NewRecord(size, 4)
 	row.fields(c)
 	return c.W.Bytes()
 }
@@ -247,7 +239,6 @@ func describeStreamRow(t Table, key, value []byte) (string, error) {
 		l.number("open", h.Open)
 		l.number("written-bytes", h.WrittenBytes)
 		l.number("published-bytes", h.PublishedBytes)
-		l.flag("rewound", h.Rewound)
 	case TableStreamWriters:
 		var w streamWriter
 		w, err = decodeStreamWriter(value)

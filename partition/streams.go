@@ -51,17 +51,16 @@ func (st *openStream) save(s Store, a Address, r *Record) {
 	s.Set(a.streamPrefix(TableStreams, st.name), st.encode())
 }
 
-// addItems appends items in rows like the given one.
-func (st *openStream) addItems(s Store, a Address, row streamRow, items []history.Payload) {
+// addItems appends items of a task. first is the index of the first one.
+func (st *openStream) addItems(s Store, a Address, task, first int64, items []history.Payload) {
 	st.Items += int64(len(items))
 	for len(items) > 0 {
 		n := 0
 		for size := 0; n < len(items) && size < streamRowBytes; n++ {
 			size += len(items[n]) + history.StreamItemOverhead
 		}
-		row.Items = items[:n]
-		st.addRow(s, a, row)
-		row.First, items = row.First+int64(n), items[n:]
+		st.addRow(s, a, streamRow{Task: task, First: first, Items: items[:n]})
+		first, items = first+int64(n), items[n:]
 	}
 }
 
@@ -102,22 +101,16 @@ func byStream(published []history.Published) (groups []history.StreamWrite) {
 }
 
 // publish adds what an orchestrator has published. The caller writes the record.
-func publish(s Store, a Address, r *Record, t Turn) error {
-	published, err := withoutRepeats(s, a, r, t.Episode.Published)
+func publish(s Store, a Address, r *Record, published []history.Published) error {
 	if len(published) == 0 {
-		return err
+		return nil
 	}
 	for _, group := range byStream(published) {
 		st, err := loadStream(s, a, r, group.Stream)
 		if err != nil {
 			return err
 		}
-		row := streamRow{First: st.Published}
-		if !t.Ended.IsZero() {
-			row.History, row.Turn = r.historyHash(), r.Episodes+1
-		}
-		st.addItems(s, a, row, group.Items)
-		st.Rewound = false
+		st.addItems(s, a, 0, st.Published, group.Items)
 		st.Published += int64(len(group.Items))
 		st.PublishedBytes += int64(group.Bytes())
 		st.save(s, a, r)
@@ -183,9 +176,6 @@ func PublishedBytes(a Address, published []history.Published) int {
 	size := 0
 	for _, p := range published {
 		size += len(p.Value) + history.StreamItemOverhead
-		if p.Repeats != 0 {
-			size += len(p.Value) + keptItemBytes
-		}
 	}
 	rows := size/streamRowBytes + 2*min(len(published), history.MaxStreams)
 	return size + rows*(len(a.path)+history.MaxQueueNameBytes+96)

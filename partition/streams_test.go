@@ -114,9 +114,7 @@ func TestGoldenStreams(t *testing.T) {
 		for _, item := range in.read("").Items {
 			text += fmt.Sprintf("%s %s\n", item.Cursor, item.Value)
 		}
-		head, row := streamHead{Rows: 1, Rewound: true}, streamRow{Items: []history.Payload{{1}}, History: (&Record{Execution: "ff"}).historyHash(), Turn: 2}
-		repeated := kept{Intent: history.PublishIntent("s"), Input: row.Items[0], Turn: 3}
-		return text + fmt.Sprintf("for rewinds: %x %x %x\n", head.encode(), row.encode(), repeated.encode())
+		return text
 	})
 }
 
@@ -309,7 +307,7 @@ func TestLongStreamsCountAndGo(t *testing.T) {
 func FuzzStreamRows(f *testing.F) {
 	f.Add((&streamRow{Stamp: 9, Task: 1, Items: []history.Payload{nil, {}, {1}}}).encode())
 	f.Add((&streamWriter{Activity: "ask", Began: 1, Stored: 3, Final: 2, Open: true}).encode())
-	f.Add((&streamHead{1, 2, 3, 4, 5, 6, 7, true}).encode())
+	f.Add((&streamHead{1, 2, 3, 4, 5, 6, 7}).encode())
 	f.Add([]byte(streamPlace{40, 2, 1 << 60}.cursor(true)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if row, err := decodeStreamRow(data); err == nil {

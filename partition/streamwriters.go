@@ -196,11 +196,11 @@ func (p *pendingWrite) store(s Store, a Address, r *Record, row *Activity, check
 		p.stream.Open++
 		r.Streams.Open++
 	}
-	p.stream.addItems(s, a, streamRow{Task: writing.Task, First: p.writer.Stored}, p.Items)
+	p.stream.addItems(s, a, writing.Task, p.writer.Stored, p.Items)
 	p.stream.WrittenBytes += int64(p.Bytes())
 	p.writer.Stored += int64(len(p.Items))
 	if keeps {
-		p.writer.Final, p.stream.Rewound = p.Keep, false
+		p.writer.Final = p.Keep
 	}
 	s.Set(a.streamKey(TableStreamWriters, p.Stream, writing.Task), p.writer.encode())
 	p.stream.save(s, a, r)
@@ -255,7 +255,7 @@ func closeWriters(s Store, a Address, r *Record, w *Writing, keep bool) error {
 			continue
 		}
 		if keep {
-			writer.Final, st.Rewound = writer.Stored, false
+			writer.Final = writer.Stored
 		}
 		if writer.Final < writer.Stored {
 			st.addRow(s, a, streamRow{Task: w.Task, First: writer.Final})

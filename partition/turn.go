@@ -100,7 +100,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err := settleItems(s, a, r, t); err != nil {
 		return Effects{}, err
 	}
-	if err := publish(s, a, r, t); err != nil {
+	if err := publish(s, a, r, t.Episode.Published); err != nil {
 		return Effects{}, err
 	}
 	told, err := noteSaga(s, a, r, t)
