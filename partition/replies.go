@@ -42,17 +42,19 @@ func IsMessageRequest(request string) bool { return strings.HasPrefix(request, m
 type keptReply struct {
 	event   []byte // empty: there is no reply yet
 	refused bool
-	bytes   int // in a row that counts; or of a result that follows in pieces
+	bytes   int  // in a row that counts; or of a result that follows in pieces
+	seen    bool // there is no reply, but the code had the update before a rewind
 }
 
 func (k *keptReply) fields(c *pack.Codec) {
 	pack.Binary(c, &k.event)
 	c.Bool(&k.refused)
 	pack.Number(c, &k.bytes)
+	c.Bool(&k.seen)
 }
 
 func (k keptReply) encode() []byte {
-	c := pack.NewRecord(16+len(k.event), 3)
+	c := pack.NewRecord(16+len(k.event), pack.Count(3, k.seen))
 	k.fields(c)
 	return c.W.Bytes()
 }
@@ -211,6 +213,26 @@ func (w *rewinding) reopenedUpdates() (open []*history.UpdateRequested) {
 	return open
 }
 
+// markSeenUpdates keeps the updates that a rewind returns to the inbox from going to another run, which would repeat
+// their effects.
+func (w *rewinding) markSeenUpdates() error {
+	for _, events := range w.past.rows[w.cut:] {
+		for _, e := range events {
+			u, ok := e.Body.(*history.UpdateRequested)
+			if !ok || !IsMessageRequest(u.Request) {
+				continue
+			}
+			key := w.a.keptReplyKey(u.Request, u.Sent)
+			if k, found, err := readKeptReply(w, key); err != nil {
+				return err
+			} else if found && len(k.event) == 0 {
+				w.Set(key, keptReply{seen: true}.encode())
+			}
+		}
+	}
+	return nil
+}
+
 // FreeMessageID turns the receipt of an update that no handler has got into a refusal with a code, so that a later
 // call can use the ID. sameRun sets [Answer].Started. until is as for [ReadReceipt].
 func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, sameRun bool, until time.Time) error {
@@ -239,7 +261,7 @@ func deleteReceipts(s Store, a Address, u *history.UpdateRequested, until time.T
 // withdrawReceipt is the part of [WithdrawUpdate] for a message ID.
 func withdrawReceipt(s Store, a Address, u *history.UpdateRequested, until time.Time) (bool, error) {
 	key := a.keptReplyKey(u.Request, u.Sent)
-	if k, found, err := readKeptReply(s, key); !found || len(k.event) > 0 {
+	if k, found, err := readKeptReply(s, key); !found || len(k.event) > 0 || k.seen {
 		return false, err
 	}
 	if receipt, err := ReadReceipt(s, a, u.Request, u.Sent, u.Sent, until); receipt == nil || receipt.Started {

@@ -100,3 +100,18 @@ func TestReopenedUpdatesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestRewindTiesSeenUpdatesToTheirRun(t *testing.T) {
+	for _, rewound := range []bool{false, true} {
+		s, u := newMapStore(), &history.UpdateRequested{Request: MessageRequest(history.KindUpdateRequested, "u", "m"), Sent: at(1)}
+		SetReceipt(s, anAddress, u.Request, u.Sent, Receipt{Sent: u.Sent})
+		err := ExpectReply(s, anAddress, u.Request, u.Sent)
+		if rewound && err == nil {
+			err = (&rewinding{Store: s, a: anAddress, past: &past{rows: [][]history.Event{{{Body: u}}}}}).markSeenUpdates()
+		}
+		free, other := WithdrawUpdate(s, anAddress, u, at(2))
+		if err = errors.Join(err, other); err != nil || free == rewound {
+			t.Errorf("rewound=%t: free for another run: %t, %v", rewound, free, err)
+		}
+	}
+}

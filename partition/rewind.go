@@ -102,6 +102,9 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.moveProgress(); err != nil {
 		return fx, err
 	}
+	if err := w.markSeenUpdates(); err != nil {
+		return fx, err
+	}
 	w.returnMessages()
 	if err := w.resume(&fx); err != nil {
 		return fx, err
