@@ -4,7 +4,7 @@
 // decisions (run this activity, wait for that long) in a history. To continue after a
 // crash, it runs the function again from the start and replays the history. So an
 // orchestrator must make the same decisions every time: it gets time, randomness, IDs and
-// logging from its *[Orchestration], and leaves all I/O to activities. docs/orchestrators.md
+// logging from its *[Orchestration], and leaves all I/O to activities. docs/develop/orchestrators.md
 // lists the rules.
 //
 // Activities, orchestrators, entities, events, queries and updates are declared as typed

@@ -150,7 +150,7 @@ func TestEvents(t *testing.T) {
 				}
 			})
 			deadline := o.Timer(72 * time.Hour)
-			for range 3 { // as in docs/orchestrators.md
+			for range 3 { // as in docs/develop/orchestrators.md
 				vote := approved.Receive(o)
 				if first, err := reprise.First(o, vote, deadline); err != nil || first == 1 {
 					return first, err

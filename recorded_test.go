@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 )
 
-// The steps of the recipe "We shipped a bad release" in docs/versions.md.
+// The steps of the recipe "We shipped a bad release" in docs/develop/versioning.md.
 var (
 	stepA  = reprise.NewActivity[int, int]("double")
 	stepB  = reprise.NewActivity[reprise.None, int]("never")

@@ -1,6 +1,6 @@
 // Package backup copies the state of a whole cluster to a directory or to other storage while the
 // cluster runs, and makes a new cluster from it. The command "reprise backup" does the same; see
-// docs/backup.md.
+// docs/operate/backup.md.
 //
 //	c, err := client.Dial([]string{"10.0.0.1:4001"})
 //	…

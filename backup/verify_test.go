@@ -45,7 +45,7 @@ func TestDamage(t *testing.T) {
 					t.Errorf("%s is %s, and a restore says: %v", name, what, err)
 				}
 				mustHave(t, s, first.ID, state)
-				// The way out that docs/backup.md describes.
+				// The way out that docs/operate/backup.md describes.
 				repaired := mustCreate(t, n, s, Options{Full: true})
 				mustHave(t, s, repaired.ID, n.live)
 			}

@@ -16,7 +16,7 @@ import (
 
 var resizedFlag = flag.Int("resized", 0, "waiting orchestrations with which BenchmarkResize doubles the partitions; 0 skips it")
 
-// BenchmarkResize doubles the partitions as docs/scaling.md says, and tells how long each step takes.
+// BenchmarkResize doubles the partitions as docs/deploy/scaling.md says, and tells how long each step takes.
 func BenchmarkResize(b *testing.B) {
 	if *resizedFlag == 0 {
 		b.Skip("-resized is 0")

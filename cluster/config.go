@@ -46,7 +46,7 @@ type Config struct {
 	// Advertise is the host at which others reach all listeners: a name or an IP address. If it is empty,
 	// each listener advertises its own address, and one on [::] or 0.0.0.0 an address of this machine.
 	Advertise string
-	// These replace it for one listener: "host", "host:port" or ":port". See docs/addresses.md.
+	// These replace it for one listener: "host", "host:port" or ":port". See docs/deploy/addresses.md.
 	AdvertiseAPIAddr, AdvertisePeerAddr, AdvertiseGossipAddr, AdvertiseHTTPAddr string
 	// Pprof also serves Go's profiles there, under /debug/pprof.
 	Pprof bool
@@ -70,7 +70,7 @@ type Config struct {
 
 	// TLSCert, TLSKey and TLSCA are PEM files for TLS. The certificate must have the URI
 	// reprise://node/NAME, with the name of the node. The node reads the files again when they
-	// change. docs/certificates.md shows how to make and renew them.
+	// change. docs/deploy/certificates.md shows how to make and renew them.
 	TLSCert, TLSKey, TLSCA string
 	// GossipKey encrypts gossip: 16, 24 or 32 bytes.
 	GossipKey []byte
@@ -81,7 +81,7 @@ type Config struct {
 	// file, everybody who reaches the node may then do everything.
 	Insecure bool
 
-	// AccessFile says who may do what; see docs/access.md. The node follows its changes. If it is
+	// AccessFile says who may do what; see docs/deploy/access-control.md. The node follows its changes. If it is
 	// empty, a client certificate allows everything, and callers without one may use only addresses
 	// on loopback.
 	AccessFile string
@@ -96,7 +96,7 @@ type Config struct {
 	UpgradeAfter time.Duration
 
 	// Zone names what this node can fail together with, such as a data center or a rack. With three zones, no
-	// partition has two replicas in one. Give all nodes a zone, or none. See docs/zones.md.
+	// partition has two replicas in one. Give all nodes a zone, or none. See docs/deploy/zones.md.
 	Zone string
 	// Labels describe the node. An activity can demand labels of the node that runs it. See
 	// [history.ValidateLabels] for their bounds.
@@ -125,7 +125,7 @@ type Config struct {
 	// Preflight makes a node with a new program replay the open instances of each orchestrator, in all
 	// task hubs, before it runs that orchestrator. While some do not fit, it leaves the orchestrator to
 	// other nodes, and [Node.Serving] says why it is not ready. In the same way, it decodes the states of
-	// each kind of entity. See docs/versions.md.
+	// each kind of entity. See docs/develop/versioning.md.
 	Preflight bool
 	// OperationWait is how long an operation of an entity waits, in order, while no node binds it. Then it
 	// fails with reprise.ErrNoOperation. 0 is ten minutes; with a negative value it fails at once. The
@@ -139,7 +139,7 @@ type Config struct {
 	// TaskHub is where the node creates the schedules of its registry; empty: [history.DefaultTaskHub].
 	TaskHub history.TaskHub
 	// Memory is the node's memory budget in bytes: caches, replays, payloads and requests together stay within it.
-	// 0 is half of what the process may use, or all of that in the command reprise. See docs/memory.md.
+	// 0 is half of what the process may use, or all of that in the command reprise. See docs/deploy/memory.md.
 	Memory int64
 	// KeptExecutions is how many executions stay in memory between their episodes. They use about
 	// 16 KiB each, and fewer stay if they do not fit into their share of Memory.
@@ -184,7 +184,7 @@ type Config struct {
 const MaxPartitions = control.MaxPartitions
 
 // DefaultPartitions returns how many partitions a new cluster of so many nodes gets by default, if they are like this
-// machine. docs/scaling.md has the reasons.
+// machine. docs/deploy/scaling.md has the reasons.
 func DefaultPartitions(nodes int) int {
 	return control.DefaultPartitions(nodes)
 }

@@ -111,7 +111,7 @@ func (m *partitionMeter) Began(name string) { m.byName.began(name) }
 // Ended implements [leader.Meter].
 func (m *partitionMeter) Ended(e leader.Ended) { m.byName.orchestrationEnded(e) }
 
-// Collector returns the node's metrics, for a registry of your own. docs/observability.md
+// Collector returns the node's metrics, for a registry of your own. docs/reference/metrics.md
 // explains them.
 func (n *Node) Collector() prometheus.Collector { return collector{n} }
 

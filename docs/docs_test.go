@@ -19,7 +19,7 @@ var program = regexp.MustCompile("(?s)```go\n// ([a-z_]+\\.go)\n(.*?)```")
 // What a reader copies must compile; go vet looks at it, too.
 func TestPrograms(t *testing.T) {
 	dose.FullOnly(t, "runs go vet on each page, which looks at all dependencies")
-	pages, err := filepath.Glob("*.md")
+	pages, err := filepath.Glob("*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,5 +20,5 @@
 // [Config] belongs to a node: allowed hosts and addresses, certificates and credentials. The
 // node checks the address of each connection, so redirects and DNS cannot bypass the rules.
 //
-// docs/durable-http.md has all rules.
+// docs/develop/durable-http.md has all rules.
 package durablehttp

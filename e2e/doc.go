@@ -20,7 +20,7 @@
 // # The upgrade
 //
 // TestUpgrade runs the previous release and this one in one cluster, under the same load. It
-// builds that release from the commit in docs/releases.md, so it needs Git. Its nodes run the
+// builds that release from the commit in docs/reference/releases.md, so it needs Git. Its nodes run the
 // orchestrators that this package had then: keep the load compatible. The previous release is
 // the newest one with a lower format level.
 //

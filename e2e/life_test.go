@@ -118,7 +118,7 @@ func (l *life) replaceDisk() {
 	l.awaitSpread()
 }
 
-// doublePartitions takes the steps of docs/scaling.md.
+// doublePartitions takes the steps of docs/deploy/scaling.md.
 func (l *life) doublePartitions() {
 	// 1. Back up while the cluster works.
 	store := backup.Dir(l.t.TempDir())

@@ -31,7 +31,7 @@ import (
 
 const mib = 1 << 20
 
-// forMegabytes is the budget in MiB that docs/memory.md demands for bursts of steps with several megabytes.
+// forMegabytes is the budget in MiB that docs/deploy/memory.md demands for bursts of steps with several megabytes.
 const forMegabytes = 512
 
 var (

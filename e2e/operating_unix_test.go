@@ -17,11 +17,11 @@ import (
 	"github.com/reprise-run/reprise/internal/dose"
 )
 
-// TestOperatingPage runs the commands of docs/practice.md as they stand there: a disk is lost, a node
+// TestOperatingPage runs the commands of docs/operate/drills.md as they stand there: a disk is lost, a node
 // is replaced, removed, and joins again.
 func TestOperatingPage(t *testing.T) {
 	dose.FullOnly(t, "builds the program")
-	page, err := os.ReadFile("../docs/practice.md")
+	page, err := os.ReadFile("../docs/operate/drills.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestOperatingPage(t *testing.T) {
 	c.run(t, "wait", "first").want(t, 0, "[\"Hello, Tokyo!\"]\n")
 }
 
-// runScript runs a script that starts nodes as docs/practice.md does. They run until the test ends. It returns the
+// runScript runs a script that starts nodes as docs/operate/drills.md does. They run until the test ends. It returns the
 // output, and a command that calls the first node.
 func runScript(t *testing.T, script string) (string, command) {
 	ports := freeRange(t)

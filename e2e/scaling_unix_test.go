@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/dose"
 )
 
-// switchNodes does what docs/scaling.md describes in words, because it depends on how nodes are deployed.
+// switchNodes does what docs/deploy/scaling.md describes in words, because it depends on how nodes are deployed.
 const switchNodes = `
 reprise start hello --input '["Oslo"]' --id second || echo "refused with $?"
 kill $(cat n?.pid); wait
@@ -20,12 +20,12 @@ mv data old; mkdir data; mv restored data/n1
 for n in 1 2 3; do node $n; done
 `
 
-// TestScalingPage runs the commands of docs/scaling.md on the cluster of docs/practice.md.
+// TestScalingPage runs the commands of docs/deploy/scaling.md on the cluster of docs/operate/drills.md.
 func TestScalingPage(t *testing.T) {
 	dose.FullOnly(t, "builds the program")
-	script := "set -e\n" + partOfPage(t, "practice.md", "```sh\n", "```")
+	script := "set -e\n" + partOfPage(t, "operate/drills.md", "```sh\n", "```")
 	paths := strings.NewReplacer("/backups/orders", "backups", "/var/lib/reprise-12", "restored")
-	for line := range strings.Lines(partOfPage(t, "scaling.md", "## Change the number of partitions", "\n## ")) {
+	for line := range strings.Lines(partOfPage(t, "deploy/scaling.md", "## Change the number of partitions", "\n## ")) {
 		switch {
 		case strings.HasPrefix(line, "    reprise "):
 			script += paths.Replace(line)

@@ -333,7 +333,7 @@ func previousRelease(t *testing.T) releases.Release {
 	}
 	all = slices.DeleteFunc(all, func(r releases.Release) bool { return r.FormatLevel >= layout.FormatLevel })
 	if len(all) == 0 {
-		t.Fatal("docs/releases.md has no release with a lower format level")
+		t.Fatal("docs/reference/releases.md has no release with a lower format level")
 	}
 	return all[len(all)-1]
 }

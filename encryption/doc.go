@@ -15,5 +15,5 @@
 // Work whose key a node lacks waits for a node that has it.
 //
 // The cipher is AES-256-GCM. Each payload has a key of its own, derived with HKDF-SHA256, so there is no practical
-// limit on the payloads for one key. IDs, names and tags are not encrypted; see docs/security.md.
+// limit on the payloads for one key. IDs, names and tags are not encrypted; see docs/deploy/security.md.
 package encryption

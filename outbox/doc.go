@@ -11,5 +11,5 @@
 // The request is a row in a table. A relay delivers the row with a [client.Receipt], and then deletes it. For the
 // other direction, [Once] lets an activity change the database exactly once.
 //
-// The package imports no driver. See docs/outbox.md.
+// The package imports no driver. See docs/develop/outbox.md.
 package outbox

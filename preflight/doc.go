@@ -10,5 +10,5 @@
 //		return preflight.Command(ctx, os.Stdout, *address, registry)
 //	}
 //
-// docs/versions.md shows a report, and how nodes make the same check during a rollout.
+// docs/develop/versioning.md shows a report, and how nodes make the same check during a rollout.
 package preflight

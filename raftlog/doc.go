@@ -32,7 +32,7 @@
 // the same batch as the state that it describes. After a crash the state store holds an
 // exact prefix of the log, and the replica skips entries up to the applied index. Entries
 // are deleted from the log only after a flush has made their effects durable in the state
-// store. docs/storage.md has the formats and the rules.
+// store. docs/internals/storage.md has the formats and the rules.
 //
 // A leader sends entries while its own fsync still runs: see unsynced.go. A busy follower
 // applies entries late, and many together: see applypause.go.

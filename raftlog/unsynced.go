@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/internal/batchbuf"
 )
 
-// A leader writes its disk while its followers write theirs (docs/decisions/0038).
+// A leader writes its disk while its followers write theirs (docs/internals/decisions/0038).
 //
 // hashicorp/raft sends entries only after StoreLogs has returned. So on a leader StoreLogs
 // returns before the fsync ends. Raft then counts the leader's copy too early: its commit index

@@ -19,7 +19,7 @@ var Analyzer = &analysis.Analyzer{
 It reports the clock, goroutines, channels, locks, random numbers, the order of
 maps, I/O, the environment, global variables that change, and contexts.
 To accept a finding, write "` + directive + ` REASON" on or above its line.`,
-	URL:       "https://" + reprisePath + "/blob/main/docs/analyzer.md",
+	URL:       "https://" + reprisePath + "/blob/main/docs/develop/analyzer.md",
 	FactTypes: []analysis.Fact{new(summary)},
 	Run:       run,
 }

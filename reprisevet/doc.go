@@ -1,5 +1,5 @@
 // Package reprisevet finds code in orchestrators that may decide differently on replay.
-// docs/analyzer.md says how to run it, what it reports, and what it cannot see.
+// docs/develop/analyzer.md says how to run it, what it reports, and what it cannot see.
 //
 // The analyzer writes a summary of each function and global variable, and passes it on to
 // other packages as a fact. It does not read the standard library or package reprise: their

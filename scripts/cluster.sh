@@ -5,7 +5,7 @@
 #   scripts/cluster.sh [path of the binary] [data directory]
 #
 # Copy it for a real cluster. Run each of the three commands on its own machine, with the
-# addresses of that machine, certificates and a gossip key (see docs/certificates.md).
+# addresses of that machine, certificates and a gossip key (see docs/deploy/certificates.md).
 #
 # With the same data directory, the cluster continues. Then, in another terminal:
 #

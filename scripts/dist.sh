@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the archives, packages and container images of the working tree; docs/install.md describes them.
+# Builds the archives, packages and container images of the working tree; docs/start/install.md describes them.
 # It needs Go, git, tar and, for Windows, zip.
 #
 #   TARGETS    systems to build for, such as "linux/amd64 darwin/arm64"; default: all
@@ -125,7 +125,7 @@ for target in $targets; do
   mkdir "$work/$name"
   cp -R "$work/$target"/* "$work/completions" LICENSE "$work/$name"
   mkdir "$work/$name/docs"
-  cp docs/*.md "$work/$name/docs"
+  for part in docs/README.md docs/*/; do cp -R "${part%/}" "$work/$name/docs"; done
   licenses "$target" "$work/$name/licenses"
   if [ "${target%/*}" = linux ]; then
     cp packaging/reprise.service packaging/reprise.yaml "$work/$name"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Sets up a production cluster as docs/setup.md says, and gives it a bad day under load:
+# Sets up a production cluster as docs/deploy/setup.md says, and gives it a bad day under load:
 #
 #   go build -o /tmp/drill/ ./cmd/reprise ./e2e/drill
 #   sudo scripts/drill.sh /tmp/drill

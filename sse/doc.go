@@ -8,5 +8,5 @@
 //	})
 //
 // An EventSource gets the events "item", "retract", "end" and "failed". If it loses its connection, it goes on
-// through any of your servers, without a gap or a double. docs/streams.md has the script for the page.
+// through any of your servers, without a gap or a double. docs/develop/streams.md has the script for the page.
 package sse

@@ -7,5 +7,5 @@
 // The registry and its code are the same as for package embedded, and an instance that began in a node goes on in a
 // worker. Start and stop as many workers as you like. For a readiness probe or metrics, use [New].
 //
-// See docs/go-workers.md.
+// See docs/develop/go-workers.md.
 package worker

@@ -244,7 +244,7 @@ func TestOperatorsSeeAWorker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../docs/go-workers.md")
+	page, err := os.ReadFile("../docs/develop/go-workers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

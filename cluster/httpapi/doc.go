@@ -1,5 +1,5 @@
 // Package httpapi serves the HTTP management API of Durable Functions on a node. Scripts, webhooks and
-// monitoring tools use it to start, read and steer orchestrations and entities; see docs/http-api.md.
+// monitoring tools use it to start, read and steer orchestrations and entities; see docs/reference/http-api.md.
 //
 // Package embedded serves it on the node's HTTP port. With a node of package cluster:
 //

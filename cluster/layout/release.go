@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Release is the release of this program. docs/releases.md has the commit of each one.
+// Release is the release of this program. docs/reference/releases.md has the commit of each one.
 const Release = "0.5"
 
 // FormatLevel is the newest level of stored and sent forms that this program knows: 1 is that of

@@ -54,7 +54,7 @@ func TestMetrics(t *testing.T) {
 
 // The documentation lists exactly the metrics of the server.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/observability.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@
 // Task protocol.
 //
 // This package is not for users, though it stays compatible: connect a worker with a Durable
-// Task SDK (docs/other-languages.md).
+// Task SDK (docs/develop/other-languages.md).
 //
 // Each node has three parts:
 //

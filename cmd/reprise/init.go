@@ -96,7 +96,7 @@ func (p *program) initCluster(plan clusterPlan, args, zones []string, now time.T
 	printf(p.stdout, "     . %s\n     reprise cluster create --nodes %d\n     reprise cluster\n", plan.quoted(adminDir, "env"), len(plan.hosts))
 	printf(p.stdout, "\n3. Keep %s safe, and off the hosts: it can make any certificate.\n", plan.quoted())
 	printf(p.stdout, "   You need it for --add, and for --renew before %s.\n", now.Add(nodeCertLife).Format(time.DateOnly))
-	printf(p.stdout, "\ndocs/setup.md goes on with a load balancer, alerts and backups.\n")
+	printf(p.stdout, "\ndocs/deploy/setup.md goes on with a load balancer, alerts and backups.\n")
 	return nil
 }
 

@@ -82,7 +82,7 @@ func (p *program) renewCertificates(plan clusterPlan, now time.Time) error {
 		printf(p.stdout, "Wrote %s for %s, valid until %s.\n", plan.quoted(h.name, "node.crt"), h.host, renewed[i].cert.NotAfter.Format(time.DateOnly))
 	}
 	if ca.cert.NotAfter.Before(now.Add(nodeCertLife)) {
-		p.note("the authority expires within a year, and the certificates with it; docs/certificates.md says how to replace it")
+		p.note("the authority expires within a year, and the certificates with it; docs/deploy/certificates.md says how to replace it")
 	}
 	if !plan.local {
 		printf(p.stdout, "\nCopy each file to its host. The node uses it without a restart after:\n\n     sudo install -g reprise -m 640 node.crt %s/\n", packageConfigDir)
@@ -97,7 +97,7 @@ func (plan *clusterPlan) read(now time.Time) (*keyPair, error) {
 		return nil, fmt.Errorf("read the authority: %w; --dir must be a directory that \"reprise init\" has written", err)
 	}
 	if now.After(ca.cert.NotAfter) {
-		return nil, fmt.Errorf("the authority expired on %s; docs/certificates.md says how to replace it", ca.cert.NotAfter.Format(time.DateOnly))
+		return nil, fmt.Errorf("the authority expired on %s; docs/deploy/certificates.md says how to replace it", ca.cert.NotAfter.Format(time.DateOnly))
 	}
 	entries, err := os.ReadDir(plan.dir)
 	if err != nil {

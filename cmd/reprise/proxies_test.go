@@ -25,7 +25,7 @@ import (
 	"github.com/reprise-run/reprise/internal/freeaddr"
 )
 
-// TestDocumentedProxies runs the configurations of docs/proxies.md, with idle timeouts of a second.
+// TestDocumentedProxies runs the configurations of docs/deploy/proxies.md, with idle timeouts of a second.
 func TestDocumentedProxies(t *testing.T) {
 	dose.FullOnly(t, "it starts nginx and haproxy, and waits for their timeouts")
 	for _, program := range []string{"nginx", "haproxy"} {
@@ -33,7 +33,7 @@ func TestDocumentedProxies(t *testing.T) {
 			t.Skipf("the test needs %s: %v", program, err)
 		}
 	}
-	page, err := os.ReadFile("../../docs/proxies.md")
+	page, err := os.ReadFile("../../docs/deploy/proxies.md")
 	if err != nil {
 		t.Fatal(err)
 	}

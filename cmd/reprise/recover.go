@@ -70,7 +70,7 @@ may be missing then, and wants --accept-damaged.
      under their old names, with --join and without --bootstrap-expect. They get new
      replicas. Without --join, an empty node would create a cluster of its own.
 
-docs/recovery.md explains the details.`,
+docs/operate/recovery.md explains the details.`,
 		Args: cobra.NoArgs,
 	}
 	s.flags(cmd)

@@ -16,7 +16,7 @@ var recordRelease = flag.Bool("record-release", false, "write the surface of thi
 const releasedFile = "testdata/released.txt"
 
 // TestReleasedSurfaceStays: all commands, flags, exit codes, routes and metrics of the newest release are
-// still there. docs/compatibility.md has the promise.
+// still there. docs/reference/compatibility.md has the promise.
 func TestReleasedSurfaceStays(t *testing.T) {
 	newest, err := releases.Newest()
 	if err != nil {
@@ -43,6 +43,6 @@ func TestReleasedSurfaceStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	case released[0] != title:
-		t.Errorf("%s is of %s, not of %s; see \"Make a release\" in docs/releases.md", releasedFile, released[0], title)
+		t.Errorf("%s is of %s, not of %s; see \"Make a release\" in docs/reference/releases.md", releasedFile, released[0], title)
 	}
 }

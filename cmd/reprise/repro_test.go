@@ -107,7 +107,7 @@ func TestReproFindsTheRegistry(t *testing.T) {
 	}
 }
 
-// docs/testing.md recommends a function that takes the activities as arguments.
+// docs/develop/testing.md recommends a function that takes the activities as arguments.
 func TestReproPassesActivities(t *testing.T) {
 	for activity, passed := range map[string]bool{
 		"func(context.Context, Order) (Receipt, error)":      true,

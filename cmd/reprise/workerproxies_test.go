@@ -20,7 +20,7 @@ import (
 	"github.com/reprise-run/reprise/worker"
 )
 
-// TestGoWorkersBehindTheDocumentedProxies runs the configurations of docs/proxies.md, with idle timeouts of 4 seconds.
+// TestGoWorkersBehindTheDocumentedProxies runs the configurations of docs/deploy/proxies.md, with idle timeouts of 4 seconds.
 func TestGoWorkersBehindTheDocumentedProxies(t *testing.T) {
 	dose.FullOnly(t, "it starts nginx and haproxy, and waits for their timeouts")
 	for _, program := range []string{"nginx", "haproxy"} {
@@ -28,7 +28,7 @@ func TestGoWorkersBehindTheDocumentedProxies(t *testing.T) {
 			t.Skipf("the test needs %s: %v", program, err)
 		}
 	}
-	page, err := os.ReadFile("../../docs/proxies.md")
+	page, err := os.ReadFile("../../docs/deploy/proxies.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,5 +4,5 @@
 //	reprisevet ./...
 //	go vet -vettool="$(which reprisevet)" ./...
 //
-// docs/analyzer.md explains the findings.
+// docs/develop/analyzer.md explains the findings.
 package main

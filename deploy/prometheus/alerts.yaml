@@ -1,4 +1,4 @@
-# Alert rules for Reprise. docs/alerts.md explains each alert, and what to do.
+# Alert rules for Reprise. docs/operate/alerts.md explains each alert, and what to do.
 #
 # The rules need no particular job name or target label. Those that combine nodes group by cluster_id,
 # so one Prometheus can watch several clusters. Scrape at least once a minute.

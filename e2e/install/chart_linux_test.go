@@ -35,7 +35,7 @@ func TestChartRenders(t *testing.T) {
 	})
 	t.Run("documented values", func(t *testing.T) {
 		var flags []string
-		for _, block := range strings.Split(read(t, checkout+"/docs/kubernetes.md"), "```yaml\n")[1:] {
+		for _, block := range strings.Split(read(t, checkout+"/docs/deploy/kubernetes.md"), "```yaml\n")[1:] {
 			block, _, _ = strings.Cut(block, "```")
 			file := filepath.Join(t.TempDir(), "values.yaml")
 			if err := os.WriteFile(file, []byte(strings.ReplaceAll(block, "…", strings.Repeat("q", 58))), 0o600); err != nil {

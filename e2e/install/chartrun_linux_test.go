@@ -163,9 +163,9 @@ func (k *kubelet) issueCertificates(authority *certtest.Authority) {
 	}
 }
 
-// addSecrets runs the commands of docs/kubernetes.md, with a kubectl that only prints its arguments.
+// addSecrets runs the commands of docs/deploy/kubernetes.md, with a kubectl that only prints its arguments.
 func (k *kubelet) addSecrets() {
-	_, steps, _ := strings.Cut(read(k.t, checkout+"/docs/kubernetes.md"), "```sh\n")
+	_, steps, _ := strings.Cut(read(k.t, checkout+"/docs/deploy/kubernetes.md"), "```sh\n")
 	steps, _, _ = strings.Cut(steps, "```")
 	user := shell{k.t.TempDir(), []string{"PATH=" + k.programs + ":" + os.Getenv("PATH")}}
 	for line := range strings.Lines(user.run(k.t, "sh", "-ec", `kubectl() { echo kubectl "$@"; }; `+steps)) {

@@ -37,7 +37,7 @@ func (c chart) checkWorkers(t *testing.T) {
 	// TestScalingQueryWithPromtool runs the query of the page on real metrics.
 	const nodes = `job="orders-nodes",namespace="shop"`
 	query := strings.NewReplacer("{"+nodes+"}", "", nodes+",", "").Replace(scaled.Spec.Triggers[0].Metadata.Query)
-	contains(t, "the page", read(t, checkout+"/docs/autoscaling.md"), "```\n"+query+"\n```")
+	contains(t, "the page", read(t, checkout+"/docs/deploy/autoscaling.md"), "```\n"+query+"\n```")
 	some := c.render(t, "server", "--set", scaledWorkers+",workers.autoscaling.names=resize|upload").one(t, "ScaledObject")
 	contains(t, "the query", some.Spec.Triggers[0].Metadata.Query, nodes+`,taskhub="shop",name=~"resize|upload",state`)
 }

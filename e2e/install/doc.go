@@ -1,4 +1,4 @@
-// Package install tests the ways to install Reprise that docs/install.md describes: the archive,
+// Package install tests the ways to install Reprise that docs/start/install.md describes: the archive,
 // the packages, the image, "go install" and "go get". Each test installs the working tree in a temporary
 // directory, and uses it there. Other tests run what the Helm chart renders.
 //

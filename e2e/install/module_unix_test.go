@@ -61,7 +61,7 @@ func commitWorkingTree(t *testing.T) (repository, commit string) {
 	return repository, git.run(t, "git", "rev-parse", "HEAD")
 }
 
-// goSettings make the go command take Reprise from the repository, as docs/install.md says. It gets a
+// goSettings make the go command take Reprise from the repository, as docs/start/install.md says. It gets a
 // module cache of its own, so that no invented version stays in that of the user. The user's cache is
 // its only proxy.
 func goSettings(t *testing.T, repository string) []string {

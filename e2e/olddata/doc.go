@@ -2,7 +2,7 @@
 // and programs.
 //
 // testdata has an archive for each release, with the directories of a cluster of three nodes that was
-// killed in the middle of its work. After you have added a release to docs/releases.md, run
+// killed in the middle of its work. After you have added a release to docs/reference/releases.md, run
 //
 //	go run ./e2e/olddata/add 0.5
 //

@@ -180,13 +180,13 @@ func TestDocs(t *testing.T) {
 		return strings.Join(strings.Fields(string(text)), " ")
 	}
 	source := read("agent.go") + read("http.go") + read("page.html")
-	blocks := regexp.MustCompile("```(?:go|js) (.*?) ```").FindAllStringSubmatch(read("../../docs/agents.md"), -1)
+	blocks := regexp.MustCompile("```(?:go|js) (.*?) ```").FindAllStringSubmatch(read("../../docs/develop/agents.md"), -1)
 	if len(blocks) == 0 {
-		t.Error("docs/agents.md shows no code")
+		t.Error("docs/develop/agents.md shows no code")
 	}
 	for _, block := range blocks {
 		if !strings.Contains(source, block[1]) {
-			t.Errorf("docs/agents.md shows code that the example does not have: %s", block[1])
+			t.Errorf("docs/develop/agents.md shows code that the example does not have: %s", block[1])
 		}
 	}
 }

@@ -4,7 +4,7 @@
 //	go run ./examples/agent
 //
 // Kill it in the middle of an answer, and start it again: the page ends with the right text, once.
-// docs/agents.md walks through it. The files:
+// docs/develop/agents.md walks through it. The files:
 //
 //   - agent.go is the agent.
 //   - shop.go has its tools.

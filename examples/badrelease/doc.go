@@ -5,5 +5,5 @@
 // Release 2 adds a step without a patch, and preflight finds that. Release 3 is its repair.
 //
 // main_test.go deploys release 2 all the same. Then it follows the recipe "We shipped a bad
-// release" of docs/versions.md.
+// release" of docs/develop/versioning.md.
 package main

@@ -22,7 +22,7 @@ const release = "EXAMPLE_RELEASE"
 
 func TestMain(m *testing.M) { exampletest.Main(m, bind(os.Getenv(release))) }
 
-// The numbers are the steps of the recipe in docs/versions.md.
+// The numbers are the steps of the recipe in docs/develop/versioning.md.
 func TestWeShippedABadRelease(t *testing.T) {
 	dose.FullOnly(t, "starts three nodes")
 	t.Setenv(release, "1")

@@ -12,5 +12,5 @@
 //     it.
 //
 // main_test.go installs the second release on one node after the other, while an old order
-// waits. docs/versions.md has the rules.
+// waits. docs/develop/versioning.md has the rules.
 package main

@@ -1,4 +1,4 @@
-// Command workers is the order service of docs/first-ten-minutes.md with another main. It runs no node, and needs no
+// Command workers is the order service of docs/start/first-ten-minutes.md with another main. It runs no node, and needs no
 // disk: it is a worker of a cluster.
 //
 //	go run ./cmd/reprise server --name n1 --data-dir data/n1

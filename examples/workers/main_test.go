@@ -36,7 +36,7 @@ func compareWithTutorial(t *testing.T) {
 		}
 		return before
 	}
-	if here, there := code("main.go"), code("../../docs/first-ten-minutes.md"); here != there {
+	if here, there := code("main.go"), code("../../docs/start/first-ten-minutes.md"); here != there {
 		t.Errorf("the example has\n%s\nand the tutorial\n%s", here, there)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // HelpPage shows how to make certificates. Errors refer to it.
-const HelpPage = "docs/certificates.md"
+const HelpPage = "docs/deploy/certificates.md"
 
 // Config names the PEM files of one side of TLS connections.
 type Config struct {

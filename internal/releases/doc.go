@@ -1,2 +1,2 @@
-// Package releases gives tests and checks the releases that docs/releases.md lists, and their source code.
+// Package releases gives tests and checks the releases that docs/reference/releases.md lists, and their source code.
 package releases

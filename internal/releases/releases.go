@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// Release is a row of the table in docs/releases.md.
+// Release is a row of the table in docs/reference/releases.md.
 type Release struct {
 	Name        string
 	FormatLevel int
@@ -47,7 +47,7 @@ func List() ([]Release, error) {
 	if err != nil {
 		return nil, err
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "releases.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "reference/releases.md"))
 	if err != nil {
 		return nil, err
 	}
@@ -63,16 +63,16 @@ func parse(page string) ([]Release, error) {
 	for _, line := range anyRow.FindAllString(table, -1) {
 		m := row.FindStringSubmatch(line)
 		if m == nil {
-			return nil, fmt.Errorf("docs/releases.md: want a release, its format level and a whole commit hash in %q", line)
+			return nil, fmt.Errorf("docs/reference/releases.md: want a release, its format level and a whole commit hash in %q", line)
 		}
 		level, err := strconv.Atoi(m[2])
 		if err != nil {
-			return nil, fmt.Errorf("docs/releases.md: format level of release %s: %w", m[1], err)
+			return nil, fmt.Errorf("docs/reference/releases.md: format level of release %s: %w", m[1], err)
 		}
 		all = append(all, Release{Name: m[1], FormatLevel: level, Commit: m[3]})
 	}
 	if len(all) == 0 {
-		return nil, errors.New("docs/releases.md lists no release")
+		return nil, errors.New("docs/reference/releases.md lists no release")
 	}
 	return all, nil
 }

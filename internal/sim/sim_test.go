@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestSimulation checks the guarantees of docs/guarantees.md under all faults of the nemesis. Each
+// TestSimulation checks the guarantees of docs/reference/guarantees.md under all faults of the nemesis. Each
 // simulated cluster has its own seed. All of them together must not be void.
 func TestSimulation(t *testing.T) {
 	all := options()

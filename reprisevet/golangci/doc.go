@@ -1,3 +1,3 @@
-// Package golangci makes reprisevet a module plugin of golangci-lint. docs/analyzer.md shows the
+// Package golangci makes reprisevet a module plugin of golangci-lint. docs/develop/analyzer.md shows the
 // configuration.
 package golangci

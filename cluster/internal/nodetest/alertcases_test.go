@@ -162,14 +162,14 @@ func TestAlertsWithPromtool(t *testing.T) {
 
 // The page has a row for each alert, in bold if that is critical, and no other rows.
 func TestAlertsAreDocumented(t *testing.T) {
-	page, rules := docsPage(t, "alerts.md"), shippedRules(t)
+	page, rules := docsPage(t, "operate/alerts.md"), shippedRules(t)
 	for _, r := range rules {
 		row := map[string]string{"critical": "\n| **`%s`** |", "warning": "\n| `%s` |"}[r.Labels["severity"]]
 		if row == "" || !strings.Contains(page, fmt.Sprintf(row, r.Alert)) || r.Annotations["summary"] == "" {
-			t.Errorf("%s lacks a severity, a summary, or its row in docs/alerts.md", r.Alert)
+			t.Errorf("%s lacks a severity, a summary, or its row in docs/operate/alerts.md", r.Alert)
 		}
 	}
 	if rows := strings.Count(page, "\n| **`Reprise") + strings.Count(page, "\n| `Reprise"); rows != len(rules) {
-		t.Errorf("docs/alerts.md has %d rows for %d alerts", rows, len(rules))
+		t.Errorf("docs/operate/alerts.md has %d rows for %d alerts", rows, len(rules))
 	}
 }

@@ -28,7 +28,7 @@ func hasSeries(metrics, name, labels, value string) bool {
 
 // Each node has the counters of its partitions before anything has happened.
 func TestCountersExistOnFreshNodes(t *testing.T) {
-	listed := docsPage(t, "observability.md")
+	listed := docsPage(t, "reference/metrics.md")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		for node, n := range w.nodes {
 			_, metrics := asked(n, "/metrics")

@@ -98,7 +98,7 @@ func TestMetrics(t *testing.T) {
 // Every metric is in the table of the docs, every one of the table is there, and
 // names are as Prometheus wants them.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/observability.md")
+	page, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		families, err := n.Metrics().Gather()
 		for _, f := range families {
 			if kind := kinds[f.GetName()]; strings.HasPrefix(f.GetName(), "reprise_") && kind != strings.ToLower(f.GetType().String()) {
-				t.Errorf("%s is a %v, and by docs/observability.md a %s", f.GetName(), f.GetType(), kind)
+				t.Errorf("%s is a %v, and by docs/reference/metrics.md a %s", f.GetName(), f.GetType(), kind)
 			}
 		}
 		if err != nil || len(families) < 60 {
@@ -131,12 +131,12 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		for name := range exported {
 			if !documented[name] {
-				t.Errorf("docs/observability.md has no row for %s", name)
+				t.Errorf("docs/reference/metrics.md has no row for %s", name)
 			}
 		}
 		for name := range documented {
 			if !exported[name] && !strings.HasPrefix(name, "reprise_grpc_") && !strings.HasPrefix(name, "reprise_refused_") {
-				t.Errorf("docs/observability.md has a row for %s, which is not there", name)
+				t.Errorf("docs/reference/metrics.md has a row for %s, which is not there", name)
 			}
 		}
 	})

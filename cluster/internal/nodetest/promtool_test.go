@@ -51,14 +51,14 @@ func shippedRules(t *testing.T) (rules []promRule) {
 
 // exampleRules returns the rules and queries that the docs show for users to adapt.
 func exampleRules(t *testing.T) (rules []promRule) {
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(docsPage(t, "alerts.md"), -1) {
+	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(docsPage(t, "operate/alerts.md"), -1) {
 		var more []promRule
 		if err := yaml.Unmarshal([]byte(block[1]), &more); err != nil {
 			t.Fatal(err)
 		}
 		rules = append(rules, more...)
 	}
-	for _, query := range regexp.MustCompile("```\n(.*reprise_.*)\n```").FindAllStringSubmatch(docsPage(t, "observability.md"), -1) {
+	for _, query := range regexp.MustCompile("```\n(.*reprise_.*)\n```").FindAllStringSubmatch(docsPage(t, "reference/metrics.md"), -1) {
 		rules = append(rules, promRule{Alert: "ExampleQuery", Expr: query[1]})
 	}
 	return rules

@@ -98,7 +98,7 @@ func (w *testCluster) countedEverywhere() string {
 
 // A node has the series and labels of all rules and of the dashboard before anything has happened.
 func TestQueriesFitRealMetrics(t *testing.T) {
-	listed := docsPage(t, "observability.md")
+	listed := docsPage(t, "reference/metrics.md")
 	withThreeNodes(t, func(t *testing.T, w *testCluster) {
 		queries := slices.Concat(shippedRules(t), exampleRules(t), dashboardQueries(t, w.countedEverywhere()))
 		_, metrics := asked(w.nodes["n1"], "/metrics")

@@ -15,7 +15,7 @@ import (
 func TestScalingQueryWithPromtool(t *testing.T) {
 	dose.FullOnly(t, "it starts promtool")
 	p := newPromtool(t)
-	query := regexp.MustCompile("```\n(.*reprise_.*)\n```").FindStringSubmatch(docsPage(t, "autoscaling.md"))[1]
+	query := regexp.MustCompile("```\n(.*reprise_.*)\n```").FindStringSubmatch(docsPage(t, "deploy/autoscaling.md"))[1]
 	query = strings.ReplaceAll(query, `"shop"`, `"default"`)
 	var scrapes []promSeries
 	var checks []promCheck

@@ -1,6 +1,6 @@
-# docs/kubernetes.md shows how to use these values. All Secrets are in the namespace of the release.
+# docs/deploy/kubernetes.md shows how to use these values. All Secrets are in the namespace of the release.
 
-# The image of Reprise, with its tag. No registry has it, so push it to yours: docs/install.md.
+# The image of Reprise, with its tag. No registry has it, so push it to yours: docs/start/install.md.
 image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: [] # such as [{name: registry}]
@@ -22,7 +22,7 @@ embedded:
   args: []
   ports: {} # further TCP ports of the Service, such as {shop: 8080}
 
-# Runs your Go workers in a Deployment. The program must read the variables that docs/kubernetes.md lists.
+# Runs your Go workers in a Deployment. The program must read the variables that docs/deploy/kubernetes.md lists.
 workers:
   image: "" # empty: no workers
   command: []

@@ -35,7 +35,7 @@ func add(ctx context.Context, name string) (err error) {
 	}
 	i := slices.IndexFunc(all, func(r releases.Release) bool { return r.Name == name })
 	if i < 0 {
-		return fmt.Errorf("docs/releases.md does not list release %q", name)
+		return fmt.Errorf("docs/reference/releases.md does not list release %q", name)
 	}
 	root, err := releases.Root()
 	if err != nil {

@@ -5,7 +5,7 @@
   {{- fail (printf "the name %q does not fit a Service and its jobs: want a letter, then up to 35 letters, digits and hyphens, in lower case; set fullnameOverride" $name) }}
 {{- end }}
 {{- if not $v.image }}
-  {{- fail "set image to the image of Reprise in your registry, with its tag; docs/install.md says how to make it" }}
+  {{- fail "set image to the image of Reprise in your registry, with its tag; docs/start/install.md says how to make it" }}
 {{- end }}
 
 {{- if $v.insecure }}
@@ -75,5 +75,5 @@
   {{- fail "restore.enabled would stop the running cluster; restore under another name, or uninstall this release and delete its volumes" }}
 {{- end }}
 {{- if and $v.replicas (gt (sub $running $v.replicas) 1) }}
-  {{- fail (printf "going from %d to %d replicas can stop partitions; remove one node at a time, as docs/kubernetes.md says" (int $running) (int $v.replicas)) }}
+  {{- fail (printf "going from %d to %d replicas can stop partitions; remove one node at a time, as docs/deploy/kubernetes.md says" (int $running) (int $v.replicas)) }}
 {{- end }}

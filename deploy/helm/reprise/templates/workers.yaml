@@ -65,7 +65,7 @@ spec:
                   items: [{key: token, path: token}]
         {{- end }}
 {{- if $scaling.enabled }}
-{{- /* The Prometheus Operator names the job after the Service. docs/autoscaling.md explains the query. */}}
+{{- /* The Prometheus Operator names the job after the Service. docs/deploy/autoscaling.md explains the query. */}}
 {{- $nodes := printf "job=\"%s-nodes\",namespace=%q" $name .Release.Namespace }}
 {{- $work := printf "%s,taskhub=%q" $nodes $workers.taskHub }}
 {{- with $scaling.names }}
