@@ -324,6 +324,11 @@ func TestRetryWithoutAnAgeCountsFromItsFirstTry(t *testing.T) {
 }
 
 func TestNextRunWaitsForALocalActivity(t *testing.T) {
+	t.Run("running", func(t *testing.T) { terminateInALocalActivity(t, false) })
+	t.Run("suspended", func(t *testing.T) { terminateInALocalActivity(t, true) })
+}
+
+func terminateInALocalActivity(t *testing.T, suspended bool) {
 	var (
 		busy  = reprise.NewOrchestrator[reprise.None, reprise.None]("busy-in-its-turn")
 		local = reprise.NewActivity[reprise.None, reprise.None]("slow-local")
@@ -333,6 +338,9 @@ func TestNextRunWaitsForALocalActivity(t *testing.T) {
 		q.must(err)
 		q.start(onePerKey, "next")
 		time.Sleep(time.Second) // simulated; until the function runs
+		if suspended {
+			q.must(q.c.Suspend(q.Context(), "old", ""))
+		}
 		q.must(q.c.Terminate(q.Context(), "old", nil))
 		time.Sleep(time.Second) // simulated; it still runs
 		q.wantWhy("next", "old is still ending", "", "--per-key")

@@ -40,6 +40,8 @@ type episodes struct {
 	jobClock  jobClock
 	requested uint64        // episodes so far
 	reported  time.Duration // the queues were last reported then, by the loop's uptime
+
+	dropped map[InstanceRef]*job // episodes that still run after their instance was suspended
 }
 
 // job is work beside the loop: an episode, the operations of an entity, or queries.
@@ -241,6 +243,9 @@ func (j *job) handle(l *loop) error {
 	in := j.instance
 	if in.job != j { // the instance went on without it; see endByServer
 		l.stats.LateEpisodes++
+		if l.episodes.dropped[in.ref] == j {
+			delete(l.episodes.dropped, in.ref)
+		}
 		l.cfg.Executor.Forget(j.request.Key)
 		for _, q := range j.unanswered {
 			q.refuse(ErrOverloaded)

@@ -103,6 +103,10 @@ func (r *ResumeRequest) do(l *loop, q *request, in *loadedInstance) error {
 // wait again.
 func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 	if in.job != nil && in.job.queries == nil {
+		if ep.dropped == nil {
+			ep.dropped = make(map[InstanceRef]*job)
+		}
+		ep.dropped[in.ref] = in.job
 		in.takeBackMessages()
 	}
 	in.suspendsSoon = false

@@ -77,10 +77,16 @@ func (ep *episodes) terminate(in *loadedInstance, termination *message) error {
 // endByServer ends an execution without its code, in the open entry. cause is the message that
 // asked for it; it may be nil. If an episode runs, its result will be ignored.
 func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionCompleted, cause *message) error {
-	interrupted := in.job != nil && in.job.queries == nil
-	if interrupted && ep.cfg.TurnRunsOn != nil {
-		in.job.returned = ep.cfg.TurnRunsOn(in.ref)
+	interrupted := false
+	for _, j := range [...]*job{in.job, ep.dropped[in.ref]} {
+		if j == nil || j.queries != nil {
+			continue
+		}
+		if interrupted = true; ep.cfg.TurnRunsOn != nil {
+			j.returned = ep.cfg.TurnRunsOn(in.ref)
+		}
 	}
+	delete(ep.dropped, in.ref)
 	in.takeBackMessages()
 	if err := ep.instances.loadInbox(in); err != nil {
 		return err
