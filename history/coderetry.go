@@ -9,7 +9,8 @@ import (
 )
 
 // CodeRetry is a step that has failed, and that the code of its orchestrator tries again. The history has only
-// a timer or a new step for that. It is for people: nothing is decided on it.
+// a timer or a new step for that. It is mostly for people. A queue also learns from it that a child is a retry,
+// which a Go worker of release 0.4 tells in no other way.
 type CodeRetry struct {
 	// Kind is [WaitsForActivity], [WaitsForChild] or [WaitsForEntity].
 	Kind WaitKind

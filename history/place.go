@@ -27,6 +27,7 @@ type (
 		// MayRefuse allows a [QueueRefuse]. Without it, the run waits whatever the limits say.
 		MayRefuse bool
 		// Tentative is set if the instance does not exist yet. The owner answers at once, if need be with [QueueAccept].
+		// It also marks the [QueueBook] of a starter, and the answer to that.
 		Tentative bool
 		// Returning is set if the run has given its place up. It goes before those that have not begun.
 		Returning bool
@@ -43,7 +44,8 @@ type (
 		// Age is that of the run. An ask without one counts as the newest. In a probe and its echo, it names the round.
 		// In a release, it names the booking.
 		Age QueueAge
-		// Again is set in the ask of a retry, a rewind or a fork. It displaces no run.
+		// Again is set in the ask of a retry, a rewind or a fork. It displaces no run. In an echo, the owner tells
+		// itself to go on with the bookings before Age.
 		Again bool
 		// Unconfirmed is set in an answer if the owner waits for a [QueueConfirm].
 		Unconfirmed bool
@@ -82,7 +84,7 @@ const (
 	QueueProbe   QueueOp = 8  // the owner wants an echo from the run's partition
 	QueueEcho    QueueOp = 9  // that partition's earlier releases have arrived
 	QueueBook    QueueOp = 10 // the run will ask at its start time, which is the age
-	QueueRefer   QueueOp = 11 // it must ask by itself: the ask of its rewound parent does not say enough
+	QueueRefer   QueueOp = 11 // it must ask by itself; the owner keeps its position meanwhile
 )
 
 var queueOpNames = [...]string{"none", "ask", "release", "grant", "accept", "refuse", "evict", "confirm", "probe", "echo", "book", "refer"}
