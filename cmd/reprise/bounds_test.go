@@ -13,14 +13,15 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // A time that was never set, or that nanoseconds cannot hold, is a bound like any other.
 func TestGivenBoundIsABound(t *testing.T) {
 	address := openRestaurant(t)
 	t.Setenv("REPRISE_ADDRESS", address)
-	exits(t, exitOK, "start split --input 1 --id t")
-	exits(t, exitOK, "terminate t")
+	exits(t, cli.ExitOK, "start split --input 1 --id t")
+	exits(t, cli.ExitOK, "terminate t")
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
@@ -33,16 +34,16 @@ func TestGivenBoundIsABound(t *testing.T) {
 			"--created-before 0001-01-01T00:00:00Z", "--changed-before 0001-01-01", "--completed-before 0001-01-01T01:00:00+01:00",
 			"--created-before 0000-01-01T00:00:00+14:00", "--created-before 1970-01-01T00:00:00Z", "--created-after 9999-12-31T23:59:59-12:00",
 		} {
-			if got := exits(t, exitOK, "purge "+filter); !strings.Contains(got, "purge 0 orchestrations") {
+			if got := exits(t, cli.ExitOK, "purge "+filter); !strings.Contains(got, "purge 0 orchestrations") {
 				t.Fatalf("%s: %s", filter, got)
 			}
 		}
 		for _, flag := range []string{"--name", "--id-prefix", "--status", "--created-before", "--tag", "--task-hub"} {
-			if got := try(t, "", "purge", "--created-after", "1h", flag, ""); got.code != exitUsage {
+			if got := try(t, "", "purge", "--created-after", "1h", flag, ""); got.code != cli.ExitUsage {
 				t.Fatalf("an empty %s: %+v", flag, got)
 			}
 		}
-		if got := exits(t, exitOK, "count --created-after 0001-01-01 --created-before 9999-12-31T23:59:59Z"); strings.Join(strings.Fields(got), " ") != "total 1" {
+		if got := exits(t, cli.ExitOK, "count --created-after 0001-01-01 --created-before 9999-12-31T23:59:59Z"); strings.Join(strings.Fields(got), " ") != "total 1" {
 			t.Errorf("between the first and the last time: %s", got)
 		}
 	})
@@ -78,11 +79,11 @@ func TestGivenBoundIsABound(t *testing.T) {
 		if _, err := sdk.StartInstance(ctx, &durabletask.CreateInstanceRequest{Name: "split", OrchestrationIdReusePolicy: use}); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("a start that uses an existing instance: %v", err)
 		}
-		if got := try(t, "", "start", "split", "--id", "", "--use-existing"); got.code != exitUsage {
+		if got := try(t, "", "start", "split", "--id", "", "--use-existing"); got.code != cli.ExitUsage {
 			t.Errorf("--id \"\": %+v", got)
 		}
 	})
-	exits(t, exitOK, "status t")
+	exits(t, cli.ExitOK, "status t")
 }
 
 func TestEmptyValueDoesNotChooseAll(t *testing.T) {
@@ -90,7 +91,7 @@ func TestEmptyValueDoesNotChooseAll(t *testing.T) {
 		"--backup": {"restore", "--from", t.TempDir(), "--name", "n", "--data-dir", t.TempDir()},
 		"--group":  {"recover", "--data-dir", t.TempDir(), "--lost", "n2", "--yes"},
 	} {
-		if got := try(t, "", append(args, flag, "")...); got.code != exitUsage || !strings.Contains(got.stderr, flag+" is empty") {
+		if got := try(t, "", append(args, flag, "")...); got.code != cli.ExitUsage || !strings.Contains(got.stderr, flag+" is empty") {
 			t.Errorf("%s: %+v", flag, got)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 func TestEncryptionFlags(t *testing.T) {
@@ -89,10 +91,10 @@ func TestEmptyKeysAreRefused(t *testing.T) {
 	} {
 		t.Run(variable, func(t *testing.T) {
 			t.Setenv(variable, "")
-			exits(t, exitUsage, line)
+			exits(t, cli.ExitUsage, line)
 		})
 	}
-	exits(t, exitUsage, "start split --payload-key=")
+	exits(t, cli.ExitUsage, "start split --payload-key=")
 }
 
 func TestEncryptedBackupInAllPlaces(t *testing.T) {
@@ -107,12 +109,12 @@ func TestEncryptedBackupInAllPlaces(t *testing.T) {
 	}
 	inPlaces(t, func(t *testing.T, place string) {
 		for range 2 { // the second backup needs pages of the first, which --keep deletes
-			exits(t, exitOK, "start other")
-			exits(t, exitOK, "backup --keep 1 --to "+place+" --encrypt-to "+key.Recipient().String())
+			exits(t, cli.ExitOK, "start other")
+			exits(t, cli.ExitOK, "backup --keep 1 --to "+place+" --encrypt-to "+key.Recipient().String())
 		}
 		restore := "restore --name n1 --from " + place + " --data-dir " + t.TempDir()
-		exits(t, exitUsage, restore)
-		exits(t, exitOK, restore+" --identity "+identity)
+		exits(t, cli.ExitUsage, restore)
+		exits(t, cli.ExitOK, restore+" --identity "+identity)
 	})
 }
 
@@ -120,7 +122,7 @@ func TestEncryptedBackupInAllPlaces(t *testing.T) {
 func TestKeyOfBackupsIsNotForArchives(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
 	t.Setenv("REPRISE_ENCRYPT_TO", "not a key")
-	if got := try(t, "", "hub", "set", "orders", "--open-instances", "5"); got.code != exitOK || !strings.Contains(got.stderr, "no effect on archives") {
+	if got := try(t, "", "hub", "set", "orders", "--open-instances", "5"); got.code != cli.ExitOK || !strings.Contains(got.stderr, "no effect on archives") {
 		t.Errorf("%+v", got)
 	}
 }

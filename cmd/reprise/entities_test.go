@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -109,7 +110,7 @@ func TestSignaledWithWhatWasGiven(t *testing.T) {
 
 func TestJSONFormsOfEntities(t *testing.T) {
 	serve(t)
-	var e entityForm
+	var e instances.EntityForm
 	if err := json.Unmarshal([]byte(try(t, "", "entity", "@counter@A", "-o", "json").stdout), &e); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/nodes"
 	"github.com/reprise-run/reprise/internal/settings"
 )
 
@@ -19,45 +21,45 @@ import (
 func TestVariablesOfClientCommands(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
 	for _, line := range []string{"start split --id a", "start other --id b", "terminate a", "terminate b"} {
-		exits(t, exitOK, line)
+		exits(t, cli.ExitOK, line)
 	}
-	exits(t, exitEnded, "wait a")
-	exits(t, exitEnded, "wait b")
+	exits(t, cli.ExitEnded, "wait a")
+	exits(t, cli.ExitEnded, "wait b")
 	const pod, purge = "NAME=reprise-0 DATA_DIR=/data", "purge --status terminated"
 	for _, c := range []struct {
 		variables, args string
 		code            int
 		stdout, stderr  string // parts; an empty stderr means that it names no variable
 	}{
-		{pod, "count", exitUsage, "", "REPRISE_NAME=reprise-0 would act as --name of this command, but REPRISE_DATA_DIR is set too"},
-		{pod, purge, exitUsage, "", `"env -u REPRISE_NAME reprise …"`},
-		{"VERSION=0.3 CONFIG=/etc/reprise.yaml", "list", exitUsage, "", "REPRISE_VERSION=0.3 would act as --version"},
-		{"VERSION=0.3 JOIN=a:1", "start split", exitUsage, "", "REPRISE_VERSION=0.3 would act as --version"},
-		{pod, "count --name split", exitOK, "1", ""},
-		{pod, "status a", exitOK, "Terminated", ""},
-		{pod + " YES=1", "purge a --dry-run", exitOK, "", ""},
-		{"NAME= DATA_DIR=/data", "count", exitOK, "2", ""},
-		{"ID_PREFIX=a DATA_DIR=/data", "count", exitOK, "1", "REPRISE_ID_PREFIX=a filters"},
+		{pod, "count", cli.ExitUsage, "", "REPRISE_NAME=reprise-0 would act as --name of this command, but REPRISE_DATA_DIR is set too"},
+		{pod, purge, cli.ExitUsage, "", `"env -u REPRISE_NAME reprise …"`},
+		{"VERSION=0.3 CONFIG=/etc/reprise.yaml", "list", cli.ExitUsage, "", "REPRISE_VERSION=0.3 would act as --version"},
+		{"VERSION=0.3 JOIN=a:1", "start split", cli.ExitUsage, "", "REPRISE_VERSION=0.3 would act as --version"},
+		{pod, "count --name split", cli.ExitOK, "1", ""},
+		{pod, "status a", cli.ExitOK, "Terminated", ""},
+		{pod + " YES=1", "purge a --dry-run", cli.ExitOK, "", ""},
+		{"NAME= DATA_DIR=/data", "count", cli.ExitOK, "2", ""},
+		{"ID_PREFIX=a DATA_DIR=/data", "count", cli.ExitOK, "1", "REPRISE_ID_PREFIX=a filters"},
 
-		{"NAME=split DATA_DIR=", "count", exitOK, "1", "REPRISE_NAME=split filters this command, as --name does"},
-		{"VERSION=0.3", "count -o json", exitOK, `"total": 0`, "REPRISE_VERSION=0.3 filters"},
-		{"VERSION=2", "start split --id c", exitOK, "c", "REPRISE_VERSION=2 changes"},
-		{"PREFIX=@a", "entities --count", exitOK, "0", "filters"},
-		{"YES=yes", "terminate --id-prefix none", exitOK, "", "REPRISE_YES=yes confirms"},
-		{"YES=no", "terminate --id-prefix none", exitOK, "", ""},
-		{"DRY_RUN=1", purge, exitOK, "", "REPRISE_DRY_RUN=1 changes"},
-		{"EXPECT=2", purge + " --dry-run", exitOK, "", "REPRISE_EXPECT has no effect"},
+		{"NAME=split DATA_DIR=", "count", cli.ExitOK, "1", "REPRISE_NAME=split filters this command, as --name does"},
+		{"VERSION=0.3", "count -o json", cli.ExitOK, `"total": 0`, "REPRISE_VERSION=0.3 filters"},
+		{"VERSION=2", "start split --id c", cli.ExitOK, "c", "REPRISE_VERSION=2 changes"},
+		{"PREFIX=@a", "entities --count", cli.ExitOK, "0", "filters"},
+		{"YES=yes", "terminate --id-prefix none", cli.ExitOK, "", "REPRISE_YES=yes confirms"},
+		{"YES=no", "terminate --id-prefix none", cli.ExitOK, "", ""},
+		{"DRY_RUN=1", purge, cli.ExitOK, "", "REPRISE_DRY_RUN=1 changes"},
+		{"EXPECT=2", purge + " --dry-run", cli.ExitOK, "", "REPRISE_EXPECT has no effect"},
 
-		{"TIMEOUT= OUTPUT= TASK_HUB= TAG= LIMIT=", "list", exitOK, "other", ""},
-		{"TASK_HUB=default\r\n OUTPUT=JSON\r NAME=other\n", "count", exitOK, `"total": 1`, "REPRISE_NAME=other filters"},
-		{"NAME=split\r", purge, exitUsage, "", `REPRISE_NAME is "split\r"`},
-		{"STATUS=\n", "purge --name split", exitUsage, "", "REPRISE_STATUS"},
-		{"STATUS=failed\nterminated", "purge --name split", exitUsage, "", "write it in one line"},
-		{"STATUS=failed\r\nterminated", "count", exitUsage, "", "write it in one line"},
-		{"STATUS=,", "purge --name split", exitUsage, "", "REPRISE_STATUS"},
-		{"TASK_HUB=", purge, exitUsage, "", "REPRISE_TASK_HUB is empty"},
-		{"DRY_RUN=", purge, exitUsage, "", "REPRISE_DRY_RUN is empty"},
-		{"PORT=tcp://10.0.0.1:4001 SERVICE_HOST=10.0.0.1 HTTP_PORT=tcp://10.0.0.2:80 NAME=other", purge, exitOK, "", "REPRISE_NAME=other filters"},
+		{"TIMEOUT= OUTPUT= TASK_HUB= TAG= LIMIT=", "list", cli.ExitOK, "other", ""},
+		{"TASK_HUB=default\r\n OUTPUT=JSON\r NAME=other\n", "count", cli.ExitOK, `"total": 1`, "REPRISE_NAME=other filters"},
+		{"NAME=split\r", purge, cli.ExitUsage, "", `REPRISE_NAME is "split\r"`},
+		{"STATUS=\n", "purge --name split", cli.ExitUsage, "", "REPRISE_STATUS"},
+		{"STATUS=failed\nterminated", "purge --name split", cli.ExitUsage, "", "write it in one line"},
+		{"STATUS=failed\r\nterminated", "count", cli.ExitUsage, "", "write it in one line"},
+		{"STATUS=,", "purge --name split", cli.ExitUsage, "", "REPRISE_STATUS"},
+		{"TASK_HUB=", purge, cli.ExitUsage, "", "REPRISE_TASK_HUB is empty"},
+		{"DRY_RUN=", purge, cli.ExitUsage, "", "REPRISE_DRY_RUN is empty"},
+		{"PORT=tcp://10.0.0.1:4001 SERVICE_HOST=10.0.0.1 HTTP_PORT=tcp://10.0.0.2:80 NAME=other", purge, cli.ExitOK, "", "REPRISE_NAME=other filters"},
 	} {
 		t.Run(c.variables+" "+c.args, func(t *testing.T) {
 			setVariables(t, c.variables)
@@ -67,8 +69,8 @@ func TestVariablesOfClientCommands(t *testing.T) {
 			}
 		})
 	}
-	exits(t, exitOK, "status a")
-	exits(t, exitNotFound, "status b")
+	exits(t, cli.ExitOK, "status a")
+	exits(t, cli.ExitNotFound, "status b")
 }
 
 // setVariables takes NAME=value pairs between spaces, without their prefix.
@@ -90,12 +92,12 @@ func TestVariablesOfANode(t *testing.T) {
 		t.Setenv("REPRISE_DATA_DIR", want["data-dir"])
 	}
 	var stderr strings.Builder
-	p := &program{stderr: &stderr}
-	cmd := p.serverCommand()
-	useParsers(cmd)
+	p := &cli.Program{Stderr: &stderr}
+	cmd := nodes.ServerCommand(p)
+	cli.UseParsers(cmd)
 	file := saveAs(t, filepath.Join(t.TempDir(), "node.yaml"), "")
 	t.Setenv("REPRISE_CONFIG", file)
-	if err := settings.Read(cmd.Flags(), p.note); err != nil {
+	if err := settings.Read(cmd.Flags(), p.Note); err != nil {
 		t.Fatal(err)
 	}
 	for flag, want := range want {
@@ -108,17 +110,10 @@ func TestVariablesOfANode(t *testing.T) {
 	}
 }
 
-func TestUpPassesMemoryOn(t *testing.T) {
-	t.Setenv("REPRISE_MEMORY", "300MiB\n")
-	if args := strings.Join(upNodes(1, defaultPort, t.TempDir())[0].args, " "); !strings.Contains(args, "--memory 300MiB ") {
-		t.Errorf("the node gets %q", args)
-	}
-}
-
 // A new flag fails here if its variable could come from a node or from Kubernetes, or could filter unseen.
 func TestVariablesOfAllFlags(t *testing.T) {
-	root := new(program).command()
-	server := new(program).serverCommand().Flags()
+	root := rootCommand(new(cli.Program))
+	server := nodes.ServerCommand(new(cli.Program)).Flags()
 	injected := regexp.MustCompile(`(^|-)(port|service-host)($|-)`) // for a Service named reprise or reprise-…
 	eachFlag(root, func(cmd *cobra.Command, f *pflag.Flag) {
 		client := cmd.Flags().Lookup("address") != nil
@@ -126,7 +121,7 @@ func TestVariablesOfAllFlags(t *testing.T) {
 		case (client || cmd.Name() == "server") && injected.MatchString(f.Name):
 			t.Errorf("%s: Kubernetes may set its variable", place)
 		case !client:
-		case server.Lookup(f.Name) != nil && !slices.Contains(ambiguousFlags, f.Name) && !slices.Contains(sharedFlags, f.Name):
+		case server.Lookup(f.Name) != nil && !slices.Contains(cli.AmbiguousFlags, f.Name) && !slices.Contains(cli.SharedFlags, f.Name):
 			t.Errorf("%s: a node has this flag too; add it to ambiguousFlags or sharedFlags", place)
 		case (strings.HasPrefix(f.Usage, "only ") || strings.HasPrefix(f.Usage, "list only ")) && f.Value.Type() != "bool" && !settings.IsFilter(f):
 			t.Errorf("%s: mark it with settings.MarkFilters", place)

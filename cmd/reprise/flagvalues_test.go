@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/internal/settings"
 )
 
@@ -27,7 +28,7 @@ func TestAllFlagsReadTypedValues(t *testing.T) {
 		"stringSlice": {"a, b ,c,\r\n", "[a,b,c]"}, "stringToString": {"a=1, b=2", "[a=1,b=2]"},
 		"string": {" As, typed", " As, typed"}, "stringArray": {"a, b", `["a, b"]`},
 	}
-	eachFlag(new(program).command(), func(cmd *cobra.Command, f *pflag.Flag) {
+	eachFlag(rootCommand(new(cli.Program)), func(cmd *cobra.Command, f *pflag.Flag) {
 		c, known := cases[f.Value.Type()]
 		if words := settings.Choices(f); words != nil {
 			c.typed, c.shown = strings.ToUpper(words[0]), words[0]
@@ -41,25 +42,6 @@ func TestAllFlagsReadTypedValues(t *testing.T) {
 	})
 }
 
-func TestDayAfter(t *testing.T) {
-	// The clocks of these zones skip a midnight; one is west of UTC, the other east.
-	for name, dates := range map[string][]string{
-		"America/Havana": {"2026-03-07", "2026-03-08", "2026-03-09"}, "Asia/Beirut": {"2026-03-28", "2026-03-29", "2026-03-30"},
-	} {
-		zone, err := time.LoadLocation(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i := range dates[1:] {
-			day, isDay, err := timeIn("--until", dates[i], zone)
-			want, _, wantErr := timeIn("--from", dates[i+1], zone)
-			if err != nil || wantErr != nil || !isDay || !dayAfter(day).Equal(want) {
-				t.Errorf("after %v comes %v, want %v (%v, %v)", day, dayAfter(day), want, err, wantErr)
-			}
-		}
-	}
-}
-
 // The commands run in order on a real node.
 func TestTypedValues(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
@@ -69,18 +51,18 @@ func TestTypedValues(t *testing.T) {
 		code int
 		text string
 	}{
-		{"start|split|--id|t|--at|2100-01-31|--cancel-after|5000w", exitOK, ""},
-		{"why|t|-o|JSON", exitOK, later.UTC().Format(time.RFC3339)},
-		{"start|split|--at|01/02/2100", exitUsage, "nor a date like"},
-		{"signal|@counter@a|add|--at|1w", exitOK, ""},
-		{"count|--by|Status|--status|pending, Cancelled|--waits-for|TIMER|-o|JSON", exitOK, `"Pending": 1`},
-		{"count|--created-after|" + shownTime(later.AddDate(-80, 0, 0)) + "|-o|json", exitOK, `"total": 1`},
-		{"purge|--status|,", exitUsage, "a list without items"},
-		{"start|split|--id|t|--replace|Cancelled, pending", exitOK, ""},
-		{"hub|set|--open-instances|0100|--stored-bytes|10gi|--retain-failed|1w|--retain-completed|Forever|--yes=on", exitOK, "open-instances=100 stored-bytes=10GiB"},
-		{"hub|set|--stored-bytes|500m", exitUsage, "write 500MB or 500MiB"},
-		{"schedule|create|s|--start|split|--every|1d|--overlap|QUEUE|--zone|Asia/Shanghai|--from|Sun 2100-01-31 08:00 CST", exitOK, "Sun 2100-01-31 08:00 CST"},
-		{"schedule|backfill|s|2026-12-01 8:00|2026-12-02", exitOK, "to Wed 2026-12-02 23:59:59 CST"},
+		{"start|split|--id|t|--at|2100-01-31|--cancel-after|5000w", cli.ExitOK, ""},
+		{"why|t|-o|JSON", cli.ExitOK, later.UTC().Format(time.RFC3339)},
+		{"start|split|--at|01/02/2100", cli.ExitUsage, "nor a date like"},
+		{"signal|@counter@a|add|--at|1w", cli.ExitOK, ""},
+		{"count|--by|Status|--status|pending, Cancelled|--waits-for|TIMER|-o|JSON", cli.ExitOK, `"Pending": 1`},
+		{"count|--created-after|" + cli.ShownTime(later.AddDate(-80, 0, 0)) + "|-o|json", cli.ExitOK, `"total": 1`},
+		{"purge|--status|,", cli.ExitUsage, "a list without items"},
+		{"start|split|--id|t|--replace|Cancelled, pending", cli.ExitOK, ""},
+		{"hub|set|--open-instances|0100|--stored-bytes|10gi|--retain-failed|1w|--retain-completed|Forever|--yes=on", cli.ExitOK, "open-instances=100 stored-bytes=10GiB"},
+		{"hub|set|--stored-bytes|500m", cli.ExitUsage, "write 500MB or 500MiB"},
+		{"schedule|create|s|--start|split|--every|1d|--overlap|QUEUE|--zone|Asia/Shanghai|--from|Sun 2100-01-31 08:00 CST", cli.ExitOK, "Sun 2100-01-31 08:00 CST"},
+		{"schedule|backfill|s|2026-12-01 8:00|2026-12-02", cli.ExitOK, "to Wed 2026-12-02 23:59:59 CST"},
 	} {
 		if got := try(t, "", strings.Split(c.args, "|")...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.text) {
 			t.Errorf("%s: %+v; want code %d and %q", c.args, got, c.code, c.text)

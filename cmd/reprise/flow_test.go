@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -64,8 +65,8 @@ func fillQueue(t *testing.T) *client.Client {
 	t.Setenv("REPRISE_ADDRESS", address)
 	c := orPanic(client.Dial([]string{address}))
 	t.Cleanup(func() { _ = c.Close() })
-	has(t, exits(t, exitOK, "queue list"), "has no queues")
-	has(t, exits(t, exitOK, "queue set runs --per-key 1"), "no code has declared", "Per key 1 (set by an operator; the code says no limit)")
+	has(t, exits(t, cli.ExitOK, "queue list"), "has no queues")
+	has(t, exits(t, cli.ExitOK, "queue set runs --per-key 1"), "no code has declared", "Per key 1 (set by an operator; the code says no limit)")
 	for _, run := range [][2]string{{"a", "acme"}, {"b", "acme"}, {"c", "acme"}, {"d", ""}, {"e", "<blink>\u202e"}} {
 		orPanic(c.Start(t.Context(), splitBill.Name(), []byte("1"), client.WithID(history.InstanceID(run[0])), client.InQueueNamed("runs", run[1])))
 	}
@@ -74,11 +75,11 @@ func fillQueue(t *testing.T) *client.Client {
 
 func TestOperateQueue(t *testing.T) {
 	c := fillQueue(t)
-	has(t, exits(t, exitOK, "queue list"), "runs open 3 2 3 1 (set) no limit")
-	has(t, exits(t, exitOK, "queue show runs"), `"" full 1 0 1`, `<blink>\u202e full`, "acme full 1 2 1")
-	has(t, exits(t, exitOK, "queue show runs --limit 2"), "queue show runs --from=acme")
-	has(t, exits(t, exitOK, "queue show runs --key acme"), "running a", "number 1 b", "number 2 c")
-	has(t, exits(t, exitOK, "why c"), `number 2 in queue "runs" for "acme"`, "is taken, by a.", "queue set runs --key=acme --per-key N")
+	has(t, exits(t, cli.ExitOK, "queue list"), "runs open 3 2 3 1 (set) no limit")
+	has(t, exits(t, cli.ExitOK, "queue show runs"), `"" full 1 0 1`, `<blink>\u202e full`, "acme full 1 2 1")
+	has(t, exits(t, cli.ExitOK, "queue show runs --limit 2"), "queue show runs --from=acme")
+	has(t, exits(t, cli.ExitOK, "queue show runs --key acme"), "running a", "number 1 b", "number 2 c")
+	has(t, exits(t, cli.ExitOK, "why c"), `number 2 in queue "runs" for "acme"`, "is taken, by a.", "queue set runs --key=acme --per-key N")
 	has(t, visitConsole(t, c, http.StatusOK, "queues", nil), "./queue?name=runs")
 	has(t, visitConsole(t, c, http.StatusOK, "queue?name=runs", nil), "3 running", "2 waiting", "empty-key=yes")
 	has(t, visitConsole(t, c, http.StatusOK, "queue?name=runs&empty-key=yes", nil), "holder-d")
@@ -86,31 +87,31 @@ func TestOperateQueue(t *testing.T) {
 	has(t, visitConsole(t, c, http.StatusOK, "instance?id=c", nil), "as number 2")
 
 	visitConsole(t, c, http.StatusSeeOther, "act?queue=runs&action=pause", url.Values{})
-	has(t, exits(t, exitOK, "queue set runs --key acme --per-key 2"), "Status queue paused Running 1", "set for this key; others have 1")
-	has(t, exits(t, exitOK, "queue resume runs --key acme"), "whole queue is still paused")
+	has(t, exits(t, cli.ExitOK, "queue set runs --key acme --per-key 2"), "Status queue paused Running 1", "set for this key; others have 1")
+	has(t, exits(t, cli.ExitOK, "queue resume runs --key acme"), "whole queue is still paused")
 	has(t, visitConsole(t, c, http.StatusOK, "instance?id=c", nil), "Resume the queue")
-	has(t, exits(t, exitOK, "queue resume runs"), "Status open")
-	has(t, exits(t, exitOK, "queue show runs --key acme"), "running b", "number 1 c")
+	has(t, exits(t, cli.ExitOK, "queue resume runs"), "Status open")
+	has(t, exits(t, cli.ExitOK, "queue show runs --key acme"), "running b", "number 1 c")
 
 	const limits = "act?queue=runs&key=acme&action=limits"
 	has(t, visitConsole(t, c, http.StatusOK, limits, nil), `name="per-key" value="2"`)
 	has(t, visitConsole(t, c, http.StatusBadRequest, limits, url.Values{"per-key": {"0"}}), "pause the queue")
 	visitConsole(t, c, http.StatusSeeOther, limits, url.Values{"max-waiting": {"7"}})
-	has(t, exits(t, exitOK, "queue show runs --key acme"), "Per key 1 (", "Max waiting 7 (")
-	has(t, exits(t, exitOK, "queue reset runs --key acme"), "Max waiting no limit")
+	has(t, exits(t, cli.ExitOK, "queue show runs --key acme"), "Per key 1 (", "Max waiting 7 (")
+	has(t, exits(t, cli.ExitOK, "queue reset runs --key acme"), "Max waiting no limit")
 
 	for line, code := range map[string]int{
-		"queue show nothing": exitNotFound, "queue pause nothing": exitNotFound, "queue runs": exitUsage, "queue set runs": exitUsage,
-		"queue set runs --per-key 0": exitUsage, "queue set runs --key a --in-all 1": exitUsage, "queue show runs --limit 0": exitUsage,
-		"queue delete runs": exitRefused,
+		"queue show nothing": cli.ExitNotFound, "queue pause nothing": cli.ExitNotFound, "queue runs": cli.ExitUsage, "queue set runs": cli.ExitUsage,
+		"queue set runs --per-key 0": cli.ExitUsage, "queue set runs --key a --in-all 1": cli.ExitUsage, "queue show runs --limit 0": cli.ExitUsage,
+		"queue delete runs": cli.ExitRefused,
 	} {
 		exits(t, code, line)
 	}
 	orPanic(c.Queues().Change(t.Context(), history.QueueChange{Queue: "runs", Declared: &history.QueueLimits{PerKey: 1}}))
-	has(t, exits(t, exitOK, "queue set runs --max-waiting 5"), "their instances then fail")
-	exits(t, exitOK, "queue set typo --in-all 1")
-	exits(t, exitOK, "queue delete typo")
-	exits(t, exitNotFound, "queue show typo")
+	has(t, exits(t, cli.ExitOK, "queue set runs --max-waiting 5"), "their instances then fail")
+	exits(t, cli.ExitOK, "queue set typo --in-all 1")
+	exits(t, cli.ExitOK, "queue delete typo")
+	exits(t, cli.ExitNotFound, "queue show typo")
 }
 
 // oneProvider has a limiter with a key that is closed, and passes changes on.
@@ -152,8 +153,8 @@ func serveProvider(t *testing.T) (*client.Client, chan history.LimiterChange) {
 
 func TestOperateLimiter(t *testing.T) {
 	c, changes := serveProvider(t)
-	has(t, exits(t, exitOK, "limiter list"), "provider 20 calls in 1s 4 open")
-	has(t, exits(t, exitOK, "limiter show provider"), `eu 12 of 20/1s no limit 4 closed until 2026-12-24T14:32:10Z, after "429 <blink>\x1b" in run-9`)
+	has(t, exits(t, cli.ExitOK, "limiter list"), "provider 20 calls in 1s 4 open")
+	has(t, exits(t, cli.ExitOK, "limiter show provider"), `eu 12 of 20/1s no limit 4 closed until 2026-12-24T14:32:10Z, after "429 <blink>\x1b" in run-9`)
 	has(t, visitConsole(t, c, http.StatusOK, "limiters", nil), "20 calls in 1s")
 	has(t, visitConsole(t, c, http.StatusOK, "limiter?name=provider", nil), "12 of 20/1s", "Closed")
 	has(t, visitConsole(t, c, http.StatusOK, "limiter?name=provider&key=eu", nil), "Closed until", "./instance?id=run-9")
@@ -179,7 +180,7 @@ func TestOperateLimiter(t *testing.T) {
 		{"delete provider", "", nil, history.LimiterChange{Delete: true}},
 	} {
 		if want.line != "" {
-			exits(t, exitOK, "limiter "+want.line)
+			exits(t, cli.ExitOK, "limiter "+want.line)
 			got(want.line, want.change)
 		}
 		if want.dialog != "" {
@@ -188,6 +189,6 @@ func TestOperateLimiter(t *testing.T) {
 		}
 	}
 	for _, line := range []string{"set provider", "set provider --at-most 20", "set provider --burst -1", "hold provider --for 0s", "hold"} {
-		exits(t, exitUsage, "limiter "+line)
+		exits(t, cli.ExitUsage, "limiter "+line)
 	}
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 func TestFreezeAndThaw(t *testing.T) {
@@ -12,20 +14,20 @@ func TestFreezeAndThaw(t *testing.T) {
 		code int
 		want string
 	}{
-		{"cluster thaw -o json" + at, exitOK, `"frozen": false`},
-		{"schedule create hourly --every 1h --start any" + at, exitOK, "NEXT"},
-		{"cluster freeze" + at, exitOK, "The cluster is frozen"},
-		{"schedule show hourly" + at, exitOK, "no schedule runs"},
-		{"cluster freeze -o json" + at, exitOK, `"frozen": true`},
-		{"cluster" + at, exitOK, "FROZEN"},
-		{"terminate any" + at, exitUnreachable, "try again later"},
-		{"terminate any" + at, exitUnreachable, "Reads still work"},
-		{"backup --to " + place + at, exitOK, "The cluster is frozen"},
-		{"restore --name n1 --from " + place + " --data-dir " + t.TempDir(), exitOK, "--thawed"},
-		{"cluster thaw" + at, exitOK, "make a new backup"},
-		{"cluster thaw" + at, exitOK, "is not frozen"},
-		{"backup list " + place, exitOK, "yes\n"},
-		{"terminate any" + at, exitNotFound, "any"},
+		{"cluster thaw -o json" + at, cli.ExitOK, `"frozen": false`},
+		{"schedule create hourly --every 1h --start any" + at, cli.ExitOK, "NEXT"},
+		{"cluster freeze" + at, cli.ExitOK, "The cluster is frozen"},
+		{"schedule show hourly" + at, cli.ExitOK, "no schedule runs"},
+		{"cluster freeze -o json" + at, cli.ExitOK, `"frozen": true`},
+		{"cluster" + at, cli.ExitOK, "FROZEN"},
+		{"terminate any" + at, cli.ExitUnreachable, "try again later"},
+		{"terminate any" + at, cli.ExitUnreachable, "Reads still work"},
+		{"backup --to " + place + at, cli.ExitOK, "The cluster is frozen"},
+		{"restore --name n1 --from " + place + " --data-dir " + t.TempDir(), cli.ExitOK, "--thawed"},
+		{"cluster thaw" + at, cli.ExitOK, "make a new backup"},
+		{"cluster thaw" + at, cli.ExitOK, "is not frozen"},
+		{"backup list " + place, cli.ExitOK, "yes\n"},
+		{"terminate any" + at, cli.ExitNotFound, "any"},
 	} {
 		if got := try(t, "", strings.Fields(c.line)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {
 			t.Errorf("%s: %+v", c.line, got)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/worker"
@@ -57,7 +59,7 @@ func TestGoWorkersAreShown(t *testing.T) {
 	}
 	<-begun
 
-	output := func(line string) string { return exits(t, exitOK, line+" --address "+address) }
+	output := func(line string) string { return exits(t, cli.ExitOK, line+" --address "+address) }
 	for !strings.Contains(output("why p1"), "has been running") { // the leader may hear of it later than the worker
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -95,7 +97,7 @@ func TestManyGoWorkersAreSummedUp(t *testing.T) {
 		})
 	}
 	var out strings.Builder
-	if err := (&program{stdout: &out}).printWorkers(all); err != nil {
+	if err := instances.PrintWorkers(&cli.Program{Stdout: &out}, all); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(out.String(), "\n")

@@ -20,6 +20,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
@@ -137,7 +139,7 @@ func TestOddTexts(t *testing.T) {
 	c, address := openOddHub(t)
 	reprise := func(t *testing.T, code int, args ...string) outcome {
 		t.Helper()
-		got := try(t, "", addFlags(args, []string{"--address", address, "--task-hub", oddHub})...)
+		got := try(t, "", instances.AddFlags(args, []string{"--address", address, "--task-hub", oddHub})...)
 		if got.code != code {
 			t.Errorf("%q: code %d, want %d: %s", args, got.code, code, got.stderr)
 		}
@@ -150,23 +152,23 @@ func TestOddTexts(t *testing.T) {
 			args []string
 		}
 		all := []command{
-			{exitRefused, []string{"call", "@board@" + oddName, "write" + oddName}}, // it runs after both signals
-			{exitOK, []string{"entity", "@board@" + oddName}},
-			{exitEnded, []string{"wait", "fails" + oddName}},
-			{exitEnded, []string{"watch", "fails" + oddName}},
-			{exitOK, []string{"watch", "text"}},
-			{exitNotFound, []string{"entity", "@unbound@" + oddName}},
-			{exitOK, []string{"why", "@unbound@" + oddName}},
-			{exitOK, []string{"schedule", "show", "--", "-" + oddName}},
-			{exitOK, []string{"rewind", "fails" + oddName, "--dry-run"}},
-			{exitOK, []string{"list", "--waits-for", "event:" + oddText + "s"}},
-			{exitOK, []string{"suspend", "--tag", oddText + "=" + oddText, "--status", "running", "--reason", oddText}},
-			{exitRefused, []string{"query", "waits" + oddName, oddText}},
+			{cli.ExitRefused, []string{"call", "@board@" + oddName, "write" + oddName}}, // it runs after both signals
+			{cli.ExitOK, []string{"entity", "@board@" + oddName}},
+			{cli.ExitEnded, []string{"wait", "fails" + oddName}},
+			{cli.ExitEnded, []string{"watch", "fails" + oddName}},
+			{cli.ExitOK, []string{"watch", "text"}},
+			{cli.ExitNotFound, []string{"entity", "@unbound@" + oddName}},
+			{cli.ExitOK, []string{"why", "@unbound@" + oddName}},
+			{cli.ExitOK, []string{"schedule", "show", "--", "-" + oddName}},
+			{cli.ExitOK, []string{"rewind", "fails" + oddName, "--dry-run"}},
+			{cli.ExitOK, []string{"list", "--waits-for", "event:" + oddText + "s"}},
+			{cli.ExitOK, []string{"suspend", "--tag", oddText + "=" + oddText, "--status", "running", "--reason", oddText}},
+			{cli.ExitRefused, []string{"query", "waits" + oddName, oddText}},
 		}
 		var ofInstances []command
 		for _, id := range []string{"fails" + oddName, "panics" + oddName, "retries" + oddName, "waits" + oddName, "rests" + oddName, "text", "binary", "deep", "deeper", "deepest"} {
 			for _, line := range []string{"status", "why", "history", "history --from 1", "timeline", "restart --dry-run --new-id"} {
-				ofInstances = append(ofInstances, command{exitOK, append(strings.Fields(line), id)})
+				ofInstances = append(ofInstances, command{cli.ExitOK, append(strings.Fields(line), id)})
 			}
 		}
 		all = append(ofInstances, all...)
@@ -174,12 +176,12 @@ func TestOddTexts(t *testing.T) {
 			"list", "list --payloads", "count --by name", "count --by cause", "count --by failure", "now", "code", "workers", "entities", "failed-signals",
 			"schedule list", "hub list", "cluster", "job list", "terminate --status suspended --dry-run", "wait binary", "wait deep",
 		} {
-			all = append(all, command{exitOK, strings.Fields(line)})
+			all = append(all, command{cli.ExitOK, strings.Fields(line)})
 		}
 		for _, command := range all {
 			got := reprise(t, command.code, command.args...)
 			checkHarmless(t, command.args, got.stdout+got.stderr)
-			got = reprise(t, command.code, addFlags(command.args, []string{"-o", "json"})...)
+			got = reprise(t, command.code, instances.AddFlags(command.args, []string{"-o", "json"})...)
 			checkHarmless(t, command.args, got.stdout+got.stderr)
 			for values := json.NewDecoder(strings.NewReader(got.stdout)); ; {
 				if err := values.Decode(new(json.RawMessage)); err != nil {
@@ -190,30 +192,30 @@ func TestOddTexts(t *testing.T) {
 				}
 			}
 		}
-		if rows := strings.Count(reprise(t, exitOK, "list").stdout, "\n"); rows != 1+10 {
+		if rows := strings.Count(reprise(t, cli.ExitOK, "list").stdout, "\n"); rows != 1+10 {
 			t.Errorf("the list has %d rows", rows)
 		}
 	})
 
 	t.Run("scripts get the same values", func(t *testing.T) {
-		var in instanceJSON
-		err := json.Unmarshal([]byte(reprise(t, exitOK, "status", "-o", "json", "fails"+oddName).stdout), &in)
+		var in instances.InstanceJSON
+		err := json.Unmarshal([]byte(reprise(t, cli.ExitOK, "status", "-o", "json", "fails"+oddName).stdout), &in)
 		if err != nil || in.InstanceID != "fails"+oddName || in.Tags[oddText] != oddText || !strings.HasSuffix(in.Failure.Message, oddText+" M\uFFFD") {
 			t.Errorf("%#v, %v", in, err)
 		}
 		var output []string
-		if err := json.Unmarshal([]byte(reprise(t, exitOK, "wait", "text").stdout), &output); err != nil || !slices.Equal(output, []string{oddText}) {
+		if err := json.Unmarshal([]byte(reprise(t, cli.ExitOK, "wait", "text").stdout), &output); err != nil || !slices.Equal(output, []string{oddText}) {
 			t.Errorf("%q, %v", output, err)
 		}
 		for id, want := range map[string]string{"binary": `{"base64":"/xtbMko="}`, "deep": nestedArrays(9000)} {
-			if got := reprise(t, exitOK, "wait", id).stdout; got != want+"\n" {
+			if got := reprise(t, cli.ExitOK, "wait", id).stdout; got != want+"\n" {
 				t.Errorf("%s: %.40q", id, got)
 			}
 		}
-		if got := reprise(t, exitOK, "start", "echo", "--id", oddName).stdout; got != oddName+"\n" {
+		if got := reprise(t, cli.ExitOK, "start", "echo", "--id", oddName).stdout; got != oddName+"\n" {
 			t.Errorf("the ID is %q", got)
 		}
-		reprise(t, exitOK, "history", "retries"+oddName, "--export", filepath.Join(t.TempDir(), "history.json"))
+		reprise(t, cli.ExitOK, "history", "retries"+oddName, "--export", filepath.Join(t.TempDir(), "history.json"))
 	})
 
 	t.Run("console", func(t *testing.T) {
@@ -231,7 +233,7 @@ func TestOddTexts(t *testing.T) {
 	})
 
 	t.Run("hints", func(t *testing.T) {
-		got := reprise(t, exitUsage, "fork", "--", "-"+oddName).stderr
+		got := reprise(t, cli.ExitUsage, "fork", "--", "-"+oddName).stderr
 		if want := `"reprise history --address ` + address + ` --task-hub 'münchen' -- $'-ü\342\200\256 $(x)\''"`; !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s", got, want)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -86,27 +87,27 @@ func TestHubCommands(t *testing.T) {
 		code int
 		want string // parts of what it prints
 	}{
-		{"hub set --others --retain-completed 7d", exitOK, "(all others) 0 0 0 bytes 7d forever"},
-		{"hub set orders --retain-failed 36h --open-instances 50", exitOK, "orders 3 4 5.6 MB 7d 36h0m0s forever forever open-instances=50"},
-		{"hub set --task-hub orders --retain-completed forever", exitOK, "orders 3 4 5.6 MB forever 36h0m0s forever forever open-instances=50"},
-		{"hub show orders -o json", exitOK, `"retainFailed": "36h0m0s",`},
-		{"hub set orders --stored-bytes 1.5GiB --concurrent-activities 20", exitOK, "open-instances=50 stored-bytes=1536MiB concurrent-activities=20"},
-		{"hub show orders -o json", exitOK, `"bytes": 5600000,`},
-		{"hub show orders -o json", exitOK, `"storedBytes": 1610612736, "concurrentActivities": 20`},
-		{"hub set orders --stored-bytes 20000000", exitOK, "stored-bytes=20MB"},
-		{"hub set orders --stored-bytes 10", exitOK, `can start nothing in task hub "orders": it has stored 5.6 MB`},
-		{"hub set orders --stored-bytes 0 --open-instances 3", exitOK, `can start nothing in task hub "orders": 3 orchestrations are open`},
-		{"hub set orders --stored-bytes much", exitUsage, "want a size such as 500MB or 10GiB"},
-		{"hub set orders --stored-bytes -1GB", exitUsage, "want a size such as 500MB or 10GiB"},
-		{"hub list", exitOK, "(all others) 0 0 0 bytes 7d forever forever forever - - orders 3 4 5.6 MB forever"},
-		{"hub set orders --inherit", exitOK, "orders 3 4 5.6 MB 7d forever"},
-		{"hub set orders", exitUsage, "name at least one setting"},
-		{"hub set orders --inherit --retain-failed 3d", exitUsage, "cannot be combined with --retain-failed"},
-		{"hub set orders --others --retain-failed 3d", exitUsage, "--others stands alone"},
-		{"hub set orders --retain-failed 0", exitUsage, "want a time such as 36h or 30d, or forever"},
-		{"hub show a/b/\x01", exitUsage, "task hub"},
-		{"hub delete orders", exitUsage, "has 3 orchestrations that run and 4 that have ended; add --yes"},
-		{"hub delete orders --yes", exitOK, "Task hub orders is deleted."},
+		{"hub set --others --retain-completed 7d", cli.ExitOK, "(all others) 0 0 0 bytes 7d forever"},
+		{"hub set orders --retain-failed 36h --open-instances 50", cli.ExitOK, "orders 3 4 5.6 MB 7d 36h0m0s forever forever open-instances=50"},
+		{"hub set --task-hub orders --retain-completed forever", cli.ExitOK, "orders 3 4 5.6 MB forever 36h0m0s forever forever open-instances=50"},
+		{"hub show orders -o json", cli.ExitOK, `"retainFailed": "36h0m0s",`},
+		{"hub set orders --stored-bytes 1.5GiB --concurrent-activities 20", cli.ExitOK, "open-instances=50 stored-bytes=1536MiB concurrent-activities=20"},
+		{"hub show orders -o json", cli.ExitOK, `"bytes": 5600000,`},
+		{"hub show orders -o json", cli.ExitOK, `"storedBytes": 1610612736, "concurrentActivities": 20`},
+		{"hub set orders --stored-bytes 20000000", cli.ExitOK, "stored-bytes=20MB"},
+		{"hub set orders --stored-bytes 10", cli.ExitOK, `can start nothing in task hub "orders": it has stored 5.6 MB`},
+		{"hub set orders --stored-bytes 0 --open-instances 3", cli.ExitOK, `can start nothing in task hub "orders": 3 orchestrations are open`},
+		{"hub set orders --stored-bytes much", cli.ExitUsage, "want a size such as 500MB or 10GiB"},
+		{"hub set orders --stored-bytes -1GB", cli.ExitUsage, "want a size such as 500MB or 10GiB"},
+		{"hub list", cli.ExitOK, "(all others) 0 0 0 bytes 7d forever forever forever - - orders 3 4 5.6 MB forever"},
+		{"hub set orders --inherit", cli.ExitOK, "orders 3 4 5.6 MB 7d forever"},
+		{"hub set orders", cli.ExitUsage, "name at least one setting"},
+		{"hub set orders --inherit --retain-failed 3d", cli.ExitUsage, "cannot be combined with --retain-failed"},
+		{"hub set orders --others --retain-failed 3d", cli.ExitUsage, "--others stands alone"},
+		{"hub set orders --retain-failed 0", cli.ExitUsage, "want a time such as 36h or 30d, or forever"},
+		{"hub show a/b/\x01", cli.ExitUsage, "task hub"},
+		{"hub delete orders", cli.ExitUsage, "has 3 orchestrations that run and 4 that have ended; add --yes"},
+		{"hub delete orders --yes", cli.ExitOK, "Task hub orders is deleted."},
 	} {
 		got := try(t, "", strings.Split(c.args, " ")...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/nodes"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/internal/certs"
 )
@@ -29,10 +31,10 @@ func TestInitForOtherHosts(t *testing.T) {
 	unit, packaged := textOf(t, "../../packaging/reprise.service"), textOf(t, "../../packaging/reprise.yaml")
 	inNewHome(t)
 	const line = "init A.example.org no=192.0.2.2:5001 2001:db8::3 --zones a,1,c --load-balancer lb.example.org"
-	if out := exits(t, exitOK, line); !strings.Contains(out, "/etc/reprise/") || !strings.Contains(out, "cluster create --nodes 3") {
+	if out := exits(t, cli.ExitOK, line); !strings.Contains(out, "/etc/reprise/") || !strings.Contains(out, "cluster create --nodes 3") {
 		t.Errorf("the next steps are:\n%s", out)
 	}
-	if !strings.Contains(unit, "--config "+packageConfigDir+"/reprise.yaml") {
+	if !strings.Contains(unit, "--config "+nodes.PackageConfigDir+"/reprise.yaml") {
 		t.Error("the unit reads another file")
 	}
 	roots := x509.NewCertPool()
@@ -67,7 +69,7 @@ func TestInitForOtherHosts(t *testing.T) {
 	}
 
 	token, key := textOf(t, "reprise-cluster/admin/admin.token"), textOf(t, "reprise-cluster/authority/ca.key")
-	if out := exits(t, exitUsage, line); !strings.Contains(out, "it exists") || textOf(t, "reprise-cluster/authority/ca.key") != key {
+	if out := exits(t, cli.ExitUsage, line); !strings.Contains(out, "it exists") || textOf(t, "reprise-cluster/authority/ca.key") != key {
 		t.Errorf("a second run says %q", out)
 	}
 	copies := 0
@@ -112,12 +114,9 @@ func TestInitLeavesNothingAfterAMistake(t *testing.T) {
 		"a --dir=":                      "--dir is empty",
 		"a --dir missing/below/cluster": "create a directory in",
 	} {
-		if got := exits(t, exitUsage, "init "+args); !strings.Contains(got, want) {
+		if got := exits(t, cli.ExitUsage, "init "+args); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", args, got, want)
 		}
-	}
-	if err := writeTree(filepath.Join(work, "half"), map[string]string{"a": "", "a/b": ""}); err == nil {
-		t.Error("a is both a file and a directory")
 	}
 	if left, err := os.ReadDir(work); err != nil || len(left) > 0 {
 		t.Errorf("left %v, %v", left, err)

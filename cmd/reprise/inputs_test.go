@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -14,8 +13,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/userfile"
 )
 
 // asPowerShell returns a text as the > of Windows PowerShell writes it.
@@ -165,7 +164,7 @@ func TestInputsAreCheckedFirst(t *testing.T) {
 	if got := try(t, "1\n"+large+"\n", "start", "o", "--inputs", "-"); !strings.Contains(got.stderr, "line 2") || got.code == 0 {
 		t.Errorf("a line that is one byte too long: %+v", got)
 	}
-	if got := try(t, "["+large+"]", "start", "o", "--inputs", "-"); !strings.Contains(got.stderr, splitArray) || got.code == 0 {
+	if got := try(t, "["+large+"]", "start", "o", "--inputs", "-"); !strings.Contains(got.stderr, instances.SplitArray) || got.code == 0 {
 		t.Errorf("a large array on one line: %+v", got)
 	}
 	prefix := strings.Repeat("p", history.MaxInstanceIDBytes-1)
@@ -175,49 +174,6 @@ func TestInputsAreCheckedFirst(t *testing.T) {
 	if got := startedBy(b); got != "" {
 		t.Errorf("started %s", got)
 	}
-}
-
-// FuzzInputs checks that a text which is read as an array has the items that package json finds in it, and that
-// all other texts have their lines.
-func FuzzInputs(f *testing.F) {
-	for _, seed := range []string{"1\r\n\n[2]", "[\n1, {\"a\": [2]}\n]\n", "[\n1,]", "[\n1] 2", "[\n1}"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, file string) {
-		in, err := openInputs("-", strings.NewReader(file))
-		if err != nil {
-			if !strings.Contains(file, "\r") {
-				t.Fatal(err)
-			}
-			return
-		}
-		var got, want []string
-		err = in.each(func(number int, input []byte) error {
-			got = append(got, fmt.Sprint(number, " ", string(input)))
-			return nil
-		})
-		text, wantErr := userfile.Read(strings.NewReader(file), 2*len(file))
-		items := bytes.Split(text, []byte("\n"))
-		if in.array && wantErr == nil {
-			var raw []json.RawMessage
-			wantErr, items = json.Unmarshal(text, &raw), nil
-			for _, item := range raw {
-				var compact bytes.Buffer
-				if err := json.Compact(&compact, item); err != nil {
-					t.Fatal(err)
-				}
-				items = append(items, compact.Bytes())
-			}
-		}
-		for i, item := range items {
-			if item = bytes.TrimSpace(item); len(item) > 0 {
-				want = append(want, fmt.Sprint(i+1, " ", string(item)))
-			}
-		}
-		if (err == nil) != (wantErr == nil) || err == nil && !slices.Equal(got, want) {
-			t.Fatalf("got %q, %v; want %q, %v", got, err, want, wantErr)
-		}
-	})
 }
 
 func TestAdviceForAnInput(t *testing.T) {

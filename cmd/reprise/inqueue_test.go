@@ -7,12 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/pflag"
-
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/schedule"
 )
 
 // fullKey refuses the starts for the key "full".
@@ -36,7 +34,7 @@ func TestStartInQueue(t *testing.T) {
 	t.Cleanup(func() { s.Stop(t.Context()) })
 	t.Setenv("REPRISE_ADDRESS", l.Addr().String())
 
-	if got := try(t, "", "start", "o", "--queue", "runs", "--queue-key", "acme"); got.code != exitOK {
+	if got := try(t, "", "start", "o", "--queue", "runs", "--queue-key", "acme"); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	if got := (<-hub.started).Queue; got == nil || *got != (history.QueueEntry{Queue: "runs", Key: "acme"}) {
@@ -46,27 +44,13 @@ func TestStartInQueue(t *testing.T) {
 		line, says string
 		code       int
 	}{
-		{"start o --queue runs --queue-key full", "the queue is full", exitRefused},
-		{"start o --queue-key acme", "--queue-key needs --queue", exitUsage},
-		{"start o --queue=", "--queue: ", exitUsage},
-		{"schedule create s --every 1h --start o --queue runs --tag reprise.queue=other", "do not go together", exitUsage},
+		{"start o --queue runs --queue-key full", "the queue is full", cli.ExitRefused},
+		{"start o --queue-key acme", "--queue-key needs --queue", cli.ExitUsage},
+		{"start o --queue=", "--queue: ", cli.ExitUsage},
+		{"schedule create s --every 1h --start o --queue runs --tag reprise.queue=other", "do not go together", cli.ExitUsage},
 	} {
 		if got := try(t, "", strings.Fields(c.line)...); got.code != c.code || !strings.Contains(got.stderr, c.says) {
 			t.Errorf("%s: %+v", c.line, got)
 		}
-	}
-}
-
-func TestScheduleGetsTheTagsOfItsQueue(t *testing.T) {
-	var q queueFlags
-	var spec schedule.Spec
-	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	q.flags(f)
-	if err := f.Parse([]string{"--queue", "runs", "--queue-key", "acme"}); err != nil {
-		t.Fatal(err)
-	}
-	err := q.addTo(&spec, f)
-	if got := history.QueueOfTags(spec.Tags); err != nil || got == nil || *got != (history.QueueEntry{Queue: "runs", Key: "acme"}) {
-		t.Errorf("%v, %v", spec.Tags, err)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // A node that cannot start says why in JSON, wherever the format and the mistake are.
@@ -28,7 +30,7 @@ func TestMistakesOfANodeAsJSON(t *testing.T) {
 		t.Run(c.variables+" "+c.args, func(t *testing.T) {
 			setVariables(t, c.variables)
 			got := try(t, "", strings.Fields("server "+c.args)...)
-			if got.code != exitUsage || !strings.Contains(got.stderr, c.says) || strings.Count(got.stderr, "\n") != c.lines {
+			if got.code != cli.ExitUsage || !strings.Contains(got.stderr, c.says) || strings.Count(got.stderr, "\n") != c.lines {
 				t.Errorf("%+v; want %d lines with %q", got, c.lines, c.says)
 			}
 			var last struct {
@@ -40,7 +42,7 @@ func TestMistakesOfANodeAsJSON(t *testing.T) {
 					t.Errorf("%q: %v", line, err)
 				}
 			}
-			if last.Level != "ERROR" || last.Error == "" || last.Code != exitUsage {
+			if last.Level != "ERROR" || last.Error == "" || last.Code != cli.ExitUsage {
 				t.Errorf("the last line is %+v", last)
 			}
 		})
@@ -51,7 +53,7 @@ func TestMistakesOfANodeAsJSON(t *testing.T) {
 		"server --name a --data-dir a --log-format xml": `reprise: --log-format "xml": want text or json`,
 		"status": "reprise: want one instance ID",
 	} {
-		if got := exits(t, exitUsage, args); !strings.HasPrefix(got, want) {
+		if got := exits(t, cli.ExitUsage, args); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got %q, want %q", args, got, want)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/durablehttp"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/worker"
@@ -76,35 +77,35 @@ func comesToSay(t *testing.T, line, want string) string {
 
 func TestOperateRealLimiter(t *testing.T) {
 	openOracle(t, bindConsult)
-	has(t, exits(t, exitOK, "limiter list"), "has no limiters")
-	exits(t, exitOK, "start consultation --input 30 --wait")
-	has(t, exits(t, exitOK, "limiter list"), "oracle 1000 calls in 1h, bursts of 1000, 5000 units in 1h 0 open")
+	has(t, exits(t, cli.ExitOK, "limiter list"), "has no limiters")
+	exits(t, cli.ExitOK, "start consultation --input 30 --wait")
+	has(t, exits(t, cli.ExitOK, "limiter list"), "oracle 1000 calls in 1h, bursts of 1000, 5000 units in 1h 0 open")
 	comesToSay(t, "limiter show oracle", "eu 1 of 1000/1h 30 of 5000/1h 0 open")
 
-	has(t, exits(t, exitOK, "limiter set oracle --at-most 1/h"), "Calls 1/1h (set by an operator; the code says 1000/1h)")
-	exits(t, exitOK, "start consultation --input 30 --id run-1")
+	has(t, exits(t, cli.ExitOK, "limiter set oracle --at-most 1/h"), "Calls 1/1h (set by an operator; the code says 1000/1h)")
+	exits(t, cli.ExitOK, "start consultation --input 30 --id run-1")
 	has(t, comesToSay(t, "why run-1", "allows 1 call in 1h"), `limiter "oracle" for "eu"`)
-	has(t, exits(t, exitOK, "limiter hold oracle --reason unpaid"), `closed until it is opened, by an operator: "unpaid"`)
-	has(t, exits(t, exitOK, "limiter reset oracle"), "Calls 1000/1h", "closed until it is opened")
+	has(t, exits(t, cli.ExitOK, "limiter hold oracle --reason unpaid"), `closed until it is opened, by an operator: "unpaid"`)
+	has(t, exits(t, cli.ExitOK, "limiter reset oracle"), "Calls 1000/1h", "closed until it is opened")
 	comesToSay(t, "limiter show oracle", "eu 1 of 1000/1h 30 of 5000/1h 1 closed")
-	has(t, exits(t, exitOK, "limiter open oracle --key eu"), "whole limiter is still closed")
-	has(t, exits(t, exitOK, "limiter open oracle"), "Status open")
-	exits(t, exitOK, "wait run-1")
+	has(t, exits(t, cli.ExitOK, "limiter open oracle --key eu"), "whole limiter is still closed")
+	has(t, exits(t, cli.ExitOK, "limiter open oracle"), "Status open")
+	exits(t, cli.ExitOK, "wait run-1")
 
-	exits(t, exitOK, "limiter delete oracle")
+	exits(t, cli.ExitOK, "limiter delete oracle")
 	for _, command := range []string{"show", "reset", "hold", "open", "delete"} {
-		has(t, exits(t, exitNotFound, "limiter "+command+" oracle"), `no limiter "oracle"`)
+		has(t, exits(t, cli.ExitNotFound, "limiter "+command+" oracle"), `no limiter "oracle"`)
 	}
 }
 
 func TestPrepareLimiterBeforeItsFirstUse(t *testing.T) {
 	openOracle(t, bindConsult)
-	has(t, exits(t, exitOK, "limiter set oracel --at-most 5/s"), "no code has declared", "limiter delete oracel")
-	has(t, exits(t, exitNotFound, "limiter hold oracle"), "--create")
-	has(t, exits(t, exitOK, "limiter hold oracle --create --for 1h"), "no code has declared", "Status closed until 2")
-	exits(t, exitOK, "start consultation --input 30 --id run-1")
+	has(t, exits(t, cli.ExitOK, "limiter set oracel --at-most 5/s"), "no code has declared", "limiter delete oracel")
+	has(t, exits(t, cli.ExitNotFound, "limiter hold oracle"), "--create")
+	has(t, exits(t, cli.ExitOK, "limiter hold oracle --create --for 1h"), "no code has declared", "Status closed until 2")
+	exits(t, cli.ExitOK, "start consultation --input 30 --id run-1")
 	comesToSay(t, "why run-1", `limiter "oracle" for "eu" is closed until 2`)
-	has(t, exits(t, exitOK, "limiter show oracle"), "eu 0 of 1000/1h")
+	has(t, exits(t, cli.ExitOK, "limiter show oracle"), "eu 0 of 1000/1h")
 }
 
 func TestGoWorkerCorrectsAndClosesLimiter(t *testing.T) {
@@ -117,15 +118,15 @@ func TestGoWorkerCorrectsAndClosesLimiter(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	exits(t, exitOK, "start consultation --input 429 --id run-9")
+	exits(t, cli.ExitOK, "start consultation --input 429 --id run-9")
 	comesToSay(t, "limiter show oracle", "eu 1 of 1000/1h 429 of 5000/1h 0 closed until")
-	has(t, exits(t, exitOK, "limiter list"), "open, 1 key closed")
+	has(t, exits(t, cli.ExitOK, "limiter list"), "open, 1 key closed")
 	has(t, visitConsole(t, c, http.StatusOK, "limiters", nil), "1 key closed")
 	has(t, visitConsole(t, c, http.StatusOK, "limiter?name=oracle", nil), "1 key closed", "Open all keys")
-	exits(t, exitOK, "start consultation --input 1 --id run-10")
+	exits(t, cli.ExitOK, "start consultation --input 1 --id run-10")
 	has(t, comesToSay(t, "why run-10", `after "status 429" in run-9`), `limiter "oracle" for "eu" is closed until 2`, "limiter open oracle --key=eu")
-	exits(t, exitOK, "limiter open oracle --key=eu")
-	exits(t, exitOK, "wait run-10")
+	exits(t, cli.ExitOK, "limiter open oracle --key=eu")
+	exits(t, cli.ExitOK, "wait run-10")
 }
 
 func TestRetryAfterOfOneRequestHoldsTheOthers(t *testing.T) {
@@ -145,7 +146,7 @@ func TestRetryAfterOfOneRequestHoldsTheOthers(t *testing.T) {
 	})
 	orPanic(client.Run(t.Context(), c, fetch, provider.URL, client.WithID("run-9")))
 	comesToSay(t, "limiter list", "0 closed until") // without keys, the hold of the empty one is that of the limiter
-	has(t, exits(t, exitOK, "limiter show oracle"), "Status closed until")
+	has(t, exits(t, cli.ExitOK, "limiter show oracle"), "Status closed until")
 	has(t, visitConsole(t, c, http.StatusOK, "limiters", nil), "Closed")
 	has(t, visitConsole(t, c, http.StatusOK, "limiter?name=oracle", nil), "Closed until", "./instance?id=run-9")
 	orPanic(client.Run(t.Context(), c, fetch, provider.URL, client.WithID("run-10")))
@@ -153,8 +154,8 @@ func TestRetryAfterOfOneRequestHoldsTheOthers(t *testing.T) {
 	if n := calls.Load(); n != 1 {
 		t.Errorf("the provider has had %d calls, though it has asked for a pause after the first", n)
 	}
-	exits(t, exitOK, "limiter open oracle")
-	has(t, exits(t, exitOK, "wait run-10"), "200")
+	exits(t, cli.ExitOK, "limiter open oracle")
+	has(t, exits(t, cli.ExitOK, "wait run-10"), "200")
 	if n := calls.Load(); n != 2 {
 		t.Errorf("the provider has had %d calls; run-9 should wait for its own Retry-After", n)
 	}

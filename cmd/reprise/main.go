@@ -16,6 +16,11 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/admin"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/flow"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/nodes"
 	"github.com/reprise-run/reprise/internal/nodeproc"
 	"github.com/reprise-run/reprise/internal/settings"
 )
@@ -38,17 +43,17 @@ func exitAtNextInterrupt() {
 	signal.Notify(interrupt, os.Interrupt)
 	<-interrupt
 	_, logsJSON := slog.Default().Handler().(*slog.JSONHandler) // see logLibrariesTo
-	(&program{stderr: os.Stderr, logsJSON: logsJSON}).note("ended at once, because of a second Ctrl-C")
-	os.Exit(exitInterrupted)
+	(&cli.Program{Stderr: os.Stderr, LogsJSON: logsJSON}).Note("ended at once, because of a second Ctrl-C")
+	os.Exit(cli.ExitInterrupted)
 }
 
 // run runs the command line and returns the exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	stdout, stderr = guarded{stdout}, guarded{stderr}
-	p := &program{stdin: stdin, stdout: stdout, stderr: stderr}
-	root := p.command()
+	stdout, stderr = cli.Guarded{Raw: stdout}, cli.Guarded{Raw: stderr}
+	p := &cli.Program{Stdin: stdin, Stdout: stdout, Stderr: stderr}
+	root := rootCommand(p)
 	if cmd, rest, err := root.Find(args); err == nil && cmd.CommandPath() == "reprise server" {
-		p.logsJSON = settings.AsksForJSON(rest)
+		p.LogsJSON = settings.AsksForJSON(rest)
 	}
 	root.SetArgs(args)
 	root.SetIn(stdin)
@@ -56,26 +61,26 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return exitOK
+		return cli.ExitOK
 	}
-	code := exitCode(err)
-	if !p.began { // cobra found a mistake in the command line
-		code = exitUsage
+	code := cli.ExitCode(err)
+	if !p.Began { // cobra found a mistake in the command line
+		code = cli.ExitUsage
 	}
-	if p.logsJSON {
+	if p.LogsJSON {
 		settings.JSONLogger(stderr, slog.LevelInfo).Error("exited with an error", "error", err, "code", code)
 		return code
 	}
-	p.printError(err)
-	if code == exitUsage && !p.began {
-		if meant := splitValue(command.Flags(), args); meant != "" {
-			printf(stderr, "Did you mean %s?\n", meant)
+	p.PrintError(err)
+	if code == cli.ExitUsage && !p.Began {
+		if meant := cli.SplitValue(command.Flags(), args); meant != "" {
+			cli.Printf(stderr, "Did you mean %s?\n", meant)
 		}
-		printf(stderr, "%s\n", howToUse(command))
+		cli.Printf(stderr, "%s\n", howToUse(command))
 	}
 	// A refused read is no ErrOverloaded, but has its text.
-	if code == exitUnreachable && !strings.Contains(err.Error(), client.ErrOverloaded.Error()) {
-		printf(stderr, "%s\n", unreachableHint(err))
+	if code == cli.ExitUnreachable && !strings.Contains(err.Error(), client.ErrOverloaded.Error()) {
+		cli.Printf(stderr, "%s\n", unreachableHint(err))
 	}
 	return code
 }
@@ -100,55 +105,7 @@ func howToUse(command *cobra.Command) string {
 	return fmt.Sprintf("Run %q for usage.", command.Root().Name()+" help"+strings.TrimPrefix(command.CommandPath(), command.Root().Name()))
 }
 
-// program is what all commands share.
-type program struct {
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	// began is set when the command line is valid and the command starts.
-	began bool
-	// connection has the [connectionFlags] of the command line.
-	connection []string
-	// logsJSON is set if the command is a node with --log-format json.
-	logsJSON bool
-	// rawText is --raw of "tail".
-	rawText bool
-}
-
-// note writes a remark to standard error, where programs that read the output do not see
-// it. The command has succeeded.
-func (p *program) note(format string, args ...any) {
-	if p.logsJSON {
-		settings.JSONLogger(p.stderr, slog.LevelInfo).Warn(fmt.Sprintf(format, args...))
-		return
-	}
-	printf(p.stderr, "reprise: "+format+"\n", args...)
-}
-
-// printError prints why the command has failed.
-func (p *program) printError(err error) {
-	switch list, ok := err.(*listError); {
-	case !p.began: // the text is cobra's, and about the command line
-		p.note("%s", layout(err.Error()))
-	case ok:
-		p.note("%v:", list.err)
-		for _, item := range list.items {
-			printf(p.stderr, "%s\n", item)
-		}
-	default:
-		p.note("%s", indented(err.Error(), "  "))
-	}
-}
-
-// listError is an error with a list, which has an item on each line.
-type listError struct {
-	err   error
-	items []string
-}
-
-func (e *listError) Error() string { return e.err.Error() + ":\n" + strings.Join(e.items, "\n") }
-func (e *listError) Unwrap() error { return e.err }
-
-func (p *program) command() *cobra.Command {
+func rootCommand(p *cli.Program) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "reprise",
 		Short: "Durable orchestrations on a cluster of equal nodes",
@@ -159,8 +116,8 @@ func (p *program) command() *cobra.Command {
 		// Args stays unset. With it, cobra would complain about the flags of an unknown command
 		// before it says that the command is unknown.
 		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
-			p.began = true
-			p.connection = connectionFlags(cmd.Flags()) // before the environment sets more
+			p.Began = true
+			p.Connection = cli.ConnectionFlags(cmd.Flags()) // before the environment sets more
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -168,21 +125,21 @@ func (p *program) command() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Try it on this machine:", []*cobra.Command{p.upCommand(), p.demoCommand()}},
-		{"A task hub at a glance:", []*cobra.Command{p.nowCommand(), p.codeCommand(), p.workersCommand()}},
+		{"Try it on this machine:", []*cobra.Command{nodes.UpCommand(p), nodes.DemoCommand(p)}},
+		{"A task hub at a glance:", []*cobra.Command{instances.NowCommand(p), instances.CodeCommand(p), instances.WorkersCommand(p)}},
 		{"Orchestrations:", []*cobra.Command{
-			p.startCommand(), p.waitCommand(), p.watchCommand(), p.tailCommand(), p.statusCommand(), p.whyCommand(), p.historyCommand(), p.timelineCommand(), p.reproCommand(),
-			p.listCommand(), p.countCommand(), p.jobCommand(), p.scheduleCommand(),
-			p.raiseCommand(), p.queryCommand(), p.updateCommand(), p.cancelCommand(), p.terminateCommand(),
-			p.suspendCommand(), p.resumeCommand(), p.letFailCommand(), p.restartCommand(), p.rewindCommand(), p.forkCommand(), p.purgeCommand(),
+			instances.StartCommand(p), instances.WaitCommand(p), instances.WatchCommand(p), instances.TailCommand(p), instances.StatusCommand(p), instances.WhyCommand(p), instances.HistoryCommand(p), instances.TimelineCommand(p), instances.ReproCommand(p),
+			instances.ListCommand(p), instances.CountCommand(p), instances.JobCommand(p), flow.ScheduleCommand(p),
+			instances.RaiseCommand(p), instances.QueryCommand(p), instances.UpdateCommand(p), instances.CancelCommand(p), instances.TerminateCommand(p),
+			instances.SuspendCommand(p), instances.ResumeCommand(p), instances.LetFailCommand(p), instances.RestartCommand(p), instances.RewindCommand(p), instances.ForkCommand(p), instances.PurgeCommand(p),
 		}},
-		{"Flow control:", []*cobra.Command{p.queueCommand(), p.limiterCommand()}},
-		{"Activities that do not get on:", []*cobra.Command{p.retryCommand(), p.resolveCommand()}},
-		{"Activities that finish outside the cluster:", []*cobra.Command{p.completeCommand(), p.failCommand()}},
-		{"Entities:", []*cobra.Command{p.signalCommand(), p.callCommand(), p.entityCommand(), p.entitiesCommand(), p.failedSignalsCommand(), p.dismissCommand()}},
+		{"Flow control:", []*cobra.Command{flow.QueueCommand(p), flow.LimiterCommand(p)}},
+		{"Activities that do not get on:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},
+		{"Activities that finish outside the cluster:", []*cobra.Command{instances.CompleteCommand(p), instances.FailCommand(p)}},
+		{"Entities:", []*cobra.Command{instances.SignalCommand(p), instances.CallCommand(p), instances.EntityCommand(p), instances.EntitiesCommand(p), instances.FailedSignalsCommand(p), instances.DismissCommand(p)}},
 		{"Clusters:", []*cobra.Command{
-			p.initCommand(), p.serverCommand(), p.clusterCommand(), p.hubCommand(), p.accessCommand(), p.tokenCommand(), p.payloadKeyCommand(),
-			p.backupCommand(), p.restoreCommand(), p.recoverCommand(),
+			nodes.InitCommand(p), nodes.ServerCommand(p), admin.ClusterCommand(p), admin.HubCommand(p), nodes.AccessCommand(p), nodes.TokenCommand(p), nodes.PayloadKeyCommand(p),
+			admin.BackupCommand(p), admin.RestoreCommand(p), admin.RecoverCommand(p),
 		}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
@@ -191,14 +148,14 @@ func (p *program) command() *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(p.versionCommand())
-	useParsers(root)
-	p.acceptTyped(root)
+	root.AddCommand(versionCommand(p))
+	cli.UseParsers(root)
+	p.AcceptTyped(root)
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		help(cmd, args)
 		if cmd == root {
-			printf(cmd.OutOrStdout(), exitCodes)
+			cli.Printf(cmd.OutOrStdout(), exitCodes)
 		}
 	})
 	return root

@@ -11,12 +11,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/nodes"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/settings"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -318,20 +320,6 @@ func TestStartOfAnExistingID(t *testing.T) {
 	}
 }
 
-func TestExitCodeTable(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		code int
-	}{
-		{cluster.ErrLocked, 7}, {cluster.ErrNotWritable, 7}, {cluster.ErrNewerFormat, 7}, {cluster.ErrCorrupt, 7},
-		{cluster.ErrRecoveryRefused, 5}, {cluster.ErrOtherCluster, 7}, {cluster.ErrOtherNode, 7}, {cluster.ErrConfig, 2}, {cluster.ErrPortInUse, 2},
-	} {
-		if got := exitCode(fmt.Errorf("start: %w", c.err)); got != c.code {
-			t.Errorf("%v: %d, want %d", c.err, got, c.code)
-		}
-	}
-}
-
 func TestStartedWithWhatWasGiven(t *testing.T) {
 	b := serve(t)
 	if got := try(t, "", "start", "o", "--input", `{"a":1}`, "--task-hub", "h", "--version", "2"); got.code != 0 {
@@ -348,7 +336,7 @@ func TestStartedWithWhatWasGiven(t *testing.T) {
 
 func TestJSONForms(t *testing.T) {
 	serve(t)
-	var in instanceJSON
+	var in instances.InstanceJSON
 	if err := json.Unmarshal([]byte(try(t, "", "status", "i", "-o", "json").stdout), &in); err != nil {
 		t.Fatal(err)
 	}
@@ -358,7 +346,7 @@ func TestJSONForms(t *testing.T) {
 	if in.RuntimeStatus != "Completed" || in.InstanceID != "i" || string(in.Input) != "null" || in.HistoryEvents != 4 || len(in.Waiting) != 1 {
 		t.Errorf("status %+v", in)
 	}
-	var events []eventJSON
+	var events []instances.EventJSON
 	if err := json.Unmarshal([]byte(try(t, "", "history", "i", "-o", "json").stdout), &events); err != nil {
 		t.Fatal(err)
 	}
@@ -462,7 +450,7 @@ func TestSettingsOverride(t *testing.T) {
 	}
 	t.Setenv("REPRISE_NAME", "environment")
 	t.Setenv("REPRISE_DATA_DIR", "environment")
-	cmd := (&program{}).serverCommand()
+	cmd := nodes.ServerCommand(&cli.Program{})
 	f := cmd.Flags()
 	if err := f.Parse([]string{"--name", "line", "--config", name}); err != nil {
 		t.Fatal(err)
@@ -476,41 +464,8 @@ func TestSettingsOverride(t *testing.T) {
 		}
 	}
 	t.Setenv("REPRISE_PARTITIONS", "many")
-	if err := settings.Read((&program{}).serverCommand().Flags(), t.Logf); err == nil || !strings.Contains(err.Error(), "REPRISE_PARTITIONS") {
+	if err := settings.Read(nodes.ServerCommand(&cli.Program{}).Flags(), t.Logf); err == nil || !strings.Contains(err.Error(), "REPRISE_PARTITIONS") {
 		t.Errorf("a bad variable: %v", err)
-	}
-}
-
-func TestUpNodes(t *testing.T) {
-	dir := t.TempDir()
-	has := func(n *nodeProcess, args string) bool { return strings.Contains(strings.Join(n.args, " "), args) }
-	for _, n := range upNodes(3, defaultPort, dir) {
-		if !has(n, "--bootstrap-expect 3") || !has(n, "--join 127.0.0.1:4003,127.0.0.1:4013,127.0.0.1:4023") {
-			t.Errorf("a new cluster: %v", n.args)
-		}
-	}
-	if err := os.Mkdir(filepath.Join(dir, "n1"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	grown := upNodes(3, defaultPort, dir)
-	if !has(grown[0], "--bootstrap-expect 1") || has(grown[1], "--bootstrap-expect") || !has(grown[1], "--join") {
-		t.Errorf("a grown cluster: %v", grown)
-	}
-	if alone := upNodes(1, defaultPort, dir)[0]; has(alone, "--join") || alone.api != "127.0.0.1:4001" {
-		t.Errorf("one node: %v", alone.args)
-	}
-}
-
-func TestPrefixedLines(t *testing.T) {
-	var out bytes.Buffer
-	w := &prefixed{mu: &sync.Mutex{}, out: &out, prefix: "n1 | "}
-	for _, part := range []string{"one\ntw", "o\n", "thr"} {
-		if _, err := w.Write([]byte(part)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, want := out.String(), "n1 | one\nn1 | two\n"; got != want {
-		t.Errorf("%q, want %q", got, want)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // StartJob refuses all jobs but one, and says what their callers expect.
@@ -27,7 +28,7 @@ func TestExpect(t *testing.T) {
 		"--expect=0": "expected -1, confirmed false",
 	} {
 		got := try(t, "", strings.Fields("terminate --status running "+args)...)
-		if got.code != exitRefused || !strings.Contains(got.stderr, want) {
+		if got.code != cli.ExitRefused || !strings.Contains(got.stderr, want) {
 			t.Errorf("%q: %+v, want %q", args, got, want)
 		}
 	}
@@ -58,8 +59,8 @@ func TestRaiseForManyWithoutData(t *testing.T) {
 func TestEmptyFilter(t *testing.T) {
 	serve(t)
 	play(t, []wanted{
-		{args: "purge --id-prefix=", code: exitUsage, stderr: "--id-prefix is empty"},
-		{args: "terminate --name o --status=", code: exitUsage, stderr: "--status is empty"},
+		{args: "purge --id-prefix=", code: cli.ExitUsage, stderr: "--id-prefix is empty"},
+		{args: "terminate --name o --status=", code: cli.ExitUsage, stderr: "--status is empty"},
 	})
 }
 
@@ -67,8 +68,8 @@ func TestEmptyFilter(t *testing.T) {
 func TestIDOrFilters(t *testing.T) {
 	serve(t)
 	play(t, []wanted{
-		{args: "rewind", code: exitUsage, stderr: `want "rewind ID | rewind FILTERS", got no arguments`},
-		{args: "rewind o --failure box", code: exitUsage, stderr: `want "rewind ID | rewind FILTERS", got ["o"] with --failure`},
-		{args: "raise o approved --status running", code: exitUsage, stderr: `want "raise ID EVENT | raise EVENT FILTERS", got ["o" "approved"] with --status`},
+		{args: "rewind", code: cli.ExitUsage, stderr: `want "rewind ID | rewind FILTERS", got no arguments`},
+		{args: "rewind o --failure box", code: cli.ExitUsage, stderr: `want "rewind ID | rewind FILTERS", got ["o"] with --failure`},
+		{args: "raise o approved --status running", code: cli.ExitUsage, stderr: `want "raise ID EVENT | raise EVENT FILTERS", got ["o" "approved"] with --status`},
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/embedded"
 )
 
@@ -47,18 +48,18 @@ func TestStartWithEventAndMessageIDs(t *testing.T) {
 		{"update s add --data 10 --message-id a", 0, "111"},
 		{"update s add --data 10 --message-id a", 0, "111"},
 		{"start sum --id s --raise add --wait", 0, "111"},
-		{"start sum --id s --raise add", exitRefused, "--replace Completed"},
+		{"start sum --id s --raise add", cli.ExitRefused, "--replace Completed"},
 		{"start sum --id s --raise add --input 7 --replace Completed --wait", 0, "7"},
-		{"start sum --id f --raise add --data true --wait", exitEnded, "decode"},
-		{"start sum --id f --raise add --replace Completed", exitRefused, "reprise rewind"},
+		{"start sum --id f --raise add --data true --wait", cli.ExitEnded, "decode"},
+		{"start sum --id f --raise add --replace Completed", cli.ExitRefused, "reprise rewind"},
 		{"signal @sum@k add --data 1 --message-id a", 0, ""},
 		{"signal @sum@k add --data 1 --message-id a", 0, ""},
 		{"call @sum@k add --data 0", 0, "1"},
-		{"raise s add --message-id=", exitRefused, "the message ID is empty"},
-		{"raise add --name sum --message-id a", exitUsage, "filters"},
-		{"start sum --raise add", exitUsage, "needs --id"},
-		{"start sum --data 1", exitUsage, "needs --raise"},
-		{"start sum --message-id a", exitUsage, "needs --raise"},
+		{"raise s add --message-id=", cli.ExitRefused, "the message ID is empty"},
+		{"raise add --name sum --message-id a", cli.ExitUsage, "filters"},
+		{"start sum --raise add", cli.ExitUsage, "needs --id"},
+		{"start sum --data 1", cli.ExitUsage, "needs --raise"},
+		{"start sum --message-id a", cli.ExitUsage, "needs --raise"},
 	} {
 		got := try(t, "", append(strings.Fields(c.line), "--address", node.APIAddr())...)
 		if got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {

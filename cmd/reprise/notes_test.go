@@ -3,8 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-
-	"github.com/reprise-run/reprise/client"
 )
 
 // Notes go to standard error beside what a command has done; the exit code is 0.
@@ -25,15 +23,6 @@ func TestNotes(t *testing.T) {
 				t.Errorf("got %+v, want stdout %q, stderr %q", got, c.stdout, c.stderr)
 			}
 		})
-	}
-}
-
-func TestNoteNamesPreflight(t *testing.T) {
-	nodes := []client.Node{{}, {Withheld: []string{`"order.place" has not passed preflight: it would park 3 of its open instances`}}}
-	for name, want := range map[string]string{"order.place": "has not passed preflight", "order": "no node has code"} {
-		if got := unboundNote(nodes, nil, name, "it waits"); !strings.Contains(got, want) {
-			t.Errorf("%s: %q, want %q", name, got, want)
-		}
 	}
 }
 

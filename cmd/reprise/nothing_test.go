@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"strings"
 	"testing"
 )
@@ -35,29 +34,6 @@ func TestNothingFits(t *testing.T) {
 		got := try(t, "", strings.Fields(args)...)
 		if got.code != 0 || !strings.Contains(got.stderr, want) || want == "" && got.stderr != "" {
 			t.Errorf("%s: %+v, want %q", args, got, want)
-		}
-	}
-}
-
-func TestNearestNames(t *testing.T) {
-	names := map[string]int64{"order.fulfil": 1, "order.refund": 1, "Order.Fulfil": 1, "invoice": 1, "a": 1}
-	for name, want := range map[string][]string{
-		"order.fulfill": {"Order.Fulfil", "order.fulfil"},
-		"order.refnud":  {"order.refund"},
-		"fulfil":        {"Order.Fulfil", "order.fulfil"},
-		"invocie":       {"invoice"},
-		"shipment":      nil,
-	} {
-		if got := nearest(name, names); !slices.Equal(got, want) {
-			t.Errorf("near %q: %q, want %q", name, got, want)
-		}
-	}
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"", "abc", 3}, {"abc", "", 3}, {"kitten", "sitting", 3}, {"abc", "acb", 2}} {
-		if got := editDistance(c.a, c.b); got != c.want {
-			t.Errorf("from %q to %q: %d, want %d", c.a, c.b, got, c.want)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 func TestNowAndCode(t *testing.T) {
@@ -16,16 +18,16 @@ func TestNowAndCode(t *testing.T) {
 			}
 		}
 	}
-	says(exitOK, "now", "Nothing needs you. Orchestrations: none")
-	says(exitOK, "code -o json", "[]")
-	says(exitOK, "start split --input 1 --id t1 --version 2")
-	says(exitOK, "start split --input 13 --id t13")
-	says(exitOK, "raise t13 guests --data 3")
-	says(exitEnded, "wait t13")
-	says(exitOK, "now", `1 × orchestrator "split" has failed`, "no such table", "Example t13", "Filter --status failed --name split")
-	says(exitOK, "now -o json", `"failed"`, `"--status failed --name split"`)
-	says(exitOK, "now --task-hub patio", "Nothing needs you.")
-	says(exitOK, "code", "NAME VERSION OPEN PARKED split 2 1 0")
-	says(exitOK, "list --top-level", "t13")
-	says(exitUsage, "terminate --top-level=false", "selects everything")
+	says(cli.ExitOK, "now", "Nothing needs you. Orchestrations: none")
+	says(cli.ExitOK, "code -o json", "[]")
+	says(cli.ExitOK, "start split --input 1 --id t1 --version 2")
+	says(cli.ExitOK, "start split --input 13 --id t13")
+	says(cli.ExitOK, "raise t13 guests --data 3")
+	says(cli.ExitEnded, "wait t13")
+	says(cli.ExitOK, "now", `1 × orchestrator "split" has failed`, "no such table", "Example t13", "Filter --status failed --name split")
+	says(cli.ExitOK, "now -o json", `"failed"`, `"--status failed --name split"`)
+	says(cli.ExitOK, "now --task-hub patio", "Nothing needs you.")
+	says(cli.ExitOK, "code", "NAME VERSION OPEN PARKED split 2 1 0")
+	says(cli.ExitOK, "list --top-level", "t13")
+	says(cli.ExitUsage, "terminate --top-level=false", "selects everything")
 }

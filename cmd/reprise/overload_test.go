@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -34,10 +36,10 @@ func TestStartUnderOverload(t *testing.T) {
 	}
 	defer c.Close()
 	_, err = c.Start(t.Context(), "o", nil)
-	if exitCode(err) != exitUnreachable || !strings.HasSuffix(err.Error(), "(much waits); nothing was done; try again in 1m0s") {
-		t.Errorf("exit code %d: %v", exitCode(err), err)
+	if cli.ExitCode(err) != cli.ExitUnreachable || !strings.HasSuffix(err.Error(), "(much waits); nothing was done; try again in 1m0s") {
+		t.Errorf("exit code %d: %v", cli.ExitCode(err), err)
 	}
-	if after, _, refused := whenToRetry(err); !refused || after != time.Minute {
+	if after, _, refused := instances.WhenToRetry(err); !refused || after != time.Minute {
 		t.Errorf("an import goes on: %v, after %v", refused, after)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/internal/settings"
 )
 
@@ -28,17 +29,17 @@ func inNewHome(t *testing.T) (home, work string) {
 func TestPaths(t *testing.T) {
 	home, _ := inNewHome(t)
 	t.Setenv("TRICKY", "${STATE}")
-	p := &program{stderr: io.Discard}
+	p := &cli.Program{Stderr: io.Discard}
 	for written, want := range map[string]string{
 		"~": home, "~/x": home + "/x", "${STATE}/x": "/state/x", "${EMPTY:-~/x}": home + "/x", "${STATE:-y}": "/state",
 		"$${STATE}": "${STATE}", "${TRICKY}": "${STATE}", "x\r\n": "x",
 	} {
-		if got, err := p.path(written); got != want || err != nil {
+		if got, err := p.Path(written); got != want || err != nil {
 			t.Errorf("%q: got %q, %v; want %q", written, got, err, want)
 		}
 	}
 	for _, same := range []string{"", "-", "./~/x", "x~", "~$draft.json", "a/~/b", "price$list", `\\host\c$\x`, "$Recycle.Bin/x", "100%", "%C3%BC", "s3://b/${STATE}"} {
-		if got, err := p.path(same); got != same || err != nil {
+		if got, err := p.Path(same); got != same || err != nil {
 			t.Errorf("%q: got %q, %v", same, got, err)
 		}
 	}
@@ -47,7 +48,7 @@ func TestPaths(t *testing.T) {
 		"$STATE/x": "$STATE is not expanded", "/a/$(POD)": "$(POD) is not", `%APPDATA%\x`: "%APPDATA% is not",
 		"~alice/x": "~alice is not", "${env:STATE}": "${env:STATE} is not",
 	} {
-		if got, err := p.path(written); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := p.Path(written); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v; want %q", written, got, err, want)
 		}
 	}
@@ -59,8 +60,8 @@ func TestPathsThatExistAsWritten(t *testing.T) {
 	for _, written := range []string{"~/data", "${STATE}/data", "${NOT_SET}/data", "$STATE/data", "~alice/data"} {
 		saveAs(t, written+"/file", "")
 		var notes strings.Builder
-		p := &program{stderr: &notes}
-		got, err := p.path(written)
+		p := &cli.Program{Stderr: &notes}
+		got, err := p.Path(written)
 		if err != nil || got != written && got != filepath.Join(work, written) {
 			t.Errorf("%q: got %q, %v", written, got, err)
 		}
@@ -70,23 +71,23 @@ func TestPathsThatExistAsWritten(t *testing.T) {
 		// "reprise up" passes such paths on, also for nodes that have no directory yet.
 		for _, dir := range []string{got, written} {
 			node := filepath.Join(dir, "n4")
-			if got, err := p.path(settings.LiteralPath(node)); err != nil || filepath.Clean(got) != node {
+			if got, err := p.Path(settings.LiteralPath(node)); err != nil || filepath.Clean(got) != node {
 				t.Errorf("%q is passed on as %q, %v", node, got, err)
 			}
 		}
 	}
-	p := &program{stderr: io.Discard}
-	if got, err := p.path("~/other"); got != home+"/other" || err != nil {
+	p := &cli.Program{Stderr: io.Discard}
+	if got, err := p.Path("~/other"); got != home+"/other" || err != nil {
 		t.Errorf("a path beside it: %q, %v", got, err)
 	}
 	if err := os.Mkdir(home+"/data", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := p.path("~/data"); got != filepath.Join(work, "~/data") || err != nil {
+	if got, err := p.Path("~/data"); got != filepath.Join(work, "~/data") || err != nil {
 		t.Errorf("the other directory is empty: %q, %v", got, err)
 	}
 	saveAs(t, home+"/data/file", "")
-	if got, err := p.path("~/data"); err == nil || !strings.Contains(err.Error(), "both exist") {
+	if got, err := p.Path("~/data"); err == nil || !strings.Contains(err.Error(), "both exist") {
 		t.Errorf("both have data: %q, %v", got, err)
 	}
 }
@@ -106,7 +107,7 @@ func TestCommandsExpandPaths(t *testing.T) {
 		t.Errorf("started %q", got)
 	}
 
-	recovery, _, err := new(program).command().Find([]string{"recover"})
+	recovery, _, err := rootCommand(new(cli.Program)).Find([]string{"recover"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +133,7 @@ func TestWhichFlagsArePaths(t *testing.T) {
 			visit(below)
 		}
 	}
-	visit((&program{}).command())
+	visit(rootCommand(&cli.Program{}))
 	slices.Sort(names)
 	const want = "access-file audit-file config data-dir dir export file from gossip-key identity inputs payload-key report tls-ca tls-cert tls-key to token-file"
 	if got := strings.Join(slices.Compact(names), " "); got != want {

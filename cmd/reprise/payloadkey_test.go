@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/internal/dose"
@@ -102,7 +103,8 @@ func (s secrets) in(data []byte) (ways []string) {
 
 type cardError struct{ Card string }
 
-func (*cardError) Error() string     { return "declined" }
+func (*cardError) Error() string { return "declined" }
+
 func (*cardError) ErrorCode() string { return "card.declined" }
 
 func (s secrets) bind(r *reprise.Registry) {
@@ -226,7 +228,7 @@ func TestNoSecretInFilesOrLogs(t *testing.T) {
 	for name, key := range map[string]string{"encrypted": keyFile, "control": ""} {
 		t.Run(name, func(t *testing.T) {
 			s, dir := newSecrets(), t.TempDir()
-			codec, err := payloadCodec(key)
+			codec, err := cli.PayloadCodec(key)
 			if err != nil {
 				t.Fatal(err)
 			}

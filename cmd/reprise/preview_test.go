@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -47,27 +48,27 @@ func TestDryRunWithAnID(t *testing.T) {
 		code int
 		text string
 	}{
-		{"start split --id t --input 13", exitOK, ""},
-		{"cancel t --dry-run", exitOK, "nothing was changed"},
-		{"terminate t --dry-run", exitOK, "ends at once as Terminated"},
-		{"suspend t --dry-run", exitOK, "until it is resumed"},
-		{"resume t --dry-run", exitRefused, "Only a suspended"},
-		{"retry t 7 --dry-run", exitRefused, "Task 7 is not a pending activity"},
-		{"restart t --dry-run -o json", exitRefused, `"refusal"`},
-		{"restart t --id u --dry-run", exitOK, "another ID"},
-		{"rewind u --dry-run", exitNotFound, "no such instance"},
-		{"raise t guests --dry-run", exitOK, "zero value"},
-		{"raise t guests --data 2", exitOK, ""},
-		{"wait t", exitEnded, "no such table"},
-		{"purge t --recursive --dry-run", exitOK, "deleted for good"},
-		{"restart t --id u", exitOK, ""},
-		{"restart t --id u --dry-run", exitRefused, `"u" exists`},
-		{"restart t --dry-run", exitOK, "replaces this one"},
-		{"rewind t --dry-run", exitOK, "look-up"},
-		{"rewind t --dry-run -o json", exitOK, `"activity": "look-up"`},
-		{"rewind t --yes", exitUsage, "are for filters"},
-		{"rewind t --allow-repeats --dry-run", exitOK, "Repeats are allowed"},
-		{"rewind t --allow-repeats", exitOK, ""},
+		{"start split --id t --input 13", cli.ExitOK, ""},
+		{"cancel t --dry-run", cli.ExitOK, "nothing was changed"},
+		{"terminate t --dry-run", cli.ExitOK, "ends at once as Terminated"},
+		{"suspend t --dry-run", cli.ExitOK, "until it is resumed"},
+		{"resume t --dry-run", cli.ExitRefused, "Only a suspended"},
+		{"retry t 7 --dry-run", cli.ExitRefused, "Task 7 is not a pending activity"},
+		{"restart t --dry-run -o json", cli.ExitRefused, `"refusal"`},
+		{"restart t --id u --dry-run", cli.ExitOK, "another ID"},
+		{"rewind u --dry-run", cli.ExitNotFound, "no such instance"},
+		{"raise t guests --dry-run", cli.ExitOK, "zero value"},
+		{"raise t guests --data 2", cli.ExitOK, ""},
+		{"wait t", cli.ExitEnded, "no such table"},
+		{"purge t --recursive --dry-run", cli.ExitOK, "deleted for good"},
+		{"restart t --id u", cli.ExitOK, ""},
+		{"restart t --id u --dry-run", cli.ExitRefused, `"u" exists`},
+		{"restart t --dry-run", cli.ExitOK, "replaces this one"},
+		{"rewind t --dry-run", cli.ExitOK, "look-up"},
+		{"rewind t --dry-run -o json", cli.ExitOK, `"activity": "look-up"`},
+		{"rewind t --yes", cli.ExitUsage, "are for filters"},
+		{"rewind t --allow-repeats --dry-run", cli.ExitOK, "Repeats are allowed"},
+		{"rewind t --allow-repeats", cli.ExitOK, ""},
 	} {
 		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.text) {
 			t.Errorf("%s: %+v, want code %d and %q", c.args, got, c.code, c.text)

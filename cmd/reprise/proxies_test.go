@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certtest"
@@ -173,7 +174,7 @@ func callThrough(t *testing.T, address, dir string) {
 	for _, line := range []string{"watch " + string(h.ID()), "wait " + string(h.ID()), "start nap --wait"} {
 		all.Go(func() {
 			args := append(strings.Fields(line), "--given-addresses-only", "--address", address, "--tls-ca", ca, "--token-file", token)
-			if got := try(t, "", args...); got.code != exitOK {
+			if got := try(t, "", args...); got.code != cli.ExitOK {
 				t.Errorf("%s: exit code %d: %s", line, got.code, got.stderr)
 			}
 		})

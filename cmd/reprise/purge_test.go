@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -39,10 +40,10 @@ func TestPurgeCommand(t *testing.T) {
 		{args: "purge i --recursive", stdout: "purged 3\n"},
 		{args: "purge i --recursive -o json", stdout: `"purged": 3`},
 		{args: "purge @account@a", stdout: "purged 1\n"},
-		{args: "purge none", code: exitNotFound, stderr: "no such instance"},
-		{args: "purge live", code: exitRefused, stderr: "has not ended"},
-		{args: "purge", code: exitUsage, stderr: "purge ID | purge FILTERS"},
-		{args: "purge a/b", code: exitUsage, stderr: "none of"},
+		{args: "purge none", code: cli.ExitNotFound, stderr: "no such instance"},
+		{args: "purge live", code: cli.ExitRefused, stderr: "has not ended"},
+		{args: "purge", code: cli.ExitUsage, stderr: "purge ID | purge FILTERS"},
+		{args: "purge a/b", code: cli.ExitUsage, stderr: "none of"},
 	} {
 		got := try(t, "", strings.Fields(c.args)...)
 		if got.code != c.code || !strings.Contains(got.stdout, c.stdout) || !strings.Contains(got.stderr, c.stderr) {

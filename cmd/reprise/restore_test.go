@@ -3,16 +3,18 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // The newest backup of a place may be that of a rehearsal.
 func TestBackupsOfTwoClustersInOnePlace(t *testing.T) {
 	place := t.TempDir()
 	for clusters := 1; clusters <= 2; clusters++ {
-		exits(t, exitOK, "backup --to "+place+" --address "+openRestaurant(t))
+		exits(t, cli.ExitOK, "backup --to "+place+" --address "+openRestaurant(t))
 		for _, line := range []string{"backup verify " + place, "restore --name n1 --from " + place + " --data-dir " + t.TempDir()} {
 			got := try(t, "", strings.Fields(line)...)
-			if got.code != exitOK || strings.Contains(got.stderr, "the place also has backup") != (clusters == 2) {
+			if got.code != cli.ExitOK || strings.Contains(got.stderr, "the place also has backup") != (clusters == 2) {
 				t.Errorf("%s, with %d clusters: %+v", line, clusters, got)
 			}
 		}
@@ -21,19 +23,19 @@ func TestBackupsOfTwoClustersInOnePlace(t *testing.T) {
 
 func TestRestoreWithPartitions(t *testing.T) {
 	place := t.TempDir()
-	exits(t, exitOK, "backup --to "+place+" --address "+openRestaurant(t))
+	exits(t, cli.ExitOK, "backup --to "+place+" --address "+openRestaurant(t))
 	t.Setenv("REPRISE_PARTITIONS", "9") // as in the environment of a node
 	for _, c := range []struct {
 		flags string
 		code  int
 		want  string
 	}{
-		{"--partitions 0", exitUsage, "want 1 to 64"},
-		{"--partitions 65", exitUsage, "want 1 to 64"},
-		{"--partitions 11", exitOK, "The number of partitions is now 11"},
-		{"--partitions 11", exitOK, "was not frozen"},
-		{"--partitions 11 -o json", exitOK, `"partitions": 11`},
-		{"", exitOK, "Restored backup"},
+		{"--partitions 0", cli.ExitUsage, "want 1 to 64"},
+		{"--partitions 65", cli.ExitUsage, "want 1 to 64"},
+		{"--partitions 11", cli.ExitOK, "The number of partitions is now 11"},
+		{"--partitions 11", cli.ExitOK, "was not frozen"},
+		{"--partitions 11 -o json", cli.ExitOK, `"partitions": 11`},
+		{"", cli.ExitOK, "Restored backup"},
 	} {
 		got := try(t, "", strings.Fields("restore --name n1 --from "+place+" --data-dir "+t.TempDir()+" "+c.flags)...)
 		if got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) || strings.Contains(got.stdout, "is now 9") {

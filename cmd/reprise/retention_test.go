@@ -4,16 +4,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // The commands run in order on a real node. Retention purges nothing in the first minute of a leader.
 func TestShorterRetentionAsks(t *testing.T) {
 	t.Setenv("REPRISE_ADDRESS", openRestaurant(t))
 	for _, hub := range []string{"patio", "bar"} {
-		exits(t, exitOK, "start split --input 1 --id t --task-hub "+hub)
-		exits(t, exitOK, "terminate t --task-hub "+hub)
+		exits(t, cli.ExitOK, "start split --input 1 --id t --task-hub "+hub)
+		exits(t, cli.ExitOK, "terminate t --task-hub "+hub)
 	}
-	defer func(before func(any) bool) { isTerminal = before }(isTerminal)
+	defer func(before func(any) bool) { cli.IsTerminal = before }(cli.IsTerminal)
 	const question, soon = "[y/N]", `"patio", this purges 0 terminated orchestrations now, and 1 more within an hour`
 	for _, c := range []struct {
 		args, answer string // without an answer, there is no terminal
@@ -21,39 +23,29 @@ func TestShorterRetentionAsks(t *testing.T) {
 		says, lacks  string
 		stays        string
 	}{
-		{"patio --retain-terminated 10m", "\n", exitRefused, soon, "bar", "forever"},
-		{"patio --retain-terminated 10m", "no\n", exitRefused, "stay for 10 minutes", "bar", "forever"},
-		{"patio --retain-terminated 10m --dry-run", "y\n", exitOK, soon, question, "forever"},
-		{"patio --retain-terminated 30d", "n\n", exitOK, "stay for 30 days", question, "30d"},
-		{"patio --retain-failed 1m", "n\n", exitOK, "failed orchestrations stay for 1 minute\n", question, "30d"},
-		{"patio --retain-terminated 20m", "y\n", exitOK, question, "bar", "20m0s"},
-		{"patio --retain-terminated 30m", "n\n", exitOK, "stay for 30 minutes", question, "30m0s"},
-		{"patio --retain-terminated 25m --yes", "n\n", exitOK, soon, question, "25m0s"},
-		{"patio --retain-terminated 15m", "", exitOK, soon, question, "15m0s"},
-		{"--others --retain-terminated 10m", "y\n", exitOK, `"bar", this purges`, "patio", "15m0s"},
-		{"patio --inherit", "n\n", exitRefused, soon, "bar", "15m0s"},
-		{"patio --inherit", "", exitOK, "terminated orchestrations stay for 10 minutes", question, "10m0s"},
+		{"patio --retain-terminated 10m", "\n", cli.ExitRefused, soon, "bar", "forever"},
+		{"patio --retain-terminated 10m", "no\n", cli.ExitRefused, "stay for 10 minutes", "bar", "forever"},
+		{"patio --retain-terminated 10m --dry-run", "y\n", cli.ExitOK, soon, question, "forever"},
+		{"patio --retain-terminated 30d", "n\n", cli.ExitOK, "stay for 30 days", question, "30d"},
+		{"patio --retain-failed 1m", "n\n", cli.ExitOK, "failed orchestrations stay for 1 minute\n", question, "30d"},
+		{"patio --retain-terminated 20m", "y\n", cli.ExitOK, question, "bar", "20m0s"},
+		{"patio --retain-terminated 30m", "n\n", cli.ExitOK, "stay for 30 minutes", question, "30m0s"},
+		{"patio --retain-terminated 25m --yes", "n\n", cli.ExitOK, soon, question, "25m0s"},
+		{"patio --retain-terminated 15m", "", cli.ExitOK, soon, question, "15m0s"},
+		{"--others --retain-terminated 10m", "y\n", cli.ExitOK, `"bar", this purges`, "patio", "15m0s"},
+		{"patio --inherit", "n\n", cli.ExitRefused, soon, "bar", "15m0s"},
+		{"patio --inherit", "", cli.ExitOK, "terminated orchestrations stay for 10 minutes", question, "10m0s"},
 	} {
-		isTerminal = func(any) bool { return c.answer != "" }
+		cli.IsTerminal = func(any) bool { return c.answer != "" }
 		got := try(t, c.answer, strings.Fields("hub set "+c.args)...)
 		if got.code != c.code || !strings.Contains(got.stderr, c.says) || strings.Contains(got.stderr, c.lacks) {
 			t.Errorf("%s: %+v, want code %d, with %q and without %q", c.args, got, c.code, c.says, c.lacks)
 		}
-		if shown := exits(t, exitOK, "hub show patio -o json"); !strings.Contains(shown, `"retainTerminated": "`+c.stays) {
+		if shown := exits(t, cli.ExitOK, "hub show patio -o json"); !strings.Contains(shown, `"retainTerminated": "`+c.stays) {
 			t.Errorf("%s: want %s, got %s", c.args, c.stays, shown)
 		}
 	}
 	for due := false; !due; time.Sleep(100 * time.Millisecond) { // until it has ended a second ago
-		due = strings.Contains(exits(t, exitOK, "hub set patio --retain-terminated 1s --dry-run"), "purges 1 terminated orchestrations now, and 0 more")
-	}
-}
-
-func TestStayInWords(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		0: "forever", time.Minute: "for 1 minute", 36 * time.Hour: "for 1 day 12 hours", 1500 * time.Millisecond: "for 1 second 500 milliseconds",
-	} {
-		if got := stayInWords(d); got != want {
-			t.Errorf("%v: %q, want %q", d, got, want)
-		}
+		due = strings.Contains(exits(t, cli.ExitOK, "hub set patio --retain-terminated 1s --dry-run"), "purges 1 terminated orchestrations now, and 0 more")
 	}
 }

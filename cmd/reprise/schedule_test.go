@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/flow"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
@@ -125,24 +127,12 @@ Thu 2026-12-17 02:00 CET  2 times up to then: it was paused
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	p := &program{stdout: &out}
-	if err := p.printSchedule(shownSchedule(), time.Date(2026, 12, 21, 7, 2, 0, 0, time.UTC), tokyo); err != nil {
+	p := &cli.Program{Stdout: &out}
+	if err := flow.PrintSchedule(p, shownSchedule(), time.Date(2026, 12, 21, 7, 2, 0, 0, time.UTC), tokyo); err != nil {
 		t.Fatal(err)
 	}
 	if got := "\n" + out.String(); got != want {
 		t.Errorf("shown:%s\nwant:%s", got, want)
-	}
-}
-
-func TestCountText(t *testing.T) {
-	for want, v := range map[string]schedule.View{
-		"7 runs":     {Started: 7, Counted: 2},
-		"1 of 1 run": {Spec: schedule.Spec{Runs: 1}, Started: 1, Counted: 1},
-		"2 of 3 runs and 5 by trigger or backfill": {Spec: schedule.Spec{Runs: 3}, Started: 7, Counted: 2},
-	} {
-		if got := countText(v); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
 	}
 }
 
@@ -154,41 +144,41 @@ func TestScheduleCommands(t *testing.T) {
 		code int
 		want string // a part of what it prints
 	}{
-		{create("--cron|0 2 * * *"), exitOK, "2026-12-22 01:00 UTC"},
-		{create("--every|15m|--overlap|queue|--missed|all|--too-late|4h|--jitter|5m|--runs|3|-o|json"), exitOK, `"overlap": "queue"`},
-		{create("--cron|0 2 * * *|--input|[1]|-o|json"), exitOK, `"input": [ 1 ]`},
-		{create("--cron|0 2 * * *"), exitOK, `no node has code for orchestration "report"; runs wait for such a node`},
-		{"schedule|create|taken|--start|report|--every|1h", exitRefused, "add --replace to change it"},
-		{"schedule|create|taken|--start|report|--every|1h|--replace", exitOK, "NEXT"},
-		{"schedule|create|close|--cron|0 8 1W * *|--signal|@Books@eu|--operation|close|-o|json", exitOK, `"entity": "@books@eu"`},
+		{create("--cron|0 2 * * *"), cli.ExitOK, "2026-12-22 01:00 UTC"},
+		{create("--every|15m|--overlap|queue|--missed|all|--too-late|4h|--jitter|5m|--runs|3|-o|json"), cli.ExitOK, `"overlap": "queue"`},
+		{create("--cron|0 2 * * *|--input|[1]|-o|json"), cli.ExitOK, `"input": [ 1 ]`},
+		{create("--cron|0 2 * * *"), cli.ExitOK, `no node has code for orchestration "report"; runs wait for such a node`},
+		{"schedule|create|taken|--start|report|--every|1h", cli.ExitRefused, "add --replace to change it"},
+		{"schedule|create|taken|--start|report|--every|1h|--replace", cli.ExitOK, "NEXT"},
+		{"schedule|create|close|--cron|0 8 1W * *|--signal|@Books@eu|--operation|close|-o|json", cli.ExitOK, `"entity": "@books@eu"`},
 
 		// A mistake gets an example that works.
-		{"schedule|create|nightly|--cron|0|2|*|*|*|--start|report", exitUsage, `put the cron expression in quotes: --cron '0 2 * * *'`},
-		{"schedule|create", exitUsage, "want a name for the schedule, such as nightly"},
-		{create(""), exitUsage, "want the name of one schedule"},
-		{"schedule|create|nightly|--start|report", exitUsage, "--cron '0 2 * * *' is each night at 2"},
-		{create("--cron|0 2 * * *|--every|1h"), exitUsage, "do not go together"},
-		{create("--cron|0 2 * *"), exitUsage, "0 2 * * *"},
-		{create("--every|often"), exitUsage, "1h30m"},
-		{create("--cron|0 2 * * *|--zone|Berlin"), exitUsage, "Europe/Berlin"},
-		{create("--every|1h|--overlap|wait"), exitUsage, `--overlap: "wait" is not a choice; use one of skip, queue`},
-		{create("--every|1h|--missed|some"), exitUsage, `--missed: "some" is not a choice; use one of latest`},
-		{create("--every|1h|--from|soon"), exitUsage, "use a day such as 2026-12-24"},
-		{create("--every|1h|--input-template|{{.Tim}}"), exitUsage, "{{"},
-		{"schedule|create|nightly|--every|1h", exitUsage, "--start report, or --signal @books@eu --operation close"},
-		{"schedule|create|nightly|--every|1h|--signal|@books@eu", exitUsage, "--signal @books@eu --operation close"},
+		{"schedule|create|nightly|--cron|0|2|*|*|*|--start|report", cli.ExitUsage, `put the cron expression in quotes: --cron '0 2 * * *'`},
+		{"schedule|create", cli.ExitUsage, "want a name for the schedule, such as nightly"},
+		{create(""), cli.ExitUsage, "want the name of one schedule"},
+		{"schedule|create|nightly|--start|report", cli.ExitUsage, "--cron '0 2 * * *' is each night at 2"},
+		{create("--cron|0 2 * * *|--every|1h"), cli.ExitUsage, "do not go together"},
+		{create("--cron|0 2 * *"), cli.ExitUsage, "0 2 * * *"},
+		{create("--every|often"), cli.ExitUsage, "1h30m"},
+		{create("--cron|0 2 * * *|--zone|Berlin"), cli.ExitUsage, "Europe/Berlin"},
+		{create("--every|1h|--overlap|wait"), cli.ExitUsage, `--overlap: "wait" is not a choice; use one of skip, queue`},
+		{create("--every|1h|--missed|some"), cli.ExitUsage, `--missed: "some" is not a choice; use one of latest`},
+		{create("--every|1h|--from|soon"), cli.ExitUsage, "use a day such as 2026-12-24"},
+		{create("--every|1h|--input-template|{{.Tim}}"), cli.ExitUsage, "{{"},
+		{"schedule|create|nightly|--every|1h", cli.ExitUsage, "--start report, or --signal @books@eu --operation close"},
+		{"schedule|create|nightly|--every|1h|--signal|@books@eu", cli.ExitUsage, "--signal @books@eu --operation close"},
 
-		{"schedule|list", exitOK, "nightly active 0 2 * * * report Tue 2026-12-22 02:00 CET Mon 2026-12-21 02:00 CET Running weekly"},
-		{"schedule|list|-o|json", exitOK, `"schedules": [ {`},
-		{"schedule|show|none", exitNotFound, "none"},
-		{"schedule|show", exitUsage, "want the name of one schedule"},
-		{"schedule|pause|nightly|--reason|stocktaking", exitOK, ""},
-		{"schedule|resume|nightly", exitOK, ""},
-		{"schedule|trigger|nightly", exitOK, "nightly-1"},
-		{"schedule|trigger|nightly|-o|json", exitOK, `{ "instanceId": "nightly-1" }`},
-		{"schedule|show|paused", exitOK, "; 1 time still to run"},
-		{"schedule|update|nightly|--every|1h", exitUsage, `"create --replace" changes it`},
-		{"schedule|delete|none", exitNotFound, "none"},
+		{"schedule|list", cli.ExitOK, "nightly active 0 2 * * * report Tue 2026-12-22 02:00 CET Mon 2026-12-21 02:00 CET Running weekly"},
+		{"schedule|list|-o|json", cli.ExitOK, `"schedules": [ {`},
+		{"schedule|show|none", cli.ExitNotFound, "none"},
+		{"schedule|show", cli.ExitUsage, "want the name of one schedule"},
+		{"schedule|pause|nightly|--reason|stocktaking", cli.ExitOK, ""},
+		{"schedule|resume|nightly", cli.ExitOK, ""},
+		{"schedule|trigger|nightly", cli.ExitOK, "nightly-1"},
+		{"schedule|trigger|nightly|-o|json", cli.ExitOK, `{ "instanceId": "nightly-1" }`},
+		{"schedule|show|paused", cli.ExitOK, "; 1 time still to run"},
+		{"schedule|update|nightly|--every|1h", cli.ExitUsage, `"create --replace" changes it`},
+		{"schedule|delete|none", cli.ExitNotFound, "none"},
 	} {
 		got := try(t, "", strings.Split(c.args, "|")...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")
@@ -217,7 +207,7 @@ func TestScheduleNotes(t *testing.T) {
 	} {
 		for _, args := range []string{c.with, c.without} {
 			got := try(t, "", strings.Fields("schedule "+args)...)
-			if want := args == c.with; got.code != exitOK || strings.Contains(got.stderr, c.note) != want {
+			if want := args == c.with; got.code != cli.ExitOK || strings.Contains(got.stderr, c.note) != want {
 				t.Errorf("%s: exit code %d, %s\nwant the note %q: %v", args, got.code, got.stderr, c.note, want)
 			}
 		}
@@ -228,7 +218,7 @@ func TestScheduleNotes(t *testing.T) {
 func TestDaysOfSchedule(t *testing.T) {
 	b := serve(t)
 	midnight := time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC) // in Berlin
-	if got := try(t, "", "schedule", "create", "nightly", "--start", "report", "--cron", "0 2 * * *", "--zone", "Europe/Berlin", "--from", "2026-12-01", "--until", "2026-12-02"); got.code != exitOK {
+	if got := try(t, "", "schedule", "create", "nightly", "--start", "report", "--cron", "0 2 * * *", "--zone", "Europe/Berlin", "--from", "2026-12-01", "--until", "2026-12-02"); got.code != cli.ExitOK {
 		t.Fatal(got.stderr)
 	}
 	if s := b.last().Spec; !s.From.Equal(midnight) || !s.Until.Equal(midnight.AddDate(0, 0, 2)) {
@@ -240,17 +230,17 @@ func TestDaysOfSchedule(t *testing.T) {
 		want string
 		runs bool
 	}{
-		{"2026-12-01 2026-12-07 --dry-run", exitOK, "times 21", false},
-		{"2026-12-01 2026-12-07 --again", exitOK, "21 times to run from Tue 2026-12-01 00:00 CET to Mon 2026-12-07 23:59:59 CET", true},
-		{"2026-01-01 2026-12-07", exitUsage, "repeat the command with --yes", false},
-		{"2026-01-01 2026-12-07 --yes", exitOK, "times 1023", true},
-		{"2026-12-07 2026-12-01", exitUsage, "ends before it begins", false},
-		{"yesterday", exitUsage, "use a day such as 2026-12-24", false},
+		{"2026-12-01 2026-12-07 --dry-run", cli.ExitOK, "times 21", false},
+		{"2026-12-01 2026-12-07 --again", cli.ExitOK, "21 times to run from Tue 2026-12-01 00:00 CET to Mon 2026-12-07 23:59:59 CET", true},
+		{"2026-01-01 2026-12-07", cli.ExitUsage, "repeat the command with --yes", false},
+		{"2026-01-01 2026-12-07 --yes", cli.ExitOK, "times 1023", true},
+		{"2026-12-07 2026-12-01", cli.ExitUsage, "ends before it begins", false},
+		{"yesterday", cli.ExitUsage, "use a day such as 2026-12-24", false},
 	} {
 		got := try(t, "", strings.Fields("schedule backfill nightly "+c.args)...)
 		text := strings.Join(strings.Fields(got.stdout+got.stderr), " ")
 		ran := b.last().Action == schedule.Backfill && !b.last().DryRun
-		if got.code != c.code || !strings.Contains(text, c.want) || c.code == exitOK && ran != c.runs {
+		if got.code != c.code || !strings.Contains(text, c.want) || c.code == cli.ExitOK && ran != c.runs {
 			t.Errorf("%s: exit code %d, ran: %v, %s\nwant %d, %v, %s", c.args, got.code, ran, text, c.code, c.runs, c.want)
 		}
 	}

@@ -9,14 +9,15 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/internal/settings"
 )
 
 // serverFlags returns the flags of "reprise server", as the program has them.
 func serverFlags(t *testing.T) *pflag.FlagSet {
 	t.Helper()
-	p := &program{stderr: io.Discard}
-	cmd, _, err := p.command().Find([]string{"server"})
+	p := &cli.Program{Stderr: io.Discard}
+	cmd, _, err := rootCommand(p).Find([]string{"server"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +106,7 @@ func TestMistakesInTheConfiguration(t *testing.T) {
 		"label: {a: [b]}":                         "a: want a plain value",
 	} {
 		err := settings.FromFile(serverFlags(t), saveAs(t, filepath.Join(home, "reprise.yaml"), text))
-		if err == nil || !strings.Contains(err.Error(), want) || exitCode(err) != exitUsage {
+		if err == nil || !strings.Contains(err.Error(), want) || cli.ExitCode(err) != cli.ExitUsage {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 func TestValuesThatTheShellHasSplit(t *testing.T) {
@@ -15,7 +17,7 @@ func TestValuesThatTheShellHasSplit(t *testing.T) {
 		"start o --id x p":                             "got 2 arguments\nRun",
 		"hub set --stored-bytes 10 GB":                 "write the size without a space, such as 10GB",
 	} {
-		if got := try(t, "", strings.Fields(line)...); got.code != exitUsage || !strings.Contains(got.stderr, want) {
+		if got := try(t, "", strings.Fields(line)...); got.code != cli.ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: %+v", line, got)
 		}
 	}

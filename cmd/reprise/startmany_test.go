@@ -59,16 +59,3 @@ func TestStartManyWaitsForLimits(t *testing.T) {
 		t.Errorf("started %v", ids)
 	}
 }
-
-// An import that release 0.3 has begun must go on under the same IDs, also if output would escape its lines.
-func TestStartManyKeepsItsPrefix(t *testing.T) {
-	in, err := openInputs("-", strings.NewReader("{\"name\":\"\u200fשלום\"}\n[1,\t2]\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := manyStarts{name: "hello", in: in}
-	const want = "74bdb7379a68-" // as release 0.3 prints it
-	if _, err := m.check(&program{}); err != nil || m.prefix != want {
-		t.Errorf("got the prefix %q, want %q: %v", m.prefix, want, err)
-	}
-}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster"
@@ -68,23 +67,4 @@ func TestBadInputsStartNothing(t *testing.T) {
 		{args: "start o --tag x", code: 2, stderr: "NAME=VALUE"},
 		{args: "start o --at soon", code: 2, stderr: "is no time"},
 	})
-}
-
-// The IDs depend only on the content, so that the command can be repeated.
-func TestManyStartsHaveStableIDs(t *testing.T) {
-	ids := map[string]bool{}
-	for _, content := range []string{"1\n2\n", "1\n2\n", "1\n3\n"} {
-		in, err := openInputs("-", strings.NewReader(content))
-		if err != nil {
-			t.Fatal(err)
-		}
-		m := manyStarts{name: "o", in: in}
-		if n, err := m.check(&program{}); n != 2 || err != nil {
-			t.Fatalf("%d inputs, %v", n, err)
-		}
-		ids[m.prefix] = true
-	}
-	if len(ids) != 2 {
-		t.Errorf("prefixes %v, want two", ids)
-	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/httpapi"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/internal/settings"
 )
@@ -55,7 +56,7 @@ func ownSurface(t *testing.T) surface {
 		t.Fatal(err)
 	}
 	var s surface
-	root := (&program{}).command()
+	root := rootCommand(&cli.Program{})
 	root.InitDefaultCompletionCmd()
 	s.addCommand(root)
 	s.addExitCodes()
@@ -92,8 +93,8 @@ func (s *surface) addCommand(c *cobra.Command) {
 
 func (s *surface) addExitCodes() {
 	for meaning, code := range map[string]int{
-		"success": exitOK, "ended badly": exitEnded, "usage": exitUsage, "not found": exitNotFound, "unreachable": exitUnreachable,
-		"refused": exitRefused, "timeout": exitTimeout, "store": exitStore, "interrupted": exitInterrupted,
+		"success": cli.ExitOK, "ended badly": cli.ExitEnded, "usage": cli.ExitUsage, "not found": cli.ExitNotFound, "unreachable": cli.ExitUnreachable,
+		"refused": cli.ExitRefused, "timeout": cli.ExitTimeout, "store": cli.ExitStore, "interrupted": cli.ExitInterrupted,
 	} {
 		s.add("exit %d %s", code, meaning)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/embedded"
 )
 
@@ -38,19 +39,19 @@ func TestTerminateNamesChildrenOfAnEarlierInstance(t *testing.T) {
 		}
 	}()
 	there := " --address " + n.APIAddr()
-	exits(t, exitOK, "start table --input true --id t1"+there)
+	exits(t, cli.ExitOK, "start table --input true --id t1"+there)
 	<-started
-	exits(t, exitOK, "terminate t1"+there)
-	exits(t, exitOK, "purge t1"+there)
-	exits(t, exitOK, "start table --input true --id t1"+there)
+	exits(t, cli.ExitOK, "terminate t1"+there)
+	exits(t, cli.ExitOK, "purge t1"+there)
+	exits(t, cli.ExitOK, "start table --input true --id t1"+there)
 	<-started
 
 	const advice = "terminate --recursive --parent t1"
-	if text := exits(t, exitOK, "terminate t1 --recursive"+there); !strings.Contains(text, "this ID: 1; to end them: reprise "+advice) {
+	if text := exits(t, cli.ExitOK, "terminate t1 --recursive"+there); !strings.Contains(text, "this ID: 1; to end them: reprise "+advice) {
 		t.Error(text)
 	}
-	exits(t, exitOK, advice+" --yes"+there)
-	if text := exits(t, exitOK, "terminate t1 --recursive"+there); strings.Contains(text, "still run") {
+	exits(t, cli.ExitOK, advice+" --yes"+there)
+	if text := exits(t, cli.ExitOK, "terminate t1 --recursive"+there); strings.Contains(text, "still run") {
 		t.Error(text)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/certtest"
 )
@@ -17,7 +18,7 @@ func TestOnlyOneSideUsesTLS(t *testing.T) {
 	authority := certtest.New(t)
 	serve(t)
 	got := try(t, "", "cluster", "--tls-ca", authority.CA())
-	if got.code != exitUsage || !strings.Contains(got.stderr, "does not use TLS, but this client does; leave out --tls-ca") {
+	if got.code != cli.ExitUsage || !strings.Contains(got.stderr, "does not use TLS, but this client does; leave out --tls-ca") {
 		t.Errorf("a node without TLS: %+v", got)
 	}
 
@@ -33,7 +34,7 @@ func TestOnlyOneSideUsesTLS(t *testing.T) {
 	go func() { _ = s.Serve(l) }() // ends with Stop
 	defer s.Stop(t.Context())
 	got = try(t, "", "cluster", "--address", l.Addr().String())
-	if got.code != exitUsage || !strings.Contains(got.stderr, "uses TLS, but this client does not; set --tls-ca") || strings.Contains(got.stderr, "Is a node running") {
+	if got.code != cli.ExitUsage || !strings.Contains(got.stderr, "uses TLS, but this client does not; set --tls-ca") || strings.Contains(got.stderr, "Is a node running") {
 		t.Errorf("a node with TLS: %+v", got)
 	}
 }

@@ -76,11 +76,3 @@ func TestBadAccessFile(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
-
-func TestBeyondLoopback(t *testing.T) {
-	for address, want := range map[string]bool{"127.0.0.1:1": false, "localhost:1": false, "[::1]:1": false, "10.0.0.1:1": true, "db:1": true} {
-		if beyondLoopback(address) != want {
-			t.Errorf("%s: %v", address, !want)
-		}
-	}
-}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -49,8 +50,8 @@ func openBehindTunnel(t *testing.T, listensAt string) string {
 func TestTunnelBesideLocalCluster(t *testing.T) {
 	local := openRestaurant(t)
 	tunnel := openBehindTunnel(t, local)
-	exits(t, exitOK, "start split --input 1 --id mine --address "+local)
-	exits(t, exitOK, "terminate mine --address "+local)
+	exits(t, cli.ExitOK, "start split --input 1 --id mine --address "+local)
+	exits(t, cli.ExitOK, "terminate mine --address "+local)
 
 	c, err := client.Dial([]string{tunnel})
 	if err != nil {
@@ -65,19 +66,19 @@ func TestTunnelBesideLocalCluster(t *testing.T) {
 	}
 	counts := func(there, here string) {
 		t.Helper()
-		remote, own := exits(t, exitOK, "count --given-addresses-only --address "+tunnel), exits(t, exitOK, "count --address "+local)
+		remote, own := exits(t, cli.ExitOK, "count --given-addresses-only --address "+tunnel), exits(t, cli.ExitOK, "count --address "+local)
 		if !strings.HasPrefix(remote, "total  "+there) || !strings.HasPrefix(own, "total  "+here) {
 			t.Errorf("the remote cluster has %q and the local one %q, want %q and %q", remote, own, there, here)
 		}
 	}
 	counts("20\n", "1\n")
-	exits(t, exitOK, "purge --status terminated --yes --address "+tunnel)
+	exits(t, cli.ExitOK, "purge --status terminated --yes --address "+tunnel)
 	counts("0\n", "1\n")
 }
 
 func TestBrokenCallIsNoFailedOrchestration(t *testing.T) {
 	err := fmt.Errorf("watch: %w", status.Error(codes.Internal, "a HEADERS frame cannot appear in the middle of a stream"))
-	if got := exitCode(err); got != exitUnreachable {
-		t.Errorf("exit code %d, want %d", got, exitUnreachable)
+	if got := cli.ExitCode(err); got != cli.ExitUnreachable {
+		t.Errorf("exit code %d, want %d", got, cli.ExitUnreachable)
 	}
 }

@@ -6,27 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 func (b *backend) UpgradeCluster(context.Context) (int, error) { return 2, nil }
-
-func TestLevelOfACluster(t *testing.T) {
-	for _, c := range []struct {
-		cluster client.Cluster
-		want    string // a part of the line
-	}{
-		{client.Cluster{}, ""},
-		{client.Cluster{FormatLevel: 2}, "Format level 2\n"},
-		{client.Cluster{FormatLevel: 1, NextFormatLevel: 2, UpgradeWaitsFor: []string{"n2 runs release 0.0", "n3 is dead"}}, "cannot rise to 2 yet: n2 runs release 0.0, n3 is dead\n"},
-		{client.Cluster{FormatLevel: 1, NextFormatLevel: 2}, `with "reprise cluster upgrade", or by itself`},
-	} {
-		if got := levelOf(c.cluster); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%+v: %q, want in it: %s", c.cluster, got, c.want)
-		}
-	}
-}
 
 func TestUpgradeCommand(t *testing.T) {
 	serve(t)
@@ -39,7 +23,7 @@ func TestUpgradeCommand(t *testing.T) {
 }
 
 func TestUpgradeAfter(t *testing.T) {
-	if got := try(t, "", "server", "--upgrade-after", "0"); got.code != exitUsage || !strings.Contains(got.stderr, "want a time such as 72h, or never") {
+	if got := try(t, "", "server", "--upgrade-after", "0"); got.code != cli.ExitUsage || !strings.Contains(got.stderr, "want a time such as 72h, or never") {
 		t.Errorf("%+v", got)
 	}
 }

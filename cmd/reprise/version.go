@@ -10,6 +10,7 @@ import (
 	"golang.org/x/mod/module"
 
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
 // linkedCommit is set by the linker in scripts/dist.sh, with "+dirty" at the end if the files
@@ -31,32 +32,32 @@ type version struct {
 	GoVersion string `json:"goVersion"`
 }
 
-func (p *program) versionCommand() *cobra.Command {
+func versionCommand(p *cli.Program) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the release and the commit of this program",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if err := checkOutput(output); err != nil {
+			if err := cli.CheckOutput(output); err != nil {
 				return err
 			}
 			v := ownVersion()
 			if output == "json" {
-				return p.printJSON(v)
+				return p.PrintJSON(v)
 			}
-			commit := orDash(cmp.Or(v.Commit, v.Tag))
+			commit := cli.OrDash(cmp.Or(v.Commit, v.Tag))
 			if v.Modified {
 				commit += " (modified)"
 			}
-			printf(p.stdout, "Release        %s\nFormat levels  1 to %d\nCommit         %s\nGo             %s\n", v.Release, v.FormatLevel, commit, v.GoVersion)
+			cli.Printf(p.Stdout, "Release        %s\nFormat levels  1 to %d\nCommit         %s\nGo             %s\n", v.Release, v.FormatLevel, commit, v.GoVersion)
 			if v.Commit == "" && v.Tag == "" {
-				p.note(`this build did not record its commit; "go build -buildvcs=true" in a clone does`)
+				p.Note(`this build did not record its commit; "go build -buildvcs=true" in a clone does`)
 			}
 			return nil
 		},
 	}
-	outputFlag(cmd, &output)
+	cli.OutputFlag(cmd, &output)
 	return cmd
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -66,7 +66,7 @@ func TestWatchJSON(t *testing.T) {
 	got := try(t, "", "watch", "failed", "-o", "json")
 	var states []string
 	for line := range strings.Lines(got.stdout) {
-		var in instanceJSON
+		var in instances.InstanceJSON
 		if err := json.Unmarshal([]byte(line), &in); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
@@ -77,23 +77,5 @@ func TestWatchJSON(t *testing.T) {
 	}
 	if before := states[:len(states)-1]; !slices.IsSorted(before) || len(before) > 2 { // those in between may be skipped
 		t.Errorf("states %q", states)
-	}
-}
-
-func TestChangeLine(t *testing.T) {
-	line := func(waiting ...string) string {
-		text := changeLine(client.Instance{Status: history.Running, Updated: time.Unix(2, 0), Waiting: waiting})
-		return strings.TrimPrefix(text, shownTime(time.Unix(2, 0)))
-	}
-	for want, got := range map[string]string{
-		"  Running":                                                    line(),
-		"  Running  waits for a":                                       line("a"),
-		"  Running  waits for a, and for b":                            line("a", "b"),
-		"  Running  waits for a, and for b, and for c":                 line("a", "b", "c"),
-		"  Running  waits for a, and for b, and for c, and for 1 more": line("a", "b", "c", "d"),
-	} {
-		if got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/why"
@@ -77,25 +78,25 @@ func exits(t *testing.T, code int, line string) string {
 // The advised command works as it is printed, also in another task hub and for an ID that looks like a flag.
 func TestWhy(t *testing.T) {
 	there := " --task-hub patio --address " + openRestaurant(t)
-	exits(t, exitOK, "start split --input 1 --id=-t1"+there)
-	exits(t, exitOK, "raise --data 3"+there+" -- -t1 guest")
+	exits(t, cli.ExitOK, "start split --input 1 --id=-t1"+there)
+	exits(t, cli.ExitOK, "raise --data 3"+there+" -- -t1 guest")
 	for a := (why.Answer{}); len(a.Chain) == 0 || a.Chain[0].Cause.Kind != history.WaitsForEvent; {
-		if err := json.Unmarshal([]byte(exits(t, exitOK, "why -o json"+there+" -- -t1")), &a); err != nil || len(a.Chain) != 1 {
+		if err := json.Unmarshal([]byte(exits(t, cli.ExitOK, "why -o json"+there+" -- -t1")), &a); err != nil || len(a.Chain) != 1 {
 			t.Fatalf("%+v, %v", a, err)
 		}
 	}
-	text := exits(t, exitOK, "why"+there+" -- -t1")
+	text := exits(t, cli.ExitOK, "why"+there+" -- -t1")
 	if !strings.Contains(text, `for event "guests"`) || !strings.Contains(text, `has not taken it: event "guest"`) {
 		t.Error(text)
 	}
 	_, advised, _ := strings.Cut(text, "    reprise ")
-	exits(t, exitOK, strings.Replace(advised, "JSON", "3", 1))
-	exits(t, exitOK, "wait"+there+" -- -t1")
+	exits(t, cli.ExitOK, strings.Replace(advised, "JSON", "3", 1))
+	exits(t, cli.ExitOK, "wait"+there+" -- -t1")
 	const ended = "-t1 has ended: Completed.\nThis has arrived, but its code has not taken it: event \"guest\""
 	for id, want := range map[string]string{"-t1": ended, "@till@1": "@till@1 has nothing to do, and is not locked.\n"} {
-		if text := exits(t, exitOK, "why"+there+" -- "+id); !strings.HasPrefix(text, want) {
+		if text := exits(t, cli.ExitOK, "why"+there+" -- "+id); !strings.HasPrefix(text, want) {
 			t.Errorf("%q, want %q", text, want)
 		}
 	}
-	exits(t, exitNotFound, "why nobody"+there)
+	exits(t, cli.ExitNotFound, "why nobody"+there)
 }

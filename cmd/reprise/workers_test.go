@@ -15,6 +15,7 @@ import (
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/preflight"
@@ -71,18 +72,18 @@ func TestWorkers(t *testing.T) {
 	}
 	output := func(code int, line string) string { return exits(t, code, line+" --address "+address) }
 	c := beginOnWorker(t, address)
-	has(output(exitOK, "workers"), "painter n grpc-go", "0/7", "orchestrators: script")
-	has(output(exitOK, "workers -o json"), `"name": "painter"`, `"answered": "20`, `"limit": 7`, `"script": []`)
-	has(output(exitOK, "workers -o json --task-hub patio")[:2], "[]")
-	has(output(exitOK, "code"), "WORKERS Script - 1 0 1")
-	has(output(exitOK, "status s1"), "Runs on a worker; connected: painter", "an event, probably")
-	has(output(exitOK, "status s1 -o json"), `"onWorker": true, "workers": [ "painter" ]`)
-	has(output(exitOK, "raise s1 go --dry-run"), "Its worker gets the event")
+	has(output(cli.ExitOK, "workers"), "painter n grpc-go", "0/7", "orchestrators: script")
+	has(output(cli.ExitOK, "workers -o json"), `"name": "painter"`, `"answered": "20`, `"limit": 7`, `"script": []`)
+	has(output(cli.ExitOK, "workers -o json --task-hub patio")[:2], "[]")
+	has(output(cli.ExitOK, "code"), "WORKERS Script - 1 0 1")
+	has(output(cli.ExitOK, "status s1"), "Runs on a worker; connected: painter", "an event, probably")
+	has(output(cli.ExitOK, "status s1 -o json"), `"onWorker": true, "workers": [ "painter" ]`)
+	has(output(cli.ExitOK, "raise s1 go --dry-run"), "Its worker gets the event")
 	for _, line := range []string{"history s1", "history s1 --limit 9", "timeline s1"} {
-		has(output(exitOK, line), "fill")
+		has(output(cli.ExitOK, line), "fill")
 	}
-	has(output(exitRefused, "fork s1 --event 3"), "runs on a worker")
-	has(output(exitRefused, "repro s1 --dir "+t.TempDir()), "runs on a worker")
+	has(output(cli.ExitRefused, "fork s1 --event 3"), "runs on a worker")
+	has(output(cli.ExitRefused, "repro s1 --dir "+t.TempDir()), "runs on a worker")
 
 	for view, want := range map[string][]string{
 		"code":           {">1 worker<", "<td>painter", "0 of 7", "orchestrators: script"},
@@ -101,11 +102,11 @@ func TestWorkers(t *testing.T) {
 		t.Errorf("preflight of a Go program with the same name: %v", err)
 	}
 
-	has(output(exitOK, "start other"), "no node has code")
-	if got := output(exitOK, "start Script --id s2"); got != "s2\n" {
+	has(output(cli.ExitOK, "start other"), "no node has code")
+	if got := output(cli.ExitOK, "start Script --id s2"); got != "s2\n" {
 		t.Errorf("a start for a worker prints %q", got)
 	}
-	if got := unboundNote(nil, []history.Worker{{}}, "other", "it waits"); got != "" {
+	if got := cli.UnboundNote(nil, []history.Worker{{}}, "other", "it waits"); got != "" {
 		t.Errorf("a start for a worker without filters prints %q", got)
 	}
 }

@@ -1,0 +1,301 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/parse"
+	"github.com/reprise-run/reprise/internal/settings"
+)
+
+// HubCommand returns "reprise hub".
+func HubCommand(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "hub",
+		Short: "Show and change the settings of task hubs",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(hubListCommand(p), hubShowCommand(p), hubSetCommand(p), hubDeleteCommand(p), hubReadArchiveCommand(p))
+	return cmd
+}
+
+func hubListCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List task hubs with their settings",
+		Args:  cobra.NoArgs,
+	}
+	t.Flags(cmd)
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		hubs, err := c.TaskHubs(ctx)
+		if err != nil {
+			return err
+		}
+		return printHubs(p, t.Output, hubs)
+	})
+	return cmd
+}
+
+func hubShowCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	cmd := &cobra.Command{
+		Use:   "show [NAME]",
+		Short: "Show a task hub; without a name, that of --task-hub",
+		Args:  cobra.MaximumNArgs(1),
+	}
+	t.Flags(cmd)
+	cmd.RunE = asksHub(&t, func(ctx context.Context, c *client.Client, _ []string) error {
+		return showHub(ctx, p, c, t.Output, false)
+	})
+	return cmd
+}
+
+func hubSetCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var others, inherit, yes, dryRun bool
+	var s history.HubSettings
+	var encryptTo []string
+	cmd := &cobra.Command{
+		Use:   "set [NAME]",
+		Short: "Change settings of a task hub; without a name, that of --task-hub",
+		Long: `Change settings of a task hub; without a name, that of --task-hub. Settings that you do not
+name stay as they are.
+
+Retention is for how long ended orchestrations stay, such as 36h or 30d, or "forever". When it
+is over, the cluster purges them, with their histories. With --archive, it writes them to files before.
+Each node needs that directory, and "reprise purge" writes nothing there.
+
+A shorter retention also holds for orchestrations that have ended already. The command says how
+many it purges. On a terminal, it asks before it does that. The unit m means minutes, not months.
+
+Limits hold for the whole cluster. Beyond one, clients cannot start orchestrations, and activities
+wait. What runs goes on.`,
+		Example: `  reprise hub set orders --retain-completed 30d --retain-failed 90d
+  reprise hub set orders --open-instances 100000 --concurrent-activities 50
+  reprise hub set --others --retain-completed forever`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	t.Flags(cmd)
+	cmd.Flags().BoolVar(&others, "others", false, "change the settings of all task hubs that have none of their own")
+	cmd.Flags().BoolVar(&inherit, "inherit", false, "drop the settings of the task hub: from now on, it has those of all others")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before a shorter retention purges orchestrations")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what the retention would purge")
+	f := pflag.NewFlagSet("settings", pflag.ContinueOnError)
+	f.Var((*retentionTime)(&s.Retain.Completed), "retain-completed", "for how long completed orchestrations stay")
+	f.Var((*retentionTime)(&s.Retain.Failed), "retain-failed", "for how long failed orchestrations stay")
+	f.Var((*retentionTime)(&s.Retain.Canceled), "retain-canceled", "for how long canceled orchestrations stay")
+	f.Var((*retentionTime)(&s.Retain.Terminated), "retain-terminated", "for how long terminated orchestrations stay")
+	f.StringVar(&s.Archive, "archive", "", "`directory` to which orchestrations are written before retention purges them; \"\": none")
+	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt the archive for this public `key` of age, or for the keys in this file; can be repeated; none: do not encrypt")
+	f.IntVar(&s.Limits.StartsPerSecond, "starts-per-second", 0, "how many orchestrations clients may start a second; 0: no limit")
+	f.IntVar(&s.Limits.OpenInstances, "open-instances", 0, "clients start no more while so many orchestrations have not ended; 0: no limit")
+	f.Var((*settings.ByteSize)(&s.Limits.StoredBytes), "stored-bytes", "clients start no more while histories and entities together have so many bytes, such as 10GiB; 0: no limit")
+	f.IntVar(&s.Limits.ConcurrentActivities, "concurrent-activities", 0, "how many activities run at the same time, others wait; 0: no limit")
+	f.BoolVar(&s.ParkNondeterministic, "park-nondeterministic", false, "park an orchestration that one of Microsoft's SDKs would fail because changed code does not fit its history; =false: let it fail")
+	cmd.Flags().AddFlagSet(f)
+	cmd.RunE = asksHub(&t, func(ctx context.Context, c *client.Client, args []string) error {
+		changed := cli.Given(f)
+		switch {
+		case others && (len(args) > 0 || inherit):
+			return cli.Usage("--others stands alone, without a name and without --inherit")
+		case inherit && len(changed) > 0:
+			return cli.Usage("--inherit drops all settings, so it cannot be combined with --%s", changed[0].Name)
+		case len(args) > 0 && cli.IsUnitOf(s.Limits.StoredBytes, args[0]):
+			return cli.Usage("this would allow %d bytes to a task hub %q; write the size without a space, such as 10%[2]s", s.Limits.StoredBytes, args[0])
+		case len(args) > 0 && s.ParkNondeterministic && (args[0] == "true" || args[0] == "false"):
+			return cli.Usage("this would change a task hub %q; write --park-nondeterministic=%[1]s", args[0])
+		case !inherit && len(changed) == 0:
+			return cli.Usage("name at least one setting, such as --retain-completed 30d")
+		}
+		var err error
+		if s.EncryptTo, err = archiveKeys(encryptTo); err != nil {
+			return err
+		}
+		var change hubChange
+		if !others {
+			change.name = history.TaskHub(t.Hub)
+		}
+		if !inherit {
+			change.settings = &s
+		}
+		for _, flag := range changed {
+			change.fields = append(change.fields, history.HubField(strings.ReplaceAll(flag.Name, "-", "_")))
+		}
+		if err := confirmRetention(ctx, p, c, change, attended(p) && !yes && !dryRun); err != nil {
+			return err
+		}
+		if dryRun {
+			p.Note("nothing was changed")
+			return nil
+		}
+		if err := c.SetTaskHub(ctx, change.name, change.settings, change.fields...); err != nil {
+			return err
+		}
+		return showHub(ctx, p, c, t.Output, others)
+	})
+	return cmd
+}
+
+// asksHub is [cli.Target.Asks] for a command whose argument may be the task hub.
+func asksHub(t *cli.Target, do func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			if err := history.ValidateTaskHub(history.TaskHub(args[0])); err != nil {
+				return cli.Usage("%w", err)
+			}
+			if err := cmd.Flags().Set("task-hub", args[0]); err != nil { // the environment must not replace it
+				return cli.Usage("%w", err)
+			}
+		}
+		return t.Asks(do)(cmd, args)
+	}
+}
+
+// hubOf returns the task hub of the client, or the settings of all that have none of their own.
+func hubOf(ctx context.Context, c *client.Client, others bool) (client.TaskHub, error) {
+	if !others {
+		return c.TaskHub(ctx)
+	}
+	hubs, err := c.TaskHubs(ctx)
+	if err != nil || len(hubs) == 0 {
+		return client.TaskHub{}, err
+	}
+	return hubs[0], nil
+}
+
+func showHub(ctx context.Context, p *cli.Program, c *client.Client, output string, others bool) error {
+	hub, err := hubOf(ctx, c, others)
+	if err != nil {
+		return err
+	}
+	if output == "json" {
+		return p.PrintJSON(newHubJSON(hub))
+	}
+	if err := printHubs(p, output, []client.TaskHub{hub}); err != nil {
+		return err
+	}
+	switch limits := hub.Settings.Limits; { // perhaps a unit is missing
+	case limits.StoredBytes > 0 && hub.Bytes >= limits.StoredBytes:
+		p.Note("clients can start nothing in task hub %q: it has stored %s, which is over --stored-bytes; raise the limit, or purge orchestrations", hub.Name, sizeText(uint64(hub.Bytes)))
+	case limits.OpenInstances > 0 && hub.Open >= int64(limits.OpenInstances):
+		p.Note("clients can start nothing in task hub %q: %d orchestrations are open, as many as --open-instances allows", hub.Name, hub.Open)
+	}
+	return nil
+}
+
+// retentionTime is the value of a flag: a duration, or "forever", which is 0.
+type retentionTime time.Duration
+
+// Set implements [pflag.Value].
+func (r *retentionTime) Set(text string) error {
+	if _, err := parse.Word(text, "forever"); err == nil {
+		*r = 0
+		return nil
+	}
+	d, err := parse.Duration(text)
+	if err != nil || d < history.MinRetention || d > history.MaxRetention {
+		return errors.New("want a time such as 36h or 30d, or forever")
+	}
+	*r = retentionTime(d)
+	return nil
+}
+
+// String implements [pflag.Value].
+func (r *retentionTime) String() string {
+	const day = 24 * time.Hour
+	switch d := time.Duration(*r); {
+	case d == 0:
+		return ""
+	case d%day == 0:
+		return strconv.Itoa(int(d/day)) + "d"
+	default:
+		return d.String()
+	}
+}
+
+// Type implements [pflag.Value].
+func (r *retentionTime) Type() string { return "time" }
+
+// stays returns a time of retention for people and for JSON.
+func stays(d time.Duration) string {
+	if text := (*retentionTime)(&d).String(); text != "" {
+		return text
+	}
+	return "forever"
+}
+
+// hubJSON is a task hub for programs.
+type hubJSON struct {
+	Name                 string   `json:"name"` // empty: all without settings of their own
+	Own                  bool     `json:"own"`
+	Deleted              bool     `json:"deleted"` // is being deleted
+	Open                 int64    `json:"open"`
+	Ended                int64    `json:"ended"`
+	Bytes                int64    `json:"bytes"` // of all histories and entities
+	RetainCompleted      string   `json:"retainCompleted"`
+	RetainFailed         string   `json:"retainFailed"`
+	RetainCanceled       string   `json:"retainCanceled"`
+	RetainTerminated     string   `json:"retainTerminated"`
+	Archive              string   `json:"archive"`
+	EncryptTo            []string `json:"encryptTo,omitempty"`
+	StartsPerSecond      int      `json:"startsPerSecond"`
+	OpenInstances        int      `json:"openInstances"`
+	StoredBytes          int64    `json:"storedBytes"`
+	ConcurrentActivities int      `json:"concurrentActivities"`
+	ParkNondeterministic bool     `json:"parkNondeterministic,omitempty"`
+}
+
+func newHubJSON(h client.TaskHub) hubJSON {
+	keep, limits := h.Settings.Retain, h.Settings.Limits
+	return hubJSON{
+		Name: string(h.Name), Own: h.Own, Deleted: h.Settings.Deleted, Open: h.Open, Ended: h.Ended, Bytes: h.Bytes,
+		RetainCompleted: stays(keep.Completed), RetainFailed: stays(keep.Failed),
+		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated),
+		Archive: h.Settings.Archive, EncryptTo: strings.Fields(h.Settings.EncryptTo), StartsPerSecond: limits.StartsPerSecond, OpenInstances: limits.OpenInstances,
+		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities, ParkNondeterministic: h.Settings.ParkNondeterministic,
+	}
+}
+
+func printHubs(p *cli.Program, output string, hubs []client.TaskHub) error {
+	if output == "json" {
+		all := []hubJSON{}
+		for _, h := range hubs {
+			all = append(all, newHubJSON(h))
+		}
+		return p.PrintJSON(all)
+	}
+	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
+	cli.Printf(w, "TASK HUB\tOPEN\tENDED\tSTORED\tCOMPLETED STAY\tFAILED\tCANCELED\tTERMINATED\tLIMITS\tARCHIVE\n")
+	for _, h := range hubs {
+		name := string(h.Name)
+		if name == "" {
+			name = "(all others)"
+		}
+		if h.Settings.Deleted {
+			name += " (is being deleted)"
+		}
+		if h.Settings.ParkNondeterministic {
+			name += " (parks nondeterministic)"
+		}
+		keep, archive := h.Settings.Retain, cmp.Or(h.Settings.Archive, "-")
+		if h.Settings.EncryptTo != "" {
+			archive += " (encrypted)"
+		}
+		cli.Printf(w, "%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", name, h.Open, h.Ended, sizeText(uint64(h.Bytes)), stays(keep.Completed), stays(keep.Failed),
+			stays(keep.Canceled), stays(keep.Terminated), describeLimits(h.Settings.Limits), archive)
+	}
+	return w.Flush()
+}

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+)
+
+// deletionLook is how often the command looks whether a task hub is deleted.
+const deletionLook = 500 * time.Millisecond
+
+func hubDeleteCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "End and delete everything in a task hub",
+		Long: `End and delete everything in a task hub: orchestrations, entities and its settings. Nothing is
+archived. Clients can start nothing there until it is done.
+
+The command waits for that. If you interrupt it, the cluster goes on. Operations that wait
+for entities, or are scheduled, do not run any more.`,
+		Args: cobra.ExactArgs(1),
+	}
+	t.Flags(cmd)
+	cmd.Flags().BoolVar(&yes, "yes", false, "delete it; without this, the command only says what there is")
+	cmd.RunE = asksHub(&t, func(ctx context.Context, c *client.Client, _ []string) error {
+		hub, err := c.TaskHub(ctx)
+		if err != nil {
+			return err
+		}
+		if !yes {
+			return cli.Usage("task hub %s has %d orchestrations that run and %d that have ended; add --yes to delete all of them, and all entities", hub.Name, hub.Open, hub.Ended)
+		}
+		if err := c.DeleteTaskHub(ctx, hub.Name); err != nil {
+			return err
+		}
+		// The node that answers may not know of the deletion yet.
+		for began, over := false, false; !over; {
+			select {
+			case <-time.After(deletionLook):
+			case <-ctx.Done():
+				return fmt.Errorf("%w; the cluster goes on to delete task hub %s", context.Cause(ctx), hub.Name)
+			}
+			now, err := c.TaskHub(ctx)
+			if err != nil {
+				return err
+			}
+			began = began || now.Settings.Deleted
+			over = !now.Settings.Deleted && (began || now.Open+now.Ended == 0)
+		}
+		if t.Output == "json" {
+			return p.PrintJSON(map[string]string{"deleted": string(hub.Name)})
+		}
+		cli.Printf(p.Stdout, "Task hub %s is deleted.\n", hub.Name)
+		return nil
+	})
+	return cmd
+}

@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/backup"
+	"github.com/reprise-run/reprise/cluster"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+)
+
+// RestoreCommand returns "reprise restore".
+func RestoreCommand(p *cli.Program) *cobra.Command {
+	var from, id, output string
+	var identities identityFiles
+	var to cluster.RestoreConfig
+	cmd := &cobra.Command{
+		Use:   "restore --from PLACE --name NODE --data-dir DIR",
+		Short: "Make a new cluster from a backup",
+		Long: `Make a new cluster from a backup. The command fills the data directory of the first node.
+Then start that node, and let the others join it with empty directories.
+
+The new cluster continues from the moment of the backup. Activities that ran then, run
+again. What happened later is lost. The old cluster must not run any more, or its
+activities would run twice. With --paused, you can look at the new cluster while it runs nothing.
+
+After "reprise cluster freeze", a backup has everything, and the new cluster repeats nothing.
+If the old cluster was thawed afterwards, or another one has run from this backup, add --thawed.
+
+With --partitions, the new cluster gets more or fewer partitions than the backup has.
+The data directory then needs room for a temporary second copy of the state.`,
+		Example: `  reprise restore --from /backups/orders --name n1 --data-dir /var/lib/reprise
+  reprise restore --from /backups/orders --name n1 --data-dir /var/lib/reprise --partitions 24`,
+		Args: cobra.NoArgs,
+	}
+	cli.OutputFlag(cmd, &output)
+	f := cmd.Flags()
+	f.StringVar(&from, "from", "", "`place` with the backups: a directory, or s3://BUCKET/FOLDER")
+	f.StringVar(&id, "backup", "", "`ID` of the backup (default the newest; \"reprise backup list\" shows all)")
+	f.StringVar(&to.Name, "name", "", "`name` of the first node")
+	f.StringVar(&to.DataDir, "data-dir", "", "its data `directory`, which must be empty or not exist")
+	f.BoolVar(&to.Paused, "paused", false, "run no code and fire no timer until \"reprise cluster resume\", for example to rehearse")
+	f.IntVar(&to.Partitions, "partitions", 0, "`number` of partitions of the new cluster (default as in the backup)")
+	f.BoolVar(&to.Thawed, "thawed", false, "the backup is of a frozen cluster, but work has gone on since")
+	identities.flag(f)
+	// The environment cannot set these flags: a restore must do what its command line says.
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := cli.CheckOutput(output); err != nil {
+			return err
+		}
+		if to.Name == "" || to.DataDir == "" {
+			return cli.Usage("want the --name and the --data-dir of the first node of the new cluster")
+		}
+		if id == "" && cmd.Flags().Changed("backup") { // perhaps from a variable that is not set
+			return cli.Usage("--backup is empty; give it an ID, or leave it out to restore the newest")
+		}
+		if cmd.Flags().Changed("partitions") && (to.Partitions < 1 || to.Partitions > cluster.MaxPartitions) {
+			return cli.Usage("--partitions is %d; want 1 to %d, or leave it out to keep the number of the backup", to.Partitions, cluster.MaxPartitions)
+		}
+		store, err := openStore(from)
+		if err != nil {
+			return err
+		}
+		if store, err = identities.unlock(store); err != nil {
+			return err
+		}
+		return restore(cmd.Context(), p, store, id, to, output)
+	}
+	return cmd
+}
+
+// restoredJSON is the output of "reprise restore -o json".
+type restoredJSON struct {
+	Backup    backup.Backup `json:"backup"`
+	ClusterID string        `json:"clusterId"` // of the new cluster
+	// Partitions is how many the new cluster has. For DroppedSignals, see [cluster.Restored].
+	Partitions     int   `json:"partitions"`
+	DroppedSignals int64 `json:"droppedSignals,omitempty"`
+}
+
+func restore(ctx context.Context, p *cli.Program, store backup.Store, id string, to cluster.RestoreConfig, output string) error {
+	to.Logger = slog.New(slog.DiscardHandler) // the output says it
+	if !to.Paused {
+		cli.Printf(p.Stderr, "Make sure that the old cluster does not run any more: it would do the same work a second time.\n")
+	}
+	b, made, err := backup.Restore(ctx, store, id, to, showRestore(p))
+	if err != nil {
+		return err
+	}
+	if id == "" {
+		noteOtherClusters(ctx, p, store, b)
+	}
+	if made.Seamless {
+		p.Note("the backup is of a frozen cluster, so the new one continues exactly there; if any cluster has done its work since, restore again with --thawed, or AtMostOnce activities may run twice")
+	}
+	if !b.Frozen && made.Partitions != b.Partitions {
+		p.Note("the cluster was not frozen for this backup, so what it did after %s is lost or runs again; if it still works, freeze it and back it up first", writtenAt(b.Time))
+	}
+	if made.DroppedSignals > 0 {
+		p.Note("dropped the %d oldest failed signals, because the merged partitions had more than one partition keeps; the backup still has them", made.DroppedSignals)
+	}
+	if output == "json" {
+		return p.PrintJSON(restoredJSON{b, made.Cluster, made.Partitions, made.DroppedSignals})
+	}
+	cli.Printf(p.Stdout, `Restored backup %s, made at %s: %d rows, %s.
+%s has the first node of the new cluster %s. Now
+  1. start %s with this directory;
+  2. start the other nodes with empty data directories, and with --join.
+`, b.ID, writtenAt(b.Time), b.Rows, sizeText(b.Bytes), to.DataDir, made.Cluster, to.Name)
+	if made.Partitions != b.Partitions {
+		cli.Printf(p.Stdout, "The number of partitions is now %d; it was %d.\n", made.Partitions, b.Partitions)
+	}
+	if to.Paused {
+		cli.Printf(p.Stdout, "The cluster is paused: nothing runs until \"reprise cluster resume\".\n")
+	}
+	return nil
+}
+
+// showRestore shows how far the backup is read, and then how far the rows are dealt out to other partitions.
+func showRestore(p *cli.Program) func(backup.Progress) {
+	read, bar := showProgress(p), cli.NewProgressBar(p.Stderr)
+	if read == nil {
+		return nil
+	}
+	return func(now backup.Progress) {
+		if now.ToDeal == 0 {
+			read(now)
+			return
+		}
+		percent := int(100 * now.Dealt / now.ToDeal)
+		bar.Show(percent, 100, fmt.Sprintf("%d %% of the rows are in their new partitions", percent))
+	}
+}
+
+// noteOtherClusters warns that the newest backup of a place may be the wrong one. That of a rehearsal has a new
+// time and old data.
+func noteOtherClusters(ctx context.Context, p *cli.Program, store backup.Store, newest backup.Backup) {
+	all, err := backup.List(ctx, store)
+	if err != nil {
+		p.Note("could not check whether the place has backups of other clusters: %v", err)
+	}
+	if i := slices.IndexFunc(all, func(b backup.Backup) bool { return b.Cluster != newest.Cluster }); i >= 0 {
+		p.Note(`this is a backup of cluster %s, but the place also has backup %s of cluster %s; make sure that it is the right one with "reprise backup list"`,
+			newest.Cluster, all[i].ID, all[i].Cluster)
+	}
+}

@@ -1,0 +1,167 @@
+package admin
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// retained are the statuses that have a retention, by their settings.
+var retained = []struct {
+	field  history.HubField
+	status history.Status
+}{
+	{history.HubRetainCompleted, history.Completed}, {history.HubRetainFailed, history.Failed},
+	{history.HubRetainCanceled, history.Canceled}, {history.HubRetainTerminated, history.Terminated},
+}
+
+// hubChange is what "hub set" is about to do.
+type hubChange struct {
+	name     history.TaskHub      // empty: all task hubs without settings of their own
+	settings *history.HubSettings // nil: those of all others
+	fields   []history.HubField
+}
+
+// confirmRetention says for how long orchestrations will stay, and how many that purges. If ask is set, a
+// person must agree to that. Otherwise nothing here keeps the change from being made.
+func confirmRetention(ctx context.Context, p *cli.Program, c *client.Client, change hubChange, ask bool) error {
+	retains := change.settings == nil
+	for _, r := range retained {
+		for _, field := range change.fields {
+			if field == r.field {
+				retains = true
+				noteStay(p, r.status, change.settings.Retain)
+			}
+		}
+	}
+	if !retains {
+		return nil
+	}
+	purges, err := notePurges(ctx, p, c, change)
+	if err != nil {
+		if ctx.Err() != nil {
+			return err
+		}
+		p.Note("it is not known how many orchestrations this purges: %v", err)
+	}
+	if !ask || !purges && err == nil {
+		return nil
+	}
+	return askToGoOn(ctx, p, "Change the retention?")
+}
+
+func noteStay(p *cli.Program, status history.Status, keep history.Retention) {
+	p.Note("%s orchestrations stay %s", strings.ToLower(status.String()), stayInWords(keep.Of(status)))
+}
+
+// notePurges says what each time that gets shorter purges. It reports whether there is anything.
+func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hubChange) (purges bool, err error) {
+	hubs, err := c.TaskHubs(ctx)
+	if err != nil || len(hubs) == 0 {
+		return false, err
+	}
+	if change.settings == nil {
+		for _, r := range retained {
+			noteStay(p, r.status, hubs[0].Settings.Retain)
+		}
+	}
+	for _, hub := range hubs[1:] {
+		if hub.Ended == 0 || hub.Name != change.name && (change.name != "" || hub.Own) {
+			continue
+		}
+		next := hubs[0].Settings
+		if change.settings != nil {
+			if next, err = hub.Settings.With(*change.settings, change.fields...); err != nil {
+				return purges, err
+			}
+		}
+		for _, r := range retained {
+			before, stay := hub.Settings.Retain.Of(r.status), next.Retain.Of(r.status)
+			if stay == 0 || before != 0 && before <= stay {
+				continue
+			}
+			due, soon, err := countDue(ctx, c.InTaskHub(hub.Name), r.status, stay)
+			if err != nil {
+				return purges, err
+			}
+			if due+soon > 0 {
+				purges = true
+				p.Note("in task hub %q, this purges %d %s orchestrations now, and %d more within an hour; %s",
+					hub.Name, due, strings.ToLower(r.status.String()), soon, fateOfPurged(next.Archive))
+			}
+		}
+	}
+	return purges, nil
+}
+
+// countDue counts the orchestrations whose time is over, and those whose time ends within an hour.
+func countDue(ctx context.Context, c *client.Client, status history.Status, stay time.Duration) (due, soon int64, err error) {
+	edge, of := time.Now().Add(-stay), []history.Status{status}
+	if due, err = c.Count(ctx, client.Filter{Status: of, Completed: client.Period{To: edge}}); err != nil {
+		return 0, 0, err
+	}
+	soon, err = c.Count(ctx, client.Filter{Status: of, Completed: client.Period{From: edge, To: edge.Add(time.Hour)}})
+	return due, soon, err
+}
+
+func fateOfPurged(archive string) string {
+	if archive == "" {
+		return "nothing brings them back"
+	}
+	return fmt.Sprintf("they are written to the archive %q first", archive)
+}
+
+// stayInWords returns a time of retention so that nobody takes minutes for months.
+func stayInWords(d time.Duration) string {
+	if d == 0 {
+		return "forever"
+	}
+	words := "for"
+	for _, unit := range []struct {
+		name string
+		size time.Duration
+	}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}, {"millisecond", time.Millisecond}} {
+		switch n := int64(d / unit.size); {
+		case n == 1:
+			words += " 1 " + unit.name
+		case n > 1:
+			words += fmt.Sprintf(" %d %ss", n, unit.name)
+		}
+		d %= unit.size
+	}
+	return words
+}
+
+// attended reports whether a person can read a question and answer it.
+func attended(p *cli.Program) bool { return cli.IsTerminal(p.Stdin) && cli.ShowsOnTerminal(p.Stderr) }
+
+// askToGoOn returns nil if the person answers yes.
+func askToGoOn(ctx context.Context, p *cli.Program, question string) error {
+	cli.Printf(p.Stderr, "%s [y/N] ", question)
+	answered := make(chan error, 1)
+	go func() { // nothing can interrupt the read, so after Ctrl-C it ends with the process
+		line, err := bufio.NewReader(p.Stdin).ReadString('\n')
+		switch word := strings.ToLower(strings.TrimSpace(line)); {
+		case err != nil && !errors.Is(err, io.EOF):
+			answered <- fmt.Errorf("read the answer: %w", err)
+		case word == "y", word == "yes":
+			answered <- nil
+		default:
+			answered <- &cli.AnswerError{Text: "nothing was changed; --yes makes the change without a question"}
+		}
+	}()
+	select {
+	case err := <-answered:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

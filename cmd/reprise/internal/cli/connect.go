@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/encryption"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/settings"
+)
+
+// Target holds the flags of all commands that call a cluster.
+type Target struct {
+	addresses []string
+	givenOnly bool
+	Hub       string
+	tls       tlsFiles
+	tokenFile string
+	keyFile   string
+	Output    string
+	timeout   time.Duration
+}
+
+// Flags adds the flags to a command.
+func (t *Target) Flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringSliceVar(&t.addresses, "address", []string{client.DefaultAddress}, "API `addresses` of one or more nodes, comma-separated")
+	f.BoolVar(&t.givenOnly, "given-addresses-only", false, "call no other nodes than those of --address, so that a proxy there sees all calls")
+	f.StringVar(&t.Hub, "task-hub", string(history.DefaultTaskHub), "task hub, a namespace for instance IDs")
+	OutputFlag(cmd, &t.Output)
+	f.DurationVar(&t.timeout, "timeout", 0, "give up after this time (exit code 6); 0: no limit")
+	settings.TLSFlags(cmd.Flags(), &t.tls.cert, &t.tls.key, &t.tls.ca)
+	f.StringVar(&t.tokenFile, "token-file", "", "`file` with the token that says who you are")
+	f.StringVar(&t.keyFile, "payload-key", "", "`file` with the keys that decrypt the payloads that you see, and encrypt those that you send")
+}
+
+// Asks returns the RunE of a command that calls a cluster.
+func (t *Target) Asks(do func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := clientEnvironment(cmd.Flags(), cmd.ErrOrStderr()); err != nil {
+			return err
+		}
+		if err := CheckOutput(t.Output); err != nil {
+			return err
+		}
+		if t.timeout < 0 {
+			return Usage("--timeout %v is negative", t.timeout)
+		}
+		for _, a := range t.addresses {
+			_, port, err := net.SplitHostPort(a)
+			if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 {
+				return Usage("--address %q: want host:port, with a port of 1 to 65535", a)
+			}
+		}
+		options, err := t.tls.forClient()
+		if err != nil {
+			return err
+		}
+		if t.keyFile == "" && cmd.Flags().Changed("payload-key") {
+			return Usage("--payload-key is empty; name the file with the keys, or leave the flag out")
+		}
+		codec, err := PayloadCodec(t.keyFile)
+		if err != nil {
+			return err
+		}
+		options = append(options, client.WithTaskHub(history.TaskHub(t.Hub)), client.WithCodec(codec))
+		if t.givenOnly {
+			options = append(options, client.WithGivenAddressesOnly())
+		}
+		if t.tokenFile != "" {
+			options = append(options, client.WithTokenFile(t.tokenFile))
+			if t.tls.ca == "" && slices.ContainsFunc(t.addresses, BeyondLoopback) {
+				Printf(cmd.ErrOrStderr(), "reprise: the token travels unencrypted; use --tls-ca, unless the network encrypts it\n")
+			}
+		}
+		c, err := client.Dial(t.addresses, options...)
+		if err != nil {
+			return Usage("%w", err)
+		}
+		ctx := cmd.Context()
+		if t.timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeoutCause(ctx, t.timeout, &timeoutError{t.timeout})
+			defer cancel()
+		}
+		err = do(ctx, c.Decrypted(), args)
+		_ = c.Close() // no call is under way
+		if hub := history.TaskHub(t.Hub); hub != history.DefaultTaskHub && errors.Is(err, client.ErrNotFound) {
+			err = fmt.Errorf("%w in task hub %q", err, hub)
+		}
+		if errors.Is(err, client.ErrTLS) {
+			err = fmt.Errorf("%w; %s", err, t.tls.advice())
+		}
+		return err
+	}
+}
+
+// BeyondLoopback reports whether an address is on another machine, or may be.
+func BeyondLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // it is valid
+	return host != "localhost" && !net.ParseIP(host).IsLoopback()
+}
+
+// OutputFlag adds the flag --output. Check it with [CheckOutput].
+func OutputFlag(cmd *cobra.Command, output *string) {
+	cmd.Flags().StringVarP(output, "output", "o", "table", "output format: `json|table`")
+}
+
+// CheckOutput checks the flag --output.
+func CheckOutput(form string) error {
+	if form != "table" && form != "json" {
+		return Usage("--output %q: want json or table", form)
+	}
+	return nil
+}
+
+// timeoutError says that --timeout passed. It is a [context.DeadlineExceeded].
+type timeoutError struct{ after time.Duration }
+
+func (e *timeoutError) Error() string {
+	return fmt.Sprintf("not finished within %v (--timeout)", e.after)
+}
+
+func (e *timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
+// PayloadCodec returns the codec for the value of --payload-key.
+func PayloadCodec(file string) (reprise.Codec, error) {
+	if file == "" {
+		return reprise.JSON, nil
+	}
+	codec, err := encryption.FromFile(file, encryption.WithErrors())
+	if err != nil {
+		return nil, Usage("--payload-key: %w", err)
+	}
+	return codec, nil
+}

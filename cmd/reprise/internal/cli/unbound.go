@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// NoteUnboundIn writes a note if no node of d and no worker runs the orchestration.
+func (p *Program) NoteUnboundIn(ctx context.Context, c *client.Client, d client.Cluster, name, waits string) {
+	for _, n := range d.Nodes {
+		if slices.ContainsFunc(n.Orchestrations, func(bound string) bool {
+			bound, _, _ = strings.Cut(bound, "@") // a version of it
+			return bound == name
+		}) {
+			return
+		}
+	}
+	workers, err := c.Workers(ctx)
+	if err != nil && !errors.Is(err, client.ErrNotSupported) { // older nodes have no workers
+		return
+	}
+	if note := UnboundNote(d.Nodes, workers, name, waits); note != "" {
+		p.Note("%s", note)
+	}
+}
+
+// UnboundNote says why none of the nodes runs an orchestration. It is empty if a worker runs it.
+func UnboundNote(nodes []client.Node, workers []history.Worker, name, waits string) string {
+	for _, n := range nodes {
+		for _, reason := range n.Withheld {
+			if strings.HasPrefix(reason, fmt.Sprintf("%q ", name)) {
+				return fmt.Sprintf("orchestration %q has not passed preflight on any node; %s until it has (\"reprise cluster\" says why)", name, waits)
+			}
+		}
+	}
+	for _, w := range workers {
+		if !w.Disconnected.IsZero() {
+			continue
+		}
+		if w.Go != nil {
+			if _, withheld := w.Go.Withheld[name]; withheld || w.BindsInGo(history.OrchestratorWork, name) {
+				return ""
+			}
+			continue
+		}
+		if w.Filter == nil {
+			return ""
+		}
+		if _, listed := w.Filter[history.OrchestratorWork][strings.ToLower(name)]; listed {
+			return ""
+		}
+	}
+	return fmt.Sprintf("no node has code for orchestration %q; %s for such a node or a worker (\"reprise cluster\" lists what nodes can run)", name, waits)
+}

@@ -1,0 +1,2 @@
+// Package flow has the commands for queues, limiters and schedules.
+package flow

@@ -1,0 +1,44 @@
+package instances
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// The status shows causes and events that were not taken, to people and to programs.
+func TestStatusShowsCauses(t *testing.T) {
+	task := int32(3)
+	cause := history.Cause{Kind: history.WaitsForActivity, Target: "charge", Task: &task, Attempt: 2, State: history.ActivityRunning, Node: "b"}
+	in := client.Instance{
+		ID: "i", Status: history.Running, Causes: []history.Cause{cause}, Waiting: []string{cause.String()},
+		Untaken: []history.Untaken{{Name: "paid", Arrived: time.Unix(1, 0), Bytes: 12}},
+	}
+	var table bytes.Buffer
+	if err := printStatus(&cli.Program{Stdout: &table}, in); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`activity "charge" (task 3), attempt 2, runs on node b`, `event "paid" of 1970-01-01T00:00:01Z, 12 bytes`} {
+		if !strings.Contains(table.String(), want) {
+			t.Errorf("the status lacks %q:\n%s", want, table.String())
+		}
+	}
+	text, err := json.Marshal(statusJSON(in))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := `"causes":[{"kind":"activity","target":"charge","task":3,"state":"running","attempt":2,"node":"b"}]`; !strings.Contains(string(text), want) {
+		t.Errorf("the status lacks %s:\n%s", want, text)
+	}
+	var back InstanceJSON
+	if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(back.Causes, in.Causes) {
+		t.Errorf("read again: %+v, %v", back.Causes, err)
+	}
+}

@@ -1,0 +1,43 @@
+package instances
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprise-run/reprise/api/historyfile"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// exportHistory writes a history to a file, completely or not at all. Only its owner can read the file, because it
+// has all payloads.
+func exportHistory(ctx context.Context, c *client.Client, id history.InstanceID, execution history.ExecutionID, file string) error {
+	if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
+		return cli.Usage("%s is not a plain file; name one, such as testdata/order.json", file)
+	}
+	if file == "-" {
+		return cli.Usage("an export cannot go to standard output; name a file, such as testdata/order.json")
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return cli.Usage("%w", err)
+	}
+	part, err := os.CreateTemp(filepath.Dir(file), ".export-*")
+	if err != nil {
+		return cli.Usage("%w", err)
+	}
+	err = historyfile.Write(part, historyfile.Origin{TaskHub: c.TaskHubName(), Instance: id}, c.History(ctx, id, execution))
+	if errors.Is(err, historyfile.ErrEmpty) {
+		err = fmt.Errorf("export %q: %w: %w; \"reprise why\" says what it waits for", id, client.ErrRefused, err)
+	}
+	if err = errors.Join(err, part.Close()); err == nil {
+		err = os.Rename(part.Name(), file)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(part.Name()))
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package instances
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// ForkCommand returns "reprise fork".
+func ForkCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var as string
+	var event int
+	var undone history.Undone
+	cmd := &cobra.Command{
+		Use:   "fork ID --event N",
+		Short: "Start a new orchestration that begins with the history of another one, and print its ID",
+		Long: `Start a new orchestration that begins with the first N events of another one, and runs on
+from there with the present code. Print its ID. The other one stays as it is, and may
+still run. "reprise history" shows the position of each event.
+
+The effects are real: activities, timers and sub-orchestrations for which the other one
+waited there start again.
+
+A fork begins between two steps of the code. If event N is within a step, it begins
+before that step, and the command says so.
+
+If a saga has undone steps after event N, you must choose: with --undone redo the fork
+begins before their results. With --undone keep it relies on them.`,
+		Example: "  reprise fork order-42 --event 17 --id order-42-try",
+		Args:    cli.OneID,
+	}
+	t.Flags(cmd)
+	cmd.Flags().IntVar(&event, "event", 0, "the `position` of the last event that the fork gets")
+	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
+	undoneFlag(cmd, &undone)
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if event < 1 {
+			return cli.Usage("want --event N, from 1; \"%s\" shows the position of each event", p.Hint(c, "history", args[0]))
+		}
+		if cmd.Flags().Changed("id") {
+			if err := history.ValidateOrchestrationID(history.InstanceID(as)); err != nil {
+				return err
+			}
+		}
+		if err := undone.Validate(); err != nil {
+			return cli.Usage("--undone: %w", err)
+		}
+		fork, err := c.ForkWith(ctx, history.InstanceID(args[0]), event, client.ForkOptions{ID: history.InstanceID(as), Undone: undone})
+		if errors.Is(err, client.ErrExists) {
+			return fmt.Errorf("%w: %q; choose another --id", err, as)
+		}
+		if err != nil {
+			return err
+		}
+		if fork.Event != event && undone.Choice() == history.RedoUndone {
+			p.Note("the fork begins after event %d", fork.Event)
+		} else if fork.Event != event {
+			p.Note("event %d is within a step of the code; the fork begins after event %d", event, fork.Event)
+		}
+		return p.PrintID(fork.ID)
+	})
+	return cmd
+}

@@ -1,0 +1,26 @@
+package instances
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// LetFailCommand returns "reprise let-fail".
+func LetFailCommand(p *cli.Program) *cobra.Command {
+	return reasonedCommand(p, &cobra.Command{
+		Use:   "let-fail ID | let-fail FILTERS",
+		Short: "Let an orchestration fail that is parked for a panic",
+		Long: `Let an orchestration fail that is parked because of reprise.ParkOnPanic, or because of
+"reprise hub set --park-nondeterministic". Its code runs again as without that option, so its
+sagas undo their steps. If an update handler has panicked, only that update fails.
+
+To let it continue instead, deploy the repaired or the previous program.`,
+	}, "why; with filters, the job shows it", func(c *client.Client, ctx context.Context, id history.InstanceID, _ string) error {
+		return c.LetFail(ctx, id)
+	})
+}

@@ -1,0 +1,222 @@
+package instances
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+)
+
+// listJSON is a list for programs.
+type listJSON struct {
+	Instances []InstanceJSON `json:"instances"`
+	Cursor    string         `json:"cursor"`
+	// Incomplete is set after an upgrade, until all orchestrations are in the lists.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Sagas is set for the dry run of a rewind.
+	Sagas *client.UndoneCount `json:"sagas,omitempty"`
+}
+
+// watchPause is how often list --watch asks.
+const watchPause = time.Second
+
+// ListCommand returns "reprise list".
+func ListCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var f filterFlags
+	var limit int
+	var cursor string
+	var payloads, watch bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List orchestrations, newest first",
+		Long: `List the orchestrations that fit all filters, newest first. The list has everything that
+was acknowledged before the command.
+
+With --waits-for activity:NAME, the list also has what waits for a limit of that activity. "capacity"
+means that an orchestration cannot go on because an entity or a partition to which it sends is full.
+
+If there are more, --cursor shows the next ones; keep the filters the same.`,
+		Example: `  reprise list --status failed --completed-after 1d    what failed since yesterday
+  reprise list --waits-for event:approved              which orders wait for approval`,
+		Args: cli.NoArguments,
+	}
+	t.Flags(cmd)
+	f.flags(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 50, "show at most `N`")
+	cmd.Flags().StringVar(&cursor, "cursor", "", "continue behind an earlier list; it printed this `cursor`")
+	cmd.Flags().BoolVar(&payloads, "payloads", false, "show inputs, outputs and custom statuses, too (with -o json)")
+	cmd.Flags().BoolVar(&watch, "watch", false, "print the list again whenever it changes, until Ctrl-C")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		if limit <= 0 {
+			return cli.Usage("--limit %d: want a positive number", limit)
+		}
+		read := func(out io.Writer) error {
+			filter, err := f.filter(time.Now())
+			if err != nil {
+				return err
+			}
+			options := []client.ListOption{client.WithCursor(cursor)}
+			if payloads {
+				options = append(options, client.WithPayloads())
+			}
+			page, err := readPage(ctx, c, filter, limit, options)
+			if err != nil {
+				return err
+			}
+			if page.Incomplete {
+				p.Note("%v", client.ErrIncomplete)
+			}
+			if t.Output == "json" {
+				return printListJSON(out, page, watch)
+			}
+			if len(page.Instances) == 0 && cursor == "" && !watch {
+				noteNothing(ctx, p, c, &t, filter)
+			}
+			if err := printList(out, page.Instances); err != nil {
+				return err
+			}
+			if page.Cursor != "" && !watch {
+				p.Note("there are more; continue with --cursor %s", page.Cursor)
+			}
+			return nil
+		}
+		if watch {
+			return repeatWhenChanged(ctx, p.Stdout, watchPause, read)
+		}
+		return read(p.Stdout)
+	})
+	return cmd
+}
+
+// readPage reads up to limit instances, perhaps from several pages.
+func readPage(ctx context.Context, c *client.Client, f client.Filter, limit int, options []client.ListOption) (all client.Page, err error) {
+	for {
+		page, err := c.ListPage(ctx, f, append(options, client.WithPageSize(limit-len(all.Instances)))...)
+		if err != nil {
+			return all, err
+		}
+		all.Instances, all.Cursor = append(all.Instances, page.Instances...), page.Cursor
+		all.Incomplete = all.Incomplete || page.Incomplete
+		if all.Cursor == "" || len(all.Instances) >= limit {
+			return all, nil
+		}
+		options = append(options, client.WithCursor(all.Cursor))
+	}
+}
+
+// repeatWhenChanged prints what read writes, and again each time when that is something else.
+func repeatWhenChanged(ctx context.Context, out io.Writer, pause time.Duration, read func(io.Writer) error) error {
+	var last []byte
+	for {
+		var now bytes.Buffer
+		if err := read(&now); err != nil {
+			return err
+		}
+		if !bytes.Equal(now.Bytes(), last) {
+			if _, err := out.Write(now.Bytes()); err != nil {
+				return err
+			}
+			last = now.Bytes()
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func printListJSON(out io.Writer, page client.Page, line bool) error {
+	return cli.WriteJSON(out, listJSONOf(page), !line)
+}
+
+func listJSONOf(page client.Page) listJSON {
+	list := listJSON{Instances: []InstanceJSON{}, Cursor: page.Cursor, Incomplete: page.Incomplete}
+	for _, in := range page.Instances {
+		list.Instances = append(list.Instances, statusJSON(in))
+	}
+	return list
+}
+
+func printList(out io.Writer, all []client.Instance) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	cli.Printf(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\tWHY\n")
+	for _, in := range all {
+		cli.Printf(w, "%s\t%s\t%v\t%s\t%s\t%s\n", in.ID, in.Name, in.Status, cli.ShownTime(in.Created), cli.ShownTime(in.Updated), briefCause(in))
+	}
+	return w.Flush()
+}
+
+// briefCause says in a few words why an instance has its status: its failure, or the first thing that it waits
+// for. "reprise status" shows all.
+func briefCause(in client.Instance) string {
+	switch {
+	case in.Failure != nil:
+		return cli.Shown([]byte(in.Failure.Text()))
+	case len(in.Waiting) > 0:
+		text := cli.Shown([]byte("waits for " + in.Waiting[0]))
+		if more := len(in.Waiting) - 1; more > 0 {
+			text += fmt.Sprintf(", and %d more", more)
+		}
+		return text
+	}
+	return "-"
+}
+
+// CountCommand returns "reprise count".
+func CountCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var f filterFlags
+	var by string
+	cmd := &cobra.Command{
+		Use:   "count",
+		Short: "Count orchestrations",
+		Long: `Count the orchestrations that fit all filters. Counts by status and name take no time; other
+filters make the cluster look at each orchestration.
+
+With --by cause, the groups are what orchestrations wait for. One that waits for two things
+counts in both groups, and one that has ended in none.
+
+With --by failure, the groups are the failures of failed orchestrations. "#" stands for numbers
+and IDs. Use the text of a group as --failure to list or to change its orchestrations.`,
+		Example: `  reprise count --status failed --completed-after 1d
+  reprise count --by failure`,
+		Args: cli.NoArguments,
+	}
+	t.Flags(cmd)
+	f.flags(cmd)
+	cmd.Flags().StringVar(&by, "by", "", "count in groups, by `status|name|cause|failure`")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		group := client.GroupBy(by)
+		if err := group.Validate(); err != nil {
+			return cli.Usage("--by: %w", err)
+		}
+		filter, err := f.filter(time.Now())
+		if err != nil {
+			return err
+		}
+		counts, err := c.CountBy(ctx, filter, group)
+		if errors.Is(err, client.ErrIncomplete) {
+			p.Note("%v", err)
+		} else if err != nil {
+			return err
+		}
+		if t.Output == "table" && (len(counts) == 0 || by == "" && counts[""] == 0) {
+			noteNothing(ctx, p, c, &t, filter)
+		}
+		if by == "" {
+			counts = map[string]int64{"total": counts[""]}
+		}
+		return p.PrintCounts(t.Output, counts)
+	})
+	return cmd
+}

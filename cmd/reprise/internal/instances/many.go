@@ -1,0 +1,210 @@
+package instances
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// many are the flags of commands that change one orchestration, or all that fit a filter.
+type many struct {
+	filterFlags
+	dryRun, yes bool
+	expect      int
+	expects     bool // also if expect is 0
+}
+
+// manyHelp explains the flags at the end of a command's help.
+const manyHelp = `
+
+With an ID, --dry-run says what the command would do. If it is not possible or would change
+nothing, --dry-run says why (exit code 5).
+
+With filters instead of an ID, the command changes all orchestrations that fit them and were
+created before the command. --dry-run shows them first. More than 100 need --yes, or their exact number
+with --expect. The work goes on in the cluster if you press Ctrl-C; see "reprise job".`
+
+func (m *many) flags(cmd *cobra.Command) {
+	m.filterFlags.flags(cmd)
+	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "only show what would happen")
+	cmd.Flags().BoolVar(&m.yes, "yes", false, "with filters: change any number of orchestrations")
+	cmd.Flags().IntVar(&m.expect, "expect", 0, "with filters: change exactly `N` orchestrations, or none")
+	cmd.Long += manyHelp
+}
+
+// orID returns the check for the arguments of a command. With filters it has those in filtered, and
+// otherwise one takes them.
+func (m *many) orID(one, filtered cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		m.expects = cmd.Flags().Changed("expect")
+		if filters := cli.Given(m.all); len(filters) > 0 {
+			for _, f := range filters { // perhaps from a variable that is not set
+				if text := f.Value.String(); text == "" || text == "[]" {
+					return fmt.Errorf("--%s is empty; give it a value, or leave it out", f.Name)
+				}
+				if f.Name == "top-level" && !m.topLevel {
+					return errors.New("--top-level=false selects everything; leave it out")
+				}
+			}
+			if filtered(cmd, args) != nil {
+				return fmt.Errorf("want %q, got %q with --%s", cmd.Use, args, filters[0].Name)
+			}
+			return nil
+		}
+		if m.yes || m.expects {
+			return errors.New("--yes and --expect are for filters, such as --status failed")
+		}
+		if len(args) == 0 {
+			return fmt.Errorf("want %q, got no arguments; a filter is, for example, --id-prefix monday-", cmd.Use)
+		}
+		return one(cmd, args)
+	}
+}
+
+// reasonedCommand completes a command that changes one orchestration, or all that fit filters, and takes
+// nothing but a reason. one changes one orchestration.
+func reasonedCommand(p *cli.Program, cmd *cobra.Command, reasonHelp string, one func(c *client.Client, ctx context.Context, id history.InstanceID, reason string) error) *cobra.Command {
+	var t cli.Target
+	var m many
+	var reason string
+	cmd.Args = m.orID(cli.OneID, cli.NoArguments)
+	t.Flags(cmd)
+	m.flags(cmd)
+	cmd.Flags().StringVar(&reason, "reason", "", reasonHelp)
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		change := client.Change{Action: history.Action(cmd.Name()), Reason: reason}
+		if len(args) == 0 {
+			return m.change(ctx, p, c, &t, change)
+		}
+		if m.dryRun {
+			return previewOne(ctx, p, c, &t, args[0], change)
+		}
+		return one(c, ctx, history.InstanceID(args[0]), reason)
+	})
+	return cmd
+}
+
+// change changes all orchestrations that fit the filters, and waits until that is done.
+func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, change client.Change) error {
+	filter, err := m.filter(time.Now())
+	if err != nil {
+		return err
+	}
+	if filter, err = change.Fitting(filter); err != nil {
+		return cli.Usage("%w", err)
+	}
+	if m.dryRun {
+		return m.preview(ctx, p, c, t, filter, change)
+	}
+	var options []client.JobOption
+	if m.yes {
+		options = append(options, client.AnyNumber())
+	}
+	if m.expects {
+		options = append(options, client.Exactly(m.expect))
+	}
+	lost := ""
+	if change.Action == history.Purge { // nothing can show them afterwards
+		counts, err := c.CountBy(ctx, filter, client.ByStatus)
+		if err != nil {
+			return err
+		}
+		lost = cli.Suffix(": ", countsText(counts))
+		noteArchive(ctx, p, c)
+	}
+	id, matched, err := c.StartJob(ctx, filter, change, options...)
+	if errors.Is(err, client.ErrUnconfirmed) {
+		return fmt.Errorf("%w; look at them with --dry-run, and then repeat the command with --yes or --expect N", err)
+	}
+	if err != nil {
+		return err
+	}
+	if matched == 0 {
+		noteNothing(ctx, p, c, t, filter)
+	}
+	p.Note("job %s: %s %d orchestrations%s", id, change.Action, matched, lost)
+	job, err := awaitJob(ctx, p, c, id)
+	if err != nil {
+		return fmt.Errorf("the job goes on in the cluster; \"%s\" says how far it is: %w", p.Hint(c, "job show", id), err)
+	}
+	if t.Output == "json" {
+		err = p.PrintJSON(jobJSONOf(job))
+	} else {
+		err = printJob(p, job)
+	}
+	switch {
+	case err == nil && job.Status != history.Completed:
+		return fmt.Errorf("job %s ended early, after it had changed at least %d of %d orchestrations%s", id, job.Done, job.Matched, cli.Suffix(": ", job.Error))
+	case err == nil && job.Failed > 0:
+		return fmt.Errorf("job %s: %d of %d orchestrations could not be changed%s", id, job.Failed, job.Matched, cli.Suffix(": ", job.Error))
+	}
+	return err
+}
+
+// preview shows how many orchestrations fit the filters, and the first ones.
+func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, f client.Filter, change client.Change) error {
+	const shown = 20
+	action := change.Action
+	total, err := c.Count(ctx, f)
+	if err != nil {
+		return err
+	}
+	page, err := readPage(ctx, c, f, shown, nil)
+	if err != nil {
+		return err
+	}
+	list := listJSONOf(page)
+	if action == history.Rewind {
+		n, err := c.CountUndone(ctx, f, change.Undone, 0)
+		if err != nil {
+			return err
+		}
+		list.Sagas = &n
+	}
+	if t.Output == "json" {
+		return cli.WriteJSON(p.Stdout, list, true)
+	}
+	if total == 0 {
+		noteNothing(ctx, p, c, t, f)
+	}
+	if err := printList(p.Stdout, page.Instances); err != nil {
+		return err
+	}
+	p.Note("would %s %d orchestrations; nothing was changed", action, total)
+	noteUndone(p, list.Sagas, change.Undone)
+	if n := len(page.Instances); int64(n) < total {
+		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))
+	}
+	if action == history.Purge {
+		noteArchive(ctx, p, c)
+	}
+	return nil
+}
+
+// awaitJob shows the progress of a job until it has ended.
+func awaitJob(ctx context.Context, p *cli.Program, c *client.Client, id string) (client.Job, error) {
+	bar := cli.NewProgressBar(p.Stderr)
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		job, err := c.Job(ctx, id)
+		if err != nil {
+			return job, err
+		}
+		done := min(job.Done+job.Skipped+job.Failed, job.Matched)
+		bar.Show(int(done), int(job.Matched), fmt.Sprintf("%d of %d", done, job.Matched))
+		if job.Status.Ended() {
+			return job, nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return job, context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package instances
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+)
+
+// noteNothing says that no orchestration fits a filter, and helps to find a typing mistake. It asks only
+// for counts that take the same time for any number of orchestrations.
+func noteNothing(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, f client.Filter) {
+	all, err := c.CountBy(ctx, client.Filter{Name: f.Name}, client.ByStatus)
+	if err != nil { // the command itself has succeeded
+		p.Note("no orchestration fits")
+		return
+	}
+	named := ""
+	if f.Name != "" {
+		named = fmt.Sprintf(" with the name %q", f.Name)
+	}
+	if len(all) > 0 {
+		hint := ""
+		if f.WaitsFor != "" {
+			if causes, err := c.CountBy(ctx, client.Filter{Name: f.Name}, client.ByCause); err == nil {
+				delete(causes, f.WaitsFor) // another filter excludes it
+				hint = cli.Suffix("; some wait for ", strings.Join(nearest(f.WaitsFor, causes), ", "))
+			}
+		}
+		p.Note("no orchestration fits; task hub %q has %s%s%s", t.Hub, countsText(all), named, hint)
+		return
+	}
+	hint := ""
+	if f.Name != "" {
+		if names, err := c.CountBy(ctx, client.Filter{}, client.ByName); err == nil {
+			hint = cli.Suffix("; similar names are ", strings.Join(nearest(f.Name, names), ", "))
+		}
+	}
+	p.Note("task hub %q has no orchestrations%s%s", t.Hub, named, hint)
+}
+
+// countsText lists groups: "7 Completed, 1 Failed".
+func countsText(counts map[string]int64) string {
+	var all []string
+	for _, group := range slices.Sorted(maps.Keys(counts)) {
+		all = append(all, fmt.Sprintf("%d %s", counts[group], group))
+	}
+	return strings.Join(all, ", ")
+}
+
+// nearest returns up to three of the names of groups that look like a name, the most similar one first.
+func nearest(name string, names map[string]int64) []string {
+	name = strings.ToLower(name)
+	distances := make(map[string]int)
+	for other := range names {
+		lower := strings.ToLower(other)
+		d := editDistance(name, lower)
+		if d <= max(2, len(name)/3) || strings.Contains(lower, name) {
+			distances[other] = d
+		}
+	}
+	near := slices.SortedFunc(maps.Keys(distances), func(a, b string) int {
+		return cmp.Or(cmp.Compare(distances[a], distances[b]), cmp.Compare(a, b))
+	})
+	return near[:min(len(near), 3)]
+}
+
+// editDistance returns how many bytes must be inserted, deleted or replaced to make b out of a.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1) // from the part of a so far to each beginning of b
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			replaced := diagonal
+			if a[i] != b[j] {
+				replaced++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(replaced, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

@@ -1,0 +1,155 @@
+package instances
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fleet"
+)
+
+// NowCommand returns "reprise now".
+func NowCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	cmd := &cobra.Command{
+		Use:   "now",
+		Short: "Show what needs you, grouped by cause",
+		Long: `Show the instances and nodes that need a person, grouped by cause, the worst first.
+
+Give the example of a group to "reprise why", and its filter to "reprise list". The command
+is quick for any number of instances. If it could not check them all, it says so.`,
+		Example: "  reprise now\n  reprise now -o json",
+		Args:    cobra.NoArgs,
+	}
+	t.Flags(cmd)
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
+		o, err := c.Overview(ctx)
+		if err != nil {
+			return err
+		}
+		workers, err := c.Workers(ctx)
+		if err != nil && !errors.Is(err, client.ErrNotSupported) { // older nodes have no workers
+			return err
+		}
+		if t.Output == "json" {
+			return p.PrintJSON(withGoWorkers(overviewJSON(o), workers))
+		}
+		text := cli.Layout(overviewText(o))
+		if summary := fleet.Summary(workers); summary != "" {
+			text += cli.Sprintf("Go workers: %s\n", summary)
+		}
+		return cli.Printf(p.Stdout, "%s", text)
+	})
+	return cmd
+}
+
+// overviewJSON has filters as flags, and no nulls.
+func overviewJSON(o history.Overview) map[string]any {
+	type trouble struct {
+		history.Trouble
+		Filter string `json:"filter"`
+	}
+	troubles, byStatus := []trouble{}, map[string]int64{}
+	for _, t := range o.Troubles {
+		troubles = append(troubles, trouble{t, filterText(t.Filter)})
+	}
+	maps.Copy(byStatus, o.ByStatus)
+	all := map[string]any{"byStatus": byStatus, "troubles": troubles, "moreTroubles": o.MoreTroubles, "waits": append([]history.WaitCount{}, o.Waits...)}
+	if len(o.NodeProblems) > 0 {
+		all["nodeProblems"] = o.NodeProblems
+	}
+	if len(o.LastHour) > 0 {
+		all["lastHour"] = o.LastHour
+	}
+	return all
+}
+
+// withGoWorkers adds how many Go workers there are of each release and labels, if there are any.
+func withGoWorkers(overview map[string]any, workers []history.Worker) map[string]any {
+	type release struct {
+		Program  string            `json:"program"`
+		Labels   map[string]string `json:"labels,omitempty"`
+		Workers  int               `json:"workers"`
+		Stopping int               `json:"stopping"`
+	}
+	var all []release
+	releases, _ := fleet.Of(workers)
+	for _, r := range releases {
+		all = append(all, release{r.Workers[0].Go.Program, r.Workers[0].Go.Labels, len(r.Workers), r.Stopping})
+		overview["goWorkers"] = all
+	}
+	return overview
+}
+
+func overviewText(o history.Overview) string {
+	var text strings.Builder
+	switch {
+	case len(o.NodeProblems) > 0:
+		cli.Printf(&text, "The cluster needs you: %s. See \"reprise cluster\".\n\n", strings.Join(o.NodeProblems, "; "))
+	case len(o.Troubles) == 0:
+		text.WriteString("Nothing needs you.\n\n")
+	}
+	for _, t := range o.Troubles {
+		cli.Printf(&text, "%s\n", troubleText(t))
+	}
+	if o.MoreTroubles > 0 {
+		cli.Printf(&text, "Groups that are not shown: %d\n", o.MoreTroubles)
+	}
+	var statuses, waits []string
+	for _, status := range slices.Sorted(maps.Keys(o.ByStatus)) {
+		statuses = append(statuses, fmt.Sprintf("%d %s", o.ByStatus[status], strings.ToLower(status)))
+	}
+	cli.Printf(&text, "Orchestrations: %s\n", cmp.Or(strings.Join(statuses, ", "), "none"))
+	for _, w := range o.Waits {
+		waits = append(waits, fmt.Sprintf("%d for %s", w.Count, w.WaitsFor))
+	}
+	if len(waits) > 0 {
+		cli.Printf(&text, "Waiting: %s\n", strings.Join(waits, ", "))
+	}
+	return text.String()
+}
+
+func troubleText(t history.Trouble) cli.Layout {
+	text := cli.Sprintf("%s × %s\n", boundedCount(t.Count, t.AtLeast), t.Title)
+	row := func(label, value string) {
+		if value != "" {
+			text += cli.Sprintf("  %-9s %s\n", label, value)
+		}
+	}
+	if t.Recorded != t.Decided {
+		row("Recorded", cmp.Or(t.Recorded, "nothing"))
+		row("Decided", cmp.Or(t.Decided, "nothing"))
+		row("At", t.Site)
+	} else {
+		row("Detail", strings.Join(strings.Fields(t.Detail), " "))
+	}
+	if !t.Oldest.IsZero() {
+		row("Since", cli.ShownTime(t.Oldest))
+	}
+	row("Example", string(t.Example))
+	switch {
+	case t.Kind == history.TroubleSignal:
+		row("Next", `"reprise failed-signals" lists them, "reprise dismiss" deletes them`)
+	case t.Exact:
+		row("Filter", filterText(t.Filter))
+	case !t.Entities:
+		row("Among", filterText(t.Filter))
+	}
+	return text
+}
+
+func boundedCount(n int64, atLeast bool) string {
+	if atLeast {
+		return fmt.Sprintf("at least %d", n)
+	}
+	return fmt.Sprint(n)
+}

@@ -1,0 +1,77 @@
+package instances
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// previewOne shows what a change would do to one instance.
+func previewOne(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, id string, change client.Change) error {
+	preview, err := c.Preview(ctx, history.InstanceID(id), change)
+	if err != nil {
+		return err
+	}
+	return showPreview(p, t, preview)
+}
+
+// previewRestart shows what a restart would do. as is the ID of the new instance, if the user has chosen one.
+func previewRestart(ctx context.Context, p *cli.Program, c *client.Client, t *cli.Target, id, as string, random bool) error {
+	chosen := as != "" && as != id
+	if chosen {
+		switch _, err := c.Status(ctx, history.InstanceID(as)); {
+		case err == nil:
+			return showPreview(p, t, history.Preview{Refusal: fmt.Sprintf("An instance with the ID %q exists.", as)})
+		case !errors.Is(err, client.ErrNotFound):
+			return err
+		}
+	}
+	return previewOne(ctx, p, c, t, id, client.Change{Action: history.Restart, NewIDs: chosen || random})
+}
+
+// showPreview prints a preview. A refusal is also an error, so that scripts can test the exit code.
+func showPreview(p *cli.Program, t *cli.Target, preview history.Preview) (err error) {
+	if t.Output == "json" {
+		err = p.PrintJSON(preview)
+	} else {
+		err = printPreview(p, preview)
+	}
+	if err != nil {
+		return err
+	}
+	if preview.Refusal != "" {
+		return fmt.Errorf("%w: %s", client.ErrRefused, preview.Refusal)
+	}
+	p.Note("nothing was changed")
+	return nil
+}
+
+func printPreview(p *cli.Program, preview history.Preview) error {
+	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
+	for _, sentence := range preview.Consequences {
+		cli.Printf(w, "%s\n", sentence)
+	}
+	if len(preview.RunsAgain) > 0 {
+		cli.Printf(w, "\nRUNS AGAIN\tINSTANCE\tTASK\tNOTE\n")
+	}
+	for _, r := range preview.RunsAgain {
+		var notes []string
+		if r.MayHaveActed {
+			notes = append(notes, "may have acted")
+		}
+		if r.Conditional {
+			notes = append(notes, "if the code calls it again")
+		}
+		cli.Printf(w, "%s\t%s\t%d\t%s\n", r.Activity, r.Instance, r.Task, cli.OrDash(strings.Join(notes, "; ")))
+	}
+	if preview.MoreRunAgain > 0 {
+		cli.Printf(w, "and %d more\n", preview.MoreRunAgain)
+	}
+	return w.Flush()
+}

@@ -1,0 +1,82 @@
+package instances
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// PurgeCommand returns "reprise purge".
+func PurgeCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var m many
+	var recursive bool
+	cmd := &cobra.Command{
+		Use:   "purge ID | purge FILTERS",
+		Short: "Delete an instance that has ended, or an entity",
+		Long: `Delete an instance that has ended, with its history. Nothing remembers it afterwards: a
+repeated start with its ID starts a new instance.
+
+Nothing brings it back, and nothing is written to the archive of the task hub: only retention does
+that; see "reprise hub set". With filters, up to 100 need no confirmation: try --dry-run first.
+
+Sub-orchestrations stay, unless --recursive is given. An entity can be purged while it is not
+locked and no operation waits for it. If it is parked because no node can decode its state, only
+the state is deleted, and the operations that wait run afterwards.
+
+The files of the nodes still have the deleted data for a while. "reprise cluster compact"
+removes it at once.`,
+		Args: m.orID(func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return fmt.Errorf("want one ID, got %d arguments", len(args))
+			}
+			if id := history.InstanceID(args[0]); id.IsEntity() {
+				return history.ValidateEntityID(id)
+			}
+			return history.ValidateOrchestrationID(history.InstanceID(args[0]))
+		}, cli.NoArguments),
+	}
+	t.Flags(cmd)
+	m.flags(cmd)
+	cmd.Flags().BoolVar(&recursive, "recursive", false, "purge its sub-orchestrations that have ended too, at any depth")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		change := client.Change{Action: history.Purge, Recursive: recursive}
+		if len(args) == 0 {
+			return m.change(ctx, p, c, &t, change)
+		}
+		if m.dryRun {
+			return previewOne(ctx, p, c, &t, args[0], change)
+		}
+		purged, err := purgeOne(ctx, c, history.InstanceID(args[0]), recursive)
+		if err != nil {
+			return err
+		}
+		if t.Output == "json" {
+			return p.PrintJSON(map[string]int{"purged": purged})
+		}
+		cli.Printf(p.Stdout, "purged %d\n", purged)
+		noteArchive(ctx, p, c)
+		return nil
+	})
+	return cmd
+}
+
+// noteArchive says that a purge writes nothing to the archive, if the task hub has one.
+func noteArchive(ctx context.Context, p *cli.Program, c *client.Client) {
+	if hub, err := c.TaskHub(ctx); err == nil && hub.Settings.Archive != "" {
+		p.Note("purge writes nothing to the archive %s; only retention does", hub.Settings.Archive)
+	}
+}
+
+// purgeOne purges one instance, perhaps with its sub-orchestrations.
+func purgeOne(ctx context.Context, c *client.Client, id history.InstanceID, recursive bool) (int, error) {
+	if recursive {
+		return c.Purge(ctx, id, client.WithChildren())
+	}
+	return c.Purge(ctx, id)
+}

@@ -1,0 +1,150 @@
+package instances
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/parse"
+)
+
+// RetryCommand returns "reprise retry".
+func RetryCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "retry ID [TASK]",
+		Short: "Let the next attempt of an activity begin now, or try held code again",
+		Long: `Let the next attempt of an activity begin now, and not after its back-off.
+
+TASK is the activity's number, which "reprise why" shows, and "reprise history" prints
+after #. If the activity is neither in a back-off nor held, the call is refused (exit code
+5), and the error says what it does instead.
+
+Without TASK, it tries an orchestration or an entity again that is held because its code
+may end the process. If the cause is still there, that ends a process again.`,
+		Example: "  reprise retry order-42 3",
+		Args:    taskOrHeld(func(history.InstanceID) bool { return true }),
+	}
+	t.Flags(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would happen")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		task, err := taskOf(args)
+		if err != nil {
+			return err
+		}
+		id := history.InstanceID(args[0])
+		if !dryRun && task == history.NoID {
+			err := c.RetryHeld(ctx, id)
+			if errors.Is(err, client.ErrStale) && !id.IsEntity() {
+				return cli.Usage(`give the number of an activity, which "reprise why" shows as its task; the orchestrator of %q itself is not held`, id)
+			}
+			return err
+		}
+		if !dryRun {
+			return c.RetryNow(ctx, id, task)
+		}
+		preview, err := c.PreviewRetry(ctx, id, task)
+		if err != nil {
+			return err
+		}
+		return showPreview(p, &t, preview)
+	})
+	return cmd
+}
+
+// ResolveCommand returns "reprise resolve".
+func ResolveCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var message string
+	cmd := &cobra.Command{
+		Use:   "resolve ID TASK (--result JSON | --failure TEXT)",
+		Short: "Give an activity a result or a failure by hand",
+		Long: `Give a pending activity a result or a failure by hand, as if its function had returned it.
+
+TASK is the activity's number, which "reprise history" prints after #. The activity may
+run, or wait for anything. An attempt that runs is canceled, and its result is ignored.
+A failure is final: there is no other attempt. The call is refused (exit code 5) if the
+activity has ended.
+
+With the ID of an entity and no TASK, it does the same with the next operation of an
+entity that is held because its code may end the process. The state stays as it is.`,
+		Example: `  reprise resolve order-42 3 --result '{"Text":"paid by transfer"}'
+  reprise resolve order-42 3 --failure "the bank has closed the account"`,
+		Args: taskOrHeld(history.InstanceID.IsEntity),
+	}
+	t.Flags(cmd)
+	result := p.InputFlag(cmd, "result", "what the activity returns; null for nothing")
+	cmd.Flags().StringVar(&message, "failure", "", "`text` of the error with which the activity fails")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		id := history.InstanceID(args[0])
+		task, err := taskOf(args)
+		if err != nil {
+			return err
+		}
+		failed := cmd.Flags().Changed("failure")
+		if failed == cmd.Flags().Changed("result") {
+			return cli.Usage("resolve needs either --result or --failure")
+		}
+		if failed {
+			if message == "" {
+				return cli.Usage("--failure is empty; it has to say what went wrong")
+			}
+			return c.ResolveFailed(ctx, id, task, &history.Failure{Type: "error", Message: message})
+		}
+		payload, err := result()
+		if err != nil {
+			return err
+		}
+		return c.Resolve(ctx, id, task, payload)
+	})
+	return cmd
+}
+
+// taskOrHeld is like oneTask, but also takes an instance alone if that may be held.
+func taskOrHeld(mayBeHeld func(history.InstanceID) bool) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) != 1 || !mayBeHeld(history.InstanceID(args[0])) {
+			return oneTask(cmd, args)
+		}
+		if id := history.InstanceID(args[0]); id.IsEntity() {
+			return history.ValidateEntityID(id)
+		}
+		return cli.OneID(cmd, args)
+	}
+}
+
+// taskOf returns the activity that the arguments name, or [history.NoID].
+func taskOf(args []string) (int32, error) {
+	if len(args) == 1 {
+		return history.NoID, nil
+	}
+	return parseTask(args[1])
+}
+
+// oneTask checks the arguments of a command that takes an instance and one of its activities.
+func oneTask(cmd *cobra.Command, args []string) error {
+	if len(args) != 2 {
+		return errors.New(`want an instance ID and the number of an activity, which "reprise why ID" shows as its task`)
+	}
+	if err := cli.OneID(cmd, args[:1]); err != nil {
+		return err
+	}
+	_, err := parseTask(args[1])
+	return err
+}
+
+// parseTask reads the number of an activity, with or without the # that "reprise history" prints.
+func parseTask(text string) (int32, error) {
+	n, err := parse.Int[int32](strings.TrimPrefix(text, "#"))
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("%q is not the number of an activity; \"reprise history\" prints it after #", text)
+	}
+	return n, nil
+}

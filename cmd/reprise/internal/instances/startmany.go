@@ -1,0 +1,191 @@
+package instances
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/userfile"
+)
+
+// manyStarts starts an orchestration for each line of a file. The IDs of the instances depend only on
+// the file and the flags, so the command can be repeated.
+type manyStarts struct {
+	file    string
+	prefix  string
+	name    string
+	options []client.StartOption
+	in      *inputs
+}
+
+// startsAtOnce is how many starts are under way at a time.
+const startsAtOnce = 32
+
+// shownBadLines is how many bad lines an error names.
+const shownBadLines = 10
+
+// manyStarted is the summary. Existing counts the instances that had their ID already.
+type manyStarted struct {
+	Started  int    `json:"started"`
+	Existing int    `json:"existing"`
+	IDPrefix string `json:"idPrefix"`
+}
+
+// run checks all lines, and then starts an instance for each of them.
+func (m *manyStarts) run(ctx context.Context, p *cli.Program, c *client.Client, output string) (err error) {
+	if m.in, err = openInputs(m.file, p.Stdin); err != nil {
+		return err
+	}
+	defer m.in.close()
+	lines, err := m.check(p)
+	if err != nil {
+		return err
+	}
+	noteUnbound(ctx, p, c, m.name, "the instances wait") // before thousands have a misspelt name
+	done, err := m.start(ctx, p, c, lines)
+	if err != nil {
+		return fmt.Errorf("%w (%d of %d were started, %d existed; the same command continues)", err, done.Started, lines, done.Existing)
+	}
+	if output == "json" {
+		return p.PrintJSON(done)
+	}
+	return cli.Printf(p.Stdout, "started %d instances; %d existed already; their IDs are %s%s\n", done.Started, done.Existing, done.IDPrefix, strings.ToUpper(m.in.unit()))
+}
+
+// check reads the file, counts its inputs, and names the lines that are none. If there is no prefix
+// for the IDs, it makes one from the content.
+func (m *manyStarts) check(p *cli.Program) (count int, err error) {
+	sum := sha256.New() // of the exact bytes: with another prefix, a repeated command starts everything again
+	sum.Write([]byte(m.name + "\n"))
+	var bad []string
+	badLines, last := 0, 0
+	var first byte // of the first input
+	err = m.in.each(func(number int, line []byte) error {
+		if count++; count == 1 {
+			first = line[0]
+		}
+		last = number
+		sum.Write(fmt.Appendf(nil, "%d %s\n", number, line))
+		if !json.Valid(line) {
+			if badLines++; badLines <= shownBadLines {
+				bad = append(bad, fmt.Sprintf("line %d: %v", number, userfile.ExplainJSON(json.Unmarshal(line, new(any)), line)))
+			}
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case badLines > shownBadLines:
+		bad = append(bad, fmt.Sprintf("and %d more", badLines-shownBadLines))
+		fallthrough
+	case badLines > 0:
+		if badLines > 1 && strings.HasSuffix(bad[0], "unexpected end of JSON input") {
+			bad = append(bad, "If an input has several lines, "+oneALine+".")
+		}
+		return 0, &cli.ListError{Err: cli.Usage("%s: nothing was started, because these lines are not JSON", m.in.name), Items: bad}
+	case count == 0:
+		return 0, cli.Usage("%s has no inputs", m.in.name)
+	case count == 1 && first == '[' && !m.in.array:
+		p.Note("%s has one line, so its array is the input of one instance; for an instance for each item, %s", m.in.name, SplitArray)
+	}
+	if m.prefix == "" {
+		m.prefix = hex.EncodeToString(sum.Sum(nil)[:6]) + "-"
+	}
+	return count, history.ValidateOrchestrationID(m.id(last))
+}
+
+func (m *manyStarts) id(line int) history.InstanceID {
+	return history.InstanceID(fmt.Sprint(m.prefix, line))
+}
+
+// start starts the instances, several at a time. After an error it starts no more, and waits for those that
+// are under way. If a limit of the task hub or an overload refuses a start, it tries again later.
+func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Client, count int) (done manyStarted, err error) {
+	ctx, stop := context.WithCancelCause(started)
+	defer stop(nil)
+	var mu sync.Mutex // protects done, limited and the bar
+	done.IDPrefix = m.prefix
+	bar := cli.NewProgressBar(p.Stderr)
+	limited := false
+	begin := func(number int, input history.Payload) error {
+		for {
+			_, err := c.Start(started, m.name, input, append(slices.Clone(m.options), client.WithID(m.id(number)))...)
+			after, advice, refused := WhenToRetry(err)
+			if !refused || ctx.Err() != nil {
+				return err
+			}
+			mu.Lock()
+			if !limited {
+				bar.Say("%v; "+advice, err) // line breaks in arguments are escaped
+			}
+			limited = true
+			mu.Unlock()
+			select {
+			case <-time.After(max(after, 100*time.Millisecond)):
+			case <-ctx.Done():
+			}
+		}
+	}
+	one := func(number int, input history.Payload) {
+		err := begin(number, input)
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case errors.Is(err, client.ErrExists):
+			done.Existing++
+		case err != nil:
+			stop(fmt.Errorf("%s %d: %w", m.in.unit(), number, err))
+			return
+		default:
+			done.Started++
+		}
+		all := done.Started + done.Existing
+		bar.Show(all, count, fmt.Sprintf("%d of %d", all, count))
+	}
+	var running sync.WaitGroup
+	places := make(chan struct{}, startsAtOnce)
+	err = m.in.each(func(number int, line []byte) error {
+		input := bytes.Clone(line)
+		select {
+		case places <- struct{}{}:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		running.Go(func() {
+			defer func() { <-places }()
+			one(number, input)
+		})
+		return nil
+	})
+	running.Wait()
+	if cause := context.Cause(ctx); cause != nil {
+		err = cause
+	}
+	if err == nil && done.Started+done.Existing != count {
+		err = cli.Usage("%s has changed since it was checked", m.in.name)
+	}
+	return done, err
+}
+
+// WhenToRetry returns how long to wait after a start that was refused for now, and what to tell the user.
+func WhenToRetry(err error) (after time.Duration, advice string, refused bool) {
+	if limit, ok := errors.AsType[*client.LimitedError](err); ok {
+		return limit.RetryAfter, "trying again until it does\nTo continue sooner, raise the limit with \"reprise hub set\", or purge what has ended if too much is stored.", true
+	}
+	if overload, ok := errors.AsType[*client.OverloadedError](err); ok {
+		return overload.RetryAfter, "continuing as fast as the cluster can", true
+	}
+	return 0, "", false
+}

@@ -1,0 +1,91 @@
+package instances
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+)
+
+// SuspendCommand returns "reprise suspend".
+func SuspendCommand(p *cli.Program) *cobra.Command {
+	return reasonedCommand(p, &cobra.Command{
+		Use:   "suspend ID | suspend FILTERS",
+		Short: "Keep the code of an orchestration from running until it is resumed",
+		Long: `Keep the code of an orchestration from running until "reprise resume". Everything that
+arrives is kept: events, updates, results of activities, timers that become due, and a
+cancellation. Attempts of activities that run go on, but no other attempt begins.
+Sub-orchestrations go on.
+
+An orchestration that is suspended already, or has ended, stays as it is.`,
+	}, "why; the status and the history show it", func(c *client.Client, ctx context.Context, id history.InstanceID, reason string) error {
+		return steer(ctx, p, c, id, func() error { return c.Suspend(ctx, id, reason) })
+	})
+}
+
+// ResumeCommand returns "reprise resume".
+func ResumeCommand(p *cli.Program) *cobra.Command {
+	return reasonedCommand(p, &cobra.Command{
+		Use:   "resume ID | resume FILTERS",
+		Short: "Let the code of a suspended orchestration run again",
+		Long: `Let the code of a suspended orchestration run again. It gets everything that has arrived
+meanwhile. An orchestration that is not suspended stays as it is.`,
+	}, "why; the history shows it", func(c *client.Client, ctx context.Context, id history.InstanceID, reason string) error {
+		return steer(ctx, p, c, id, func() error { return c.Resume(ctx, id, reason) })
+	})
+}
+
+// RestartCommand returns "reprise restart".
+func RestartCommand(p *cli.Program) *cobra.Command {
+	var t cli.Target
+	var m many
+	var as string
+	var asNew bool
+	cmd := &cobra.Command{
+		Use:   "restart ID | restart FILTERS",
+		Short: "Start an orchestration again with the same input, and print its ID",
+		Long: `Start an orchestration again, with the same name, version, input, tags and timeout. All
+activities run again. Print the ID of the new instance.
+
+The new instance replaces the old one, which must have ended. With --new-id or --id, the
+old one stays as it is, and may still run.`,
+		Args: m.orID(cli.OneID, cli.NoArguments),
+	}
+	t.Flags(cmd)
+	m.flags(cmd)
+	cmd.Flags().StringVar(&as, "id", "", "`ID` of the new instance (default: that of the old one)")
+	cmd.Flags().BoolVar(&asNew, "new-id", false, "give the new instance a random ID")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+		if len(args) == 0 {
+			if cmd.Flags().Changed("id") {
+				return cli.Usage("--id is for one instance; use --new-id")
+			}
+			return m.change(ctx, p, c, &t, client.Change{Action: history.Restart, NewIDs: asNew})
+		}
+		var opts []client.RestartOption
+		if asNew && cmd.Flags().Changed("id") {
+			return cli.Usage("--id and --new-id do not go together")
+		}
+		if cmd.Flags().Changed("id") {
+			if err := history.ValidateOrchestrationID(history.InstanceID(as)); err != nil {
+				return err
+			}
+			opts = append(opts, client.AsNew(history.InstanceID(as)))
+		} else if asNew {
+			opts = append(opts, client.AsNew(""))
+		}
+		if m.dryRun {
+			return previewRestart(ctx, p, c, &t, args[0], as, asNew)
+		}
+		id, err := c.Restart(ctx, history.InstanceID(args[0]), opts...)
+		if err != nil {
+			return err
+		}
+		err = p.PrintID(id)
+		return err
+	})
+	return cmd
+}

@@ -1,0 +1,187 @@
+package nodes
+
+import (
+	"crypto"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/settings"
+	"github.com/reprise-run/reprise/internal/userfile"
+)
+
+// addNodes writes a directory for each further host of a cluster. The first node gives them what all nodes share.
+func addNodes(p *cli.Program, plan ClusterPlan, args, zones []string, now time.Time) error {
+	ca, err := plan.read(now)
+	if err != nil {
+		return err
+	}
+	first, existing := plan.hosts[0], len(plan.hosts)
+	if err := plan.addTyped(args, zones); err != nil {
+		return err
+	}
+	model, err := readKeyPair(filepath.Join(plan.Dir, first.name, "node"))
+	if err != nil {
+		return err
+	}
+	plan.balancers = append(plan.balancers, slices.DeleteFunc(HostsIn(model.cert), func(host string) bool { return host == first.host })...)
+	common := map[string]string{}
+	for _, name := range []string{"ca.crt", "gossip.key", "access.yaml"} {
+		text, err := userfile.ReadFile(filepath.Join(plan.Dir, first.name, name), userfile.MaxSettingsBytes)
+		if err != nil {
+			return err
+		}
+		common[name] = string(text)
+	}
+	added := plan.hosts[existing:]
+	for _, h := range added {
+		files, err := plan.filesOf(h, common, ca, now)
+		if err == nil {
+			err = writeTree(filepath.Join(plan.Dir, h.name), files)
+		}
+		if err != nil {
+			return fmt.Errorf("write %s: %w", plan.quoted(h.name), err)
+		}
+		cli.Printf(p.Stdout, "Wrote %s.\n", plan.quoted(h.name))
+	}
+	cli.Printf(p.Stdout, "ca.crt, gossip.key and access.yaml are those of %s. Settings that you have added to its reprise.yaml are not copied.\n\n", plan.quoted(first.name))
+	printFirstStep(p, plan, added)
+	cli.Printf(p.Stdout, "\n2. Each node joins by itself. Wait until \"reprise cluster\" shows its replicas.\n")
+	cli.Printf(p.Stdout, "\n3. Add each host to your load balancer, to Prometheus, to %s,\n   and to \"join\" of the other nodes.\n", plan.quoted(adminDir, "env"))
+	return nil
+}
+
+// RenewCertificates replaces the certificate of each node. The key stays, so a host needs only one new file.
+func RenewCertificates(p *cli.Program, plan ClusterPlan, now time.Time) error {
+	ca, err := plan.read(now)
+	if err != nil {
+		return err
+	}
+	renewed := make([]*keyPair, len(plan.hosts)) // first all of them, so that a bad file changes nothing
+	for i, h := range plan.hosts {
+		old, err := readKeyPair(filepath.Join(plan.Dir, h.name, "node"))
+		if err != nil {
+			return err
+		}
+		if renewed[i], err = signNode(h.name, slices.Concat([]string{h.host}, HostsIn(old.cert), plan.balancers), old.key, ca, now); err != nil {
+			return err
+		}
+	}
+	for i, h := range plan.hosts {
+		if err := replaceKeyFile(filepath.Join(plan.Dir, h.name, "node.crt"), renewed[i].certPEM); err != nil {
+			return fmt.Errorf("renew the certificate of %s: %w", h.name, err)
+		}
+		cli.Printf(p.Stdout, "Wrote %s for %s, valid until %s.\n", plan.quoted(h.name, "node.crt"), h.host, renewed[i].cert.NotAfter.Format(time.DateOnly))
+	}
+	if ca.cert.NotAfter.Before(now.Add(NodeCertLife)) {
+		p.Note("the authority expires within a year, and the certificates with it; docs/deploy/certificates.md says how to replace it")
+	}
+	if !plan.local {
+		cli.Printf(p.Stdout, "\nCopy each file to its host. The node uses it without a restart after:\n\n     sudo install -g reprise -m 640 node.crt %s/\n", PackageConfigDir)
+	}
+	return nil
+}
+
+// read fills the plan with the nodes in its directory, and returns their authority.
+func (plan *ClusterPlan) read(now time.Time) (*keyPair, error) {
+	ca, err := readKeyPair(filepath.Join(plan.Dir, authorityDir, "ca"))
+	if err != nil {
+		return nil, fmt.Errorf("read the authority: %w; --dir must be a directory that \"reprise init\" has written", err)
+	}
+	if now.After(ca.cert.NotAfter) {
+		return nil, fmt.Errorf("the authority expired on %s; docs/deploy/certificates.md says how to replace it", ca.cert.NotAfter.Format(time.DateOnly))
+	}
+	entries, err := os.ReadDir(plan.Dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		dir := filepath.Join(plan.Dir, entry.Name())
+		if entry.Name()[0] == '.' || !settings.PathExists(filepath.Join(dir, "reprise.yaml")) {
+			continue
+		}
+		h, err := readPlannedHost(dir)
+		if err == nil {
+			err = checkTrust(dir, ca.cert, now)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the node in %s: %w", dir, err)
+		}
+		plan.hosts, plan.local = append(plan.hosts, h), h.isLocal()
+	}
+	if len(plan.hosts) == 0 {
+		return nil, fmt.Errorf("%s has no directory of a node; copy %s of a host back into one with the node's name", plan.Dir, PackageConfigDir)
+	}
+	return ca, nil
+}
+
+// readPlannedHost reads the settings in the directory of a node.
+func readPlannedHost(dir string) (plannedHost, error) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(settings.Node).Flags(flags)
+	settings.UseParsers(flags)
+	if err := settings.FromFile(flags, filepath.Join(dir, "reprise.yaml")); err != nil {
+		return plannedHost{}, err
+	}
+	value := func(key string) string { return flags.Lookup(key).Value.String() }
+	if value("name") != filepath.Base(dir) {
+		return plannedHost{}, fmt.Errorf("its settings have the name %q; the directory must have the same", value("name"))
+	}
+	_, port, err := net.SplitHostPort(value("api-addr"))
+	if err != nil || value("advertise") == "" {
+		return plannedHost{}, errors.New("its settings need advertise, and api-addr with a port")
+	}
+	h, err := parsePlannedHost(net.JoinHostPort(value("advertise"), port), value("name"))
+	h.zone = value("zone")
+	return h, err
+}
+
+// checkTrust returns an error if the node in a directory would refuse what the authority signs.
+func checkTrust(dir string, authority *x509.Certificate, now time.Time) error {
+	text, err := userfile.ReadFileLeniently(filepath.Join(dir, "ca.crt"), userfile.MaxSettingsBytes)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(text)
+	if _, err := authority.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now}); err != nil {
+		return fmt.Errorf("its ca.crt does not accept %s/ca.crt: %w", authorityDir, err)
+	}
+	return nil
+}
+
+// readKeyPair reads the files with the extensions .crt and .key.
+func readKeyPair(stem string) (*keyPair, error) {
+	cert, err := userfile.ReadFileLeniently(stem+".crt", userfile.MaxSettingsBytes)
+	if err != nil {
+		return nil, err
+	}
+	key, err := userfile.ReadFileLeniently(stem+".key", userfile.MaxSettingsBytes)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s.crt and its key: %w", stem, err)
+	}
+	// Each kind of key that package tls reads can sign.
+	return &keyPair{cert: pair.Leaf, key: pair.PrivateKey.(crypto.Signer), certPEM: string(cert), keyPEM: string(key)}, nil
+}
+
+// HostsIn returns the names and IP addresses for which a certificate is valid.
+func HostsIn(cert *x509.Certificate) []string {
+	hosts := slices.Clone(cert.DNSNames)
+	for _, ip := range cert.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
+}

@@ -1,0 +1,114 @@
+package nodes
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	reprise "github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/samples"
+	"github.com/reprise-run/reprise/embedded"
+	"github.com/reprise-run/reprise/internal/nodeproc"
+	"github.com/reprise-run/reprise/internal/settings"
+)
+
+// ServerCommand returns "reprise server".
+func ServerCommand(p *cli.Program) *cobra.Command {
+	var s settings.Node
+	cmd := &cobra.Command{
+		Use:   "server",
+		Short: "Run one node of a cluster",
+		Long: `Run one node of a cluster until Ctrl-C, SIGTERM or SIGHUP. The node then hands its
+partitions over, and waits for running activities. A second Ctrl-C ends it as a crash would.
+
+To create a cluster of three nodes, start each of them with --bootstrap-expect 3 and the
+same --join. Nodes that join later need only --join. Or give all of them only --join,
+and run "reprise cluster create" once. A node with neither flag is a cluster of its own.
+A node that starts again on its data directory continues where it stopped.
+
+Every flag can also be set in the environment (REPRISE_DATA_DIR for --data-dir) and in
+the YAML file that --config names ("data-dir: /var/lib/reprise"). The command line
+overrides the environment, which overrides the file.`,
+		Args: cobra.NoArgs,
+	}
+	s.Flags(cmd.Flags())
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		err := settings.Read(cmd.Flags(), p.Note)
+		p.LogsJSON = p.LogsJSON || s.LogsJSON() // the file may be a pipe, which only Read reads
+		if err != nil {
+			return err
+		}
+		ctx, stop := untilStopSignal(cmd.Context())
+		defer stop()
+		return serve(ctx, p, s)
+	}
+	return cmd
+}
+
+// untilStopSignal returns a context that also ends with SIGHUP. A closed terminal may end the reader of the log,
+// too, so from now on a write to a broken pipe only fails.
+func untilStopSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGPIPE)
+	return signal.NotifyContext(ctx, embedded.StopSignals()...)
+}
+
+// serve runs a node until ctx ends.
+func serve(ctx context.Context, p *cli.Program, s settings.Node) error {
+	config, err := s.Config(p.Stderr)
+	if err != nil {
+		return err
+	}
+	if s.LogsJSON() {
+		logLibrariesTo(config.Logger)
+	}
+	codec, err := cli.PayloadCodec(s.PayloadKey)
+	if err != nil {
+		return err
+	}
+	registry := reprise.NewRegistry(reprise.WithLogger(config.Logger), reprise.WithCodec(codec))
+	if err := (&httpSettings{s.HTTPAllow, s.HTTPAllowPrivate}).bind(registry); err != nil {
+		return err
+	}
+	if s.PayloadKey != "" && len(s.HTTPAllow) > 0 {
+		config.Logger.Warn("--payload-key also encrypts the results of HTTP calls; an orchestration on a worker fails if it makes one")
+	}
+	if s.Samples {
+		samples.Bind(registry, samples.Config{Node: config.Name, Pace: s.SamplesPace})
+	}
+	if s.Attached {
+		var detach context.CancelFunc
+		ctx, detach = context.WithCancel(ctx)
+		go func() { // ends with the process, because the read cannot be interrupted
+			_, _ = io.Copy(io.Discard, p.Stdin)
+			detach()
+		}()
+	}
+	ctx, unlimit := nodeproc.LimitMemory(ctx, config.Memory)
+	defer unlimit()
+	node, err := embedded.Start(ctx, config, registry)
+	if err != nil {
+		return err
+	}
+	if url := node.ConsoleURL(); url != "" {
+		config.Logger.Info("opened the console", "url", url)
+	}
+	go func() {
+		switch {
+		case node.Ready(ctx) != nil:
+		case s.LogsJSON(): // a container has one log for both outputs
+			settings.JSONLogger(p.Stdout, slog.LevelInfo).Info("started serving", "node", config.Name, "address", node.APIAddr())
+		default:
+			cli.Printf(p.Stdout, "reprise: node %s serves on %s\n", config.Name, node.APIAddr())
+		}
+	}()
+	select {
+	case <-ctx.Done():
+	case <-node.Served(): // Stop returns the reason
+	}
+	return node.Stop(context.WithoutCancel(ctx))
+}
