@@ -206,6 +206,9 @@ func flagTable(flags []flagText) string {
 	}
 	table := "\n| Flag | Default | Meaning |\n|---|---|---|\n"
 	for _, f := range flags {
+		if f.byDefault == "`0`" || f.byDefault == "`false`" { // as in the help: --expect 0 differs from no --expect
+			f.byDefault = ""
+		}
 		table += tableRow(f.syntax, f.byDefault, f.meaning)
 	}
 	return table
@@ -226,7 +229,7 @@ func linkTo(text, heading string) string {
 func fenced(text string) string { return "\n```text\n" + text + "\n```\n" }
 
 // markup matches a quoted command, a flag, a page of the manual, or a character that Markdown would act on.
-var markup = regexp.MustCompile(`"reprise [^"]+"|--[a-z][a-z0-9-]*|\bdocs/[\w/-]+\.md|[\\*<\[~$` + "`]")
+var markup = regexp.MustCompile(`"reprise [^"]+"|--[a-z][a-z0-9=-]*|\bdocs/[\w/-]+\.md|[\\*<\[~$` + "`]")
 
 // markdown converts a sentence of the help.
 func markdown(text string) string {
