@@ -149,7 +149,7 @@ func (ac *activities) recoverFrom(from, to []byte) (next []byte, err error) {
 		row  *partition.Activity
 	}
 	var rows []pending
-	next, err = ac.state.page(from, to, func(key, value []byte) (bool, error) {
+	next, err = ac.state.Page(from, to, func(key, value []byte) (bool, error) {
 		addr, id, err := partition.ParseActivityKey(key)
 		if err != nil {
 			return false, err

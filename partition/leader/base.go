@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // base is what all parts of the loop share: the settings, the clocks, the state, and the
@@ -74,18 +75,13 @@ func newBase(cfg Config) *base {
 		inputs: newInputQueue(cfg.Limits),
 	}
 	b.state = view{
-		applied: applied{cfg.Log.State()}, rows: make(map[string]unapplied), open: &entry{}, maxAhead: 4 * cfg.Limits.EntryBytes,
-		filters: map[partition.Table]*keyFilter{
-			partition.TableInstances: newKeyFilter(cfg.Partition, partition.TableInstances),
-			partition.TableAnswers:   newKeyFilter(cfg.Partition, partition.TableAnswers),
-		},
+		View: state.NewView(cfg.Log.State(), cfg.Partition, cfg.Memory.LeaderCache), open: &entry{}, maxAhead: 4 * cfg.Limits.EntryBytes,
 		aheadFull: func() {
 			if err := b.proposeAhead(); err != nil {
 				b.broken = err
 			}
 		},
 	}
-	b.state.limitCaches(cfg.Memory.LeaderCache)
 	return b
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // While the leader counts the rows of an older version, it also writes rows. Each is counted once.
@@ -43,9 +44,9 @@ func TestCountsWhileCounting(t *testing.T) {
 	for range 5 * rowsPerPage {
 		write()
 	}
-	c.state.counts = counts{left: partition.CountedRanges(7)}
-	for len(c.state.counts.left) > 0 {
-		if c.state.counts.recorded() != nil {
+	c.state.Counts = state.Counts{Left: partition.CountedRanges(7)}
+	for len(c.state.Counts.Left) > 0 {
+		if c.state.Counts.Recorded() != nil {
 			t.Fatal("the counts are recorded before they are complete")
 		}
 		for range 20 {
@@ -59,7 +60,7 @@ func TestCountsWhileCounting(t *testing.T) {
 				break
 			}
 		}
-		if err := c.state.countPage(); err != nil {
+		if err := c.state.CountPage(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -67,7 +68,7 @@ func TestCountsWhileCounting(t *testing.T) {
 	for key := range rows {
 		want.Add([]byte(key), 1)
 	}
-	if got := c.state.counts.recorded(); got == nil || *got != want || want.Timers == 0 {
+	if got := c.state.Counts.Recorded(); got == nil || *got != want || want.Timers == 0 {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
 }
@@ -100,7 +101,7 @@ func TestCountsOfAnOlderVersion(t *testing.T) {
 				t.Errorf("epoch %d: counted %t, %d timers, want %d", epoch, got.Counted, got.Counts.Timers, scheduled+epoch)
 			}
 			start(fmt.Sprint("b", epoch))
-			if bad, err := partition.Check(applied{s.db}, 7); err != nil || len(bad) > 0 {
+			if bad, err := partition.Check(state.Applied{Reader: s.db}, 7); err != nil || len(bad) > 0 {
 				t.Errorf("epoch %d: %v %v", epoch, bad, err)
 			}
 			s.crash()

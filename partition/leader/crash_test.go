@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // crashScenario are the instances that TestCrashAtEveryEntry starts, and their results.
@@ -99,7 +100,7 @@ func crashAfter(t *testing.T, entries int) (crashed bool) {
 	for len(done) > 0 {
 		acked[<-done] = true
 	}
-	violations, err := partition.Check(applied{s.db}, 7)
+	violations, err := partition.Check(state.Applied{Reader: s.db}, 7)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // diskQueues holds the queues that do not fit into memory, in the order of [activityQueue]. It is an index
@@ -19,7 +21,7 @@ import (
 // A seek is slow if it passes deleted rows, and a queue leaves many behind. So seeks begin at a known row:
 // the oldest attempt of a key, or the end of [diskQueue].turns.
 type diskQueues struct {
-	rows     scratch
+	rows     state.Scratch
 	open     map[queueID]*diskQueue
 	attempts int // in all queues
 	counts   workCounts[queueID]
@@ -89,7 +91,7 @@ func (d *diskQueues) openQueue(id queueID, isNew bool) *diskQueue {
 func (d *diskQueues) push(queue *activityQueue, a diskAttempt, refused bool) error {
 	q := queue.disk
 	byActivity := append([]byte{activityRow}, a.activity...)
-	if there, err := d.rows.get(byActivity); err != nil || there != nil {
+	if there, err := d.rows.Get(byActivity); err != nil || there != nil {
 		return err
 	}
 	old, found, err := d.readKey(q.id, a.rank)
@@ -107,12 +109,12 @@ func (d *diskQueues) push(queue *activityQueue, a diskAttempt, refused bool) err
 	if a.unchecked {
 		flag = 1
 	}
-	d.rows.set(row, append([]byte{flag}, a.activity...))
-	d.rows.set(byActivity, row)
+	d.rows.Set(row, append([]byte{flag}, a.activity...))
+	d.rows.Set(byActivity, row)
 	d.writeKey(q.id, a.rank, old, now)
 	d.attempts++
 	d.countAdded(queue, a)
-	return d.rows.commit()
+	return d.rows.Commit()
 }
 
 // nextRank returns whose turn it is. It returns false if the queue is empty.
@@ -120,7 +122,7 @@ func (d *diskQueues) nextRank(q *diskQueue) (rank, bool, error) {
 	if len(q.turns) == 0 && q.rest != nil {
 		from := q.rest
 		q.rest = nil
-		err := d.rows.scan(from, queueEnd(turnRow, q.id), func(key, value []byte) bool {
+		err := d.rows.Scan(from, queueEnd(turnRow, q.id), func(key, value []byte) bool {
 			if len(q.turns) == maxCopiedTurns {
 				q.rest = bytes.Clone(key)
 				return false
@@ -144,7 +146,7 @@ func (d *diskQueues) front(id queueID, r rank) (diskAttempt, error) {
 	if err != nil {
 		return diskAttempt{}, err
 	}
-	value, err := d.rows.get(attemptKey(id, r, k.first))
+	value, err := d.rows.Get(attemptKey(id, r, k.first))
 	if err != nil {
 		return diskAttempt{}, err
 	}
@@ -168,7 +170,7 @@ func (d *diskQueues) remove(id queueID, a diskAttempt, next ticket) error {
 		turn := now.turn
 		now = keyState{}
 		last := ticket(bytes.Repeat([]byte{0xff}, len(ticket{})))
-		err := d.rows.scan(append(slices.Clip(row), 0), attemptKey(id, a.rank, last), func(key, _ []byte) bool {
+		err := d.rows.Scan(append(slices.Clip(row), 0), attemptKey(id, a.rank, last), func(key, _ []byte) bool {
 			now = keyState{turn, ticket(key[len(key)-len(ticket{}):])}
 			return false
 		})
@@ -176,12 +178,12 @@ func (d *diskQueues) remove(id queueID, a diskAttempt, next ticket) error {
 			return err
 		}
 	}
-	d.rows.delete(row)
-	d.rows.delete(append([]byte{activityRow}, a.activity...))
+	d.rows.Delete(row)
+	d.rows.Delete(append([]byte{activityRow}, a.activity...))
 	d.writeKey(id, a.rank, old, now)
 	d.attempts--
 	d.countRemoved(id, a)
-	return d.rows.commit()
+	return d.rows.Commit()
 }
 
 // forget removes the attempt of an activity, if it is there.
@@ -189,7 +191,7 @@ func (d *diskQueues) forget(activity []byte) error {
 	if d.attempts == 0 {
 		return nil
 	}
-	row, err := d.rows.get(append([]byte{activityRow}, activity...))
+	row, err := d.rows.Get(append([]byte{activityRow}, activity...))
 	if err != nil || row == nil {
 		return err
 	}
@@ -207,7 +209,7 @@ func (d *diskQueues) nextQueue(from []byte) (activity, next []byte, err error) {
 	if from == nil {
 		from = []byte{attemptRow}
 	}
-	err = d.rows.scan(from, []byte{attemptRow + 1}, func(key, value []byte) bool {
+	err = d.rows.Scan(from, []byte{attemptRow + 1}, func(key, value []byte) bool {
 		activity, next = bytes.Clone(value[1:]), queueEnd(attemptRow, queueID(key[1:]))
 		return false
 	})
@@ -215,7 +217,7 @@ func (d *diskQueues) nextQueue(from []byte) (activity, next []byte, err error) {
 }
 
 func (d *diskQueues) readKey(id queueID, r rank) (k keyState, found bool, err error) {
-	value, err := d.rows.get(rankKey(keyRow, id, r))
+	value, err := d.rows.Get(rankKey(keyRow, id, r))
 	if err != nil || value == nil {
 		return k, false, err
 	}
@@ -227,21 +229,21 @@ func (d *diskQueues) writeKey(id queueID, r rank, old, now keyState) {
 	switch now {
 	case old:
 	case keyState{}:
-		d.rows.delete(rankKey(keyRow, id, r))
+		d.rows.Delete(rankKey(keyRow, id, r))
 	default:
-		d.rows.set(rankKey(keyRow, id, r), slices.Concat(now.turn[:], now.first[:]))
+		d.rows.Set(rankKey(keyRow, id, r), slices.Concat(now.turn[:], now.first[:]))
 	}
 	if old.turn == now.turn {
 		return
 	}
 	if old != (keyState{}) {
 		row := append(priorityKey(turnRow, id, r.priority), old.turn[:]...)
-		d.rows.delete(row)
+		d.rows.Delete(row)
 		d.open[id].removeTurn(row)
 	}
 	if now != (keyState{}) {
 		row := append(priorityKey(turnRow, id, r.priority), now.turn[:]...)
-		d.rows.set(row, []byte(r.fairnessKey))
+		d.rows.Set(row, []byte(r.fairnessKey))
 		d.open[id].addTurn(keyTurn{row, r})
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // entityPrograms are the gambler's orchestrators that use entities.
@@ -84,7 +85,7 @@ func (g *gambler) checkEntities() {
 			counted, _ = strconv.Atoi(string(e.State))
 		}
 		addr := partition.NewAddress(7, e.Ref.Hub, e.Ref.ID)
-		if rec, err := partition.ReadRecord(applied{g.s.db}, addr); err != nil || rec.Entity.Scheduled > 0 {
+		if rec, err := partition.ReadRecord(state.Applied{Reader: g.s.db}, addr); err != nil || rec.Entity.Scheduled > 0 {
 			g.t.Errorf("entity %s at rest: %v %v", e.Ref.ID, rec, err)
 		}
 	}

@@ -181,7 +181,7 @@ func (ew *entityWaits) scanPage() error {
 		ew.from, ew.began, ew.firstEnd = first, ew.uptime, never
 	}
 	var over [][]byte
-	next, err := ew.state.page(ew.from, to, func(key, value []byte) (bool, error) {
+	next, err := ew.state.Page(ew.from, to, func(key, value []byte) (bool, error) {
 		_, p, err := partition.ParseParkedKey(key)
 		if err != nil {
 			return false, err

@@ -3,18 +3,17 @@ package leader
 import (
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batchbuf"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // entry is an entry of the log with the effects that wait until it is applied. The open entry
 // still collects writes; the others are on their way.
 type entry struct {
-	batch pebble.Batch // until it is proposed
-	keys  []string     // of the rows that the entry writes, some of them twice
+	state.Writes
 	// needed is set if effects wait for the entry. It is proposed then even if it writes nothing.
 	needed bool
 	// full is set if the entry must take nothing more, however small it is; see [episodes.rewind].
@@ -58,7 +57,7 @@ func (e *entry) reuse(buffer []byte) {
 		return
 	}
 	clear(buffer[:batchrepr.HeaderLen])
-	_ = e.batch.SetRepr(buffer[:batchrepr.HeaderLen]) // an empty batch; cannot fail
+	_ = e.Batch.SetRepr(buffer[:batchrepr.HeaderLen]) // an empty batch; cannot fail
 }
 
 // answer answers the caller of a request.
@@ -116,9 +115,9 @@ func (n *notice) took() time.Duration {
 	return max(s.Completed.Sub(since), 0)
 }
 
-func (e *entry) size() int { return len(e.batch.Repr()) }
+func (e *entry) size() int { return len(e.Batch.Repr()) }
 
-func (e *entry) empty() bool { return e.batch.Empty() && !e.needed }
+func (e *entry) empty() bool { return e.Batch.Empty() && !e.needed }
 
 // noteTurn notes how many bytes a turn of an instance has added.
 func (e *entry) noteTurn(ref InstanceRef, added int) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // ledger is what the checks of the exact simulation remember.
@@ -39,7 +40,7 @@ func namesAny(key []byte, ids []string) bool {
 	return slices.ContainsFunc(ids, func(id string) bool { return bytes.Contains(key, []byte("\x00"+id+"\x00")) })
 }
 
-func (w *world) state() applied { return applied{w.db} }
+func (w *world) state() state.Applied { return state.Applied{Reader: w.db} }
 
 func (w *world) record(addr partition.Address) *partition.Record {
 	rec, err := partition.ReadRecord(w.state(), addr)

@@ -133,7 +133,7 @@ func (ac *activities) firstRanks(q *activityQueue) (ranks []rank, err error) {
 		if err := ac.reorder(q); err != nil || q.disk == nil { // activities may have been deleted
 			return nil, err
 		}
-		err = ac.waiting.disk.rows.scan(q.disk.turns[0].row, queueEnd(turnRow, q.disk.id), func(key, value []byte) bool {
+		err = ac.waiting.disk.rows.Scan(q.disk.turns[0].row, queueEnd(turnRow, q.disk.id), func(key, value []byte) bool {
 			ranks = append(ranks, rank{priorityOf(key), string(value)})
 			return len(ranks) < MaxPermitDemands
 		})
@@ -180,7 +180,7 @@ func (ac *activities) listFromDisk(g *gate, id queueID, line *gateLine, most int
 	line.turn = k.turn
 	var activities [][]byte
 	last := ticket(bytes.Repeat([]byte{0xff}, len(ticket{})))
-	err = disk.rows.scan(attemptKey(id, line.rank, k.first), attemptKey(id, line.rank, last), func(key, value []byte) bool {
+	err = disk.rows.Scan(attemptKey(id, line.rank, k.first), attemptKey(id, line.rank, last), func(key, value []byte) bool {
 		if line.more = len(activities) == most; !line.more {
 			activities = append(activities, bytes.Clone(value[1:]))
 			line.attempts = append(line.attempts, listedAttempt{ticket: ticket(key[len(key)-len(ticket{}):])})

@@ -3,10 +3,10 @@ package leader
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // keptOf returns [EpisodeRequest].Kept for an instance as it is now. The function reads the applied rows, and takes
@@ -16,13 +16,10 @@ func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.
 		return nil
 	}
 	addr := in.addr
-	changes := view{rows: make(map[string]unapplied), deletedRanges: slices.Clone(ep.state.deletedRanges)}
-	for _, key := range ep.state.unappliedKeys(addr.KeptRange()) {
-		changes.rows[key] = ep.state.rows[key]
-	}
+	changes := ep.state.Changes(addr.KeptRange())
 	return func(context.Context) (all []history.KeptDecision, err error) {
 		err = ep.readers.state.readSnapshot(func(s partition.Reader) error {
-			all, err = partition.ReadKept(changed{s, &changes}, addr)
+			all, err = partition.ReadKept(changed{s, changes}, addr)
 			return err
 		})
 		if err != nil {
@@ -35,10 +32,10 @@ func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.
 // changed scans a state together with the unapplied rows of a view.
 type changed struct {
 	partition.Reader
-	by *view
+	by *state.Changes
 }
 
 // Scan implements partition.Reader.
 func (c changed) Scan(from, to []byte, fn func(key, value []byte) bool) error {
-	return c.by.scanOver(c.Reader, from, to, fn)
+	return c.by.ScanOver(c.Reader, from, to, fn)
 }

@@ -121,7 +121,7 @@ func (ts *timers) refill() error {
 			takers[q], hubs[q.queueName.hub] = true, true
 		}
 	}
-	next, err := ts.state.page([]byte(from), []byte(ts.lastFired+"\x00"), func(key, _ []byte) (bool, error) {
+	next, err := ts.state.Page([]byte(from), []byte(ts.lastFired+"\x00"), func(key, _ []byte) (bool, error) {
 		t, err := partition.ParseTimer(key)
 		if err != nil || !hubs[t.Address.Hub] {
 			return true, err

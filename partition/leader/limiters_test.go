@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // ownerLog commits each entry after a delay, in the time of its test.
@@ -120,7 +121,7 @@ func (o *ownerTest) checkWindows(most int, window time.Duration) {
 			o.Fatalf("%d permits within %v, up to %v", most+1, d, o.granted[i])
 		}
 	}
-	violations, err := partition.Check(applied{o.log.db}, 1)
+	violations, err := partition.Check(state.Applied{Reader: o.log.db}, 1)
 	if err != nil || len(violations) > 0 {
 		o.Fatal(violations, err)
 	}
@@ -211,7 +212,7 @@ func TestOwnerKeepsHoldsAndForgetsIdleKeys(t *testing.T) {
 	o.demands = nil
 	o.run(2 * time.Minute)
 	ls := &o.leader.loop.limiters
-	_, found, err := partition.ReadLimiterKey(applied{o.log.db}, partition.LimiterAddress(1, "default", "provider"), "")
+	_, found, err := partition.ReadLimiterKey(state.Applied{Reader: o.log.db}, partition.LimiterAddress(1, "default", "provider"), "")
 	if found || err != nil || ls.bytes != 0 || ls.due() != never || ls.sweepDue() != never {
 		t.Errorf("the idle key: row %t (%v), %d bytes, due %v and %v", found, err, ls.bytes, ls.due(), ls.sweepDue())
 	}

@@ -47,7 +47,7 @@ func (ls *limiters) sweepPage() error {
 		*s = limiterSweep{from: from, began: ls.uptime}
 	}
 	var page []limiterKey
-	next, err := ls.state.page(s.from, to, func(rowKey, value []byte) (bool, error) {
+	next, err := ls.state.Page(s.from, to, func(rowKey, value []byte) (bool, error) {
 		a, key, row, err := partition.ParseLimiterKey(rowKey, value)
 		if ls.loaded[a][key] == nil {
 			page = append(page, limiterKey{addr: a, key: key, row: row})

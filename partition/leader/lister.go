@@ -30,7 +30,7 @@ func (ls *lister) due() time.Duration {
 		return ls.uptime + settleEvery
 	case !ls.listed || len(ls.lists) > 0 || ls.counts != nil:
 		return atOnce
-	case !ls.state.moving:
+	case !ls.state.Moving:
 		return never
 	}
 	return ls.lookAt
@@ -54,12 +54,12 @@ func (ls *lister) step() error {
 func (ls *lister) findMoving() error {
 	from, to := partition.TallyRange(ls.cfg.Partition)
 	if ls.counts == nil { // a look begins
-		ls.lookAt, ls.counts, ls.state.moving = ls.uptime+settleEvery, from, false
+		ls.lookAt, ls.counts, ls.state.Moving = ls.uptime+settleEvery, from, false
 	}
-	next, err := ls.state.page(ls.counts, to, func(key, _ []byte) (bool, error) {
+	next, err := ls.state.Page(ls.counts, to, func(key, _ []byte) (bool, error) {
 		l, err := partition.ParseTallyKey(key)
 		if l.Listing.Moves() {
-			ls.lists, ls.state.moving = append(ls.lists, l), true
+			ls.lists, ls.state.Moving = append(ls.lists, l), true
 		}
 		return true, err
 	})
@@ -71,7 +71,7 @@ func (ls *lister) findMoving() error {
 func (ls *lister) settlePage() error {
 	from, to := partition.ListRange(ls.cfg.Partition, ls.lists[0], ls.after)
 	var page []partition.Position
-	next, err := ls.state.page(from, to, func(key, _ []byte) (bool, error) {
+	next, err := ls.state.Page(from, to, func(key, _ []byte) (bool, error) {
 		_, p, err := partition.ParseListKey(key)
 		page = append(page, p)
 		return true, err
@@ -118,7 +118,7 @@ func (ls *lister) addOld() error {
 	}
 	var page []partition.Address
 	var keys [][]byte
-	next, err := ls.state.page(from, to, func(key, _ []byte) (bool, error) {
+	next, err := ls.state.Page(from, to, func(key, _ []byte) (bool, error) {
 		a, _, err := partition.ParseAddress(key)
 		page, keys = append(page, a), append(keys, bytes.Clone(key))
 		return true, err

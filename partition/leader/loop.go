@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // loop is the leader's loop with everything that it has in memory. Each part lists the other
@@ -55,7 +56,7 @@ type loop struct {
 // newLoop creates the parts and connects them. cfg has its defaults.
 func newLoop(cfg Config) *loop {
 	b := newBase(cfg)
-	l := &loop{base: b, readers: newReaders(cfg, b.inputs, b.state.applied)}
+	l := &loop{base: b, readers: newReaders(cfg, b.inputs, b.state.Applied)}
 	l.instances = instances{
 		base: b, entities: &l.entities, activities: &l.activities, lanes: &l.lanes, delivery: &l.delivery,
 		answers: &l.answers, tracer: &l.tracer, runnable: newTurnQueues(b),
@@ -83,7 +84,7 @@ func newLoop(cfg Config) *loop {
 	l.trials = trials{base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, stuck: make(map[string]stuckTrials)}
 	l.activities = activities{
 		base: b, instances: &l.instances, timers: &l.timers, tracer: &l.tracer, readers: &l.readers,
-		waiting: waitingQueues{disk: diskQueues{rows: scratch{find: cfg.Scratch}}}, lostBeforeSurvey: make(map[AttemptID]bool),
+		waiting: waitingQueues{disk: diskQueues{rows: state.Scratch{Find: cfg.Scratch}}}, lostBeforeSurvey: make(map[AttemptID]bool),
 	}
 	b.state.activityDeleted = l.activities.activityDeleted
 	l.timers = timers{base: b, instances: &l.instances, entities: &l.entities, activities: &l.activities, limit: cfg.Limits.Timers}
@@ -130,7 +131,7 @@ func (l *loop) choresInOrder() []chore {
 		{l.belowStage(freeze.Frozen, l.activities.gatesDue), l.activities.workGates},
 		{l.belowStage(freeze.Frozen, l.whileSpace(l.activities.notesDue)), l.activities.writeNotes},
 		{l.belowStage(freeze.EndingActivities, l.timers.gracesDue), l.timers.askForFunctions},
-		{l.state.countsDue, l.state.countPage},
+		{l.state.countsDue, l.state.CountPage},
 		{l.state.unboundDue, l.state.countUnboundPage},
 		{l.queueOwners.due, l.queueOwners.step},
 		{l.heldEvents.due, l.retryHeldEvents},
@@ -314,9 +315,9 @@ func (l *loop) recover() error {
 	l.listed = meta.Listed || value == nil && l.cfg.Lists()
 	switch {
 	case meta.Counts != nil:
-		l.state.counts.Counts = *meta.Counts
+		l.state.Counts.Counts = *meta.Counts
 	case value != nil:
-		l.state.counts.left = partition.CountedRanges(l.cfg.Partition)
+		l.state.Counts.Left = partition.CountedRanges(l.cfg.Partition)
 	}
 	l.tick()
 	l.recoverFreeze(meta)
@@ -332,7 +333,7 @@ func (l *loop) recover() error {
 	if err := l.lanes.recover(); err != nil {
 		return err
 	}
-	l.state.moving, l.state.ended = true, true
+	l.state.Moving, l.state.Ended = true, true
 	l.instances.recover()
 	if err := l.entityWaits.recover(); err != nil {
 		return err
@@ -407,7 +408,7 @@ func (l *loop) publishStats() {
 	s.Attempts = l.activities.running
 	s.QueuedAttempts = l.activities.waiting.queued()
 	s.Timers = len(l.timers.heap)
-	s.Counted, s.Counts = len(l.state.counts.left) == 0, l.state.counts.Counts
+	s.Counted, s.Counts = len(l.state.Counts.Left) == 0, l.state.Counts.Counts
 	for _, lane := range l.lanes.outLanes {
 		if lane.to != l.cfg.Partition {
 			s.Outbox += lane.next - 1 - lane.acked

@@ -155,7 +155,7 @@ const firstMemoryTry = time.Minute
 // due: the parked instances are counted when their number may have changed, at most once a second.
 func (ml *memoryLines) due() time.Duration {
 	at := never
-	if ml.cfg.Memory.Total > 0 && ml.noRoom != ml.state.counts.Parked[partition.NoRoom] {
+	if ml.cfg.Memory.Total > 0 && ml.noRoom != ml.state.Counts.Parked[partition.NoRoom] {
 		at = ml.nextCount
 	}
 	if ml.parked > 0 {
@@ -172,7 +172,7 @@ func (ml *memoryLines) step() error {
 		ml.nextTry = ml.uptime + firstMemoryTry<<min(ml.tries, maxDoublings)
 		ml.parking.scanWaitingForRoom(p.Name, parkedScan{}, nil)
 	}
-	ml.parked, ml.noRoom, ml.nextCount = 0, ml.state.counts.Parked[partition.NoRoom], ml.uptime+time.Second
+	ml.parked, ml.noRoom, ml.nextCount = 0, ml.state.Counts.Parked[partition.NoRoom], ml.uptime+time.Second
 	from, to := partition.ParkedNameRange(ml.cfg.Partition, p)
 	return ml.state.Scan(from, to, func(_, _ []byte) bool {
 		ml.parked++

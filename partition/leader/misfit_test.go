@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // storedRow is a row of the state.
@@ -127,7 +128,7 @@ func busyRows(t *testing.T, rounds int) (rows []storedRow) {
 	s.answerActivities(rounds)
 	synctest.Wait()
 	s.crash()
-	err := partition.Scan(applied{s.db}, []byte{0, 0, 0, 7}, []byte{0, 0, 0, 8}, func(key, value []byte) (bool, error) {
+	err := partition.Scan(state.Applied{Reader: s.db}, []byte{0, 0, 0, 7}, []byte{0, 0, 0, 8}, func(key, value []byte) (bool, error) {
 		rows = append(rows, storedRow{bytes.Clone(key), bytes.Clone(value)})
 		return true, nil
 	})

@@ -344,7 +344,7 @@ func (pk *parking) scanPage(scan *parkedScan) (done bool, err error) {
 // decides by the programs that have tried an instance. next is where the next page begins; nil: there
 // is none.
 func (pk *parking) nextParked(from, to []byte, limit int, wanted func(tried []string) bool) (keys [][]byte, next []byte, err error) {
-	next, err = pk.state.page(from, to, func(key, value []byte) (bool, error) {
+	next, err = pk.state.Page(from, to, func(key, value []byte) (bool, error) {
 		tried, err := partition.DecodeTried(value)
 		if err == nil && wanted(tried) {
 			keys = append(keys, bytes.Clone(key))

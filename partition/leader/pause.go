@@ -17,7 +17,7 @@ var ErrPaused = errors.New(`the cluster was restored with --paused; nothing runs
 // between instances still reach their inboxes.
 func (l *loop) choresWhilePaused() []chore {
 	return []chore{
-		{l.state.countsDue, l.state.countPage},
+		{l.state.countsDue, l.state.CountPage},
 		{l.heldDue, l.deliverAllHeld},
 		{l.lanes.localDue, l.lanes.deliverLocal},
 		{l.instances.surplusDue, l.instances.leaveSurplus},

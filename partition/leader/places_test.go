@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // The owner of the queue is in partition 8, and answers only one start.
@@ -60,7 +61,7 @@ func TestRepeatedStartTakesItsTicketOver(t *testing.T) {
 		owner.settle(q)
 	}
 	for n := range uint64(2) {
-		row, err := partition.ReadOutboxMessage(applied{s.log.db}, 7, 8, n+1)
+		row, err := partition.ReadOutboxMessage(state.Applied{Reader: s.log.db}, 7, 8, n+1)
 		s.expect("error", err, nil)
 		m, err := partition.DecodeOutboxMessage(row)
 		s.expect("error", err, nil)

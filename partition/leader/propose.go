@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/batchbuf"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // maxInFlight is how many entries may be in flight before the loop takes no more inputs. The
@@ -50,14 +51,14 @@ func (b *base) propose() error {
 	if err := b.noteTrends(); err != nil {
 		return err
 	}
-	if err := b.state.writeTallies(); err != nil {
+	if err := b.state.WriteTallies(&b.state.open.Writes); err != nil {
 		return err
 	}
 	e := b.state.open
-	b.state.open = &entry{keys: make([]string, 0, min(len(e.keys)*5/4, 1024))}
-	meta := partition.Meta{Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.counts.recorded(), Listed: b.listed, Freeze: b.freeze, Thawed: b.thawed}.Encode()
-	_ = e.batch.Set(partition.MetaKey(b.cfg.Partition), meta, nil) // into memory; cannot fail
-	buffer := e.batch.Repr()
+	b.state.open = &entry{Writes: state.Writes{Keys: make([]string, 0, min(len(e.Keys)*5/4, 1024))}}
+	meta := partition.Meta{Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.Counts.Recorded(), Listed: b.listed, Freeze: b.freeze, Thawed: b.thawed}.Encode()
+	_ = e.Batch.Set(partition.MetaKey(b.cfg.Partition), meta, nil) // into memory; cannot fail
+	buffer := e.Batch.Repr()
 	if err := b.send(e); err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func (b *base) proposeAhead() error {
 		return nil
 	}
 	b.state.ahead = nil
-	buffer := e.batch.Repr()
+	buffer := e.Batch.Repr()
 	if err := b.send(e); err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (b *base) proposeAhead() error {
 }
 
 func (b *base) send(e *entry) error {
-	repr := e.batch.Repr()
+	repr := e.Batch.Repr()
 	// The entry is in flight even if the log refuses it: failWaiting finds its callers there.
 	b.inFlight = append(b.inFlight, e)
 	if err := b.checkSize(e); err != nil {
@@ -93,7 +94,7 @@ func (b *base) send(e *entry) error {
 		return fmt.Errorf("propose to partition %d: %w", b.cfg.Partition, err)
 	}
 	e.sequence = sequence
-	e.batch = pebble.Batch{} // the log has a copy
+	e.Batch = pebble.Batch{} // the log has a copy
 	e.proposedBytes, e.proposedAt = len(repr), b.elapsed()
 	b.stats.Entries++
 	b.stats.EntryBytes += uint64(len(repr))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // lostRuns is a transport that never answers.
@@ -47,7 +48,7 @@ func (s *ownerStepper) send(op history.QueueOp, queue string, run int) {
 
 // grants returns how many messages are committed.
 func (s *ownerStepper) grants() uint64 {
-	lanes, err := partition.ReadOutLanes(applied{s.log.db}, 7)
+	lanes, err := partition.ReadOutLanes(state.Applied{Reader: s.log.db}, 7)
 	s.expect("error", err, nil)
 	return max(lanes[8].Next, 1) - 1
 }

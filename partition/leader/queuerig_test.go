@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // queueRig is a leader with attempts that wait, in a synctest bubble. It is its executor and its nodes, too.
@@ -154,7 +155,7 @@ func (b *queueRig) expect(want string) {
 }
 
 func (b *queueRig) scratchRows() (n int) {
-	if err := (applied{b.scratch}).Scan(nil, nil, func(_, _ []byte) bool { n++; return true }); err != nil {
+	if err := (state.Applied{Reader: b.scratch}).Scan(nil, nil, func(_, _ []byte) bool { n++; return true }); err != nil {
 		b.t.Error(err)
 	}
 	return n

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of TestRandom; 0: several")
@@ -111,7 +112,7 @@ func (g *gambler) leadership() {
 // check verifies the invariants, and that no history changed.
 func (g *gambler) check() {
 	g.t.Helper()
-	state := applied{g.s.db}
+	state := state.Applied{Reader: g.s.db}
 	violations, err := partition.Check(state, 7)
 	if err != nil {
 		g.t.Fatal(err)
@@ -363,7 +364,7 @@ func (g *gambler) settle() {
 	for e, at := range g.acked {
 		in, err := g.s.leader.Status(g.t.Context(), StatusRequest{Instance: at, Payloads: true})
 		addr := partition.NewAddress(7, at.Hub, at.ID)
-		if rec, _ := partition.ReadRecord(applied{g.s.db}, addr); rec != nil && rec.FirstExecution != "" {
+		if rec, _ := partition.ReadRecord(state.Applied{Reader: g.s.db}, addr); rec != nil && rec.FirstExecution != "" {
 			in.Execution = rec.FirstExecution // it has continued as new since
 		}
 		if round, ok := g.issued[in.Execution]; ok && in.Execution != e && round >= g.issued[e] && in.Status.Ended() {
@@ -375,7 +376,7 @@ func (g *gambler) settle() {
 	}
 	g.checkEntities()
 	left := 0
-	err := partition.ReadOutbox(applied{g.s.db}, 7, 7, 0, func(uint64, []byte, int) bool { left++; return true })
+	err := partition.ReadOutbox(state.Applied{Reader: g.s.db}, 7, 7, 0, func(uint64, []byte, int) bool { left++; return true })
 	if err != nil || left > 0 {
 		g.t.Errorf("%d messages were never delivered: %v", left, err)
 	}

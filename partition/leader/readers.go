@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // readers answers questions about instances on the goroutines of the callers, without the loop
@@ -41,11 +42,11 @@ type readers struct {
 	memoryWaits sync.Map // InstanceRef → time.Time: since when instances wait for memory
 }
 
-func newReaders(cfg Config, inputs *inputQueue, state applied) readers {
+func newReaders(cfg Config, inputs *inputQueue, applied state.Applied) readers {
 	return readers{
 		cfg: cfg, epoch: cfg.Log.Epoch(), inputs: inputs,
 		running: make(chan struct{}), ended: make(chan struct{}), wholeHistory: make(chan struct{}, 1),
-		state:    stateReader{applied: state},
+		state:    stateReader{applied: applied},
 		waiters:  waiters{by: make(map[InstanceRef][]*waiter), limit: cfg.Limits.Waiters},
 		watchers: watchers{by: make(map[partition.Owner]*watched), limit: cfg.Limits.Watchers},
 		streams:  watchers{by: make(map[partition.Owner]*watched), limit: cfg.Limits.Watchers},
@@ -86,7 +87,7 @@ func (rd *readers) confirm(ctx context.Context) error {
 // stateReader reads the applied state, but only during the leadership: afterwards the state may be
 // closed.
 type stateReader struct {
-	applied applied
+	applied state.Applied
 	gate    sync.RWMutex // held for reading while the state is read
 	ended   bool         // protected by gate
 }
@@ -105,8 +106,8 @@ func (r *stateReader) read(fn func(partition.Reader) error) error {
 // readSnapshot calls fn with a snapshot of the applied state, or returns [ErrNotLeading].
 func (r *stateReader) readSnapshot(fn func(partition.Reader) error) error {
 	return r.read(func(partition.Reader) (err error) {
-		s := &snapshot{state: r.applied}
-		defer func() { err = errors.Join(err, s.close()) }()
+		s := &state.Snapshot{State: r.applied}
+		defer func() { err = errors.Join(err, s.Close()) }()
 		return fn(s)
 	})
 }

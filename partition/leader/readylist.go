@@ -119,7 +119,7 @@ func (is *instances) loadReady() error {
 		is.beginReading()
 	}
 	_, to := partition.TableRange(is.cfg.Partition, partition.TableReady)
-	next, err := is.state.page(is.nextReady, to, func(key, _ []byte) (bool, error) {
+	next, err := is.state.Page(is.nextReady, to, func(key, _ []byte) (bool, error) {
 		addr, _, err := partition.ParseAddress(key)
 		if err == nil {
 			err = is.takeReady(InstanceRef{addr.Hub, addr.ID})

@@ -16,8 +16,8 @@ func (l *loop) advance() error {
 		if err := l.readers.streamsApplied(&l.state, e, &l.stats); err != nil {
 			return err
 		}
-		l.state.forget(e)
-		l.readers.watchers.tell(e.keys)
+		l.state.Forget(&e.Writes)
+		l.readers.watchers.tell(e.Keys)
 		took := max(l.uptime-e.proposedAt, 0)
 		l.gathering.committed(e, took, l.uptime)
 		l.instances.runnable.pace.committed(e.proposedBytes, took, l.uptime)

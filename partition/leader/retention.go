@@ -56,7 +56,7 @@ func (r *retention) due() time.Duration {
 		return never
 	case r.archives.writing != nil:
 		return r.archives.giveUpAt
-	case r.looks || r.state.ended:
+	case r.looks || r.state.Ended:
 		return r.lookAt
 	case r.next.IsZero():
 		return never
@@ -66,7 +66,7 @@ func (r *retention) due() time.Duration {
 
 // settingsChanged begins a new look, because instances may be due earlier now.
 func (r *retention) settingsChanged() {
-	r.state.ended = true
+	r.state.Ended = true
 	if !r.looks {
 		r.lookAt = atOnce
 	}
@@ -78,7 +78,7 @@ func (r *retention) step() error {
 		r.archives.giveUp()
 	}
 	if !r.looks {
-		r.looks, r.state.ended = true, false
+		r.looks, r.state.Ended = true, false
 		r.hub, r.left, r.next, r.blocked = "", nil, time.Time{}, 0
 		if len(r.done) >= maxRemembered {
 			clear(r.done)

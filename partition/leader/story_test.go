@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // TestStories plays the stories in testdata. A story is a list of commands to a leader and
@@ -258,7 +259,7 @@ func (s *story) restore(t *testing.T) {
 	}
 	b := s.db.NewBatch()
 	defer b.Close()
-	err := partition.Scan(applied{s.db}, []byte{0, 0, 0, 7}, []byte{0, 0, 0, 8}, func(key, value []byte) (bool, error) {
+	err := partition.Scan(state.Applied{Reader: s.db}, []byte{0, 0, 0, 7}, []byte{0, 0, 0, 8}, func(key, value []byte) (bool, error) {
 		restored, keep, err := partition.RestoreRow(key, value)
 		if keep {
 			return true, errors.Join(err, b.Set(key, restored, nil))

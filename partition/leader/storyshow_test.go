@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // shown says what a command prints of the log's entries.
@@ -119,7 +120,7 @@ func (s *story) state(t *testing.T, args []datadriven.CmdArg) string {
 	}
 	var out strings.Builder
 	end := append([]byte{0, 0, 0, 8}, 0)
-	err := applied{s.db}.Scan([]byte{0, 0, 0, 7}, end, func(key, value []byte) bool {
+	err := state.Applied{Reader: s.db}.Scan([]byte{0, 0, 0, 7}, end, func(key, value []byte) bool {
 		if isShown(partition.Table(key[4]), tables) {
 			fmt.Fprintln(&out, partition.Describe(key, value))
 		}
@@ -136,7 +137,7 @@ func (s *story) state(t *testing.T, args []datadriven.CmdArg) string {
 
 // check returns the invariants that the stored state violates, one a line.
 func (s *story) check(t *testing.T) string {
-	violations, err := partition.Check(applied{s.db}, 7)
+	violations, err := partition.Check(state.Applied{Reader: s.db}, 7)
 	if err != nil {
 		t.Fatal(err)
 	}

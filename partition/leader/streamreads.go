@@ -141,7 +141,7 @@ func (rd *readers) streamsApplied(v *view, e *entry, stats *Stats) error {
 			}
 		}
 	}
-	rd.streams.tellOwners(e.keys, partition.StreamOwner)
+	rd.streams.tellOwners(e.Keys, partition.StreamOwner)
 	return nil
 }
 

@@ -25,17 +25,17 @@ func (ts *streamTails) get(owner partition.Owner, stream string) partition.Strea
 
 // applied takes the rows of an entry, and counts them. The view must still have them.
 func (ts *streamTails) applied(v *view, e *entry, stats *Stats) error {
-	for _, key := range e.keys {
+	for _, key := range e.Keys {
 		if partition.TableOf(key) != partition.TableStreamItems {
 			continue
 		}
 		owner, stream := partition.StreamOfItems(key)
-		row := v.rows[key]
-		if row.value == nil || row.by != e { // the instance is being deleted
+		value := v.WrittenBy(&e.Writes, key)
+		if value == nil { // the instance is being deleted
 			ts.drop(owner)
 			continue
 		}
-		tail, items, err := ts.get(owner, stream).With(v, key, row.value)
+		tail, items, err := ts.get(owner, stream).With(v, key, value)
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
 // Timers are armed at random, many of them overdue, and fired now and then. Each is fired exactly
@@ -31,7 +32,7 @@ func TestTimersFireOnce(t *testing.T) {
 	armed, most := 0, 0
 	fire := func(until time.Time) {
 		for {
-			if err := held.fill(applied{db}, 7); err != nil {
+			if err := held.fill(state.Applied{Reader: db}, 7); err != nil {
 				t.Fatal(err)
 			}
 			if len(held.heap) == 0 || held.heap[0].timer.Due.After(until) {

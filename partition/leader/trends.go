@@ -46,14 +46,14 @@ func (ts *trends) begin(now time.Time) {
 	ts.since = now
 }
 
-// noteTrends notes what the open entry adds to the trends. It must be called before [view.writeTallies].
+// noteTrends notes what the open entry adds to the trends. It must be called before [state.View.WriteTallies].
 func (b *base) noteTrends() error {
 	e := b.state.open
-	if len(e.notices) == 0 && len(b.state.tallies.changed) == 0 {
+	if len(e.notices) == 0 && len(b.state.ChangedTallies()) == 0 {
 		return nil
 	}
 	byHub := make(map[history.TaskHub]history.Minute)
-	for key, more := range b.state.tallies.changed {
+	for key, more := range b.state.ChangedTallies() {
 		if more.Rows == 0 || !partition.CountsOpen([]byte(key)) {
 			continue
 		}

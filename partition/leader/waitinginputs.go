@@ -80,7 +80,7 @@ func (ac *activities) readInVain(a *attempt, task *ActivityTask) {
 func (ac *activities) end() {
 	ac.cfg.Memory.Attempts.Give(ac.waitingBytes)
 	ac.waitingBytes = 0
-	if err := ac.waiting.disk.rows.end(); err != nil {
+	if err := ac.waiting.disk.rows.End(); err != nil {
 		ac.logger.Warn("could not delete the queues of activities; the node does so at its next start", "error", err)
 	}
 }

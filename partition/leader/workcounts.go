@@ -118,7 +118,7 @@ func (v *view) unboundDue() time.Duration { return dueIf(v.unbound.next != nil) 
 
 func (v *view) countUnboundPage() (err error) {
 	u := &v.unbound
-	u.next, err = v.page(u.next, u.end, func(key, _ []byte) (bool, error) {
+	u.next, err = v.Page(u.next, u.end, func(key, _ []byte) (bool, error) {
 		u.count(key, 1)
 		return true, nil
 	})

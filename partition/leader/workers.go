@@ -44,7 +44,7 @@ func (ws *workerScan) due() time.Duration {
 func (ws *workerScan) retryPage() error {
 	_, to := partition.ParkedRange(ws.cfg.Partition, partition.Unbound)
 	var refs []InstanceRef
-	next, err := ws.state.page(ws.next, to, func(key, _ []byte) (bool, error) {
+	next, err := ws.state.Page(ws.next, to, func(key, _ []byte) (bool, error) {
 		addr, p, err := partition.ParseParkedKey(bytes.Clone(key))
 		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p.Name, p.Version)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr.Hub)) {
 			refs = append(refs, InstanceRef{addr.Hub, addr.ID})

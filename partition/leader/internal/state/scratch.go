@@ -1,4 +1,4 @@
-package leader
+package state
 
 import (
 	"errors"
@@ -9,10 +9,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// scratch holds sorted rows that only this leadership needs, and that may not fit into memory. They are not
+// Scratch holds sorted rows that only this leadership needs, and that may not fit into memory. They are not
 // in the log and not part of the state, so they have no format level. Only the loop uses it.
-type scratch struct {
-	find func() (*pebble.DB, []byte) // see [Config.Scratch]
+type Scratch struct {
+	Find func() (*pebble.DB, []byte) // see Scratch in leader.Config
 
 	db     *pebble.DB // nil until the first use
 	prefix []byte
@@ -20,11 +20,11 @@ type scratch struct {
 }
 
 // open finds the store at the first use.
-func (s *scratch) open() (err error) {
+func (s *Scratch) open() (err error) {
 	switch {
 	case s.db != nil:
-	case s.find != nil:
-		s.db, s.prefix = s.find()
+	case s.Find != nil:
+		s.db, s.prefix = s.Find()
 	default:
 		if s.db, err = pebble.Open("", &pebble.Options{FS: vfs.NewMem(), DisableWAL: true, Logger: fatalOnly{pebble.DefaultLogger}}); err != nil {
 			return fmt.Errorf("open a scratch store: %w", err)
@@ -38,43 +38,43 @@ type fatalOnly struct{ pebble.Logger }
 
 func (fatalOnly) Infof(string, ...any) {}
 
-// get returns the committed value of a key, or nil.
-func (s *scratch) get(key []byte) ([]byte, error) {
+// Get returns the committed value of a key, or nil.
+func (s *Scratch) Get(key []byte) ([]byte, error) {
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	return applied{s.db}.Get(slices.Concat(s.prefix, key))
+	return Applied{s.db}.Get(slices.Concat(s.prefix, key))
 }
 
-// scan calls fn with the committed rows from ≤ key < to, until it returns false. fn must not keep them.
-func (s *scratch) scan(from, to []byte, fn func(key, value []byte) bool) error {
+// Scan calls fn with the committed rows from ≤ key < to, until it returns false. fn must not keep them.
+func (s *Scratch) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	if err := s.open(); err != nil {
 		return err
 	}
-	return applied{s.db}.Scan(slices.Concat(s.prefix, from), slices.Concat(s.prefix, to), func(key, value []byte) bool {
+	return Applied{s.db}.Scan(slices.Concat(s.prefix, from), slices.Concat(s.prefix, to), func(key, value []byte) bool {
 		return fn(key[len(s.prefix):], value)
 	})
 }
 
-// set writes a row at the next commit. A read must have opened the store. Keys must not begin with 0xff.
-func (s *scratch) set(key, value []byte) {
+// Set writes a row at the next commit. A read must have opened the store. Keys must not begin with 0xff.
+func (s *Scratch) Set(key, value []byte) {
 	_ = s.writes().Set(slices.Concat(s.prefix, key), value, nil) // into memory; cannot fail
 }
 
-// delete is like set.
-func (s *scratch) delete(key []byte) {
+// Delete is like Set.
+func (s *Scratch) Delete(key []byte) {
 	_ = s.writes().Delete(slices.Concat(s.prefix, key), nil) // into memory; cannot fail
 }
 
-func (s *scratch) writes() *pebble.Batch {
+func (s *Scratch) writes() *pebble.Batch {
 	if s.batch == nil {
 		s.batch = s.db.NewBatch()
 	}
 	return s.batch
 }
 
-// commit makes the writes visible. It does not wait for the disk.
-func (s *scratch) commit() error {
+// Commit makes the writes visible. It does not wait for the disk.
+func (s *Scratch) Commit() error {
 	b := s.writes()
 	s.batch = nil
 	if err := errors.Join(b.Commit(pebble.NoSync), b.Close()); err != nil {
@@ -83,14 +83,14 @@ func (s *scratch) commit() error {
 	return nil
 }
 
-// end deletes all rows.
-func (s *scratch) end() error {
+// End deletes all rows.
+func (s *Scratch) End() error {
 	db := s.db
 	s.db = nil
 	switch {
 	case db == nil:
 		return nil
-	case s.find == nil:
+	case s.Find == nil:
 		return db.Close()
 	}
 	if err := db.DeleteRange(s.prefix, append(slices.Clip(s.prefix), 0xff), pebble.NoSync); err != nil {

@@ -1,9 +1,10 @@
-package leader
+package state
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -12,14 +13,14 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// rowsPerPage is how many rows of a table the loop reads at a time.
-const rowsPerPage = 256
+// RowsPerPage is how many rows of a table the loop reads at a time.
+const RowsPerPage = 256
 
-// applied reads what the replica has applied.
-type applied struct{ pebble.Reader }
+// Applied reads what the replica has applied.
+type Applied struct{ pebble.Reader }
 
 // Get implements partition.Reader.
-func (s applied) Get(key []byte) ([]byte, error) {
+func (s Applied) Get(key []byte) ([]byte, error) {
 	value, closer, err := s.Reader.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
@@ -32,7 +33,7 @@ func (s applied) Get(key []byte) ([]byte, error) {
 }
 
 // Scan implements partition.Reader.
-func (s applied) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+func (s Applied) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	it, err := s.Reader.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return fmt.Errorf("scan the state: %w", err)
@@ -54,33 +55,44 @@ func scan(it *pebble.Iterator, fn func(key, value []byte) bool) error {
 	return errors.Join(it.Error(), it.Close())
 }
 
-// view is the state as the loop sees it: the applied state, and on top of it everything that
-// this leader has written since. Writes go to the open entry. It implements partition.Store.
-type view struct {
-	applied applied
+// Writes are the rows that one entry of the log changes. A view knows the entry by their address.
+type Writes struct {
+	Batch pebble.Batch // until the entry is proposed
+	Keys  []string     // of the rows, some of them twice
+}
+
+// View is the state as the loop sees it: the applied state, and on top of it everything that
+// this leader has written since. It is not safe for concurrent use.
+type View struct {
+	Applied Applied
 	// rows are the rows of all entries that are not applied yet, by key.
 	rows    map[string]unapplied
 	recent  recentRows // has no row that these entries change
 	filters map[partition.Table]*keyFilter
 	// deletedRanges are the ranges that these entries delete, oldest first.
 	deletedRanges []keyRange
-	open          *entry // collects writes
-	ahead         *entry // goes to the log before open; nil: there is none
-	// aheadFull is called when ahead has grown to maxAhead bytes.
-	aheadFull func()
-	maxAhead  int
-	// activityDeleted is called with the key of each pending activity that is deleted. It may be nil.
-	activityDeleted func(key []byte)
 
-	counts  counts
+	Counts  Counts
 	tallies tallies
-	unbound unboundCounts
-	moving  bool // an instance may have begun to move since the lister has seen that none does
-	ended   bool // an instance may have ended since retention has looked
+	Moving  bool // an instance may have begun to move since the lister has seen that none does
+	Ended   bool // an instance may have ended since retention has looked
+}
+
+// NewView returns a view of partition p. cacheBytes bounds each of its caches; 0 keeps their defaults.
+func NewView(db pebble.Reader, p uint32, cacheBytes int64) View {
+	v := View{
+		Applied: Applied{db}, rows: make(map[string]unapplied),
+		filters: map[partition.Table]*keyFilter{
+			partition.TableInstances: newKeyFilter(p, partition.TableInstances),
+			partition.TableAnswers:   newKeyFilter(p, partition.TableAnswers),
+		},
+	}
+	v.limitCaches(cacheBytes)
+	return v
 }
 
 // limitCaches makes the recent rows and each filter stay within so many bytes. With 0, they keep their defaults.
-func (v *view) limitCaches(bytes int64) {
+func (v *View) limitCaches(bytes int64) {
 	if bytes == 0 {
 		return
 	}
@@ -91,17 +103,17 @@ func (v *view) limitCaches(bytes int64) {
 }
 
 type unapplied struct {
-	value []byte // nil: deleted
-	by    *entry // the newest entry that writes the row
+	value []byte  // nil: deleted
+	by    *Writes // the newest entry that writes the row
 }
 
 type keyRange struct {
 	from, to string
-	by       *entry
+	by       *Writes
 }
 
 // Get implements partition.Reader.
-func (v *view) Get(key []byte) ([]byte, error) {
+func (v *View) Get(key []byte) ([]byte, error) {
 	if r, ok := v.rows[string(key)]; ok {
 		return r.value, nil
 	}
@@ -112,13 +124,13 @@ func (v *view) Get(key []byte) ([]byte, error) {
 		return value, nil
 	}
 	if f := v.filters[partition.TableOf(key)]; f != nil {
-		return f.get(&v.applied, key)
+		return f.get(&v.Applied, key)
 	}
-	return v.applied.Get(key)
+	return v.Applied.Get(key)
 }
 
 // deletedInRange reports whether an entry that is not applied yet deletes a range with the key.
-func (v *view) deletedInRange(key []byte) bool {
+func (v *View) deletedInRange(key []byte) bool {
 	for _, s := range v.deletedRanges {
 		if string(key) >= s.from && string(key) < s.to {
 			return true
@@ -128,12 +140,12 @@ func (v *view) deletedInRange(key []byte) bool {
 }
 
 // Scan implements partition.Reader.
-func (v *view) Scan(from, to []byte, fn func(key, value []byte) bool) error {
-	return v.scanOver(&v.applied, from, to, fn)
+func (v *View) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+	return v.scanOver(&v.Applied, from, to, fn)
 }
 
 // scanOver scans an applied state, with the rows that are not applied yet on top of it.
-func (v *view) scanOver(state partition.Reader, from, to []byte, fn func(key, value []byte) bool) error {
+func (v *View) scanOver(state partition.Reader, from, to []byte, fn func(key, value []byte) bool) error {
 	keys := v.unappliedKeys(from, to)
 	more := true
 	// before hands out the unapplied rows up to a key, and reports whether key is one of them.
@@ -173,8 +185,25 @@ func (v *view) scanOver(state partition.Reader, from, to []byte, fn func(key, va
 	return nil
 }
 
+// Changes are a copy of the unapplied writes to a range. Any goroutine may read them.
+type Changes struct{ of View }
+
+// Changes copies the unapplied writes to the rows from ≤ key < to.
+func (v *View) Changes(from, to []byte) *Changes {
+	c := &Changes{View{rows: make(map[string]unapplied), deletedRanges: slices.Clone(v.deletedRanges)}}
+	for _, key := range v.unappliedKeys(from, to) {
+		c.of.rows[key] = v.rows[key]
+	}
+	return c
+}
+
+// ScanOver scans an applied state, with the changes on top of it.
+func (c *Changes) ScanOver(state partition.Reader, from, to []byte, fn func(key, value []byte) bool) error {
+	return c.of.scanOver(state, from, to, fn)
+}
+
 // unappliedKeys returns the keys of unapplied rows in a range, sorted.
-func (v *view) unappliedKeys(from, to []byte) []string {
+func (v *View) unappliedKeys(from, to []byte) []string {
 	var keys []string
 	for k := range v.rows {
 		if k >= string(from) && k < string(to) {
@@ -185,16 +214,16 @@ func (v *view) unappliedKeys(from, to []byte) []string {
 	return keys
 }
 
-// page calls fn with up to [rowsPerPage] rows, until it returns false or an error. next is where the
+// Page calls fn with up to [RowsPerPage] rows, until it returns false or an error. next is where the
 // next page begins; nil: there is none.
-func (v *view) page(from, to []byte, fn func(key, value []byte) (more bool, err error)) (next []byte, err error) {
+func (v *View) Page(from, to []byte, fn func(key, value []byte) (more bool, err error)) (next []byte, err error) {
 	var last []byte
 	rows, full := 0, false
 	err = partition.Scan(v, from, to, func(key, value []byte) (bool, error) {
 		rows++
 		last = append(last[:0], key...)
 		more, err := fn(key, value)
-		full = !more || rows == rowsPerPage
+		full = !more || rows == RowsPerPage
 		return !full, err
 	})
 	if err != nil || !full {
@@ -203,69 +232,62 @@ func (v *view) page(from, to []byte, fn func(key, value []byte) (more bool, err 
 	return append(last, 0), nil
 }
 
-// Set implements partition.Store.
-func (v *view) Set(key, value []byte) {
-	v.counts.wrote(key, 1)
+// SetIn writes a row in an entry.
+func (v *View) SetIn(e *Writes, key, value []byte) {
+	v.Counts.wrote(key, 1)
 	v.tallies.wrote(key, 1)
-	v.unbound.wrote(key, 1)
-	v.set(v.open, key, value)
+	v.SetUncounted(e, key, value)
 }
 
-func (v *view) set(e *entry, key, value []byte) {
-	batchbuf.Reserve(&e.batch, len(key)+len(value))
-	_ = e.batch.Set(key, value, nil) // into memory; cannot fail
+// SetUncounted is like [View.SetIn] for a row that changes no count, such as a piece of a large one.
+func (v *View) SetUncounted(e *Writes, key, value []byte) {
+	batchbuf.Reserve(&e.Batch, len(key)+len(value))
+	_ = e.Batch.Set(key, value, nil) // into memory; cannot fail
 	v.note(e, string(key), value)
 }
 
-// Delete implements partition.Store.
-func (v *view) Delete(key []byte) {
-	v.counts.wrote(key, -1)
+// DeleteIn deletes a row in an entry.
+func (v *View) DeleteIn(e *Writes, key []byte) {
+	v.Counts.wrote(key, -1)
 	v.tallies.wrote(key, -1)
-	v.unbound.wrote(key, -1)
-	_ = v.open.batch.Delete(key, nil) // into memory; cannot fail
-	v.note(v.open, string(key), nil)
-	if v.activityDeleted != nil && partition.TableOf(key) == partition.TableActivities {
-		v.activityDeleted(key)
-	}
+	_ = e.Batch.Delete(key, nil) // into memory; cannot fail
+	v.note(e, string(key), nil)
 }
 
-func (v *view) note(e *entry, key string, value []byte) {
+func (v *View) note(e *Writes, key string, value []byte) {
 	v.rows[key] = unapplied{value, e}
 	v.recent.drop(key)
-	e.keys = append(e.keys, key)
+	e.Keys = append(e.Keys, key)
 }
 
-// DeleteRange implements partition.Store.
-func (v *view) DeleteRange(from, to []byte) {
-	_ = v.open.batch.DeleteRange(from, to, nil) // into memory; cannot fail
+// DeleteRangeIn deletes the rows from ≤ key < to in an entry.
+func (v *View) DeleteRangeIn(e *Writes, from, to []byte) {
+	_ = e.Batch.DeleteRange(from, to, nil) // into memory; cannot fail
 	for k := range v.rows {
 		if k >= string(from) && k < string(to) {
-			v.note(v.open, k, nil)
+			v.note(e, k, nil)
 		}
 	}
 	v.recent.dropRange(from, to)
-	v.deletedRanges = append(v.deletedRanges, keyRange{string(from), string(to), v.open})
+	v.deletedRanges = append(v.deletedRanges, keyRange{string(from), string(to), e})
 }
 
 // AddSize implements partition.Store.
-func (v *view) AddSize(key []byte, bytes int64) {
+func (v *View) AddSize(key []byte, bytes int64) {
 	v.tallies.add(key, partition.Tally{Bytes: bytes})
 }
 
-// WriteAhead implements partition.Store.
-func (v *view) WriteAhead(key, value []byte) {
-	if v.ahead == nil {
-		v.ahead = &entry{}
+// WrittenBy returns what an unapplied entry writes to a row, or nil if it deletes the row or a later entry changes it.
+func (v *View) WrittenBy(e *Writes, key string) []byte {
+	if row := v.rows[key]; row.by == e {
+		return row.value
 	}
-	v.set(v.ahead, key, value)
-	if v.ahead.size() >= v.maxAhead {
-		v.aheadFull()
-	}
+	return nil
 }
 
-// forget drops what an entry has written, because the applied state has it now.
-func (v *view) forget(e *entry) {
-	for _, k := range e.keys {
+// Forget drops what an entry has written, because the applied state has it now.
+func (v *View) Forget(e *Writes) {
+	for _, k := range e.Keys {
 		if row := v.rows[k]; row.by == e {
 			v.recent.keep(k, row.value)
 			if f := v.filters[partition.TableOf(k)]; f != nil && row.value != nil {
@@ -278,5 +300,3 @@ func (v *view) forget(e *entry) {
 		v.deletedRanges = v.deletedRanges[1:]
 	}
 }
-
-var _ partition.Store = (*view)(nil)

@@ -1,4 +1,4 @@
-package leader
+package state
 
 import (
 	"maps"
@@ -32,15 +32,18 @@ func (t *tallies) add(count []byte, more partition.Tally) {
 	t.changed[string(count)] = t.changed[string(count)].Plus(more)
 }
 
-// writeTallies adds what has changed to the open entry.
-func (v *view) writeTallies() error {
+// ChangedTallies returns what [View.WriteTallies] will add, by the key of the count. The caller must not change it.
+func (v *View) ChangedTallies() map[string]partition.Tally { return v.tallies.changed }
+
+// WriteTallies adds what has changed to the open entry.
+func (v *View) WriteTallies(open *Writes) error {
 	for _, key := range slices.Sorted(maps.Keys(v.tallies.changed)) {
 		more := v.tallies.changed[key]
 		if more == (partition.Tally{}) {
 			continue
 		}
-		v.moving = v.moving || more.Rows > 0 && partition.CountsMoving([]byte(key))
-		v.ended = v.ended || more.Rows > 0 && partition.CountsEnded([]byte(key))
+		v.Moving = v.Moving || more.Rows > 0 && partition.CountsMoving([]byte(key))
+		v.Ended = v.Ended || more.Rows > 0 && partition.CountsEnded([]byte(key))
 		before, err := v.tally(key)
 		if err != nil {
 			return err
@@ -48,9 +51,9 @@ func (v *view) writeTallies() error {
 		after := before.Plus(more)
 		v.tallies.known[key] = after
 		if after != (partition.Tally{}) {
-			v.Set([]byte(key), after.Encode())
+			v.SetIn(open, []byte(key), after.Encode())
 		} else {
-			v.Delete([]byte(key))
+			v.DeleteIn(open, []byte(key))
 		}
 	}
 	clear(v.tallies.changed)
@@ -58,7 +61,7 @@ func (v *view) writeTallies() error {
 }
 
 // tally returns a count as it is before the open entry.
-func (v *view) tally(key string) (partition.Tally, error) {
+func (v *View) tally(key string) (partition.Tally, error) {
 	if t, ok := v.tallies.known[key]; ok {
 		return t, nil
 	}

@@ -1,4 +1,4 @@
-package leader
+package state
 
 import (
 	"bytes"
@@ -71,7 +71,7 @@ func (f *keyFilter) readPage(r partition.Reader) error {
 	}
 	rows, next := 0, f.to
 	err := r.Scan(f.unread, f.to, func(key, _ []byte) bool {
-		if rows++; rows > rowsPerPage {
+		if rows++; rows > RowsPerPage {
 			next = bytes.Clone(key)
 			return false
 		}

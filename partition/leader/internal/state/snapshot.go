@@ -1,4 +1,4 @@
-package leader
+package state
 
 import (
 	"bytes"
@@ -7,26 +7,26 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// snapshot reads the applied state as it was at the first read, even if entries are applied
+// Snapshot reads the applied state as it was at the first read, even if entries are applied
 // meanwhile. It must be closed, and is not safe for concurrent use. It implements
 // partition.Reader.
-type snapshot struct {
-	state applied
+type Snapshot struct {
+	State Applied
 	it    *pebble.Iterator // sees the state as it was when it was created; nil before the first read
 }
 
-func (s *snapshot) begin() (err error) {
+func (s *Snapshot) begin() (err error) {
 	if s.it != nil {
 		return nil
 	}
-	if s.it, err = s.state.NewIter(nil); err != nil {
+	if s.it, err = s.State.NewIter(nil); err != nil {
 		return fmt.Errorf("read the state: %w", err)
 	}
 	return nil
 }
 
 // Get implements partition.Reader.
-func (s *snapshot) Get(key []byte) ([]byte, error) {
+func (s *Snapshot) Get(key []byte) ([]byte, error) {
 	if err := s.begin(); err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (s *snapshot) Get(key []byte) ([]byte, error) {
 }
 
 // Scan implements partition.Reader.
-func (s *snapshot) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+func (s *Snapshot) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
@@ -56,7 +56,8 @@ func (s *snapshot) Scan(from, to []byte, fn func(key, value []byte) bool) error 
 	return scan(it, fn)
 }
 
-func (s *snapshot) close() error {
+// Close releases the state.
+func (s *Snapshot) Close() error {
 	if s.it == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package leader
+package state
 
 import (
 	"fmt"
@@ -30,36 +30,35 @@ func viewAgainstMap(t *testing.T, of partition.Table, seed uint64) {
 			t.Error(err)
 		}
 	}()
-	v := &view{applied: applied{db}, rows: map[string]unapplied{}, open: &entry{}, maxAhead: 1 << 30}
-	v.filters = map[partition.Table]*keyFilter{partition.TableInstances: newKeyFilter(1, partition.TableInstances)}
+	v, open := NewView(db, 1, 0), &Writes{}
 	want := map[string]string{}
 	table, _ := partition.TableRange(1, of)
 	key := func() string { return fmt.Sprintf("%s%02d", table, rng.IntN(40)) }
-	var flight []*entry
+	var flight []*Writes
 	for step := range 4000 {
 		switch rng.IntN(10) {
 		case 0, 1, 2, 3:
 			k, value := key(), fmt.Sprint(step)
-			v.Set([]byte(k), []byte(value))
+			v.SetIn(open, []byte(k), []byte(value))
 			want[k] = value
 		case 4, 5:
 			k := key()
-			v.Delete([]byte(k))
+			v.DeleteIn(open, []byte(k))
 			delete(want, k)
 		case 6:
 			from, to := key(), key()
 			if from >= to {
 				continue
 			}
-			v.DeleteRange([]byte(from), []byte(to))
+			v.DeleteRangeIn(open, []byte(from), []byte(to))
 			for k := range want {
 				if k >= from && k < to {
 					delete(want, k)
 				}
 			}
 		case 7:
-			flight = append(flight, v.open)
-			v.open = &entry{}
+			flight = append(flight, open)
+			open = &Writes{}
 		default:
 			if len(flight) == 0 {
 				continue
@@ -67,28 +66,28 @@ func viewAgainstMap(t *testing.T, of partition.Table, seed uint64) {
 			e := flight[0]
 			flight = flight[1:]
 			b := db.NewBatch()
-			if err := b.SetRepr(e.batch.Repr()); err != nil {
+			if err := b.SetRepr(e.Batch.Repr()); err != nil {
 				t.Fatal(err)
 			}
 			if err := db.Apply(b, pebble.NoSync); err != nil {
 				t.Fatal(err)
 			}
 			if rng.IntN(2) == 0 { // the entry is applied, but the loop does not know it yet
-				compare(t, v, want, key(), key())
+				compare(t, &v, want, key(), key())
 			}
-			v.forget(e)
+			v.Forget(e)
 		}
-		compare(t, v, want, key(), key())
+		compare(t, &v, want, key(), key())
 	}
-	for _, e := range append(flight, v.open) {
-		v.forget(e)
+	for _, e := range append(flight, open) {
+		v.Forget(e)
 	}
 	if len(v.rows) > 0 || len(v.deletedRanges) > 0 {
 		t.Errorf("%d rows and %d ranges are left", len(v.rows), len(v.deletedRanges))
 	}
 }
 
-func compare(t *testing.T, v *view, want map[string]string, from, to string) {
+func compare(t *testing.T, v *View, want map[string]string, from, to string) {
 	t.Helper()
 	value, err := v.Get([]byte(from))
 	if w, ok := want[from]; err != nil || string(value) != w || (value != nil) != ok {

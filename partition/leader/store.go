@@ -1,0 +1,58 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader/internal/state"
+)
+
+// rowsPerPage is how many rows of a table the loop reads at a time.
+const rowsPerPage = state.RowsPerPage
+
+// view is the loop's partition.Store. It reads through a [state.View], and writes to the open entry.
+type view struct {
+	state.View
+	open  *entry // collects writes
+	ahead *entry // goes to the log before open; nil: there is none
+	// aheadFull is called when ahead has grown to maxAhead bytes.
+	aheadFull func()
+	maxAhead  int
+	// activityDeleted is called with the key of each pending activity that is deleted. It may be nil.
+	activityDeleted func(key []byte)
+	unbound         unboundCounts
+}
+
+var _ partition.Store = (*view)(nil)
+
+// Set implements partition.Store.
+func (v *view) Set(key, value []byte) {
+	v.unbound.wrote(key, 1)
+	v.SetIn(&v.open.Writes, key, value)
+}
+
+// Delete implements partition.Store.
+func (v *view) Delete(key []byte) {
+	v.unbound.wrote(key, -1)
+	v.DeleteIn(&v.open.Writes, key)
+	if v.activityDeleted != nil && partition.TableOf(key) == partition.TableActivities {
+		v.activityDeleted(key)
+	}
+}
+
+// DeleteRange implements partition.Store.
+func (v *view) DeleteRange(from, to []byte) { v.DeleteRangeIn(&v.open.Writes, from, to) }
+
+// WriteAhead implements partition.Store.
+func (v *view) WriteAhead(key, value []byte) {
+	if v.ahead == nil {
+		v.ahead = &entry{}
+	}
+	v.SetUncounted(&v.ahead.Writes, key, value)
+	if v.ahead.size() >= v.maxAhead {
+		v.aheadFull()
+	}
+}
+
+// countsDue: counting goes on until nothing is left.
+func (v *view) countsDue() time.Duration { return dueIf(len(v.Counts.Left) > 0) }
