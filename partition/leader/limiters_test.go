@@ -76,7 +76,7 @@ func (o *ownerTest) failOver() {
 	o.leader = New(Config{Partition: 1, Log: o.log, Clock: func() time.Time { return o.log.now }})
 	l, began := o.leader.loop, o.log.now
 	l.ctx, l.elapsed = context.Background(), func() time.Duration { return o.log.now.Sub(began) }
-	l.chores = []chore{{l.limiters.due, l.limiters.serveDue}, {l.limiters.sweepDue, l.limiters.sweepPage}}
+	l.chores = []chore{{always, l.limiters.due, l.limiters.serveDue}, {always, l.limiters.sweepDue, l.limiters.sweepPage}}
 	o.askAt = slices.Repeat([]time.Time{began}, len(o.demands))
 }
 

@@ -3,17 +3,16 @@ package leader
 import (
 	"container/list"
 	"context"
-	"math"
 	"sync"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
 
-// loop is the leader's loop with everything that it has in memory. Each part lists the other
-// parts that it uses. It may read their fields, but only their own methods change them.
+// loop is the leader's loop with everything that it has in memory. The parts share [base], and
+// [newLoop] gives them pointers to each other. They form one cycle: a part also reaches others through
+// those that it points to, and inputs get the whole loop.
 type loop struct {
 	*base
 	taken  []input // taken from the queue, and not handled yet
@@ -103,57 +102,8 @@ func newLoop(cfg Config) *loop {
 	l.retention = retention{base: b, instances: &l.instances, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
 	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, limiters: &l.limiters, known: true}
 	b.beforeProposal, b.beforeSizeCheck = l.lanes.finishEntry, l.lanes.closeLargeGaps
-	l.chores = l.choresInOrder()
+	l.chooseChores()
 	return l
-}
-
-// choresInOrder returns all chores, in the order in which the loop does them.
-func (l *loop) choresInOrder() []chore {
-	return []chore{
-		{l.episodes.roundDue, l.episodes.endRound},
-		{l.instances.runnable.sweepDue, l.instances.runnable.sweep},
-		{l.belowStage(freeze.EndingActivities, l.timers.due), l.timers.fireDue},
-		{l.instances.readyDue, l.instances.loadReady},
-		{l.backpressure.lanesDue, l.backpressure.retryForLanes},
-		{l.backpressure.entitiesDue, l.backpressure.askForRoom},
-		{l.parking.due, l.parking.retryPage},
-		{l.workerScan.due, l.workerScan.retryPage},
-		{l.belowStage(freeze.EndingActivities, l.entityWaits.due), l.entityWaits.scanPage},
-		{l.entityWaits.retryDue, l.entityWaits.retryParked},
-		{l.memoryLines.due, l.memoryLines.step},
-		{l.trials.codecRoundDue, l.trials.beginCodecRound},
-		{l.trials.due, l.trials.step},
-		{l.activities.due, l.activities.recoverPage},
-		{l.activities.heldDue, l.activities.checkHeld},
-		{l.activities.suspectsDue, l.activities.trySuspects},
-		{l.activities.sweepDue, l.activities.sweep},
-		{l.activities.passDue, l.activities.pass},
-		{l.belowStage(freeze.Frozen, l.activities.gatesDue), l.activities.workGates},
-		{l.belowStage(freeze.Frozen, l.whileSpace(l.activities.notesDue)), l.activities.writeNotes},
-		{l.belowStage(freeze.EndingActivities, l.timers.gracesDue), l.timers.askForFunctions},
-		{l.state.countsDue, l.state.CountPage},
-		{l.state.unboundDue, l.state.countUnboundPage},
-		{l.queueOwners.due, l.queueOwners.step},
-		{l.heldEvents.due, l.retryHeldEvents},
-		{l.heldDue, l.deliverAllHeld},
-		{l.lanes.localDue, l.lanes.deliverLocal},
-		{l.instances.surplusDue, l.instances.leaveSurplus},
-		{l.instances.unstoredDue, l.instances.storeOverdue},
-		{l.episodes.slowDue, l.episodes.handleSlow},
-		{l.lanes.due, l.lanes.maintain},
-		{l.lister.due, l.lister.step},
-		{l.belowStage(freeze.EndingActivities, l.retention.due), l.retention.step},
-		{l.belowStage(freeze.EndingActivities, l.hubDeletion.due), l.hubDeletion.step},
-		{l.belowStage(freeze.EndingActivities, l.failedSignals.due), l.failedSignals.step},
-		{l.limiters.due, l.limiters.serveDue},
-		{l.limiters.sweepDue, l.limiters.sweepPage},
-		{l.answers.due, l.answers.deleteOld},
-		{l.instances.restedDue, l.instances.retryRested},
-		{l.belowStage(freeze.EndingTurns, l.whileSpace(l.workerLines.due)), l.workerLines.advance},
-		{l.belowStage(freeze.EndingTurns, l.whileSpace(l.episodes.due)), l.episodes.startReady},
-		{l.streamWrites.due, l.streamWrites.step},
-		{l.episodes.reportDue, l.episodes.report},
-	}
 }
 
 // run takes one step after the other until the leadership ends, and returns why it ended.
@@ -240,28 +190,6 @@ func (l *loop) step() (wait time.Duration, err error) {
 		wait = min(wait, patience)
 	}
 	return wait, l.broken
-}
-
-// chore is work that the loop does without an input.
-type chore struct {
-	// due returns the uptime at which there is something to do, or [atOnce], or [never]. The
-	// loop wakes up for it and calls do no earlier. After do, due must return a later time,
-	// unless there is more to do at once.
-	due func() time.Duration
-	do  func() error
-}
-
-const (
-	atOnce = time.Duration(0)
-	never  = time.Duration(math.MaxInt64)
-)
-
-// dueIf is the due time of a chore that has something to do now, or nothing at all.
-func dueIf(due bool) time.Duration {
-	if due {
-		return atOnce
-	}
-	return never
 }
 
 // wait returns how long the loop may wait until a chore is due or an entry may leave. While the

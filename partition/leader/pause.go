@@ -12,33 +12,20 @@ var ErrPaused = errors.New(`the cluster was restored with --paused; nothing runs
 // A leader can only begin paused. Then it has no attempt, timer or episode in memory, and only chores would
 // load or start one. So a pause is a shorter list of chores, and the refusal of requests. The exception is a child
 // that its parent's message rewinds: that schedules activities, which [activities.dispatch] holds back.
-
-// choresWhilePaused returns the chores that run no code, fire no timer and delete no instance. Messages
-// between instances still reach their inboxes.
-func (l *loop) choresWhilePaused() []chore {
-	return []chore{
-		{l.state.countsDue, l.state.CountPage},
-		{l.heldDue, l.deliverAllHeld},
-		{l.lanes.localDue, l.lanes.deliverLocal},
-		{l.instances.surplusDue, l.instances.leaveSurplus},
-		{l.instances.unstoredDue, l.instances.storeOverdue},
-		{l.lanes.due, l.lanes.maintain},
-		{l.lister.due, l.lister.step},
-		{l.answers.due, l.answers.deleteOld},
-	}
-}
+// Messages between instances still reach their inboxes.
 
 // pauseIfAsked pauses a loop that has not taken a step yet.
 func (l *loop) pauseIfAsked() {
 	if l.paused = l.readers.paused(); l.paused {
-		l.chores = l.choresWhilePaused()
+		l.chooseChores()
 	}
 }
 
 // stillPaused reports whether the loop is paused. If the cluster has been resumed, it resumes the loop.
 func (l *loop) stillPaused() bool {
 	if l.paused && !l.readers.paused() {
-		l.paused, l.chores = false, l.choresInOrder()
+		l.paused = false
+		l.chooseChores()
 		l.thawAfterRestore()
 	}
 	return l.paused
