@@ -15,5 +15,50 @@
 // The memory ends with the leadership. The next leader finds everything that it needs in
 // the applied state, so failover needs no code of its own.
 //
-// Start with loop.go: it shows the parts of the loop and the order of its work.
+// Start with loop.go, which has the parts of the loop, and chores.go, which has the order of its work.
+//
+// # Files
+//
+// Package internal/state reads and caches the rows. The rest is here:
+//
+//   - What a node sees: leader.go, config.go, contracts.go, errors.go
+//   - The loop: loop.go, chores.go, base.go, inputs.go, callbacks.go, misfit.go
+//   - Entries of the log: store.go, entry.go, gather.go, gatherworkers.go, propose.go, release.go,
+//     oversized.go
+//   - All requests: request.go, validate.go, answers.go, receipts.go, largerequests.go
+//   - Starts and messages: start.go, send.go, nextrun.go, raise.go, eventbytes.go, looks.go, updates.go,
+//     refusals.go, replies.go, queries.go
+//   - Requests of operators: cancel.go, terminate.go, suspend.go, restart.go, rewind.go, kept.go, fork.go,
+//     repair.go, letfail.go, forecast.go
+//   - Reading one instance: readers.go, payloadreads.go, status.go, history.go, timeline.go, waiters.go,
+//     watch.go, sentstarts.go
+//   - Why an instance waits: causes.go, retrycauses.go, untaken.go, attempts.go, queuereports.go
+//   - Lists, counts and traces: list.go, lister.go, groups.go, overview.go, hubcounts.go, trends.go,
+//     workload.go, workcounts.go, tracer.go
+//   - Instances in memory: instances.go, inbox.go, footprint.go, payloadcache.go, claims.go, memorylines.go,
+//     outputs.go
+//   - Whose turn is next: runnable.go, readylist.go, turnqueues.go, pace.go, workerlines.go
+//   - Running a turn: episodes.go, replays.go, turns.go, turnsize.go, untried.go
+//   - Parked instances: parking.go, trials.go, workers.go, stuck.go, abandonedepisodes.go, endsprocess.go,
+//     flowlevel.go
+//   - Activities: activities.go, scheduled.go, results.go, tokens.go, heartbeats.go, activitylimits.go,
+//     attemptrecords.go, abandoned.go, graces.go
+//   - Activities that wait: activityqueue.go, waitingqueues.go, diskqueues.go, servequeues.go,
+//     waitinginputs.go, heldactivities.go
+//   - Activities across crashes: activityrecovery.go, latesurvey.go, notbegun.go, atmostonce.go,
+//     holdintents.go, losses.go, suspects.go
+//   - Timers: timers.go, latetimers.go
+//   - Entities: entities.go, entityinbox.go, entityruns.go, entitywaits.go, entityreleases.go,
+//     failedsignals.go
+//   - Requests to entities: signals.go, entitycalls.go, entityreads.go, entitydetail.go
+//   - Messages between instances: lanes.go, outlane.go, inlane.go, locallane.go, delivery.go, trimlanes.go
+//   - Queues: places.go, tentative.go, queueowners.go, queuerequests.go
+//   - Asking a limiter: permits.go, gates.go, gatedemands.go, gatepermits.go, gatereports.go, gatestandby.go
+//   - Owning a limiter: limiters.go, limitergrants.go, limiterturns.go, limiterstandby.go, limitersweep.go,
+//     limiterrequests.go
+//   - Streams: streampublish.go, streamwrites.go, streamreads.go, streamtails.go
+//   - Overload: admission.go, overload.go, strain.go, backpressure.go, fullentities.go, hublimits.go,
+//     space.go
+//   - Deletion: purge.go, retention.go, archives.go, emptyhub.go, hubdeletion.go
+//   - Backup and restore: cuts.go, freeze.go, pause.go
 package leader
