@@ -6,8 +6,9 @@
 // package client.
 //
 // The package is pure: it has no clock, no I/O and no goroutines. Times are parameters, and rows are
-// read and written through [Store]. Only the leader of a partition calls it (package leader). Replicas
-// apply the resulting bytes and never run this code.
+// read and written through [Store]. In a running partition, only the leader (package leader) changes rows
+// with it; replicas apply the resulting bytes. Package cluster and its parts also call it, for example to
+// restore a backup, and so does the simulation.
 //
 // # State
 //
@@ -30,11 +31,13 @@
 //	entities    the entities of a task hub by ID, for lists
 //	states      the states of entities
 //	signals     operations of entities that are not due yet
+//	failed      signals to entities whose operation has failed
 //	ready       instances with stored messages whose turn can run
 //	timers      everything that becomes due, by time
 //	parked      instances that cannot run on until something changes, by cause and name
 //	answers     answers to requests, by the time when the request was first sent
 //	updates     updates and their replies, likewise
+//	purged      for each slot, when the newest request was first sent whose answer was purged
 //	unfinished  long rows whose first piece is not written yet, and histories of forks without a record
 //	outbox      messages to other instances, by lane and number
 //	lanes       how far the lanes to and from other partitions are
