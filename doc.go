@@ -1,5 +1,17 @@
 // Package reprise is the API for writing durable orchestrations.
 //
+// Start with these names:
+//
+//   - [NewOrchestrator] declares a workflow, and [NewActivity] a step that does I/O.
+//   - [NewRegistry] and [Bind] connect those declarations to your functions.
+//   - [Orchestration] is an orchestrator's first argument. [Orchestration.Sleep] waits durably.
+//   - [Retry] and [Timeout] say how often and how long an activity is tried.
+//   - [Future] is a result that comes later, and [All] waits for several.
+//   - [NewEvent] declares a message to a running orchestration.
+//   - [NewEntity] declares durable state with operations.
+//
+// # Orchestrators
+//
 // An orchestrator is a Go function that survives crashes. Reprise records each of its
 // decisions (run this activity, wait for that long) in a history. To continue after a
 // crash, it runs the function again from the start and replays the history. So an

@@ -19,6 +19,14 @@ import (
 const DefaultAddress = "127.0.0.1:4001"
 
 // Client calls a cluster. It is safe for concurrent use.
+//
+// Start with these names:
+//
+//   - [Dial] makes a client, and [Client.Close] releases it.
+//   - [Run] starts an orchestration, [Handle.Result] waits for its output, and [Execute] does both.
+//   - [Attach] returns the handle of one that was started earlier.
+//   - [Raise] sends it an event, [Query] asks it a question, and [Cancel] asks it to end.
+//   - [Client.List] finds instances, [Client.Status] describes one, and [Client.Why] says what it waits for.
 type Client struct {
 	config config
 	nodes  *nodes
