@@ -11,7 +11,7 @@ import (
 )
 
 // diskQueues holds the queues that do not fit into memory, in the order of [activityQueue]. It is an index
-// of pending activities that only this leadership uses; see [scratch]. Its rows are:
+// of pending activities that only this leadership uses; see [state.Scratch]. Its rows are:
 //
 //	attempt   queue, priority, fairness key, ticket  →  flag, key of the activity's row
 //	activity  key of the activity's row              →  key of its attempt row
