@@ -46,7 +46,7 @@ type Config struct {
 	// Advertise is the host at which others reach all listeners: a name or an IP address. If it is empty,
 	// each listener advertises its own address, and one on [::] or 0.0.0.0 an address of this machine.
 	Advertise string
-	// These replace it for one listener: "host", "host:port" or ":port". See docs/deploy/addresses.md.
+	// These replace it for one listener: "host", "host:port" or ":port". See docs/reference/networking.md.
 	AdvertiseAPIAddr, AdvertisePeerAddr, AdvertiseGossipAddr, AdvertiseHTTPAddr string
 	// Pprof also serves Go's profiles there, under /debug/pprof.
 	Pprof bool
@@ -184,7 +184,7 @@ type Config struct {
 const MaxPartitions = control.MaxPartitions
 
 // DefaultPartitions returns how many partitions a new cluster of so many nodes gets by default, if they are like this
-// machine. docs/deploy/scaling.md has the reasons.
+// machine. docs/internals/load.md has the reasons.
 func DefaultPartitions(nodes int) int {
 	return control.DefaultPartitions(nodes)
 }

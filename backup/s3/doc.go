@@ -11,5 +11,5 @@
 //	AWS_S3_ADDRESSING_STYLE                     "virtual" puts the bucket into the host name
 //	AWS_REGION                                  if the storage does not say it
 //
-// docs/operate/backup.md has all of them.
+// docs/reference/backups.md has all of them.
 package s3

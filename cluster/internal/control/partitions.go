@@ -7,7 +7,7 @@ import "runtime"
 const MaxPartitions = 64
 
 // DefaultPartitions returns how many partitions a new cluster of so many nodes gets by default, if they are like this
-// machine. docs/deploy/scaling.md has the reasons.
+// machine. docs/internals/load.md has the reasons.
 func DefaultPartitions(nodes int) int {
 	return partitionsFor(nodes, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 }
