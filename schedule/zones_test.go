@@ -11,7 +11,7 @@ import (
 
 // TestDocumentedNights checks the table of runs in the documentation of schedules.
 func TestDocumentedNights(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "docs", "develop/schedules.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "reference/cron.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
