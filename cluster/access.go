@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"net"
 
@@ -35,4 +36,23 @@ func (c Config) localHTTP() bool { return c.Network != nil || isLocal(cmp.Or(c.H
 func isLocal(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr) // Config is valid
 	return addr == "" || isLoopback(host)
+}
+
+// ServerTLS returns the TLS configuration for a port to which clients connect; nil if [Config] names
+// no files. It follows the files. Clients can show a certificate, too; see [Config].AccessFile.
+func (n *Node) ServerTLS() *tls.Config {
+	if n.secrets.TLS == nil {
+		return nil
+	}
+	return n.secrets.TLS.Server(tls.VerifyClientCertIfGiven)
+}
+
+// ClientTLS returns the TLS configuration with which this node can call the API of all nodes; nil if
+// [Config] names no files. It follows the files. It accepts nodes at any address, because a
+// certificate of a node proves enough.
+func (n *Node) ClientTLS() *tls.Config {
+	if n.secrets.TLS == nil {
+		return nil
+	}
+	return n.secrets.TLS.NodeClient()
 }

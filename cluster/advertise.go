@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
 )
 
 // hostName also allows underscores, as Docker's names have them. The last label has more than digits.
@@ -86,7 +88,7 @@ func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUns
 
 // advertisedGossip returns the gossip address to advertise; empty: the one to listen on. It calls machine
 // only if it must choose.
-func (c Config) advertisedGossip(machine func() ([]hostIP, error)) (string, error) {
+func (c Config) advertisedGossip(machine func() ([]local.HostIP, error)) (string, error) {
 	addr := c.advertised(c.GossipAddr, c.AdvertiseGossipAddr, "")
 	host, port, _ := net.SplitHostPort(addr) // it is valid
 	switch {
@@ -106,7 +108,7 @@ func (c Config) advertisedGossip(machine func() ([]hostIP, error)) (string, erro
 	all, err := machine()
 	var ip netip.Addr
 	if err == nil {
-		ip, err = chooseIP(all, near, host == "0.0.0.0")
+		ip, err = local.ChooseIP(all, near, host == "0.0.0.0")
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w: gossip address %s: choose an address to advertise: %w; set --advertise (Config.Advertise) to the name or IP address at which other nodes reach this one", ErrConfig, c.GossipAddr, err)

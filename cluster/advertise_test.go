@@ -5,15 +5,17 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
 )
 
 // machineWith returns the addresses in a text such as "eth0*=10.0.0.5/24 eth1=…". A star marks the default route.
-func machineWith(text string) func() ([]hostIP, error) {
-	return func() (all []hostIP, _ error) {
+func machineWith(text string) func() ([]local.HostIP, error) {
+	return func() (all []local.HostIP, _ error) {
 		for _, item := range strings.Fields(text) {
 			device, prefix, _ := strings.Cut(item, "=")
 			device, routed := strings.CutSuffix(device, "*")
-			all = append(all, hostIP{device, netip.MustParsePrefix(prefix), routed})
+			all = append(all, local.HostIP{Device: device, Prefix: netip.MustParsePrefix(prefix), DefaultRoute: routed})
 		}
 		return all, nil
 	}
@@ -47,15 +49,6 @@ func TestChooseAddress(t *testing.T) {
 		} else if err != nil && !(errors.Is(err, ErrConfig) && strings.Contains(err.Error(), c.refusal) && strings.Contains(err.Error(), "set --advertise")) {
 			t.Errorf("%s: %v; want %q, and what to set", c.name, err, c.refusal)
 		}
-	}
-}
-
-func TestDefaultDevice(t *testing.T) {
-	const routes = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\n" +
-		"tun0\t00000000\t0100080A\t0003\t0\t0\t0\t00000080\t0\n" +
-		"eth1\t00000000\t0100000A\t0003\t0\t0\t100\t00000000\t0\n"
-	if got := defaultDevice(routes); got != "eth1" || defaultDevice("") != "" {
-		t.Errorf("the default route uses %q", got)
 	}
 }
 

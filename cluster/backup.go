@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/cluster/internal/backups"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -40,17 +41,9 @@ type Cut struct {
 	Settings []byte
 }
 
-// cutSettings is the form of [Cut].Settings. Backup commands of all releases store it unread.
-type cutSettings struct {
-	layout.Settings
-	Frozen bool `json:",omitempty"`
-	// EntityReleases says which releases of entities are older than others. From format level 6.
-	EntityReleases []byte `json:",omitempty"`
-}
-
 // Frozen reports whether the settings of the cut say that the cluster stood still; see [Node.FreezeCluster].
 func (c Cut) Frozen() bool {
-	var s cutSettings
+	var s backups.CutSettings
 	return json.Unmarshal(c.Settings, &s) == nil && s.Frozen // a restore reports damaged settings
 }
 
@@ -111,7 +104,7 @@ func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
 
 // describeCut returns a cut that all partitions hold. l is from before the cut.
 func (n *Node) describeCut(ctx context.Context, l *layout.Layout, number uint64, parts []CutPartition) (Cut, error) {
-	settings := cutSettings{Settings: l.Settings, Frozen: l.Freeze.Stage == freeze.Frozen}
+	settings := backups.CutSettings{Settings: l.Settings, Frozen: l.Freeze.Stage == freeze.Frozen}
 	if l.FormatLevel >= layout.EffectsLevel {
 		var err error
 		if settings.EntityReleases, err = n.goIndex.Releases.Encode(); err != nil {
@@ -197,7 +190,7 @@ func (n *Node) cutHere(ctx context.Context, l *leader.Leader, req cutRequest) (c
 		return cutAnswer{}, err
 	}
 	answer := cutAnswer{Newest: newest, Node: string(n.self)}
-	if s, err := n.held.get(req.Partition, req.Number); err == nil {
+	if s, err := n.held.Get(req.Partition, req.Number); err == nil {
 		answer.Held, answer.Epoch = true, s.Epoch
 	}
 	return answer, nil
@@ -248,11 +241,12 @@ func (n *Node) ReadBackup(ctx context.Context, req BackupRead) (BackupPage, erro
 }
 
 func (n *Node) readHeld(req BackupRead) (BackupPage, error) {
-	s, err := n.held.get(req.Partition, req.Cut)
+	s, err := n.held.Get(req.Partition, req.Cut)
 	if err != nil {
 		return BackupPage{}, err
 	}
-	page, err := s.page(req.After)
+	held, err := s.Page(req.After)
+	page := BackupPage(held)
 	if err == nil && bytes.Equal(page.Sum[:], req.Known) {
 		page.Rows = nil
 	}
@@ -282,7 +276,7 @@ func (n *Node) EndBackup(ctx context.Context, cut uint64) {
 			}
 		})
 	}
-	n.held.drop(func(s *heldState) bool { return s.Cut == cut })
+	n.held.DropCut(cut)
 	wg.Wait()
 }
 
@@ -291,6 +285,35 @@ func (n *Node) handleEndBackup(_ context.Context, _ peer.NodeID, body []byte) ([
 	if err := json.Unmarshal(body, &cut); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
 	}
-	n.held.drop(func(s *heldState) bool { return s.Cut == cut })
+	n.held.DropCut(cut)
 	return nil, nil
+}
+
+// RecordBackup records that a backup has just been completed in its store; see [Description].LastBackup. cluster
+// is [Cut].Cluster. While a node of release 0.3 leads the system group, it does nothing.
+// Errors: [leader.ErrInvalid], ErrUnavailable.
+func (n *Node) RecordBackup(ctx context.Context, cluster string) error {
+	d, err := n.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	to := peer.NodeID(d.Partitions[0].Leader)
+	switch {
+	case cluster != d.ClusterID:
+		return fmt.Errorf("%w: record a backup: it is of cluster %q, and this is cluster %s", leader.ErrInvalid, cluster, d.ClusterID)
+	case to == "":
+		return fmt.Errorf("record a backup: %w: the system group has no leader", ErrUnavailable)
+	}
+	// The level is 0 if gossip has not told it yet.
+	if level := n.members.FormatLevel(to); level != 0 && level < layout.RolloutLevel {
+		return nil
+	}
+	if err := n.control.AskToRecordBackup(ctx, to, cluster); err != nil {
+		return fmt.Errorf("%w: record a backup by way of %s: %w", ErrUnavailable, to, err)
+	}
+	// Whoever asks this node next sees the new time.
+	if err := n.control.Joiner.FetchLayout(ctx, to); err != nil {
+		return fmt.Errorf("%w: recorded a backup, and could not learn that from %s: %w", ErrUnavailable, to, err)
+	}
+	return nil
 }

@@ -205,3 +205,24 @@ func (n *Node) programs(name string) (all []string) {
 	}
 	return all
 }
+
+// MayBind reports whether a Go program of the cluster binds the name of some work, or that is not known yet.
+// Nodes that are down count, and so do Go workers that the task hub has had lately.
+func (n *Node) MayBind(work history.Work) bool { return n.goNames.Has(work) || n.goIndex.Has(work) }
+
+// BoundSpellings returns the names that Go programs of the cluster bind, and that are the name of some work apart
+// from case. If they bind exactly that name, it is the only one. The same programs count as for [Node.MayBind].
+func (n *Node) BoundSpellings(work history.Work) (names []string) {
+	bound := n.goNames.Known(work.Kind)
+	if _, found := slices.BinarySearch(bound, work.Name); found || n.goIndex.Has(work) {
+		return []string{work.Name}
+	}
+	for _, name := range bound {
+		if strings.EqualFold(name, work.Name) {
+			names = append(names, name)
+		}
+	}
+	names = append(names, n.goIndex.Spellings(work)...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}

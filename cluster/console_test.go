@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/internal/certs"
 )
 
@@ -30,7 +31,7 @@ func TestConsoleURL(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := &Node{
-			cfg: Config{HTTPAddr: c.addr}, access: control, secrets: &secrets{tls: c.tls}, console: http.NotFoundHandler(),
+			cfg: Config{HTTPAddr: c.addr}, access: control, secrets: &local.Secrets{TLS: c.tls}, console: http.NotFoundHandler(),
 			addrs: addresses{http: "[::]:4004", gossip: "10.0.0.1:4003"},
 		}
 		if got := n.ConsoleURL(); got != c.want {

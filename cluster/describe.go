@@ -241,3 +241,27 @@ func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*local.N
 	slices.SortFunc(d.Replicas, func(a, b ReplicaDescription) int { return strings.Compare(a.Node, b.Node) })
 	return d
 }
+
+// News says that something in the cluster may have changed.
+type News struct {
+	// Number counts the news of this node, from 1.
+	Number uint64
+	// Notices are sentences that say what is wrong now. All callers share the slice.
+	Notices []string
+}
+
+// Changes returns the newest news as soon as its number is higher than seen. There is news after something
+// was committed, or a node or a leader came or went. Errors: [ErrUnavailable], [leader.ErrOverloaded] and
+// that of the context.
+func (n *Node) Changes(ctx context.Context, seen uint64) (News, error) {
+	newest, err := n.feed.Changes(ctx, seen)
+	return News(newest), err
+}
+
+// ClusterID returns the ID of the node's cluster. It is empty while the node belongs to none.
+func (n *Node) ClusterID() string {
+	if l := n.layouts.Current(); l != nil {
+		return l.Cluster
+	}
+	return ""
+}

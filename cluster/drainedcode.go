@@ -111,7 +111,7 @@ func (n *Node) blameSentAwayWorkers(work history.Work, c *history.Cause) bool {
 		return false
 	}
 	nodes := n.directory.SentAwayBy(work.Hub)
-	if len(nodes) == 0 || n.goNames.has(work) {
+	if len(nodes) == 0 || n.goNames.Has(work) {
 		return false
 	}
 	c.OnWorker, c.Reason = !c.OnGoWorker, "no worker runs it; the workers of its task hub were sent away by drained nodes: "+strings.Join(nodes, ", ")

@@ -85,7 +85,7 @@ func (n *Node) observe() {
 		n.code.guard.Wake()
 		n.observeNodes()
 		n.directory.NodesChanged()
-		n.goNames.refresh()
+		n.goNames.Refresh()
 		n.changed.Fire()
 	}
 	for _, name := range n.members.ToAsk() {
@@ -112,7 +112,7 @@ func (n *Node) learnCode(name peer.NodeID) {
 		Process: info.Process, Activities: info.Activities, Labels: suspects.Labels(name, info.Labels), Capacity: info.Capacity,
 	})
 	n.bindingsChanged()
-	n.goNames.learn(name, info)
+	n.goNames.Learn(name, info)
 	if lacksNames {
 		n.goIndex.LearnPatiently(n.ctx, name, func() bool { return !n.members.Gone(name) })
 	}

@@ -48,7 +48,7 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 		}
 		return req.Event, nil
 	}
-	fork.Refusal = n.admission.check(ctx, req.Instance.Hub)
+	fork.Refusal = n.admission.Check(ctx, req.Instance.Hub)
 	_, err = route.Fork.Invoke(ctx, n.router, fork)
 	return event, err
 }

@@ -43,7 +43,7 @@ func (n *Node) Serving(ctx context.Context) error {
 
 // warnings says what people should repair soon although the node serves, one a line.
 func (n *Node) warnings() string {
-	text := n.secrets.warnings() + n.unresolved()
+	text := n.secrets.Warnings() + n.unresolved()
 	switch d := n.space.State(); {
 	case d.Full:
 		text += "the disk is full: make space, or the node will end\n"
@@ -51,4 +51,10 @@ func (n *Node) warnings() string {
 		text += "the disk is nearly full: make space\n"
 	}
 	return text
+}
+
+// Strained reports whether a leader in the cluster is close to overload. It does not wait: the first call
+// after a pause knows only the leaders on this node.
+func (n *Node) Strained() bool {
+	return n.feed.Strained()
 }

@@ -128,14 +128,14 @@ func (n *Node) serveHTTP() error {
 	n.addrs.http = l.Addr().String()
 	serve := n.http.Serve
 	if n.servesHTTPS() {
-		n.http.TLSConfig = n.secrets.tls.Server(tls.VerifyClientCertIfGiven, "h2", "http/1.1")
+		n.http.TLSConfig = n.secrets.TLS.Server(tls.VerifyClientCertIfGiven, "h2", "http/1.1")
 		serve = func(l net.Listener) error { return n.http.ServeTLS(l, "", "") }
 	}
 	n.tasks.Go(func() { _ = serve(n.access.Limit(l)) }) // ends with Close
 	return nil
 }
 
-func (n *Node) servesHTTPS() bool { return n.secrets.tls != nil && !isLocal(n.cfg.HTTPAddr) }
+func (n *Node) servesHTTPS() bool { return n.secrets.TLS != nil && !isLocal(n.cfg.HTTPAddr) }
 
 // HTTPAddr returns where the node serves HTTP; empty: nowhere.
 func (n *Node) HTTPAddr() string { return n.addrs.http }

@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/admission"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/agekeys"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -209,7 +212,7 @@ func (n *Node) forgetDeletedHubs(ctx context.Context) {
 
 // isEmpty reports whether nothing is left in a task hub. After an upgrade, it is not known for a while.
 func (n *Node) isEmpty(ctx context.Context, hub history.TaskHub) bool {
-	ctx, cancel := context.WithTimeout(ctx, admitPatience)
+	ctx, cancel := context.WithTimeout(ctx, admission.Patience)
 	defer cancel()
 	counts, err := n.CountInstances(ctx, CountQuery{Hub: hub})
 	if err != nil || counts.Incomplete || counts.Groups[""] > 0 {
@@ -280,4 +283,28 @@ func (n *Node) emptySome(ctx context.Context, hub history.TaskHub) (int64, error
 		return nil
 	})
 	return all.Load(), err
+}
+
+// checkArchiveKeys checks [history.HubSettings].EncryptTo. An older node would ignore it, and write plain files.
+func (n *Node) checkArchiveKeys(encryptTo string) error {
+	if encryptTo == "" {
+		return nil
+	}
+	keys, err := agekeys.ParseRecipients(strings.Fields(encryptTo))
+	if err == nil && len(keys.Names) == 0 {
+		err = errors.New("there are only spaces")
+	}
+	if err != nil {
+		return fmt.Errorf("%w: keys of the archive: %w", leader.ErrInvalid, err)
+	}
+	return n.layouts.NeedsLevel(layout.RolloutLevel, "an encrypted archive")
+}
+
+// hubNames returns the names of [Node.TaskHubs].
+func (n *Node) hubNames(ctx context.Context) (names []history.TaskHub, err error) {
+	hubs, err := n.TaskHubs(ctx)
+	for _, hub := range hubs {
+		names = append(names, hub.Name)
+	}
+	return names, err
 }

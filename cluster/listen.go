@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -29,8 +31,8 @@ func (n *Node) openNetwork() error {
 		Self: n.self, Listener: listener, Identify: identify, Logger: n.log,
 		Cluster: func() string { return n.data.Record().Cluster }, Resolve: n.resolve, Dial: n.cfg.dialPeer(),
 	}
-	if n.secrets.tls != nil {
-		cfg.TLS = n.secrets.tls.Peers()
+	if n.secrets.TLS != nil {
+		cfg.TLS = n.secrets.TLS.Peers()
 	}
 	cfg.Answers = n.memory.Answers
 	t := peer.NewTCP(cfg)
@@ -60,19 +62,19 @@ func (n *Node) openMembership() error {
 		n.advertise(n.cfg.advertised(n.addrs.gossip, n.cfg.AdvertiseGossipAddr, ""))
 		return nil
 	}
-	advertised, err := n.cfg.advertisedGossip(hostIPs)
+	advertised, err := n.cfg.advertisedGossip(local.HostIPs)
 	if err != nil {
 		return err
 	}
 	g, err := gossip.Listen(gossip.Config{
-		Name: n.cfg.Name, Addr: n.cfg.GossipAddr, Advertise: advertised, LookupHost: n.cfg.LookupHost, Keys: n.secrets.gossipKeys, Logger: n.log,
+		Name: n.cfg.Name, Addr: n.cfg.GossipAddr, Advertise: advertised, LookupHost: n.cfg.LookupHost, Keys: n.secrets.GossipKeys, Logger: n.log,
 	})
 	if err != nil {
 		return listenError("gossip address", n.cfg.GossipAddr, err)
 	}
 	n.gossip, n.members = g, local.NewMembers(n.self, g)
 	if n.cfg.GossipKeyFile != "" {
-		n.secrets.followGossipKeys(n.cfg.GossipKeyFile, g)
+		n.secrets.FollowGossipKeys(n.cfg.GossipKeyFile, g)
 	}
 	host, port, err := g.Advertised()
 	if err != nil {
@@ -162,4 +164,10 @@ func startError(err error) error {
 		return fmt.Errorf("%w; make space on the disk, then start the node again", err)
 	}
 	return err
+}
+
+// identify returns the node on the other side of a connection between nodes.
+func identify(s tls.ConnectionState) (peer.NodeID, error) {
+	name, err := certs.Identify(s)
+	return peer.NodeID(name), err
 }

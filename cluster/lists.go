@@ -12,6 +12,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
@@ -196,7 +197,7 @@ func (l listing[T]) page(n *Node, after string, limit int) (items []T, next stri
 		return nil, "", false, err
 	}
 	var unlisted atomic.Bool
-	m := merged[T, place]{parts: len(parts), compare: l.compare, place: l.place, full: l.full, read: func(i int, after place, limit int) ([]T, *place, error) {
+	m := route.Merged[T, place]{Parts: len(parts), Compare: l.compare, Place: l.place, Full: l.full, Read: func(i int, after place, limit int) ([]T, *place, error) {
 		items, next, incomplete, err := l.read(parts[i].ID, after, limit)
 		if err != nil {
 			return nil, nil, fmt.Errorf("list orchestrations of partition %d: %w", parts[i].ID, err)
@@ -209,7 +210,7 @@ func (l listing[T]) page(n *Node, after string, limit int) (items []T, next stri
 		}
 		return items, &next, nil
 	}}
-	items, end, err := m.page(from, pageLength(limit))
+	items, end, err := m.Page(from, pageLength(limit))
 	if err == nil && end != nil {
 		next = l.cursor(*end)
 	}
@@ -284,4 +285,10 @@ func filterHash(hub history.TaskHub, f history.Filter) uint64 {
 		panic(fmt.Sprintf("encode a filter: %v", err)) // it has only texts and numbers
 	}
 	return xxhash.Sum64(b)
+}
+
+// listForTrees implements [family.Trees].List.
+func (n *Node) listForTrees(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (family.Page, error) {
+	list, err := n.Instances(ctx, InstancesQuery{Hub: hub, Filter: filter, Cursor: cursor, Limit: maxListPage})
+	return family.Page{Instances: list.Instances, Cursor: list.Cursor, Incomplete: list.Incomplete}, err
 }

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-run/reprise/cluster/internal/meters"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/raftlog"
 )
@@ -65,12 +67,12 @@ func mebibytes(n int64) string {
 type share struct{ size, used int64 }
 
 var (
-	budgetMetrics = []metric[memory.Budget]{
-		gauge("reprise_memory_budget_bytes", "The memory budget of the node, with its source.", func(b memory.Budget) float64 { return float64(b.Total) }, "source"),
+	budgetMetrics = []meters.Metric[memory.Budget]{
+		meters.Gauge("reprise_memory_budget_bytes", "The memory budget of the node, with its source.", func(b memory.Budget) float64 { return float64(b.Total) }, "source"),
 	}
-	shareMetrics = []metric[share]{
-		gauge("reprise_memory_share_bytes", "Sizes of the shares of the memory budget.", func(s share) float64 { return float64(s.size) }, "share"),
-		gauge("reprise_memory_used_bytes", "How much of each share is used.", func(s share) float64 { return float64(s.used) }, "share"),
+	shareMetrics = []meters.Metric[share]{
+		meters.Gauge("reprise_memory_share_bytes", "Sizes of the shares of the memory budget.", func(s share) float64 { return float64(s.size) }, "share"),
+		meters.Gauge("reprise_memory_used_bytes", "How much of each share is used.", func(s share) float64 { return float64(s.used) }, "share"),
 	}
 )
 
@@ -78,7 +80,7 @@ func (n *Node) collectMemory(to chan<- prometheus.Metric) {
 	b := n.memory
 	of := func(p *memory.Pool) share { return share{p.Size(), p.Used()} }
 	log, state := n.host.StoreMetrics()
-	collect(to, budgetMetrics, b, string(b.Limit.Source))
+	meters.Collect(to, budgetMetrics, b, string(b.Limit.Source))
 	for name, s := range map[string]share{
 		"stores":     {b.BlockCache + b.MemTables, state.BlockCache.Size + int64(log.MemTable.Size+state.MemTable.Size)},
 		"executions": {b.Executions, n.code.Kept().Bytes},
@@ -90,6 +92,31 @@ func (n *Node) collectMemory(to chan<- prometheus.Metric) {
 		"waits":      of(b.Waits),
 		"answers":    of(b.Answers),
 	} {
-		collect(to, shareMetrics, s, name)
+		meters.Collect(to, shareMetrics, s, name)
 	}
 }
+
+// longRead is the memory of a caller that reads a history page by page, and may keep all of it. The zero value
+// has taken nothing. The length of the history is not known beforehand, so it takes memory before the second page.
+type longRead struct {
+	pool  *memory.Pool
+	bytes int64
+}
+
+// longReadBytes is what it takes, unless that is more than half of the pool.
+const longReadBytes = 3 * maxForkBytes
+
+// take waits for the memory, unless it has that already.
+func (r *longRead) take(ctx context.Context, pool *memory.Pool) error {
+	if r.pool != nil {
+		return nil
+	}
+	bytes := min(longReadBytes, pool.Size()/2)
+	if err := pool.Take(ctx, bytes); err != nil {
+		return err
+	}
+	r.pool, r.bytes = pool, bytes
+	return nil
+}
+
+func (r *longRead) give() { r.pool.Give(r.bytes) }

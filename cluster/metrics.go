@@ -1,115 +1,16 @@
 package cluster
 
 import (
-	"maps"
 	"net/http"
-	"slices"
-	"strconv"
-	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/reprise-run/reprise/cluster/internal/meters"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/partition"
-	"github.com/reprise-run/reprise/partition/leader"
 )
-
-// metrics are the figures that a node counts when something happens. The others, in
-// metrictables.go, are read when they are collected.
-type metrics struct {
-	fsync    prometheus.Histogram
-	commit   *prometheus.HistogramVec
-	entry    *prometheus.HistogramVec
-	lateness *prometheus.HistogramVec
-	parked   *prometheus.CounterVec
-	byName   *nameMetrics
-
-	once     sync.Once
-	registry *prometheus.Registry
-}
-
-func newMetrics() *metrics {
-	byPartition := []string{"partition"}
-	histogram := func(name, help string, first float64, buckets int) prometheus.HistogramOpts {
-		return prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(first, 2, buckets)}
-	}
-	return &metrics{
-		fsync:    prometheus.NewHistogram(histogram("reprise_fsync_seconds", "Duration of the fsyncs of the stores.", 0.0001, 16)),
-		commit:   prometheus.NewHistogramVec(histogram("reprise_commit_seconds", "Time from the proposal of an entry to its effects.", 0.00025, 16), byPartition),
-		entry:    prometheus.NewHistogramVec(histogram("reprise_entry_bytes", "Sizes of the entries that leaders on this node have committed.", 256, 17), byPartition),
-		lateness: prometheus.NewHistogramVec(histogram("reprise_timer_lateness_seconds", "How late timers fired, by the partition's clock.", 0.001, 16), byPartition),
-		parked:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "reprise_parked_total", Help: "How often an instance was parked, by reason."}, []string{"partition", "reason"}),
-		byName:   newNameMetrics(),
-	}
-}
-
-func (m *metrics) all() []prometheus.Collector {
-	return []prometheus.Collector{m.fsync, m.commit, m.entry, m.lateness, m.parked, m.byName.started, m.byName.ended, m.byName.attempts}
-}
-
-// parkCauses are the reasons of reprise_parked_total.
-var parkCauses = []partition.ParkCause{
-	partition.Unbound, partition.Nondeterministic, partition.Stuck, partition.Unrecordable, partition.NoRoom,
-	partition.LocalActivityUnbound, partition.EndsProcess, partition.NoMemory, partition.Panicked, partition.CodecFailed,
-}
-
-// expectSeries creates the series that the node may count next. Prometheus takes the first sample of a series as
-// its beginning, so it misses whatever a series has counted by then.
-func (n *Node) expectSeries() {
-	for g := range n.replicas.All() {
-		if g != layout.SystemGroup {
-			n.metrics.meter(g)
-		}
-	}
-	m := n.metrics.byName
-	m.orchestrators.expect(n.goNames.known(history.OrchestratorWork))
-	m.orchestrators.expect(n.directory.Names(history.OrchestratorWork, false))
-	m.activities.expect(n.code.Activities())
-	m.activities.expect(n.directory.Names(history.ActivityWork, true))
-}
-
-// partitionMeter implements [leader.Meter] for one partition.
-type partitionMeter struct {
-	commit, entry, lateness prometheus.Observer
-	parked                  *prometheus.CounterVec
-	byName                  *nameMetrics
-}
-
-// meter returns the meter of a partition, and creates its series.
-func (m *metrics) meter(p uint32) leader.Meter {
-	label := strconv.FormatUint(uint64(p), 10)
-	for _, why := range parkCauses {
-		m.parked.WithLabelValues(label, why.String())
-	}
-	return &partitionMeter{
-		m.commit.WithLabelValues(label), m.entry.WithLabelValues(label), m.lateness.WithLabelValues(label),
-		m.parked.MustCurryWith(prometheus.Labels{"partition": label}), m.byName,
-	}
-}
-
-// Committed implements [leader.Meter].
-func (m *partitionMeter) Committed(took time.Duration, bytes int) {
-	m.commit.Observe(took.Seconds())
-	m.entry.Observe(float64(bytes))
-}
-
-// Fired implements [leader.Meter].
-func (m *partitionMeter) Fired(late time.Duration) { m.lateness.Observe(late.Seconds()) }
-
-// Parked implements [leader.Meter].
-func (m *partitionMeter) Parked(why partition.ParkCause) {
-	m.parked.WithLabelValues(why.String()).Inc()
-}
-
-// Began implements [leader.Meter].
-func (m *partitionMeter) Began(name string) { m.byName.began(name) }
-
-// Ended implements [leader.Meter].
-func (m *partitionMeter) Ended(e leader.Ended) { m.byName.orchestrationEnded(e) }
 
 // Collector returns the node's metrics, for a registry of your own. docs/reference/metrics.md
 // explains them.
@@ -118,12 +19,11 @@ func (n *Node) Collector() prometheus.Collector { return collector{n} }
 // Metrics returns a registry with the metrics of the node, of Go's runtime and of the process.
 // You can add others.
 func (n *Node) Metrics() *prometheus.Registry {
-	m := n.metrics
-	m.once.Do(func() {
-		m.registry = prometheus.NewRegistry()
-		m.registry.MustRegister(n.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.registryOnce.Do(func() {
+		n.registry = prometheus.NewRegistry()
+		n.registry.MustRegister(n.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	})
-	return m.registry
+	return n.registry
 }
 
 // MetricsHandler serves [Node.Metrics] in the format of Prometheus.
@@ -136,81 +36,87 @@ type collector struct{ node *Node }
 
 // Describe implements [prometheus.Collector].
 func (c collector) Describe(to chan<- *prometheus.Desc) {
-	for _, m := range c.node.metrics.all() {
+	for _, m := range c.node.metrics.All() {
 		m.Describe(to)
 	}
-	describe(to, nodeMetrics)
-	describeCluster(to)
-	describe(to, certificateMetrics)
-	describe(to, followedMetrics)
-	describe(to, partitionMetrics)
-	describe(to, ledMetrics)
-	describe(to, []metric[leader.Stats]{timersArmed})
-	to <- instancesParked
-	to <- workItems
-	to <- workWait
+	meters.DescribeParts(to)
+	meters.Describe(to, nodeMetrics)
 	to <- heldCodeMetric
 	to <- heldActivityMetric
-	describe(to, queueMetrics)
-	describe(to, raftMetrics)
-	describe(to, damageMetrics)
-	describe(to, diskMetrics)
-	describe(to, storeMetrics)
-	describe(to, budgetMetrics)
-	describe(to, shareMetrics)
+	meters.Describe(to, budgetMetrics)
+	meters.Describe(to, shareMetrics)
 }
 
 // Collect implements [prometheus.Collector].
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	n := c.node
 	n.expectSeries()
-	for _, m := range n.metrics.all() {
+	for _, m := range n.metrics.All() {
 		m.Collect(to)
 	}
-	collect(to, nodeMetrics, n)
-	n.collectCluster(to)
+	meters.Collect(to, nodeMetrics, n)
+	parts := meters.Parts{
+		Self: n.self, Log: n.log, Clock: n.cfg.Clock, Host: n.host, Secrets: n.secrets,
+		Members: n.members, Layouts: n.layouts, Replicas: n.replicas, ZoneOf: n.zoneOf,
+	}
+	parts.Collect(n.ctx, to)
 	n.collectHeldCode(to)
 	n.collectHeldActivities(to)
 	n.collectMemory(to)
-	n.collectWork(to)
-	n.collectQueues(to)
-	for _, e := range n.secrets.expiries() {
-		collect(to, certificateMetrics, e.At.Sub(n.cfg.Clock()), e.Of)
-	}
-	for _, f := range n.secrets.followed {
-		collect(to, followedMetrics, f, f.setting)
-	}
-	led, all := n.replicas.Stats()
-	replicas := n.replicas.All()
-	for g := range replicas {
-		if _, counted := all[g]; !counted && g != layout.SystemGroup { // it may lead soon
-			collect(to, partitionMetrics, leader.Stats{}, label(g))
-		}
-	}
-	for _, p := range slices.Sorted(maps.Keys(all)) {
-		collect(to, partitionMetrics, all[p], label(p))
-	}
-	for _, p := range slices.Sorted(maps.Keys(led)) {
-		collect(to, ledMetrics, led[p], label(p))
-		collectCounts(to, led[p], label(p))
-		n.collectOpen(to, p)
-	}
-	for _, g := range slices.Sorted(maps.Keys(replicas)) {
-		collect(to, raftMetrics, replicas[g].Group.Stats(), label(g))
-	}
-	damaged := n.host.Damaged()
-	for _, g := range n.host.Groups() {
-		collect(to, damageMetrics, damaged[g], label(uint32(g)))
-	}
-	if log, state, err := n.host.DiskUse(); err == nil {
-		collect(to, diskMetrics, log, "log")
-		collect(to, diskMetrics, state, "state")
-	} else {
-		n.log.Warn("could not measure the disk space of the stores", "error", err)
-	}
-	log, state := n.host.StoreMetrics()
-	collect(to, storeMetrics, log, "log")
-	collect(to, storeMetrics, state, "state")
 }
 
-func label(p uint32) string { return strconv.FormatUint(uint64(p), 10) }
+// spanTaker returns the function that leaders call. Without [Config].Spans, the spans go to Go workers that want them.
+func (n *Node) spanTaker() func(history.Span) {
+	if n.spans == nil {
+		return n.workerSpans.Take
+	}
+	return n.spans.Take
+}
+
+// nodeMetrics are those of a node as a whole.
+var nodeMetrics = []meters.Metric[*Node]{
+	meters.Gauge("reprise_members", "Nodes that this one sees, including itself.", func(n *Node) float64 { return float64(len(n.members.Members())) }),
+	meters.Gauge("reprise_node_drained", "1 while this node is drained: it gets no new work.", func(n *Node) float64 { return meters.Truth(n.drains.has(n.self)) }),
+	meters.Gauge("reprise_workers_connected", "Workers that are connected to this node.", func(n *Node) float64 { return float64(n.directory.CountHere()) }),
+	meters.Gauge("reprise_nodes_by_detour", "Nodes that are alive, but that this node reaches only through another one.", func(n *Node) float64 { return float64(len(n.relay.Detours())) }),
+	meters.Gauge("reprise_clock_ahead_seconds", "How far the node's clock is ahead of the median of all clocks; 0 if that is not known.", func(n *Node) float64 { return n.control.Clocks.State().Ahead.Seconds() }),
+	meters.Gauge("reprise_disk_slow", "1 while the disk is much slower than those of other nodes. Then the node gives its leaderships away.", func(n *Node) float64 { return meters.Truth(n.disk.Problem() != "") }),
+	meters.Gauge("reprise_groups_failed", "Groups that this node has failed to lead in the last ten minutes. It gives them away.", func(n *Node) float64 { return float64(len(n.control.Fitness.Failures())) }),
+	meters.Gauge("reprise_groups_leaderless", "Groups with a replica on this node that know no leader.", func(n *Node) float64 { return float64(len(n.diagnosis.leaderlessHere())) }),
+	meters.Counter("reprise_wrong_tokens_total", "Calls that were refused because of a wrong token.", func(n *Node) float64 { return float64(n.access.Stats().WrongTokens) }),
+	meters.Gauge("reprise_access_file_bad", "1 while the access file has a mistake. Then the old rules are in force.", func(n *Node) float64 { return meters.Truth(n.access.Stats().BadFile) }),
+	meters.Counter("reprise_audit_errors_total", "Calls without a record in the audit log, because it could not be written.", func(n *Node) float64 { return float64(n.access.Stats().AuditErrors) }),
+	meters.Gauge("reprise_activity_slots", "How many attempts of activities can run on this node at a time.", func(n *Node) float64 { return float64(n.cfg.Activities) }),
+	meters.Gauge("reprise_attempts_running", "Attempts of activities that run on this node.", func(n *Node) float64 { return float64(n.runner.Load()) }),
+	meters.Gauge("reprise_results_held", "Results of activities that no leader has recorded yet.", func(n *Node) float64 { return float64(n.runner.Held()) }),
+	meters.Counter("reprise_stale_attempts_total", "Attempts that this node refused to run, because the epoch of their leader was over.", func(n *Node) float64 { return float64(n.runner.StaleWork()) }),
+	meters.Gauge("reprise_executions_kept", "Executions that are kept in memory between episodes.", func(n *Node) float64 { return float64(n.code.Kept().Executions) }),
+	meters.Gauge("reprise_executions_kept_bytes", "Approximate memory of the kept executions.", func(n *Node) float64 { return float64(n.code.Kept().Bytes) }),
+	meters.Counter("reprise_executions_kept_hits_total", "Episodes that continued a kept execution.", func(n *Node) float64 { return float64(n.code.Kept().Hits) }),
+	meters.Counter("reprise_executions_kept_misses_total", "Episodes that replayed a history, because the execution was not kept.", func(n *Node) float64 { return float64(n.code.Kept().Misses) }),
+	meters.Gauge("reprise_code_withheld", "Orchestrators and entities that this node does not run, because they have not passed preflight.", func(n *Node) float64 { return float64(len(n.code.withheld())) }),
+	meters.Gauge("reprise_episodes_stuck", "Episodes that have not yielded for longer than ten seconds.", func(n *Node) float64 { return float64(n.code.CountStuck()) }),
+	meters.Gauge("reprise_activities_abandoned", "Functions of activities that still run although their attempt is over.", func(n *Node) float64 { return float64(n.code.Abandoned()) }),
+	meters.Counter("reprise_spans_dropped_total", "Spans that were dropped, because more than 4,096 waited or their receiver failed.", func(n *Node) float64 { return float64(n.spans.Lost() + n.workerSpans.Dropped()) }),
+	meters.Counter("reprise_overload_refusals_total", "Requests of this node's callers that were refused under load.", func(n *Node) float64 { return float64(n.router.Refusals.Total()) }),
+	meters.Counter("reprise_stale_entries_total", "Entries that were refused when they were applied, because their leader had lost its leadership.", func(n *Node) float64 { return float64(n.host.SkippedWrites()) }),
+	meters.Gauge("reprise_disk_free_bytes", "Free space on the disk of the data directory; 0 if that is not known.", func(n *Node) float64 { return float64(n.space.State().Free) }),
+	meters.Gauge("reprise_disk_size_bytes", "Size of the disk of the data directory; 0 if that is not known.", func(n *Node) float64 { return float64(n.space.State().Size) }),
+	meters.Gauge("reprise_disk_low", "1 while little space is free: if a majority of nodes is like this, nothing new can start.", func(n *Node) float64 { return meters.Truth(n.space.State().Low) }),
+	meters.Gauge("reprise_disk_full", "1 while nearly no space is free: if a majority of nodes is like this, nothing runs.", func(n *Node) float64 { return meters.Truth(n.space.State().Full) }),
+	meters.Gauge("reprise_disk_late", "1 while a write or an fsync takes longer than a quarter of the time after which the node stops because of its disk.", func(n *Node) float64 { return meters.Truth(n.host.DiskLate()) }),
+}
+
+// expectSeries creates the series that the node may count next. Prometheus takes the first sample of a series as
+// its beginning, so it misses whatever a series has counted by then.
+func (n *Node) expectSeries() {
+	for g := range n.replicas.All() {
+		if g != layout.SystemGroup {
+			n.metrics.Meter(g)
+		}
+	}
+	n.metrics.ExpectOrchestrators(n.goNames.Known(history.OrchestratorWork))
+	n.metrics.ExpectOrchestrators(n.directory.Names(history.OrchestratorWork, false))
+	n.metrics.ExpectActivities(n.code.Activities())
+	n.metrics.ExpectActivities(n.directory.Names(history.ActivityWork, true))
+}

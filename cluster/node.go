@@ -14,16 +14,24 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/cluster/activities"
 	"github.com/reprise-run/reprise/cluster/gossip"
+	"github.com/reprise-run/reprise/cluster/internal/admission"
+	"github.com/reprise-run/reprise/cluster/internal/archive"
+	"github.com/reprise-run/reprise/cluster/internal/backups"
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
+	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/internal/inspect"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/meters"
+	"github.com/reprise-run/reprise/cluster/internal/misread"
+	"github.com/reprise-run/reprise/cluster/internal/news"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
@@ -54,7 +62,7 @@ type Node struct {
 	// queuesDeclared is closed when the cluster knows the queues of the registry.
 	queuesDeclared chan struct{}
 
-	secrets *secrets
+	secrets *local.Secrets
 	data    *local.DataDir
 	access  *access.Control
 	space   *local.DiskSpace
@@ -70,13 +78,13 @@ type Node struct {
 	replicas    *local.Replicas
 	router      *route.Router
 	control     *control.Control
-	admission   *admission
+	admission   *admission.Gate
 	disk        *control.DiskSpeed
 	dispatcher  *activities.Dispatcher
 	runner      *activities.Runner
 	warden      *suspects.Warden
 	goCode      *remotecode.Executor
-	goNames     *goNames
+	goNames     *local.GoNames
 	gateway     *gateway.Gateway
 	goIndex     *rollout.Index
 	goPreflight *rollout.Preflight
@@ -85,23 +93,26 @@ type Node struct {
 	executor    *workers.Executor
 	messages    *route.Messages
 	permits     *route.Permits
-	held        *heldStates
+	held        *backups.Held
+	trees       *family.Trees
 	diagnosis   *diagnosis
-	feed        *newsFeed
-	spans       *spans // nil: not wanted
+	feed        *news.Feed
+	spans       *meters.Spans // nil: not wanted
 	workerSpans *gateway.Spans
-	metrics     *metrics
+	metrics     *meters.Counted
 	http        *http.Server // nil: none
 	console     http.Handler // nil: none
 
-	childSearches childSearches
-	drains        drains
+	drains drains
 
 	ctx     context.Context // ends when the node stops
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup  // everything that runs under ctx
 	news    chan struct{}   // capacity 1: the members may have changed
 	changed local.Broadcast // layout, members, replicas or leaders changed
+
+	registryOnce sync.Once
+	registry     *prometheus.Registry // see [Node.Metrics]
 
 	addrs      addresses
 	announcing sync.Mutex // held while the others are told about this node
@@ -131,7 +142,7 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 	budget := memory.OfNode(ctx, cfg.Memory).Budget()
 	n := &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), self: peer.NodeID(cfg.Name), process: rand.Uint64() | 1,
-		code: newCode(registry, cfg, budget), memory: budget, spans: newSpans(cfg.Spans), metrics: newMetrics(), news: make(chan struct{}, 1),
+		code: newCode(registry, cfg, budget), memory: budget, spans: meters.NewSpans(cfg.Spans), metrics: meters.NewCounted(), news: make(chan struct{}, 1),
 		addrs: addresses{api: cfg.APIAddr, peer: cfg.PeerAddr, gossip: cfg.GossipAddr}, queuesDeclared: make(chan struct{}),
 	}
 	runner.node = n
@@ -153,7 +164,11 @@ func Start(ctx context.Context, cfg Config, registry *reprise.Registry) (_ *Node
 // start starts the parts from the disk up. A part may use those that were started before it.
 // Preflight checks the given names: those of the user, without the built-in ones.
 func (n *Node) start(ctx context.Context, checked []string) (err error) {
-	if n.secrets, err = openSecrets(n.cfg, n.log); err != nil {
+	n.secrets, err = local.OpenSecrets(local.SecretsConfig{
+		Name: n.cfg.Name, TLSCert: n.cfg.TLSCert, TLSKey: n.cfg.TLSKey, TLSCA: n.cfg.TLSCA,
+		GossipKey: n.cfg.GossipKey, GossipKeyFile: n.cfg.GossipKeyFile, Clock: n.cfg.Clock,
+	}, n.log)
+	if err != nil {
 		return err
 	}
 	if n.data, err = local.OpenDataDir(n.cfg.FS, n.cfg.DataDir, n.self); err != nil {
@@ -225,12 +240,12 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		n.tasks.Go(func() { preflight.run(n.ctx) })
 	}
 	if n.spans != nil {
-		n.tasks.Go(func() { n.spans.run(n.ctx, n.log) })
+		n.tasks.Go(func() { n.spans.Run(n.ctx, n.log) })
 	} else {
 		n.tasks.Go(func() { n.workerSpans.Run(n.ctx) })
 	}
-	if len(n.secrets.followed) > 0 {
-		n.tasks.Go(func() { n.secrets.run(n.ctx) })
+	if len(n.secrets.Followed) > 0 {
+		n.tasks.Go(func() { n.secrets.Run(n.ctx) })
 	}
 	n.tasks.Go(func() { n.access.Run(n.ctx) })
 	n.tasks.Go(func() { n.goCode.Run(n.ctx) })
@@ -240,9 +255,9 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	n.tasks.Go(func() { n.control.Upgrades.Run(n.ctx) })
 	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })
 	n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
-	n.tasks.Go(func() { n.feed.run(n.ctx) })
+	n.tasks.Go(func() { n.feed.Run(n.ctx) })
 	n.tasks.Go(func() { n.declareSchedules(n.ctx) })
-	n.tasks.Go(func() { n.correctSchedules(n.ctx) })
+	n.tasks.Go(func() { misread.Corrector{Node: n, Hubs: n.hubNames, Layouts: n.layouts, Log: n.log}.Run(n.ctx) })
 	n.tasks.Go(func() { n.control.CompleteFreezes(n.ctx) })
 	n.tasks.Go(func() { n.goIndex.Run(n.ctx) })
 	n.tasks.Go(func() { n.goPreflight.Run(n.ctx) })
@@ -257,7 +272,7 @@ func (n *Node) openLog() (err error) {
 	cfg := raftlog.Config{
 		Self: n.self, Dir: n.data.RaftDir(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal,
 		TimeFsync: func(took time.Duration) {
-			n.metrics.fsync.Observe(took.Seconds())
+			n.metrics.Fsync(took)
 			n.disk.Observe(took)
 		},
 	}
@@ -292,14 +307,14 @@ func (n *Node) connect() {
 	n.relay.LimitPassing(n.memory.Transit)
 	n.rpc = rpc.New(n.ctx, n.relay, &n.tasks)
 	n.replicas = local.NewReplicas(n.log, n.data, n.host, n.members, &n.changed, n.isStopping)
-	n.space = local.NewDiskSpace(n.log, n.data, n.members, n.announce, func() { n.held.dropAll() })
+	n.space = local.NewDiskSpace(n.log, n.data, n.members, n.announce, func() { n.held.DropAll() })
 	checkPartitions := sync.OnceFunc(n.checkPartitions)
 	n.layouts.OnChange = func() {
 		checkPartitions()
 		n.expect(n.layouts.Current())
 		n.followDrains()
 		n.announce()
-		n.goNames.refresh()
+		n.goNames.Refresh()
 		n.goIndex.ForgetHubs(n.layouts.DeletedHubs())
 		n.changed.Fire()
 		for _, l := range n.replicas.Leaders() {
@@ -313,13 +328,8 @@ func (n *Node) connect() {
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
 		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered, NeededBy: n.neededBy,
 	})
-	n.admission = &admission{
-		self: n.self, rpc: n.rpc, router: n.router, layouts: n.layouts, hubs: make(map[history.TaskHub]*admitted),
-		count: func(ctx context.Context, hub history.TaskHub) (leader.HubCount, error) {
-			counts, err := n.router.CountHubs(ctx, n.layouts.Current(), hub)
-			return counts[hub], err
-		},
-	}
+	n.trees = &family.Trees{Reader: n, List: n.listForTrees, Router: n.router, Layouts: n.layouts}
+	n.admission = admission.New(n.self, n.rpc, n.router, n.layouts)
 	n.goCode = remotecode.New(n.self, n.code, n.rpc, n.bindingOrchestration, n.bindingEntity)
 	n.goCode.Replays = n.memory.Replays
 	n.goCode.Watch = n.guardedCall
@@ -333,7 +343,7 @@ func (n *Node) connect() {
 		Self: n.self, Process: n.process, Capacity: n.cfg.Activities, Code: n.warden.Watch(n.code), Leaders: n.router, Memory: n.memory,
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
-		Measure: n.metrics.byName.attemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.cfg.workerStopGrace(),
+		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.cfg.workerStopGrace(),
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt,
 		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
 		Streams: n.layouts.FlowControl,
@@ -342,15 +352,15 @@ func (n *Node) connect() {
 	n.expectGoWorkers()
 	n.messages = route.NewMessages(n.ctx, n.relay, n.router)
 	n.permits = route.NewPermits(n.relay, n.router)
-	n.held = &heldStates{states: make(map[heldKey]*heldState)}
+	n.held = backups.NewHeld()
 	n.diagnosis = &diagnosis{
 		self: n.self, log: n.log, data: n.data, join: n.cfg.Join, members: n.members, layouts: n.layouts, replicas: n.replicas,
 		expect: n.cfg.BootstrapExpect, unanswered: n.unanswered, bootstrap: n.control.Bootstrap, askAll: n.askAll, describe: n.Describe,
 	}
-	n.feed = &newsFeed{
-		log: n.log, members: n.members, layouts: n.layouts, wanted: make(chan struct{}, 1),
-		pulses: &pulses{self: n.self, rpc: n.rpc, members: n.members, replicas: n.replicas, askInfo: n.askInfo, changed: &n.changed},
-	}
+	n.feed = news.New(news.Config{
+		Self: n.self, Log: n.log, RPC: n.rpc, Members: n.members, Layouts: n.layouts, Replicas: n.replicas,
+		AskInfo: n.askInfo, Changed: &n.changed, Stopped: n.ctx.Done(),
+	})
 	n.replicas.Leading = n.control.Leading(n.newLeader, func(g uint32, epoch uint64) {
 		n.dispatcher.ForgetPartition(g)
 		n.executor.ForgetEpoch(g, epoch)
@@ -364,8 +374,8 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode, LateSurvey: n.dispatcher.LateSurvey,
 		FindFunctions: n.dispatcher.FindFunctions,
 		TurnRunsOn:    n.dispatcher.TurnRunsOn,
-		PartitionOf:   n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, Spans: n.spanTaker(),
-		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: pulseMeter{n.metrics.meter(partition), &n.feed.pulses.committed},
+		PartitionOf:   n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.Hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, Spans: n.spanTaker(),
+		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: n.feed.Meter(n.metrics.Meter(partition)),
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,
 		MaxEntryBytes: raftlog.MaxEntryBytes, Oversized: oversized, KeepFailedSignals: n.keepsFailedSignals,
@@ -376,7 +386,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		n.cfg.TuneLeader(&cfg)
 	}
 	cfg.Archive = func(ctx context.Context, dir string, instances []leader.InstanceRef) error {
-		return archive{l, partition, log.Epoch()}.write(ctx, dir, cfg.Hub(instances[0].Hub), instances)
+		return archive.Writer{Leader: l, Partition: partition, Epoch: log.Epoch()}.Write(ctx, dir, cfg.Hub(instances[0].Hub), instances)
 	}
 	l = leader.New(cfg)
 	return l
@@ -387,8 +397,8 @@ func (n *Node) handle() {
 	r := n.rpc
 	r.Handle(methodInfo, n.handleInfo)
 	r.Handle(methodCodecWait, n.handleCodecWait)
-	r.Handle(methodPulse, n.feed.pulses.handle)
-	r.Handle(methodAdmit, n.admission.handle)
+	n.feed.Serve()
+	r.Handle(admission.Method, n.admission.Handle)
 	r.Handle(methodCut, n.handleCut)
 	r.Handle(methodReadBackup, n.handleReadBackup)
 	r.Handle(methodEndBackup, n.handleEndBackup)

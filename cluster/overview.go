@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
@@ -77,7 +79,7 @@ func (n *Node) pausedQueues(ctx context.Context, hub history.TaskHub, waits map[
 				t.Count, t.Detail = t.Count+k.Waiting, fmt.Sprintf(`The runs of key %q wait until "reprise queue resume --key".`, k.Key)
 			}
 		}
-		return unlessGone(err)
+		return family.UnlessGone(err)
 	})
 	return slices.DeleteFunc(all, func(t history.Trouble) bool { return t.Count == 0 }), err
 }
@@ -167,4 +169,30 @@ func sampleAll[A any](ctx context.Context, n *Node, r route.Reading[leader.Sampl
 		}
 		return nil
 	})
+}
+
+// sumLastHour adds up the minutes of all partitions. A leader sends only those that it has counted, and a
+// leader of release 0.3 sends none.
+func sumLastHour(partitions []partition.Findings, now time.Time) []history.Minute {
+	sums, full := make([]history.Minute, history.TrendMinutes), make([]int, history.TrendMinutes)
+	first := now.UTC().Truncate(time.Minute).Add(-(history.TrendMinutes - 1) * time.Minute)
+	for i := range sums {
+		sums[i] = history.Minute{Start: first.Add(time.Duration(i) * time.Minute), Coverage: history.CoverageNone}
+	}
+	for _, p := range partitions {
+		for _, m := range p.LastHour {
+			i := int(m.Start.Sub(first) / time.Minute)
+			if i < 0 || i >= len(sums) { // the clocks differ
+				continue
+			}
+			sums[i].Add(m)
+			if m.Coverage == history.CoverageFull {
+				full[i]++
+			}
+			if sums[i].Coverage = history.CoveragePartial; full[i] == len(partitions) {
+				sums[i].Coverage = history.CoverageFull
+			}
+		}
+	}
+	return sums
 }

@@ -79,14 +79,14 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 		return history.Preview{Refusal: preview.Sentences(leader.ErrFrozen.Error())}, nil
 	}
 	if c.Action == history.Terminate && c.Recursive && n.layouts.AtLevel(layout.ManagementLevel) {
-		return n.previewTerminateTree(ctx, c, f)
+		return n.trees.PreviewTerminate(ctx, c, f)
 	}
 	if text := n.refusalOf(c, f); text != "" {
 		return history.Preview{Refusal: text, Undone: f.Rewind.Undone}, nil
 	}
 	switch {
 	case c.Action == history.Purge:
-		return n.previewPurge(ctx, f.Instance, c.Recursive)
+		return n.trees.PreviewPurge(ctx, f.Instance, c.Recursive, n.hubSettings(f.Instance.Ref.Hub).Archive != "")
 	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
 		return preview.Rough(c.Action), nil
 	case c.Action == history.Rewind:
@@ -130,57 +130,6 @@ func (n *Node) levelRefusal(action history.Action) string {
 var featureOfAction = map[history.Action]string{
 	history.Suspend: route.Suspend.Feature, history.Resume: route.Resume.Feature, history.Rewind: route.Rewind.Feature,
 	history.Restart: route.Origin.Feature, history.Purge: route.Purge.Feature, history.RetryNow: route.RetryNow.Feature,
-}
-
-// maxPreviewPages is how many pages of histories the preview of a purge reads.
-const maxPreviewPages = 500
-
-var errEnoughPages = errors.New("the tree is too large for a preview")
-
-func (n *Node) previewPurge(ctx context.Context, in leader.Instance, children bool) (history.Preview, error) {
-	dry := dryPurge{finder: childFinder{node: n}, seen: map[history.InstanceID]bool{in.Ref.ID: true}}
-	if children {
-		tree := treePurge{children: dry.children, purge: dry.count} // without helpers: one goroutine
-		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: in.Ref}); err != nil && !errors.Is(err, errEnoughPages) {
-			return history.Preview{}, err
-		}
-	}
-	return preview.Purge(preview.PurgeFacts{
-		Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages,
-		HasArchive: n.hubSettings(in.Ref.Hub).Archive != "",
-	}), nil
-}
-
-// dryPurge lets a [treePurge] count the sub-orchestrations instead of deleting them. It is not safe for
-// concurrent use.
-type dryPurge struct {
-	finder             childFinder
-	seen               map[history.InstanceID]bool // attempts of a child may share an ID
-	pages, ended, open int
-}
-
-func (d *dryPurge) children(ctx context.Context, of leader.PurgeRequest, from int64) ([]leader.PurgeRequest, int64, error) {
-	if d.pages++; d.pages > maxPreviewPages {
-		return nil, 0, errEnoughPages
-	}
-	return d.finder.purgesOfChildren(ctx, of, from)
-}
-
-func (d *dryPurge) count(ctx context.Context, req leader.PurgeRequest) (int64, error) {
-	if d.seen[req.Instance.ID] {
-		return 0, nil
-	}
-	in, err := d.finder.node.Status(ctx, leader.StatusRequest{Instance: req.Instance})
-	if err != nil || !req.IsChild(in.Parent) {
-		return 0, err
-	}
-	d.seen[req.Instance.ID] = true
-	if in.Status.Ended() {
-		d.ended++
-	} else {
-		d.open++
-	}
-	return 0, nil
 }
 
 func (n *Node) previewEntityPurge(ctx context.Context, ref leader.InstanceRef) (p history.Preview, err error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -28,7 +29,7 @@ func (n *Node) StartInstance(ctx context.Context, req leader.StartRequest) (lead
 	if err := n.admitQueued(ctx, &req); err != nil {
 		return leader.StartAnswer{}, err
 	}
-	req.Refusal = n.admission.check(ctx, req.Instance.Hub)
+	req.Refusal = n.admission.Check(ctx, req.Instance.Hub)
 	return route.Start.Invoke(ctx, n.router, req)
 }
 
@@ -41,7 +42,7 @@ func (n *Node) Execute(ctx context.Context, req leader.StartRequest) (leader.Ins
 	if err := n.admitQueued(ctx, &req); err != nil {
 		return leader.Instance{}, err
 	}
-	req.Refusal = n.admission.check(ctx, req.Instance.Hub)
+	req.Refusal = n.admission.Check(ctx, req.Instance.Hub)
 	return route.Execute.Invoke(ctx, n.router, req)
 }
 
@@ -125,4 +126,35 @@ func (n *Node) Signal(ctx context.Context, req leader.SignalRequest) error {
 // Entity reads an entity. It is linearizable, and waits for no operation.
 func (n *Node) Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error) {
 	return route.Entity.Invoke(ctx, n.router, req)
+}
+
+// Send sends an event or an update to the open run of an instance, or to a new one. An update must have an identity.
+// Errors: [ErrNeedsUpgrade], and those of [leader.Leader.Send].
+func (n *Node) Send(ctx context.Context, req leader.SendRequest) (leader.SendAnswer, error) {
+	if err := n.awaitEffectsLevel(ctx, "a start with a message"); err != nil {
+		return leader.SendAnswer{}, err
+	}
+	if err := n.admitQueued(ctx, &req.Start); err != nil {
+		return leader.SendAnswer{}, err
+	}
+	send, hub := route.Send.Invoke, req.Start.Instance.Hub
+	if req.Update {
+		send = route.SendUpdate.Await
+	}
+	if n.layouts.Hub(hub).Limits.LimitStarts() { // a message for an open run must not use up a start
+		req.Start.Refusal = &leader.LimitError{Limit: "the start is not admitted yet"}
+		if a, err := send(ctx, n.router, req); !errors.Is(err, leader.ErrHubLimit) {
+			return a, err
+		}
+	}
+	req.Start.Refusal = n.admission.Check(ctx, hub)
+	return send(ctx, n.router, req)
+}
+
+// awaitEffectsLevel waits for the layout, and returns an error unless the cluster has [history.EffectsLevel].
+func (n *Node) awaitEffectsLevel(ctx context.Context, what string) error {
+	if err := n.router.AwaitLayout(ctx); err != nil {
+		return err
+	}
+	return n.layouts.NeedsLevel(history.EffectsLevel, what)
 }

@@ -42,7 +42,7 @@ func (n *Node) workersChanged() {
 	n.dispatcher.GoWorkersChanged()
 	n.observeGoWorkers()
 	n.goPreflight.WorkersChanged()
-	n.feed.pulses.committed.Fire() // live pages show workers
+	n.feed.Touch() // live pages show workers
 	n.bindingsChanged()
 }
 

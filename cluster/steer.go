@@ -101,3 +101,20 @@ func (n *Node) Resolve(ctx context.Context, req leader.ResolveRequest) error {
 	}
 	return err
 }
+
+// Terminate ends an instance without running its code. With Recurse, it returns when all sub-orchestrations
+// have ended, too, even if the instance had ended before. After an error, some may still run; repeat the call.
+func (n *Node) Terminate(ctx context.Context, req leader.TerminateRequest) error {
+	return n.trees.Terminate(ctx, req)
+}
+
+// Purge deletes an orchestration that has ended, or an entity that is not in use, and returns how many
+// instances it has deleted. With children, it first deletes the sub-orchestrations that the instance has
+// started, at any depth. Those that have not ended stay, with their own.
+//
+// The children come first, so that a repeated request finds those that are left. Each has an identity that
+// belongs to the request, so the number is right even then. Errors: [ErrNeedsUpgrade], and those of
+// [leader.Leader.Purge].
+func (n *Node) Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error) {
+	return n.trees.Purge(ctx, req, children)
+}

@@ -237,7 +237,7 @@ func (n *Node) shutdown() error {
 	}
 	n.cancel()
 	if n.held != nil {
-		n.held.close()
+		n.held.Close()
 	}
 	if n.host != nil {
 		errs = append(errs, n.host.Close()) // waits for all leaderships

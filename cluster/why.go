@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/executor"
+	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/why"
 )
@@ -112,4 +114,35 @@ func (n *Node) leaderless(partition uint32) history.Cause {
 	}
 	reason := fmt.Sprintf("as node %s sees it, %s", n.self, strings.Join(nodes, ", "))
 	return history.Cause{Kind: history.WaitsForLeader, Target: fmt.Sprint(partition), Reason: reason}
+}
+
+const methodCodecWait = peer.Method(executor.MethodCodecWait)
+
+// Bounds of the answer to [executor.MethodCodecWait].
+const (
+	codecWaitPatience = time.Second
+	maxCodecWaitBytes = 2 << 10
+)
+
+// codecWait asks the node or the worker of a running attempt; see [why.Facts]. An error means that it is not known:
+// hosts of release 0.4 refuse the call.
+func (n *Node) codecWait(ctx context.Context, ref leader.InstanceRef, c history.Cause, w *history.Worker) string {
+	ctx, cancel := context.WithTimeout(ctx, codecWaitPatience)
+	defer cancel()
+	key := []byte(executor.CodecWaitKey(ref.Hub, ref.ID, *c.Task))
+	var reason []byte
+	switch {
+	case c.OnWorker:
+	case w != nil:
+		reason, _ = n.gateway.Call(ctx, w, executor.MethodCodecWait, key)
+	case c.Node == string(n.self):
+		reason, _ = n.handleCodecWait(ctx, n.self, key)
+	case c.Node != "":
+		reason, _ = n.rpc.Call(ctx, peer.NodeID(c.Node), methodCodecWait, key)
+	}
+	return strings.ToValidUTF8(history.Shorten(string(reason), maxCodecWaitBytes), "?")
+}
+
+func (n *Node) handleCodecWait(ctx context.Context, _ peer.NodeID, key []byte) ([]byte, error) {
+	return n.code.activities.CodecWait(ctx, key)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/news"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/wiretest"
@@ -55,7 +56,7 @@ func TestWireNames(t *testing.T) {
 	maps.Copy(inJSON, map[string]any{
 		"node":            local.NodeInfo{},
 		"node record":     local.Record{},
-		"pulse":           pulse{},
+		"pulse":           news.SentForm(),
 		"replica request": local.ReplicaRequest{},
 		"cut request":     cutRequest{},
 		"cut answer":      cutAnswer{},

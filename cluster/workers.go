@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -48,8 +46,7 @@ func (n *Node) KnownWorkers(hub history.TaskHub) []history.Worker { return n.dir
 
 // prepareWorkers makes the parts that run code on workers.
 func (n *Node) prepareWorkers() {
-	n.goNames = &goNames{log: n.log, data: n.data, members: n.members, layouts: n.layouts, changed: n.bindingsChanged, byNode: make(map[peer.NodeID]local.BoundNames)}
-	maps.Copy(n.goNames.byNode, n.data.Record().Bound)
+	n.goNames = local.NewGoNames(n.log, n.data, n.members, n.layouts, n.bindingsChanged)
 	n.pool, n.directory, n.executor = workers.New(workers.Config{
 		Self: n.self, Process: n.process, Guard: n.code.guard, Memory: n.memory, OperationTimeout: n.cfg.WorkerOperationTimeout,
 		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,

@@ -7,5 +7,5 @@
 //
 // A request is forwarded at most once. If the other node does not lead either, it names the leader that it
 // knows, and the [Router] tries again. [Messages] carries the lanes between partitions, and [Ask] calls one
-// particular node.
+// particular node. [Merged] makes one list of the parts that the partitions have.
 package route

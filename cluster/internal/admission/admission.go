@@ -1,0 +1,166 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Gate decides whether clients may start orchestrations in task hubs that have limits. It is safe
+// for concurrent use.
+//
+// One node decides for a task hub: the one that leads the partition of the task hub's name. So a small
+// limit is exact, however many partitions there are. The node keeps in memory what it has admitted. If
+// it cannot be reached, each node decides by itself.
+//
+// The verdict travels with the request, and only a leader that would start something heeds it. So a copy
+// of a request that was executed gets its answer.
+type Gate struct {
+	self    peer.NodeID
+	rpc     *rpc.Endpoint
+	router  *route.Router
+	layouts *local.Layouts
+
+	mu   sync.Mutex // guards hubs
+	hubs map[history.TaskHub]*admitted
+}
+
+// admitted is what clients have started in a task hub.
+type admitted struct {
+	mu sync.Mutex // guards the fields below; held while orchestrations are counted
+	// starts is how many may start now, as of refilled.
+	starts   float64
+	refilled time.Time
+	// open is how many orchestrations had not ended when they were counted, and how many were
+	// admitted since. bytes is how much was stored then.
+	open    int64
+	bytes   int64
+	counted time.Time
+}
+
+const (
+	// Method is the call that [Gate.Handle] answers.
+	Method = peer.Method("hub/admit")
+	// Patience is how long a node waits for the one that decides.
+	Patience = time.Second
+	// recountAfter is how old a count is at least before the orchestrations are counted again. A start
+	// that was admitted has then been committed, or soon will be.
+	recountAfter = 200 * time.Millisecond
+	// bytesFor is how long the size of a task hub counts. It grows also without new starts.
+	bytesFor = time.Second
+	// countPause is for how long nothing is counted after that has failed.
+	countPause = 5 * time.Second
+	// maxAdmitted is how many task hubs a node keeps in mind.
+	maxAdmitted = 10_000
+	// openRetry is when to try again if too many orchestrations are open, and bytesRetry if too much is
+	// stored.
+	openRetry  = time.Second
+	bytesRetry = 10 * time.Second
+)
+
+// New returns the gate of a node.
+func New(self peer.NodeID, endpoint *rpc.Endpoint, router *route.Router, layouts *local.Layouts) *Gate {
+	return &Gate{self: self, rpc: endpoint, router: router, layouts: layouts, hubs: make(map[history.TaskHub]*admitted)}
+}
+
+// Check returns why the next start in a task hub is refused; nil if it is not.
+func (a *Gate) Check(ctx context.Context, hub history.TaskHub) *leader.LimitError {
+	settings := a.layouts.Hub(hub)
+	limits := settings.Limits
+	if settings.Deleted {
+		return &leader.LimitError{Limit: "it is being deleted", RetryAfter: openRetry}
+	}
+	if !limits.LimitStarts() {
+		return nil
+	}
+	to, ok := a.router.Find(a.layouts.PartitionOf(history.SlotOf(hub, "")))
+	if !ok || to == a.self {
+		return a.decide(ctx, hub, limits)
+	}
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	var refusal *leader.LimitError
+	b, err := a.rpc.Call(ctx, to, Method, []byte(hub))
+	if err != nil || msgpack.Unmarshal(b, &refusal) != nil {
+		return a.decide(ctx, hub, limits)
+	}
+	return refusal
+}
+
+// Handle decides for another node.
+func (a *Gate) Handle(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+	hub := history.TaskHub(body)
+	return msgpack.Marshal(a.decide(ctx, hub, a.layouts.Hub(hub).Limits))
+}
+
+func (a *Gate) decide(ctx context.Context, hub history.TaskHub, limits history.HubLimits) *leader.LimitError {
+	a.mu.Lock()
+	h := a.hubs[hub]
+	if h == nil {
+		if len(a.hubs) >= maxAdmitted {
+			clear(a.hubs) // all begin anew, with a new count
+		}
+		h = &admitted{}
+		a.hubs[hub] = h
+	}
+	a.mu.Unlock()
+	return h.admit(time.Now(), limits, func() (leader.HubCount, error) {
+		ctx, cancel := context.WithTimeout(ctx, Patience)
+		defer cancel()
+		counts, err := a.router.CountHubs(ctx, a.layouts.Current(), hub)
+		return counts[hub], err
+	})
+}
+
+// admit admits a start, or says why not. count counts the orchestrations.
+func (h *admitted) admit(now time.Time, limits history.HubLimits, count func() (leader.HubCount, error)) *leader.LimitError {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.countAgain(now, limits) {
+		h.counted = now
+		if c, err := count(); err == nil {
+			h.open, h.bytes = c.Open, c.Bytes
+		} else { // a partition has no leader: for a while, the old count must do
+			h.counted = now.Add(countPause)
+		}
+	}
+	if most := int64(limits.OpenInstances); most > 0 && h.open >= most {
+		return &leader.LimitError{Limit: fmt.Sprintf("its limit is %d open orchestrations (open-instances)", most), RetryAfter: openRetry}
+	}
+	if most := limits.StoredBytes; most > 0 && h.bytes >= most {
+		return &leader.LimitError{Limit: fmt.Sprintf("it has stored %d bytes, and its limit is %d (stored-bytes)", h.bytes, most), RetryAfter: bytesRetry}
+	}
+	if rate := float64(limits.StartsPerSecond); rate > 0 {
+		h.starts = min(rate, h.starts+rate*now.Sub(h.refilled).Seconds())
+		h.refilled = now
+		if h.starts < 1 {
+			after := time.Duration(math.Ceil((1 - h.starts) / rate * float64(time.Second)))
+			return &leader.LimitError{Limit: fmt.Sprintf("its limit is %d starts a second (starts-per-second)", limits.StartsPerSecond), RetryAfter: after}
+		}
+		h.starts--
+	}
+	h.open++
+	return nil
+}
+
+// countAgain reports whether the last count is too old for the limits.
+func (h *admitted) countAgain(now time.Time, limits history.HubLimits) bool {
+	most, bytes := int64(limits.OpenInstances), limits.StoredBytes
+	if most == 0 && bytes == 0 {
+		return false
+	}
+	age := now.Sub(h.counted)
+	full := most > 0 && h.open >= most || bytes > 0 && h.bytes >= bytes
+	return h.counted.IsZero() || full && age >= recountAfter || bytes > 0 && age >= bytesFor
+}

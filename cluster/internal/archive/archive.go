@@ -1,0 +1,175 @@
+package archive
+
+import (
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/agekeys"
+	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Writer writes ended instances to files, before retention purges them. A file has one line for each
+// instance: an [archivedInstance] in JSON, and then its history. The files are compressed with gzip, and
+// then encrypted with age if the task hub has keys.
+//
+// The directory must exist. If the disk that belongs there is not mounted, the node must not fill its
+// own disk instead.
+type Writer struct {
+	Leader    *leader.Leader
+	Partition uint32
+	Epoch     uint64
+}
+
+// archivedInstance describes an instance in an archive. Its input and output are in the history.
+type archivedInstance struct {
+	TaskHub      history.TaskHub     `json:"taskHub"`
+	ID           history.InstanceID  `json:"id"`
+	Execution    history.ExecutionID `json:"executionId"`
+	Name         string              `json:"name"`
+	Version      string              `json:"version,omitempty"`
+	Status       string              `json:"status"`
+	Created      time.Time           `json:"created"`
+	Completed    time.Time           `json:"completed"`
+	Parent       history.InstanceID  `json:"parent,omitempty"`
+	Tags         map[string]string   `json:"tags,omitempty"`
+	CustomStatus json.RawMessage     `json:"customStatus,omitempty"`
+}
+
+// archivedEvent is an event as "reprise history -o json" prints it.
+type archivedEvent struct {
+	Position int            `json:"position"`
+	ID       int32          `json:"id"`
+	Time     time.Time      `json:"time"`
+	Type     string         `json:"type"`
+	Fields   map[string]any `json:"fields,omitempty"`
+}
+
+// Write writes instances of the same task hub to a new file. The file has its name only when it is
+// complete and on the disk.
+func (a Writer) Write(ctx context.Context, dir string, settings history.HubSettings, instances []leader.InstanceRef) error {
+	if settings.Archive != dir { // then its keys are not those for dir
+		return errors.New("the archive of the task hub has just changed")
+	}
+	keys, err := agekeys.ParseRecipients(strings.Fields(settings.EncryptTo))
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(dir); err != nil {
+		return fmt.Errorf("%w; make the directory, or mount the disk that belongs there", err)
+	}
+	now := time.Now().UTC()
+	// A name such as ".." must not lead out of the directory.
+	day := filepath.Join(dir, "hub-"+string(instances[0].Hub), now.Format(time.DateOnly))
+	if err := os.MkdirAll(day, 0o750); err != nil {
+		return err
+	}
+	name := filepath.Join(day, fmt.Sprintf("%s-partition-%d-%d.jsonl.gz", now.Format("150405.000000"), a.Partition, a.Epoch))
+	if len(keys.Names) > 0 {
+		name += ".age"
+	}
+	f, err := os.OpenFile(name+".part", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(a.writeFile(ctx, f, keys, instances), f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(name+".part"))
+	}
+	if err := os.Rename(name+".part", name); err != nil {
+		return err
+	}
+	for _, d := range []string{day, filepath.Dir(day), dir} { // the names must be on the disk, too
+		if err := local.SyncDir(vfs.Default, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeFile writes the content of a file.
+func (a Writer) writeFile(ctx context.Context, w io.Writer, keys agekeys.Recipients, instances []leader.InstanceRef) error {
+	if len(keys.Names) == 0 {
+		return a.writeCompressed(ctx, w, instances)
+	}
+	encrypted, err := keys.Encrypt(w)
+	if err != nil {
+		return err
+	}
+	return errors.Join(a.writeCompressed(ctx, encrypted, instances), encrypted.Close())
+}
+
+func (a Writer) writeCompressed(ctx context.Context, w io.Writer, instances []leader.InstanceRef) error {
+	z := gzip.NewWriter(w)
+	for _, ref := range instances {
+		if err := a.writeInstance(ctx, z, ref); err != nil {
+			return fmt.Errorf("archive %s: %w", ref, err)
+		}
+	}
+	return z.Close()
+}
+
+// writeInstance writes the line of an instance. One that is gone has none.
+func (a Writer) writeInstance(ctx context.Context, w io.Writer, ref leader.InstanceRef) error {
+	in, err := a.Leader.Status(ctx, leader.StatusRequest{Instance: ref, Payloads: true})
+	if errors.Is(err, leader.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	about := archivedInstance{
+		TaskHub: ref.Hub, ID: ref.ID, Execution: in.Execution, Name: in.Name, Version: in.Version, Status: in.Status.String(),
+		Created: in.Created, Completed: in.Completed, Tags: in.Tags,
+	}
+	if in.CustomStatus != nil {
+		about.CustomStatus = eventjson.Payload(in.CustomStatus)
+	}
+	if in.Parent != nil {
+		about.Parent = in.Parent.Instance
+	}
+	line, err := json.Marshal(about)
+	if err != nil {
+		return err
+	}
+	next := append(line[:len(line)-1], `,"history":[`...)
+	req, position := leader.HistoryRequest{Instance: ref, Execution: in.Execution}, 0
+	for {
+		page, err := a.Leader.History(ctx, req)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Events {
+			position++
+			event, err := json.Marshal(archivedEvent{position, e.ID, e.Time, e.Body.Kind().String(), eventjson.FieldsOf(e)})
+			if err != nil {
+				return err
+			}
+			if _, err := w.Write(append(next, event...)); err != nil {
+				return err
+			}
+			next = []byte{','}
+		}
+		if req.FromEpisode = page.NextEpisode; req.FromEpisode == 0 {
+			break
+		}
+	}
+	if len(next) > 1 { // without any event
+		if _, err := w.Write(next); err != nil {
+			return err
+		}
+	}
+	_, err = io.WriteString(w, "]}\n")
+	return err
+}

@@ -1,0 +1,62 @@
+package family
+
+import (
+	"context"
+	"errors"
+
+	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// maxPreviewPages is how many pages of histories the preview of a purge reads.
+const maxPreviewPages = 500
+
+var errEnoughPages = errors.New("the tree is too large for a preview")
+
+// PreviewPurge returns the preview of a purge.
+func (ts *Trees) PreviewPurge(ctx context.Context, in leader.Instance, children bool, hasArchive bool) (history.Preview, error) {
+	dry := dryPurge{finder: childFinder{trees: ts}, seen: map[history.InstanceID]bool{in.Ref.ID: true}}
+	if children {
+		tree := treePurge{children: dry.children, purge: dry.count} // without helpers: one goroutine
+		if _, err := tree.run(ctx, leader.PurgeRequest{Instance: in.Ref}); err != nil && !errors.Is(err, errEnoughPages) {
+			return history.Preview{}, err
+		}
+	}
+	return preview.Purge(preview.PurgeFacts{
+		Recursive: children, Ended: dry.ended, Open: dry.open, Incomplete: dry.pages > maxPreviewPages,
+		HasArchive: hasArchive,
+	}), nil
+}
+
+// dryPurge lets a [treePurge] count the sub-orchestrations instead of deleting them. It is not safe for
+// concurrent use.
+type dryPurge struct {
+	finder             childFinder
+	seen               map[history.InstanceID]bool // attempts of a child may share an ID
+	pages, ended, open int
+}
+
+func (d *dryPurge) children(ctx context.Context, of leader.PurgeRequest, from int64) ([]leader.PurgeRequest, int64, error) {
+	if d.pages++; d.pages > maxPreviewPages {
+		return nil, 0, errEnoughPages
+	}
+	return d.finder.purgesOfChildren(ctx, of, from)
+}
+
+func (d *dryPurge) count(ctx context.Context, req leader.PurgeRequest) (int64, error) {
+	if d.seen[req.Instance.ID] {
+		return 0, nil
+	}
+	in, err := d.finder.trees.Status(ctx, leader.StatusRequest{Instance: req.Instance})
+	if err != nil || !req.IsChild(in.Parent) {
+		return 0, err
+	}
+	d.seen[req.Instance.ID] = true
+	if in.Status.Ended() {
+		d.ended++
+	} else {
+		d.open++
+	}
+	return 0, nil
+}

@@ -1,0 +1,34 @@
+package family
+
+import (
+	"context"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// Trees works on the trees of a cluster. It is safe for concurrent use once its fields are set.
+type Trees struct {
+	Reader
+	// List returns the page of a list that begins at a cursor; empty: the first page.
+	List    func(ctx context.Context, hub history.TaskHub, filter history.Filter, cursor string) (Page, error)
+	Router  *route.Router
+	Layouts *local.Layouts
+
+	childSearches childSearches
+}
+
+// Reader reads instances of any partition, with the errors of [leader.Leader]. Calls overlap.
+type Reader interface {
+	Status(context.Context, leader.StatusRequest) (leader.Instance, error)
+	History(context.Context, leader.HistoryRequest) (leader.HistoryPage, error)
+}
+
+// Page is a part of a list of orchestrations.
+type Page struct {
+	Instances  []*leader.Instance
+	Cursor     string // empty: this is the last page
+	Incomplete bool   // orchestrations of an older release are not listed yet
+}

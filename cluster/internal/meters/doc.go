@@ -1,0 +1,3 @@
+// Package meters has a node's metrics for Prometheus, and the queue of its spans. docs/reference/metrics.md explains
+// the metrics.
+package meters

@@ -1,0 +1,155 @@
+package news
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+const (
+	methodPulse = peer.Method("cluster/pulse")
+	// pulseRest is after how long a node answers although nothing has changed. So the other node notices
+	// a lost question.
+	pulseRest = 5 * time.Second
+	// pulsePoll is how often a node looks for what nothing announces: the end of a strain, and the
+	// commits of an older program.
+	pulsePoll = time.Second
+	// pulsePatience is how late an answer may be.
+	pulsePatience = 2 * time.Second
+)
+
+// pulse is the little that other nodes must know of a node to tell that something has happened there.
+type pulse struct {
+	// Count changes with each commit of a leader on the node, and with its leaders, members and layout.
+	// It is never 0.
+	Count    uint64
+	Leads    []uint32 // partitions, in order
+	Strained bool     // see [leader.Leader.Strained]
+}
+
+func (p pulse) equal(o pulse) bool {
+	return p.Count == o.Count && p.Strained == o.Strained && slices.Equal(p.Leads, o.Leads)
+}
+
+// pulses waits for the pulses of this node and of others. It is safe for concurrent use.
+type pulses struct {
+	self      peer.NodeID
+	rpc       *rpc.Endpoint
+	members   *local.Members
+	replicas  *local.Replicas
+	askInfo   func(context.Context, peer.NodeID) (local.NodeInfo, error)
+	changed   *local.Broadcast
+	committed local.Broadcast // a leader on this node has committed an entry
+}
+
+// next returns the pulse of a node when it differs from the one that was seen, or after a while.
+func (ps *pulses) next(ctx context.Context, node peer.NodeID, seen pulse) (p pulse, err error) {
+	if node == ps.self {
+		return ps.nextHere(ctx, seen)
+	}
+	patience := pulsePatience
+	if seen.Count != 0 {
+		patience += pulseRest
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if ps.members.FormatLevel(node) < layout.ConsoleLevel {
+		return ps.nextOfOlder(ctx, node, seen)
+	}
+	answer, err := ps.rpc.Call(ctx, node, methodPulse, route.MustJSON(seen))
+	if err != nil {
+		return pulse{}, err
+	}
+	if err := json.Unmarshal(answer, &p); err != nil {
+		return pulse{}, fmt.Errorf("decode the pulse of %s: %w", node, err)
+	}
+	return p, nil
+}
+
+func (ps *pulses) handle(ctx context.Context, from peer.NodeID, body []byte) ([]byte, error) {
+	var seen pulse
+	if err := json.Unmarshal(body, &seen); err != nil {
+		return nil, fmt.Errorf("decode the pulse that %s has seen: %w", from, err)
+	}
+	p, err := ps.nextHere(ctx, seen)
+	return route.MustJSON(p), err
+}
+
+func (ps *pulses) nextHere(ctx context.Context, seen pulse) (pulse, error) {
+	committed, changed := ps.committed.Wait(), ps.changed.Wait()
+	if p := ps.here(); !p.equal(seen) {
+		return p, nil
+	}
+	rest := pulseRest
+	if seen.Strained {
+		rest = pulsePoll
+	}
+	select {
+	case <-committed:
+	case <-changed:
+	case <-time.After(rest):
+	case <-ctx.Done():
+		return pulse{}, ctx.Err()
+	}
+	return ps.here(), nil
+}
+
+// here returns the pulse of this node.
+func (ps *pulses) here() pulse {
+	p := pulse{Count: 1 + ps.committed.Count() + ps.changed.Count()}
+	for partition, r := range ps.replicas.All() {
+		if r.Leader != nil {
+			p.Leads = append(p.Leads, partition)
+			p.Strained = p.Strained || r.Leader.Strained()
+		}
+	}
+	slices.Sort(p.Leads)
+	return p
+}
+
+// nextOfOlder makes the pulse of a node whose program has none.
+func (ps *pulses) nextOfOlder(ctx context.Context, node peer.NodeID, seen pulse) (pulse, error) {
+	if seen.Count != 0 {
+		select {
+		case <-time.After(pulsePoll):
+		case <-ctx.Done():
+			return pulse{}, ctx.Err()
+		}
+	}
+	info, err := ps.askInfo(ctx, node)
+	if err != nil {
+		return pulse{}, err
+	}
+	p := pulse{Count: 1}
+	for _, r := range info.Replicas {
+		if r.Leads && r.Group != layout.SystemGroup {
+			p.Count += r.Applied
+			p.Leads = append(p.Leads, r.Group)
+		}
+	}
+	return p, nil
+}
+
+// pulseMeter is a meter that also announces commits.
+type pulseMeter struct {
+	leader.Meter
+	committed *local.Broadcast
+}
+
+// Committed implements [leader.Meter].
+func (m pulseMeter) Committed(took time.Duration, bytes int) {
+	m.Meter.Committed(took, bytes)
+	m.committed.Fire()
+}
+
+// SentForm returns what feeds send to each other, for the test of its field names.
+func SentForm() any { return pulse{} }
