@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
+	"github.com/reprise-run/reprise/cluster/internal/skew"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -17,7 +18,7 @@ import (
 )
 
 // openNetwork makes the node's network, unless the configuration has one.
-func (n *Node) openNetwork() error {
+func (n *Node) openNetwork(guard *skew.Guard) error {
 	if n.cfg.Network != nil {
 		n.net = n.cfg.Network
 		return nil
@@ -36,7 +37,7 @@ func (n *Node) openNetwork() error {
 	}
 	cfg.Answers = n.memory.Answers
 	t := peer.NewTCP(cfg)
-	n.net = t
+	n.net = skew.Network{TCP: t, Guard: guard}
 	n.closers = append(n.closers, t)
 	return nil
 }
@@ -56,7 +57,7 @@ func (n *Node) resolve(name peer.NodeID) (string, bool) {
 }
 
 // openMembership makes the node's membership, unless the configuration has one.
-func (n *Node) openMembership() error {
+func (n *Node) openMembership(guard *skew.Guard) error {
 	if n.cfg.Members != nil {
 		n.members = local.NewMembers(n.self, n.cfg.Members)
 		n.advertise(n.cfg.advertised(n.addrs.gossip, n.cfg.AdvertiseGossipAddr, ""))
@@ -72,7 +73,8 @@ func (n *Node) openMembership() error {
 	if err != nil {
 		return listenError("gossip address", n.cfg.GossipAddr, err)
 	}
-	n.gossip, n.members = g, local.NewMembers(n.self, g)
+	guard.Membership = g
+	n.gossip, n.members = g, local.NewMembers(n.self, guard)
 	if n.cfg.GossipKeyFile != "" {
 		n.secrets.FollowGossipKeys(n.cfg.GossipKeyFile, g)
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/news"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/internal/skew"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/remotecode"
@@ -190,7 +191,8 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		return fmt.Errorf("%w: bootstrap-expect is %d, but there is no node to join; give the gossip addresses of the other nodes", ErrConfig, n.cfg.BootstrapExpect)
 	}
 	n.openGuard()
-	if err := errors.Join(n.openNetwork(), n.openMembership()); err != nil {
+	releases := &skew.Guard{Self: n.self, Level: n.cfg.FormatLevel, Log: n.log}
+	if err := errors.Join(n.openNetwork(releases), n.openMembership(releases)); err != nil {
 		return err
 	}
 	if err := n.openLog(); err != nil {
@@ -217,7 +219,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	if r, ok := n.net.(peer.LossReporter); ok {
 		r.OnLost(n.processLost)
 	}
-	if t, ok := n.net.(*peer.TCP); ok {
+	if t, ok := n.net.(interface{ Serve() }); ok {
 		t.Serve()
 	}
 	if err := n.members.Start(ctx, n.describe(), n.cfg.Join, n.wakeFollow); err != nil {
