@@ -26,11 +26,11 @@ var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 // ChooseIP returns the address that a node advertises if it listens on all addresses. near are addresses of
 // nodes of its cluster. docs/reference/networking.md has the rules.
 func ChooseIP(all []HostIP, near []netip.Addr, onlyIPv4 bool) (netip.Addr, error) {
-	isNear := func(h HostIP) bool { return slices.ContainsFunc(near, h.prefix.Contains) }
+	isNear := func(h HostIP) bool { return slices.ContainsFunc(near, h.Prefix.Contains) }
 	left := slices.DeleteFunc(slices.Clone(all), func(h HostIP) bool {
-		forContainers := slices.ContainsFunc(containerDevices, func(p string) bool { return strings.HasPrefix(h.device, p) })
-		ip := h.prefix.Addr()
-		return !ip.IsGlobalUnicast() || onlyIPv4 && !ip.Is4() || forContainers && !h.defaultRoute && !isNear(h)
+		forContainers := slices.ContainsFunc(containerDevices, func(p string) bool { return strings.HasPrefix(h.Device, p) })
+		ip := h.Prefix.Addr()
+		return !ip.IsGlobalUnicast() || onlyIPv4 && !ip.Is4() || forContainers && !h.DefaultRoute && !isNear(h)
 	})
 	if len(left) == 0 {
 		return netip.Addr{}, errors.New("this machine has no address that other machines can reach")
