@@ -236,14 +236,19 @@ func (w *Runner) wake(g *allowance, after time.Duration) {
 	w.tellLimited(g)
 }
 
+// takeNodes empties a set, and returns its nodes in a map that may be read without the set's lock.
+func takeNodes(set *map[peer.NodeID]bool) (nodes map[peer.NodeID]bool) {
+	if len(*set) > 0 {
+		nodes, *set = *set, make(map[peer.NodeID]bool)
+	}
+	return nodes
+}
+
 // tellLimited tells the nodes that were refused because of limits that there may be room.
 func (w *Runner) tellLimited(limits ...*allowance) {
 	for _, g := range limits {
 		w.mu.Lock()
-		told := g.refused
-		if len(told) > 0 {
-			g.refused = make(map[peer.NodeID]bool)
-		}
+		told := takeNodes(&g.refused)
 		w.mu.Unlock()
 		for who := range told {
 			w.tellRoom(who, g.scope)

@@ -259,10 +259,7 @@ func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 	}
 	p := w.partitions[a.task.Attempt.Partition]
 	p.add(a)
-	told, crowded := w.refused, len(w.crowdedOut) > 0
-	if len(told) > 0 {
-		w.refused = make(map[peer.NodeID]bool)
-	}
+	told, crowded := takeNodes(&w.refused), len(w.crowdedOut) > 0
 	w.mu.Unlock()
 	w.deliver(a.task.Attempt.Partition)
 	for who := range told {

@@ -156,8 +156,7 @@ func (w *Runner) lend(from peer.NodeID, p *workPartition, task leader.ActivityTa
 // WorkersHaveRoom tells the nodes whose attempts have found no worker here to try again.
 func (w *Runner) WorkersHaveRoom() {
 	w.mu.Lock()
-	told := w.lent.refused
-	w.lent.refused = make(map[peer.NodeID]bool)
+	told := takeNodes(&w.lent.refused)
 	w.mu.Unlock()
 	for who := range told {
 		w.tellRoom(who, workersScope)
