@@ -13,8 +13,10 @@ import (
 
 // The commands in the documentation make certificates that work.
 func TestHelpPage(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("needs openssl")
+	// LibreSSL, which macOS installs under this name, and OpenSSL 1 lack options that the commands use.
+	version, err := exec.CommandContext(t.Context(), "openssl", "version").Output()
+	if v := string(version); err != nil || !strings.HasPrefix(v, "OpenSSL ") || strings.HasPrefix(v, "OpenSSL 1.") {
+		t.Skipf("needs OpenSSL 3 or later; found %q (error: %v)", v, err)
 	}
 	page, err := os.ReadFile(filepath.Join("../..", certs.HelpPage))
 	if err != nil {
