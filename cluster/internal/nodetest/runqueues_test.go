@@ -1,10 +1,12 @@
 package nodetest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -131,41 +133,47 @@ func TestQueueThroughCrashes(t *testing.T) {
 	})
 }
 
+// letterStop loses the messages between partitions while it is on.
+type letterStop struct {
+	*peer.MemoryNode
+	on *atomic.Bool
+}
+
+func (s letterStop) Request(ctx context.Context, to peer.NodeID, m peer.Method, class peer.Class, body []byte, done func([]byte, error)) {
+	if m == "partition/letters" && s.on.Load() {
+		done(nil, errors.New("the test has lost the message"))
+		return
+	}
+	s.MemoryNode.Request(ctx, to, m, class, body, done)
+}
+
 // The backup is taken while runs ask for places and return them.
 func TestQueueThroughRestore(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
+		var stopped atomic.Bool
+		w.configure = func(c *cluster.Config) { c.Network = letterStop{c.Network.(*peer.MemoryNode), &stopped} }
 		w.bind = bindLodgers
 		w.three()
-		a := w.nodes["a"]
 		var runs []int
-		for i := range 24 {
+		for i := range 36 {
+			if i == 24 {
+				time.Sleep(500 * time.Millisecond) // until the first runs have their places
+				stopped.Store(true)
+			}
 			w.mustStart(lodgerStart(i))
 			runs = append(runs, i)
 		}
-		var backup cluster.RestoreSource
-		var starts sync.WaitGroup
-		next := len(runs)
-		w.network.SetUsual(peer.Fault{MinDelay: time.Millisecond, MaxDelay: 10 * time.Millisecond}) // so that messages are on their way for a while
-		for inTransit := 0; inTransit == 0; next++ {
-			if next == 200 {
-				t.Fatal("no backup has a message on its way")
-			}
-			req := lodgerStart(next)
-			starts.Go(func() { w.mustStart(req) })
-			time.Sleep(time.Duration(next%8) * 5 * time.Millisecond) // so that the backup meets different steps
-			backup, inTransit, _ = w.backUp(a)
+		time.Sleep(time.Second) // until they return them
+		backup, inTransit, _ := w.backUp(w.nodes["a"])
+		if inTransit == 0 {
+			t.Fatal("the backup has no message on its way")
 		}
-		starts.Wait()
 		for _, name := range []string{"a", "b", "c"} {
 			w.crash(name)
 		}
+		stopped.Store(false)
 		time.Sleep(2 * testDeathDelay) // until the old members are forgotten
 		n := w.restore("new", backup)
-		for i := len(runs); i < next; i++ {
-			if _, err := n.Status(w.within(time.Minute), leader.StatusRequest{Instance: lodgerStart(i).Instance}); !errors.Is(err, leader.ErrNotFound) {
-				runs = append(runs, i)
-			}
-		}
 		w.checkLodgers(n, runs)
 	})
 }
