@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long compat race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo dist proto compare
+.PHONY: help check fmt test test-long hunt compat race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo dist proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -23,6 +23,9 @@ test: ## run the quick tests: a small dose of each kind
 test-long: ## run the full dose of each test that `make test` reduces or skips; ARGS go to go test
 	$(GO) run ./internal/dose/testlong $(value ARGS)
 
+hunt: ## look for bugs with new seeds, large doses and the race detector; failures go to hunt-failures/
+	scripts/hunt.sh $(value ARGS)
+
 compat: ## compare API, commands, routes, metrics and forms with each release from 0.3 on
 	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/compat ./cmd/reprise
 
@@ -38,7 +41,7 @@ sim: ## simulate faults: 60 clusters of five nodes for ten minutes each
 	$(GO) test -count=1 -timeout 120m -run TestSimulation -v ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
 
 quiet: ## check that all work ends in 1,000 quiet clusters with little room
-	$(GO) test -count=1 -timeout 60m -run TestQuietCluster ./cluster/internal/nodetest -quiet.seeds=1000
+	$(GO) test -count=1 -timeout 60m -tags=long -run TestQuietCluster ./cluster/internal/nodetest -quiet.seeds=1000
 
 planted: ## plant known bugs, and check that the simulation finds each
 	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/sim -sim.planted

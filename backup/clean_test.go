@@ -109,7 +109,7 @@ func TestDeadBackup(t *testing.T) {
 // Many processes make backups into one store and delete old ones, some are killed, and every
 // operation takes its time. Whatever is listed in the end is complete.
 func TestConcurrent(t *testing.T) {
-	for seed := range dose.Of[uint64](1, 8) {
+	for seed := range dose.Of(1, dose.Hunt[uint64](3, 8)) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			var mu sync.Mutex // protects random

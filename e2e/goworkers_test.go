@@ -31,7 +31,7 @@ var fleetSizes = []int{3, 20, 0, 6}
 // workers, and scales between 0 and 20 of them.
 func TestStormOfGoWorkers(t *testing.T) {
 	dose.FullOnly(t, "starts three nodes and about 35 workers")
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := cmp.Or(*seedFlag, dose.Seed(1))
 	t.Logf("seed %d", seed)
 	c, api, ledger := cluster(t, "plain node")
 	f := newFleet(t, workerSpec{c.APIAddrs(), ledger.addr}, seed)

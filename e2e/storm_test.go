@@ -26,7 +26,7 @@ const (
 
 // TestStorm kills a node every few seconds under constant load. The quick dose is one kill.
 func TestStorm(t *testing.T) {
-	seed := dose.Of(1, cmp.Or(*seedFlag, rand.Uint64()))
+	seed := cmp.Or(*seedFlag, dose.Seed(1))
 	length, kills := dose.Of(0, *stormFlag), dose.Of(1, *killsFlag)
 	t.Logf("seed %d", seed)
 	c, api, ledger := cluster(t, "node")

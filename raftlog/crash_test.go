@@ -243,7 +243,7 @@ func TestCrashAtEveryWrite(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	step := dose.Of(total/10|1, 1) // odd, so that both kinds of crash occur
+	step := dose.Of(total/10|1, dose.Hunt[int64](3, 1)) // odd, so that both kinds of crash occur
 	phases := make(map[string]int)
 	for at := int64(1); at <= total; at += step {
 		_, phase := runCrash(t, at, int(at%2)*100, nil)

@@ -33,7 +33,7 @@ func TestStorm(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), *stormFlag+3*time.Minute)
 	defer cancel()
 	s.cluster = startCluster(ctx, t)
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := cmp.Or(*seedFlag, dose.Seed(1))
 	t.Logf("-seed=%d", seed)
 	s.random = rand.New(rand.NewPCG(seed, 0))
 	api, err := client.Dial(s.cluster.APIAddrs(), client.WithPatience(time.Minute))

@@ -52,7 +52,7 @@ func checkDifferences(t *testing.T, r *rand.Rand, text string) (warned []string)
 }
 
 func TestSpellingsMeanWhatOthersDo(t *testing.T) {
-	randomTexts(t, dose.Of(400, 10_000), func(r *rand.Rand, text string) { checkDifferences(t, r, text) })
+	randomTexts(t, dose.Of(400, dose.Hunt(2000, 10_000)), func(r *rand.Rand, text string) { checkDifferences(t, r, text) })
 }
 
 func TestDifferences(t *testing.T) {

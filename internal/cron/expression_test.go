@@ -64,7 +64,7 @@ func agree(t *testing.T, r *rand.Rand, ours string, system naive, theirs string)
 }
 
 func TestAgreesWithNaive(t *testing.T) {
-	randomTexts(t, dose.Of(400, 10_000), func(r *rand.Rand, text string) { agree(t, r, text, naive{}, text) })
+	randomTexts(t, dose.Of(400, dose.Hunt(2000, 10_000)), func(r *rand.Rand, text string) { agree(t, r, text, naive{}, text) })
 }
 
 func TestFirstTimes(t *testing.T) {

@@ -104,7 +104,7 @@ func checkRelease03(t *testing.T, r *rand.Rand, text string) {
 }
 
 func TestRelease03(t *testing.T) {
-	randomTexts(t, dose.Of(300, 10_000), func(r *rand.Rand, text string) { checkRelease03(t, r, text) })
+	randomTexts(t, dose.Of(300, dose.Hunt(2000, 10_000)), func(r *rand.Rand, text string) { checkRelease03(t, r, text) })
 }
 
 func TestSpellingsForRelease03(t *testing.T) {

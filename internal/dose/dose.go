@@ -2,16 +2,30 @@ package dose
 
 import (
 	"flag"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"testing"
 )
 
-// Switch is the environment variable that turns on the full doses, if it is 1.
+// Switch is the environment variable that turns on the full doses, if it is 1, or a hunt, if it is "hunt".
 const Switch = "REPRISE_TEST_LONG"
 
 // Full reports whether this is a run with the full doses.
-func Full() bool { return os.Getenv(Switch) == "1" || hasOwnFlag(flag.CommandLine) }
+func Full() bool { return os.Getenv(Switch) == "1" || hunting() }
+
+func hunting() bool { return os.Getenv(Switch) == "hunt" || hasOwnFlag(flag.CommandLine) }
+
+// Hunt returns large in a hunt, and usual in all other runs.
+func Hunt[T any](usual, large T) T {
+	if hunting() {
+		return large
+	}
+	return usual
+}
+
+// Seed returns a new seed in a hunt, and the fixed one in all other runs. A test that fails must print it.
+func Seed(fixed uint64) uint64 { return Hunt(fixed, 1+rand.Uint64N(1<<62)) }
 
 // Of returns the value for this kind of run.
 func Of[T any](quick, full T) T {

@@ -6,7 +6,7 @@ import (
 )
 
 func TestSwitch(t *testing.T) {
-	for value, want := range map[string]string{"": "quick", "0": "quick", "1": "full"} {
+	for value, want := range map[string]string{"": "quick", "0": "quick", "1": "full", "hunt": "full"} {
 		t.Setenv(Switch, value)
 		ran := "quick"
 		t.Run("slow", func(t *testing.T) {
@@ -15,6 +15,15 @@ func TestSwitch(t *testing.T) {
 		})
 		if got := Of("quick", "full"); got != want || ran != want {
 			t.Errorf("%s=%s: Of chose %s and FullOnly %s, want %s", Switch, value, got, ran, want)
+		}
+	}
+}
+
+func TestOnlyHuntsTakeNewSeeds(t *testing.T) {
+	for value, want := range map[string]bool{"": false, "1": false, "hunt": true} {
+		t.Setenv(Switch, value)
+		if large, seed := Hunt(false, true), Seed(0); large != want || (seed != 0) != want {
+			t.Errorf("%s=%s: the large dose is %v, and the seed %d", Switch, value, large, seed)
 		}
 	}
 }

@@ -16,7 +16,7 @@ const (
 // mayUseDose lists the packages that carry out the doses. They use internal/dose outside of tests.
 var mayUseDose = []string{dosePackage + "/...", heavyPackage}
 
-// DosedPackage is a package with tests that use internal/dose.
+// DosedPackage is a package with tests that use internal/dose, or have the build tag long.
 type DosedPackage struct {
 	Dir   string // from the module's root
 	Tests []string
@@ -29,20 +29,19 @@ func (t *Tree) DosedPackages() ([]DosedPackage, []Finding) {
 	var packages []DosedPackage
 	var found []Finding
 	for _, f := range t.files {
-		found = append(found, t.testsThatNeverRun(f)...)
 		spec := t.importOf(f, dosePackage)
-		if spec == nil || match(mayUseDose, f.pkg) {
+		if spec == nil && !isLong(f) || match(mayUseDose, f.pkg) {
 			continue
 		}
-		if spec.Name != nil {
+		if spec != nil && spec.Name != nil {
 			found = append(found, Finding{File: f.path, Line: t.line(spec), Message: "import internal/dose under its own name"})
 		}
 		for _, decl := range f.syntax.Decls {
 			use := useOfDose(decl)
-			if use == nil {
+			name, ok := testName(f, decl)
+			if use == nil && !(ok && isLong(f)) {
 				continue
 			}
-			name, ok := testName(f, decl)
 			if !ok {
 				found = append(found, Finding{File: f.path, Line: t.line(use), Message: "make test-long cannot find this use of internal/dose; move it into the body of a Test or Fuzz function"})
 				continue
@@ -65,18 +64,9 @@ func (t *Tree) checkDoses() []Finding {
 
 var longTag = regexp.MustCompile(`^//go:build .*\blong\b`)
 
-// testsThatNeverRun finds the tests that the build tag hides from the quick run, and that make test-long
-// does not select.
-func (t *Tree) testsThatNeverRun(f *file) (found []Finding) {
-	if len(f.syntax.Comments) == 0 || !longTag.MatchString(f.syntax.Comments[0].List[0].Text) {
-		return nil
-	}
-	for _, decl := range f.syntax.Decls {
-		if name, ok := testName(f, decl); ok && useOfDose(decl) == nil {
-			found = append(found, Finding{File: f.path, Line: t.line(decl), Message: name + " has the build tag long, so it runs only if it calls dose.FullOnly"})
-		}
-	}
-	return found
+// isLong reports whether a build tag hides the file from the quick run.
+func isLong(f *file) bool {
+	return len(f.syntax.Comments) > 0 && longTag.MatchString(f.syntax.Comments[0].List[0].Text)
 }
 
 // importOf returns a file's import of a directory of this module, or nil.
@@ -108,7 +98,7 @@ func testName(f *file, decl ast.Decl) (string, bool) {
 		return "", false
 	}
 	name := fn.Name.Name
-	return name, name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
+	return name, name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz") || strings.HasPrefix(name, "Example"))
 }
 
 // isHeavy reports whether a package imports internal/heavy, directly or through a helper such as

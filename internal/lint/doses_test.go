@@ -42,7 +42,11 @@ func TestDoseOutsideOfATest(t *testing.T) {
 		"e2e/a_test.go:2: import internal/dose under its own name")
 }
 
-func TestLongTagWithoutDose(t *testing.T) {
-	const code = "\n//go:build long && unix\n\npackage p\nimport \"M/internal/dose\"\nfunc TestA(t *T) { dose.FullOnly(t) }\nfunc TestB(t *T) {}\nfunc TestMain(m *M) {}\n"
-	expect(t, tree(t, "e2e/a_test.go"+code).checkDoses(), "e2e/a_test.go:6: TestB has the build tag long, so it runs only if it calls dose.FullOnly")
+func TestLongTagSelectsAllTests(t *testing.T) {
+	const code = "\n//go:build long && unix\n\npackage p\nfunc TestA(t *T) {}\nfunc Example() {}\nfunc helper() {}\nfunc TestMain(m *M) {}\n"
+	got, found := tree(t, "e2e/a_test.go"+code).DosedPackages()
+	expect(t, found)
+	if want := []DosedPackage{{Dir: "e2e", Tests: []string{"TestA", "Example"}}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

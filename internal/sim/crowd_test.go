@@ -12,12 +12,12 @@ import (
 // TestNothingStarves leaves out the faults of clocks, after which a herd would not be due when it should.
 func TestNothingStarves(t *testing.T) {
 	dose.FullOnly(t, "simulates two crowded clusters for some minutes")
-	first := options().Seed
+	first := options(dose.Seed(1)).Seed
 	t.Logf("seed %d (repeat with -sim.seed)", first)
 	for i := range uint64(2) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
-			o := options()
+			o := options(first)
 			o.Seed, o.Life = first+i, 90*time.Second
 			if o.Faults == nil {
 				o.Faults = []string{"crash", "power cut", "stop", "pause", "lost disk", "isolate", "refused proposals", "transfer", "deposed leader"}

@@ -19,7 +19,7 @@ import (
 // must finish all that was acknowledged (G41).
 func TestFreeze(t *testing.T) {
 	dose.FullOnly(t, "simulates two clusters for a minute")
-	o := options()
+	o := options(dose.Seed(1))
 	t.Logf("seed %d (repeat with -sim.seed)", o.Seed)
 	if o.Logger == nil {
 		o.Logger = quiet

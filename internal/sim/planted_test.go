@@ -61,7 +61,7 @@ func TestPlantedBugs(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			for i := range *plantedSeeds {
-				o := options()
+				o := options(1)
 				o.Seed, o.Life, o.Problems, o.Bug = uint64(i+1), 5*time.Minute, 1, c.bug()
 				if o.Bug.GoWorker != nil {
 					o.Placement = []Placement{InBoth, InGoWorkers}[o.Seed%2]

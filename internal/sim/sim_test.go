@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"log/slog"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,7 +17,7 @@ import (
 )
 
 var (
-	seed     = flag.Uint64("sim.seed", 0, "seed of the simulation; 0 takes one from the clock")
+	seed     = flag.Uint64("sim.seed", 0, "seed of the simulation; 0: a new one")
 	life     = flag.Duration("sim.life", 7*time.Minute, "simulated time under faults of each life")
 	lives    = flag.Int("sim.lives", 6, "how many clusters are simulated, one per processor at a time")
 	nodes    = flag.Int("sim.nodes", 3, "nodes of the simulated cluster")
@@ -32,9 +34,9 @@ func TestMain(m *testing.M) {
 // TestSimulation checks the guarantees of docs/reference/guarantees.md under all faults of the nemesis. Each
 // simulated cluster has its own seed. All of them together must not be void.
 func TestSimulation(t *testing.T) {
-	all := options()
-	all.Seed, all.Life = dose.Of(2, all.Seed), dose.Of(time.Minute, all.Life) // an even seed has an upgrade
-	reports := make([]Report, dose.Of(1, *lives))
+	all := options(dose.Of(2, dose.Seed(5))) // an even seed has an upgrade
+	all.Life = dose.Of(time.Minute, all.Life)
+	reports := make([]Report, dose.Of(1, dose.Hunt(3, *lives)))
 	t.Logf("to repeat it: -sim.seed=%d -sim.life=%v -sim.lives=%d", all.Seed, all.Life, len(reports))
 	t.Run("lives", func(t *testing.T) {
 		for i := range reports {
@@ -45,16 +47,13 @@ func TestSimulation(t *testing.T) {
 				o.Zones, o.Placement = zonesOf(o.Seed), placementOf(o.Seed)
 				synctest.Test(t, func(t *testing.T) {
 					reports[i] = Run(o)
-					t.Log(reports[i])
-					if len(reports[i].Problems) > 0 {
-						t.Error("guarantees were broken")
-					}
+					checkReport(t, reports[i])
 				})
 			})
 		}
 	})
 	var sum Report
-	for _, r := range reports {
+	for _, r := range slices.Repeat(reports, dose.Hunt(4, 1)) { // half as many lives must reach a quarter of the bounds
 		sum.Acked += r.Acked
 		sum.Leaderships += r.Leaderships
 		sum.Stale += r.Stale
@@ -87,16 +86,20 @@ func TestSimulation(t *testing.T) {
 // With more nodes than replicas, no node has all partitions.
 func TestMoreNodesThanReplicas(t *testing.T) {
 	dose.FullOnly(t, "simulates five nodes for two minutes")
-	o := options()
+	o := options(dose.Seed(1))
 	t.Logf("seed %d (repeat with -sim.seed)", o.Seed)
 	o.Nodes, o.Life, o.Zones, o.Placement = 5, 2*time.Minute, zonesOf(o.Seed), placementOf(o.Seed)
-	synctest.Test(t, func(t *testing.T) {
-		report := Run(o)
-		t.Log(report)
-		if len(report.Problems) > 0 {
-			t.Error("guarantees were broken")
-		}
-	})
+	synctest.Test(t, func(t *testing.T) { checkReport(t, Run(o)) })
+}
+
+// checkReport ends with one line for each problem, because a summary of CI keeps only the last lines of a test.
+func checkReport(t *testing.T, r Report) {
+	t.Helper()
+	t.Log(r)
+	for _, problem := range r.Problems {
+		head, _, _ := strings.Cut(problem, "\n")
+		t.Errorf("seed %d: %s", r.Options.Seed, head)
+	}
 }
 
 // zonesOf gives zones to two lives of three. With an even seed, the nodes get them in the upgrade.
@@ -112,11 +115,9 @@ func placementOf(seed uint64) Placement {
 	return []Placement{InNodes, InGoWorkers, InBoth, InNodes}[seed%4]
 }
 
-func options() Options {
-	o := Options{Seed: *seed, Nodes: *nodes, Life: *life, Problems: 3, Clients: 8, Chatters: *chatters}
-	if o.Seed == 0 {
-		o.Seed = uint64(time.Now().UnixNano())
-	}
+// options returns what the flags ask for. -sim.seed replaces the given seed.
+func options(usualSeed uint64) Options {
+	o := Options{Seed: cmp.Or(*seed, usualSeed), Nodes: *nodes, Life: *life, Problems: 3, Clients: 8, Chatters: *chatters}
 	if *only != "" {
 		o.Faults = strings.Split(*only, ",")
 	}

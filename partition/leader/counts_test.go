@@ -19,7 +19,7 @@ import (
 
 // While the leader counts the rows of an older version, it also writes rows. Each is counted once.
 func TestCountsWhileCounting(t *testing.T) {
-	seed := dose.Of(1, rand.Uint64())
+	seed := dose.Seed(1)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	db := openState(t)

@@ -46,7 +46,7 @@ func TestExactRuns(t *testing.T) {
 
 func TestExactRepeats(t *testing.T) {
 	var before uint64
-	for i := range dose.Of(1, 1+*exactRuns/8) {
+	for i := range dose.Of(1, dose.Hunt(3, 1+*exactRuns/8)) {
 		s := newScenario(*exactSeed + i)
 		first, second := s.run(t).hash.Sum64(), s.run(t).hash.Sum64()
 		if first != second {

@@ -28,8 +28,8 @@ func TestRandom(t *testing.T) {
 	seeds := []uint64{*seedFlag}
 	if *seedFlag == 0 {
 		seeds = seeds[:0]
-		for i := range dose.Of[uint64](4, 24) {
-			seeds = append(seeds, dose.Of(i+1, rand.Uint64()))
+		for i := range dose.Of(4, dose.Hunt[uint64](10, 24)) {
+			seeds = append(seeds, dose.Seed(i+1))
 		}
 	}
 	for _, seed := range seeds {

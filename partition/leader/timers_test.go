@@ -17,7 +17,7 @@ import (
 // Timers are armed at random, many of them overdue, and fired now and then. Each is fired exactly
 // once, although its row stays for a while, and only some of them are in memory.
 func TestTimersFireOnce(t *testing.T) {
-	seed := dose.Of(1, rand.Uint64())
+	seed := dose.Seed(1)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	db := openState(t)

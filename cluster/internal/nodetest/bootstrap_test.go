@@ -218,7 +218,7 @@ var bootstrapsFlag = flag.Int("bootstraps", 0, "how many clusters TestBootstrapO
 // delays messages. The nodes start one after the other, crash, lose their disks, are cut off
 // and freeze. When the network works again, there must be one cluster each time.
 func TestBootstrapOnABadNetwork(t *testing.T) {
-	for seed := range uint64(cmp.Or(*bootstrapsFlag, dose.Of(2, 20))) {
+	for seed := range uint64(cmp.Or(*bootstrapsFlag, dose.Of(2, dose.Hunt(6, 20)))) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				rng := rand.New(rand.NewPCG(seed, 1))

@@ -154,7 +154,7 @@ func hasState(text string) func(leader.Entity) bool {
 // Every signal of a client with a request ID, every call of an orchestration and every
 // signal of an entity counts once, through the deaths of nodes.
 func TestEntitiesThroughCrashes(t *testing.T) {
-	seed := dose.Of(1, rand.Uint64())
+	seed := dose.Seed(1)
 	t.Log("seed", seed)
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {
@@ -201,7 +201,7 @@ func TestEntitiesThroughCrashes(t *testing.T) {
 // Transfers in critical sections keep the sum, whatever dies meanwhile, and an
 // orchestration that is terminated inside gives its locks up.
 func TestBankThroughACrash(t *testing.T) {
-	seed := dose.Of(1, rand.Uint64())
+	seed := dose.Seed(1)
 	t.Log("seed", seed)
 	bubble(t, func(t *testing.T, w *testCluster) {
 		for _, n := range []string{"a", "b", "c"} {

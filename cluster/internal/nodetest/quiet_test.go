@@ -121,7 +121,7 @@ func TestActivityEndsDuringHandOver(t *testing.T) {
 
 // TestQuietCluster starts a few orchestrations on nodes with little room, disturbs them, and then only waits.
 func TestQuietCluster(t *testing.T) {
-	for seed := range cmp.Or(*quietSeeds, dose.Of[uint64](3, 16)) {
+	for seed := range cmp.Or(*quietSeeds, dose.Of(3, dose.Hunt[uint64](8, 16))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *testCluster) {
 				q := &quietRun{testCluster: w, rng: rand.New(rand.NewPCG(seed, 0))}

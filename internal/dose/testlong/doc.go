@@ -1,8 +1,9 @@
-// Command testlong runs the full dose of each test that uses internal/dose, and no other test.
+// Command testlong runs the full dose of each test that uses internal/dose or has the tag long.
 // "make test-long" runs it in the root of the repository. Its arguments go to go test:
 //
 //	go run ./internal/dose/testlong -v
 //
 // It tests two packages at a time. One is heavy (see internal/heavy), and mostly waits for real
-// processes. The other computes. So no package waits for the lock of internal/heavy.
+// processes. The other computes. So no package waits for the lock of internal/heavy. After the last
+// heavy package, both compute.
 package main

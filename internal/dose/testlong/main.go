@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/lint"
@@ -33,31 +34,34 @@ func run(flags []string) error {
 		return errors.New("no test uses internal/dose")
 	}
 	failures := make([]error, len(packages))
-	var lanes sync.WaitGroup
-	for _, heavy := range []bool{true, false} {
-		lanes.Go(func() {
-			for i, p := range packages {
-				if p.Heavy == heavy {
-					failures[i] = test(p, flags)
-				}
+	taken := make([]atomic.Bool, len(packages))
+	testAll := func(heavy bool) {
+		for i, p := range packages {
+			if p.Heavy == heavy && !taken[i].Swap(true) {
+				failures[i] = test(p, flags)
 			}
-		})
+		}
 	}
+	var lanes sync.WaitGroup
+	lanes.Go(func() { testAll(false) })
+	testAll(true)
+	testAll(false)
 	lanes.Wait()
 	return errors.Join(failures...)
 }
 
-// test prints the output of a package in one piece. It turns off vet, which the quick run has
-// done, and the cache of results, because full doses take new seeds.
+// test prints the output of a package in one piece. It turns off vet, which CI runs
+// apart, and the cache of results, because a hunt takes new seeds.
 func test(p lint.DosedPackage, flags []string) error {
 	pattern := "^(" + strings.Join(p.Tests, "|") + ")$"
 	cmd := exec.Command("go", slices.Concat([]string{"test", "-tags=long", "-vet=off", "-count=1", "-timeout=30m", "-run", pattern}, flags, []string{"."})...)
 	cmd.Dir = p.Dir
-	cmd.Env = append(cmd.Environ(), dose.Switch+"=1")
+	setting := dose.Switch + "=" + dose.Hunt("1", "hunt")
+	cmd.Env = append(cmd.Environ(), setting)
 	out, err := cmd.CombinedOutput()
 	fmt.Printf("%s", out)
 	if err != nil {
-		return fmt.Errorf("test %s: %w\nTo repeat it: %s=1 go test -run '%s' ./%s", p.Dir, err, dose.Switch, pattern, p.Dir)
+		return fmt.Errorf("test %s: %w\nTo repeat a test: %s go test -tags=long -run NAME ./%s", p.Dir, err, setting, p.Dir)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 // TestViewAgainstMap writes random rows through a view and compares every read with a plain
 // map. The entries are applied some time later.
 func TestViewAgainstMap(t *testing.T) {
-	seed := dose.Of(1, rand.Uint64())
+	seed := dose.Seed(1)
 	t.Logf("seed %d", seed)
 	t.Run("rows that stay in memory", func(t *testing.T) { viewAgainstMap(t, partition.TableActivities, seed) })
 	t.Run("rows behind a filter", func(t *testing.T) { viewAgainstMap(t, partition.TableInstances, seed) })
