@@ -136,9 +136,15 @@ func (w *testCluster) logged() string {
 	return w.logs.String()
 }
 
-// bubble runs a test with a world.
+// parallelTests has the tests that have had a bubble. A test may call Parallel only once.
+var parallelTests sync.Map
+
+// bubble runs a test with a world, beside other tests. Subtests keep their order, because they may share variables.
 func bubble(t *testing.T, f func(t *testing.T, w *testCluster)) {
 	t.Helper()
+	if _, again := parallelTests.LoadOrStore(t, true); !again && !strings.Contains(t.Name(), "/") {
+		t.Parallel()
+	}
 	synctest.Test(t, func(t *testing.T) {
 		w := &testCluster{
 			t: t, network: peer.NewMemory(1), members: &testMembers{views: make(map[peer.NodeID]*testView)},
