@@ -196,6 +196,7 @@ type limited struct {
 }
 
 func startLimited(t *testing.T, limitMiB int64, partitions int) *limited {
+	t.Setenv("GOGC", "") // CI sets it, and the nodes would not pace their collector
 	if _, err := testcluster.OwnUsage(); err != nil {
 		t.Skipf("the watchdog needs the resident memory: %v", err)
 	}

@@ -74,6 +74,6 @@ func goSettings(t *testing.T, repository string) []string {
 		"GOMODCACHE=" + t.TempDir(), "GOPROXY=file://" + here.run(t, "go", "env", "GOMODCACHE") + "/cache/download",
 		"GONOPROXY=" + module, "GOSUMDB=off", "GOWORK=off",
 		"PATH=" + filepath.Join(here.run(t, "go", "env", "GOROOT"), "bin") + ":" + os.Getenv("PATH"), "GOTOOLCHAIN=local",
-		"CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw -buildvcs=false",
+		"CGO_ENABLED=0", "GOFLAGS=" + os.Getenv("GOFLAGS") + " -trimpath -modcacherw -buildvcs=false",
 	}, gitSettings...)
 }
