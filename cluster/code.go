@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -145,14 +145,11 @@ func (c *code) release(name string) {
 	c.reasons.Store(&next)
 }
 
-// notPassed stands between a withheld name and the reason. Nodes of all releases send it so.
-const notPassed = " has not passed preflight: "
-
 // describeWithheld says for each withheld orchestrator why the node does not run it.
 func (c *code) describeWithheld() (all []string) {
 	reasons := c.withheld()
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
-		all = append(all, fmt.Sprintf("%q%s%s", name, notPassed, reasons[name]))
+		all = append(all, reason.NotPassed(name, reasons[name]))
 	}
 	return all
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -69,8 +69,7 @@ func (e entityExecutor) Operations(ctx context.Context, req leader.EntityRequest
 }
 
 // causesWithDrains returns a copy of the causes of an instance that says if it waits for the code of drained nodes.
-// That is not stored with a parked instance, because it changes without a turn. Package why reads the names from
-// the reason.
+// That is not stored with a parked instance, because it changes without a turn.
 func (n *Node) causesWithDrains(work history.Work, causes []history.Cause) []history.Cause {
 	if len(n.drains.all()) == 0 {
 		return causes
@@ -85,15 +84,14 @@ func (n *Node) causesWithDrains(work history.Work, causes []history.Cause) []his
 		if c.OnWorker || c.OnGoWorker {
 			nodes = n.directory.OnlyOnDrained(work)
 		}
-		names := strings.Join(nodes, ", ")
 		switch {
 		case len(nodes) == 0:
 		case c.State == history.CodeUnbound && (c.OnWorker || c.OnGoWorker):
-			c.Reason = "its workers are connected to drained nodes: " + names
+			setReason(c, "", reason.WorkersDrained, nodes...)
 		case c.State == history.CodeUnbound:
-			c.Reason = "no node that takes work can run it; there is other code on drained nodes: " + names
+			setReason(c, "no node that takes work can run it; ", reason.Drained, nodes...)
 		case c.State == history.CodeMismatch, c.State == history.CodeStateMismatch, c.State == history.CodeLacksLocal, c.State == history.CodePanicked:
-			c.Reason += "; there is other code on drained nodes: " + names
+			setReason(c, c.Reason+"; ", reason.Drained, nodes...)
 		}
 	}
 	return causes
@@ -114,6 +112,7 @@ func (n *Node) blameSentAwayWorkers(work history.Work, c *history.Cause) bool {
 	if len(nodes) == 0 || n.goNames.Has(work) {
 		return false
 	}
-	c.OnWorker, c.Reason = !c.OnGoWorker, "no worker runs it; the workers of its task hub were sent away by drained nodes: "+strings.Join(nodes, ", ")
+	c.OnWorker = !c.OnGoWorker
+	setReason(c, "", reason.WorkersSentAway, nodes...)
 	return true
 }

@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The reason of a parked instance is stored, while workers come and go. So the node that answers a client says how
-// the Go workers are now. Package why chooses its advice by these texts.
+// the Go workers are now.
 
 // onlyOnGoWorkers reports whether Go workers have the name of some work, connected or not, and no node has.
 func (n *Node) onlyOnGoWorkers(work history.Work) bool {
@@ -30,7 +31,7 @@ func (n *Node) withGoWorkers(instance history.Work, causes []history.Cause, onSD
 		case c.Kind == history.WaitsForActivity:
 			c.OnGoWorker = n.onlyOnGoWorkers(activity)
 			if c.OnGoWorker && c.State == history.ActivityUnbound && len(n.goWorkersOf(activity)) == 0 {
-				c.Reason = noGoWorker
+				c.Reason = reason.NoGoWorker.Text()
 			}
 		case !onSDK && (c.Kind == history.WaitsForCode || c.Kind == history.WaitsForTurn):
 			c.OnGoWorker = n.onlyOnGoWorkers(instance)
@@ -47,10 +48,8 @@ func (n *Node) goWorkersOf(work history.Work) []history.Worker {
 	return slices.DeleteFunc(n.directory.Workers(work.Hub), func(w history.Worker) bool { return !w.BindsInGo(work.Kind, work.Name) })
 }
 
-const noGoWorker = "no worker that binds it is connected"
-
 // whyNoGoWorker says why the Go workers do not run an instance that was parked without code, for a reason.
-func (n *Node) whyNoGoWorker(work history.Work, reason string) string {
+func (n *Node) whyNoGoWorker(work history.Work, stored string) string {
 	all := n.goWorkersOf(work)
 	taking := slices.DeleteFunc(slices.Clone(all), func(w history.Worker) bool { return w.Go.Stopping })
 	versions := make(map[string]bool)
@@ -59,20 +58,21 @@ func (n *Node) whyNoGoWorker(work history.Work, reason string) string {
 			versions[version] = true
 		}
 	}
-	switch refused := strings.HasPrefix(reason, leader.ErrUnbound.Error()+": "); {
+	was := reason.Read(reason.Unbound, stored)
+	switch refused := was.Code == reason.UnknownVersion || was.Code == reason.UnknownName && was.Subject != ""; {
 	case len(taking) == 0 && n.goIndex.Withheld(work):
-		return "no worker binds the name " + history.WithheldReason
+		return "no worker binds the name " + reason.Withheld.Text()
 	case len(all) == 0:
-		return noGoWorker
+		return reason.NoGoWorker.Text()
 	case len(taking) == 0:
-		return "the workers that bind it are stopping"
+		return reason.WorkersStopping.Text()
 	case refused && len(versions) > 0 && !versions[work.Version]:
 		listed := strings.Join(slices.Sorted(maps.Keys(versions)), ", ")
-		return "the connected workers bind only other versions: " + history.Shorten(listed, 200)
-	case refused && versions[work.Version], reason == leader.ErrUnbound.Error():
-		return "a worker has connected meanwhile, and it waits for its turn"
+		return reason.OtherVersions.Text(history.Shorten(listed, 200))
+	case refused && versions[work.Version], !refused && was.Code == reason.UnknownName:
+		return reason.WorkerCame.Text()
 	}
-	return reason
+	return stored
 }
 
 // workerOf returns the worker that has a running attempt or step; see [why.Facts].
@@ -103,11 +103,11 @@ func (n *Node) troubleWithGoWorkers(hub history.TaskHub, t *history.Trouble) boo
 	switch {
 	case !n.onlyOnGoWorkers(work):
 		return false
-	case t.Kind == history.TroubleUnbound && strings.HasPrefix(t.Title, "no node binds "):
+	case t.Kind == history.TroubleUnbound && reason.Unbound.HasTitle(t.Title):
 		t.Title, t.Detail = fmt.Sprintf("%v waits for a worker", work), n.whyNoGoWorker(work, t.Detail)
-	case t.Kind == history.TroubleActivity && strings.HasPrefix(t.Title, "no node runs "):
+	case t.Kind == history.TroubleActivity && reason.ActivityUnbound.HasTitle(t.Title):
 		if t.Title = fmt.Sprintf("no worker runs %v", work); len(n.goWorkersOf(work)) == 0 {
-			t.Detail = noGoWorker
+			t.Detail = reason.NoGoWorker.Text()
 		}
 	}
 	return true

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // preflightTroubles returns a group for each name that nodes withhold because their check has failed. A rollout
@@ -13,8 +14,8 @@ import (
 func preflightTroubles(d Description) (all []history.Trouble) {
 	for _, node := range d.Nodes {
 		for _, withheld := range node.Withheld {
-			quoted, reason, _ := strings.Cut(withheld, notPassed)
-			if reason == beingChecked {
+			quoted, why := reason.ReadNotPassed(withheld)
+			if why == beingChecked {
 				continue
 			}
 			title := fmt.Sprintf("new code for %s has not passed preflight", quoted)
@@ -25,7 +26,7 @@ func preflightTroubles(d Description) (all []history.Trouble) {
 			name := strings.Trim(quoted, `"`)
 			t := history.Trouble{
 				Kind: history.TroublePreflight, Title: title, Name: name, Count: 1, Entities: strings.HasPrefix(name, "@"),
-				Detail: fmt.Sprintf("Node %s does not run it, and is not ready: %s.", node.Name, reason),
+				Detail: fmt.Sprintf("Node %s does not run it, and is not ready: %s.", node.Name, why),
 			}
 			if !t.Entities {
 				t.Filter = history.Filter{Name: name, Status: []history.Status{history.Pending, history.Running, history.Suspended}}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/why"
 )
@@ -86,7 +87,11 @@ func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Fac
 	}
 	causes, workers := n.entityWithWorkers(ref, e.Causes)
 	name, _ := ref.ID.Entity()
-	causes = n.causesWithDrains(history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}, causes)
+	work := history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}
+	for i, c := range causes {
+		causes[i] = n.withReason(work, c)
+	}
+	causes = n.causesWithDrains(work, causes)
 	if e.LockedBy != "" {
 		locked := history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy)}
 		if n.layouts.Current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
@@ -145,4 +150,42 @@ func (n *Node) codecWait(ctx context.Context, ref leader.InstanceRef, c history.
 
 func (n *Node) handleCodecWait(ctx context.Context, _ peer.NodeID, key []byte) ([]byte, error) {
 	return n.code.activities.CodecWait(ctx, key)
+}
+
+// withReasons applies [Node.withReason] to a status.
+func (n *Node) withReasons(work history.Work, in leader.Instance) leader.Instance {
+	in.Causes = slices.Clone(in.Causes)
+	for i, c := range in.Causes {
+		if in.Causes[i] = n.withReason(work, c); c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {
+			in.Parked = in.Causes[i].Reason
+		}
+	}
+	return in
+}
+
+// withReason gives a cause of an instance its code, and the sentence for people in the place of the stored text.
+func (n *Node) withReason(work history.Work, c history.Cause) history.Cause {
+	c = c.WithCode()
+	r, hint := reason.Reason{Code: reason.Code(c.Code), Subject: c.Subject}, ""
+	switch {
+	case (r.Code == reason.UnknownName || r.Code == reason.NoWorker) && c.OnWorker && n.directory.WantedBySDK(work):
+		setReason(&c, "", reason.WorkerCame)
+		return c
+	case r.Code == reason.UnknownName:
+		if c.Subject, r.Subject = work.Name, fmt.Sprintf("%q", work.Name); work.Version != "" {
+			r.Subject += fmt.Sprintf(" in version %q", work.Version)
+		}
+		known := slices.Concat(n.goNames.Known(work.Kind), n.goIndex.NamesOf(work.Hub, work.Kind), n.directory.NamesInFilters(work))
+		if near := reason.Nearest(work.Name, known); len(near) > 0 && !slices.Contains(known, work.Name) {
+			hint = fmt.Sprintf(" (did you mean %q?)", near[0])
+		}
+	}
+	c.Reason = r.Sentence(c.Reason) + hint
+	return c
+}
+
+// setReason replaces the reason of a cause. Its sentence follows the text before.
+func setReason(c *history.Cause, before string, code reason.Code, subject ...string) {
+	c.Code, c.Subject, c.NeedsPerson = string(code), strings.Join(subject, ", "), code.NeedsPerson()
+	c.Reason = before + code.Text(subject...)
 }

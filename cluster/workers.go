@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/local"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -78,7 +78,7 @@ func (n *Node) withWorkers(in leader.Instance) leader.Instance {
 	}
 	causes := n.withGoWorkers(work, in.Causes, in.OnWorker)
 	if !in.OnWorker && !n.directory.AnyIn(work.Hub) && slices.Equal(causes, in.Causes) {
-		return in
+		return n.withReasons(work, in)
 	}
 	in.Causes, in.Waiting = n.causesWithWorkers(work.Hub, causes, in.OnWorker), nil
 	if in.OnWorker && !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return !isIdleTimer(c, in) }) {
@@ -87,7 +87,7 @@ func (n *Node) withWorkers(in leader.Instance) leader.Instance {
 	for _, c := range in.Causes {
 		in.Waiting = append(in.Waiting, c.String())
 	}
-	return in
+	return n.withReasons(work, in)
 }
 
 // entityWithWorkers returns the causes of an entity, and the workers that can continue it.
@@ -126,7 +126,9 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
 	switch work := history.WorkOf(hub, t.Name, t.Version); {
 	case n.troubleWithGoWorkers(hub, t):
-	case t.Kind != history.TroubleUnbound || !workers.IsReason(t.Detail):
+	case t.Kind != history.TroubleUnbound:
+	case !workers.IsReason(t.Detail):
+		t.Detail = n.withReason(work, history.Cause{Kind: history.WaitsForCode, Reason: t.Detail}).Reason
 	case n.directory.Wants(work):
 		t.Title = fmt.Sprintf("the workers do not continue %v", work)
 	default:
@@ -135,8 +137,9 @@ func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
 }
 
 // isParkedBySDK reports whether the reason of a parked instance concerns workers of the Durable Task protocol.
-func (n *Node) isParkedBySDK(work history.Work, reason string) bool {
-	return workers.IsReason(reason) && (!n.goIndex.Has(work) || strings.HasPrefix(reason, "worker "))
+func (n *Node) isParkedBySDK(work history.Work, stored string) bool {
+	code := reason.Read(reason.Unbound, stored).Code
+	return code == reason.WorkerBusy || code == reason.WorkerRefused || code.OfWorkers() && !n.goIndex.Has(work)
 }
 
 // leftToWorkers reports whether a worker asks for some work, and no Go program binds it.

@@ -64,7 +64,7 @@ func TestNameThatNobodyBinds(t *testing.T) {
 		}
 		return len(in.Waiting) == 1 && strings.Contains(in.Waiting[0], `orchestrator "hello"`)
 	})
-	if o := c.run(t, "status", "early"); !strings.Contains(o.stdout, "Waits for") || !strings.Contains(o.stdout, "no node binds") {
+	if o := c.run(t, "status", "early"); !strings.Contains(o.stdout, "Waits for") || !strings.Contains(o.stdout, "no running node or worker has code named") {
 		t.Errorf("the table does not say what it waits for:\n%s", o.stdout)
 	}
 	with := newNode(t, "n2", "--samples", "--join", without.gossip)

@@ -1,11 +1,14 @@
 package history
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Cause is one reason why an instance stands still: a thing for which it waits, and what is known
@@ -29,6 +32,12 @@ type Cause struct {
 	// Reason says more, for people: why the instance is parked or suspended, or why no node runs an
 	// activity.
 	Reason string `json:"reason,omitempty"`
+	// Code is the reason for programs, such as "unknown-name". It is set for work that is parked, queued or unbound.
+	// Subject is what the reason names, such as a worker, labels or drained nodes.
+	Code    string `json:"code,omitempty" msgpack:"-"`
+	Subject string `json:"subject,omitempty" msgpack:"-"`
+	// NeedsPerson is set with a Code if the work waits until somebody acts.
+	NeedsPerson bool `json:"needsPerson,omitempty" msgpack:"-"`
 
 	// Began is when the running episode began, or the attempt of the activity. Zero: nothing runs, or
 	// the leader has changed meanwhile.
@@ -113,7 +122,29 @@ const WithheldReason = "with code that has passed preflight"
 
 // Withheld reports whether an instance is parked only because its code has not passed preflight.
 func (c Cause) Withheld() bool {
-	return c.Kind == WaitsForCode && strings.HasSuffix(c.Reason, WithheldReason)
+	return c.Kind == WaitsForCode && reason.Read(reason.Unbound, c.Reason).Code == reason.Withheld
+}
+
+// WithCode returns the cause with Code, Subject and NeedsPerson. Nodes of release 0.4 send none of them.
+func (c Cause) WithCode() Cause {
+	r := reason.Reason{Code: reason.Code(c.Code), Subject: c.Subject}
+	switch {
+	case c.Code != "" || c.More > 0:
+	case c.Kind == WaitsForCode:
+		r = reason.Read(reason.Code(cmp.Or(c.State, CodeUnbound)), c.Reason)
+	case c.LacksKey():
+		r = reason.Read(reason.CodecFails, c.LastFailure)
+	case c.State == ActivityUnbound:
+		r = reason.Read(reason.ActivityUnbound, c.Reason)
+	case c.State == ActivityQueued: // or TurnQueued
+		r = reason.Read(reason.Queued, c.Reason)
+	case c.State == MemoryTooSmall:
+		r.Code = reason.MemoryTooSmall
+	case c.Kind == WaitsForCapacity && c.State == "":
+		r.Code = reason.NoRoom
+	}
+	c.Code, c.Subject, c.NeedsPerson = string(r.Code), r.Subject, c.NeedsPerson || r.Code.NeedsPerson()
+	return c
 }
 
 // MayLetFail reports whether an instance is parked instead of failing, so that [LetFail] applies to it.

@@ -3,6 +3,8 @@ package history
 import (
 	"bytes"
 	"strings"
+
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // EncryptedPrefix begins each payload that package encryption has encrypted. No text, JSON or protobuf message
@@ -24,6 +26,7 @@ const NoKeyReason = "the payload key is missing"
 
 // LacksKey reports whether the work waits for a node with the key of a payload.
 func (c Cause) LacksKey() bool {
-	return c.Kind == WaitsForCode && strings.Contains(c.Reason, NoKeyReason) ||
-		c.Kind == WaitsForActivity && c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey) && strings.Contains(c.LastFailure, NoKeyReason)
+	noKey := func(text string) bool { return reason.Read(reason.CodecFails, text).Code == reason.NoKey }
+	return c.Kind == WaitsForCode && noKey(c.Reason) ||
+		c.Kind == WaitsForActivity && c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey) && noKey(c.LastFailure)
 }

@@ -1,6 +1,6 @@
 package partition
 
-import "strings"
+import "github.com/reprise-run/reprise/internal/reason"
 
 // HeldReason begins the reason of an instance that is parked because its code may end the process. It is stored.
 // The cause in the rows is [Stuck], which all releases know.
@@ -11,5 +11,5 @@ const EndsProcess ParkCause = 200
 
 // MayEndProcess reports whether the instance is parked because its code may end the process.
 func (p Parked) MayEndProcess() bool {
-	return p.Cause == Stuck && strings.HasPrefix(p.Reason, HeldReason)
+	return p.Cause == Stuck && reason.Read(reason.Stuck, p.Reason).Code == reason.EndsProcess
 }

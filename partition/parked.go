@@ -1,11 +1,13 @@
 package partition
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // ParkCause says why an instance cannot run on until something changes. The numbers are
@@ -30,31 +32,16 @@ const (
 // String returns the name of the cause. Metrics and stored texts contain the names, so they never
 // change, even where a constant has a better one.
 func (c ParkCause) String() string {
-	switch c {
-	case NotParked:
+	if c == NotParked {
 		return "not-parked"
-	case Unbound:
-		return "unbound"
-	case Nondeterministic:
-		return "nondeterministic"
-	case Stuck:
-		return "stuck"
-	case EndsProcess:
-		return "ends-process"
-	case Unrecordable:
-		return "unrecordable"
-	case NoRoom:
-		return "crowded"
-	case LocalActivityUnbound:
-		return "incomplete"
-	case Panicked:
-		return "panicked"
-	case CodecFailed:
-		return "codec"
-	case NoMemory:
-		return "memory"
 	}
-	return fmt.Sprintf("cause-%d", byte(c))
+	return cmp.Or(reasonCodes[c].Label(), fmt.Sprintf("cause-%d", byte(c)))
+}
+
+var reasonCodes = map[ParkCause]reason.Code{
+	Unbound: reason.Unbound, Nondeterministic: reason.Mismatch, Stuck: reason.Stuck, EndsProcess: reason.EndsProcess,
+	Unrecordable: reason.Unrecordable, NoRoom: reason.NoRoom, LocalActivityUnbound: reason.LacksLocal,
+	Panicked: reason.Panicked, CodecFailed: reason.CodecFails, NoMemory: reason.MemoryTooSmall,
 }
 
 // MarshalText gives logs in JSON the name too.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // longWait is how long an orchestration may wait for an entity, or for the second attempt of an activity,
@@ -158,7 +159,7 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 		}
 		switch err := f.NoNode(x); {
 		case err != nil:
-			t.Title, t.Detail = fmt.Sprintf("no node runs activity %q", x.Name), detail(err.Error())
+			t.Title, t.Detail = reason.ActivityUnbound.Title(fmt.Sprintf("activity %q", x.Name)), detail(err.Error())
 		case held != nil:
 			t.Kind, t.Name, t.Title = history.TroubleHeld, held.Limiter, fmt.Sprintf("limiter %q is held, and activity %q waits", held.Limiter, x.Name)
 			t.Detail = detail(fmt.Sprintf(`The %v. "reprise limiter open" ends the hold.`, held))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 const (
@@ -121,7 +122,7 @@ func (f *finder) findParked() error {
 			if mismatch {
 				t.Recorded, t.Decided, t.Site = history.MismatchIn(rec.Parked.Reason)
 			}
-			if strings.Contains(rec.Parked.Reason, history.NoKeyReason) {
+			if reason.Read(reasonCodes[g.Cause], rec.Parked.Reason).Code == reason.NoKey {
 				t.Title = fmt.Sprintf("%q waits for a payload key", strings.TrimPrefix(g.Name, "@"))
 			}
 			unread.Title = t.Title // they most likely wait for the same
@@ -154,7 +155,7 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 	}
 	switch p.Cause {
 	case Unbound:
-		t.Kind, t.Title = history.TroubleUnbound, "no node binds "+code
+		t.Kind, t.Title = history.TroubleUnbound, reason.Unbound.Title(code)
 	case LocalActivityUnbound:
 		t.Kind, t.Title = history.TroubleUnbound, code+" lacks a local activity"
 		if entities {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // advise says what to do about the end of a trail. facts are those of its last instance.
@@ -52,7 +53,7 @@ func (a advisor) on(c history.Cause) []Advice {
 		return []Advice{{"Too many instances are involved for one answer. Ask about the next one", advisor{a.hub, next}.about("why")}}
 	}
 	if c.LacksKey() {
-		return []Advice{{Text: "Add the key with this ID to the key file of all " + host(c) + "s, and restart them. The work then continues by itself"}}
+		return a.onReason(reason.NoKey, c)
 	}
 	if c.State == history.CodeBacksOff {
 		return []Advice{{Text: "Repair what makes it fail. The code of the orchestrator tries again at " + moment(c.Until)}}
@@ -84,10 +85,7 @@ func (a advisor) on(c history.Cause) []Advice {
 	case c.State == history.MemoryBusy:
 		return []Advice{{Text: "Wait: it continues when the replays before it have ended. With more memory, a node runs more of them at a time"}}
 	case c.State == history.MemoryTooSmall:
-		return []Advice{
-			{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
-			{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", a.about("terminate")},
-		}
+		return a.onReason(reason.MemoryTooSmall, c)
 	case c.State == history.ClusterPaused:
 		return []Advice{{"The cluster was restored with --paused. If the old one does not run any more, let this one run", append(showCluster(), "resume")}}
 	case c.State == history.ClusterFrozen:
@@ -157,37 +155,28 @@ func (a advisor) onCode(c history.Cause) []Advice {
 		return []Advice{{"Wait for the check, or deploy a program that passes preflight, such as the old one. See what holds the nodes back", showCluster()}}
 	case c.Name != "": // it is unbound; older leaders send no state
 		return []Advice{{"Deploy " + c.String() + ". See what the nodes bind", append(showCluster(), "-o", "json")}, a.seeWorkers("Or start a worker with its code, in Go or in another language")}
-	case c.State == history.CodeMismatch:
-		return []Advice{
-			{Text: "Run the release that started it on at least one " + host(c) + ". It continues there at once"},
-			{Text: "Then deploy code that fits, with a patch marker or a version; see " + history.BadReleaseRecipe},
-			{"Write a test that fails until the code fits", a.about("repro")},
-		}
-	case c.State == history.CodeStateMismatch:
-		return []Advice{
-			{Text: "Run a release that can decode the state on at least one " + host(c) + ", with the keys that its codec needs. The operations continue there at once"},
-			{"Or delete the state, if nobody needs it. The operations that wait then begin with the zero value", a.about("purge")},
-		}
-	case c.State == history.CodeAwaitsRelease:
-		return []Advice{
-			{Text: "Run the newer release on at least one " + host(c) + ". If it binds the operation, the entity continues there at once"},
-			{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", a.about("entity")},
-		}
-	case c.State == history.CodeLacksOperation:
-		return []Advice{{"Deploy a " + host(c) + " that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", a.about("entity")}}
-	case c.State == history.CodeStuck:
-		return []Advice{{Text: "Deploy a program in which this is repaired. If the code has waited for something that works again, restart its " + host(c) + " instead"}}
-	case c.State == history.CodePanicked:
-		return []Advice{
-			{Text: "Run the previous release, or a repaired one, on at least one " + host(c) + ". It continues there by itself. The log of the " + host(c) + " that ran it has the stack"},
-			{"Or let the panic take its course. Its sagas then undo their steps", a.about("let-fail")},
-		}
-	case c.State == history.CodeCodecFails:
-		return []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}
-	case c.State == history.CodeLacksLocal:
-		return []Advice{{Text: "Deploy a program that binds the local activity together with the orchestrator"}}
+	case codeOf(c).Advice() != nil:
+		return a.onReason(codeOf(c), c)
 	}
-	return []Advice{{Text: "Deploy a program in which this is repaired. Each new program tries the instance again"}}
+	return a.onReason(reason.Unrecordable, c) // its advice fits all faults of code
+}
+
+func codeOf(c history.Cause) reason.Code { return reason.Code(c.WithCode().Code) }
+
+// onReason returns the advice that the table of reasons has for a code.
+func (a advisor) onReason(code reason.Code, c history.Cause) (all []Advice) {
+	words := strings.NewReplacer("{host}", host(c), "{work}", history.WorkOf("", c.Name, c.Version).String(), "{recipe}", history.BadReleaseRecipe)
+	for _, one := range code.Advice() {
+		switch text := words.Replace(one.Text); one.Command {
+		case "":
+			all = append(all, Advice{Text: text})
+		case "workers":
+			all = append(all, a.seeWorkers(text))
+		default:
+			all = append(all, Advice{text, a.about(one.Command)})
+		}
+	}
+	return all
 }
 
 func (a advisor) onEndsProcess(c history.Cause) []Advice {

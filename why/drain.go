@@ -1,21 +1,22 @@
 package why
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// drainedNodes stands between the reason of a cause and the names of the drained nodes that could end it.
-const drainedNodes = " drained nodes: "
+// drains are the reasons whose subject is a list of drained nodes.
+var drains = []reason.Code{reason.Drained, reason.WorkersDrained, reason.WorkersSentAway, reason.ActivityDrained}
 
 // onDrain returns the advice for work that waits because nodes are drained; nil if the cause is another one.
 func onDrain(c history.Cause) []Advice {
-	i := strings.LastIndex(c.Reason, drainedNodes)
-	if i < 0 || c.Kind != history.WaitsForCode && c.State != history.ActivityUnbound {
+	if !slices.Contains(drains, codeOf(c)) {
 		return nil
 	}
-	node, _, _ := strings.Cut(c.Reason[i+len(drainedNodes):], ", ")
+	node, _, _ := strings.Cut(c.WithCode().Subject, ", ")
 	undo := append(showCluster(), "drain", node, "--undo")
 	if strings.HasPrefix(node, "-") {
 		undo = append(showCluster(), "drain", "--undo", "--", node) // or the name could act as a flag

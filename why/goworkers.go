@@ -2,9 +2,9 @@ package why
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Go workers run code as nodes do, so most causes need only another word for where it runs.
@@ -44,7 +44,7 @@ func howGoWorkerIs(w *history.Worker) string {
 // node has put into the reason what it knows of the workers.
 func (a advisor) onGoWorker(c history.Cause) []Advice {
 	var text string
-	switch says := func(words string) bool { return strings.Contains(c.Reason, words) }; {
+	switch {
 	case !c.OnGoWorker:
 		return nil
 	case episodeRuns(c):
@@ -53,14 +53,10 @@ func (a advisor) onGoWorker(c history.Cause) []Advice {
 		return nil
 	case c.Withheld():
 		text = "Wait for the check, or start workers that pass preflight, such as those of the old release"
-	case says("is connected"), says("are stopping"):
-		text = fmt.Sprintf("Start a worker that binds %v. If an autoscaler should do that, check it", history.WorkOf("", c.Name, c.Version))
-	case says("do not answer"):
-		text = "Restart the workers, or repair their network; the instance is tried again by itself"
-	case says("its turn"):
-		text = "Wait: it continues by itself. If many instances wait, start more workers"
+	case codeOf(c).Advice() != nil:
+		return a.onReason(codeOf(c), c)
 	default:
-		text = fmt.Sprintf("Start a worker that binds %v, such as one of the release that started the instance", history.WorkOf("", c.Name, c.Version))
+		return a.onReason(reason.OtherVersions, c)
 	}
 	return []Advice{a.seeWorkers(text)}
 }
@@ -70,9 +66,9 @@ func (a advisor) onGoActivity(c history.Cause) (_ Advice, differs bool) {
 	var text string
 	switch {
 	case !c.OnGoWorker:
-	case c.State == history.ActivityRunning && c.Reason != "" && c.Worker == "", c.State == history.ActivityQueued && strings.Contains(c.Reason, " grace "):
+	case c.State == history.ActivityRunning && c.Reason != "" && c.Worker == "", codeOf(c) == reason.WorkerGrace:
 		text = "Wait: the worker has a short grace to connect again and claim the attempt. After that, the attempt is lost, and another worker gets the activity unless it is AtMostOnce"
-	case c.State == history.ActivityUnbound && strings.Contains(c.Reason, " has the labels "):
+	case codeOf(c) == reason.NoLabels:
 		text = fmt.Sprintf("Start a worker that binds activity %q, with these labels (worker.WithLabels)", c.Target)
 	case c.State == history.ActivityUnbound:
 		text = fmt.Sprintf("Start a worker that binds activity %q. If an autoscaler should do that, check it", c.Target)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // runs reports whether a cause is an attempt or an episode that a node or worker should have now.
@@ -107,11 +108,11 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	case c.MayLetFail():
 		return []Advice{a.seeWorkers("Start a worker with the release that started it; it continues there by itself"), {"Or let it fail", a.about("let-fail")}}
 	case c.Kind == history.WaitsForCode && len(f.Workers) == 0:
-		return []Advice{a.seeWorkers("Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters")}
-	case c.Kind == history.WaitsForCode && strings.Contains(c.Reason, "its workers are busy"):
-		return []Advice{a.seeWorkers("Wait, or start another worker; the instance is tried again by itself. Python and Java run steps behind their activities")}
+		return a.onReason(reason.NoWorker, c)
+	case codeOf(c).OfWorkers() && codeOf(c).Advice() != nil:
+		return a.onReason(codeOf(c), c)
 	case c.Kind == history.WaitsForCode:
-		return []Advice{a.seeWorkers("Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself")}
+		return a.onReason(reason.WorkerRefused, c)
 	case a.id.IsEntity() && (waitsInWorker(c) || episodeRuns(c)):
 		return []Advice{a.seeWorkers("Wait until its worker answers. No other one gets the operation before --worker-operation-timeout, unless you stop that worker while its node is up")}
 	case waitsInWorker(c):

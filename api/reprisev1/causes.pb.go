@@ -267,7 +267,13 @@ type Cause struct {
 	// limiter is set in the state needs-permit.
 	Limiter *LimiterWait `protobuf:"bytes,21,opt,name=limiter,proto3" json:"limiter,omitempty"`
 	// queue is set for the kind WAIT_KIND_QUEUE.
-	Queue         *QueuePosition `protobuf:"bytes,22,opt,name=queue,proto3" json:"queue,omitempty"`
+	Queue *QueuePosition `protobuf:"bytes,22,opt,name=queue,proto3" json:"queue,omitempty"`
+	// code is the reason for programs, such as unknown-name. It is set for work that is parked, queued or unbound.
+	Code string `protobuf:"bytes,23,opt,name=code,proto3" json:"code,omitempty"`
+	// subject is what the reason names, such as a worker, labels or drained nodes.
+	Subject string `protobuf:"bytes,24,opt,name=subject,proto3" json:"subject,omitempty"`
+	// needs_person is set with a code if the work waits until somebody acts.
+	NeedsPerson   bool `protobuf:"varint,25,opt,name=needs_person,json=needsPerson,proto3" json:"needs_person,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -456,6 +462,27 @@ func (x *Cause) GetQueue() *QueuePosition {
 	return nil
 }
 
+func (x *Cause) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Cause) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Cause) GetNeedsPerson() bool {
+	if x != nil {
+		return x.NeedsPerson
+	}
+	return false
+}
+
 var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_causes_proto_rawDesc = "" +
@@ -468,7 +495,7 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\aarrived\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aarrived\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\x03R\x04more\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\tR\askipped\"\xc1\x05\n" +
+	"\askipped\x18\x06 \x01(\tR\askipped\"\x92\x06\n" +
 	"\x05Cause\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.reprise.v1.WaitKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -493,7 +520,10 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\fon_go_worker\x18\x14 \x01(\bR\n" +
 	"onGoWorker\x121\n" +
 	"\alimiter\x18\x15 \x01(\v2\x17.reprise.v1.LimiterWaitR\alimiter\x12/\n" +
-	"\x05queue\x18\x16 \x01(\v2\x19.reprise.v1.QueuePositionR\x05queueB\a\n" +
+	"\x05queue\x18\x16 \x01(\v2\x19.reprise.v1.QueuePositionR\x05queue\x12\x12\n" +
+	"\x04code\x18\x17 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x18 \x01(\tR\asubject\x12!\n" +
+	"\fneeds_person\x18\x19 \x01(\bR\vneedsPersonB\a\n" +
 	"\x05_task*\x80\x03\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +

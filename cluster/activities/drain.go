@@ -2,9 +2,9 @@ package activities
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -41,12 +41,11 @@ func (w *Runner) Unfinished() (running map[string]int, results int) {
 	return running, results
 }
 
-// drainedError is the [leader.ErrNoNode] of an activity that only these drained nodes can run. Package why reads
-// the names from its text.
+// drainedError is the [leader.ErrNoNode] of an activity that only these drained nodes can run.
 type drainedError []string
 
 func (e drainedError) Error() string {
-	return "it can run only on drained nodes: " + strings.Join(e, ", ")
+	return reason.ActivityDrained.Text(e...)
 }
 
 func (drainedError) Unwrap() error { return leader.ErrNoNode }

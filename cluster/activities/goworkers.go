@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -246,7 +247,7 @@ func (d *Dispatcher) goObstacle(group goGroup, u slots.User, options *history.Ta
 	case stopping != nil:
 		return stopping
 	case options != nil && len(options.Nodes) > 0:
-		return fmt.Errorf("%w: no worker or node that binds it has the labels %s", leader.ErrNoNode, work.labels)
+		return fmt.Errorf("%w: no worker or node %s", leader.ErrNoNode, reason.NoLabels.Text(work.labels))
 	}
 	return errWorkersStopping // their nodes are no targets any more
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -385,7 +386,7 @@ func (d *Dispatcher) nodesObstacle(work history.Work, options *history.TaskOptio
 	case stopping:
 		return errStopping
 	case bound:
-		return fmt.Errorf("%w: no node that binds it has the labels %s", leader.ErrNoNode, history.DescribeLabels(options.Nodes))
+		return fmt.Errorf("%w: no node %s", leader.ErrNoNode, reason.NoLabels.Text(history.DescribeLabels(options.Nodes)))
 	}
 	return d.workersObstacle(work, options)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -45,7 +46,7 @@ var errSilent error = silentError{}
 
 type silentError struct{}
 
-func (silentError) Error() string { return "its workers do not answer" }
+func (silentError) Error() string { return reason.WorkersSilent.Text() }
 func (silentError) Unwrap() error { return leader.ErrUnbound }
 
 // lostEpisodeError has the leader ask again at once. The lost host may still run local activities, so the next one

@@ -92,6 +92,25 @@ func (d *Directory) choose(it *item, asked []*candidate, isCopy bool) (best *can
 	return best, false
 }
 
+// HasRoom reports whether a leader may start another step of some work. It runs so many, of which some are slow. A
+// leader gets as many as the workers take, and the rest waits in its queues. Slow steps do not count while a worker has
+// a free place, because their worker may be gone. If no worker would get the step, it may start and find that out.
+func (d *Directory) HasRoom(work history.Work, running, slow int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now, places, takes, free := time.Now(), 0, false, false
+	for _, c := range d.byHub[work.Hub] {
+		if c.Go != nil || d.isDrained(c) || !d.cfg.wants(&c.Worker, work) {
+			continue
+		}
+		places += c.Limits[work.Kind]
+		if l := c.loads[work.Kind]; !l.isFull(now) {
+			takes, free = true, free || l.items < c.Limits[work.Kind]
+		}
+	}
+	return places == 0 || takes && running < places || free && running-slow < places || d.cfg.BoundInGo(work)
+}
+
 // cost is the load of a worker, in items, with a surcharge for everything that speaks against it.
 func (d *Directory) cost(c *candidate, kind history.WorkKind, now time.Time) int {
 	l := c.loads[kind]

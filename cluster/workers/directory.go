@@ -89,6 +89,16 @@ func (d *Directory) Wanting(work history.Work) (names []string) {
 	return names
 }
 
+// NamesInFilters returns the names for which workers ask, with the task hub and the kind of some work.
+func (d *Directory) NamesInFilters(like history.Work) (names []string) {
+	for _, w := range d.Workers(like.Hub) {
+		if w.Filter != nil {
+			names = slices.AppendSeq(names, maps.Keys(w.Filter[like.Kind]))
+		}
+	}
+	return names
+}
+
 // AnyIn reports whether a task hub has workers.
 func (d *Directory) AnyIn(hub history.TaskHub) bool {
 	d.mu.Lock()

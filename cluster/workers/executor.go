@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -37,9 +37,7 @@ func (e noWorkerError) Error() string { return string(e) }
 func (e noWorkerError) Unwrap() error { return leader.ErrUnbound }
 
 // IsReason reports whether the reason of a parked instance is the text of a [noWorkerError].
-func IsReason(reason string) bool {
-	return strings.HasPrefix(reason, "worker ") || strings.HasPrefix(reason, "its worker") || strings.HasPrefix(reason, "no worker ")
-}
+func IsReason(text string) bool { return reason.Read(reason.Unbound, text).Code.OfWorkers() }
 
 // Query implements [leader.Executor].
 func (e *Executor) Query(ctx context.Context, q leader.Inquiry) (leader.QueryAnswer, error) {

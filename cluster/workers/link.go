@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Caller says where a call of a worker comes from.
@@ -76,6 +77,7 @@ type link struct {
 	chunkBytes               int // of the answers that are not complete yet
 	activities               activityLoad
 	backlog                  backlog
+	turnstiles               map[history.Work]*turnstile // of the items that wait for a place
 	window                   window
 	// lost is a lease that was given up, but must last, because the worker sends no tokens. Meanwhile the worker gets
 	// no activities, so that it can be disconnected.
@@ -92,6 +94,7 @@ func newLink(node peer.NodeID, h Hello) (*link, error) {
 		caller: h.Caller, filterBytes: proto.Size(req.GetWorkItemFilters()), itemBytes: defaultItemBytes, entitiesV1: h.EntitiesV1,
 		streams:    slices.Contains(req.GetCapabilities(), durabletask.WorkerCapability_WORKER_CAPABILITY_HISTORY_STREAMING),
 		wake:       make(chan struct{}, 1),
+		turnstiles: make(map[history.Work]*turnstile),
 		leases:     make(map[*lease]struct{}),
 		activities: activityLoad{paused: make(map[history.Work]bool)},
 	}
@@ -151,5 +154,5 @@ func filterOf(m *durabletask.WorkItemFilters) *history.WorkFilter {
 
 // refusal is the reply for an item that the worker has not done. what continues a sentence about the worker.
 func (l *link) refusal(what string) reply {
-	return reply{Refusal: fmt.Sprintf("worker %s %s", l.Name, history.BriefReason(what))}
+	return reply{Refusal: reason.WorkerRefused.Text(l.Name + " " + history.BriefReason(what))}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // runRequest asks a node to give an item for an orchestrator or an entity to one of its workers.
@@ -14,8 +16,15 @@ type runRequest struct {
 	Item   *item
 }
 
-// placePatience is how long an item waits until its worker has room.
+// placePatience is how long items wait at a worker that takes none of them, if there is another worker.
 const placePatience = 5 * time.Second
+
+// turnstile lets one item of a name at a time wait for a place at a worker. Channels serve in order, so the names take
+// turns, and the items of each keep their order. The pool's mutex guards the numbers.
+type turnstile struct {
+	first           chan struct{} // capacity 1
+	waiting, passed int
+}
 
 func (p *Pool) handleRun(ctx context.Context, req runRequest) (r reply, err error) {
 	if r = p.run(ctx, req); r.answer != nil {
@@ -29,21 +38,19 @@ func (p *Pool) handleRun(ctx context.Context, req runRequest) (r reply, err erro
 func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	l := p.find(req)
 	if l == nil {
-		return reply{Refusal: "its worker has disconnected"}
-	}
-	select {
-	case l.places[req.Item.Work.Kind] <- struct{}{}:
-	case <-time.After(placePatience):
-		return l.refusal("is busy")
-	case <-l.ctx.Done():
-		return l.refusal("has disconnected")
-	case <-ctx.Done():
-		return reply{}
+		return reply{Refusal: reason.WorkerLeft.Text()}
 	}
 	replies := make(chan reply, 1)
-	p.mu.Lock()
-	le := p.lend(ctx, l, req.Item, p.cfg.limitOf(req.Item), func(r reply) { replies <- r })
-	p.mu.Unlock()
+	le, ok := p.lendInTurn(ctx, l, req.Item, func(r reply) { replies <- r })
+	switch {
+	case ok:
+	case ctx.Err() != nil:
+		return reply{}
+	case l.ctx.Err() != nil:
+		return l.refusal("has disconnected")
+	default:
+		return reply{Refusal: reason.WorkerBusy.Text(l.Name)}
+	}
 	select {
 	case r := <-replies:
 		return r
@@ -53,10 +60,63 @@ func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	}
 }
 
+// lendInTurn waits for a place at a worker, and lends it the item. It reports whether it has.
+func (p *Pool) lendInTurn(ctx context.Context, l *link, it *item, done func(reply)) (*lease, bool) {
+	waiting, giveUp := context.WithCancel(ctx)
+	p.mu.Lock()
+	t := l.turnstiles[it.Work]
+	if t == nil {
+		t = &turnstile{first: make(chan struct{}, 1)}
+		l.turnstiles[it.Work] = t
+	}
+	t.waiting++
+	passed := t.passed
+	var patience *time.Timer // not in the select below, where each tick would cost the item its position
+	patience = time.AfterFunc(placePatience, func() {
+		others := len(p.directory.Wanting(it.Work)) > 1
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if others && t.passed == passed {
+			giveUp()
+		} else if passed = t.passed; waiting.Err() == nil {
+			patience.Reset(placePatience)
+		}
+	})
+	p.mu.Unlock()
+	enter := func(room chan struct{}) bool {
+		select {
+		case room <- struct{}{}:
+			return true
+		case <-waiting.Done():
+		case <-l.ctx.Done():
+		}
+		return false
+	}
+	ok := enter(t.first)
+	if ok {
+		defer func() { <-t.first }()
+		ok = enter(l.places[it.Work.Kind])
+	}
+	giveUp()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	patience.Stop()
+	if t.waiting--; t.waiting == 0 {
+		delete(l.turnstiles, it.Work)
+	}
+	if !ok {
+		return nil, false
+	}
+	t.passed++
+	return p.lend(ctx, l, it, p.cfg.limitOf(it), done), true
+}
+
 // tryStart gives an item to a worker if it has room now. It does not block; see [Pool.lend].
 func (p *Pool) tryStart(ctx context.Context, req runRequest, done func(reply)) bool {
 	l := p.find(req)
-	if l == nil {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l == nil || l.turnstiles[req.Item.Work] != nil {
 		return false
 	}
 	select {
@@ -64,8 +124,6 @@ func (p *Pool) tryStart(ctx context.Context, req runRequest, done func(reply)) b
 	default:
 		return false
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.lend(ctx, l, req.Item, p.cfg.limitOf(req.Item), done)
 	return true
 }

@@ -3,13 +3,14 @@ package workers
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -34,6 +35,7 @@ type search struct {
 	open    []*candidate // those that have not replied
 	overdue int          // so many at the front of open
 	refused reply
+	full    bool // one had no room
 	// mismatch is set once the code of a worker has not fitted the history.
 	mismatch error
 }
@@ -81,7 +83,7 @@ func (s *search) askNextAndUnlock() {
 		s.goOnAfter(retryPause)
 		s.mu.Unlock()
 	default:
-		s.endRoundAndUnlock(busy)
+		s.endRoundAndUnlock(busy || s.full)
 	}
 }
 
@@ -97,6 +99,7 @@ func (s *search) goOnAfter(pause time.Duration) {
 			s.executor.directory.noteOverdue(c, s.item)
 		}
 		s.asked, s.overdue, s.refused = slices.Clone(s.open), len(s.open), reply{}
+		s.full = false
 		s.askNextAndUnlock()
 	})
 }
@@ -109,6 +112,9 @@ func (s *search) replied(c *candidate, r reply) {
 		s.overdue--
 	}
 	s.executor.directory.ended(c, s.item, r, overdue)
+	if r.Refusal != "" && r.Refusal == reason.WorkerBusy.Text(c.Name) {
+		s.full, r = true, reply{}
+	}
 	if err := s.mismatchIn(c, r); err != nil { // another worker may have the old code
 		s.mismatch, r = err, reply{}
 	}
@@ -129,16 +135,18 @@ func (s *search) replied(c *candidate, r reply) {
 func (s *search) endRoundAndUnlock(busy bool) {
 	switch r := s.refused; {
 	case !s.executor.directory.WantedBySDK(s.item.Work):
-		s.endAndUnlock(r, noWorkerError(fmt.Sprintf("no worker is connected that runs %v", s.item.Work)))
+		s.endAndUnlock(r, noWorkerError(reason.NoWorker.Text(s.item.Work.String())))
 	case s.executor.directory.OnlyOnDrained(s.item.Work) != nil:
-		s.endAndUnlock(r, noWorkerError(fmt.Sprintf("no worker that takes work runs %v", s.item.Work)))
+		s.endAndUnlock(r, noWorkerError(reason.NoActiveWorker.Text(s.item.Work.String())))
 	case s.mismatch != nil && r.Refusal == "" && !busy:
 		s.endAndUnlock(r, s.mismatch)
 	case r.Limit > 0 && r.Refusal == "" && !busy:
 		s.endAndUnlock(r, nil)
+	case busy && r.Refusal == "" && r.Limit == 0 && s.mismatch == nil:
+		s.endAndUnlock(r, contract.ErrWorkersFull)
 	case busy || s.parked || time.Since(s.began)+s.pause > askPatience:
 		signal(s.executor.directory.postponed)
-		s.endAndUnlock(r, noWorkerError(cmp.Or(r.Refusal, "its workers are busy, or do not answer")))
+		s.endAndUnlock(r, noWorkerError(cmp.Or(r.Refusal, reason.WorkersBusy.Text())))
 	default:
 		s.goOnAfter(s.pause)
 		s.pause *= 2
@@ -191,11 +199,11 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	}
 	if m, ok := r.answer.(*durabletask.OrchestratorResponse); ok {
 		if r.episode, err = req.Item.Position.episode(m); err != nil { // a node of another version has accepted it
-			return reply{Refusal: fmt.Sprintf("worker %s sent an invalid answer: %v", c.Name, err)}
+			return reply{Refusal: reason.WorkerRefused.Text(c.Name + " sent an invalid answer: " + err.Error())}
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		return reply{Refusal: fmt.Sprintf("worker %s is out of reach: %v", c.Name, err)}
+		return reply{Refusal: reason.WorkerRefused.Text(c.Name + " is out of reach: " + err.Error())}
 	}
 	return r
 }

@@ -7,11 +7,15 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // ErrUnbound says that at present no node binds the name, or no node binds this version of
 // it. The instance is parked until Leader.BindingsChanged.
-var ErrUnbound = errors.New("no node binds the name")
+var ErrUnbound = errors.New(reason.UnknownName.Text())
+
+// ErrWorkersFull says that the workers with the code have no room now. The instance stays first in its queue.
+var ErrWorkersFull = errors.New(reason.WorkersBusy.Text())
 
 // ErrWithheld is the [ErrUnbound] of a node that has the code, but does not run it yet.
 var ErrWithheld = fmt.Errorf("%w %s", ErrUnbound, history.WithheldReason)

@@ -115,6 +115,7 @@ func (t *Tree) Check() []Finding {
 	found = append(found, t.checkFolders(ceilings)...)
 	found = append(found, t.checkUnfinished()...)
 	found = append(found, t.checkDoses()...)
+	found = append(found, t.checkReasons()...)
 	sort.SliceStable(found, func(i, j int) bool {
 		if found[i].File != found[j].File {
 			return found[i].File < found[j].File

@@ -3,9 +3,9 @@ package leader
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -52,9 +52,8 @@ func (ep *episodes) awaitCommit(in *loadedInstance) bool {
 
 // hold parks an instance whose job got an [ErrEndsProcess].
 func (pk *parking) hold(j *job) error {
-	in, reason := j.instance, j.err.Error()
-	reason = reason[max(strings.Index(reason, partition.HeldReason), 0):]
-	if err := pk.park(in, partition.Stuck, reason, append(slices.Clone(pk.cfg.Programs(in.record.Name)), endsProcess)); err != nil {
+	in, text := j.instance, reason.EndsProcess.Unwrapped(j.err.Error())
+	if err := pk.park(in, partition.Stuck, text, append(slices.Clone(pk.cfg.Programs(in.record.Name)), endsProcess)); err != nil {
 		return err
 	}
 	if j.bindings != pk.bindingsChanges { // it may have been released meanwhile

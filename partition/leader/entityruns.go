@@ -12,7 +12,7 @@ import (
 
 // startRun starts a run of the entity's next operations.
 func (es *entities) startRun(in *loadedInstance, line *workerLine) error {
-	if lines := es.episodes.workerLines; line != nil && !lines.hasPlace(line) {
+	if lines := es.episodes.workerLines; lines.mustWait(line, in) {
 		return lines.wait(line, in)
 	}
 	if !es.episodes.mayStart(in) {

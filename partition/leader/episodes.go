@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -48,7 +49,7 @@ type episodes struct {
 type job struct {
 	instance *loadedInstance // its job field says whether it still waits for this one
 	line     *workerLine     // whose place it takes; nil: a common one
-	queue    *turnQueue      // counts it, if it takes a common place
+	queue    *turnQueue      // counts it
 	counted  *workCount      // counts it while it runs
 	messages []*message      // that the episode or the operations take
 	began    time.Time       // the partition's clock, which the code sees
@@ -129,7 +130,7 @@ func (ep *episodes) startTurn(in *loadedInstance, line *workerLine) error {
 		ep.afterQueries(in)
 	case in.beforeLocal() && in.unapplied > 0:
 		in.wantsTurn = true // it is queued again when its last turn is applied
-	case line != nil && !ep.workerLines.hasPlace(line):
+	case ep.workerLines.mustWait(line, in):
 		return ep.workerLines.wait(line, in)
 	case !ep.mayStart(in):
 		ep.instances.checkIdle(in)
@@ -183,12 +184,13 @@ func (ep *episodes) launch(in *loadedInstance, j *job) {
 	ep.jobs = append(ep.jobs, j)
 	if j.line != nil {
 		j.line.running++
+		j.queue = j.line.queueOf(in)
 		ep.gathering.workers.runningJobs++
 	} else {
 		ep.running++
 		j.queue = ep.instances.runnable.queueOf(in.ref.Hub, j.request.Name)
-		j.queue.countJobs(1)
 	}
+	j.queue.countJobs(1)
 	ep.spawn(j)
 }
 
@@ -278,6 +280,7 @@ func (j *job) release() {
 func (ep *episodes) ended(j *job) {
 	j.done = true
 	ep.countEnded(j.counted)
+	j.queue.countJobs(-1)
 	if j.slow {
 		ep.readers.slowRuns.Delete(InstanceRef{j.request.Key.Hub, j.request.Key.Instance})
 	}
@@ -286,7 +289,6 @@ func (ep *episodes) ended(j *job) {
 		return
 	}
 	ep.running--
-	j.queue.countJobs(-1)
 	if j.err == nil && j.queries == nil {
 		j.queue.outputs.note(j)
 	}
@@ -379,6 +381,8 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 	case errors.Is(j.err, ErrSuspect):
 		in.suspect.turns = suspectTurns
 		return ep.instances.retryLater(in)
+	case errors.Is(j.err, contract.ErrWorkersFull):
+		return ep.workerLines.putBack(in)
 	case errors.Is(j.err, ErrNoLocal):
 		return ep.parking.parkAbandoned(j)
 	case errors.Is(j.err, ErrUnbound):

@@ -20,18 +20,19 @@ type instances struct {
 	answers    *answers
 	tracer     *tracer
 
-	loaded    map[InstanceRef]*loadedInstance
-	idle      *list.List        // of *loadedInstance; the one that is idle for longest comes first
-	idleBytes int               // their memory
-	maybeIdle []*loadedInstance // may have nothing left to do since this step
-	runnable  turnQueues        // wait for a turn, or for answers to queries
-	overflows overflows
-	tentative tentativeStarts
-	retried   int               // of those in runnable: parked instances that are tried again
-	unstored  []waitingInstance // have messages that are only in memory, oldest first
-	resting   []waitingInstance // wait after an episode that failed, oldest first
-	nextReady []byte            // where the next page of the ready list begins; nil: at the end
-	leftReady bool              // some instances in the ready list have to be read again
+	loaded      map[InstanceRef]*loadedInstance
+	idle        *list.List        // of *loadedInstance; the one that is idle for longest comes first
+	idleBytes   int               // their memory
+	maybeIdle   []*loadedInstance // may have nothing left to do since this step
+	runnable    turnQueues        // wait for a turn, or for answers to queries
+	overflows   overflows
+	workerLines *workerLines
+	tentative   tentativeStarts
+	retried     int               // of those in runnable: parked instances that are tried again
+	unstored    []waitingInstance // have messages that are only in memory, oldest first
+	resting     []waitingInstance // wait after an episode that failed, oldest first
+	nextReady   []byte            // where the next page of the ready list begins; nil: at the end
+	leftReady   bool              // some instances in the ready list have to be read again
 
 	bytes, reported int64 // the memory of all loaded instances, and what the pool knows of it
 
@@ -67,8 +68,6 @@ type loadedInstance struct {
 	queued      bool // stands in runnable, or in a [workerLine]
 	inLine      bool // the latter
 	wantsTurn   bool // is to get a turn when it comes first in runnable
-	// inLineSince is when it came into its [workerLine], by the loop's uptime.
-	inLineSince time.Duration
 	// queries wait for an answer. If queriesFirst is set, they get it before the next turn.
 	queries      []*query
 	queriesFirst bool

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -103,7 +104,7 @@ type awaitedHubs struct {
 	epoch         uint64
 }
 
-const awaitedReason = "a worker that has lost its node may still run it; it begins when all such workers are back, or their grace is over"
+var awaitedReason = reason.WorkerGrace.Text()
 
 // delays is [activities.mayBeFound] for readers. h may be nil.
 func (h *awaitedHubs) delays(hub history.TaskHub, row *partition.Activity) bool {

@@ -58,7 +58,7 @@ func newLoop(cfg Config) *loop {
 	l := &loop{base: b, readers: newReaders(cfg, b.inputs, b.state.Applied)}
 	l.instances = instances{
 		base: b, entities: &l.entities, activities: &l.activities, lanes: &l.lanes, delivery: &l.delivery,
-		answers: &l.answers, tracer: &l.tracer, runnable: newTurnQueues(b),
+		answers: &l.answers, tracer: &l.tracer, runnable: newTurnQueues(b), workerLines: &l.workerLines,
 		loaded: make(map[InstanceRef]*loadedInstance), idle: list.New(),
 	}
 	l.entities = entities{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -23,7 +24,7 @@ const reportPause = 100 * time.Millisecond
 func (ep *episodes) reportDue() time.Duration {
 	is := ep.instances
 	waits := is.runnable.length > 0 || len(is.overflows.lines) > 0 || len(ep.timers.behind) > 0 ||
-		slices.ContainsFunc(ep.workerLines.lines, func(line *workerLine) bool { return len(line.waiting) > 0 })
+		slices.ContainsFunc(ep.workerLines.lines, (*workerLine).waits)
 	if waits || ep.readers.queues.Load() != nil {
 		return ep.reported + reportPause
 	}
@@ -41,8 +42,12 @@ func (ep *episodes) report() error {
 		}
 	}
 	for _, line := range ep.workerLines.lines {
-		if n := len(line.waiting); n > 0 {
-			all[queueName{hub: line.overflow.hub}] = queueReport{turns: instancesText(n) + " in the queue for the workers of its task hub"}
+		n := 0
+		for _, q := range line.waiting.queues {
+			n += q.backlog()
+		}
+		if n > 0 {
+			all[queueName{hub: line.overflow.hub}] = queueReport{turns: reason.WorkersFull.Text(instancesText(n))}
 		}
 	}
 	if len(all) == 0 {

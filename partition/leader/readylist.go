@@ -15,7 +15,7 @@ import (
 type overflows struct {
 	surplus []*loadedInstance // came when their lines were full, and are still in memory
 	lines   []*turnLine       // have instances in the list
-	count   int               // about how many instances these are
+	count   int               // about how many instances these are, without those for workers
 	// reading is set while the list is read for these lines only. The next reading begins no earlier than
 	// nextReading, by the loop's uptime.
 	reading     bool
@@ -63,11 +63,7 @@ func (is *instances) leaveSurplus() error {
 			return err
 		}
 		if r.Ready {
-			in.queued, in.wantsTurn = false, false
-			is.leaveToList(in)
-			is.checkIdle(in)
-			o.note(line)
-			o.add(line, 1)
+			is.leaveToOverflow(line, in)
 		} else {
 			is.runnable.add(line, in)
 		}
@@ -76,6 +72,23 @@ func (is *instances) leaveSurplus() error {
 		}
 	}
 	return nil
+}
+
+// leaveToOverflow leaves an instance of a full line to the ready list, which must have it.
+func (is *instances) leaveToOverflow(line *turnLine, in *loadedInstance) {
+	in.queued, in.wantsTurn = false, false
+	is.leaveToList(in)
+	is.checkIdle(in)
+	is.overflows.note(line)
+	is.overflows.add(line, 1)
+}
+
+// queuesOf returns the queues with which a line shares its room.
+func (is *instances) queuesOf(line *turnLine) *turnQueues {
+	if w := line.queue.workers; w != nil {
+		return &w.waiting
+	}
+	return &is.runnable
 }
 
 // note notes that an instance of a line is only in the ready list.
@@ -89,20 +102,22 @@ func (o *overflows) note(line *turnLine) {
 func (o *overflows) add(line *turnLine, n int) {
 	n = max(n, -line.overflow.count)
 	line.overflow.count += n
-	o.count += n
+	if line.queue.workers == nil { // slow workers must not hold up the lanes
+		o.count += n
+	}
 }
 
 // wantsOverflow reports whether a line that has instances in the ready list has room for a page of them.
 func (is *instances) wantsOverflow() bool {
 	tq := &is.runnable
-	return slices.ContainsFunc(is.overflows.lines, func(line *turnLine) bool { return tq.room(line)+tq.extraRoom()/2 > 0 })
+	return slices.ContainsFunc(is.overflows.lines, func(line *turnLine) bool { return is.queuesOf(line).room(line)+tq.extraRoom()/2 > 0 })
 }
 
 // readyDue: the leader reads the ready list while it has room for the instances that it looks for.
 func (is *instances) readyDue() time.Duration {
 	switch {
 	case is.nextReady != nil && is.overflows.reading:
-		return dueIf(is.wantsOverflow())
+		return dueIf(is.wantsOverflow() || is.leftReady && !is.manyRest()) // workers may leave a line full for long
 	case is.nextReady != nil:
 		return dueIf(is.runnable.length < is.runnable.limit())
 	case is.leftReady && !is.manyRest():
@@ -154,14 +169,18 @@ func (is *instances) takeReady(ref InstanceRef) error {
 		is.requestTurn(in) // the end of a query does not look for stored messages
 		return nil
 	}
-	tq := &is.runnable
-	line := tq.lineOf(in)
+	line := is.runnable.lineOf(in)
+	workers := is.workerLines.lineFor(in)
+	if workers != nil {
+		line = workers.queueOf(in).lineOf(in)
+	}
+	tq := is.queuesOf(line)
 	if tq.room(line)+tq.extraRoom() <= 0 {
 		is.overflows.note(line)
 		return nil
 	}
 	is.overflows.add(line, -1)
-	in.queued, in.wantsTurn = true, true
+	in.queued, in.wantsTurn, in.inLine = true, true, workers != nil
 	tq.add(line, in)
 	return nil
 }
@@ -172,7 +191,7 @@ func (is *instances) endReading() {
 	o.reading, o.nextReading = false, is.uptime+readingPause
 	o.lines = slices.DeleteFunc(o.lines, func(line *turnLine) bool {
 		if !line.overflow.missed {
-			o.count -= line.overflow.count
+			o.add(line, -line.overflow.count)
 			line.overflow = overflow{}
 		}
 		return !line.overflow.exists

@@ -221,6 +221,7 @@ func (ep *episodes) noteSlow(j *job) {
 	ep.readers.slowRuns.Store(InstanceRef{j.request.Key.Hub, j.request.Key.Instance}, j.began)
 	if j.line != nil { // the executor limits the time of workers
 		j.line.slow++
+		j.queue.slow++
 		ep.gathering.workers.runningJobs--
 		return
 	}

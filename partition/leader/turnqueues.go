@@ -29,7 +29,7 @@ const jobsHub history.TaskHub = "reprise.jobs"
 type hubTurns struct {
 	urgent  bool
 	waiting []*turnQueue // have instances in a line; the next one first
-	running int          // jobs, without those of workers
+	running int          // jobs
 	usage   usage
 }
 
@@ -47,7 +47,7 @@ type turnQueue struct {
 	// would end if they shared the processors equally.
 	turns, starts turnLine
 	overtakers    int // have left turns since the first of starts could have had its turn
-	running       int // jobs, without those of workers
+	running       int // jobs
 	usage         usage
 	outputs       outputs
 
@@ -56,6 +56,8 @@ type turnQueue struct {
 	woken    int    // instances that are queued because a timer has fired
 	// children is a queue in which many children of this orchestrator have waited. Nil: there is none.
 	children *turnQueue
+
+	workerQueue // set if it belongs to a [workerLine]
 }
 
 // maxOvertakers is how many turns may go before a start that waits.
@@ -96,15 +98,18 @@ func (tq *turnQueues) queueOf(hub history.TaskHub, name string) *turnQueue {
 	return q
 }
 
-// lineOf returns the line for an instance. A child continues the work of its parent, and timers have
-// paced a scheduled start already.
+// lineOf returns the line for an instance.
 func (tq *turnQueues) lineOf(in *loadedInstance) *turnLine {
 	r := in.record
 	if r == nil {
 		return &tq.queueOf(in.ref.Hub, "").turns
 	}
-	q := tq.queueOf(in.ref.Hub, r.Name)
-	if r.Episodes > 0 || in.entity != nil || r.FirstExecution != "" || r.Parent != nil || r.StartArmed || r.IsParked() {
+	return tq.queueOf(in.ref.Hub, r.Name).lineOf(in)
+}
+
+// lineOf: a child continues the work of its parent, and timers have paced a scheduled start already.
+func (q *turnQueue) lineOf(in *loadedInstance) *turnLine {
+	if r := in.record; r.Episodes > 0 || in.entity != nil || r.FirstExecution != "" || r.Parent != nil || r.StartArmed || r.IsParked() {
 		return &q.turns
 	}
 	return &q.starts
@@ -136,8 +141,7 @@ func (tq *turnQueues) next(occupied int) *turnLine {
 			if occupied >= tq.placesFor(q) {
 				continue
 			}
-			startsNext := len(q.starts.waiting) > 0 && (len(q.turns.waiting) == 0 || q.overtakers >= maxOvertakers)
-			if startsNext && tq.pace.allows(q, startWork) {
+			if q.startsNext() && tq.pace.allows(q, startWork) {
 				return &q.starts
 			}
 			if len(q.turns.waiting) > 0 && tq.pace.allows(q, turnWork) {
@@ -146,6 +150,10 @@ func (tq *turnQueues) next(occupied int) *turnLine {
 		}
 	}
 	return nil
+}
+
+func (q *turnQueue) startsNext() bool {
+	return len(q.starts.waiting) > 0 && (len(q.turns.waiting) == 0 || q.overtakers >= maxOvertakers)
 }
 
 // placesFor returns how many jobs may run before a queue has to wait. Those that run few get spare places,

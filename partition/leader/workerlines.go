@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -15,14 +16,33 @@ type workerLines struct {
 	instances *instances
 	episodes  *episodes
 
-	lines []*workerLine // of the task hubs whose workers have work
+	lines    []*workerLine   // of the task hubs whose workers have work
+	advanced time.Duration   // by the loop's uptime
+	released *loadedInstance // is just getting the place for which it has waited
 }
+
+// workerQueue is what a [turnQueue] of a [workerLine] has besides. Each version has a queue, because it may have
+// other workers.
+type workerQueue struct {
+	workers     *workerLine
+	work        history.Work
+	slow        int           // of its jobs
+	pausedUntil time.Duration // by the loop's uptime
+}
+
+// limitedWorkers is a [Workers] that knows whether they take another job, besides those that this leader runs.
+type limitedWorkers interface {
+	HasRoom(work history.Work, running, slow int) bool
+}
+
+// roomPause is how often a leader looks whether full workers have room, unless one of its own jobs ends.
+const roomPause = 100 * time.Millisecond
 
 // workerLine has the jobs of the workers of one task hub.
 type workerLine struct {
-	running, slow int               // jobs; slow ones count in both
-	waiting       []*loadedInstance // for a place
-	overflow      workerScan        // fetches the instances that are parked because too many waited
+	running, slow int        // jobs; slow ones count in both
+	waiting       turnQueues // for a place
+	overflow      workerScan // fetches the instances that were parked before the workers came
 }
 
 // goWorkers is a [Workers] that also knows Go workers. These count as nodes: their jobs take common places, and are
@@ -45,7 +65,7 @@ func (wl *workerLines) lineFor(in *loadedInstance) *workerLine {
 	}
 	line := wl.find(in.ref.Hub)
 	if line == nil {
-		line = &workerLine{overflow: workerScan{base: wl.base, instances: wl.instances, lines: wl, hub: in.ref.Hub}}
+		line = &workerLine{waiting: newTurnQueues(wl.base), overflow: workerScan{base: wl.base, instances: wl.instances, lines: wl, hub: in.ref.Hub}}
 		wl.lines = append(wl.lines, line)
 	}
 	return line
@@ -58,58 +78,143 @@ func (wl *workerLines) find(hub history.TaskHub) *workerLine {
 	return nil
 }
 
-func (wl *workerLines) hasPlace(line *workerLine) bool {
-	return line.running-line.slow < wl.cfg.Limits.Episodes && line.running < wl.episodes.maxJobs()
+func (line *workerLine) queueOf(in *loadedInstance) *turnQueue {
+	r := in.record
+	name := r.Name
+	if r.Version != "" {
+		name += "\x00" + r.Version
+	}
+	q := line.waiting.queueOf(in.ref.Hub, name)
+	q.workers, q.work = line, workOf(in.addr, r.Name, r.Version)
+	return q
 }
 
-// wait lets an instance wait for a place: in memory, or parked if too many do. Those that are parked already
-// have more room, so that new ones cannot keep them out.
+func (wl *workerLines) hasPlace(q *turnQueue) bool {
+	line := q.workers
+	if line.running-line.slow >= line.waiting.placesFor(q) || line.running >= wl.episodes.maxJobs() || wl.uptime < q.pausedUntil {
+		return false
+	}
+	limited, ok := wl.cfg.Workers.(limitedWorkers)
+	return !ok || limited.HasRoom(q.work, q.running, q.slow)
+}
+
+// mustWait reports whether an instance has no place, or would overtake others.
+func (wl *workerLines) mustWait(line *workerLine, in *loadedInstance) bool {
+	if line == nil || in == wl.released {
+		return false
+	}
+	q := line.queueOf(in)
+	return q.length() > 0 || !wl.hasPlace(q)
+}
+
+// wait lets an instance wait for a place: in memory, or in the ready list if too many do. That list has no parked
+// instances, so these get more room, and otherwise stay parked.
 func (wl *workerLines) wait(line *workerLine, in *loadedInstance) error {
-	if n, most := len(line.waiting), wl.cfg.Limits.Runnable; n >= 2*most || n >= most && !in.record.IsParked() {
+	is, turns := wl.instances, line.queueOf(in).lineOf(in)
+	switch {
+	case in.queued:
+		in.wantsTurn = true
+		return nil
+	case in.record.IsParked() && line.waiting.length >= 2*wl.cfg.Limits.Runnable:
 		line.overflow.plan()
-		wl.instances.checkIdle(in)
-		return wl.episodes.parking.park(in, partition.Unbound, "its workers are busy", nil)
+		is.checkIdle(in)
+		return wl.episodes.parking.park(in, partition.Unbound, reason.WorkersBusy.Text(), nil)
+	case !in.record.IsParked() && line.waiting.room(turns) <= 0 && len(in.queries) == 0:
+		if err := is.store(in); err != nil {
+			return err
+		}
+		if in.record.Ready {
+			is.leaveToOverflow(turns, in)
+			return nil
+		}
 	}
-	if !in.queued {
-		line.waiting, in.inLine, in.inLineSince = append(line.waiting, in), true, wl.uptime
-	}
-	in.queued, in.wantsTurn = true, true
+	line.add(turns, in)
 	return nil
+}
+
+func (line *workerLine) add(turns *turnLine, in *loadedInstance) {
+	in.queued, in.inLine, in.wantsTurn = true, true, true
+	line.waiting.add(turns, in)
+}
+
+// putBack puts an instance first in its line, after its job has found all workers full.
+func (wl *workerLines) putBack(in *loadedInstance) error {
+	line := wl.lineFor(in)
+	if line == nil || in.queued {
+		return wl.instances.retryLater(in)
+	}
+	turns := line.queueOf(in).lineOf(in)
+	line.add(turns, in)
+	last := len(turns.waiting) - 1
+	turns.waiting = slices.Insert(turns.waiting[:last], 0, turns.waiting[last])
+	turns.queue.pausedUntil = wl.uptime + restAfterFailure
+	return wl.instances.store(in)
 }
 
 // postpone reports whether instances of a task hub wait for a place. Then its line fetches the parked ones later.
 func (wl *workerLines) postpone(hub history.TaskHub) bool {
 	line := wl.find(hub)
-	if line == nil || len(line.waiting) == 0 {
+	if line == nil || !line.waits() {
 		return false
 	}
 	line.overflow.plan()
 	return true
 }
 
-func (wl *workerLines) mayStart(line *workerLine) bool {
-	return len(line.waiting) > 0 && wl.hasPlace(line)
+func (line *workerLine) waits() bool { return line.waiting.length > 0 }
+
+// next returns the line whose first instance has a place now, or nil. The names take turns.
+func (wl *workerLines) next(line *workerLine) *turnLine {
+	for _, h := range line.waiting.waiting {
+		for _, q := range h.waiting {
+			switch {
+			case !wl.hasPlace(q):
+			case q.startsNext():
+				return &q.starts
+			default:
+				return &q.turns
+			}
+		}
+	}
+	return nil
 }
 
+// mayFetch: parked instances get more room than one name takes, and leave some for the others.
 func (wl *workerLines) mayFetch(line *workerLine) bool {
-	return len(line.waiting) < wl.cfg.Limits.Runnable && line.overflow.due() == atOnce
+	return line.waiting.length <= wl.cfg.Limits.Runnable*3/4 && line.overflow.due() == atOnce
 }
 
 func (line *workerLine) idle() bool {
-	return line.running == 0 && len(line.waiting) == 0 && line.overflow.next == nil
+	if line.running > 0 || line.waits() || line.overflow.next != nil {
+		return false
+	}
+	return !slices.ContainsFunc(line.overflow.instances.overflows.lines, func(l *turnLine) bool { return l.queue.workers == line })
 }
 
 func (wl *workerLines) due() time.Duration {
-	return dueIf(slices.ContainsFunc(wl.lines, func(line *workerLine) bool { return wl.mayStart(line) || wl.mayFetch(line) }))
+	due := never
+	for _, line := range wl.lines {
+		if wl.next(line) != nil || wl.mayFetch(line) || line.waiting.sweepDue() == atOnce {
+			return atOnce
+		}
+		if line.waits() {
+			due = wl.advanced + roomPause
+		}
+	}
+	return due
 }
 
 // advance gives free places to the instances that wait. It runs before other instances can take them.
 func (wl *workerLines) advance() error {
+	wl.advanced = wl.uptime
 	for _, line := range wl.lines {
-		for wl.mayStart(line) {
-			in := line.waiting[0]
-			line.waiting[0], line.waiting = nil, line.waiting[1:]
-			if err := wl.release(in); err != nil {
+		if line.waiting.sweepDue() == atOnce {
+			if err := line.waiting.sweep(); err != nil {
+				return err
+			}
+		}
+		for turns := wl.next(line); turns != nil; turns = wl.next(line) {
+			if err := wl.release(line.waiting.take(turns)); err != nil {
 				return err
 			}
 		}
@@ -131,6 +236,8 @@ func (wl *workerLines) release(in *loadedInstance) error {
 		wl.instances.queue(in)
 		return nil
 	}
+	wl.released = in
+	defer func() { wl.released = nil }()
 	return wl.episodes.startTurn(in, line)
 }
 
@@ -139,6 +246,7 @@ func (wl *workerLines) ended(j *job) {
 	j.line.running--
 	if j.slow {
 		j.line.slow--
+		j.queue.slow--
 	} else {
 		wl.gathering.workers.jobEnded(wl.uptime)
 	}

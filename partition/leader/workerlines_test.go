@@ -23,7 +23,7 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 			const backlog = 100
 			s := newStory(t)
 			defer s.close()
-			s.limits, s.workers = Limits{Episodes: 2, Runnable: 8}, workersOf(name)
+			s.limits, s.workers = Limits{Episodes: 2, Runnable: 8, Instances: 8}, workersOf(name)
 			answer := make(chan struct{})
 			s.executor.slow["seq"], s.entities.slow["counter"] = make(chan struct{}), answer
 			s.lead()
@@ -37,14 +37,20 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 			s.endsSoon("first", "echo")
 			time.Sleep(2 * time.Minute) // of simulated time, longer than Go code may hang
 			s.endsSoon("second", "echo")
-			if s.parkedNow() == 0 {
-				t.Error("the whole backlog is in memory")
+			if stats := s.leader.Stats(); stats.Parked > 0 || stats.Instances >= backlog {
+				t.Errorf("%d instances were parked, and %d are in memory", stats.Parked, stats.Instances)
 			}
 			s.executor.release("seq")
 			close(answer)
 			time.Sleep(time.Second) // of simulated time, until the backlog has run
-			if n := s.parkedNow(); n != 0 {
-				t.Errorf("%d instances are parked after the workers have answered", n)
+			for i := range backlog {
+				if name == "seq" {
+					if in, err := s.leader.Status(t.Context(), StatusRequest{Instance: ref(fmt.Sprint(i, "-0"))}); err != nil || !in.Status.Ended() {
+						t.Fatalf("run %d is %v, %v", i, in.Status, err)
+					}
+				} else if e, err := s.leader.Entity(t.Context(), EntityStatusRequest{Entity: ref(fmt.Sprint("@counter@", i))}); err != nil || e.Backlog > 0 {
+					t.Fatalf("entity %d has a backlog of %d, %v", i, e.Backlog, err)
+				}
 			}
 			s.entities.mu.Lock()
 			defer s.entities.mu.Unlock()

@@ -141,19 +141,22 @@ func (ep *episodes) addWaiting(all map[history.Work]Workload) {
 			all[work] = all[work].Plus(Workload{Waiting: 1, Waited: ep.uptime - since})
 		}
 	}
-	for name, q := range ep.instances.runnable.queues {
+	addQueue := func(work history.Work, q *turnQueue) {
 		for _, line := range []*turnLine{&q.turns, &q.starts} {
 			for _, w := range line.waiting {
 				add(w.instance, w.since)
 			}
-			if work := history.WorkOf(name.hub, name.name, ""); line.overflow.count > 0 {
+			if line.overflow.count > 0 {
 				all[work] = all[work].Plus(Workload{Waiting: int64(line.overflow.count)})
 			}
 		}
 	}
+	for name, q := range ep.instances.runnable.queues {
+		addQueue(history.WorkOf(name.hub, name.name, ""), q)
+	}
 	for _, line := range ep.workerLines.lines {
-		for _, in := range line.waiting {
-			add(in, in.inLineSince)
+		for _, q := range line.waiting.queues {
+			addQueue(q.work, q)
 		}
 	}
 	for _, w := range ep.instances.resting {

@@ -132,7 +132,7 @@ func TestStandstill(t *testing.T) {
 			says string
 		}{
 			{"event", history.Cause{Kind: history.WaitsForEvent, Target: "proceed"}, `event "proceed"`},
-			{"activity without a node", history.Cause{Kind: history.WaitsForActivity, Target: "missing", Task: new(int32), Attempt: 1, State: history.ActivityUnbound},
+			{"activity without a node", history.Cause{Kind: history.WaitsForActivity, Target: "missing", Task: new(int32), Attempt: 1, State: history.ActivityUnbound, Code: "activity-unbound", NeedsPerson: true},
 				`activity "missing" (task 0), attempt 1: no node runs it: no node binds it`},
 			{"activity that fails", history.Cause{Kind: history.WaitsForActivity, Target: "broken", Task: new(int32), State: history.ActivityBacksOff}, errBroken.Error()},
 			{"activity that runs", history.Cause{Kind: history.WaitsForActivity, Target: "endless", Task: new(int32), Attempt: 1, State: history.ActivityRunning}, "runs on node "},
@@ -142,8 +142,8 @@ func TestStandstill(t *testing.T) {
 			{"child", history.Cause{Kind: history.WaitsForChild, Target: "kid", Name: "standing", Task: new(int32)}, `sub-orchestration "standing" (task 0)`},
 			{"holder", history.Cause{Kind: history.WaitsForEvent, Target: "proceed"}, `event "proceed"`},
 			{"locked entity", history.Cause{Kind: history.WaitsForLock, Target: "@account@1", Task: new(int32)}, "entity @account@1, to enter a critical section"},
-			{"changed code", history.Cause{Kind: history.WaitsForCode, State: history.CodeMismatch}, "fitting code: "},
-			{"orchestrator without a node", history.Cause{Kind: history.WaitsForCode, Name: "unbound", State: history.CodeUnbound}, `a node that binds orchestrator "unbound"`},
+			{"changed code", history.Cause{Kind: history.WaitsForCode, State: history.CodeMismatch, Code: "mismatch", NeedsPerson: true}, "fitting code: "},
+			{"orchestrator without a node", history.Cause{Kind: history.WaitsForCode, Name: "unbound", State: history.CodeUnbound, Code: "unknown-name", Subject: "unbound", NeedsPerson: true}, `a node that binds orchestrator "unbound"`},
 		}
 		for _, c := range causes {
 			name := standing.Name()

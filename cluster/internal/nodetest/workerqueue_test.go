@@ -87,7 +87,7 @@ func TestStepWaitsBehindHundredsOfActivities(t *testing.T) {
 	})
 }
 
-// A worker that answers no step gets only a few. Other instances are parked until it does.
+// A worker that answers no step gets only a few. Other instances wait in the queue until it does.
 func TestStepsThatAWorkerHasNoRoomForFollowLater(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
 		s := w.sdkWorker("n2", inOrder)
@@ -97,9 +97,9 @@ func TestStepsThatAWorkerHasNoRoomForFollowLater(t *testing.T) {
 			refs = append(refs, w.submit(startOf("naps", w.idLedBy("n1", fmt.Sprint(i)), naps{})))
 		}
 		w.tells(1200*time.Millisecond, refs[1], "which has its step")
-		parked := w.submit(startOf("naps", w.idLedBy("n1", "parked"), naps{}))
-		w.tells(200*time.Millisecond, parked, "its workers are busy", "Wait, or start another worker")
-		w.allComplete(time.Minute, append(refs, parked)...)
+		queued := w.submit(startOf("naps", w.idLedBy("n1", "queued"), naps{}))
+		w.tells(200*time.Millisecond, queued, "in the queue for the workers", "Wait, or start another worker")
+		w.allComplete(time.Minute, append(refs, queued)...)
 		s.expect(t, 1, 0)
 	})
 }

@@ -171,6 +171,18 @@ func (x *Index) Spellings(work history.Work) (names []string) {
 	return names
 }
 
+// NamesOf returns the known names of one kind in a task hub, in any order.
+func (x *Index) NamesOf(hub history.TaskHub, kind history.WorkKind) (names []string) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	for n := range x.known {
+		if n.Hub == hub && n.Kind == kind {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
 // Withheld reports whether a connected worker binds a name that has not passed preflight there.
 func (x *Index) Withheld(work history.Work) bool {
 	x.mu.RLock()

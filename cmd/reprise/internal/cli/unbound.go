@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // NoteUnboundIn writes a note if no node of d and no worker runs the orchestration.
@@ -33,8 +34,8 @@ func (p *Program) NoteUnboundIn(ctx context.Context, c *client.Client, d client.
 // UnboundNote says why none of the nodes runs an orchestration. It is empty if a worker runs it.
 func UnboundNote(nodes []client.Node, workers []history.Worker, name, waits string) string {
 	for _, n := range nodes {
-		for _, reason := range n.Withheld {
-			if strings.HasPrefix(reason, fmt.Sprintf("%q ", name)) {
+		for _, withheld := range n.Withheld {
+			if quoted, _ := reason.ReadNotPassed(withheld); quoted == fmt.Sprintf("%q", name) {
 				return fmt.Sprintf("orchestration %q has not passed preflight on any node; %s until it has (\"reprise cluster\" says why)", name, waits)
 			}
 		}

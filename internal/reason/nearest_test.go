@@ -1,4 +1,4 @@
-package instances
+package reason
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestNearestNames(t *testing.T) {
-	names := map[string]int64{"order.fulfil": 1, "order.refund": 1, "Order.Fulfil": 1, "invoice": 1, "a": 1}
+	names := []string{"order.fulfil", "order.refund", "Order.Fulfil", "invoice", "a"}
 	for name, want := range map[string][]string{
 		"order.fulfill": {"Order.Fulfil", "order.fulfil"},
 		"order.refnud":  {"order.refund"},
@@ -14,7 +14,7 @@ func TestNearestNames(t *testing.T) {
 		"invocie":       {"invoice"},
 		"shipment":      nil,
 	} {
-		if got := nearest(name, names); !slices.Equal(got, want) {
+		if got := Nearest(name, names); !slices.Equal(got, want) {
 			t.Errorf("near %q: %q, want %q", name, got, want)
 		}
 	}

@@ -1,0 +1,156 @@
+package nodetest
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	dt "github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/cluster/workers"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// steadyWorker connects a worker that ends each run in one step. It returns a function that lists the steps so far.
+func (w *testCluster) steadyWorker(node string, limit int, step time.Duration) func() []history.InstanceID {
+	p := w.puppet(node, workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: int32(limit)}})
+	var mu sync.Mutex
+	var got []history.InstanceID
+	go func() {
+		for {
+			select {
+			case <-p.ended:
+				return
+			case it := <-p.items:
+				mu.Lock()
+				got = append(got, history.InstanceID(it.GetOrchestratorRequest().InstanceId))
+				mu.Unlock()
+				time.AfterFunc(step, func() {
+					if err := p.try(it, endAction(history.Completed, "1")); err != nil {
+						w.t.Error(err)
+					}
+				})
+			}
+		}
+	}()
+	return func() []history.InstanceID {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(got)
+	}
+}
+
+// submitMany starts 200 runs a second. Their IDs have another order.
+func (w *testCluster) submitMany(name string, n int) (refs []leader.InstanceRef) {
+	var starts sync.WaitGroup
+	ctx := w.within(time.Minute)
+	for i := range n {
+		req := startOf(name, fmt.Sprint(n-i), 0)
+		refs = append(refs, req.Instance)
+		starts.Go(func() {
+			if _, err := w.nodes["n1"].StartInstance(ctx, req); err != nil {
+				w.t.Error(err)
+			}
+		})
+		time.Sleep(5 * time.Millisecond) // of simulated time, for the rate
+	}
+	starts.Wait()
+	return refs
+}
+
+// creations waits until all runs have completed, and returns when their leaders got them.
+func (w *testCluster) creations(within time.Duration, refs []leader.InstanceRef) []time.Time {
+	var waits sync.WaitGroup
+	ctx, created := w.within(within), make([]time.Time, len(refs))
+	for i, ref := range refs {
+		waits.Go(func() {
+			in, err := w.nodes["n1"].Wait(ctx, leader.WaitRequest{Instance: ref, Ended: true})
+			if created[i] = in.Created; err != nil || in.Status != history.Completed {
+				w.t.Errorf("%s is %v, %v", ref.ID, in.Status, err)
+			}
+		})
+		time.Sleep(5 * time.Millisecond) // of simulated time, so that the requests are no burst
+	}
+	waits.Wait()
+	return created
+}
+
+func (w *testCluster) hasParkedNothing() {
+	w.t.Helper()
+	for name, n := range w.nodes {
+		for _, l := range n.Replicas.Leaders() {
+			if parked := l.Stats().Parked; parked > 0 {
+				w.t.Errorf("a leader on %s has parked %d instances", name, parked)
+			}
+		}
+	}
+}
+
+func TestFullWorkerParksNothing(t *testing.T) {
+	for _, c := range []struct {
+		runs, limit int
+		step        time.Duration
+	}{{1000, 10, 500 * time.Millisecond}, {12, 1, 2 * time.Second}, {100, 10, 2 * time.Second}} {
+		t.Run(fmt.Sprint(c.runs), func(t *testing.T) {
+			withThreeNodes(t, func(t *testing.T, w *testCluster) {
+				steps := w.steadyWorker("n2", c.limit, c.step)
+				busyUntil := time.Now().Add(time.Duration(c.runs/c.limit) * c.step)
+				refs := w.submitMany("script", c.runs)
+				last := refs[c.runs-1]
+				w.tells(300*time.Millisecond, last, "in the queue for the workers", "Wait, or start another worker")
+				if got := w.status(w.nodes["n3"], last).Causes[0]; got.Code != "workers-full" || got.NeedsPerson {
+					t.Errorf("the last run waits for %#v", got)
+				}
+				w.allComplete(6*c.step, w.submit(startOf("other", "other", 0)))
+				created := w.creations(time.Until(busyUntil)*5/4+4*c.step, refs) // the worker stays in use
+				w.hasParkedNothing()
+
+				// The steps that a leader starts at the same time have no order among them.
+				waiting := make(map[uint32][]time.Time)
+				for i, ref := range refs {
+					p, _ := w.nodes["n1"].Router.PartitionOf(ref)
+					waiting[p] = append(waiting[p], created[i])
+				}
+				for _, times := range waiting {
+					slices.SortFunc(times, time.Time.Compare)
+				}
+				for _, id := range slices.DeleteFunc(steps(), func(id history.InstanceID) bool { return id == "other" }) {
+					ref := refOf(string(id))
+					p, _ := w.nodes["n1"].Router.PartitionOf(ref)
+					i := slices.IndexFunc(waiting[p], created[slices.Index(refs, ref)].Equal)
+					if i < 0 || i >= c.limit {
+						t.Fatalf("run %s has overtaken %d runs of partition %d", id, i, p)
+					}
+					waiting[p] = slices.Delete(waiting[p], i, i+1)
+				}
+			})
+		})
+	}
+}
+
+func TestBacklogOfAFullWorkerOutlivesALeader(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		w.steadyWorker("n2", 4, 500*time.Millisecond)
+		refs := w.submitMany("script", 90)
+		w.crash("n3")
+		w.allComplete(time.Minute, refs...)
+		w.hasParkedNothing()
+	})
+}
+
+func TestMisspeltNameGetsAnOffer(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		ref := w.submit(startOf("raer", "a", 0))
+		var in leader.Instance
+		w.until("it is parked", func() bool { in = w.status(w.nodes["n1"], ref); return in.Parked != "" })
+		const want = `no running node or worker has code named "raer" (did you mean "rare"?)`
+		if c := in.Causes[0]; in.Parked != want || c.Code != "unknown-name" || c.Subject != "raer" || !c.NeedsPerson {
+			t.Errorf("it is parked with %q and %#v", in.Parked, c)
+		}
+		if a, err := w.nodes["n2"].Why(w.within(time.Minute), ref); err != nil || !slices.Contains(a.Sentences, "It is parked: "+want+".") {
+			t.Errorf("why says %q, %v", a.Sentences, err)
+		}
+	})
+}

@@ -1,0 +1,46 @@
+package reason
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Nearest returns up to three of some names that look like a name, the most similar one first.
+func Nearest(name string, names []string) []string {
+	name = strings.ToLower(name)
+	distances := make(map[string]int)
+	for _, other := range names {
+		lower := strings.ToLower(other)
+		d := editDistance(name, lower)
+		if d <= max(2, len(name)/3) || strings.Contains(lower, name) {
+			distances[other] = d
+		}
+	}
+	near := slices.SortedFunc(maps.Keys(distances), func(a, b string) int {
+		return cmp.Or(cmp.Compare(distances[a], distances[b]), cmp.Compare(a, b))
+	})
+	return near[:min(len(near), 3)]
+}
+
+// editDistance returns how many bytes must be inserted, deleted or replaced to make b out of a.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1) // from the part of a so far to each beginning of b
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			replaced := diagonal
+			if a[i] != b[j] {
+				replaced++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(replaced, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

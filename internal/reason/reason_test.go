@@ -1,0 +1,54 @@
+package reason
+
+import "testing"
+
+func TestEachTextIsReadAsItsCode(t *testing.T) {
+	for _, r := range table {
+		if r.within == anyParked {
+			r.within = Mismatch
+		}
+		for _, form := range r.texts {
+			text := fill(form, "x")
+			if got := Read(r.within, text); got.Code != r.code || fill(form, got.Subject) != text {
+				t.Errorf("%q of %s is read as %v", text, r.code, got)
+			}
+		}
+	}
+}
+
+func TestTextsOfEarlierReleases(t *testing.T) {
+	for _, c := range []struct {
+		known  Code
+		text   string
+		want   Reason
+		person bool
+	}{
+		{Unbound, `no node binds the name: "agnet" is not bound`, Reason{UnknownName, `"agnet"`}, true},
+		{Unbound, "no node binds the name with code that has passed preflight", Reason{Withheld, ""}, true},
+		{Unbound, "worker host:7 is busy", Reason{WorkerBusy, "host:7"}, false},
+		{Unbound, "its workers are busy, or do not answer", Reason{WorkersBusy, ""}, false},
+		{Unbound, "its workers do not answer", Reason{WorkersSilent, ""}, true},
+		{Stuck, "held, because it may end the process", Reason{EndsProcess, ""}, true},
+		{CodecFails, "decode int: the payload key is missing: its ID is 0a", Reason{NoKey, "0a"}, true},
+		{ActivityUnbound, "no node runs it: no node that binds it has the labels gpu=yes", Reason{NoLabels, "gpu=yes"}, true},
+		{ActivityUnbound, "it can run only on drained nodes: a, b", Reason{ActivityDrained, "a, b"}, true},
+		// The words of users decide nothing.
+		{Unbound, "worker w failed: the database is busy", Reason{WorkerRefused, "w failed: the database is busy"}, true},
+		{Panicked, "its workers are busy", Reason{Panicked, ""}, true},
+	} {
+		if got := Read(c.known, c.text); got != c.want || got.Code.NeedsPerson() != c.person {
+			t.Errorf("%q is %v, and needs a person: %v", c.text, got, got.Code.NeedsPerson())
+		}
+	}
+}
+
+func TestMetricLabelsStay(t *testing.T) {
+	for code, want := range map[Code]string{
+		Unbound: "unbound", NoWorker: "unbound", Mismatch: "nondeterministic", Stuck: "stuck", EndsProcess: "ends-process", Unrecordable: "unrecordable",
+		NoRoom: "crowded", LacksLocal: "incomplete", Panicked: "panicked", CodecFails: "codec", MemoryTooSmall: "memory", WorkersFull: "",
+	} {
+		if got := code.Label(); got != want {
+			t.Errorf("%s has the label %q, want %q", code, got, want)
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package reason
+
+// Why an instance is parked. Its row has these as numbers, and a text that is only for people or refines them.
+const (
+	Unbound        Code = "unbound"
+	Mismatch       Code = "mismatch"
+	StateMismatch  Code = "state-mismatch"
+	Stuck          Code = "stuck"
+	Unrecordable   Code = "unrecordable"
+	LacksLocal     Code = "lacks-local"
+	LacksOperation Code = "lacks-operation"
+	AwaitsRelease  Code = "awaits-release"
+	Panicked       Code = "panicked"
+	CodecFails     Code = "codec-fails"
+	NoRoom         Code = "no-room"
+	MemoryTooSmall Code = "memory-too-small"
+	EndsProcess    Code = "ends-process"
+	NoKey          Code = "no-key"
+)
+
+// Why nobody runs the code of an instance.
+const (
+	Withheld        Code = "withheld"
+	UnknownVersion  Code = "unknown-version"
+	UnknownName     Code = "unknown-name"
+	Drained         Code = "drained"
+	WorkersDrained  Code = "workers-drained"
+	WorkersSentAway Code = "workers-sent-away"
+	NoWorker        Code = "no-worker"
+	NoActiveWorker  Code = "no-active-worker"
+	NoGoWorker      Code = "no-go-worker"
+	WorkersStopping Code = "workers-stopping"
+	OtherVersions   Code = "other-versions"
+	WorkersSilent   Code = "workers-silent"
+	WorkerCame      Code = "worker-came"
+	WorkerLeft      Code = "worker-left"
+	WorkersBusy     Code = "workers-busy"
+	WorkerBusy      Code = "worker-busy"
+	WorkerRefused   Code = "worker-refused"
+)
+
+// Why an activity has not begun.
+const (
+	ActivityUnbound Code = "activity-unbound"
+	NoLabels        Code = "no-labels"
+	ActivityDrained Code = "activity-drained"
+)
+
+// Why an activity or a turn is in a queue.
+const (
+	Queued      Code = "queued"
+	WorkerGrace Code = "worker-grace"
+	WorkersFull Code = "workers-full"
+)
+
+// anyParked stands for all codes that have a metric label.
+const anyParked Code = "*"
+
+type row struct {
+	code   Code
+	within Code // which it refines
+	// texts are its stored forms; the first one is written. %s is the subject, and a leading * any text.
+	texts   []string
+	says    string // its sentence, if that is not the stored text
+	title   string // of a group in the overview
+	label   string // in metrics; empty: that of the code which it refines
+	workers bool
+	person  bool
+	advice  []Advice
+}
+
+var (
+	startGoWorker = []Advice{{"Start a worker that binds {work}. If an autoscaler should do that, check it", "workers"}}
+	awaitWorkers  = []Advice{{"Wait, or start another worker; the instance continues by itself. Python and Java run steps behind their activities", "workers"}}
+)
+
+// table has all reasons. [Read] takes the first one that fits.
+var table = []row{
+	{code: Unbound, label: "unbound", title: "no node binds %s", person: true},
+	{code: Mismatch, label: "nondeterministic", person: true, advice: []Advice{
+		{Text: "Run the release that started it on at least one {host}. It continues there at once"},
+		{Text: "Then deploy code that fits, with a patch marker or a version; see {recipe}"},
+		{"Write a test that fails until the code fits", "repro"},
+	}},
+	{code: StateMismatch, label: "nondeterministic", person: true, advice: []Advice{
+		{Text: "Run a release that can decode the state on at least one {host}, with the keys that its codec needs. The operations continue there at once"},
+		{"Or delete the state, if nobody needs it. The operations that wait then begin with the zero value", "purge"},
+	}},
+	{code: Stuck, label: "stuck", person: true,
+		advice: []Advice{{Text: "Deploy a program in which this is repaired. If the code has waited for something that works again, restart its {host} instead"}}},
+	{code: Unrecordable, label: "unrecordable", person: true,
+		advice: []Advice{{Text: "Deploy a program in which this is repaired. Each new program tries the instance again"}}},
+	{code: LacksLocal, label: "incomplete", person: true,
+		advice: []Advice{{Text: "Deploy a program that binds the local activity together with the orchestrator"}}},
+	{code: LacksOperation, label: "incomplete", person: true,
+		advice: []Advice{{"Deploy a {host} that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", "entity"}}},
+	{code: AwaitsRelease, label: "incomplete", person: true, advice: []Advice{
+		{Text: "Run the newer release on at least one {host}. If it binds the operation, the entity continues there at once"},
+		{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", "entity"},
+	}},
+	{code: Panicked, label: "panicked", person: true, advice: []Advice{
+		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself. The log of the {host} that ran it has the stack"},
+		{"Or let the panic take its course. Its sagas then undo their steps", "let-fail"},
+	}},
+	{code: CodecFails, label: "codec", person: true,
+		advice: []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}},
+	{code: NoRoom, label: "crowded"},
+	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
+		{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
+		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},
+	}},
+	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process%s"}, label: "ends-process", person: true},
+	{code: NoKey, within: anyParked, texts: []string{"*the payload key is missing: its ID is %s", "*the payload key is missing%s"}, person: true,
+		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
+
+	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
+	{code: UnknownVersion, within: Unbound, texts: []string{"no node binds the name: version %s"}, says: "version %s", person: true},
+	{code: UnknownName, within: Unbound, texts: []string{"no node binds the name", "no node binds the name: %s is not bound"}, says: "no running node or worker has code named %s", person: true},
+	{code: Drained, within: Unbound, texts: []string{"*there is other code on drained nodes: %s"}, person: true},
+	{code: WorkersDrained, within: Unbound, texts: []string{"its workers are connected to drained nodes: %s"}, workers: true, person: true},
+	{code: WorkersSentAway, within: Unbound, texts: []string{"no worker runs it; the workers of its task hub were sent away by drained nodes: %s"}, workers: true, person: true},
+	{code: NoWorker, within: Unbound, texts: []string{"no worker is connected that runs %s"}, workers: true, person: true,
+		advice: []Advice{{"Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters", "workers"}}},
+	{code: NoActiveWorker, within: Unbound, texts: []string{"no worker that takes work runs %s"}, workers: true, person: true},
+	{code: NoGoWorker, within: Unbound, texts: []string{"no worker that binds it is connected"}, workers: true, person: true, advice: startGoWorker},
+	{code: WorkersStopping, within: Unbound, texts: []string{"the workers that bind it are stopping"}, workers: true, person: true, advice: startGoWorker},
+	{code: OtherVersions, within: Unbound, texts: []string{"the connected workers bind only other versions: %s"}, workers: true, person: true,
+		advice: []Advice{{"Start a worker that binds {work}, such as one of the release that started the instance", "workers"}}},
+	{code: WorkersSilent, within: Unbound, texts: []string{"its workers do not answer"}, workers: true, person: true,
+		advice: []Advice{{"Restart the workers, or repair their network; the instance is tried again by itself", "workers"}}},
+	{code: WorkerCame, within: Unbound, texts: []string{"a worker has connected meanwhile, and it waits for its turn"}, workers: true,
+		advice: []Advice{{"Wait: it continues by itself. If many instances wait, start more workers", "workers"}}},
+	{code: WorkerLeft, within: Unbound, texts: []string{"its worker has disconnected"}, workers: true, person: true},
+	{code: WorkersBusy, within: Unbound, texts: []string{"its workers are busy", "its workers are busy, or do not answer"}, workers: true, advice: awaitWorkers},
+	{code: WorkerBusy, within: Unbound, texts: []string{"worker %s is busy"}, workers: true, advice: awaitWorkers},
+	{code: WorkerRefused, within: Unbound, texts: []string{"worker %s"}, workers: true, person: true,
+		advice: []Advice{{"Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself", "workers"}}},
+
+	{code: ActivityUnbound, title: "no node runs %s", person: true},
+	{code: NoLabels, within: ActivityUnbound, texts: []string{"*that binds it has the labels %s"}, person: true},
+	{code: ActivityDrained, within: ActivityUnbound, texts: []string{"*it can run only on drained nodes: %s"}, person: true},
+
+	{code: Queued},
+	{code: WorkerGrace, within: Queued, texts: []string{"a worker that has lost its node may still run it; it begins when all such workers are back, or their grace is over"}, workers: true},
+	{code: WorkersFull, within: Queued, texts: []string{"%s in the queue for the workers of its task hub"}, workers: true, advice: awaitWorkers},
+}
