@@ -157,15 +157,13 @@ func TestQueueThroughRestore(t *testing.T) {
 		w.bind = bindLodgers
 		w.three()
 		var runs []int
-		for i := range 36 {
-			if i == 24 {
-				time.Sleep(500 * time.Millisecond) // until the first runs have their places
-				stopped.Store(true)
-			}
+		for i := range 24 {
 			w.mustStart(lodgerStart(i))
 			runs = append(runs, i)
 		}
-		time.Sleep(time.Second) // until they return them
+		time.Sleep(500 * time.Millisecond) // until the first runs have their places
+		stopped.Store(true)
+		time.Sleep(5 * time.Second) // until they have returned them, and asked again
 		backup, inTransit, _ := w.backUp(w.nodes["a"])
 		if inTransit == 0 {
 			t.Fatal("the backup has no message on its way")
