@@ -43,6 +43,9 @@ var nodeCall = regexp.MustCompile(`(?:\bMethod\(|\bMethod +=|\bmethod:) *"([^"]+
 // private matches directories whose types nobody else uses.
 var private = regexp.MustCompile(`(^|/)(internal|testdata|examples|bench|e2e)(/|$)`)
 
+// commandRoom matches a private package of a command. What it prints counts as the command's.
+var commandRoom = regexp.MustCompile(`^(cmd/\w+)/internal/\w+$`)
+
 // namesIn returns the names in the source code of a tree, sorted.
 func namesIn(t *testing.T, tree fs.FS) (names []string) {
 	t.Helper()
@@ -57,12 +60,13 @@ func namesIn(t *testing.T, tree fs.FS) (names []string) {
 		for _, m := range nodeCall.FindAllSubmatch(text, -1) {
 			names = append(names, "call "+string(m[1]))
 		}
-		if private.MatchString(name) {
+		dir := commandRoom.ReplaceAllString(path.Dir(name), "$1")
+		if private.MatchString(dir) {
 			return nil
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		if err == nil {
-			names = append(names, jsonNames(path.Dir(name), file)...)
+			names = append(names, jsonNames(dir, file)...)
 		}
 		return err
 	})
@@ -86,7 +90,7 @@ func jsonNames(dir string, file *ast.File) (names []string) {
 			}
 		}
 	}
-	if file.Name.Name == "main" {
+	if file.Name.Name == "main" || path.Dir(dir) == "cmd" {
 		add(dir, file)
 		return names
 	}
@@ -103,12 +107,13 @@ func TestNamesInSource(t *testing.T) {
 		return []byte("package " + pkg + "\ntype " + typ + " struct { A int `json:\"a,omitempty\"`; B int `json:\"-\"` }\n")
 	}
 	got := namesIn(t, fstest.MapFS{
-		"p/public.go":     {Data: tagged("p", "Public")},
-		"p/private.go":    {Data: tagged("p", "private")},
-		"cmd/c/main.go":   {Data: tagged("main", "row")},
-		"internal/i/i.go": {Data: append(tagged("i", "Inner"), `const x = peer.Method("a/x"); const y peer.Method = "a/y"; var z = Request{method: "a/z"}`...)},
+		"p/public.go":              {Data: tagged("p", "Public")},
+		"p/private.go":             {Data: tagged("p", "private")},
+		"cmd/d/internal/room/r.go": {Data: tagged("room", "row")},
+		"cmd/c/main.go":            {Data: tagged("main", "row")},
+		"internal/i/i.go":          {Data: append(tagged("i", "Inner"), `const x = peer.Method("a/x"); const y peer.Method = "a/y"; var z = Request{method: "a/z"}`...)},
 	})
-	want := []string{"call a/x", "call a/y", "call a/z", "json cmd/c a", "json p.Public a"}
+	want := []string{"call a/x", "call a/y", "call a/z", "json cmd/c a", "json cmd/d a", "json p.Public a"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
