@@ -43,7 +43,7 @@ func (n *Node) Serving(ctx context.Context) error {
 
 // warnings says what people should repair soon although the node serves, one a line.
 func (n *Node) warnings() string {
-	text := n.secrets.Warnings() + n.unresolved()
+	text := n.secrets.Warnings() + n.unresolved() + n.skew.Warnings()
 	switch d := n.space.State(); {
 	case d.Full:
 		text += "the disk is full: make space, or the node will end\n"

@@ -74,6 +74,7 @@ type Node struct {
 	rpc     *rpc.Endpoint
 
 	members     *local.Members
+	skew        *skew.Guard
 	gossip      *gossip.Gossip // nil: cfg.Members
 	layouts     *local.Layouts
 	replicas    *local.Replicas
@@ -191,8 +192,8 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		return fmt.Errorf("%w: bootstrap-expect is %d, but there is no node to join; give the gossip addresses of the other nodes", ErrConfig, n.cfg.BootstrapExpect)
 	}
 	n.openGuard()
-	releases := &skew.Guard{Self: n.self, Level: n.cfg.FormatLevel, Log: n.log}
-	if err := errors.Join(n.openNetwork(releases), n.openMembership(releases)); err != nil {
+	n.skew = &skew.Guard{Self: n.self, Level: n.cfg.FormatLevel, Log: n.log}
+	if err := errors.Join(n.openNetwork(n.skew), n.openMembership(n.skew)); err != nil {
 		return err
 	}
 	if err := n.openLog(); err != nil {

@@ -45,6 +45,9 @@ func TestStartBesideDistantRelease(t *testing.T) {
 		if (err == nil) != c.starts || err != nil && !errors.Is(err, ErrConfig) || len(g.Members()) != c.sees {
 			t.Errorf("%+v: %v, and it sees %d members", c, err, len(g.Members()))
 		}
+		if fit := c.starts && c.sees == len(all); (g.Warnings() == "") != fit {
+			t.Errorf("%+v: it warns %q", c, g.Warnings())
+		}
 	}
 }
 

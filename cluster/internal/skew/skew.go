@@ -65,6 +65,19 @@ func (g *Guard) Members() []gossip.Member {
 	return all
 }
 
+// Warnings has a line for each refused node that gossip knows. Such a node looks dead otherwise.
+func (g *Guard) Warnings() (text string) {
+	if g.Membership == nil { // the configuration has a membership of its own
+		return ""
+	}
+	for _, m := range g.Membership.Members() {
+		if err := g.check(m); err != nil {
+			text += err.Error() + "\n"
+		}
+	}
+	return text
+}
+
 func (g *Guard) distant(m gossip.Member) bool {
 	return m.FormatLevel < g.Level-1 || m.FormatLevel > g.Level+1
 }

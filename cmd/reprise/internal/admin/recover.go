@@ -82,7 +82,7 @@ docs/operate/recovery.md explains the details.`,
 	f.StringSliceVar(&s.groups, "group", nil, "recover only these `partitions`, or system (default all that need it)")
 	f.BoolVar(&s.acceptDamaged, "accept-damaged", false, "also recover partitions that may have lost data because replicas are damaged")
 	f.BoolVar(&s.yes, "yes", false, "recover; without it, the command only shows what it would do")
-	cmd.RunE = func(*cobra.Command, []string) error { return recover(p, s) }
+	cmd.RunE = func(*cobra.Command, []string) error { return runRecover(p, s) }
 	cmd.AddCommand(inspectCommand(p))
 	return cmd
 }
@@ -147,7 +147,7 @@ func (s *recoverSettings) config() (cluster.RecoverConfig, error) {
 	return c, nil
 }
 
-func recover(p *cli.Program, s recoverSettings) error {
+func runRecover(p *cli.Program, s recoverSettings) error {
 	config, err := s.config()
 	if err != nil {
 		return err
