@@ -13,11 +13,9 @@ const maxFiles = 60
 // ceilings are for the folders that are fuller. A ceiling only falls, and no folder is added.
 var ceilings = map[string]int{
 	"client":           70,
-	"cluster":          96,
-	"cmd/reprise":      105,
 	"history":          78,
-	"partition":        135,
-	"partition/leader": 177,
+	"partition":        134,
+	"partition/leader": 172,
 	"raftlog":          66,
 }
 
