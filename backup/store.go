@@ -115,7 +115,7 @@ func (s storage) claim(ctx context.Context) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case other != "":
-		return fmt.Errorf("%w: it has no backups, but %s; choose an empty place", ErrNotEmpty, other)
+		return fmt.Errorf("%w: it has no backups, but %s; choose an empty location", ErrNotEmpty, other)
 	}
 	return s.put(ctx, titleName, []byte(title))
 }

@@ -158,7 +158,7 @@ var errNotHeld error = notHeldError{}
 
 type notHeldError struct{}
 
-func (notHeldError) Error() string { return "its code is not held" }
+func (notHeldError) Error() string { return "its code is not quarantined" }
 func (notHeldError) Unwrap() error { return leader.ErrStale }
 
 // retryHeld gives a held instance a try. The nodes learn of it in a moment.
@@ -175,18 +175,18 @@ func (n *Node) previewRetryHeld(ctx context.Context, ref leader.InstanceRef) (hi
 	s, err := n.heldCode(ctx, ref, "")
 	switch {
 	case errors.Is(err, errNotHeld):
-		return history.Preview{Refusal: "Its code is not held."}, nil
+		return history.Preview{Refusal: "Its code is not quarantined."}, nil
 	case err != nil:
 		return history.Preview{}, err
 	}
 	return history.Preview{Consequences: []string{
 		fmt.Sprintf("The code of %s runs again in a few seconds.", s.Code()),
-		"If the cause is still there, it ends one or two more processes, and is held again.",
+		"If the cause is still there, it ends one or two more processes, and is quarantined again.",
 	}}, nil
 }
 
 var heldCodeMetric = prometheus.NewDesc("reprise_code_held",
-	"1 for code that is held because it ends the process; at most 20 series. Without instance_id, all instances of the code are held.",
+	"1 for code that is quarantined because it ends the process; at most 20 series. Without instance_id, all instances of the code are quarantined.",
 	[]string{"code", "taskhub", "instance_id"}, nil)
 
 func (n *Node) collectHeldCode(to chan<- prometheus.Metric) {

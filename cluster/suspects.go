@@ -25,7 +25,7 @@ func (n *Node) newWarden() *suspects.Warden {
 func (n *Node) runsOnWorker(id leader.AttemptID) bool { return n.pool.Runs(id) || n.gateway.Runs(id) }
 
 var heldActivityMetric = prometheus.NewDesc("reprise_activity_held",
-	"1 for an activity that is held because it ends its process; at most 40 series. Without instance_id, all its attempts are held.",
+	"1 for an activity that is quarantined because it ends its process; at most 40 series. Without instance_id, all its attempts are quarantined.",
 	[]string{"activity", "taskhub", "instance_id"}, nil)
 
 func (n *Node) collectHeldActivities(to chan<- prometheus.Metric) {

@@ -11,6 +11,6 @@ import (
 func TestRetryOfAnEntity(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.must(s.client.SignalEntity(s.t.Context(), "@board@1", "write", []byte("1")))
-		s.dialog(fmt.Sprint("id=@board@1&action=retry&task=", history.NoID), "Its code is not held.")
+		s.dialog(fmt.Sprint("id=@board@1&action=retry&task=", history.NoID), "Its code is not quarantined.")
 	})
 }

@@ -130,6 +130,9 @@ func (c Cause) WithCode() Cause {
 	r := reason.Reason{Code: reason.Code(c.Code), Subject: c.Subject}
 	switch {
 	case c.Code != "" || c.More > 0:
+	case c.State == CodeEndsProcess:
+		r = reason.Read(reason.Stuck, c.Reason)
+		r.Code = reason.EndsProcess
 	case c.Kind == WaitsForCode:
 		r = reason.Read(reason.Code(cmp.Or(c.State, CodeUnbound)), c.Reason)
 	case c.LacksKey():
@@ -204,7 +207,7 @@ func (c Cause) String() string {
 	case c.Kind == WaitsForEvent && c.OnWorker:
 		return "an event, probably: nothing else is pending, and workers do not tell which events they await"
 	case c.Kind == WaitsForCode && c.State == CodeEndsProcess:
-		return "its next try; it is " + c.Reason
+		return "its next try; it is " + reason.Read(reason.Stuck, c.Reason).Sentence(c.Reason)
 	case c.Kind == WaitsForCode && (c.OnWorker || c.OnGoWorker) && c.Name != "":
 		return fmt.Sprintf("a worker that runs %v", WorkOf("", c.Name, c.Version))
 	case c.Kind == WaitsForCode && c.OnWorker:

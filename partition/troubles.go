@@ -169,7 +169,7 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 	case Stuck:
 		t.Kind, t.Title = history.TroubleStuck, code+" is stuck"
 		if p.MayEndProcess() {
-			t.Title = code + " is held, because it may end the process"
+			t.Title = code + " is quarantined, because it may end the process"
 		}
 	case Unrecordable:
 		t.Kind, t.Title = history.TroubleStuck, code+" decides something that cannot be recorded"

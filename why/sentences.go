@@ -204,7 +204,7 @@ func details(c history.Cause, f Facts) (all []string) {
 		}
 		all = append(all, fmt.Sprintf("Attempt %d %s.", c.Attempt, attempt(c)))
 		if c.Overdue > 0 {
-			all = append(all, fmt.Sprintf("Functions that ignore the end of their context take %d of its places.", c.Overdue))
+			all = append(all, fmt.Sprintf("Functions that ignore the end of their context take %d of its slots.", c.Overdue))
 		}
 	}
 	if (c.Kind == history.WaitsForCode || c.Kind == history.WaitsForResume) && c.Target != "" {

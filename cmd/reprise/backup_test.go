@@ -111,17 +111,17 @@ func TestBackupErrors(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"backup", 2, "want a place for backups"},
+		{"backup", 2, "want a location for backups"},
 		{"backup --to ftp://x", 2, "want a directory, or s3://BUCKET/FOLDER"},
 		{"backup --to s3://", 2, "want s3://BUCKET"},
-		{"backup --to " + photos, 5, "holiday.jpg; choose an empty place"},
+		{"backup --to " + photos, 5, "holiday.jpg; choose an empty location"},
 		{"backup --to " + photos + "/holiday.jpg/x", 7, "cannot use the storage"},
 		{"backup --to " + place + " --keep -1", 2, "negative"},
 		{"backup " + place, 2, "unknown command"},
 		{"backup verify", 2, "accepts between 1 and 2"},
 		{"backup verify " + place + " -o xml", 2, "json or table"},
 		{"restore --from " + place, 2, "want the --name and the --data-dir"},
-		{"restore --name n1 --data-dir " + place + "/x", 2, "want a place for backups"},
+		{"restore --name n1 --data-dir " + place + "/x", 2, "want a location for backups"},
 		{"restore --name n1 --data-dir " + place + "/x --from " + place + " --backup other", 3, "no such backup: other"},
 	} {
 		if got := try(t, "", strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stderr, c.stderr) || got.stdout != "" {

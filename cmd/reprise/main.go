@@ -134,7 +134,7 @@ func rootCommand(p *cli.Program) *cobra.Command {
 			instances.SuspendCommand(p), instances.ResumeCommand(p), instances.LetFailCommand(p), instances.RestartCommand(p), instances.RewindCommand(p), instances.ForkCommand(p), instances.PurgeCommand(p),
 		}},
 		{"Flow control:", []*cobra.Command{flow.QueueCommand(p), flow.LimiterCommand(p)}},
-		{"Activities that do not get on:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},
+		{"Stuck activities:", []*cobra.Command{instances.RetryCommand(p), instances.ResolveCommand(p)}},
 		{"Activities that finish outside the cluster:", []*cobra.Command{instances.CompleteCommand(p), instances.FailCommand(p)}},
 		{"Entities:", []*cobra.Command{instances.SignalCommand(p), instances.CallCommand(p), instances.EntityCommand(p), instances.EntitiesCommand(p), instances.FailedSignalsCommand(p), instances.DismissCommand(p)}},
 		{"Clusters:", []*cobra.Command{

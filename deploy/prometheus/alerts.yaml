@@ -163,7 +163,7 @@ groups:
       - alert: RepriseCodeIsHeld
         expr: reprise_activity_held > 0 or reprise_code_held > 0
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.activity }}{{ $labels.code }} has ended several processes, and is held."}
+        annotations: {summary: "{{ $labels.activity }}{{ $labels.code }} has ended several processes, and is quarantined."}
       - alert: RepriseCodeIsStuck
         expr: |
           reprise_episodes_stuck > 0

@@ -109,7 +109,7 @@ var table = []row{
 		{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
 		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},
 	}},
-	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process%s"}, label: "ends-process", person: true},
+	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process%s"}, says: "quarantined, because it may end the process%s", label: "ends-process", person: true},
 	{code: NoKey, within: anyParked, texts: []string{"*the payload key is missing: its ID is %s", "*the payload key is missing%s"}, person: true,
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 

@@ -111,4 +111,4 @@ func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstanc
 	return l.entities.recordRun(in, j)
 }
 
-var notHeld = &busyActivity{"the entity is not held, so it has no operation to resolve"}
+var notHeld = &busyActivity{"the entity is not quarantined, so it has no operation to resolve"}

@@ -164,7 +164,7 @@ func (ac *activities) countLoss(addr partition.Address, id AttemptID, row *parti
 	until := ac.now.Add(suspicion.Pause(l.Level - suspicion.Held))
 	ac.timers.addAll(partition.RecordHeld(&ac.state, addr, id.TaskID, row, until))
 	ac.readers.held.add(id, row, ac.now)
-	log.Error("held an activity, because it ends its process", "until", until)
+	log.Error("quarantined an activity, because it ends its process", "until", until)
 	return true
 }
 

@@ -147,7 +147,7 @@ func (hs *heldActivities) list() []HeldActivity {
 }
 
 // heldReason is the reason of a held activity.
-const heldReason = "it is held, because one process after the other has ended while it ran"
+const heldReason = "it is quarantined, because one process after the other has ended while it ran"
 
 // describeSuspicion completes the cause of an activity that does not run, if a hold or a trial keeps it waiting.
 func (rd *readers) describeSuspicion(id AttemptID, c *history.Cause, a *partition.Activity) {
@@ -185,7 +185,7 @@ func (rd *readers) addHeld(hub history.TaskHub, found *partition.Findings) {
 	}
 	for _, h := range rd.held.list() {
 		if h.Hub == hub {
-			t := trouble(h.Activity, "activity %q ends its process", "It is held. Repair it, and deploy the new program or retry it.", 1)
+			t := trouble(h.Activity, "activity %q ends its process", "It is quarantined. Repair it, and deploy the new program or retry it.", 1)
 			t.Example, t.Oldest = h.Instance, h.since
 		}
 	}
@@ -196,7 +196,7 @@ func (rd *readers) addHeld(hub history.TaskHub, found *partition.Findings) {
 		}
 		a := suspicion.Attempt{Task: suspicion.Task{Hub: hub}, Work: history.Work{Hub: hub, Kind: history.ActivityWork, Name: w.Target}}
 		if wait := rd.cfg.Warden.Explain(a); !wait.HeldUntil.IsZero() {
-			trouble(w.Target, "all attempts of activity %q are held", "They wait, because "+wait.Reason+". Repair it, and deploy the new program or retry one of them.", count).Exact = true
+			trouble(w.Target, "all attempts of activity %q are quarantined", "They wait, because "+wait.Reason+". Repair it, and deploy the new program or retry one of them.", count).Exact = true
 		}
 	}
 	found.Add(more)

@@ -377,9 +377,9 @@ func (g *Guard) judge() {
 	before := g.ledger.version
 	held, released := g.ledger.judge(time.Now())
 	for _, d := range held {
-		message, last := "held code that ends the process", d.lastAlone()
+		message, last := "quarantined code that ends the process", d.lastAlone()
 		if d.isName() {
-			message = "held all instances of code that ends the process"
+			message = "quarantined all instances of code that ends the process"
 		}
 		g.cfg.Log.Error(message, "taskhub", string(last.Hub), "instance", string(last.Instance), "code", d.Code(),
 			"operation", last.Operation, "deaths", d.count(anyEntry), "next-try", d.nextTry())

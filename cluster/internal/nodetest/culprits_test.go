@@ -35,7 +35,7 @@ func TestCulpritIsHeld(t *testing.T) {
 						s.order("long", 8, errand{Activity: "archive", Takes: time.Hour}),
 						s.order("same", 4, errand{Activity: "convert", Takes: time.Hour}))
 					culprit := s.order("bad", 1, errand{Activity: "convert", After: time.Second, Takes: takes, Fatal: true})[0]
-					s.passUntil(4*time.Minute, "the culprit is held", s.are(history.ActivityHeld, culprit))
+					s.passUntil(4*time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
 					s.pass(10 * time.Second)
 					s.checkNamed(culprit)
 					// They wait for a trial of their name, which may come after those of all other suspects.
@@ -68,7 +68,7 @@ func TestCulpritIsHeld(t *testing.T) {
 func (s *supervisor) checkNamed(culprit leader.InstanceRef) {
 	s.t.Helper()
 	if !slices.ContainsFunc(strings.Split(s.logged(), "\n"), func(line string) bool {
-		return strings.Contains(line, "held an activity") && strings.Contains(line, "instance="+string(culprit.ID)+" activity=convert")
+		return strings.Contains(line, "quarantined an activity") && strings.Contains(line, "instance="+string(culprit.ID)+" activity=convert")
 	}) {
 		s.t.Error("no log line names the culprit")
 	}
@@ -77,7 +77,7 @@ func (s *supervisor) checkNamed(culprit leader.InstanceRef) {
 		s.t.Errorf("the overview has %+v, %v", o.Troubles, err)
 	}
 	answer, err := s.nodes["a"].Why(s.within(time.Minute), culprit)
-	if text := fmt.Sprint(answer.Sentences, answer.Advice); err != nil || !strings.Contains(text, "it is held") || !strings.Contains(text, "reprise retry") {
+	if text := fmt.Sprint(answer.Sentences, answer.Advice); err != nil || !strings.Contains(text, "it is quarantined") || !strings.Contains(text, "reprise retry") {
 		s.t.Errorf("why says %s, %v", text, err)
 	}
 	if held := s.heldSeries(); !slices.Equal(held, []string{"convert " + string(culprit.ID)}) {
@@ -109,7 +109,7 @@ func (s *supervisor) holdName(n int, e errand) (held, others []leader.InstanceRe
 	s.t.Helper()
 	e.After, e.Fatal = time.Second, true
 	all := s.order("bad", n, e)
-	s.passUntil(3*time.Minute, "the name is held", func() bool { return slices.Contains(s.heldSeries(), e.Activity+" ") })
+	s.passUntil(3*time.Minute, "the name is quarantined", func() bool { return slices.Contains(s.heldSeries(), e.Activity+" ") })
 	s.pass(5 * time.Second)
 	series := s.heldSeries()
 	for _, ref := range all {
@@ -134,10 +134,10 @@ func TestBadReleaseHoldsName(t *testing.T) {
 					s.pass(10 * time.Second)
 					t.Logf("deaths: %q", s.deaths)
 					if len(held) != 3 || s.died() > 10+2*(nodes-1) || !s.are(history.ActivityHeld, others...)() {
-						t.Errorf("%d instances are held after %d deaths; another one waits for %q", len(held), s.died(), s.look(others[0]).Waiting)
+						t.Errorf("%d instances are quarantined after %d deaths; another one waits for %q", len(held), s.died(), s.look(others[0]).Waiting)
 					}
 					o, err := s.nodes["a"].Overview(s.within(time.Minute), held[0].Hub)
-					if err != nil || len(o.Troubles) < 2 || o.Troubles[0].Title != `all attempts of activity "convert" are held` || o.Troubles[0].Count != int64(len(held)+len(others)) {
+					if err != nil || len(o.Troubles) < 2 || o.Troubles[0].Title != `all attempts of activity "convert" are quarantined` || o.Troubles[0].Count != int64(len(held)+len(others)) {
 						t.Errorf("the overview has %+v, %v", o.Troubles, err)
 					}
 				})
@@ -198,7 +198,7 @@ func TestAtMostOnceAvoidsSuspects(t *testing.T) {
 					payments = append(payments, s.order(fmt.Sprint("pay", i, "-"), 2, errand{Activity: "pay", After: after, Takes: 3 * time.Second})...)
 				}
 				culprit := s.order("bad", 1, errand{Activity: "convert", After: time.Second, Takes: 2 * time.Second, Fatal: true})[0]
-				s.passUntil(time.Minute, "the culprit is held", s.are(history.ActivityHeld, culprit))
+				s.passUntil(time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
 				s.complete(30*time.Second, payments...)
 			})
 		})
@@ -299,7 +299,7 @@ func TestCulpritOnWorkers(t *testing.T) {
 		}
 		innocent := []leader.InstanceRef{start("slow1"), start("slow2"), start("slow3")}
 		culprit := start("bad")
-		s.passUntil(2*time.Minute, "the culprit is held", s.are(history.ActivityHeld, culprit))
+		s.passUntil(2*time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
 		s.complete(45*time.Second, innocent...)
 		if n := deaths.Load(); n > 5 {
 			t.Errorf("%d workers have died", n)

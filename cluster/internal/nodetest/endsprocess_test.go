@@ -126,10 +126,10 @@ func TestHeldCodeIsNamedAndGetsOut(t *testing.T) {
 				answer, err := m.nodes["a"].Why(m.within(time.Minute), ref)
 				m.must(err)
 				for text, want := range map[string]string{
-					m.logged():                     `msg="held code that ends the process" node=a taskhub=default instance=culprit code="orchestrator \"lethal\""`,
-					m.heldCause(ref).String():      `its next try; it is held, because it may end the process: orchestrator "lethal" was running when 3 processes ended, the last one on node a`,
+					m.logged():                     `msg="quarantined code that ends the process" node=a taskhub=default instance=culprit code="orchestrator \"lethal\""`,
+					m.heldCause(ref).String():      `its next try; it is quarantined, because it may end the process: orchestrator "lethal" was running when 3 processes ended, the last one on node a`,
 					m.heldSeries():                 `reprise_code_held{code="orchestrator \"lethal\"",instance_id="culprit",taskhub="default"} 1`,
-					fmt.Sprintf("%+v", o.Troubles): `Title:orchestrator "lethal" is held, because it may end the process`,
+					fmt.Sprintf("%+v", o.Troubles): `Title:orchestrator "lethal" is quarantined, because it may end the process`,
 					fmt.Sprint(answer.Advice):      "[reprise retry culprit]",
 				} {
 					if !strings.Contains(text, want) {
@@ -208,7 +208,7 @@ func TestOperationThatEndsTheProcess(t *testing.T) {
 		}
 		resolve.Identity = requestNow("again")
 		if err := m.nodes["b"].Resolve(m.within(time.Minute), resolve); !errors.Is(err, leader.ErrStale) {
-			t.Errorf("resolve of an entity that is not held: %v", err)
+			t.Errorf("resolve of an entity that is not quarantined: %v", err)
 		}
 		m.supervise(time.Second)
 		m.diedAtMost(0)
@@ -260,7 +260,7 @@ func TestInnocentCodeSurvivesAStormOfKills(t *testing.T) {
 				m.kill(name, m.lifeOf(name))
 			}
 		}
-		m.supervise(90 * time.Second) // one that is held by mistake has its try
+		m.supervise(90 * time.Second) // one that is quarantined by mistake has its try
 		m.hasEnded(all...)
 	})
 }

@@ -27,7 +27,7 @@ func TestAtMostOnceAvoidsSuspectedOrchestrators(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			supervised(t, nodes, func(t *testing.T, s *supervisor) {
 				culprit := s.order("bad", 1, errand{Activity: "archive", Local: true, After: time.Second, Takes: 3 * time.Second, Fatal: true})[0]
-				s.passUntil(time.Minute, "the culprit is held", func() bool { return s.codeIsHeld(culprit) })
+				s.passUntil(time.Minute, "the culprit is quarantined", func() bool { return s.codeIsHeld(culprit) })
 				s.pass(5 * time.Second)
 				var payments []leader.InstanceRef
 				for i := range 16 {
@@ -50,8 +50,8 @@ func TestSlowEpisodeIsNotBlamedForAnActivity(t *testing.T) {
 	supervised(t, 1, func(t *testing.T, s *supervisor) {
 		slow := s.order("slow", 1, errand{Activity: "archive", Local: true, After: time.Second, Takes: 8 * time.Second})
 		culprit := s.order("bad", 1, errand{Activity: "convert", After: 2 * time.Second, Takes: time.Second, Fatal: true})[0]
-		s.passUntil(time.Minute, "the culprit is held", s.are(history.ActivityHeld, culprit))
-		if s.complete(10*time.Second, slow...); strings.Contains(s.logged(), "held code") {
+		s.passUntil(time.Minute, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
+		if s.complete(10*time.Second, slow...); strings.Contains(s.logged(), "quarantined code") {
 			t.Errorf("the log:\n%s", s.logged())
 		}
 	})
@@ -66,7 +66,7 @@ func TestSlowCulpritHoldsNobodyForEver(t *testing.T) {
 		began := time.Now()
 		s.complete(3*time.Hour, innocent...)
 		t.Logf("they complete after %v and %d deaths", time.Since(began), s.died())
-		s.passUntil(time.Hour, "the culprit is held", s.are(history.ActivityHeld, culprit))
+		s.passUntil(time.Hour, "the culprit is quarantined", s.are(history.ActivityHeld, culprit))
 	})
 }
 

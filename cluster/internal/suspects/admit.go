@@ -253,7 +253,7 @@ func (w *Warden) Explain(a suspicion.Attempt) suspicion.Wait {
 	r := w.names.get(w.nameOf(a.Work))
 	switch {
 	case r.isHeld():
-		return suspicion.Wait{HeldUntil: r.Until, Reason: "all attempts of this activity are held: it has ended processes in " + r.describeCulprits(a.Hub)}
+		return suspicion.Wait{HeldUntil: r.Until, Reason: "all attempts of this activity are quarantined: it has ended processes in " + r.describeCulprits(a.Hub)}
 	case a.Own >= suspicion.Suspect:
 		return suspicion.Wait{Reason: "processes have ended while it ran, so it waits for a trial, apart from other suspects"}
 	case r.Level >= suspicion.Suspect:

@@ -232,7 +232,7 @@ func (w *Warden) addCulprit(r *record, a suspicion.Attempt, now time.Time) {
 	}
 	r.Until = now.Add(suspicion.Pause(r.Holds))
 	r.Holds++
-	w.cfg.Log.Error("held all attempts of an activity, because it ended processes in several instances",
+	w.cfg.Log.Error("quarantined all attempts of an activity, because it ended processes in several instances",
 		"activity", a.Work.Name, "instances", r.instances(), "until", r.Until)
 }
 

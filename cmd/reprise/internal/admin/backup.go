@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/internal/units"
 )
 
-// openStore opens a place for backups: a directory, or s3://BUCKET/FOLDER.
+// openStore opens a location for backups: a directory, or s3://BUCKET/FOLDER.
 func openStore(place string) (backup.Store, error) {
 	switch {
 	case strings.HasPrefix(place, s3.Scheme):
@@ -26,9 +26,9 @@ func openStore(place string) (backup.Store, error) {
 		}
 		return s, nil
 	case strings.Contains(place, "://"):
-		return nil, cli.Usage("%q is no place for backups: want a directory, or s3://BUCKET/FOLDER", place)
+		return nil, cli.Usage("%q is no location for backups: want a directory, or s3://BUCKET/FOLDER", place)
 	case place == "":
-		return nil, cli.Usage("want a place for backups: a directory, or s3://BUCKET/FOLDER")
+		return nil, cli.Usage("want a location for backups: a directory, or s3://BUCKET/FOLDER")
 	}
 	return backup.Dir(place), nil
 }

@@ -20,14 +20,14 @@ func RetryCommand(p *cli.Program) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "retry ID [TASK]",
-		Short: "Let the next attempt of an activity begin now, or try held code again",
+		Short: "Let the next attempt of an activity begin now, or try quarantined code again",
 		Long: `Let the next attempt of an activity begin now, and not after its back-off.
 
 TASK is the activity's number, which "reprise why" shows, and "reprise history" prints
 after #. If the activity is neither in a back-off nor held, the call is refused (exit code
 5), and the error says what it does instead.
 
-Without TASK, it tries an orchestration or an entity again that is held because its code
+Without TASK, it tries an orchestration or an entity again that is quarantined because its code
 may end the process. If the cause is still there, that ends a process again.`,
 		Example: "  reprise retry order-42 3",
 		Args:    taskOrHeld(func(history.InstanceID) bool { return true }),
@@ -43,7 +43,7 @@ may end the process. If the cause is still there, that ends a process again.`,
 		if !dryRun && task == history.NoID {
 			err := c.RetryHeld(ctx, id)
 			if errors.Is(err, client.ErrStale) && !id.IsEntity() {
-				return cli.Usage(`give the number of an activity, which "reprise why" shows as its task; the orchestrator of %q itself is not held`, id)
+				return cli.Usage(`give the number of an activity, which "reprise why" shows as its task; the orchestrator of %q itself is not quarantined`, id)
 			}
 			return err
 		}
@@ -74,7 +74,7 @@ A failure is final: there is no other attempt. The call is refused (exit code 5)
 activity has ended.
 
 With the ID of an entity and no TASK, it does the same with the next operation of an
-entity that is held because its code may end the process. The state stays as it is.`,
+entity that is quarantined because its code may end the process. The state stays as it is.`,
 		Example: `  reprise resolve order-42 3 --result '{"Text":"paid by transfer"}'
   reprise resolve order-42 3 --failure "the bank has closed the account"`,
 		Args: taskOrHeld(history.InstanceID.IsEntity),
