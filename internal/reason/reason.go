@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -77,7 +78,8 @@ func match(form, text string) (subject string, ok bool) {
 		text, ok = strings.CutPrefix(text, before)
 	}
 	subject, ends := strings.CutSuffix(text, after)
-	quotesError := after != "" && strings.Contains(subject, ": ") // which may end with any words
+	_, notAName := strconv.Unquote(subject)
+	quotesError := after != "" && notAName != nil && strings.Contains(subject, ": ") // which may end with any words
 	return subject, ok && ends && !quotesError && (hasSubject || subject == "")
 }
 
