@@ -57,7 +57,11 @@ func (c Code) OfWorkers() bool { return c.row().workers }
 // Only its refinements are tried, so that the words of users in other reasons decide nothing.
 func Read(known Code, text string) Reason {
 	parked := known.Label() != ""
+	_, quotesWorker := match(WorkerRefused.row().texts[0], text)
 	for _, r := range table {
+		if known == Unbound && quotesWorker && !r.workers {
+			continue
+		}
 		if r.within != known && (r.within != anyParked || !parked) {
 			continue
 		}

@@ -33,6 +33,7 @@ func TestTextsOfEarlierReleases(t *testing.T) {
 		{ActivityUnbound, "no node runs it: no node that binds it has the labels gpu=yes", Reason{NoLabels, "gpu=yes"}, true},
 		{ActivityUnbound, "it can run only on drained nodes: a, b", Reason{ActivityDrained, "a, b"}, true},
 		// The words of users decide nothing.
+		{Unbound, "worker w failed: the payload key is missing", Reason{WorkerRefused, "w failed: the payload key is missing"}, true},
 		{Unbound, `no node binds the name: "bill: monthly" is not bound`, Reason{UnknownName, `"bill: monthly"`}, true},
 		{Unbound, "worker w failed: the database is busy", Reason{WorkerRefused, "w failed: the database is busy"}, true},
 		{Panicked, "its workers are busy", Reason{Panicked, ""}, true},
