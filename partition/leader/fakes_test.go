@@ -39,7 +39,8 @@ type fakeLog struct {
 
 func openState(t testing.TB) *pebble.DB {
 	t.Helper()
-	db, err := pebble.Open("", &pebble.Options{FS: vfs.NewMem(), DisableWAL: true, Logger: quiet{}})
+	// The writer of older formats pools channels, which would pass from one synctest bubble to the next.
+	db, err := pebble.Open("", &pebble.Options{FS: vfs.NewMem(), FormatMajorVersion: pebble.FormatNewest, DisableWAL: true, Logger: quiet{}})
 	if err != nil {
 		t.Fatal(err)
 	}

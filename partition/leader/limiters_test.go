@@ -52,7 +52,7 @@ type ownerTest struct {
 }
 
 func newOwnerTest(t *testing.T, rates history.Rates, demands ...PermitDemand) *ownerTest {
-	db, err := pebble.Open("", &pebble.Options{FS: vfs.NewMem()})
+	db, err := pebble.Open("", &pebble.Options{FS: vfs.NewMem(), FormatMajorVersion: pebble.FormatNewest})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ func withQueueRig(t *testing.T, cfg Config, test func(*queueRig)) {
 
 // openCachedState returns a store that reads about as fast as a node's when it has many rows.
 func openCachedState(t *testing.T) *pebble.DB {
-	options := &pebble.Options{FS: vfs.NewMem(), DisableWAL: true, Logger: quiet{}, CacheSize: 128 << 20}
+	options := &pebble.Options{FS: vfs.NewMem(), FormatMajorVersion: pebble.FormatNewest, DisableWAL: true, Logger: quiet{}, CacheSize: 128 << 20}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	db, err := pebble.Open("", options)
 	if err != nil {
