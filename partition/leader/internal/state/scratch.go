@@ -26,7 +26,7 @@ func (s *Scratch) open() (err error) {
 	case s.Find != nil:
 		s.db, s.prefix = s.Find()
 	default:
-		if s.db, err = pebble.Open("", &pebble.Options{FS: vfs.NewMem(), DisableWAL: true, Logger: fatalOnly{pebble.DefaultLogger}}); err != nil {
+		if s.db, err = pebble.Open("", &pebble.Options{FS: vfs.NewMem(), FormatMajorVersion: pebble.FormatNewest, DisableWAL: true, Logger: fatalOnly{pebble.DefaultLogger}}); err != nil {
 			return fmt.Errorf("open a scratch store: %w", err)
 		}
 	}
