@@ -534,8 +534,8 @@ var programs = map[string]func(c code) (string, *history.Failure){
 		var all sync.WaitGroup
 		for range 2 {
 			all.Go(func() { c.Wait(func() bool { return false }) })
+			all.Wait() // two at once would be a data race of this program
 		}
-		all.Wait()
 		return "what they left", nil
 	},
 	"leak-decides": func(c code) (string, *history.Failure) { // and does not mind
