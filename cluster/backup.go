@@ -99,7 +99,7 @@ func (n *Node) BeginBackup(ctx context.Context) (Cut, error) {
 			return n.describeCut(ctx, l, number, parts)
 		}
 	}
-	return Cut{}, fmt.Errorf("%w: %d attempts to begin a backup failed, because partitions got other leaders or could not hold their state; try again", ErrUnavailable, cutTries)
+	return Cut{}, fmt.Errorf("%w: %d attempts to begin a backup failed, because partitions got other leaders or could not keep their state; try again", ErrUnavailable, cutTries)
 }
 
 // describeCut returns a cut that all partitions hold. l is from before the cut.

@@ -133,7 +133,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		next.Execution, next.FromEpisode = page.Execution, page.NextEpisode
 	}
 	if events == 0 {
-		return 0, fmt.Errorf("%w: event %d is in the first step; restart the orchestration under a new ID instead", leader.ErrNotForkable, req.Event)
+		return 0, fmt.Errorf("%w: event %d is in the first turn; restart the orchestration under a new ID instead", leader.ErrNotForkable, req.Event)
 	}
 	episodes, err := point.Episodes(req.Undone)
 	if err != nil {

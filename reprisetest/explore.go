@@ -107,7 +107,7 @@ func (e *explorer) learn() string {
 	case second.failed:
 		return flakyAlone + second.quote()
 	case first.seen.attempts == 0:
-		return "the test ran no activity, so there is no place for a fault.\nCall Start with the t that Explore passes, and wait for the orchestration."
+		return "the test ran no activity, so no fault can be injected.\nCall Start with the t that Explore passes, and wait for the orchestration."
 	}
 	e.usual = first.seen.commonWith(second.seen)
 	return ""

@@ -105,7 +105,7 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	first := Advice{Text: "Wait until the activity returns"}
 	switch c.State {
 	case history.ActivityByToken:
-		return []Advice{{"Wait for the other system, or report the result in its place", a.command("complete", []string{c.Token}, "--data", "JSON")}}
+		return []Advice{{"Wait for the other system, or report the result yourself", a.command("complete", []string{c.Token}, "--data", "JSON")}}
 	case history.ActivityBacksOff:
 		first = Advice{"Repair what makes it fail. Then wait, or end the back-off", a.command("retry", task)}
 	case history.ActivityHeld:
@@ -117,7 +117,7 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case history.ActivityQueued:
 		first.Text = "Wait until other activities return; if they hang, give them a Timeout. Or add a node, or let each node run more (Config.Activities, Config.Memory)"
 	case history.ActivityLimited:
-		first.Text = fmt.Sprintf("Wait for its turn, or deploy higher limits for %q (reprise.LimitActivity)", c.Target)
+		first.Text = fmt.Sprintf("Wait, or deploy higher limits for %q (reprise.LimitActivity)", c.Target)
 	case history.ActivityNeedsPermit:
 		first = a.onPermit(c.Limiter)
 	case history.ActivityHubLimited:

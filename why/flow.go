@@ -82,7 +82,7 @@ func (a advisor) onPlace(c history.Cause) []Advice {
 		}
 		all = append(all, Advice{wait + ". See what the first of them waits for", advisor{a.hub, p.Holders[0]}.about("why")})
 	} else {
-		all = append(all, Advice{"Wait for its turn. See the runs of its key", a.command("queue show", queue, key)})
+		all = append(all, Advice{"Wait for a place. See the runs of its key", a.command("queue show", queue, key)})
 	}
 	switch c.State {
 	case history.QueueKeyFull:

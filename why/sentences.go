@@ -15,7 +15,7 @@ func atRest(a advisor, f Facts) Answer {
 	case a.id.IsEntity():
 		return Answer{Sentences: []string{fmt.Sprintf("%s has nothing to do, and is not locked.", a.id)}}
 	case f.Status == history.Failed && f.Failure != nil:
-		examine := Advice{"Write a test that fails in the same place", a.about("repro")}
+		examine := Advice{"Write a test that fails in the same way", a.about("repro")}
 		if f.OnWorker { // repro needs Go code
 			examine = Advice{"See which steps led to the failure", a.about("history")}
 		}
@@ -151,7 +151,7 @@ func sentence(l Link) string {
 		return fmt.Sprintf("%s has been suspended%s: %q.", l.Instance, since(c.Since), c.Reason)
 	case history.WaitsForTurn:
 		if waitsInWorker(c) {
-			return fmt.Sprintf("%s has been waiting%s for worker %q, which has its step.", l.Instance, since(c.Began), c.Worker)
+			return fmt.Sprintf("%s has been waiting%s for worker %q to run its next turn.", l.Instance, since(c.Began), c.Worker)
 		}
 		if c.State == history.TurnQueued {
 			break

@@ -56,7 +56,7 @@ func aboutBacklog(w *history.Worker) []string {
 	if w.Ahead == 1 {
 		earlier = "an earlier activity"
 	}
-	return []string{"It may not have begun: that worker has not answered " + earlier + ". Python and Java run steps and activities in one queue."}
+	return []string{"It may not have begun: that worker has not answered " + earlier + ". Python and Java run turns and activities in one queue."}
 }
 
 // aboutWorkers says what workers have to do with the last cause of a trail.
@@ -116,7 +116,7 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	case a.id.IsEntity() && (waitsInWorker(c) || episodeRuns(c)):
 		return []Advice{a.seeWorkers("Wait until its worker answers. No other one gets the operation before --worker-operation-timeout, unless you stop that worker while its node is up")}
 	case waitsInWorker(c):
-		return []Advice{a.seeWorkers("Wait until those activities return, or start another worker, which gets the step after --worker-step-timeout. To avoid the wait, run orchestrators and entities on workers without activities")}
+		return []Advice{a.seeWorkers("Wait until those activities return, or start another worker, which gets the turn after --worker-step-timeout. To avoid the wait, run orchestrators and entities on workers without activities")}
 	case episodeRuns(c):
 		return []Advice{a.seeWorkers("Wait until its worker answers; after --worker-step-timeout another one is asked. Move slow work into an activity")}
 	}

@@ -20,7 +20,7 @@ var (
 	// ErrUnavailable: the request found no leader in time, or its outcome is unknown.
 	ErrUnavailable = errors.New("cluster cannot answer now")
 	// ErrCutGone: the node does not hold the state that a backup wants to read.
-	ErrCutGone = errors.New("the state for the backup is no longer held; begin a new one")
+	ErrCutGone = errors.New("the state for the backup is no longer kept; begin a new one")
 )
 
 // ErrWorkerDied says that a Go worker has vanished while it had a call, without saying that it stops.

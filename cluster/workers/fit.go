@@ -13,7 +13,7 @@ import (
 type tooManyEventsError int
 
 func (e tooManyEventsError) Error() string {
-	return fmt.Sprintf("the step is too large for its workers; it runs again with %d events", int(e))
+	return fmt.Sprintf("the turn is too large for its workers; it runs again with %d events", int(e))
 }
 
 // MaxMessages is for the leader.

@@ -16,7 +16,7 @@ func TestBackupsOfTwoClustersInOnePlace(t *testing.T) {
 		exits(t, cli.ExitOK, "backup --to "+place+" --address "+openRestaurant(t))
 		for _, line := range []string{"backup verify " + place, "restore --name n1 --from " + place + " --data-dir " + t.TempDir()} {
 			got := try(t, "", strings.Fields(line)...)
-			if got.code != cli.ExitOK || strings.Contains(got.stderr, "the place also has backup") != (clusters == 2) {
+			if got.code != cli.ExitOK || strings.Contains(got.stderr, "the location also has backup") != (clusters == 2) {
 				t.Errorf("%s, with %d clusters: %+v", line, clusters, got)
 			}
 		}

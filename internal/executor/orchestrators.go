@@ -209,7 +209,7 @@ func (e *Orchestrators) load(t *turn, program engine.Program) *keptExecution {
 	}
 	code := engine.New(grown, engine.Identity{Hub: t.key.Hub, Instance: t.key.Instance, Execution: t.key.Execution})
 	code.OnForeignUse(func(text, stack string) {
-		e.options.Logger.Error("an orchestration was used in the wrong place: "+strings.TrimPrefix(text, "reprise: "),
+		e.options.Logger.Error("an orchestration was used on the wrong goroutine: "+strings.TrimPrefix(text, "reprise: "),
 			"taskhub", t.key.Hub, "instance", t.key.Instance, "name", t.name, "stack", stack)
 	})
 	return &keptExecution{key: t.key, name: t.name, label: t.label, code: code}

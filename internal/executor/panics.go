@@ -30,7 +30,7 @@ func (p *panicLog) add(task contract.ActivityTask, f *history.Failure) {
 		return
 	}
 	if p.isNew(task.Name, f) {
-		p.log.Error("an activity panicked; further panics at this place are not logged", "activity", task.Name,
+		p.log.Error("an activity panicked; further panics at this line are not logged", "activity", task.Name,
 			"taskhub", string(task.Attempt.Hub), "instance", string(task.Attempt.Instance), "task", task.Attempt.TaskID, "attempt", task.Number,
 			"panic", history.Shorten(f.Message, loggedStackBytes), "stack", history.Shorten(f.Stack, loggedStackBytes))
 	}
@@ -57,7 +57,7 @@ func (e *Orchestrators) reportPanic(req *contract.EpisodeRequest, err error) err
 		return err
 	}
 	if e.activities.panics.isNew(req.Name, p.Failure) {
-		e.options.Logger.Error("an orchestrator panicked; further panics at this place are not logged", "name", req.Name,
+		e.options.Logger.Error("an orchestrator panicked; further panics at this line are not logged", "name", req.Name,
 			"taskhub", string(req.Key.Hub), "instance", string(req.Key.Instance),
 			"panic", history.Shorten(p.Failure.Message, loggedStackBytes), "stack", history.Shorten(p.Failure.Stack, loggedStackBytes))
 	}

@@ -17,7 +17,7 @@ const transferTimeout = 2 * time.Minute
 var (
 	errLacks      = errors.New("the host does not have the execution")
 	errIncomplete = fmt.Errorf("the rest of the history has not arrived within %v", transferTimeout)
-	errUnasked    = errors.New("no step waits for this piece of a history")
+	errUnasked    = errors.New("no turn waits for this piece of a history")
 )
 
 // transfers brings pieces to their requests. Either may arrive first. It is safe for concurrent use.

@@ -96,7 +96,7 @@ func (c *cuts) proceed() error {
 		go func() {
 			var err error
 			if state.Rows, err = c.cfg.Log.Freeze(sequence); err != nil {
-				c.logger.Warn("could not hold the state for a backup, which has to begin again", "cut", state.Cut, "error", err)
+				c.logger.Warn("could not keep the state for a backup, which has to begin again", "cut", state.Cut, "error", err)
 				state = nil
 			}
 			frozen <- state

@@ -80,9 +80,9 @@ func (ep *episodes) describeTurns(q, busiest *turnQueue) string {
 	case ep.running-len(ep.slow) < tq.placesFor(q) && ep.running-ep.hanging < ep.maxJobs():
 		return text + ", which is busy"
 	case busiest.hub != q.hub: // the names of one task hub are not for the users of another
-		return text + "; another task hub has most of the places for episodes"
+		return text + "; another task hub uses most of the capacity for turns"
 	}
-	return fmt.Sprintf("%s; episodes of %q have most of the places", text, busiest.queueName.name)
+	return fmt.Sprintf("%s; turns of %q use most of the capacity", text, busiest.queueName.name)
 }
 
 func (ep *episodes) describeTimers(q *turnQueue) string {

@@ -294,7 +294,7 @@ func TestSlowEpisodesLeavePlaces(t *testing.T) {
 			t.Errorf("%d episodes ran when the neighbours had ended, want the first 16", n)
 		}
 		time.Sleep(slowEpisode / 2) // of simulated time, until there is a report
-		s.wantReason("slow", slow, `episodes of "echo" have most of the places`)
+		s.wantReason("slow", slow, `turns of "echo" use most of the capacity`)
 		s.code("unblock", "echo")
 		s.wantAllCompleted("slow", slow)
 	})

@@ -64,7 +64,7 @@ func TestStepWaitsBehindTheActivitiesOfAFreshWorker(t *testing.T) {
 				w.until("the activities run", func() bool { return s.activities() > 0 })
 				near, far := w.submit(startOf("naps", w.idLedBy("n2", "near"), naps{})), w.submit(startOf("naps", w.idLedBy("n1", "far"), naps{}))
 				orphan := w.submit(startOf("naps", w.idLedBy("n3", "orphan"), naps{}))
-				w.tells(3*stepTimeout, far, "which has its step", "has not answered "+c.ahead, "Wait until those activities return")
+				w.tells(3*stepTimeout, far, "to run its next turn", "has not answered "+c.ahead, "Wait until those activities return")
 				w.crash("n3")
 				w.allComplete(time.Minute, long, near, far, orphan)
 				s.expect(t, c.Count, 0)
@@ -96,7 +96,7 @@ func TestStepsThatAWorkerHasNoRoomForFollowLater(t *testing.T) {
 		for i := range 8 {
 			refs = append(refs, w.submit(startOf("naps", w.idLedBy("n1", fmt.Sprint(i)), naps{})))
 		}
-		w.tells(1200*time.Millisecond, refs[1], "which has its step")
+		w.tells(1200*time.Millisecond, refs[1], "to run its next turn")
 		queued := w.submit(startOf("naps", w.idLedBy("n1", "queued"), naps{}))
 		w.tells(200*time.Millisecond, queued, "in the queue for the workers", "Wait, or start another worker")
 		w.allComplete(time.Minute, append(refs, queued)...)
@@ -115,7 +115,7 @@ func TestWhyOfAParkedInstanceWhoseStepWaitsInAWorker(t *testing.T) {
 		w.submit(startOf("go.naps", "long", naps{Count: 1}))
 		p.next()
 		p.next()
-		w.tells(stepTimeout, ref, "which has its step", "has not answered an earlier activity")
+		w.tells(stepTimeout, ref, "to run its next turn", "has not answered an earlier activity")
 	})
 }
 

@@ -216,7 +216,7 @@ func (s *consequences) ofRestart(in leader.Instance, newID bool) {
 func (s *consequences) ofRetry(f leader.Forecast) {
 	a, when := f.Activity, "now"
 	if a.State == history.ActivityHeld {
-		s.add("The hold of %q ends, and its next attempt runs apart from other suspects. That uses up no attempt.", a.Target)
+		s.add("The quarantine of %q ends, and its next attempt runs apart from other suspects. That uses up no attempt.", a.Target)
 		s.add("If the cause is still there, processes end again until it is quarantined again.")
 		return
 	}

@@ -112,7 +112,7 @@ backup:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
 
-# Runs no node, but fills the volume of the first one from the place of the backups.
+# Runs no node, but fills the volume of the first one from the location of the backups.
 restore:
   enabled: false
   backup: "" # the ID; empty: the newest

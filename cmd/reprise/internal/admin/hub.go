@@ -78,10 +78,10 @@ Retention is for how long ended orchestrations stay, such as 36h or 30d, or "for
 is over, the cluster purges them, with their histories. With --archive, it writes them to files before.
 Each node needs that directory, and "reprise purge" writes nothing there.
 
-A shorter retention also holds for orchestrations that have ended already. The command says how
+A shorter retention also applies to orchestrations that have ended already. The command says how
 many it purges. On a terminal, it asks before it does that. The unit m means minutes, not months.
 
-Limits hold for the whole cluster. Beyond one, clients cannot start orchestrations, and activities
+Limits apply to the whole cluster. Beyond one, clients cannot start orchestrations, and activities
 wait. What runs goes on.`,
 		Example: `  reprise hub set orders --retain-completed 30d --retain-failed 90d
   reprise hub set orders --open-instances 100000 --concurrent-activities 50

@@ -359,7 +359,7 @@ func printLoss(p *cli.Program, nodes names) {
 What is lost: everything that only %s had stored after the end of these logs. Callers
 have already got an answer for it. So
   - an instance that was started then does not exist ("reprise status ID" exits with 3);
-  - an instance that made progress then is back at an earlier step;
+  - an instance that made progress then is back at an earlier turn;
   - an activity whose result was recorded then runs again.
 The column WRITTEN shows since when that can have happened.
 `, nodes)

@@ -141,10 +141,10 @@ func showRestore(p *cli.Program) func(backup.Progress) {
 func noteOtherClusters(ctx context.Context, p *cli.Program, store backup.Store, newest backup.Backup) {
 	all, err := backup.List(ctx, store)
 	if err != nil {
-		p.Note("could not check whether the place has backups of other clusters: %v", err)
+		p.Note("could not check whether the location has backups of other clusters: %v", err)
 	}
 	if i := slices.IndexFunc(all, func(b backup.Backup) bool { return b.Cluster != newest.Cluster }); i >= 0 {
-		p.Note(`this is a backup of cluster %s, but the place also has backup %s of cluster %s; make sure that it is the right one with "reprise backup list"`,
+		p.Note(`this is a backup of cluster %s, but the location also has backup %s of cluster %s; make sure that it is the right one with "reprise backup list"`,
 			newest.Cluster, all[i].ID, all[i].Cluster)
 	}
 }

@@ -28,8 +28,8 @@ still run. "reprise history" shows the position of each event.
 The effects are real: activities, timers and sub-orchestrations for which the other one
 waited there start again.
 
-A fork begins between two steps of the code. If event N is within a step, it begins
-before that step, and the command says so.
+A fork begins between two turns of the code. If event N is within a turn, it begins
+before that turn, and the command says so.
 
 If a saga has undone steps after event N, you must choose: with --undone redo the fork
 begins before their results. With --undone keep it relies on them.`,
@@ -62,7 +62,7 @@ begins before their results. With --undone keep it relies on them.`,
 		if fork.Event != event && undone.Choice() == history.RedoUndone {
 			p.Note("the fork begins after event %d", fork.Event)
 		} else if fork.Event != event {
-			p.Note("event %d is within a step of the code; the fork begins after event %d", event, fork.Event)
+			p.Note("event %d is within a turn of the code; the fork begins after event %d", event, fork.Event)
 		}
 		return p.PrintID(fork.ID)
 	})

@@ -24,8 +24,8 @@ func RetryCommand(p *cli.Program) *cobra.Command {
 		Long: `Let the next attempt of an activity begin now, and not after its back-off.
 
 TASK is the activity's number, which "reprise why" shows, and "reprise history" prints
-after #. If the activity is neither in a back-off nor held, the call is refused (exit code
-5), and the error says what it does instead.
+after #. If the activity is neither in a back-off nor quarantined, the call is refused
+(exit code 5), and the error says what it does instead.
 
 Without TASK, it tries an orchestration or an entity again that is quarantined because its code
 may end the process. If the cause is still there, that ends a process again.`,

@@ -33,7 +33,7 @@
   {{- fail "without TLS, the job that creates the cluster has no identity for accessSecret; use TLS, or add accessSecret when the cluster exists" }}
 {{- end }}
 {{- if and (or $v.backup.enabled $v.restore.enabled) (eq (empty $v.backup.to) (empty $v.backup.volumeClaim)) }}
-  {{- fail "set either backup.to or backup.volumeClaim, as the place of the backups" }}
+  {{- fail "set either backup.to or backup.volumeClaim, as the location of the backups" }}
 {{- end }}
 {{- if and $v.monitoring.rules (not (fromYaml $v.monitoring.rules).groups) }}
   {{- fail "monitoring.rules wants the text of a file of rules: --set-file monitoring.rules=deploy/prometheus/alerts.yaml" }}
