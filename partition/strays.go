@@ -18,8 +18,8 @@ func noteStrays(a Address, r *Record, t Turn) error {
 	if !collectsStrays(r, t) {
 		return nil
 	}
-	if t.Interrupted {
-		r.Strays = r.Strays.With(t.Ended, history.Stray{Instance: a.ID})
+	if len(t.Strays) > 0 {
+		r.Strays = r.Strays.With(t.Ended, t.Strays...)
 	}
 	events := slices.Clone(t.Episode.Decided)
 	for _, m := range t.Messages {

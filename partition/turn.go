@@ -26,8 +26,8 @@ type Turn struct {
 	// ByServer is set if the server decided, not an orchestrator. Then the custom status, the
 	// tags and what the code waits for stay the same.
 	ByServer bool
-	// Interrupted is set if an episode still runs, whose result will be ignored. It may be in a local activity.
-	Interrupted bool
+	// Strays stand for other episodes, whose results are ignored. They may be in a local activity.
+	Strays []history.Stray
 	// Payloads is set if large payloads are to be stored once. That needs format level 5.
 	Payloads *PayloadCache
 	// NotBegun has the activities that never began, among those for which the episode starts a grace.

@@ -42,7 +42,7 @@ type episodes struct {
 	requested uint64        // episodes so far
 	reported  time.Duration // the queues were last reported then, by the loop's uptime
 
-	dropped map[InstanceRef]*job // episodes that still run after their instance was suspended
+	dropped map[InstanceRef][]*job // of open instances; see strayturns.go
 }
 
 // job is work beside the loop: an episode, the operations of an entity, or queries.
@@ -72,6 +72,7 @@ type job struct {
 	episode    history.Episode
 	batch      history.Batch
 	err        error
+	cutOff     bool     // by the end of the leadership
 	unanswered []*query // for lack of memory
 }
 
@@ -232,6 +233,7 @@ func (ep *episodes) execute(j *job) {
 }
 
 func (ep *episodes) giveBack(j *job) {
+	j.cutOff = j.err != nil && ep.ctx.Err() != nil
 	j.time.returned.Store(true)
 	if err := ep.inputs.push(j, internalInputs); err != nil { // the leadership has ended
 		j.fail()
@@ -245,9 +247,7 @@ func (j *job) handle(l *loop) error {
 	in := j.instance
 	if in.job != j { // the instance went on without it; see endByServer
 		l.stats.LateEpisodes++
-		if l.episodes.dropped[in.ref] == j {
-			delete(l.episodes.dropped, in.ref)
-		}
+		l.episodes.forgetDropped(j)
 		l.cfg.Executor.Forget(j.request.Key)
 		for _, q := range j.unanswered {
 			q.refuse(ErrOverloaded)
@@ -272,7 +272,7 @@ func (j *job) fail() { j.release() }
 
 func (j *job) release() {
 	if j.claim.end(); j.returned != nil {
-		j.returned()
+		j.reportReturn()
 	}
 }
 

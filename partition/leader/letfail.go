@@ -35,7 +35,7 @@ func (*LetFailRequest) do(l *loop, q *request, in *loadedInstance) error {
 		return nil
 	}
 	if in.job != nil && in.job.queries == nil { // a trial, which would park it again
-		in.takeBackMessages()
+		l.episodes.dropJob(in)
 		l.cfg.Executor.Forget(l.instances.key(in))
 	}
 	if err := partition.LetFail(&l.state, in.addr, in.record, l.now); err != nil {

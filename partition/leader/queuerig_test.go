@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +78,7 @@ func (b *queueRig) lead() {
 	}
 	b.epoch++
 	cfg, prefix := b.cfg, []byte{byte(b.epoch)}
-	cfg.Partition, cfg.Log, cfg.Executor, cfg.Dispatcher = 7, newFakeLog(b.state, b.epoch), b, b
+	cfg.Partition, cfg.Log, cfg.Executor, cfg.Dispatcher = 7, newFakeLog(b.state, b.epoch), cmp.Or[Executor](cfg.Executor, b), b
 	cfg.Scratch = func() (*pebble.DB, []byte) { return b.scratch, prefix }
 	l := New(cfg)
 	b.leader = l

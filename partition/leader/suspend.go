@@ -103,11 +103,7 @@ func (r *ResumeRequest) do(l *loop, q *request, in *loadedInstance) error {
 // wait again.
 func (ep *episodes) suspend(in *loadedInstance, reason string) error {
 	if in.job != nil && in.job.queries == nil {
-		if ep.dropped == nil {
-			ep.dropped = make(map[InstanceRef]*job)
-		}
-		ep.dropped[in.ref] = in.job
-		in.takeBackMessages()
+		ep.dropJob(in)
 	}
 	in.suspendsSoon = false
 	ep.parking.probeAnother(in)
@@ -137,12 +133,4 @@ func (ep *episodes) resume(in *loadedInstance, reason string) error {
 		ep.instances.requestTurn(in)
 	}
 	return ep.activities.release(in)
-}
-
-// takeBackMessages drops the job that runs, so that its messages wait again.
-func (in *loadedInstance) takeBackMessages() {
-	if in.job != nil {
-		in.messages = append(in.job.messages, in.messages...)
-		in.job = nil
-	}
 }

@@ -77,17 +77,7 @@ func (ep *episodes) terminate(in *loadedInstance, termination *message) error {
 // endByServer ends an execution without its code, in the open entry. cause is the message that
 // asked for it; it may be nil. If an episode runs, its result will be ignored.
 func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionCompleted, cause *message) error {
-	interrupted := false
-	for _, j := range [...]*job{in.job, ep.dropped[in.ref]} {
-		if j == nil || j.queries != nil {
-			continue
-		}
-		if interrupted = true; ep.cfg.TurnRunsOn != nil {
-			j.returned = ep.cfg.TurnRunsOn(in.ref)
-		}
-	}
-	delete(ep.dropped, in.ref)
-	in.takeBackMessages()
+	ep.dropJob(in)
 	if err := ep.instances.loadInbox(in); err != nil {
 		return err
 	}
@@ -116,7 +106,7 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 	if end.Status == history.Terminated {
 		episode.Decided[0].ID = in.record.LastID + 1 // on replay, the engine decides this when it sees the message
 	}
-	return ep.recordTurn(in, partition.Turn{Began: ep.now, ByServer: true, Interrupted: interrupted, Episode: episode}, taken)
+	return ep.recordTurn(in, partition.Turn{Began: ep.now, ByServer: true, Episode: episode}, taken)
 }
 
 // endEpisode returns an episode in which the server ends an execution. The end has no ID,

@@ -1,0 +1,102 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// localTurns runs a local activity in each turn of the instance "old", until the channel that it sends to ends has a value.
+type localTurns struct {
+	instantExecutor
+	ends      chan chan *history.ExecutionCompleted
+	nextBegan atomic.Bool
+}
+
+func (x *localTurns) Episode(ctx context.Context, req EpisodeRequest) (ep history.Episode, _ error) {
+	if req.Key.Instance != "old" {
+		x.nextBegan.Store(true)
+		return ep, nil
+	}
+	end := make(chan *history.ExecutionCompleted, 1)
+	x.ends <- end
+	select {
+	case <-ctx.Done():
+		return ep, ctx.Err()
+	case completed := <-end:
+		if ep.Decided = []history.Event{{Body: &history.LocalTaskRun{Name: "local"}}}; completed != nil {
+			ep.Decided = append(ep.Decided, history.Event{ID: 1, Body: completed})
+		}
+		return ep, nil
+	}
+}
+
+// Each step takes a second. "return" and "fail" end the newest turn that runs.
+func TestNextRunWaitsForStrayTurns(t *testing.T) {
+	for _, story := range []string{
+		"terminate waits return begins",
+		"return elect terminate begins",
+		"elect grace terminate return begins",
+		"elect terminate return waits grace begins",
+		"elect return terminate waits grace begins",
+		"suspend elect terminate waits grace begins",
+		"elect suspend return terminate waits grace begins",
+		"terminate elect waits grace begins",
+		"suspend return terminate begins",
+		"suspend resume suspend return terminate waits return begins",
+		"suspend resume fail waits return begins",
+	} {
+		t.Run(story, func(t *testing.T) {
+			var turns atomic.Int32
+			x := &localTurns{ends: make(chan chan *history.ExecutionCompleted, 1)}
+			cfg := Config{
+				Executor:   x,
+				TurnRunsOn: func(InstanceRef) func() { turns.Add(1); return func() { turns.Add(-1) } },
+				FindFunctions: func(ids []AttemptID, done func([]bool)) {
+					done(slices.Repeat([]bool{turns.Load() > 0}, len(ids)))
+				},
+			}
+			withQueueRig(t, cfg, func(b *queueRig) {
+				ctx, old := b.t.Context(), ref("old")
+				for _, in := range []InstanceRef{old, ref("next")} {
+					_, err := b.leader.Start(ctx, StartRequest{Instance: in, Name: "o", Execution: "ff", Queue: &history.QueueEntry{Queue: "q", Limits: &history.QueueLimits{PerKey: 1}}})
+					b.must(err)
+				}
+				var running []chan *history.ExecutionCompleted
+				for step := range strings.FieldsSeq(story) {
+					if b.pass(time.Second); len(x.ends) > 0 {
+						running = append(running, <-x.ends)
+					}
+					switch step {
+					case "elect":
+						b.lead()
+					case "grace":
+						b.pass(history.QueueGrace)
+					case "suspend":
+						b.must(b.leader.Suspend(ctx, SuspendRequest{Instance: old}))
+					case "resume":
+						b.must(b.leader.Resume(ctx, ResumeRequest{Instance: old}))
+					case "terminate":
+						b.must(b.leader.Terminate(ctx, TerminateRequest{Instance: old}))
+					case "return", "fail":
+						var end *history.ExecutionCompleted
+						if step == "fail" {
+							end = &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Message: "no"}}
+						}
+						running[len(running)-1] <- end
+						running = running[:len(running)-1]
+					default:
+						if began := x.nextBegan.Load(); began != (step == "begins") {
+							b.t.Fatalf("at %q, the next run has begun: %v", step, began)
+						}
+					}
+				}
+			})
+		})
+	}
+}
