@@ -106,6 +106,9 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	return o.makeRoom(k)
 }
 
+// comparedRuns bounds the search for the oldest run of a line. That can be its last one, if it has come back.
+const comparedRuns = 4096
+
 // surplus returns the oldest runs of a key beyond its limit, at most [evictionsPerAsk], and the oldest one after them.
 // That is nil unless the key is full.
 func (o *queueOwner) surplus(k *queueKeyRow) (beyond []*ticketRow, oldest *ticketRow, err error) {
@@ -116,7 +119,7 @@ func (o *queueOwner) surplus(k *queueKeyRow) (beyond []*ticketRow, oldest *ticke
 	var all []*ticketRow
 	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsAway} {
 		line := &k.lines[stands]
-		first, err := o.ticketsIn(k, stands, line.spared, 2*evictionsPerAsk)
+		first, err := o.ticketsIn(k, stands, line.spared, 2*evictionsPerAsk+min(limit, comparedRuns))
 		if err != nil {
 			return nil, nil, err
 		}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -46,14 +47,20 @@ type bookingRow struct {
 	number   uint64
 	via      history.InstanceID
 	mustWait bool
+	again    bool
+	age      history.QueueAge // only with again; otherwise it is that of the booking
 }
 
-func (b *bookingRow) fieldCount() int { return pack.Count(1, b.via != "", b.mustWait) }
+func (b *bookingRow) fieldCount() int {
+	return pack.Count(1, b.via != "", b.mustWait, b.again, b.again)
+}
 
 func (b *bookingRow) fields(c *pack.Codec) {
 	pack.Number(c, &b.number)
 	pack.Text(c, &b.via)
 	c.Bool(&b.mustWait)
+	c.Bool(&b.again)
+	pack.Number(c, &b.age)
 }
 
 func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []byte {
@@ -83,7 +90,7 @@ func (o *queueOwner) book(k *queueKeyRow, t *ticketRow, at history.QueueAge) err
 	if newer, err := o.reader.Get(key); newer != nil || err != nil {
 		return err
 	}
-	o.store.Set(key, encodeQueueRecord(&bookingRow{t.number, t.via, t.mustWait}))
+	o.store.Set(key, encodeQueueRecord(&bookingRow{t.number, t.via, t.mustWait, t.again, t.age}))
 	o.booked++
 	k.bookedFrom = min(k.bookedFrom, at)
 	return nil
@@ -131,7 +138,11 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 		if err == nil {
 			err = decodeQueueRecord(value, &b)
 		}
-		due = append(due, &ticketRow{ticketName: n.ticket, number: b.number, via: b.via, mustWait: b.mustWait, age: history.QueueAge(n.number)})
+		t := &ticketRow{ticketName: n.ticket, number: b.number, via: b.via, mustWait: b.mustWait, again: b.again, age: history.QueueAge(n.number)}
+		if b.again {
+			t.asked, t.age = t.age, b.age
+		}
+		due = append(due, t)
 		return len(due) < bookingsPerAsk, err
 	})
 	if err != nil {
@@ -139,10 +150,10 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 	}
 	more := len(due) == bookingsPerAsk
 	if k.bookedFrom = before; more {
-		k.bookedFrom = due[len(due)-1].age
+		k.bookedFrom = due[len(due)-1].rank()
 	}
 	for _, t := range due {
-		if _, err := o.unbook(k, t, t.age); err != nil {
+		if _, err := o.unbook(k, t, t.rank()); err != nil {
 			return false, err
 		}
 		if err := o.enterAnew(k, t, &history.QueueMessage{Ordered: true, Tentative: true, MayRefuse: !t.mustWait}); err != nil {
@@ -150,4 +161,38 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 		}
 	}
 	return more, nil
+}
+
+// overtakeLater moves a waiting run before those that count as later: the owner has learned of it after its start time.
+// It passes a page of numbers, and goes on by an echo to itself.
+func (o *queueOwner) overtakeLater(k *queueKeyRow, t *ticketRow) error {
+	line, prefix := &k.lines[standsNew], o.orderPrefix(standsNew, k.name)
+	front := min(max(line.first, line.spared), t.position)
+	from := t.position - min(t.position-front, queuePage)
+	page, err := o.ticketsIn(k, standsNew, from, int(t.position-from))
+	if err != nil {
+		return err
+	}
+	put := func(t *ticketRow) {
+		o.store.Set(lineKey(prefix, t.position), encodeQueueRecord(&t.ticketName))
+		o.writeTicket(k, t)
+	}
+	page = slices.DeleteFunc(page, func(other *ticketRow) bool { return other.position >= t.position })
+	t.overtakes = from > front
+	for _, other := range slices.Backward(page) {
+		if other.rank() <= t.rank() {
+			from, t.overtakes = t.position, other.overtakes // it follows that one
+			break
+		}
+		t.position, other.position = other.position, t.position
+		put(other)
+	}
+	if from < t.position { // the numbers between are free
+		o.store.Delete(lineKey(prefix, t.position))
+		t.position = from
+	}
+	if put(t); t.overtakes {
+		o.tell(k.name, &ticketRow{ticketName: t.ticketName, via: o.owner.ID}, history.QueueEcho)
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,8 @@ import (
 // Activities can outlive their run. Then the release names them, and another ticket takes the place, with a grace for
 // each stray. That depends on no row of the run, which may be purged, replaced or rewound meanwhile.
 
-// probedRuns bounds the runs at each end of a line whose partitions are probed, and the asks that one round decides.
+// probedRuns bounds the runs at each end of a line that are probed, and the asks that one round decides. For the runs
+// between, all partitions are.
 const probedRuns = 256
 
 // decideAsks admits or refuses the undecided runs of a key in their order, and begins a round for the rest.
@@ -43,6 +45,9 @@ func (o *queueOwner) decideAsks(k *queueKeyRow) error {
 		}
 		if needsRound && t.position >= k.covered {
 			break
+		}
+		if t.mustWait && !t.again { // the release of the run that it replaces follows the answer
+			k.covered = 0
 		}
 		if o.forget(k, t); failure != nil {
 			o.refuse(k, t, failure)
@@ -78,7 +83,7 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 		if line := k.lines[stands]; err == nil && line.count > probedRuns { // a start that fails is among the newest
 			var newest []*ticketRow
 			newest, err = o.ticketsIn(k, stands, line.next-probedRuns, probedRuns)
-			tickets = append(tickets, newest...)
+			tickets = slices.Concat(tickets, newest, o.standIns())
 		}
 		if err != nil {
 			return err
@@ -94,9 +99,27 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 	return nil
 }
 
+// standIns returns a ticket for each partition. A probe needs no instance, only an ID that leads there.
+func (o *queueOwner) standIns() (all []*ticketRow) {
+	missing := make(map[uint32]bool)
+	for slot := range history.Slot(history.Slots) {
+		missing[o.homeOfSlot(slot)] = true
+	}
+	for n := 0; len(missing) > 0; n++ {
+		if id := history.InstanceID(fmt.Sprint("probe:", n)); missing[o.homeOf(id)] {
+			delete(missing, o.homeOf(id))
+			all = append(all, &ticketRow{ticketName: ticketName{instance: id}})
+		}
+	}
+	return all
+}
+
 // homeOf returns a number that only instances of one partition share.
 func (o *queueOwner) homeOf(id history.InstanceID) uint32 {
-	slot := history.SlotOf(o.addr.Hub, id)
+	return o.homeOfSlot(history.SlotOf(o.addr.Hub, id))
+}
+
+func (o *queueOwner) homeOfSlot(slot history.Slot) uint32 {
 	if o.partitionOf == nil {
 		return uint32(slot)
 	}

@@ -264,3 +264,78 @@ func (m *queueModel) settle() {
 		}
 	}
 }
+
+// TestQueueOrderModel mixes all kinds of starts of one key while probes and echoes are late. Those that are not
+// refused must begin in the order of a plain list.
+func TestQueueOrderModel(t *testing.T) {
+	for seed := range uint64(24) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rng, q := rand.New(rand.NewPCG(seed, 2)), newTestQueue(t)
+			limits := &history.QueueLimits{PerKey: 1, MaxWaiting: []int{0, 3, 40}[seed%3]}
+			var want, begun []history.InstanceID
+			var underWay []OutboxMessage
+			send := func(from history.InstanceID, m history.QueueMessage) {
+				m.Ordered, m.Entry.Limits = true, limits
+				underWay = append(underWay, q.send(from, m)...)
+			}
+			deliver := func(n int) {
+				for ; n != 0 && len(underWay) > 0; n, underWay = n-1, underWay[1:] {
+					switch to, m := underWay[0].To, *underWay[0].Event.Body.(*history.QueueMessage); m.Op {
+					case history.QueueProbe, history.QueueEcho:
+						m.Op = history.QueueEcho
+						send(to, m)
+					case history.QueueRefuse:
+						want = slices.DeleteFunc(want, func(id history.InstanceID) bool { return id == to })
+					case history.QueueGrant:
+						begun = append(begun, to)
+					}
+				}
+			}
+			ranks := map[history.InstanceID]int{}
+			start := func(kind string, rank int, m history.QueueMessage) {
+				id := history.InstanceID(fmt.Sprint(kind, rank))
+				want, ranks[id] = append(want, id), rank
+				send(id, m)
+				deliver(rng.IntN(2))
+			}
+			start("first", 0, tentativeAsk)
+			times := rng.Perm(200) // all have passed
+			for _, due := range times[:rng.IntN(5*bookingsPerAsk)] {
+				start("booked", 2+due, history.QueueMessage{Op: history.QueueBook, Age: history.QueueAge(2 + due)})
+			}
+			for i, due := range times[100:] {
+				switch n := rng.IntN(10); {
+				case n < 2:
+					start("retry", 1000+i, history.QueueMessage{Op: history.QueueAsk, Again: true, MayRefuse: true, Age: history.QueueAge(n)})
+				case n < 4:
+					start("rewound", 1000+i, history.QueueMessage{Op: history.QueueAsk, Again: true, Age: 1})
+				case n < 6:
+					start("replacing", 1000+i, history.QueueMessage{Op: history.QueueAsk, Tentative: true})
+				case n < 8 && seed%2 == 0:
+					start("late", 2+due, history.QueueMessage{Op: history.QueueAsk, MayRefuse: true, Age: history.QueueAge(2 + due)})
+				default:
+					start("plain", 1000+i, tentativeAsk)
+				}
+			}
+			deliver(-1)
+			slices.SortFunc(want, func(a, b history.InstanceID) int { return ranks[a] - ranks[b] })
+			if seed%4 == 0 && len(want) > 2*queuePage { // a gap in the line
+				for _, id := range want[9 : 9+3*queuePage/2] {
+					send(id, plainRelease)
+				}
+				want = slices.Delete(want, 9, 9+3*queuePage/2)
+				start("late", 1, history.QueueMessage{Op: history.QueueAsk, Age: 1})
+				want = slices.Insert(want[:len(want)-1], 1, "late1")
+				deliver(-1)
+			}
+			q.check()
+			for i := 0; i < len(begun); i++ {
+				send(begun[i], plainRelease)
+				deliver(-1)
+			}
+			if !slices.Equal(begun, want) {
+				t.Errorf("the runs have begun in the order\n%v, want\n%v", begun, want)
+			}
+		})
+	}
+}

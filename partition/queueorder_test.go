@@ -252,3 +252,58 @@ func TestManyOverdueStartsAreNotOvertaken(t *testing.T) {
 		t.Errorf("only %d runs have begun", next)
 	}
 }
+
+func TestReplacedRunCausesNoRefusal(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, MaxWaiting: 2})
+	send("a", tentativeAsk, "grant a")
+	send("old", tentativeAsk, "accept old")
+	send("b", tentativeAsk, "accept b")
+	echo := history.QueueMessage{Op: history.QueueEcho, Age: send("c", tentativeAsk, "probe a, probe old, probe b")}
+	send("d", tentativeAsk, "")
+	send("new", history.QueueMessage{Op: history.QueueAsk, Tentative: true}, "")
+	send("e", tentativeAsk, "")
+	for _, want := range []string{"refuse c, probe a, probe old, probe b", "refuse d, accept new, probe a, probe old, probe b, probe new"} {
+		send("a", echo, "")
+		send("old", echo, "")
+		echo.Age = send("b", echo, want)
+	}
+}
+
+func TestLongLineIsProbedInAllPartitions(t *testing.T) {
+	const runs = 2*probedRuns + 1
+	q := newTestQueue(t)
+	q.change(history.QueueChange{Declared: &history.QueueLimits{PerKey: runs, WhenFull: history.FullRefuses}})
+	lonely := history.SlotOf(q.addr.Hub, history.InstanceID(fmt.Sprint("-", probedRuns)))
+	partitionOf := func(s history.Slot) uint32 {
+		if s == lonely {
+			return 1
+		}
+		return 0
+	}
+	for i := range runs {
+		q.ask(fmt.Sprint("-", i))
+	}
+	ask := tentativeAsk
+	ask.Ordered, ask.Entry.Queue = true, q.addr.Name
+	var probed []uint32
+	for _, m := range q.result(ApplyQueueMessageIn(partitionOf, q.store, q.addr, "next", &ask, at(1))) {
+		probed = append(probed, partitionOf(history.SlotOf(m.Hub, m.To)))
+	}
+	if fmt.Sprint(probed) != "[0 1]" {
+		t.Errorf("the partitions %v are probed, want each of the two", probed)
+	}
+}
+
+func TestOldestIsDisplacedAtTheEndOfALongLine(t *testing.T) {
+	const places = 2*evictionsPerAsk + 1
+	q := newTestQueue(t)
+	q.change(history.QueueChange{Declared: &history.QueueLimits{PerKey: places, WhenFull: history.FullCancelsOldest}})
+	ask := history.QueueMessage{Op: history.QueueAsk, Ordered: true}
+	for i := range places - 1 {
+		q.send(history.InstanceID(fmt.Sprint(i)), ask)
+	}
+	q.send("retry", history.QueueMessage{Op: history.QueueAsk, Ordered: true, Again: true, Age: 1})
+	if sent := q.send("new", ask); len(sent) != 1 || sent[0].To != "retry" {
+		t.Errorf("the owner has sent %v, want the eviction of the retry", sent)
+	}
+}

@@ -85,6 +85,11 @@ func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a Queue
 			err = o.ask(k, t, known, m)
 		case m.Op == history.QueueBook:
 			err = o.takeBooking(k, t, known, m)
+		case m.Op == history.QueueEcho && m.For != "":
+			if known == nil || !known.overtakes {
+				return unbooked, nil
+			}
+			err = o.overtakeLater(k, known)
 		case m.Op == history.QueueEcho && m.Again:
 			err = o.callRest(k, m.Age)
 		case m.Op == history.QueueEcho && m.Age == k.round:
@@ -139,24 +144,22 @@ func (o *queueOwner) ask(k *queueKeyRow, t, known *ticketRow, m *history.QueueMe
 		if err := o.advanceAge(); err != nil {
 			return err
 		}
-		if t.age, t.again = min(m.Age, o.lastAge), m.Again; t.age == 0 && !t.again && !m.Returning {
+		if t.age, t.again = min(m.Age, o.lastAge), m.Again; t.again {
+			t.asked = o.lastAge
+		} else if t.age == 0 && !m.Returning {
 			t.age = o.lastAge
 		}
 	}
 	if known != nil || o.booked == 0 {
 		return o.enter(k, t, known, m)
 	}
-	before := t.age
-	if t.again {
-		before = o.lastAge
-	}
-	more, err := o.callBooked(k, before)
+	more, err := o.callBooked(k, t.rank())
 	if err != nil {
 		return err
 	}
-	if more && !t.again && !m.Returning {
-		o.callLater(k, t.age+1)
-		return o.book(k, t, t.age)
+	if more && !m.Returning {
+		o.callLater(k, t.rank()+1)
+		return o.book(k, t, t.rank())
 	}
 	return o.enterAnew(k, t, m)
 }
@@ -194,7 +197,8 @@ func (o *queueOwner) enter(k *queueKeyRow, t, known *ticketRow, m *history.Queue
 func (o *queueOwner) judge(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
 	rewound := t.via != "" && !m.MayRefuse // its parent knows neither whether it exists, nor its age
 	switch failure := o.refusal(k); {
-	case rewound && (o.undeclared() || o.limits().WhenFull != history.FullWaits || k.undecided() > 0),
+	case rewound && (o.undeclared() || o.limits().WhenFull != history.FullWaits),
+		!m.MayRefuse && m.Ordered && !m.Returning && k.undecided() > 0,
 		m.MayRefuse && m.Ordered && !o.undeclared() && (failure != nil || o.mayDisplaceNeedlessly(k, t) || k.undecided() > 0):
 		if o.enterLine(k, t, standsUndecided); t.referred() {
 			o.tell(k.name, t, history.QueueRefer)
@@ -257,25 +261,11 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 		o.evict(k, t) // before the grant, so that its code does not go on
 	}
 	o.answerAsk(k, t, m.Tentative)
-	if first && stands == standsNew && t.age < o.lastAge {
+	if first && stands == standsNew && t.age != 0 && t.age < o.lastAge {
 		err = o.overtakeLater(k, t)
 	}
 	if err == nil && cancels && !t.unconfirmed {
 		err = o.makeRoom(k)
-	}
-	return err
-}
-
-// overtakeLater moves the last run of a line before those that count as later: its start time has passed a while ago.
-func (o *queueOwner) overtakeLater(k *queueKeyRow, t *ticketRow) error {
-	last, err := o.ticketsIn(k, standsNew, t.position-min(t.position, queuePage), queuePage)
-	for _, other := range last {
-		if since := other.since; other.age > t.age {
-			o.leaveLine(k, other)
-			o.enterLine(k, other, standsNew)
-			other.since = since
-			o.writeTicket(k, other)
-		}
 	}
 	return err
 }
@@ -416,7 +406,7 @@ func (o *queueOwner) grantFirst(k *queueKeyRow, stands queueStanding) error {
 }
 
 func (o *queueOwner) enterLine(k *queueKeyRow, t *ticketRow, stands queueStanding) {
-	t.stands, t.since = stands, o.now
+	t.stands, t.since, t.overtakes = stands, o.now, false
 	t.position = k.lines[stands].push(o.store, o.orderPrefix(stands, k.name), encodeQueueRecord(&t.ticketName))
 	o.countRuns(stands, 1)
 	o.writeTicket(k, t)

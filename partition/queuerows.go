@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -340,17 +341,22 @@ type ticketRow struct {
 	age history.QueueAge
 	// via is the instance that has asked for the run. Messages go through it, so that they arrive after the start.
 	via         history.InstanceID
-	unconfirmed bool // its start may still fail
-	again       bool // see [history.QueueMessage]
-	graces      int  // its armed timers, if the run has ended
-	mustWait    bool // it cannot be refused; only stored while it is undecided
+	unconfirmed bool             // its start may still fail
+	again       bool             // see [history.QueueMessage]
+	graces      int              // its armed timers, if the run has ended
+	mustWait    bool             // it cannot be refused; this matters only while it is undecided
+	asked       history.QueueAge // when it came again
+	overtakes   bool             // it is on its way forward; see [queueOwner.overtakeLater]
 }
+
+// rank orders the runs that wait for their first place.
+func (t *ticketRow) rank() history.QueueAge { return cmp.Or(t.asked, t.age) }
 
 // referred reports whether the ticket only keeps a child's position, until the child asks or its partition releases it.
 func (t *ticketRow) referred() bool { return t.stands == standsUndecided && t.via != "" }
 
 func (t *ticketRow) fieldCount() int {
-	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided)
+	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided, t.asked != 0, t.overtakes)
 }
 
 func (t *ticketRow) fields(c *pack.Codec) {
@@ -365,6 +371,8 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	c.Bool(&t.again)
 	pack.Number(c, &t.graces)
 	c.Bool(&t.mustWait)
+	pack.Number(c, &t.asked)
+	c.Bool(&t.overtakes)
 	if c.R != nil && t.stands >= standings {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}
