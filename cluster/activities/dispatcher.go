@@ -278,8 +278,6 @@ func (d *Dispatcher) Survey(ctx context.Context, partition uint32, epoch uint64)
 		wg.Go(func() {
 			found := d.surveyNode(ctx, node, partition, epoch)
 			d.adoptSurveyed(node, found)
-			d.adopt(node, found.Lent, true)
-			d.adopt(node, found.Attempts, false)
 			mu.Lock()
 			all = append(all, found.Attempts...)
 			mu.Unlock()
