@@ -17,7 +17,7 @@ check: ## run all checks of CI
 fmt: ## format the Go files
 	gofmt -l -w $$(git ls-files '*.go' | grep -v '\.pb\.go$$')
 
-test: ## run the quick tests: a small dose of each kind
+test: ## run the quick tests: unit tests, and a few of whole clusters
 	$(GO) test ./...
 
 test-long: ## run the full dose of each test that `make test` reduces or skips; ARGS go to go test
@@ -38,36 +38,36 @@ exact: ## simulate leaders with 20,000 seeds; each run repeats exactly
 # Many short lives are better than a long one. Ended instances are never purged, so a long
 # life would mostly copy and compact their state.
 sim: ## simulate faults: 60 clusters of five nodes for ten minutes each
-	$(GO) test -count=1 -timeout 120m -run TestSimulation -v ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
+	$(GO) test -count=1 -timeout 120m -run TestSimulation -v -tags=long ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
 
 quiet: ## check that all work ends in 1,000 quiet clusters with little room
 	$(GO) test -count=1 -timeout 60m -tags=long -run TestQuietCluster ./cluster/internal/nodetest -quiet.seeds=1000
 
 planted: ## plant known bugs, and check that the simulation finds each
-	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/sim -sim.planted
+	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/sim -sim.planted
 
 TIME ?= 10m
 outcomes: outcomes-planted ## run generated programs with new seeds for TIME; failures go to outcomes-failures/
-	$(GO) test -count=1 -timeout 0 -run TestHunt -v ./internal/outcomes -outcomes.hunt=$(TIME) -outcomes.keep='$(CURDIR)/outcomes-failures' $(value ARGS)
+	$(GO) test -count=1 -timeout 0 -run TestHunt -v -tags=long ./internal/outcomes -outcomes.hunt=$(TIME) -outcomes.keep='$(CURDIR)/outcomes-failures' $(value ARGS)
 
 outcomes-planted: ## plant bugs that give wrong effects, and check that generated programs find each
-	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v ./internal/outcomes -outcomes.planted
+	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/outcomes -outcomes.planted
 
 fuzz: ## run each fuzz test for two minutes; ARGS are another time and a pattern for the names
 	scripts/fuzz.sh $(value ARGS)
 
 e2e: ## test real processes, with a minute of kill -9
-	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v -timeout 30m ./e2e
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v -timeout 30m -tags=long ./e2e
 
 e2e-long: ## the same for 20 minutes and 300 kills
-	$(GO) test -count=1 -v -timeout 60m ./e2e -storm=20m -kills=300
+	$(GO) test -count=1 -v -timeout 60m -tags=long ./e2e -storm=20m -kills=300
 
 life: ## take one cluster through an upgrade, growth, faults and more partitions, under load
-	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v -timeout 20m -run '^TestLife$$' ./e2e
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -v -timeout 20m -run '^TestLife$$' -tags=long ./e2e
 
 javascript: ## test with the JavaScript SDK, and kill its workers and nodes for ten minutes (needs npm)
 	scripts/javascript.sh
-	$(GO) test -count=1 -v -timeout 60m ./e2e/javascript -slow -storm=10m
+	$(GO) test -count=1 -v -timeout 60m -tags=long ./e2e/javascript -slow -storm=10m
 
 bench: ## measure all workloads on three node processes; about 5 minutes
 	$(BENCH) -bench . $(ON)

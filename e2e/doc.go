@@ -4,7 +4,7 @@
 //
 // TestStorm kills nodes under load and checks the results from outside:
 //
-//	go test -timeout 60m ./e2e -storm=20m -kills=300
+//	go test -timeout 60m -tags=long ./e2e -storm=20m -kills=300
 //
 // Activities write their effects to a ledger in the test process. After the storm, every
 // acknowledged orchestration must have the right result. Its history must have each step
@@ -38,5 +38,5 @@
 //
 // # Doses
 //
-// A quick run has a storm of one kill, and does not build the program. "make e2e" runs all tests.
+// With only the tag long, the storm has one kill, and the program is not built. "make e2e" runs all tests.
 package e2e

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 // TestLife also builds this file into the previous release, so it must compile there.

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -354,7 +356,7 @@ func buildRelease(t *testing.T, r releases.Release, files map[string][]byte) str
 	}
 	program := filepath.Join(source, "e2e.test")
 	// With these settings, the build shares its cache with the other tests that build a release.
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-vet=off", "-o", program, "./e2e")
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-tags=long", "-trimpath", "-vet=off", "-o", program, "./e2e")
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build release %s: %v\n%s", r.Name, err, out)

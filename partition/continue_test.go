@@ -70,6 +70,7 @@ func names(inbox []*InboxMessage) (all []string) {
 // TestContinueLeavesStoredMessages lets an instance continue as new three times, while more messages
 // are stored than fit in an entry of the log. They must not be written again.
 func TestContinueLeavesStoredMessages(t *testing.T) {
+	dose.FullOnly(t, "stores many megabytes")
 	const many, size = 300, 200 << 10
 	s := newMapStore()
 	r := NewRecord(&history.ExecutionStarted{Name: "n", ExecutionID: "x1"}, at(0))

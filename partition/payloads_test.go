@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
@@ -285,6 +286,7 @@ func (c *countingReader) Get(key []byte) ([]byte, error) {
 
 // A conversation stores a small multiple of what is new, and a dispatch reads a small multiple of its input.
 func TestConversationsCostWhatIsNew(t *testing.T) {
+	dose.FullOnly(t, "stores many megabytes")
 	for name, c := range map[string]struct {
 		steps, messageBytes int
 		window              int // older messages are dropped

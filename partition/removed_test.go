@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestRemovedStepsAreBounded(t *testing.T) {
+	dose.FullOnly(t, "makes many steps")
 	input := make(history.Payload, maxRemovedPayload)
 	for _, steps := range []int{1, maxRewound, 2 * maxRewound} {
 		var n history.Note

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // TestRewindOfManyEvents rewinds an instance that has taken many events since its first failure. All of
@@ -35,6 +36,7 @@ func TestRewindOfManyEvents(t *testing.T) {
 // TestResultsCopiedAtTheEnd ends an instance for which many large results wait, and rewinds one that has
 // many in its history. Both copy results, but no more than the log can take at once.
 func TestResultsCopiedAtTheEnd(t *testing.T) {
+	dose.FullOnly(t, "copies many results")
 	const results = 100
 	result := make(history.Payload, 1<<20)
 	var activities []history.Event

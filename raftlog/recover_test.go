@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // look opens the disk of a stopped node.
@@ -262,6 +264,7 @@ func TestOldMajorityCannotTouchTheRecovered(t *testing.T) {
 // TestRecoverCrashAtEveryWrite crashes the node before each disk operation of a recovery. After
 // that, either all groups are recovered or none. A second try must succeed without data loss.
 func TestRecoverCrashAtEveryWrite(t *testing.T) {
+	dose.FullOnly(t, "opens the stores again for each write")
 	var disk *vfs.MemFS
 	want := make(map[GroupID]string)
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ tests=$(grep -E -- "${2:-.}" <<<"$tests") || { echo "no fuzz test fits ${2:-}" >
 failed=0
 while read -r package name; do
   # By default, Go spends up to a minute on making each new input smaller.
-  if output=$(go test -run '^$' -fuzz "^$name\$" -fuzztime "${1:-2m}" -fuzzminimizetime 100x "./$package" 2>&1 </dev/null); then
+  if output=$(go test -tags=long -run '^$' -fuzz "^$name\$" -fuzztime "${1:-2m}" -fuzzminimizetime 100x "./$package" 2>&1 </dev/null); then
     echo "ok   $package $name: $(grep -o 'execs: [0-9]*' <<<"$output" | tail -1)"
   else
     printf 'FAIL %s %s\n%s\n' "$package" "$name" "$output"

@@ -10,7 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
 # Each part gets the directory for what it keeps.
 long() { REPRISE_TEST_LONG=hunt go run ./internal/dose/testlong -timeout=60m -artifacts -outputdir="$1"; }
 exact() { go test -count=1 -timeout 60m -run TestExactRuns ./partition/leader -exact.seed=$((RANDOM << 15 | RANDOM)) -exact.runs=200; }
-outcomes() { go test -count=1 -timeout 0 -run TestHunt ./internal/outcomes -outcomes.hunt="${TIME:-10m}" -outcomes.keep="$1"; }
+outcomes() { go test -count=1 -timeout 0 -run TestHunt -tags=long ./internal/outcomes -outcomes.hunt="${TIME:-10m}" -outcomes.keep="$1"; }
 race() { go test -race -tags=long -count=1 -timeout 90m ./cluster/... ./raftlog/... ./worker ./reprisetest; }
 
 [ $# -gt 0 ] || set -- long exact outcomes race

@@ -1,3 +1,5 @@
+//go:build long
+
 package s3
 
 // OpenWith is [Open] with another network.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // asPowerShell returns a text as the > of Windows PowerShell writes it.
@@ -159,6 +160,7 @@ func TestInputsAsPeopleSaveThem(t *testing.T) {
 
 // What the cluster would refuse of a late line is found before the first start.
 func TestInputsAreCheckedFirst(t *testing.T) {
+	dose.FullOnly(t, "reads large inputs")
 	b := serve(t)
 	large := `"` + strings.Repeat("x", history.MaxPayloadBytes-1) + `"`
 	if got := try(t, "1\n"+large+"\n", "start", "o", "--inputs", "-"); !strings.Contains(got.stderr, "line 2") || got.code == 0 {

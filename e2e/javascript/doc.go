@@ -1,8 +1,8 @@
 // Package javascript tests Reprise with the Durable Task SDK for JavaScript, as npm delivers it.
 //
 //	scripts/javascript.sh                                     # once: installs the SDK and Node.js 22
-//	REPRISE_TEST_LONG=1 go test -v ./e2e/javascript
-//	go test -v -run TestCases ./e2e/javascript -cases=rewind  # only cases with this word in their name
+//	REPRISE_TEST_LONG=1 go test -v -tags=long ./e2e/javascript
+//	go test -v -run TestCases -tags=long ./e2e/javascript -cases=rewind  # only cases with this word in their name
 //	make javascript                                           # with a long storm and the slow cases
 //
 // The cases are in the folder cases; hub.js has their tools. Without the SDK or Node.js, the tests

@@ -1,3 +1,5 @@
+//go:build long
+
 //lint:file-ignore SA1019 these tests are about deprecated names
 
 package olddata

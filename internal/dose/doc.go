@@ -1,6 +1,6 @@
 // Package dose lets a test choose between a quick run, a full one and a hunt.
 //
-// "go test ./..." runs a small dose of each kind of test, with fixed seeds. "make test-long" sets
+// "go test ./..." runs a small dose of each test, with fixed seeds. "make test-long" sets
 // REPRISE_TEST_LONG=1, and runs the full dose of each test that asks this package, with fixed seeds
 // as well. "make hunt" sets REPRISE_TEST_LONG=hunt: a full run with new seeds and the largest doses.
 //

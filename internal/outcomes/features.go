@@ -1,3 +1,5 @@
+//go:build long
+
 package outcomes
 
 // Feature is something that a seed can choose. Its value is its name in Go, so that a case prints as code.

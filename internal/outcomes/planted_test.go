@@ -1,3 +1,5 @@
+//go:build long
+
 package outcomes
 
 import (
@@ -57,7 +59,7 @@ func TestPlantedBugs(t *testing.T) {
 		t.Skip("needs -outcomes.planted; see make outcomes")
 	}
 	program := filepath.Join(t.TempDir(), "planted.test")
-	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay(t), "-o", program).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-tags=long", "-vet=off", "-overlay", overlay(t), "-o", program).CombinedOutput(); err != nil {
 		t.Fatalf("build with the bugs: %v\n%s", err, out)
 	}
 	for _, bug := range bugs {

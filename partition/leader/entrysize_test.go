@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // Results may come before the survey of the nodes is over. They wait for it, and then go into
@@ -148,6 +149,7 @@ func TestMessagesOfManyFitIntoEntries(t *testing.T) {
 // An instance has started children in several turns, each within the limits. A rewind would start all of them
 // again in one entry. It is refused before that entry ends the leadership.
 func TestRewindFitsIntoEntry(t *testing.T) {
+	dose.FullOnly(t, "fills a whole entry")
 	synctest.Test(t, func(t *testing.T) {
 		s := newStory(t)
 		defer s.close()

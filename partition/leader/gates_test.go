@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 func TestGateLetsOnlyPermittedAttemptsBegin(t *testing.T) {
@@ -258,6 +259,7 @@ func TestLongQueueNeedsFewCalls(t *testing.T) {
 }
 
 func TestManyClosedKeysHoldUpNoOther(t *testing.T) {
+	dose.FullOnly(t, "makes many keys")
 	withGateRig(t, Config{}, func(b *gateRig) {
 		closed := true
 		b.auto = func(call PermitCall) *PermitAnswer {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
 // In each lane, large starts wait for their turns, and a scheduled start behind them is recorded at once.
 func TestGapsOfManyLanesDoNotOverfillAnEntry(t *testing.T) {
+	dose.FullOnly(t, "fills a whole entry")
 	const lanes, waiting = 16, 16
 	s := newStepper(t)
 	s.loop.cfg.MaxEntryBytes = 48 << 20

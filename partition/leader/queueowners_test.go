@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
@@ -79,6 +80,7 @@ func TestStartWithATimeWaitsForItsBooking(t *testing.T) {
 
 // More queues than fit into memory have places to grant when their leader dies.
 func TestNewLeaderGrantsTheRest(t *testing.T) {
+	dose.FullOnly(t, "queues many runs")
 	const queues, waiters = maxUnfinishedQueues + 20, 65
 	s := newOwnerStepper(t)
 	for q := range queues {

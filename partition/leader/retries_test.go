@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // An activity that waits for its next attempt needs a timer, and no memory.
@@ -43,6 +44,7 @@ func TestActivitiesInBackOffNeedNoMemory(t *testing.T) {
 
 // If the code cannot be reached for a while, few instances wait for it in memory.
 func TestInstancesThatRestNeedLittleMemory(t *testing.T) {
+	dose.FullOnly(t, "makes many instances")
 	synctest.Test(t, func(t *testing.T) {
 		const limit, waiting = 10, 100
 		s := newStory(t)

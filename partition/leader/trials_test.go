@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // startMany starts instances with names ID-0, ID-1, … and waits until all starts are stored.
@@ -185,6 +187,7 @@ func TestRestartContinuesInstancesAfterAnOutage(t *testing.T) {
 // Some instances loop for ever, and others of the same orchestrator are only slow. The slow ones are no
 // reason to try the loops again and again, or these would take all places of the orchestrator.
 func TestLoopsAreTriedRarely(t *testing.T) {
+	dose.FullOnly(t, "simulates a long time")
 	synctest.Test(t, func(t *testing.T) {
 		const loops, places = 30, 10
 		s := newStory(t)
