@@ -47,7 +47,7 @@ func (ep *episodes) report() error {
 			n += q.backlog()
 		}
 		if n > 0 {
-			all[queueName{hub: line.overflow.hub}] = queueReport{turns: reason.WorkersFull.Text(instancesText(n))}
+			all[queueName{hub: line.hub}] = queueReport{turns: reason.WorkersFull.Text(instancesText(n))}
 		}
 	}
 	if len(all) == 0 {

@@ -35,8 +35,12 @@ const readingPause = 50 * time.Millisecond
 // room returns a number that is positive if a line may grow. It may be as long as what is left of
 // [Limits].Runnable: one line gets half, and two get a third each.
 func (tq *turnQueues) room(line *turnLine) int {
-	return tq.limit() - tq.length - len(line.waiting)
+	return tq.limit() - (tq.length - tq.parked) - (len(line.waiting) - line.parked)
 }
+
+// parkedRoom is like room, for the parked instances in a [workerLine]. They count apart from the others, so that
+// neither can keep the other out.
+func (tq *turnQueues) parkedRoom(q *turnQueue) int { return tq.limit() - tq.parked - q.turns.parked }
 
 // extraRoom is what only instances from the ready list get, so that new ones cannot keep them out.
 func (tq *turnQueues) extraRoom() int { return min(4*rowsPerPage, tq.limit()) }

@@ -19,6 +19,7 @@ type turnQueues struct {
 	sweepAt int         // the number of queues at which the idle ones are dropped
 	waiting []*hubTurns // have instances in a line; the next one first
 	length  int         // of all lines
+	parked  int         // of those; see [turnQueues.parkedRoom]
 	short   bool        // the node is short of memory for loaded instances
 }
 
@@ -68,6 +69,7 @@ type turnLine struct {
 	queue    *turnQueue
 	kind     workKind
 	waiting  []linedUp
+	parked   int // of those
 	served   int // instances so far
 	overflow overflow
 }
@@ -77,6 +79,7 @@ type linedUp struct {
 	instance *loadedInstance
 	since    time.Duration // by the loop's uptime
 	served   int           // of the line, at that time
+	parked   bool          // it came into a [workerLine] as a parked instance
 }
 
 func newTurnQueues(b *base) turnQueues {
@@ -126,7 +129,12 @@ func (tq *turnQueues) add(line *turnLine, in *loadedInstance) {
 		}
 		q.hub.waiting = append(q.hub.waiting, q)
 	}
-	line.waiting = append(line.waiting, linedUp{in, tq.uptime, line.served})
+	parked := q.workers != nil && in.record.IsParked()
+	if parked {
+		line.parked++
+		tq.parked++
+	}
+	line.waiting = append(line.waiting, linedUp{in, tq.uptime, line.served, parked})
 	tq.length++
 	if len(line.waiting) > leastServed && in.record != nil && in.record.Parent != nil {
 		tq.queueOf(in.ref.Hub, in.record.Parent.Name).children = q
@@ -172,6 +180,10 @@ func (tq *turnQueues) placesFor(q *turnQueue) int {
 // take removes the first instance of a line. Its queue and its task hub go to the end.
 func (tq *turnQueues) take(line *turnLine) *loadedInstance {
 	in, q := line.waiting[0].instance, line.queue
+	if line.waiting[0].parked {
+		line.parked--
+		tq.parked--
+	}
 	line.waiting[0] = linedUp{}
 	line.waiting = line.waiting[1:]
 	line.served++
@@ -206,7 +218,7 @@ func (q *turnQueue) countJobs(n int) {
 }
 
 func (q *turnQueue) idle() bool {
-	return q.length() == 0 && q.running == 0 && q.woken == 0 && !q.late.exist() && !q.turns.overflow.exists && !q.starts.overflow.exists
+	return q.length() == 0 && q.running == 0 && q.woken == 0 && !q.late.exist() && !q.turns.overflow.exists && !q.starts.overflow.exists && q.scan == nil
 }
 
 // keptQueues is how many idle queues stay in any case. Most of them are soon needed again.

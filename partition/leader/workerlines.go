@@ -28,6 +28,7 @@ type workerQueue struct {
 	work        history.Work
 	slow        int           // of its jobs
 	pausedUntil time.Duration // by the loop's uptime
+	scan        *workerScan   // fetches its parked instances; nil: none are left
 }
 
 // limitedWorkers is a [Workers] that knows whether they take another job, besides those that this leader runs.
@@ -40,9 +41,10 @@ const roomPause = 100 * time.Millisecond
 
 // workerLine has the jobs of the workers of one task hub.
 type workerLine struct {
-	running, slow int        // jobs; slow ones count in both
-	waiting       turnQueues // for a place
-	overflow      workerScan // fetches the instances that were parked before the workers came
+	hub           history.TaskHub
+	running, slow int          // jobs; slow ones count in both
+	waiting       turnQueues   // for a place
+	fetching      []*turnQueue // have a scan; the next one first
 }
 
 // goWorkers is a [Workers] that also knows Go workers. These count as nodes: their jobs take common places, and are
@@ -65,27 +67,30 @@ func (wl *workerLines) lineFor(in *loadedInstance) *workerLine {
 	}
 	line := wl.find(in.ref.Hub)
 	if line == nil {
-		line = &workerLine{waiting: newTurnQueues(wl.base), overflow: workerScan{base: wl.base, instances: wl.instances, lines: wl, hub: in.ref.Hub}}
+		line = &workerLine{hub: in.ref.Hub, waiting: newTurnQueues(wl.base)}
 		wl.lines = append(wl.lines, line)
 	}
 	return line
 }
 
 func (wl *workerLines) find(hub history.TaskHub) *workerLine {
-	if i := slices.IndexFunc(wl.lines, func(line *workerLine) bool { return line.overflow.hub == hub }); i >= 0 {
+	if i := slices.IndexFunc(wl.lines, func(line *workerLine) bool { return line.hub == hub }); i >= 0 {
 		return wl.lines[i]
 	}
 	return nil
 }
 
 func (line *workerLine) queueOf(in *loadedInstance) *turnQueue {
-	r := in.record
-	name := r.Name
-	if r.Version != "" {
-		name += "\x00" + r.Version
+	return line.queueFor(in.addr, in.record.Name, in.record.Version)
+}
+
+func (line *workerLine) queueFor(addr partition.Address, name, version string) *turnQueue {
+	key := name
+	if version != "" {
+		key += "\x00" + version
 	}
-	q := line.waiting.queueOf(in.ref.Hub, name)
-	q.workers, q.work = line, workOf(in.addr, r.Name, r.Version)
+	q := line.waiting.queueOf(line.hub, key)
+	q.workers, q.work = line, workOf(addr, name, version)
 	return q
 }
 
@@ -108,15 +113,15 @@ func (wl *workerLines) mustWait(line *workerLine, in *loadedInstance) bool {
 }
 
 // wait lets an instance wait for a place: in memory, or in the ready list if too many do. That list has no parked
-// instances, so these get more room, and otherwise stay parked.
+// instances, so these stay parked if they have no room.
 func (wl *workerLines) wait(line *workerLine, in *loadedInstance) error {
 	is, turns := wl.instances, line.queueOf(in).lineOf(in)
 	switch {
 	case in.queued:
 		in.wantsTurn = true
 		return nil
-	case in.record.IsParked() && line.waiting.length >= 2*wl.cfg.Limits.Runnable:
-		line.overflow.plan()
+	case in.record.IsParked() && line.waiting.parkedRoom(turns.queue) <= 0:
+		wl.planFetch(turns.queue, in.record.Name, in.record.Version)
 		is.checkIdle(in)
 		return wl.episodes.parking.park(in, partition.Unbound, reason.WorkersBusy.Text(), nil)
 	case !in.record.IsParked() && line.waiting.room(turns) <= 0 && len(in.queries) == 0:
@@ -151,14 +156,26 @@ func (wl *workerLines) putBack(in *loadedInstance) error {
 	return wl.instances.store(in)
 }
 
-// postpone reports whether instances of a task hub wait for a place. Then its line fetches the parked ones later.
-func (wl *workerLines) postpone(hub history.TaskHub) bool {
-	line := wl.find(hub)
+// postpone reports whether instances of a task hub wait for a place. Then its line fetches a parked one later.
+func (wl *workerLines) postpone(addr partition.Address, p partition.Parked) bool {
+	line := wl.find(addr.Hub)
 	if line == nil || !line.waits() {
 		return false
 	}
-	line.overflow.plan()
+	wl.planFetch(line.queueFor(addr, p.Name, p.Version), p.Name, p.Version)
 	return true
+}
+
+// planFetch plans to fetch the parked instances of a queue. Each has its own scan, so that a full one stops no other.
+func (wl *workerLines) planFetch(q *turnQueue, name, version string) {
+	if line := q.workers; q.scan == nil {
+		only := partition.Parked{Cause: partition.Unbound, Name: name, Version: version}
+		q.scan = &workerScan{base: wl.base, instances: wl.instances, hub: line.hub, only: only}
+		q.scan.next, _ = q.scan.keys()
+		line.fetching = append(line.fetching, q)
+	} else {
+		q.scan.again = true
+	}
 }
 
 func (line *workerLine) waits() bool { return line.waiting.length > 0 }
@@ -179,22 +196,39 @@ func (wl *workerLines) next(line *workerLine) *turnLine {
 	return nil
 }
 
-// mayFetch: parked instances get more room than one name takes, and leave some for the others.
-func (wl *workerLines) mayFetch(line *workerLine) bool {
-	return line.waiting.length <= wl.cfg.Limits.Runnable*3/4 && line.overflow.due() == atOnce
+func (line *workerLine) mayFetch(q *turnQueue) bool {
+	return line.waiting.parkedRoom(q) > 0 && q.scan.due() == atOnce
 }
 
-func (line *workerLine) idle() bool {
-	if line.running > 0 || line.waits() || line.overflow.next != nil {
+// fetch tries parked instances of the next queue that has room for them.
+func (wl *workerLines) fetch(line *workerLine) error {
+	i := slices.IndexFunc(line.fetching, line.mayFetch)
+	if i < 0 {
+		return nil
+	}
+	q := line.fetching[i]
+	fit := (line.waiting.parkedRoom(q) + 1) / 2 // each one counts twice
+	if err := q.scan.retryUpTo(min(fit, wl.cfg.Limits.Episodes)); err != nil {
+		return err
+	}
+	if q.scan.next == nil {
+		q.scan = nil
+	}
+	line.fetching = requeue(line.fetching, q, q.scan != nil)
+	return nil
+}
+
+func (wl *workerLines) idle(line *workerLine) bool {
+	if line.running > 0 || line.waits() || len(line.fetching) > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(line.overflow.instances.overflows.lines, func(l *turnLine) bool { return l.queue.workers == line })
+	return !slices.ContainsFunc(wl.instances.overflows.lines, func(l *turnLine) bool { return l.queue.workers == line })
 }
 
 func (wl *workerLines) due() time.Duration {
 	due := never
 	for _, line := range wl.lines {
-		if wl.next(line) != nil || wl.mayFetch(line) || line.waiting.sweepDue() == atOnce {
+		if wl.next(line) != nil || slices.ContainsFunc(line.fetching, line.mayFetch) || line.waiting.sweepDue() == atOnce {
 			return atOnce
 		}
 		if line.waits() {
@@ -218,10 +252,8 @@ func (wl *workerLines) advance() error {
 				return err
 			}
 		}
-		if wl.mayFetch(line) {
-			if err := line.overflow.retryPage(); err != nil {
-				return err
-			}
+		if err := wl.fetch(line); err != nil {
+			return err
 		}
 	}
 	wl.dropIdle()
@@ -253,4 +285,4 @@ func (wl *workerLines) ended(j *job) {
 	wl.dropIdle()
 }
 
-func (wl *workerLines) dropIdle() { wl.lines = slices.DeleteFunc(wl.lines, (*workerLine).idle) }
+func (wl *workerLines) dropIdle() { wl.lines = slices.DeleteFunc(wl.lines, wl.idle) }

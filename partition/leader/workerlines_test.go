@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +56,57 @@ func TestBacklogOfWorkersStopsNoOther(t *testing.T) {
 			s.entities.mu.Lock()
 			defer s.entities.mu.Unlock()
 			clear(s.entities.slow)
+		})
+	}
+}
+
+// lateWorkers run everything once they have come. While they are full, they have room only for "echo".
+type lateWorkers struct{ came, full atomic.Bool }
+
+func (w *lateWorkers) Any() bool               { return w.came.Load() }
+func (w *lateWorkers) Wants(history.Work) bool { return w.came.Load() }
+func (w *lateWorkers) HasRoom(work history.Work, running, _ int) bool {
+	return running == 0 && (work.Name == "echo" || !w.full.Load())
+}
+
+func TestBacklogOfWorkersKeepsNoParkedRunOut(t *testing.T) {
+	for name, c := range map[string]struct{ parked, fresh int }{"new runs": {0, 40}, "parked runs": {80, 0}, "both": {80, 40}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, workers := newStory(t), new(lateWorkers)
+				defer s.close()
+				s.limits, s.workers = Limits{Episodes: 2, Runnable: 32}, workers
+				var ended atomic.Int64
+				s.executor.instead = func(EpisodeRequest) (history.Episode, error) {
+					if !workers.came.Load() {
+						return history.Episode{}, ErrUnbound
+					}
+					ended.Add(1)
+					return history.Episode{Decided: []history.Event{{Body: &history.ExecutionCompleted{Status: history.Completed}}}}, nil
+				}
+				expect := func(wantEnded, wantParked int) {
+					t.Helper()
+					time.Sleep(2 * time.Second) // of simulated time, until all has run that can
+					if e, p := ended.Load(), s.parkedNow(); e != int64(wantEnded) || p != int64(wantParked) {
+						t.Fatalf("%d runs have ended and %d are parked, want %d and %d", e, p, wantEnded, wantParked)
+					}
+				}
+				s.lead()
+				s.startMany("old", "a", c.parked)
+				s.startMany("echo", "echo", 30)
+				expect(0, c.parked+30)
+
+				workers.full.Store(true)
+				workers.came.Store(true)
+				s.startMany("new", "a", c.fresh)
+				expect(0, c.parked+30)
+				s.leader.RetryOnWorkers()
+				expect(30, c.parked)
+				s.startMany("later", "echo", 5)
+				expect(35, c.parked)
+				workers.full.Store(false)
+				expect(35+c.parked+c.fresh, 0)
+			})
 		})
 	}
 }

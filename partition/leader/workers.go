@@ -19,7 +19,9 @@ type workerScan struct {
 	*base
 	instances *instances
 	lines     *workerLines
-	hub       history.TaskHub // empty: all
+	// If hub is set, the scan is only for its instances with the name and the version in only.
+	hub  history.TaskHub
+	only partition.Parked
 
 	next  []byte // where the next page begins; nil: no scan is under way
 	again bool   // another scan follows, so that frequent changes do not keep this one from its end
@@ -31,8 +33,15 @@ func (ws *workerScan) plan() {
 		return
 	}
 	if ws.again = ws.next != nil; !ws.again {
-		ws.next, _ = partition.ParkedRange(ws.cfg.Partition, partition.Unbound)
+		ws.next, _ = ws.keys()
 	}
+}
+
+func (ws *workerScan) keys() (from, to []byte) {
+	if ws.hub == "" {
+		return partition.ParkedRange(ws.cfg.Partition, partition.Unbound)
+	}
+	return partition.ParkedNameRange(ws.cfg.Partition, ws.only)
 }
 
 // due: few instances are tried at a time, so that others need not wait behind them.
@@ -41,15 +50,20 @@ func (ws *workerScan) due() time.Duration {
 }
 
 // retryPage tries the next page of instances.
-func (ws *workerScan) retryPage() error {
-	_, to := partition.ParkedRange(ws.cfg.Partition, partition.Unbound)
+func (ws *workerScan) retryPage() error { return ws.retryUpTo(ws.cfg.Limits.Episodes) }
+
+func (ws *workerScan) retryUpTo(most int) error {
+	_, to := ws.keys()
 	var refs []InstanceRef
 	next, err := ws.state.Page(ws.next, to, func(key, _ []byte) (bool, error) {
 		addr, p, err := partition.ParseParkedKey(bytes.Clone(key))
-		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p.Name, p.Version)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr.Hub)) {
-			refs = append(refs, InstanceRef{addr.Hub, addr.ID})
+		if err == nil && ws.cfg.Workers.Wants(workOf(addr, p.Name, p.Version)) && (addr.Hub == ws.hub || ws.hub == "" && !ws.lines.postpone(addr, p)) {
+			ref := InstanceRef{addr.Hub, addr.ID}
+			if in := ws.instances.loaded[ref]; in == nil || !in.inLine || !in.wantsTurn {
+				refs = append(refs, ref)
+			}
 		}
-		return len(refs) < ws.cfg.Limits.Episodes, err
+		return len(refs) < most, err
 	})
 	if err != nil {
 		return err
