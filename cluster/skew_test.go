@@ -101,3 +101,47 @@ func TestDistantReleaseIsRefusedUntilItsUpgrade(t *testing.T) {
 	await(old, "new", "<nil>")
 	await(n.net, "old", "<nil>")
 }
+
+// The node in the middle fits both others, which have no link.
+func TestDistantReleaseGetsNoDetour(t *testing.T) {
+	log, names := slog.New(slog.DiscardHandler), []peer.NodeID{"old", "middle", "new"}
+	members := &fixedMembers{all: []Member{{Name: "old"}}}
+	guard := &skew.Guard{Membership: members, Self: "new", Level: 6, Log: log}
+	relays, addrs := make(map[peer.NodeID]*peer.Relay), make(map[peer.NodeID]string)
+	for _, name := range names {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		tcp := peer.NewTCP(peer.TCPConfig{Self: name, Listener: listener, Logger: log, Resolve: func(to peer.NodeID) (string, bool) {
+			return addrs[to], name == "middle" || to == "middle"
+		}})
+		defer tcp.Close()
+		var network peer.Network = tcp
+		if name == "new" {
+			network = skew.Network{TCP: tcp, Guard: guard}
+		}
+		addrs[name], relays[name] = listener.Addr().String(), peer.NewRelay(network, func() []peer.NodeID { return names }, log)
+		relays[name].Handle("ping", func(_ peer.NodeID, _ []byte, answer func([]byte, error)) { answer(nil, nil) })
+		tcp.Serve()
+	}
+	ping := func(from, to peer.NodeID, want string) {
+		t.Helper()
+		done := make(chan error, 1)
+		relays[from].Request(t.Context(), to, "ping", 0, nil, func(_ []byte, err error) { done <- err })
+		if err := <-done; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("ping from %s to %s: %v, want %s", from, to, err, want)
+		}
+	}
+	for name, other := range map[peer.NodeID]peer.NodeID{"old": "new", "new": "old"} {
+		ping(name, "middle", "<nil>")
+		ping("middle", name, "<nil>")
+		relays[name].Lost(other)
+	}
+	for i, want := range []string{"stop all nodes", "<nil>"} {
+		members.all[0].FormatLevel = 4 + i
+		guard.Members()
+		ping("old", "new", want)
+		ping("new", "old", want)
+	}
+}

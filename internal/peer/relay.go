@@ -26,6 +26,12 @@ type Relay struct {
 	passing  int                 // bytes of other nodes' requests that this node passes on
 }
 
+// Refuser is a [Network] that exchanges no requests with some nodes. A [Relay] opens no detour to or from them.
+type Refuser interface {
+	// Refusal returns why a node is refused, or nil. It does not block.
+	Refusal(node NodeID) error
+}
+
 // cutLink is a node that this one could not reach.
 type cutLink struct {
 	via    NodeID    // the node that passed the last request on; "" before the first one
@@ -172,7 +178,7 @@ func (r *Relay) detours(to NodeID) []NodeID {
 	r.mu.Lock()
 	c := r.cut[to]
 	r.mu.Unlock()
-	if c == nil {
+	if c == nil || r.refusal(to) != nil {
 		return nil
 	}
 	if r.Connected(to) {
@@ -280,11 +286,22 @@ func (r *Relay) reserve(size int) bool {
 	return true
 }
 
+func (r *Relay) refusal(node NodeID) error {
+	if n, ok := r.Network.(Refuser); ok {
+		return n.Refusal(node)
+	}
+	return nil
+}
+
 // arrive handles a request that took a detour.
 func (r *Relay) arrive(_ NodeID, body []byte, reply func([]byte, error)) {
 	texts, rest, ok := cutTexts(body, 2)
 	if !ok {
 		reply(nil, errFrame)
+		return
+	}
+	if err := r.refusal(NodeID(texts[0])); err != nil {
+		reply(append([]byte{byte(detourFailed)}, err.Error()...), nil)
 		return
 	}
 	r.mu.Lock()

@@ -90,23 +90,24 @@ func (g *Guard) check(m gossip.Member) error {
 		"upgrade one release at a time, or stop all nodes and then start all with the newer release", g.Self, m.Name, g.Level, m.FormatLevel)
 }
 
-func (g *Guard) refusal(node peer.NodeID) error {
-	if err, ok := g.refused.Load(node); ok {
-		return fmt.Errorf("%w: %w", peer.ErrRefused, err.(error))
-	}
-	return nil
-}
-
 // Network exchanges no requests with refused nodes. Raft does not ask gossip, so hiding them is not enough.
 type Network struct {
 	*peer.TCP
 	Guard *Guard
 }
 
+// Refusal implements [peer.Refuser].
+func (n Network) Refusal(node peer.NodeID) error {
+	if err, ok := n.Guard.refused.Load(node); ok {
+		return fmt.Errorf("%w: %w", peer.ErrRefused, err.(error))
+	}
+	return nil
+}
+
 // Handle implements [peer.Network].
 func (n Network) Handle(method peer.Method, h peer.Handler) {
 	n.TCP.Handle(method, func(from peer.NodeID, body []byte, answer func([]byte, error)) {
-		if err := n.Guard.refusal(from); err != nil {
+		if err := n.Refusal(from); err != nil {
 			answer(nil, err)
 			return
 		}
@@ -116,7 +117,7 @@ func (n Network) Handle(method peer.Method, h peer.Handler) {
 
 // Request implements [peer.Network].
 func (n Network) Request(ctx context.Context, to peer.NodeID, method peer.Method, class peer.Class, body []byte, done func([]byte, error)) {
-	if err := n.Guard.refusal(to); err != nil {
+	if err := n.Refusal(to); err != nil {
 		done(nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, err))
 		return
 	}
