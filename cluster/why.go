@@ -168,6 +168,13 @@ func (n *Node) withReason(work history.Work, c history.Cause) history.Cause {
 	c = c.WithCode()
 	r, hint := reason.Reason{Code: reason.Code(c.Code), Subject: c.Subject}, ""
 	switch {
+	case awaitsWorkers(c) && n.directory.AllSilent(work):
+		before := ""
+		if c.Kind == history.WaitsForTurn && c.Reason != "" {
+			before = c.Reason + "; "
+		}
+		setReason(&c, before, reason.WorkersSilent)
+		return c
 	case (r.Code == reason.UnknownName || r.Code == reason.NoWorker) && c.OnWorker && n.directory.WantedBySDK(work):
 		setReason(&c, "", reason.WorkerCame)
 		return c
@@ -182,6 +189,15 @@ func (n *Node) withReason(work history.Work, c history.Cause) history.Cause {
 	}
 	c.Reason = r.Sentence(c.Reason) + hint
 	return c
+}
+
+// awaitsWorkers reports whether a cause would pass by itself if the connected workers of other SDKs answered.
+func awaitsWorkers(c history.Cause) bool {
+	switch reason.Code(c.Code) {
+	case reason.WorkersFull, reason.WorkersBusy, reason.WorkerBusy, reason.UnknownName, reason.NoWorker:
+		return c.OnWorker
+	}
+	return c.OnWorker && c.Kind == history.WaitsForTurn && !c.Began.IsZero()
 }
 
 // setReason replaces the reason of a cause. Its sentence follows the text before.

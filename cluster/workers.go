@@ -52,7 +52,7 @@ func (n *Node) prepareWorkers() {
 		ActivityGrace: n.cfg.WorkerActivityGrace, StepTimeout: n.cfg.WorkerStepTimeout, ActivityTimeout: n.cfg.WorkerActivityTimeout,
 		Processes: n.members.Processes, Gone: n.members.Gone, BoundInGo: n.MayBind, Drained: n.drains.has, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		GoWorkers: n.gateway.Workers, GoWorkerOf: n.gateway.WorkerOf, Changed: n.workersChanged, Room: func() { n.runner.WorkersHaveRoom() },
-		Hub: n.layouts.Hub,
+		Hub: n.layouts.Hub, TellsSilence: func() bool { return n.layouts.Current().FormatLevel >= layout.EffectsLevel },
 		Retry: func() {
 			for _, l := range n.replicas.Leaders() {
 				l.RetryOnWorkers()
@@ -127,6 +127,9 @@ func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
 	switch work := history.WorkOf(hub, t.Name, t.Version); {
 	case n.troubleWithGoWorkers(hub, t):
 	case t.Kind != history.TroubleUnbound:
+	case n.leftToWorkers(work) && n.directory.AllSilent(work):
+		t.Title = fmt.Sprintf("the workers do not continue %v", work)
+		t.Detail = n.withReason(work, history.Cause{Kind: history.WaitsForCode, Reason: t.Detail, OnWorker: true}).Reason
 	case !workers.IsReason(t.Detail):
 		t.Detail = n.withReason(work, history.Cause{Kind: history.WaitsForCode, Reason: t.Detail}).Reason
 	case n.directory.Wants(work):

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // atRest is the answer for an instance that waits for nothing.
@@ -158,6 +159,9 @@ func sentence(l Link) string {
 		}
 		if c.Began.IsZero() {
 			return fmt.Sprintf("%s is running: it works on %s.", l.Instance, c.Reason)
+		}
+		if codeOf(c) == reason.WorkersSilent {
+			return fmt.Sprintf("%s has been waiting%s: %s.", l.Instance, since(c.Began), reason.WorkersSilent.Text())
 		}
 		return fmt.Sprintf("%s is busy: its code has been running%s.", l.Instance, since(c.Began))
 	case history.WaitsForQueue:

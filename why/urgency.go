@@ -37,6 +37,9 @@ func urgencyOf(c history.Cause) urgency {
 	case history.WaitsForQueue:
 		return urgencyOfPlace(c)
 	case history.WaitsForTurn:
+		if c.NeedsPerson {
+			return blocked
+		}
 		if c.State == history.TurnQueued {
 			return throttled
 		}

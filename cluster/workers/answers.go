@@ -150,6 +150,8 @@ func (p *Pool) noteAnswer(le *lease) {
 	}
 	l.backlog.answered(le, now)
 	l.answered = now
+	s := &l.silence[le.Work.Kind]
+	s.answered, s.lasts = now, false
 }
 
 // noteEarlierAnswer learns from an answer with a token whose item was given up, or came on an earlier stream: the

@@ -40,6 +40,7 @@ type roster struct {
 	// SentAway are the task hubs whose workers the node has sent away, because it is drained.
 	SentAway []history.TaskHub `msgpack:",omitempty"`
 	SlowRuns []slowRun         `msgpack:",omitempty"`
+	Silent   []silentWorker    `msgpack:",omitempty"`
 }
 
 // serves reports whether workers of a task hub are connected, or may still answer.

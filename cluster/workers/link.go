@@ -79,6 +79,7 @@ type link struct {
 	backlog                  backlog
 	turnstiles               map[history.Work]*turnstile // of the items that wait for a place
 	window                   window
+	silence                  [history.WorkKinds]silence
 	// lost is a lease that was given up, but must last, because the worker sends no tokens. Meanwhile the worker gets
 	// no activities, so that it can be disconnected.
 	lost *lease

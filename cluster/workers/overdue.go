@@ -61,7 +61,11 @@ func (p *Pool) endOverdue(l *link) {
 	if len(l.places[history.ActivityWork]) == 0 && now.Sub(l.backlog.moved) > stallTime {
 		l.rest()
 	}
+	changed := p.judgeSilence(l, overdue, now)
 	p.mu.Unlock()
+	if changed {
+		p.publish()
+	}
 	for _, le := range overdue {
 		p.handleOverdue(le, now, working)
 	}

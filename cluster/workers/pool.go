@@ -25,6 +25,7 @@ type Pool struct {
 	disconnected []*link  // until their leases have ended
 	version      uint64   // of the roster
 	former       []string // the connections of the last workers that have left
+	silent       []formerSilence
 	byToken      map[string]*lease
 	byKey        map[itemKey][]*lease
 	draining     bool // workers get no more activities
@@ -115,6 +116,7 @@ func (p *Pool) add(l *link) error {
 			leader.ErrOverloaded, maxFiltersOfHub)
 	}
 	p.links[l.Hub] = append(p.links[l.Hub], l)
+	p.resumeSilence(l)
 	return nil
 }
 
@@ -135,6 +137,7 @@ func (p *Pool) remove(l *link) {
 	p.former = append(p.former[max(len(p.former)-maxWorkers, 0):], l.caller.Connection)
 	l.disconnected = time.Now()
 	l.noteWaiting(l.disconnected)
+	p.keepSilence(l)
 	if l.window.silence != nil {
 		l.window.silence.Stop()
 	}
@@ -161,6 +164,11 @@ func (p *Pool) publish() {
 	for _, links := range p.links {
 		for _, l := range links {
 			r.Workers = append(r.Workers, l.Worker)
+			for kind, s := range l.silence {
+				if s.told {
+					r.Silent = append(r.Silent, silentWorker{l.ID, history.WorkKind(kind)})
+				}
+			}
 		}
 	}
 	r.Workers = append(r.Workers, p.cfg.goWorkers()...)

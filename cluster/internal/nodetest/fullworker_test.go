@@ -12,6 +12,7 @@ import (
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -137,6 +138,78 @@ func TestBacklogOfAFullWorkerOutlivesALeader(t *testing.T) {
 		w.steadyWorker("n2", 4, 500*time.Millisecond)
 		refs := w.submitMany("script", 90)
 		w.crash("n3")
+		w.allComplete(time.Minute, refs...)
+		w.hasParkedNothing()
+	})
+}
+
+// allNeedPerson checks the first cause of some runs, on all nodes.
+func (w *testCluster) allNeedPerson(want bool, refs []leader.InstanceRef) {
+	w.t.Helper()
+	for name, n := range w.nodes {
+		for _, ref := range refs {
+			if causes := w.status(n, ref).Causes; len(causes) > 0 && causes[0].NeedsPerson != want || len(causes) == 0 && want {
+				w.t.Fatalf("%s says that run %s waits for %#v", name, ref.ID, causes)
+			}
+		}
+	}
+}
+
+func TestBacklogOfAHungWorkerNeedsAPerson(t *testing.T) {
+	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
+		p := w.puppet("n2", workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: 1}})
+		w.submit(startOf("script", "first", 0))
+		p.decide(p.next(), endAction(history.Completed, "1"))
+		refs := w.submitMany("script", 30)
+		w.allNeedPerson(false, refs)
+		w.tells(2*stepTimeout, refs[29], "in the queue for the workers", "its workers do not answer", "Restart the workers")
+		w.tells(0, refs[1], "its workers do not answer", "Restart the workers")
+		w.allNeedPerson(true, refs)
+
+		p.decide(p.next(), endAction(history.Completed, "1"))
+		w.tells(stepTimeout/2, refs[29], "Wait, or start another worker")
+		w.allNeedPerson(false, refs)
+		w.hasParkedNothing()
+
+		w.crash("n3")
+		w.tells(20*stepTimeout, refs[29], "the workers do not continue")
+		var unbound int64 // what the alert counts
+		for _, n := range w.nodes {
+			for _, l := range n.Replicas.Leaders() {
+				unbound += l.Stats().Counts.Parked[partition.Unbound]
+			}
+		}
+		if unbound == 0 {
+			t.Error("no run is parked")
+		}
+		w.steadyWorker("n1", 4, 100*time.Millisecond)
+		w.allComplete(time.Minute, refs...)
+	})
+}
+
+// A worker that has sent no token loses its stream when it is late, and opens another.
+func TestHungWorkerThatConnectsAgainNeedsAPerson(t *testing.T) {
+	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
+		hello := workers.Hello{Name: "hung", Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: 1}}
+		p := w.puppet("n2", hello)
+		refs := w.submitMany("script", 30)
+		<-p.ended
+		time.Sleep(time.Second) // of simulated time, as an SDK does
+		w.puppet("n2", hello)
+		w.tells(stepTimeout/2, refs[29], "its workers do not answer")
+		w.allNeedPerson(true, refs)
+	})
+}
+
+// The runs wait much longer than a step may take.
+func TestBacklogOfASlowWorkerNeedsNobody(t *testing.T) {
+	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
+		w.steadyWorker("n2", 1, stepTimeout*3/4)
+		refs := w.submitMany("script", 18)
+		for range 12 {
+			time.Sleep(stepTimeout) // of simulated time, between the looks
+			w.allNeedPerson(false, refs)
+		}
 		w.allComplete(time.Minute, refs...)
 		w.hasParkedNothing()
 	})

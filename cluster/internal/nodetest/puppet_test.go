@@ -3,6 +3,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	mathrand "math/rand/v2"
@@ -62,7 +63,7 @@ func (w *testCluster) puppet(node string, hello workers.Hello) *puppet {
 		knowing := 0
 		for _, n := range w.nodes {
 			for _, known := range n.KnownWorkers(hello.Hub) {
-				if known.Name == hello.Connection {
+				if known.Name == cmp.Or(hello.Name, hello.Connection) {
 					knowing++
 				}
 			}
