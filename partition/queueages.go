@@ -52,13 +52,16 @@ func (o *queueOwner) isDisplaced(k *queueKeyRow, t *ticketRow, returning bool) (
 	if t.age == o.lastAge || !o.limits().WhenFull.Cancels() || returning && !o.declared.CountsAway() {
 		return false, nil
 	}
-	_, oldest, err := o.surplus(k)
+	_, oldest, err := o.surplus(k, 0)
 	if err != nil || t.age == 0 {
 		return oldest != nil, err
 	}
 	floor, err := o.readFloor(k.name)
 	if oldest != nil && oldest.age == 0 && t.again { // it has asked before there were ages
 		floor = max(floor, history.QueueAge(oldest.since.UnixNano()))
+	}
+	if err == nil && t.age >= floor && oldest != nil && t.age < oldest.age { // rare; an older one may have come back
+		_, oldest, err = o.surplus(k, comparedRuns)
 	}
 	return t.age < floor || oldest != nil && t.age < oldest.age, err
 }
@@ -107,11 +110,11 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 }
 
 // comparedRuns bounds the search for the oldest run of a line. That can be its last one, if it has come back.
-const comparedRuns = 4096
+const comparedRuns = 1024
 
 // surplus returns the oldest runs of a key beyond its limit, at most [evictionsPerAsk], and the oldest one after them.
-// That is nil unless the key is full.
-func (o *queueOwner) surplus(k *queueKeyRow) (beyond []*ticketRow, oldest *ticketRow, err error) {
+// That is nil unless the key is full. It reads the front of each line, and up to more runs behind that.
+func (o *queueOwner) surplus(k *queueKeyRow, more int) (beyond []*ticketRow, oldest *ticketRow, err error) {
 	count, limit := k.runs()-k.evicted-k.unconfirmed, o.limitsOf(k).PerKey
 	if !limitReached(count, limit) {
 		return nil, nil, nil
@@ -119,7 +122,7 @@ func (o *queueOwner) surplus(k *queueKeyRow) (beyond []*ticketRow, oldest *ticke
 	var all []*ticketRow
 	for _, stands := range []queueStanding{standsHolding, standsReturning, standsNew, standsAway} {
 		line := &k.lines[stands]
-		first, err := o.ticketsIn(k, stands, line.spared, 2*evictionsPerAsk+min(limit, comparedRuns))
+		first, err := o.ticketsIn(k, stands, line.spared, 2*evictionsPerAsk+min(limit, more))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -151,7 +154,7 @@ func (o *queueOwner) surplus(k *queueKeyRow) (beyond []*ticketRow, oldest *ticke
 // makeRoom evicts the oldest runs of a key until the others fit its limit. That takes several if they came under other
 // limits. What is beyond [evictionsPerAsk] is left to the next starts.
 func (o *queueOwner) makeRoom(k *queueKeyRow) error {
-	beyond, oldest, err := o.surplus(k)
+	beyond, oldest, err := o.surplus(k, comparedRuns)
 	if k.lines[standsNew].count > 0 { // otherwise only runs wait that have come back since the start got its place
 		for _, t := range beyond {
 			o.evict(k, t)

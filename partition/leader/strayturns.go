@@ -53,18 +53,20 @@ func (ep *episodes) strayTurns(in *loadedInstance, t partition.Turn) (strays []h
 	return append(strays, history.Stray{Instance: in.ref.ID})
 }
 
-// mayRunForEarlierLeader reports whether an earlier leader may have left a run of a queue in a local activity: t
-// repeats a turn that has one, or stops the run before that is known. The function was canceled with that leadership.
+// mayRunForEarlierLeader reports whether an earlier leader may have left a run of a queue, or its child, in a local
+// activity: t repeats a turn that has one, or stops the run before that is known. The function was canceled with that
+// leadership.
 func (ep *episodes) mayRunForEarlierLeader(r *partition.Record, t partition.Turn) bool {
 	last := ep.clock.ContinuedFrom()
-	if r.Place == nil || ep.uptime >= history.QueueGrace || last.IsZero() || r.AwaitsPlace() || r.Worker != nil {
+	inQueue := r.Place != nil || r.Parent != nil && r.Parent.Places != ""
+	if !inQueue || ep.uptime >= history.QueueGrace || last.IsZero() || r.AwaitsPlace() || r.Worker != nil {
 		return false
 	}
 	mayHaveHad := func(m *partition.InboxMessage) bool { // one that was not stored comes again, with a new time
 		return m.Event.Body.Kind() != history.KindExecutionTerminated && (!r.Updated.After(last) || !m.Event.Time.After(last))
 	}
 	if t.ByServer {
-		return r.Place.Has(r.Place.Ticket) && slices.ContainsFunc(slices.Concat(t.Messages, t.Waiting), mayHaveHad)
+		return (r.Place == nil || r.Place.Has(r.Place.Ticket)) && slices.ContainsFunc(slices.Concat(t.Messages, t.Waiting), mayHaveHad)
 	}
 	return slices.ContainsFunc(t.Messages, mayHaveHad) &&
 		slices.ContainsFunc(t.Episode.Decided, func(e history.Event) bool { return e.Body.Kind() == history.KindLocalTaskRun })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
 )
 
 // localTurns runs a local activity in each turn of the instance "old", until the channel that it sends to ends has a value.
@@ -98,5 +99,17 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestChildOfAQueuedRunMayRunForAnEarlierLeader(t *testing.T) {
+	s := newStepper(t)
+	s.loop.clock = partition.NewClock(s.now)
+	turn := partition.Turn{ByServer: true, Waiting: []*partition.InboxMessage{{Event: history.Event{Body: &history.ExecutionStarted{}}}}}
+	for places, want := range map[string]int{"": 0, "q\x00": 1} {
+		child := &loadedInstance{record: &partition.Record{Parent: &history.ParentInstance{Places: places}}}
+		if got := s.loop.episodes.strayTurns(child, turn); len(got) != want {
+			t.Errorf("below the queues %q, the strays are %v", places, got)
+		}
 	}
 }
