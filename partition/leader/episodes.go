@@ -327,6 +327,7 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 		}
 		return ep.handleFailure(in, j)
 	}
+	shortenRefusals(j.episode.Unrecorded)
 	return ep.record(in, j, whyTooLarge(in.addr, in.record, j.episode))
 }
 

@@ -37,7 +37,6 @@ func (ep *episodes) answerRefusedUpdates(in *loadedInstance, j *job) (nothing bo
 		return false, nil
 	}
 	nothing = j.episode.Empty(j.request.Arrived)
-	shortenRefusals(j.episode.Unrecorded)
 	var taken, later []*message
 	next := 0
 	for i, m := range j.messages {

@@ -25,6 +25,9 @@ const (
 	// pendingRowBytes is what the rows for one pending activity, timer and so on take, besides
 	// the names of their instance.
 	pendingRowBytes = 400
+	// refusalRows is what a refused update takes besides its failure, in multiples of that: its
+	// replies, its receipt, and the rows that it deletes.
+	refusalRows = 4
 	// maxPendingDecisions is how many activities, timers, sub-orchestrations and operations of
 	// entities one execution may wait for, together with the messages that one episode sends.
 	// One entry may have to write or delete the rows of all of them. An activity with a time
@@ -135,7 +138,13 @@ func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) s
 	if ep.Refused {
 		maxPending += undoDecisions
 	}
-	total := s.inline + s.other + int(s.pending)*(2*(len(a.Hub)+len(a.ID))+len(r.Version)+pendingRowBytes)
+	rows := int(s.pending)
+	for _, u := range ep.Unrecorded {
+		if u.Failure != nil { // with a message ID, it is stored twice
+			rows, s.other = rows+refusalRows, s.other+2*partition.InlineBytes(u.Failure.Bytes())
+		}
+	}
+	total := s.inline + s.other + rows*(2*(len(a.Hub)+len(a.ID))+len(r.Version)+pendingRowBytes)
 	switch {
 	case s.largest > history.MaxPayloadBytes || s.payloads > episodeBytes:
 		return fmt.Sprintf("one turn decided %d bytes of payload; at most %d in one payload and %d together are allowed; await something in between, or pass references to large data", s.payloads, history.MaxPayloadBytes, episodeBytes)

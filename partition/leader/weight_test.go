@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,6 +49,9 @@ func TestTurnsWeigh(t *testing.T) {
 		}
 		return all
 	}
+	refusals := func(n, bytes int) []history.UnrecordedUpdate {
+		return slices.Repeat([]history.UnrecordedUpdate{{Failure: &history.Failure{Data: make(history.Payload, bytes)}}}, n)
+	}
 	status := make(history.Payload, history.MaxPayloadBytes)
 	picky := &history.TaskOptions{FairnessKey: strings.Repeat("f", history.MaxFairnessKeyBytes), Nodes: make(map[string]string)}
 	for i := range history.MaxDemandedLabels {
@@ -72,6 +76,11 @@ func TestTurnsWeigh(t *testing.T) {
 		"many activities that want a certain node":   {history.Episode{Decided: many(maxPendingDecisions, &history.TaskScheduled{Name: "act", Options: picky})}, false},
 		"activities that many failures are final of": {history.Episode{Decided: many(1000, &history.TaskScheduled{Name: "act", Retry: final})}, false},
 		"a large status":                             {history.Episode{Decided: many(1, child(0, history.MaxPayloadBytes)), CustomStatus: status}, true},
+
+		"large refusals":                    {history.Episode{Unrecorded: refusals(100, refusalBytes/100)}, true},
+		"large refusals beside many timers": {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{}), Unrecorded: refusals(100, refusalBytes/100)}, false},
+		"many refusals beside many timers":  {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{}), Unrecorded: refusals(10_000, 0)}, false},
+		"one refusal beside many timers":    {history.Episode{Decided: many(maxPendingDecisions, &history.TimerCreated{}), Unrecorded: refusals(1, refusalBytes)}, true},
 	} {
 		if text := whyTooLarge(a, &partition.Record{}, c.episode); text == "" != c.fits {
 			t.Errorf("%s: %q", name, text)
