@@ -238,6 +238,29 @@ func TestReservationsSkipTheBacklog(t *testing.T) {
 	})
 }
 
+// One row is refused before the relay has passed it, and one afterwards.
+func TestRetriedRowsStayReserved(t *testing.T) {
+	onDatabases(t, func(r rig) {
+		r.startIn("first", client.InQueueNamed("q", "k"))
+		r.startIn("second", client.InQueueNamed("q", "k"))
+		r.raiseMany("backlog", 1)
+		for id := 1; id <= 2; id++ {
+			_, err := r.box.exec(r.Context(), `UPDATE {rows} SET refused = 1, due = 0 WHERE id = $1`, id)
+			r.must(err)
+			for range 2 * firstReserve / reserveEvery {
+				r.must(r.box.keepReserved(r.Context()))
+			}
+		}
+		r.must(errors.Join(r.box.Retry(r.Context(), 1), r.box.Retry(r.Context(), 2)))
+		r.after(time.Hour)
+		r.must(r.box.keepReserved(r.Context()))
+		renewed, err := session{Outbox: r.box, ctx: r.Context()}.ids(`SELECT id FROM {rows} WHERE due > $1 ORDER BY id`, r.box.now().UnixMilli())
+		if err != nil || !slices.Equal(renewed, []int64{1, 2}) {
+			r.Errorf("renewed %v, %v", renewed, err)
+		}
+	})
+}
+
 // buildOldRelay builds the test program of this package as it was in release 0.4; see [relayMain]. The
 // other packages are today's, which saves minutes.
 func buildOldRelay(t *testing.T) string {

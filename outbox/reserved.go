@@ -31,19 +31,18 @@ const maxKnown = 1 << 16
 
 // reservations says where the reserved rows are, so that a backlog of other rows is not read again and again.
 type reservations struct {
-	known []int64 // those up to after
+	known []int64 // those up to after; also refused ones, because any copy of the service may let them wait again
 	after int64
 	ends  []int64 // the last ID at each of the latest looks; rows below them may yet be committed
 }
 
 // look drops the rows that have gone, and reads the rows for the last time that are older than a first reservation.
 func (r *reservations) look(s session) error {
-	const waits = `SELECT id FROM {rows} WHERE refused = 0 AND ` + isReserved
 	end, err := s.ids(`SELECT COALESCE(MAX(id), 0) FROM {rows} WHERE refused = 0`)
 	if err != nil {
 		return err
 	}
-	known, err := s.idsAmong(r.known, `SELECT id FROM {rows} WHERE id {ids} AND refused <> 1`)
+	known, err := s.idsAmong(r.known, `SELECT id FROM {rows} WHERE id {ids}`)
 	if err != nil {
 		return err
 	}
@@ -52,7 +51,7 @@ func (r *reservations) look(s session) error {
 	}
 	last := r.ends[0]
 	r.ends = r.ends[1:]
-	more, err := s.ids(waits+` AND id > $1 AND id <= $2 ORDER BY id LIMIT $3`, r.after, last, maxKnown-len(known))
+	more, err := s.ids(`SELECT id FROM {rows} WHERE `+isReserved+` AND id > $1 AND id <= $2 ORDER BY id LIMIT $3`, r.after, last, maxKnown-len(known))
 	if err == nil && len(known)+len(more) < maxKnown {
 		r.known, r.after = append(known, more...), max(r.after, last)
 	}
@@ -70,7 +69,7 @@ func (b *Outbox) keepReserved(ctx context.Context) error {
 	soon := b.now().Add(2 * reserveEvery).UnixMilli()
 	err := b.takeTurn(ctx, false, func(s session) (err error) {
 		if err = b.reserved.look(s); err == nil {
-			known, err = s.idsAmong(b.reserved.known, `SELECT id FROM {rows} WHERE id {ids} AND `+ending, soon)
+			known, err = s.idsAmong(b.reserved.known, `SELECT id FROM {rows} WHERE id {ids} AND refused <> 1 AND `+ending, soon)
 		}
 		after = b.reserved.after
 		return err
@@ -95,7 +94,6 @@ func (b *Outbox) keepReserved(ctx context.Context) error {
 func (b *Outbox) takeBack(ctx context.Context) error {
 	const byOld = `refused = 1 AND due > $1`
 	return b.changePages(ctx, byOld+` AND operation = '`+send+`'`, 0, 0, func(s session, page []int64) error {
-		b.reserved = reservations{}
 		return s.reserve(page, `attempts = 1`, `, refused = 0, sent = CASE WHEN attempts > 1 THEN sent + 1 END,
 			attempts = CASE WHEN attempts > 1 THEN attempts ELSE 0 END`, byOld+` AND id IN (SELECT o.id FROM
 			(SELECT task_hub, instance, MIN(id) AS id FROM {rows} WHERE id {ids} GROUP BY task_hub, instance) r, {rows} o
