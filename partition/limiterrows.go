@@ -39,7 +39,7 @@ func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
 
 // WriteLimiter writes the row of a limiter.
 func WriteLimiter(s Store, a Address, l Limiter) {
-	c := pack.NewRecord(96, pack.Count(12, l.replaced[0] != 0, l.replaced[1] != 0, l.replaced[2] != 0, l.replaced[3] != 0))
+	c := pack.NewRecord(96, pack.Count(12, l.replaced[0] != 0, l.replaced[1] != 0, l.replaced[2] != 0, l.replaced[3] != 0, !l.redeclared.IsZero()))
 	l.fields(c)
 	s.Set(a.key(TableLimiters, 0), c.W.Bytes())
 }
@@ -127,6 +127,7 @@ func (l *Limiter) fields(c *pack.Codec) {
 	for i := range l.replaced {
 		pack.Number(c, &l.replaced[i])
 	}
+	c.Time(&l.redeclared)
 }
 
 func (k *LimiterKey) fields(c *pack.Codec) {

@@ -23,6 +23,8 @@ type Limiter struct {
 	opened int64 // how often the holds of all keys were ended
 	// replaced has hashes of the rates that newer ones have replaced, the latest first. It needs [history.EffectsLevel].
 	replaced [4]int64
+	// redeclared is when code has last changed the rates. It needs that level, too.
+	redeclared time.Time
 }
 
 // LimiterKey is the row of a key of a limiter. The zero value stands for a key without a row.
@@ -63,8 +65,9 @@ func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool
 	if earlier && since < rollbackAfter && (allowsMore(r.Calls, l.Declared.Calls) || allowsMore(r.Units, l.Declared.Units) || r.Burst > l.Declared.Burst) {
 		return false
 	}
-	// Earlier rates soon after a change come from the release that is being replaced. The version is the time of that change.
-	rollsOut := earlier && time.Duration(nanos(now)-l.Version) < rollbackAfter
+	// Earlier rates soon after a change come from the release that is being replaced.
+	rollsOut := earlier && now.Sub(l.redeclared) < rollbackAfter
+	l.redeclared = normalTime(now)
 	if last := hashOfRates(l.Declared); !rollsOut && !slices.Contains(l.replaced[:], last) {
 		copy(l.replaced[1:], l.replaced[:])
 		l.replaced[0] = last

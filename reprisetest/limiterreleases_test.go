@@ -152,6 +152,10 @@ func TestOldReleaseRaisesRatesOnlyAfterARollback(t *testing.T) {
 				n.Crash()
 			}
 			time.Sleep(time.Duration(step.seconds) * time.Second) // simulated
+			if i > 0 {                                            // what operators change plays no part
+				_, err := n.Client().Limiters().Change(ctx, history.LimiterChange{Limiter: "provider", Key: new("other"), Hold: true})
+				succeeds(t, err)
+			}
 			run, err := client.Run(ctx, n.Client(), limitedCalls, step.declared)
 			succeeds(t, err)
 			_, err = run.Result(ctx)
