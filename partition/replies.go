@@ -43,7 +43,7 @@ type keptReply struct {
 	event   []byte // empty: there is no reply yet
 	refused bool
 	bytes   int  // in a row that counts; or of a result that follows in pieces
-	seen    bool // there is no reply, but the code had the update before a rewind
+	seen    bool // the code had the update before a rewind
 }
 
 func (k *keptReply) fields(c *pack.Codec) {
@@ -104,23 +104,24 @@ func ExpectReply(s Store, a Address, request string, sent time.Time) error {
 	return err
 }
 
-// hasFinalReply reports whether the kept reply to an update must stay. A rewind can take back only a failure.
-func hasFinalReply(r Reader, key []byte) (bool, error) {
-	k, _, err := readKeptReply(r, key)
-	if err != nil || len(k.event) == 0 {
-		return false, err
+// readFinalReply also reports whether the kept reply to an update must stay. A rewind can take back only a failure.
+func readFinalReply(r Reader, key []byte) (k keptReply, final bool, err error) {
+	if k, _, err = readKeptReply(r, key); err != nil || len(k.event) == 0 {
+		return k, false, err
 	}
 	reply, err := decodeReply(k.event)
-	return err == nil && (reply.Failure == nil || reply.Failure.Type == history.FailureReplyGone), err
+	return k, err == nil && (reply.Failure == nil || reply.Failure.Type == history.FailureReplyGone), err
 }
 
 // keepFirstReply stores the reply to an update with a message ID, or why there is no room for it.
 func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool) (err error) {
 	key := a.keptReplyKey(u.Request, u.Sent)
-	if final, err := hasFinalReply(s, key); err != nil || final {
+	old, final, err := readFinalReply(s, key)
+	if err != nil || final {
 		return err
 	}
 	k, reply, noRoom := keptReply{refused: refused}, &history.UpdateCompleted{Result: u.Result, Failure: u.Failure}, ""
+	k.seen = old.seen || len(old.event) > 0 && !old.refused
 	switch size := len(u.Result) + u.Failure.Bytes(); {
 	case u.Failure != nil && size > rowBytes: // pieces cannot be replaced in one entry
 		noRoom = fmt.Sprintf("it was an error of %d bytes, and at most %d are kept", size, rowBytes)
@@ -213,40 +214,44 @@ func (w *rewinding) reopenedUpdates() (open []*history.UpdateRequested) {
 	return open
 }
 
-// markSeenUpdates keeps the updates that a rewind returns to the inbox from going to another run, which would repeat
-// their effects.
+// markSeenUpdates keeps the updates that a rewind gives to the code again from going to another run, which would repeat
+// their effects. A row with a reply may be large, so [keepFirstReply] marks it when it replaces it.
 func (w *rewinding) markSeenUpdates() error {
+	seen := w.reopenedUpdates() // they return to the inbox if the code continues as new
 	for _, events := range w.past.rows[w.cut:] {
 		for _, e := range events {
-			u, ok := e.Body.(*history.UpdateRequested)
-			if !ok || !IsMessageRequest(u.Request) {
-				continue
+			if u, ok := e.Body.(*history.UpdateRequested); ok && IsMessageRequest(u.Request) {
+				seen = append(seen, u)
 			}
-			key := w.a.keptReplyKey(u.Request, u.Sent)
-			if k, found, err := readKeptReply(w, key); err != nil {
-				return err
-			} else if found && len(k.event) == 0 {
-				w.Set(key, keptReply{seen: true}.encode())
-			}
+		}
+	}
+	for _, u := range seen {
+		key := w.a.keptReplyKey(u.Request, u.Sent)
+		if k, found, err := readKeptReply(w, key); err != nil {
+			return err
+		} else if found && len(k.event) == 0 {
+			w.Set(key, keptReply{seen: true}.encode())
 		}
 	}
 	return nil
 }
 
 // FreeMessageID turns the receipt of an update that no handler has got into a refusal with a code, so that a later
-// call can use the ID. sameRun sets [Answer].Started. until is as for [ReadReceipt].
+// call can use the ID. sameRun sets [Answer].Started, as does an update that the code had before a rewind.
+// until is as for [ReadReceipt].
 func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, sameRun bool, until time.Time) error {
 	if !IsMessageRequest(u.Request) {
 		return nil
 	}
-	if final, err := hasFinalReply(s, a.keptReplyKey(u.Request, u.Sent)); err != nil || final {
+	k, final, err := readFinalReply(s, a.keptReplyKey(u.Request, u.Sent))
+	if err != nil || final {
 		return err
 	}
 	receipt, err := ReadReceipt(s, a, u.Request, u.Sent, u.Sent, until)
 	if receipt == nil || !receipt.Sent.Equal(u.Sent) {
 		return err
 	}
-	receipt.Code, receipt.Started = code, receipt.Started || sameRun
+	receipt.Code, receipt.Started = code, receipt.Started || sameRun || k.seen
 	deleteReceipts(s, a, u, until)
 	SetReceipt(s, a, u.Request, u.Sent, *receipt)
 	return nil

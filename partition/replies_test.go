@@ -79,6 +79,7 @@ func TestGoldenReplies(t *testing.T) {
 	if err := ExpectReply(s, anAddress, MessageRequest(history.KindUpdateRequested, "u", "open"), at(2)); err != nil {
 		t.Fatal(err)
 	}
+	s.Set(anAddress.keptReplyKey(messageMark+"seen", at(4)), keptReply{seen: true}.encode())
 	datadriven.RunTest(t, "testdata/replies.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
 			text += fmt.Sprintf("%x\n%.320x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))
@@ -102,16 +103,17 @@ func TestReopenedUpdatesAreBounded(t *testing.T) {
 }
 
 func TestRewindTiesSeenUpdatesToTheirRun(t *testing.T) {
-	for _, rewound := range []bool{false, true} {
+	for _, cut := range []int64{-1, 0, 1} { // no rewind, one to before the update, and one that keeps it
+		rewound := cut >= 0
 		s, u := newMapStore(), &history.UpdateRequested{Request: MessageRequest(history.KindUpdateRequested, "u", "m"), Sent: at(1)}
 		SetReceipt(s, anAddress, u.Request, u.Sent, Receipt{Sent: u.Sent})
 		err := ExpectReply(s, anAddress, u.Request, u.Sent)
 		if rewound && err == nil {
-			err = (&rewinding{Store: s, a: anAddress, past: &past{rows: [][]history.Event{{{Body: u}}}}}).markSeenUpdates()
+			err = (&rewinding{Store: s, a: anAddress, way: way{cut: cut}, past: &past{rows: [][]history.Event{{{Body: u}}}}}).markSeenUpdates()
 		}
 		free, other := WithdrawUpdate(s, anAddress, u, at(2))
 		if err = errors.Join(err, other); err != nil || free == rewound {
-			t.Errorf("rewound=%t: free for another run: %t, %v", rewound, free, err)
+			t.Errorf("cut %d: free for another run: %t, %v", cut, free, err)
 		}
 	}
 }

@@ -224,6 +224,12 @@ func TestRefusedChildLeavesNoReplies(t *testing.T) {
 
 // The update has had its effect before a rewind gives it to code without a handler.
 func TestRewoundUpdateGoesToNoOtherRun(t *testing.T) {
+	for _, then := range []string{"ends", "continues as new", "gets a repetition"} {
+		t.Run(then, func(t *testing.T) { rewindPastAnUpdate(t, then) })
+	}
+}
+
+func rewindPastAnUpdate(t *testing.T, then string) {
 	synctest.Test(t, func(t *testing.T) {
 		var rolledBack atomic.Bool
 		var charges atomic.Int32
@@ -235,11 +241,19 @@ func TestRewoundUpdateGoesToNoOtherRun(t *testing.T) {
 			return "", nil
 		})
 		reprise.Bind(r, basketCode, func(o *reprise.Orchestration, in string) (_ string, failure error) {
-			if in == "first" {
+			if in == "first" && then == "continues as new" {
+				waiting := step.Start(o, 0)
+				if rolledBack.Load() {
+					basketRepeat.Receive(o) // and leaves it to the next execution
+				}
+				if _, failure = waiting.Await(o); rolledBack.Load() {
+					return "", basketCode.ContinueAsNew(o, "")
+				}
+			} else if in == "first" {
 				_, failure = step.Call(o, 0)
 			}
 			if rolledBack.Load() {
-				return "", nil
+				return "", o.Sleep(time.Second / 2)
 			}
 			u, err := basketRepeat.Receive(o).Await(o)
 			if err == nil {
@@ -261,6 +275,11 @@ func TestRewoundUpdateGoesToNoOtherRun(t *testing.T) {
 		}
 		rolledBack.Store(true)
 		wantKinds(t, c.Rewind(ctx, "b", ""), nil)
+		for i := 0; i < 2 && then == "gets a repetition"; i++ {
+			time.Sleep(time.Millisecond) // simulated; a repetition needs a later time
+			_, err := client.Update(ctx, c.WithMessageID("m"), "b", basketRepeat, 1)
+			wantKinds(t, err, client.ErrNoHandler)
+		}
 		if err := send(); !errors.Is(err, client.ErrNoHandler) || charges.Load() != 1 {
 			t.Errorf("got %v and %d charges", err, charges.Load())
 		}

@@ -82,6 +82,7 @@ func (q *request) tiedToEndedRun(l *loop, in *loadedInstance, since, until time.
 	case q.orStart != nil:
 		q.orStart.started = true
 	}
+	q.tied = true
 	return nil, nil
 }
 

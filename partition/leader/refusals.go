@@ -61,8 +61,7 @@ func (ep *episodes) answerRefusedUpdates(in *loadedInstance, j *job) (nothing bo
 		}
 		if failure.Type == history.FailureNoHandler {
 			u := m.Event.Body.(*history.UpdateRequested)
-			rewound := in.record.HistoryOf != "" // then a handler may have had it before
-			if err := partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, rewound, ep.now.Add(maxAheadOfClock)); err != nil {
+			if err := partition.FreeMessageID(&ep.state, in.addr, u, codeUnhandled, false, ep.now.Add(maxAheadOfClock)); err != nil {
 				return false, err
 			}
 		}

@@ -57,6 +57,8 @@ type request struct {
 	done     chan outcome // capacity 1
 	// sparesLocal is set for a suspension that accepts [errLocalRuns].
 	sparesLocal bool
+	// tied is set for the repetition of an update that may go only to the present run.
+	tied bool
 	// heldUntil ends its wait among the [heldEvents], by the loop's uptime.
 	heldUntil time.Duration
 }

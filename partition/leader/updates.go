@@ -157,7 +157,7 @@ func (an *answers) concludeUpdate(q *request, r *UpdateRequest, rec *partition.R
 // acceptUpdate lets the caller of an update wait for the reply: the open entry writes the update.
 func (an *answers) acceptUpdate(q *request, in *loadedInstance) {
 	if q.identity.Receipt || q.orStart != nil {
-		an.remember(q, partition.Answer{Execution: in.record.StartedAs(), Started: q.orStart != nil && q.orStart.started})
+		an.remember(q, partition.Answer{Execution: in.record.StartedAs(), Started: q.tied || q.orStart != nil && q.orStart.started})
 	}
 	if q.identity.Receipt {
 		if err := partition.ExpectReply(&an.state, in.addr, q.identity.ID, q.identity.Sent); err != nil {
