@@ -2,6 +2,8 @@ package reprise_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +67,53 @@ func TestMistakesWithLimiters(t *testing.T) {
 	} {
 		if got, problem := callWith(t, nil, opts...); len(got) > 0 || !strings.Contains(problem, want) {
 			t.Errorf("recorded %+v and failed with %q, want %q", got, problem, want)
+		}
+	}
+}
+
+// Below level 6, as in release 0.4, the history lacks a call that was refused for its cost. Then Units rises.
+func TestReplayWithMoreUnits(t *testing.T) {
+	type call struct{ input, cost int64 }
+	const old = history.EffectsLevel - 1
+	fallsBack := []call{{1, 500}, {2, 200}, {3, 50}}
+	for name, c := range map[string]struct {
+		level          int
+		before, after  []call // the code tries them until one succeeds
+		patched, parks bool
+	}{
+		"a fallback":           {level: old, before: fallsBack, after: fallsBack},
+		"a fallback, patched":  {level: old, before: fallsBack, after: fallsBack, patched: true},
+		"no fallback":          {level: old, before: fallsBack[:1], after: fallsBack[:1], parks: true},
+		"no fallback, patched": {level: old, before: fallsBack[:1], after: fallsBack[:1], patched: true},
+		"a new cost":           {level: old, before: []call{{1, 80}}, after: fallsBack},
+		"a new cost and input": {level: old, before: []call{{9, 80}}, after: fallsBack, parks: true},
+		"the same at level 6":  {level: history.EffectsLevel, before: []call{{9, 80}}, after: fallsBack},
+	} {
+		ask, seen := reprise.NewActivity[int64, int]("ask"), ""
+		release := func(units int64, calls []call, patched bool) *reprise.Registry {
+			seen = ""
+			return with(func(o *reprise.Orchestration, _ int) (any, error) {
+				for _, call := range calls {
+					limiter := reprise.NewLimiter("l", reprise.Units(units, time.Second))
+					if patched && call.cost > 100 && !o.Patched("more-units") {
+						limiter = reprise.NewLimiter("l", reprise.Units(100, time.Second))
+					}
+					n, err := ask.Call(o, call.input, reprise.Uses(limiter), reprise.Cost(call.cost))
+					if seen += fmt.Sprintln(n, err); err == nil {
+						break
+					}
+				}
+				return nil, o.Sleep(time.Hour)
+			})()
+		}
+		past, err := advance(release(100, c.before, false), c.level, nil, startOfTest, &history.TaskCompleted{Result: history.Payload("7")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := seen
+		_, err = advance(release(1000, c.after, c.patched), history.EffectsLevel, past)
+		if _, parks := errors.AsType[*history.NondeterminismError](err); parks != c.parks || !parks && (err != nil || seen != want) {
+			t.Errorf("%s: the code saw %q, %v; at first it saw %q", name, seen, err, want)
 		}
 	}
 }

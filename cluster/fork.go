@@ -153,9 +153,6 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		}
 	}
 	fork.Past, fork.Payloads = fork.Past[:episodes], fork.Payloads[:last.payloads]
-	if n.layouts.AtLevel(layout.EffectsLevel) {
-		fork.Untaken = in.Untaken
-	}
 	return last.events, nil
 }
 

@@ -78,10 +78,10 @@ func (x *Execution) noteTraced(p *Promise) {
 	}
 }
 
-// unreadEvents returns [history.Episode].Unread and OldestUnread.
-func (x *Execution) unreadEvents() (int, []history.Untaken) {
+// unreadEvents returns [history.Episode].Unread, OldestUnread and Left.
+func (x *Execution) unreadEvents() (int, []history.Untaken, *history.LeftEvents) {
 	if x.ended || x.level < history.EffectsLevel {
-		return 0, nil
+		return 0, nil, nil
 	}
 	listed := min(len(x.events.unread), history.MaxUntaken)
 	var got []arrival
@@ -93,7 +93,16 @@ func (x *Execution) unreadEvents() (int, []history.Untaken) {
 		}
 	}
 	slices.SortFunc(got, byOrder)
-	return len(got) + len(x.events.unread) - listed, untaken(got)
+	unread, kept := len(got)+len(x.events.unread)-listed, x.events.kept
+	if unread+len(kept) == 0 {
+		return 0, nil, nil
+	}
+	var oldest []history.EventNumber
+	for _, a := range slices.Concat(got, kept[:min(len(kept), history.MaxUntaken)]) {
+		oldest = append(oldest, history.EventNumber(a.order()))
+	}
+	slices.Sort(oldest)
+	return unread, untaken(got), &history.LeftEvents{Count: unread + len(kept), Oldest: oldest[:min(len(oldest), history.MaxUntaken)]}
 }
 
 // unseenEvents returns the events that the code has not seen at its end. arrived are those of the last episode.

@@ -169,6 +169,8 @@ type replay struct {
 	recorded   []history.Event
 	cursor     int
 	recordedAt int
+	// fallback belongs to the recorded call that has last shown a refusal; see [Handle.unrecordedRefusal].
+	fallback *history.LimiterUse
 }
 
 // New returns an execution that has not started.
@@ -284,12 +286,12 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 }
 
 func (x *Execution) episodeSoFar() history.Episode {
-	unread, oldestUnread := x.unreadEvents()
+	unread, oldestUnread, left := x.unreadEvents()
 	return history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
 		Updates: x.updates.names, Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
-		Published: x.published, Unread: unread, OldestUnread: oldestUnread,
+		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left,
 	}
 }
 

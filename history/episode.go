@@ -66,6 +66,8 @@ type Episode struct {
 	// Untaken. They need [EffectsLevel]. After the end, Buffered has them.
 	Unread       int
 	OldestUnread []Untaken
+	// Left are the events that Buffered and Unread count; nil if there are none, and at the end. It needs [EffectsLevel].
+	Left *LeftEvents
 }
 
 // TakenEvent is an external event that a wait of the code has taken. It is reported once,
@@ -114,7 +116,7 @@ const publishingVersion = pack.Version + 1
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0)
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0, e.Left != nil)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	data := c.W.Bytes()
@@ -175,6 +177,7 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	pack.Number(c, &e.UnseenResults)
 	pack.Number(c, &e.Unread)
 	list(c, &e.OldestUnread)
+	pointer(c, &e.Left)
 }
 
 func (p *Published) fields(c *pack.Codec) {

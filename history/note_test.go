@@ -33,6 +33,7 @@ func TestGoldenNote(t *testing.T) {
 func TestGoldenNotesOfEvents(t *testing.T) {
 	for stored, note := range map[string]Note{
 		"a2bb180e01009bc0c0a090009090c200c2c3":                                 {MoreEvents: true},
+		"a2bb181701009ec0c0a090009090c200c2c2c0c092159291009104":               {Left: &LeftEvents{21, []EventNumber{0, 4}}},
 		"a2bb181e01009dc0c0a090009090c200c2c2c0c40d010091919511ff00c092a165c0": {With: &EventRaised{Name: "e"}},
 	} {
 		e := Event{Extra: note.Extra()}

@@ -62,3 +62,24 @@ func (u *Untaken) fields(c *pack.Codec) {
 	pack.Number(c, &u.Bytes)
 	pack.Text(c, &u.Skipped)
 }
+
+// LeftEvents are the external events in a history that the code has not looked at.
+type LeftEvents struct {
+	Count int
+	// Oldest has up to [MaxUntaken] of them, in their order.
+	Oldest []EventNumber
+}
+
+func (l *LeftEvents) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Number(c, &l.Count)
+	list(c, &l.Oldest)
+}
+
+// EventNumber counts the external events that arrived at an execution, from 0.
+type EventNumber int
+
+func (n *EventNumber) fields(c *pack.Codec) {
+	c.Array(1)
+	pack.Number(c, n)
+}

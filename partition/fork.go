@@ -22,8 +22,7 @@ var ErrNotForkable = errors.New("a fork cannot begin there")
 type Fork struct {
 	Rows     [][]byte // by episode, in stored form
 	Payloads []PayloadRow
-	Dated    bool              // it may write [Activity].Declared
-	Untaken  []history.Untaken // in the status of the other instance; they need Dated
+	Dated    bool // it may write [Activity].Declared
 	size     historySize
 	past     *past
 	started  *history.ExecutionStarted
@@ -191,8 +190,8 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	r.Status = history.Running
 	r.measure(f.past.rows)
 	r.recallLooks(f.past.rows)
-	if f.Dated {
-		r.recallUntaken(f.Untaken, f.past.rows, nil)
+	if err := r.recallUntaken(f.past.rows); err != nil {
+		return fx, err
 	}
 	if f.cancel != nil {
 		r.CancelRequested, r.CancelReason = f.cancel.Time, f.cancel.Body.(*history.ExecutionCancelRequested).Reason

@@ -58,7 +58,7 @@ func (r *Record) noteLooks(ep history.Episode) {
 func (r *Record) recallLooks(rows [][]history.Event) {
 	r.Look, r.Looked = "", nil
 	for _, events := range rows {
-		if last := events[len(events)-1].Body.Kind(); last != history.KindExecutionSuspended && last != history.KindExecutionResumed {
+		if !isSteering(events) {
 			r.noteLooks(history.Episode{Decided: events})
 		}
 	}

@@ -132,6 +132,8 @@ type Record struct {
 	// After a rewind or a fork, they come from recallUntaken.
 	Unread       int
 	OldestUnread []history.Untaken
+	// UnlistedUpdates is how many of the Buffered are updates, if Untaken is full of events. It needs format level 6.
+	UnlistedUpdates int
 
 	bases []payloadBase // see payloadbases.go
 
@@ -148,7 +150,7 @@ func (r *Record) Encode() []byte {
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga,
-			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0))
+			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.UnlistedUpdates > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -247,6 +249,7 @@ func (r *Record) fields(c *pack.Codec) {
 	values(c, &r.Restarts)
 	pack.Number(c, &r.Unread)
 	values(c, &r.OldestUnread)
+	pack.Number(c, &r.UnlistedUpdates)
 }
 
 // RecordKey is the key of the instance's record.
@@ -317,6 +320,7 @@ func (r *Record) String() string {
 	l.number("before", r.Prepended)
 	l.number("buffered", r.Buffered)
 	l.number("unread", int64(r.Unread))
+	l.number("unlisted-updates", int64(r.UnlistedUpdates))
 	if len(r.Awaits) > 0 {
 		l.add("awaits=%q", r.Awaits)
 	}

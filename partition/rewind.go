@@ -351,15 +351,11 @@ func (w *rewinding) shorten() error {
 	if !r.Deadline.IsZero() {
 		r.Deadline = r.Deadline.Add(w.pause)
 	}
-	if w.dated && len(r.Untaken) > 0 {
-		left := append(slices.Clip(r.Untaken), history.Untaken{More: r.Buffered - int64(len(r.Untaken))})
-		r.recallUntaken(left, w.past.rows[:w.cut], append(slices.Concat(w.past.rows[w.cut:]...), w.untaken...))
-	}
 	r.Buffered, r.BufferedBytes, r.Untaken = 0, 0, nil
 	r.measure(w.past.rows[:w.cut])
 	r.recallLooks(w.past.rows[:w.cut])
 	r.setHistorySize(w.past.sizes[w.cut])
-	return nil
+	return r.recallUntaken(w.past.rows[:w.cut])
 }
 
 // measure sets what the record says about the length of the history.

@@ -39,6 +39,12 @@ func recordSteering(s Store, a Address, r *Record, body history.Body, now time.T
 	return row
 }
 
+// isSteering reports whether [recordSteering] has written a row.
+func isSteering(events []history.Event) bool {
+	last := events[len(events)-1].Body.Kind()
+	return last == history.KindExecutionSuspended || last == history.KindExecutionResumed
+}
+
 // IsSuspended reports whether the instance is suspended.
 func (r *Record) IsSuspended() bool { return !r.Suspended.IsZero() }
 

@@ -35,7 +35,10 @@ func (r *Record) noteUntaken(t Turn) {
 		if t.endsWithoutCode() {
 			return
 		}
-		r.Unread, r.OldestUnread = ep.Unread, ep.OldestUnread
+		r.Unread, r.OldestUnread, r.UnlistedUpdates = ep.Unread, ep.OldestUnread, 0
+		if ep.Left != nil && ep.Left.Count-ep.Unread >= history.MaxUntaken {
+			r.UnlistedUpdates = ep.Buffered + ep.Unread - ep.Left.Count
+		}
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.Skipped = int64(ep.Buffered), ep.BufferedBytes, ep.Untaken, ep.Skipped
 }
@@ -53,43 +56,33 @@ func (r *Record) addUnseen(t Turn) {
 	}
 }
 
-// recallUntaken notes the events in rows that the run before a rewind or a fork has left, for an end before the next turn.
-// left has the form of a status. later are events of that run that rows lack.
-func (r *Record) recallUntaken(left []history.Untaken, rows [][]history.Event, later []history.Event) {
-	var more int64
-	left = slices.DeleteFunc(slices.Clone(left), func(u history.Untaken) bool {
-		more += u.More
-		return u.Name == "" || u.Update || u.Skipped != ""
-	})
-	// strike removes an event from left, and reports whether it was there.
-	strike := func(e history.Event) (history.Untaken, bool) {
-		u, ok := history.UntakenOf(e)
-		if !ok || u.Update {
-			return history.Untaken{}, false
-		}
-		u.Bytes += int(e.Omitted)
-		i := slices.IndexFunc(left, func(l history.Untaken) bool {
-			return l.Name == u.Name && l.Arrived.Equal(u.Arrived) && l.Bytes == u.Bytes
-		})
-		if i >= 0 {
-			left = slices.Delete(left, i, i+1)
-		}
-		return u, i >= 0
-	}
-	for _, e := range later { // first, because the code takes the older of two equal events
-		strike(e)
-	}
+// recallUntaken notes the events that the code has left in the history of a rewind or a fork, for an end before its
+// next turn.
+func (r *Record) recallUntaken(rows [][]history.Event) error {
 	r.Unread, r.OldestUnread = 0, nil
-	waiting := make(map[string]bool) // events of one name are taken in order
+	var lastTurn history.Event
+	for _, events := range rows {
+		if !isSteering(events) {
+			lastTurn = events[0]
+		}
+	}
+	note, err := lastTurn.Note()
+	if note.Left == nil {
+		return err
+	}
+	r.Unread = note.Left.Count
+	var number history.EventNumber
 	for _, events := range rows {
 		for _, e := range events {
-			if u, listed := strike(e); listed {
-				r.Unread, r.OldestUnread, waiting[u.Name] = r.Unread+1, append(r.OldestUnread, u), true
-			} else if more > 0 && len(left) == 0 && waiting[u.Name] {
-				r.Unread, more = r.Unread+1, more-1
+			if u, ok := history.UntakenOf(e); ok && !u.Update {
+				if u.Bytes += int(e.Omitted); slices.Contains(note.Left.Oldest, number) {
+					r.OldestUnread = append(r.OldestUnread, u)
+				}
+				number++
 			}
 		}
 	}
+	return nil
 }
 
 // keepUntaken keeps the events that an instance has not taken at its end, for its status and for a rewind. It leaves
@@ -99,6 +92,7 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 		r.Untaken = nil
 		return nil
 	}
+	r.Buffered, r.UnlistedUpdates = r.Buffered-int64(r.UnlistedUpdates), 0
 	if i := slices.IndexFunc(r.Untaken, func(u history.Untaken) bool { return u.Update }); i >= 0 { // events come first
 		r.Untaken, r.Buffered = r.Untaken[:i], int64(i)
 	}

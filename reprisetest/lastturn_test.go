@@ -292,29 +292,65 @@ func TestTerminationKeepsTheDataOfEvents(t *testing.T) {
 	})
 }
 
+// The earlier run has taken some of the events later. Another run has the place in the queue, so no turn can follow.
 func TestTerminationRightAfterARewind(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
-		var slow atomic.Bool
-		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+		r, ctx := reprise.NewRegistry(), t.Context()
+		reprise.Bind(r, basket, func(o *reprise.Orchestration, _ int) (string, error) {
 			_, _ = putIn.Await(o)
-			if _ = o.Sleep(time.Minute); slow.Load() {
-				workLocally(o, time.Second)
-			}
+			second := putIn.Receive(o)
+			_ = o.Sleep(time.Minute)
+			_, _ = second.Await(o)
+			_, _ = putIn.Await(o)
 			return "", errors.New("a bug")
 		})
-		defer time.Sleep(time.Second) // until the abandoned activity returns
-		c, ctx := b.Client(), t.Context()
-		const left = history.MaxUntaken + 2
-		for n := range left + 1 {
+		b := &basketRun{site: start(t, r), t: t}
+		c, queued := b.Client(), client.InQueue(reprise.NewQueue("q", reprise.InAll(1)), "")
+		run, err := client.Run(ctx, c, basket, 0, client.WithID("b"), queued)
+		b.must(err)
+		for n := range history.MaxUntaken + 4 {
 			b.must(b.put(strings.Repeat("a", n<<10)))
 		}
-		if _, err := b.handle.Result(ctx); err == nil {
+		b.must(client.Raise(ctx, c, "b", takenOut, ""))
+		time.Sleep(time.Second) // simulated; the history gets all of them
+		b.must(errors.Join(c.Suspend(ctx, "b", ""), c.Resume(ctx, "b", "")))
+		if _, err := run.Result(ctx); err == nil {
 			t.Fatal("it has not failed")
 		}
-		slow.Store(true)
-		b.must(errors.Join(c.Rewind(ctx, "b", ""), c.Terminate(ctx, "b", nil)))
-		if n := b.untaken(); n != left {
-			t.Errorf("%d untaken events", n)
+		_, err = client.Run(ctx, c, basket, 0, queued)
+		failed, read := c.Status(ctx, "b")
+		_, forked := c.Fork(ctx, "b", int(failed.HistoryEvents), "fork")
+		b.must(errors.Join(err, read, forked, c.Rewind(ctx, "b", "")))
+		b.Crash()
+		for _, id := range []history.InstanceID{"b", "fork"} {
+			b.must(c.Terminate(ctx, id, nil))
+			in, err := c.Status(ctx, id)
+			if u := in.Untaken; len(u) != history.MaxUntaken+1 || u[0].Bytes>>10 != 1 || u[history.MaxUntaken].More != 4 {
+				t.Errorf("%s lists %v, %v", id, u, err)
+			}
+		}
+	})
+}
+
+func TestTerminationCountsNoUpdates(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		b := startBasket(t, start, func(o *reprise.Orchestration, _ int) (string, error) {
+			basketRepeat.Receive(o) // the second one waits
+			return takenOut.Await(o)
+		})
+		for range history.MaxUntaken {
+			b.must(b.put("a"))
+		}
+		for range 2 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, _ = client.Update(ctx, b.Client(), "b", basketRepeat, 1)
+			cancel()
+		}
+		b.Crash()
+		before := b.untaken()
+		b.must(b.Client().Terminate(t.Context(), "b", nil))
+		if n := b.untaken(); before != n+1 || n != history.MaxUntaken {
+			t.Errorf("%d are untaken before the end, and %d after it", before, n)
 		}
 	})
 }

@@ -21,8 +21,6 @@ type ForkRequest struct {
 	Refusal *LimitError `msgpack:",omitempty"`
 	// QueueAge is that of the other instance.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
-	// Untaken are those in its status.
-	Untaken []history.Untaken `msgpack:",omitempty"`
 
 	fork    *partition.Fork
 	problem error // why there is none
@@ -65,7 +63,7 @@ func (ep *episodes) fork(in *loadedInstance, r *ForkRequest) error {
 	if p := in.record.Place; p != nil && ep.cfg.atLevel(history.EffectsLevel) {
 		p.Age = r.QueueAge
 	}
-	r.fork.Dated, r.fork.Untaken = ep.cfg.atLevel(history.EffectsLevel), r.Untaken
+	r.fork.Dated = ep.cfg.atLevel(history.EffectsLevel)
 	fx, err := r.fork.Write(&ep.state, in.addr, in.record, ep.now)
 	if err != nil {
 		return err

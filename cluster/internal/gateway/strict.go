@@ -170,6 +170,8 @@ func checkNotes(e *history.Episode) error {
 	switch {
 	case e.Buffered < 0 || e.BufferedBytes < 0 || e.Unread < 0:
 		return errors.New("it counts less than no events")
+	case e.Left != nil && (len(e.Left.Oldest) != min(e.Left.Count, history.MaxUntaken) || e.Left.Count < e.Unread || e.Left.Count-e.Unread > e.Buffered):
+		return errors.New("its counts of untaken events do not agree")
 	case max(len(e.Untaken), len(e.OldestUnread)) > history.MaxUntaken+1 || len(e.Skipped) > history.MaxSkipped || len(e.Retries) > history.MaxCodeRetries:
 		return fmt.Errorf("it lists %d untaken events, %d skipped ones and %d retries", len(e.Untaken)+len(e.OldestUnread), len(e.Skipped), len(e.Retries))
 	}
