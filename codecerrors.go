@@ -123,7 +123,7 @@ func (r *EntityRun) noteOutage(failed error) {
 // waitsForCodec ends the run before an operation that has met a transient error, whatever it has made of that.
 func (r *EntityRun) waitsForCodec() bool {
 	if r.outage != nil {
-		r.value, r.unfit = nil, &history.UnfitError{Kind: history.UnfitCodec, Failure: &history.Failure{Code: codecs.TransientCode, Message: r.outage.Reason}}
+		r.value, r.unfit = nil, &history.UnfitError{Kind: history.UnfitCodec, Why: r.outage.Why, Failure: &history.Failure{Code: codecs.TransientCode, Message: r.outage.Reason}}
 	}
 	return r.outage != nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // DeleteOperation is the operation that every entity has. It deletes the entity, unless a
@@ -158,6 +159,9 @@ func (r *EntityRun) try(e *EntityContext, input history.Payload) (result history
 	}()
 	if result, err = r.call(e, input); err != nil {
 		r.noteOutage(err)
+		if e.unfit != 0 {
+			e.why = codecs.ReasonOf(searchable(err))
+		}
 		return nil, err
 	}
 	happened = true
@@ -221,7 +225,7 @@ func (r *EntityRun) settle(e *EntityContext, result history.Payload, failure *hi
 		if failure == nil {
 			failure = &history.Failure{Message: fmt.Sprintf("state of entity %q: an interceptor has dropped the error", r.code.name)}
 		}
-		r.value, r.unfit = nil, &history.UnfitError{Kind: e.unfit, Failure: failure}
+		r.value, r.unfit = nil, &history.UnfitError{Kind: e.unfit, Failure: failure, Why: e.why}
 		return
 	}
 	if failure != nil {
@@ -263,6 +267,7 @@ type EntityContext struct {
 	value     any // pointer to the state
 	// unfit is why this code could not run the operation in the last try; 0 if it could.
 	unfit history.UnfitKind
+	why   reason.Reason // refines unfit
 	// trace is the trace of the operation, and of everything that it sends.
 	trace  history.Trace
 	exists bool

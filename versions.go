@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Version returns the declaration of one version of the orchestrator. An instance that is
@@ -141,13 +142,14 @@ func (r *Registry) OrchestratorOf(name, version string) (engine.Program, error) 
 		return p, nil
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%q is not bound", name)
+		return nil, reason.UnknownName.With(name).Mark(fmt.Errorf("%q is not bound", name))
 	}
 	var known []string
 	for _, b := range all {
 		known = append(known, b.version)
 	}
-	return nil, fmt.Errorf("version %[2]q of %[1]q is not bound; bound versions are %[3]s", name, version, strings.Join(known, ", "))
+	err := fmt.Errorf("version %[2]q of %[1]q is not bound; bound versions are %[3]s", name, version, strings.Join(known, ", "))
+	return nil, reason.UnknownVersion.With().Mark(err)
 }
 
 // Versions returns the bound versions of all orchestrators as "name@version", sorted by

@@ -3,10 +3,11 @@ package client
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/metadata"
+
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // ErrOverloaded: the cluster had more work than it could take, for as long as the call could wait. Nothing
@@ -47,8 +48,11 @@ type refusal struct {
 func newRefusal(message string, trailer metadata.MD) (r *refusal, undone bool) {
 	r = &refusal{retryAfter: defaultRetryAfter}
 	// The beginning of the message is about one call, and the gate gives the reason to others.
-	_, r.reason, _ = strings.Cut(message, "partition is overloaded: ")
-	r.reason, _, _ = strings.Cut(r.reason, "; nothing was done")
+	if why := trailer.Get("reprise-overload-bin"); len(why) > 0 {
+		r.reason = why[0]
+	} else {
+		r.reason = reason.ReadOverload(message)
+	}
 	for _, text := range trailer.Get("reprise-retry-after") {
 		if after, err := time.ParseDuration(text); err == nil {
 			r.retryAfter, undone = after, true

@@ -234,3 +234,11 @@ func TestScheduledStartPassesTheGateOfOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestOverloadReasonComesFromTheTrailer(t *testing.T) {
+	for want, trailer := range map[string]metadata.MD{"café is busy": metadata.Pairs("reprise-overload-bin", "café is busy"), `turns of "o" wait`: nil} {
+		if got, _ := newRefusal(refusalText, trailer); got.reason != want {
+			t.Errorf("got %q, want %q", got.reason, want)
+		}
+	}
+}

@@ -132,12 +132,28 @@ func (n *Node) DescribeEntity(ctx context.Context, ref leader.InstanceRef) (hist
 		return history.EntityDetail{}, err
 	}
 	if n.layouts.AtLevel(layout.ConsoleLevel) {
-		return route.EntityDetail.Invoke(ctx, n.router, ref)
+		return n.entityDetail(ctx, ref)
 	}
 	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref, State: true})
 	return history.EntityDetail{
 		ID: ref.ID, Exists: e.Exists, State: e.State, Modified: e.Modified, LockedBy: e.LockedBy, QueueLength: int64(e.Backlog), Incomplete: true,
 	}, err
+}
+
+// entityDetail asks the leader for the detail of an entity and, if operations wait, for the causes.
+func (n *Node) entityDetail(ctx context.Context, ref leader.InstanceRef) (history.EntityDetail, error) {
+	d, err := route.EntityDetail.Invoke(ctx, n.router, ref)
+	if err != nil || d.Parked == "" && d.QueueLength == 0 {
+		return d, err
+	}
+	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	d.Causes = e.Causes
+	for _, c := range d.Causes {
+		if c.Kind == history.WaitsForCode {
+			d.Parked = c.Reason
+		}
+	}
+	return d, err
 }
 
 // maxRedatedCalls is how often a call gets a new time because the partition finds it too old.

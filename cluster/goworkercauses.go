@@ -31,16 +31,21 @@ func (n *Node) withGoWorkers(instance history.Work, causes []history.Cause, onSD
 		case c.Kind == history.WaitsForActivity:
 			c.OnGoWorker = n.onlyOnGoWorkers(activity)
 			if c.OnGoWorker && c.State == history.ActivityUnbound && len(n.goWorkersOf(activity)) == 0 {
-				c.Reason = reason.NoGoWorker.Text()
+				setNoGoWorker(c)
 			}
 		case !onSDK && (c.Kind == history.WaitsForCode || c.Kind == history.WaitsForTurn):
 			c.OnGoWorker = n.onlyOnGoWorkers(instance)
 			if c.OnGoWorker && c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {
-				c.Reason = n.whyNoGoWorker(instance, c.Reason)
+				n.whyNoGoWorker(instance, c)
 			}
 		}
 	}
 	return causes
+}
+
+// setNoGoWorker says that no Go worker of an activity is connected.
+func setNoGoWorker(c *history.Cause) {
+	c.Code, c.Subject, c.Reason = string(reason.ActivityUnbound), "", reason.NoGoWorker.Text()
 }
 
 // goWorkersOf returns the connected Go workers that bind the name of some work.
@@ -48,8 +53,8 @@ func (n *Node) goWorkersOf(work history.Work) []history.Worker {
 	return slices.DeleteFunc(n.directory.Workers(work.Hub), func(w history.Worker) bool { return !w.BindsInGo(work.Kind, work.Name) })
 }
 
-// whyNoGoWorker says why the Go workers do not run an instance that was parked without code, for a reason.
-func (n *Node) whyNoGoWorker(work history.Work, stored string) string {
+// whyNoGoWorker corrects the cause of an instance that was parked without code: why do the Go workers not run it now?
+func (n *Node) whyNoGoWorker(work history.Work, c *history.Cause) {
 	all := n.goWorkersOf(work)
 	taking := slices.DeleteFunc(slices.Clone(all), func(w history.Worker) bool { return w.Go.Stopping })
 	versions := make(map[string]bool)
@@ -58,21 +63,20 @@ func (n *Node) whyNoGoWorker(work history.Work, stored string) string {
 			versions[version] = true
 		}
 	}
-	was := reason.Read(reason.Unbound, stored)
+	was := reasonOf(*c)
 	switch refused := was.Code == reason.UnknownVersion || was.Code == reason.UnknownName && was.Subject != ""; {
 	case len(taking) == 0 && n.goIndex.Withheld(work):
-		return "no worker binds the name " + reason.Withheld.Text()
+		setReason(c, "no worker binds the name ", reason.Withheld)
 	case len(all) == 0:
-		return reason.NoGoWorker.Text()
+		setReason(c, "", reason.NoGoWorker)
 	case len(taking) == 0:
-		return reason.WorkersStopping.Text()
+		setReason(c, "", reason.WorkersStopping)
 	case refused && len(versions) > 0 && !versions[work.Version]:
 		listed := strings.Join(slices.Sorted(maps.Keys(versions)), ", ")
-		return reason.OtherVersions.Text(history.Shorten(listed, 200))
+		setReason(c, "", reason.OtherVersions, history.Shorten(listed, 200))
 	case refused && versions[work.Version], !refused && was.Code == reason.UnknownName:
-		return reason.WorkerCame.Text()
+		setReason(c, "", reason.WorkerCame)
 	}
-	return stored
 }
 
 // workerOf returns the worker that has a running attempt or step; see [why.Facts].
@@ -94,8 +98,8 @@ func (n *Node) workerOf(ctx context.Context, ref leader.InstanceRef, c history.C
 	return &history.Worker{Go: &history.GoWorker{}}
 }
 
-// troubleWithGoWorkers corrects the texts of a group, and reports whether its code is that of Go workers.
-func (n *Node) troubleWithGoWorkers(hub history.TaskHub, t *history.Trouble) bool {
+// troubleWithGoWorkers corrects the title and the cause of a group, and reports whether its code is that of Go workers.
+func (n *Node) troubleWithGoWorkers(hub history.TaskHub, t *history.Trouble, c *history.Cause) bool {
 	work := history.WorkOf(hub, t.Name, t.Version)
 	if t.Kind == history.TroubleActivity {
 		work = history.Work{Hub: hub, Kind: history.ActivityWork, Name: t.Name}
@@ -103,11 +107,12 @@ func (n *Node) troubleWithGoWorkers(hub history.TaskHub, t *history.Trouble) boo
 	switch {
 	case !n.onlyOnGoWorkers(work):
 		return false
-	case t.Kind == history.TroubleUnbound && reason.Unbound.HasTitle(t.Title):
-		t.Title, t.Detail = fmt.Sprintf("%v waits for a worker", work), n.whyNoGoWorker(work, t.Detail)
-	case t.Kind == history.TroubleActivity && reason.ActivityUnbound.HasTitle(t.Title):
+	case reason.Code(c.Code).Is(reason.Unbound):
+		t.Title = fmt.Sprintf("%v waits for a worker", work)
+		n.whyNoGoWorker(work, c)
+	case reason.Code(c.Code).Is(reason.ActivityUnbound):
 		if t.Title = fmt.Sprintf("no worker runs %v", work); len(n.goWorkersOf(work)) == 0 {
-			t.Detail = reason.NoGoWorker.Text()
+			setNoGoWorker(c)
 		}
 	}
 	return true

@@ -69,8 +69,9 @@ func (n *Node) Instances(ctx context.Context, q InstancesQuery) (list InstancesL
 			return page.Instances, place{page.Next.Created, page.Next.ID}, page.Incomplete, err
 		},
 	}.page(n, q.Cursor, q.Limit)
+	hints := nameHints{}
 	for _, in := range list.Instances {
-		*in = n.withWorkers(*in)
+		*in = n.withWorkers(*in, hints)
 	}
 	return list, err
 }

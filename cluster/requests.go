@@ -49,7 +49,7 @@ func (n *Node) Execute(ctx context.Context, req leader.StartRequest) (leader.Ins
 // Status reads an instance. It is linearizable.
 func (n *Node) Status(ctx context.Context, req leader.StatusRequest) (leader.Instance, error) {
 	in, err := route.Status.Invoke(ctx, n.router, req)
-	return n.withWorkers(in), err
+	return n.withWorkers(in, nameHints{}), err
 }
 
 // Wait returns when the instance is as the request wants it.
@@ -62,7 +62,7 @@ func (n *Node) Wait(ctx context.Context, req leader.WaitRequest) (leader.Instanc
 // the leader changes.
 func (n *Node) Watch(ctx context.Context, req leader.WatchRequest) (leader.WatchAnswer, error) {
 	a, err := route.Watch.Await(ctx, n.router, req)
-	a.Instance = n.withWorkers(a.Instance)
+	a.Instance = n.withWorkers(a.Instance, nameHints{})
 	return a, err
 }
 
@@ -125,7 +125,11 @@ func (n *Node) Signal(ctx context.Context, req leader.SignalRequest) error {
 
 // Entity reads an entity. It is linearizable, and waits for no operation.
 func (n *Node) Entity(ctx context.Context, req leader.EntityStatusRequest) (leader.Entity, error) {
-	return route.Entity.Invoke(ctx, n.router, req)
+	e, err := route.Entity.Invoke(ctx, n.router, req)
+	if len(e.Causes) > 0 {
+		e.Causes, _ = n.entityWithWorkers(req.Entity, e.Causes)
+	}
+	return e, err
 }
 
 // Send sends an event or an update to the open run of an instance, or to a new one. An update must have an identity.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/executor"
@@ -81,17 +82,13 @@ func isIdleTimer(c history.Cause, in leader.Instance) bool {
 }
 
 func (n *Node) entityFacts(ctx context.Context, ref leader.InstanceRef) (why.Facts, error) {
-	e, err := n.Entity(ctx, leader.EntityStatusRequest{Entity: ref})
+	e, err := route.Entity.Invoke(ctx, n.router, leader.EntityStatusRequest{Entity: ref})
 	if err != nil {
 		return why.Facts{}, err
 	}
 	causes, workers := n.entityWithWorkers(ref, e.Causes)
 	name, _ := ref.ID.Entity()
-	work := history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}
-	for i, c := range causes {
-		causes[i] = n.withReason(work, c)
-	}
-	causes = n.causesWithDrains(work, causes)
+	causes = n.causesWithDrains(history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}, causes)
 	if e.LockedBy != "" {
 		locked := history.Cause{Kind: history.WaitsForUnlock, Target: string(e.LockedBy)}
 		if n.layouts.Current().FormatLevel >= layout.ScheduleLevel { // older leaders do not name sections
@@ -153,10 +150,10 @@ func (n *Node) handleCodecWait(ctx context.Context, _ peer.NodeID, key []byte) (
 }
 
 // withReasons applies [Node.withReason] to a status.
-func (n *Node) withReasons(work history.Work, in leader.Instance) leader.Instance {
+func (n *Node) withReasons(work history.Work, in leader.Instance, hints nameHints) leader.Instance {
 	in.Causes = slices.Clone(in.Causes)
 	for i, c := range in.Causes {
-		if in.Causes[i] = n.withReason(work, c); c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {
+		if in.Causes[i] = n.withReason(work, c, hints); c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {
 			in.Parked = in.Causes[i].Reason
 		}
 	}
@@ -164,9 +161,9 @@ func (n *Node) withReasons(work history.Work, in leader.Instance) leader.Instanc
 }
 
 // withReason gives a cause of an instance its code, and the sentence for people in the place of the stored text.
-func (n *Node) withReason(work history.Work, c history.Cause) history.Cause {
+func (n *Node) withReason(work history.Work, c history.Cause, hints nameHints) history.Cause {
 	c = c.WithCode()
-	r, hint := reason.Reason{Code: reason.Code(c.Code), Subject: c.Subject}, ""
+	r, hint := reasonOf(c), ""
 	switch {
 	case awaitsWorkers(c) && n.directory.AllSilent(work):
 		before := ""
@@ -182,10 +179,7 @@ func (n *Node) withReason(work history.Work, c history.Cause) history.Cause {
 		if c.Subject, r.Subject = work.Name, fmt.Sprintf("%q", work.Name); work.Version != "" {
 			r.Subject += fmt.Sprintf(" in version %q", work.Version)
 		}
-		known := slices.Concat(n.goNames.Known(work.Kind), n.goIndex.NamesOf(work.Hub, work.Kind), n.directory.NamesInFilters(work))
-		if near := reason.Nearest(work.Name, known); len(near) > 0 && !slices.Contains(known, work.Name) {
-			hint = fmt.Sprintf(" (did you mean %q?)", near[0])
-		}
+		hint = n.hintFor(work, hints)
 	}
 	c.Reason = r.Sentence(c.Reason) + hint
 	return c
@@ -198,6 +192,28 @@ func awaitsWorkers(c history.Cause) bool {
 		return c.OnWorker
 	}
 	return c.OnWorker && c.Kind == history.WaitsForTurn && !c.Began.IsZero()
+}
+
+// nameHints keeps the results of [Node.hintFor] during one answer, because a list may have one name in all its rows.
+type nameHints map[history.Work]string
+
+// hintFor returns the words that offer a known name for an unknown one, if one is similar.
+func (n *Node) hintFor(work history.Work, hints nameHints) string {
+	hint, done := hints[work]
+	if done {
+		return hint
+	}
+	known := slices.Concat(n.goNames.Known(work.Kind), n.goIndex.NamesOf(work.Hub, work.Kind), n.directory.NamesInFilters(work))
+	if near := reason.Nearest(work.Name, known); len(near) > 0 && !slices.Contains(known, work.Name) {
+		hint = fmt.Sprintf(" (did you mean %q?)", near[0])
+	}
+	hints[work] = hint
+	return hint
+}
+
+func reasonOf(c history.Cause) reason.Reason {
+	c = c.WithCode()
+	return reason.Code(c.Code).With(c.Subject)
 }
 
 // setReason replaces the reason of a cause. Its sentence follows the text before.

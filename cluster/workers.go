@@ -67,18 +67,18 @@ func (n *Node) prepareWorkers() {
 const maxNamedWorkers = 10
 
 // withWorkers returns a status that says what workers have to do with the instance.
-func (n *Node) withWorkers(in leader.Instance) leader.Instance {
+func (n *Node) withWorkers(in leader.Instance, hints nameHints) leader.Instance {
 	if in.Status.Ended() {
 		return in
 	}
 	work := history.WorkOf(in.Ref.Hub, in.Name, in.Version)
-	in.OnWorker = in.OnWorker || n.isParkedBySDK(work, in.Parked) || in.HistoryEvents == 0 && n.leftToWorkers(work)
+	in.OnWorker = in.OnWorker || n.isParkedBySDK(work, in.Causes) || in.HistoryEvents == 0 && n.leftToWorkers(work)
 	if in.OnWorker {
 		in.Workers = n.namedWorkers(work)
 	}
 	causes := n.withGoWorkers(work, in.Causes, in.OnWorker)
 	if !in.OnWorker && !n.directory.AnyIn(work.Hub) && slices.Equal(causes, in.Causes) {
-		return n.withReasons(work, in)
+		return n.withReasons(work, in, hints)
 	}
 	in.Causes, in.Waiting = n.causesWithWorkers(work.Hub, causes, in.OnWorker), nil
 	if in.OnWorker && !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return !isIdleTimer(c, in) }) {
@@ -87,17 +87,23 @@ func (n *Node) withWorkers(in leader.Instance) leader.Instance {
 	for _, c := range in.Causes {
 		in.Waiting = append(in.Waiting, c.String())
 	}
-	return n.withReasons(work, in)
+	return n.withReasons(work, in, hints)
 }
 
 // entityWithWorkers returns the causes of an entity, and the workers that can continue it.
 func (n *Node) entityWithWorkers(ref leader.InstanceRef, causes []history.Cause) ([]history.Cause, []string) {
 	name, _ := ref.ID.Entity()
 	work := history.Work{Hub: ref.Hub, Kind: history.EntityWork, Name: name}
-	if !n.leftToWorkers(work) && !slices.ContainsFunc(causes, func(c history.Cause) bool { return n.isParkedBySDK(work, c.Reason) }) {
-		return n.withGoWorkers(work, causes, false), nil
+	var named []string
+	if n.leftToWorkers(work) || n.isParkedBySDK(work, causes) {
+		causes, named = n.causesWithWorkers(ref.Hub, causes, true), n.namedWorkers(work)
+	} else {
+		causes = n.withGoWorkers(work, causes, false)
 	}
-	return n.causesWithWorkers(ref.Hub, causes, true), n.namedWorkers(work)
+	for i, c := range causes {
+		causes[i] = n.withReason(work, c, nameHints{})
+	}
+	return causes, named
 }
 
 // causesWithWorkers returns a copy of causes with OnWorker set. onWorker says whether workers run their instance.
@@ -110,7 +116,7 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 			c.OnWorker = !n.MayBind(work)
 			switch {
 			case c.OnWorker && c.State == history.ActivityUnbound && !n.directory.Wants(work):
-				c.Reason = "no connected worker runs it, and no node binds it"
+				c.Code, c.Subject, c.Reason = string(reason.ActivityUnbound), "", "no connected worker runs it, and no node binds it"
 			case c.OnWorker && c.State == history.ActivityRunning && !n.directory.AnyIn(hub):
 				c.Reason = fmt.Sprintf("its worker has disconnected; without an answer, it is queued again within %v", n.pool.LongestGrace())
 			}
@@ -122,26 +128,33 @@ func (n *Node) causesWithWorkers(hub history.TaskHub, causes []history.Cause, on
 	return all
 }
 
-// troubleWithWorkers corrects the texts of a group of parked instances, if workers run them.
+// troubleWithWorkers completes the reason of a group, and corrects its texts if workers run its code.
 func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
-	switch work := history.WorkOf(hub, t.Name, t.Version); {
-	case n.troubleWithGoWorkers(hub, t):
-	case t.Kind != history.TroubleUnbound:
-	case n.leftToWorkers(work) && n.directory.AllSilent(work):
-		t.Title = fmt.Sprintf("the workers do not continue %v", work)
-		t.Detail = n.withReason(work, history.Cause{Kind: history.WaitsForCode, Reason: t.Detail, OnWorker: true}).Reason
-	case !workers.IsReason(t.Detail):
-		t.Detail = n.withReason(work, history.Cause{Kind: history.WaitsForCode, Reason: t.Detail}).Reason
+	why := reason.Code(t.Code).With(t.Subject)
+	if t.Code == "" {
+		why = reason.ReadGroup(t.Title, t.Detail)
+	}
+	c := history.Cause{Code: string(why.Code), Subject: why.Subject, Reason: t.Detail}
+	work := history.WorkOf(hub, t.Name, t.Version)
+	c.OnWorker = t.Kind == history.TroubleUnbound && n.leftToWorkers(work) && n.directory.AllSilent(work)
+	switch {
+	case n.troubleWithGoWorkers(hub, t, &c), !why.Code.OfWorkers() && !c.OnWorker:
 	case n.directory.Wants(work):
 		t.Title = fmt.Sprintf("the workers do not continue %v", work)
 	default:
 		t.Title = fmt.Sprintf("no worker runs %v", work)
 	}
+	c = n.withReason(work, c, nameHints{})
+	t.Code, t.Subject, t.NeedsPerson, t.Detail = c.Code, c.Subject, c.NeedsPerson, c.Reason
 }
 
 // isParkedBySDK reports whether the reason of a parked instance concerns workers of the Durable Task protocol.
-func (n *Node) isParkedBySDK(work history.Work, stored string) bool {
-	code := reason.Read(reason.Unbound, stored).Code
+func (n *Node) isParkedBySDK(work history.Work, causes []history.Cause) bool {
+	i := slices.IndexFunc(causes, func(c history.Cause) bool { return c.Kind == history.WaitsForCode })
+	if i < 0 {
+		return false
+	}
+	code := reasonOf(causes[i]).Code
 	return code == reason.WorkerBusy || code == reason.WorkerRefused || code.OfWorkers() && !n.goIndex.Has(work)
 }
 

@@ -34,8 +34,8 @@ type Cause struct {
 	Reason string `json:"reason,omitempty"`
 	// Code is the reason for programs, such as "unknown-name". It is set for work that is parked, queued or unbound.
 	// Subject is what the reason names, such as a worker, labels or drained nodes.
-	Code    string `json:"code,omitempty" msgpack:"-"`
-	Subject string `json:"subject,omitempty" msgpack:"-"`
+	Code    string `json:"code,omitempty" msgpack:",omitempty"`
+	Subject string `json:"subject,omitempty" msgpack:",omitempty"`
 	// NeedsPerson is set with a Code if the work waits until somebody acts.
 	NeedsPerson bool `json:"needsPerson,omitempty" msgpack:"-"`
 
@@ -122,7 +122,7 @@ const WithheldReason = "with code that has passed preflight"
 
 // Withheld reports whether an instance is parked only because its code has not passed preflight.
 func (c Cause) Withheld() bool {
-	return c.Kind == WaitsForCode && reason.Read(reason.Unbound, c.Reason).Code == reason.Withheld
+	return c.Kind == WaitsForCode && c.WithCode().Code == string(reason.Withheld)
 }
 
 // WithCode returns the cause with Code, Subject and NeedsPerson. Nodes of release 0.4 send none of them.
@@ -131,12 +131,13 @@ func (c Cause) WithCode() Cause {
 	switch {
 	case c.Code != "" || c.More > 0:
 	case c.State == CodeEndsProcess:
-		r = reason.Read(reason.Stuck, c.Reason)
 		r.Code = reason.EndsProcess
 	case c.Kind == WaitsForCode:
 		r = reason.Read(reason.Code(cmp.Or(c.State, CodeUnbound)), c.Reason)
-	case c.LacksKey():
-		r = reason.Read(reason.CodecFails, c.LastFailure)
+	case c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey): // it begins with the type
+		if found := reason.Read(reason.CodecFails, c.LastFailure); found.Code == reason.NoKey {
+			r = found
+		}
 	case c.State == ActivityUnbound:
 		r = reason.Read(reason.ActivityUnbound, c.Reason)
 	case c.State == ActivityQueued: // or TurnQueued
@@ -207,7 +208,7 @@ func (c Cause) String() string {
 	case c.Kind == WaitsForEvent && c.OnWorker:
 		return "an event, probably: nothing else is pending, and workers do not tell which events they await"
 	case c.Kind == WaitsForCode && c.State == CodeEndsProcess:
-		return "its next try; it is " + reason.Read(reason.Stuck, c.Reason).Sentence(c.Reason)
+		return "its next try; it is " + reason.EndsProcess.With().Sentence(c.Reason)
 	case c.Kind == WaitsForCode && (c.OnWorker || c.OnGoWorker) && c.Name != "":
 		return fmt.Sprintf("a worker that runs %v", WorkOf("", c.Name, c.Version))
 	case c.Kind == WaitsForCode && c.OnWorker:

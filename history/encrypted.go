@@ -2,7 +2,6 @@ package history
 
 import (
 	"bytes"
-	"strings"
 
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -25,8 +24,4 @@ const FailureNoKey = "reprise.no-key"
 const NoKeyReason = "the payload key is missing"
 
 // LacksKey reports whether the work waits for a node with the key of a payload.
-func (c Cause) LacksKey() bool {
-	noKey := func(text string) bool { return reason.Read(reason.CodecFails, text).Code == reason.NoKey }
-	return c.Kind == WaitsForCode && noKey(c.Reason) ||
-		c.Kind == WaitsForActivity && c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey) && noKey(c.LastFailure)
-}
+func (c Cause) LacksKey() bool { return c.WithCode().Code == string(reason.NoKey) }

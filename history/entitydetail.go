@@ -26,6 +26,8 @@ type EntityDetail struct {
 	// Parked says why the entity runs no operations. It is empty if the entity is not parked, or if a node
 	// before release 0.4 answers.
 	Parked string
+	// Causes say why its operations do not run, with the code of each reason.
+	Causes []Cause `msgpack:"-"`
 }
 
 // MaxQueuedOperations bounds each list of an [EntityDetail].

@@ -52,6 +52,11 @@ type Trouble struct {
 	Title string `json:"title"`
 	// Detail says more about the example: its last error, or who holds the lock.
 	Detail string `json:"detail,omitempty"`
+	// Code, Subject and NeedsPerson are those of the example's [Cause]. They are set for parked or unbound work, and
+	// for activities that wait for room or a key.
+	Code        string `json:"code,omitempty" msgpack:",omitempty"`
+	Subject     string `json:"subject,omitempty" msgpack:",omitempty"`
+	NeedsPerson bool   `json:"needsPerson,omitempty" msgpack:"-"`
 	// Name is that of the orchestrator or activity, "@name" for the code of entities, or the ID of the entity
 	// for which the group waits.
 	Name    string `json:"name,omitempty"`

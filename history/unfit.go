@@ -1,5 +1,7 @@
 package history
 
+import "github.com/reprise-run/reprise/internal/reason"
+
 // During a rollout, nodes run different code for the same entity. An operation goes to a node whose code
 // fits it.
 
@@ -42,6 +44,8 @@ type UnfitError struct {
 	Kind UnfitKind
 	// Failure is the outcome of the operation if no other code runs it.
 	Failure *Failure
+	// Why is for leaders. It is set if a payload key is missing.
+	Why reason.Reason
 }
 
 // Error implements error.

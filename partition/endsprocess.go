@@ -11,5 +11,5 @@ const EndsProcess ParkCause = 200
 
 // MayEndProcess reports whether the instance is parked because its code may end the process.
 func (p Parked) MayEndProcess() bool {
-	return p.Cause == Stuck && reason.Read(reason.Stuck, p.Reason).Code == reason.EndsProcess
+	return p.Cause == Stuck && p.WithCode().Why.Code == reason.EndsProcess
 }

@@ -68,6 +68,7 @@ func (f *Findings) note(t history.Trouble) {
 	g.AtLeast = g.AtLeast || t.AtLeast
 	if !t.Oldest.IsZero() && (g.Oldest.IsZero() || t.Oldest.Before(g.Oldest)) {
 		g.Oldest, g.Example, g.Detail = t.Oldest, t.Example, t.Detail
+		g.Code, g.Subject = t.Code, t.Subject
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // at is a time some seconds after the beginning of 2026.
@@ -142,6 +143,7 @@ func stored() map[string][2][]byte {
 		"parked":      {anAddress.parkedKey(record.Parked), emptyValue},
 		"panicked":    {anAddress.parkedKey(Parked{Cause: Panicked, Name: "order"}), emptyValue},
 		"codec":       {anAddress.parkedKey(Parked{Cause: CodecFailed, Name: "order"}), emptyValue},
+		"reason":      {anAddress.RecordKey(), (&Record{Name: "order", Parked: Parked{Nondeterministic, "order", "2", "a diff", reason.Mismatch.With("s"), "a", "b", "c.go:1"}}).Encode()},
 		"looks":       {anAddress.RecordKey(), (&Record{Name: "order", Look: history.LooksFor("b"), Looked: []string{history.LooksFor("a")}}).Encode()},
 		"sagas":       {anAddress.RecordKey(), (&Record{Name: "order", HasSaga: true, BelowSaga: true}).Encode()},
 		"untried":     {anAddress.RecordKey(), (&Record{Name: "order", UntriedIn: 7}).Encode()},

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -54,15 +56,65 @@ type Parked struct {
 	Name    string
 	Version string
 	Reason  string // for people
+
+	// The other fields need format level 6. Read them through [Parked.WithCode].
+	Why reason.Reason
+	// Recorded, Decided and Site are those of a [history.Trouble].
+	Recorded, Decided, Site string
 }
 
 func (p *Parked) fields(c *pack.Codec) {
-	nested(c, p.Cause != NotParked, 4, func() {
+	const withoutCode, withCode = 4, 9
+	fields := withoutCode
+	if p.Why.Code != "" {
+		fields = withCode
+	}
+	nested(c, p.Cause != NotParked, fields, func() {
 		pack.Number(c, &p.Cause)
 		pack.Text(c, &p.Name)
 		pack.Text(c, &p.Version)
 		pack.Text(c, &p.Reason)
-	})
+		pack.Text(c, &p.Why.Code)
+		pack.Text(c, &p.Why.Subject)
+		pack.Text(c, &p.Recorded)
+		pack.Text(c, &p.Decided)
+		pack.Text(c, &p.Site)
+	}, withCode)
+}
+
+// keyCode returns the reason as far as the key of the row tells it.
+func (p Parked) keyCode() reason.Code {
+	switch entity := strings.HasPrefix(p.Name, "@"); {
+	case p.LacksMemory():
+		return reason.MemoryTooSmall
+	case p.AwaitsRelease():
+		return reason.AwaitsRelease
+	case entity && p.Cause == StateMismatch:
+		return reason.StateMismatch
+	case entity && p.Cause == OperationUnbound:
+		return reason.LacksOperation
+	}
+	return reasonCodes[p.Cause]
+}
+
+// StoredAt returns what is stored at a format level: from level 6 a code that fits the cause, and before only the text.
+func (p Parked) StoredAt(level int) Parked {
+	if level < history.EffectsLevel {
+		return Parked{Cause: p.Cause, Name: p.Name, Version: p.Version, Reason: p.Reason}
+	}
+	p.Why = p.Why.Or(p.keyCode())
+	return p
+}
+
+// WithCode returns p with all fields, even if its row has only the text.
+func (p Parked) WithCode() Parked {
+	if p.Why.Code != "" || p.Cause == NotParked {
+		return p
+	}
+	if p.Why = reason.Read(p.keyCode(), p.Reason); p.Why.Code == reason.Mismatch {
+		p.Recorded, p.Decided, p.Site = reason.ReadMismatch(p.Reason)
+	}
+	return p
 }
 
 // Park takes the instance out of the ready list until its next turn. It stores all messages

@@ -70,7 +70,7 @@ func inAttempt(activity string, attempt int) func(Store, Address, *Record) {
 func parkedFor(cause ParkCause, site string) func(Store, Address, *Record) {
 	return func(s Store, a Address, r *Record) {
 		e := history.NondeterminismError{Recorded: `#0 TaskScheduled "a" input=` + string(a.ID), Site: site}
-		r.Parked = Parked{cause, r.Name, r.Version, e.Error()}
+		r.Parked = Parked{Cause: cause, Name: r.Name, Version: r.Version, Reason: e.Error()}
 		s.Set(a.parkedKey(r.Parked), emptyValue)
 	}
 }

@@ -160,16 +160,21 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 		switch err := f.NoNode(x); {
 		case err != nil:
 			t.Title, t.Detail = reason.ActivityUnbound.Title(fmt.Sprintf("activity %q", x.Name)), detail(err.Error())
+			why := reason.Of(err).Or(reason.ActivityUnbound)
+			t.Code, t.Subject = string(why.Code), detail(why.Subject)
 		case held != nil:
 			t.Kind, t.Name, t.Title = history.TroubleHeld, held.Limiter, fmt.Sprintf("limiter %q is held, and activity %q waits", held.Limiter, x.Name)
 			t.Detail = detail(fmt.Sprintf(`The %v. "reprise limiter open" ends the hold.`, held))
 		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt):
 			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(x.LastFailure)
+			c := history.Cause{Kind: history.WaitsForActivity, State: history.ActivityBacksOff, LastFailure: x.LastFailure}.WithCode()
+			t.Code, t.Subject = c.Code, c.Subject
 		default:
 			if err = f.longWithoutRoom(a, id, x); err == nil {
 				return left > 0
 			}
 			t.Kind, t.Title, t.Detail = history.TroubleCapacity, fmt.Sprintf("no room to run activity %q", x.Name), detail(err.Error())
+			t.Code = string(reason.Queued)
 		}
 		t.Oldest = x.First
 		f.found.note(t)

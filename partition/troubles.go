@@ -104,7 +104,7 @@ func (f *finder) findParked() error {
 	return share(f.Records, groups, parkedGroup.size, func(g parkedGroup, most int) error {
 		if g.Cause == Stuck { // only the reason tells code that ends the process
 			err := f.read(f.state, g.ids[:1], func(_ Address, rec *Record) error {
-				g.Reason = rec.Parked.Reason
+				g.Why = rec.Parked.WithCode().Why
 				return nil
 			})
 			if err != nil {
@@ -119,10 +119,9 @@ func (f *finder) findParked() error {
 		err := f.read(f.state, g.ids[:most], func(a Address, rec *Record) error {
 			t := t
 			t.Count, t.Example, t.Oldest, t.Detail = 1, a.ID, rec.Updated, detail(rec.Parked.Reason)
-			if mismatch {
-				t.Recorded, t.Decided, t.Site = history.MismatchIn(rec.Parked.Reason)
-			}
-			if reason.Read(reasonCodes[g.Cause], rec.Parked.Reason).Code == reason.NoKey {
+			p := rec.Parked.WithCode()
+			t.Code, t.Subject, t.Recorded, t.Decided, t.Site = string(p.Why.Code), detail(p.Why.Subject), p.Recorded, p.Decided, p.Site
+			if p.Why.Code == reason.NoKey {
 				t.Title = fmt.Sprintf("%q waits for a payload key", strings.TrimPrefix(g.Name, "@"))
 			}
 			unread.Title = t.Title // they most likely wait for the same
@@ -139,7 +138,7 @@ func (f *finder) findParked() error {
 // parkedTrouble returns an empty group of parked instances.
 func parkedTrouble(p Parked, entities bool) history.Trouble {
 	t := history.Trouble{
-		Name: p.Name, Version: p.Version, Entities: entities,
+		Name: p.Name, Version: p.Version, Entities: entities, Code: string(p.Why.Or(p.keyCode()).Code),
 		Filter: history.Filter{Name: p.Name, Version: p.Version, WaitsFor: history.WaitsForCode.String()},
 	}
 	code := fmt.Sprintf("orchestrator %q", p.Name)

@@ -3,24 +3,20 @@ package schedule
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/cron"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Release 0.3 misreads some expressions, such as the weekday 05. This release stores only spellings that both
 // read alike. So a stored expression that 0.3 misreads has had that wrong meaning so far. The first step here
 // replaces it, as a user would: the old meaning holds up to now, and the right one from now on, on all nodes.
 
-// correctedPrefix begins the entry of [State].Skipped that records the correction. Release 0.3 keeps and shows
-// such an entry, but would drop a new field.
-const correctedPrefix = "its days have changed: "
-
 // warnOfCorrection is how long a [View] tells of the correction.
 const warnOfCorrection = 90 * 24 * time.Hour
 
-func isCorrection(s SkippedTime) bool { return strings.HasPrefix(s.Reason, correctedPrefix) }
+func isCorrection(s SkippedTime) bool { return reason.IsDaysChanged(s.Reason) }
 
 // asRelease03 returns the spec with the meaning that it has for release 0.3.
 func (s Spec) asRelease03() *Spec {
@@ -39,8 +35,8 @@ func (st *step) correct() {
 	st.Spec, st.calendar = *old, calendar
 	st.adoptZoneData()
 	st.replace(&right)
-	reason := fmt.Sprintf("%srelease 0.3 read %q as %q", correctedPrefix, right.Cron, old.Cron)
-	st.Skipped = last(append(st.Skipped, SkippedTime{Time: st.Now, Reason: short(reason)}), maxSkipped)
+	text := fmt.Sprintf("%srelease 0.3 read %q as %q", reason.DaysChanged, right.Cron, old.Cron)
+	st.Skipped = last(append(st.Skipped, SkippedTime{Time: st.Now, Reason: short(text)}), maxSkipped)
 }
 
 // misreadWarnings tells of a correction that is to come, or was recently made.

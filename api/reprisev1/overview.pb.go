@@ -274,8 +274,12 @@ type Trouble struct {
 	// entities is set if the instances are entities. No filter lists these.
 	Entities bool `protobuf:"varint,13,opt,name=entities,proto3" json:"entities,omitempty"`
 	// filter lists the group. exact is set if it selects nothing else.
-	Filter        *InstanceFilter `protobuf:"bytes,14,opt,name=filter,proto3" json:"filter,omitempty"`
-	Exact         bool            `protobuf:"varint,15,opt,name=exact,proto3" json:"exact,omitempty"`
+	Filter *InstanceFilter `protobuf:"bytes,14,opt,name=filter,proto3" json:"filter,omitempty"`
+	Exact  bool            `protobuf:"varint,15,opt,name=exact,proto3" json:"exact,omitempty"`
+	// code, subject and needs_person are as in the Cause of the example.
+	Code          string `protobuf:"bytes,16,opt,name=code,proto3" json:"code,omitempty"`
+	Subject       string `protobuf:"bytes,17,opt,name=subject,proto3" json:"subject,omitempty"`
+	NeedsPerson   bool   `protobuf:"varint,18,opt,name=needs_person,json=needsPerson,proto3" json:"needs_person,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -411,6 +415,27 @@ func (x *Trouble) GetFilter() *InstanceFilter {
 func (x *Trouble) GetExact() bool {
 	if x != nil {
 		return x.Exact
+	}
+	return false
+}
+
+func (x *Trouble) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Trouble) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Trouble) GetNeedsPerson() bool {
+	if x != nil {
+		return x.NeedsPerson
 	}
 	return false
 }
@@ -1102,7 +1127,7 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\x06failed\x18\x05 \x01(\x03R\x06failed\x12\x18\n" +
 	"\awaiting\x18\x06 \x01(\x03R\awaiting\x12#\n" +
 	"\rtotal_seconds\x18\a \x01(\x01R\ftotalSeconds\x12'\n" +
-	"\x0flongest_seconds\x18\b \x01(\x01R\x0elongestSeconds\"\xa8\x03\n" +
+	"\x0flongest_seconds\x18\b \x01(\x01R\x0elongestSeconds\"\xf9\x03\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x16\n" +
@@ -1119,7 +1144,10 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\aexample\x18\f \x01(\tR\aexample\x12\x1a\n" +
 	"\bentities\x18\r \x01(\bR\bentities\x122\n" +
 	"\x06filter\x18\x0e \x01(\v2\x1a.reprise.v1.InstanceFilterR\x06filter\x12\x14\n" +
-	"\x05exact\x18\x0f \x01(\bR\x05exact\">\n" +
+	"\x05exact\x18\x0f \x01(\bR\x05exact\x12\x12\n" +
+	"\x04code\x18\x10 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x11 \x01(\tR\asubject\x12!\n" +
+	"\fneeds_person\x18\x12 \x01(\bR\vneedsPerson\">\n" +
 	"\tWaitCount\x12\x1b\n" +
 	"\twaits_for\x18\x01 \x01(\tR\bwaitsFor\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\"\x15\n" +

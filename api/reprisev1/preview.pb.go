@@ -369,7 +369,9 @@ type EntityDetail struct {
 	Failed      []*FailedSignal `protobuf:"bytes,12,rep,name=failed,proto3" json:"failed,omitempty"`
 	FailedCount int64           `protobuf:"varint,13,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
 	// parked says why the entity runs no operations; empty: it is not parked.
-	Parked        string `protobuf:"bytes,14,opt,name=parked,proto3" json:"parked,omitempty"`
+	Parked string `protobuf:"bytes,14,opt,name=parked,proto3" json:"parked,omitempty"`
+	// causes say why its operations do not run.
+	Causes        []*Cause `protobuf:"bytes,15,rep,name=causes,proto3" json:"causes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,6 +502,13 @@ func (x *EntityDetail) GetParked() string {
 		return x.Parked
 	}
 	return ""
+}
+
+func (x *EntityDetail) GetCauses() []*Cause {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
 }
 
 // Rerun is an activity that a rewind runs again.
@@ -718,7 +727,7 @@ var File_reprise_v1_preview_proto protoreflect.FileDescriptor
 const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\n" +
 	"\x18reprise/v1/preview.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19reprise/v1/entities.proto\x1a\x15reprise/v1/jobs.proto\"c\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17reprise/v1/causes.proto\x1a\x19reprise/v1/entities.proto\x1a\x15reprise/v1/jobs.proto\"c\n" +
 	"\x14PreviewChangeRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12*\n" +
@@ -759,7 +768,7 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\x15DescribeEntityRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\"\xe9\x05\n" +
+	"instanceId\"\x94\x06\n" +
 	"\fEntityDetail\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x16\n" +
@@ -778,7 +787,8 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"incomplete\x120\n" +
 	"\x06failed\x18\f \x03(\v2\x18.reprise.v1.FailedSignalR\x06failed\x12!\n" +
 	"\ffailed_count\x18\r \x01(\x03R\vfailedCount\x12\x16\n" +
-	"\x06parked\x18\x0e \x01(\tR\x06parked\x1a\x91\x01\n" +
+	"\x06parked\x18\x0e \x01(\tR\x06parked\x12)\n" +
+	"\x06causes\x18\x0f \x03(\v2\x11.reprise.v1.CauseR\x06causes\x1a\x91\x01\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12.\n" +
@@ -820,6 +830,7 @@ var file_reprise_v1_preview_proto_goTypes = []any{
 	(*Change)(nil),                 // 11: reprise.v1.Change
 	(*timestamppb.Timestamp)(nil),  // 12: google.protobuf.Timestamp
 	(*FailedSignal)(nil),           // 13: reprise.v1.FailedSignal
+	(*Cause)(nil),                  // 14: reprise.v1.Cause
 }
 var file_reprise_v1_preview_proto_depIdxs = []int32{
 	11, // 0: reprise.v1.PreviewChangeRequest.change:type_name -> reprise.v1.Change
@@ -831,20 +842,21 @@ var file_reprise_v1_preview_proto_depIdxs = []int32{
 	10, // 6: reprise.v1.EntityDetail.queue:type_name -> reprise.v1.EntityDetail.Operation
 	10, // 7: reprise.v1.EntityDetail.scheduled:type_name -> reprise.v1.EntityDetail.Operation
 	13, // 8: reprise.v1.EntityDetail.failed:type_name -> reprise.v1.FailedSignal
-	12, // 9: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
-	0,  // 10: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
-	1,  // 11: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
-	3,  // 12: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
-	5,  // 13: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
-	2,  // 14: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
-	2,  // 15: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
-	4,  // 16: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
-	6,  // 17: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
-	14, // [14:18] is the sub-list for method output_type
-	10, // [10:14] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	14, // 9: reprise.v1.EntityDetail.causes:type_name -> reprise.v1.Cause
+	12, // 10: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
+	0,  // 11: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
+	1,  // 12: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
+	3,  // 13: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
+	5,  // 14: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
+	2,  // 15: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
+	2,  // 16: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
+	4,  // 17: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
+	6,  // 18: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
+	15, // [15:19] is the sub-list for method output_type
+	11, // [11:15] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_preview_proto_init() }
@@ -852,6 +864,7 @@ func file_reprise_v1_preview_proto_init() {
 	if File_reprise_v1_preview_proto != nil {
 		return
 	}
+	file_reprise_v1_causes_proto_init()
 	file_reprise_v1_entities_proto_init()
 	file_reprise_v1_jobs_proto_init()
 	file_reprise_v1_preview_proto_msgTypes[6].OneofWrappers = []any{}

@@ -12,6 +12,7 @@ func Overview(m *reprisev1.GetOverviewResponse) history.Overview {
 		o.Troubles = append(o.Troubles, history.Trouble{
 			Kind: t.GetKind(), Title: t.GetTitle(), Detail: t.GetDetail(), Name: t.GetName(), Version: t.GetVersion(),
 			Recorded: t.GetRecorded(), Decided: t.GetDecided(), Site: t.GetSite(),
+			Code: t.GetCode(), Subject: t.GetSubject(), NeedsPerson: t.GetNeedsPerson(),
 			Count: t.GetCount(), AtLeast: t.GetAtLeast(), Oldest: Time(t.GetOldest()), Example: history.InstanceID(t.GetExample()),
 			Entities: t.GetEntities(), Filter: Filter(t.GetFilter()), Exact: t.GetExact(),
 		})
@@ -36,6 +37,7 @@ func FromOverview(o history.Overview) *reprisev1.GetOverviewResponse {
 		m.Troubles = append(m.Troubles, &reprisev1.Trouble{
 			Kind: t.Kind, Title: t.Title, Detail: t.Detail, Name: t.Name, Version: t.Version,
 			Recorded: t.Recorded, Decided: t.Decided, Site: t.Site,
+			Code: t.Code, Subject: text(t.Subject), NeedsPerson: t.NeedsPerson,
 			Count: t.Count, AtLeast: t.AtLeast, Oldest: FromTime(t.Oldest), Example: string(t.Example),
 			Entities: t.Entities, Filter: FromFilter(t.Filter), Exact: t.Exact,
 		})

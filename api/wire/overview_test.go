@@ -17,6 +17,7 @@ func TestOverviewRoundTrip(t *testing.T) {
 		}},
 		Troubles: []history.Trouble{{
 			Kind: "a", Title: "b", Detail: "c", Name: "d", Version: "e", Recorded: "f", Decided: "g", Site: "h", Count: 4, AtLeast: true,
+			Code: "no-key", Subject: "0a", NeedsPerson: true,
 			Oldest: time.Unix(5, 0).UTC(), Example: "i", Entities: true, Filter: history.Filter{TopLevel: true}, Exact: true,
 		}},
 	}

@@ -44,7 +44,7 @@ func FromEntityDetail(d history.EntityDetail) *reprisev1.EntityDetail {
 		LockedBy: string(d.LockedBy), LockedSince: FromTime(d.LockedSince),
 		Queue: fromQueuedOperations(d.Queue), Scheduled: fromQueuedOperations(d.Scheduled),
 		QueueLength: d.QueueLength, ScheduledCount: d.ScheduledCount, Incomplete: d.Incomplete,
-		Failed: FromFailedSignals(d.Failed), FailedCount: d.FailedCount, Parked: text(d.Parked),
+		Failed: FromFailedSignals(d.Failed), FailedCount: d.FailedCount, Parked: text(d.Parked), Causes: FromCauses(d.Causes),
 	}
 }
 
@@ -55,7 +55,7 @@ func EntityDetail(m *reprisev1.EntityDetail) history.EntityDetail {
 		LockedBy: history.InstanceID(m.GetLockedBy()), LockedSince: Time(m.GetLockedSince()),
 		Queue: queuedOperations(m.GetQueue()), Scheduled: queuedOperations(m.GetScheduled()),
 		QueueLength: m.GetQueueLength(), ScheduledCount: m.GetScheduledCount(), Incomplete: m.GetIncomplete(),
-		Failed: FailedSignals(m.GetFailed()), FailedCount: m.GetFailedCount(), Parked: m.GetParked(),
+		Failed: FailedSignals(m.GetFailed()), FailedCount: m.GetFailedCount(), Parked: m.GetParked(), Causes: Causes(m.GetCauses()),
 	}
 }
 

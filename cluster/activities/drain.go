@@ -48,4 +48,6 @@ func (e drainedError) Error() string {
 	return reason.ActivityDrained.Text(e...)
 }
 
+func (e drainedError) Why() reason.Reason { return reason.ActivityDrained.With(e...) }
+
 func (drainedError) Unwrap() error { return leader.ErrNoNode }

@@ -247,7 +247,8 @@ func (d *Dispatcher) goObstacle(group goGroup, u slots.User, options *history.Ta
 	case stopping != nil:
 		return stopping
 	case options != nil && len(options.Nodes) > 0:
-		return fmt.Errorf("%w: no worker or node %s", leader.ErrNoNode, reason.NoLabels.Text(work.labels))
+		why := reason.NoLabels.With(work.labels)
+		return why.Mark(fmt.Errorf("%w: no worker or node %s", leader.ErrNoNode, why.Text()))
 	}
 	return errWorkersStopping // their nodes are no targets any more
 }

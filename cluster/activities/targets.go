@@ -386,7 +386,8 @@ func (d *Dispatcher) nodesObstacle(work history.Work, options *history.TaskOptio
 	case stopping:
 		return errStopping
 	case bound:
-		return fmt.Errorf("%w: no node %s", leader.ErrNoNode, reason.NoLabels.Text(history.DescribeLabels(options.Nodes)))
+		why := reason.NoLabels.With(history.DescribeLabels(options.Nodes))
+		return why.Mark(fmt.Errorf("%w: no node %s", leader.ErrNoNode, why.Text()))
 	}
 	return d.workersObstacle(work, options)
 }

@@ -46,8 +46,9 @@ var errSilent error = silentError{}
 
 type silentError struct{}
 
-func (silentError) Error() string { return reason.WorkersSilent.Text() }
-func (silentError) Unwrap() error { return leader.ErrUnbound }
+func (silentError) Error() string      { return reason.WorkersSilent.Text() }
+func (silentError) Why() reason.Reason { return reason.WorkersSilent.With() }
+func (silentError) Unwrap() error      { return leader.ErrUnbound }
 
 // lostEpisodeError has the leader ask again at once. The lost host may still run local activities, so the next one
 // needs a higher fence.

@@ -60,7 +60,7 @@ func TestLargeRequestsWaitOrAreRefused(t *testing.T) {
 
 		var trailer metadata.MD
 		_, err := api.RaiseEvent(t.Context(), eventOf(large), grpc.Trailer(&trailer))
-		if status.Code(err) != codes.ResourceExhausted || len(trailer["reprise-retry-after"]) == 0 || len(arrived) != 1 {
+		if status.Code(err) != codes.ResourceExhausted || len(trailer["reprise-retry-after"]) == 0 || len(trailer["reprise-overload-bin"]) == 0 || len(arrived) != 1 {
 			t.Errorf("beside a large request, another one: %v, trailer %v; %d have arrived", err, trailer, len(arrived))
 		}
 		if _, err := api.RaiseEvent(t.Context(), eventOf(100)); err != nil {

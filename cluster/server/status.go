@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -89,6 +90,7 @@ func trailerOf(reason string, err error) metadata.MD {
 	}
 	if overload, ok := errors.AsType[*leader.OverloadError](err); ok {
 		md.Set("reprise-retry-after", overload.RetryAfter.String())
+		md.Set("reprise-overload-bin", strings.ToValidUTF8(overload.Reason, "?")) // binary, because names need not be ASCII
 	}
 	return md
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -53,11 +54,31 @@ type reply struct {
 	Encoded []byte `msgpack:",omitempty"`
 	// Refusal says why the worker has not done it.
 	Refusal string `msgpack:",omitempty"`
+	// Why is the same as data. Nodes of release 0.4 send none.
+	Why *reason.Reason `msgpack:",omitempty"`
 	// Gone is set with a refusal if the worker may have been running the item when it went away.
 	Gone bool `msgpack:",omitempty"`
 	// Limit is the size in bytes that the item exceeds.
 	Limit int `msgpack:",omitempty"`
 }
+
+func refusedFor(why reason.Reason) reply { return reply{Refusal: why.Text(), Why: &why} }
+
+// refusedBy returns the reply for a worker that has done something else than answer.
+func refusedBy(worker, what string) reply {
+	return reply{Refusal: reason.WorkerRefused.Text(worker + " " + what), Why: new(reason.WorkerRefused.With(worker))}
+}
+
+// why returns the reason of a refusal.
+func (r reply) why() reason.Reason {
+	if r.Why == nil {
+		return reason.Read(reason.Unbound, r.Refusal)
+	}
+	return *r.Why
+}
+
+// err returns the error that parks an instance after a refusal.
+func (r reply) err() error { return r.why().Mark(noWorkerError(r.Refusal)) }
 
 // Numbers of fields in the protocol.
 const (

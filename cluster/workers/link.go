@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Caller says where a call of a worker comes from.
@@ -155,5 +154,5 @@ func filterOf(m *durabletask.WorkItemFilters) *history.WorkFilter {
 
 // refusal is the reply for an item that the worker has not done. what continues a sentence about the worker.
 func (l *link) refusal(what string) reply {
-	return reply{Refusal: reason.WorkerRefused.Text(l.Name + " " + history.BriefReason(what))}
+	return refusedBy(l.Name, history.BriefReason(what))
 }

@@ -38,7 +38,7 @@ func (p *Pool) handleRun(ctx context.Context, req runRequest) (r reply, err erro
 func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	l := p.find(req)
 	if l == nil {
-		return reply{Refusal: reason.WorkerLeft.Text()}
+		return refusedFor(reason.WorkerLeft.With())
 	}
 	replies := make(chan reply, 1)
 	le, ok := p.lendInTurn(ctx, l, req.Item, func(r reply) { replies <- r })
@@ -49,7 +49,7 @@ func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	case l.ctx.Err() != nil:
 		return l.refusal("has disconnected")
 	default:
-		return reply{Refusal: reason.WorkerBusy.Text(l.Name)}
+		return refusedFor(reason.WorkerBusy.With(l.Name))
 	}
 	select {
 	case r := <-replies:

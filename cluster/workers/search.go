@@ -1,7 +1,6 @@
 package workers
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -112,7 +111,7 @@ func (s *search) replied(c *candidate, r reply) {
 		s.overdue--
 	}
 	s.executor.directory.ended(c, s.item, r, overdue)
-	if r.Refusal != "" && r.Refusal == reason.WorkerBusy.Text(c.Name) {
+	if r.Refusal != "" && r.why() == reason.WorkerBusy.With(c.Name) {
 		s.full, r = true, reply{}
 	}
 	if err := s.mismatchIn(c, r); err != nil { // another worker may have the old code
@@ -126,7 +125,10 @@ func (s *search) replied(c *candidate, r reply) {
 	case !newest: // the next worker has the item already
 		s.mu.Unlock()
 	default:
-		s.refused = reply{Refusal: cmp.Or(r.Refusal, s.refused.Refusal), Limit: max(r.Limit, s.refused.Limit)}
+		if r.Refusal != "" {
+			s.refused.Refusal, s.refused.Why = r.Refusal, r.Why
+		}
+		s.refused.Limit = max(r.Limit, s.refused.Limit)
 		s.askNextAndUnlock()
 	}
 }
@@ -135,9 +137,9 @@ func (s *search) replied(c *candidate, r reply) {
 func (s *search) endRoundAndUnlock(busy bool) {
 	switch r := s.refused; {
 	case !s.executor.directory.WantedBySDK(s.item.Work):
-		s.endAndUnlock(r, noWorkerError(reason.NoWorker.Text(s.item.Work.String())))
+		s.endAndUnlock(r, refusedFor(reason.NoWorker.With(s.item.Work.String())).err())
 	case s.executor.directory.OnlyOnDrained(s.item.Work) != nil:
-		s.endAndUnlock(r, noWorkerError(reason.NoActiveWorker.Text(s.item.Work.String())))
+		s.endAndUnlock(r, refusedFor(reason.NoActiveWorker.With(s.item.Work.String())).err())
 	case s.mismatch != nil && r.Refusal == "" && !busy:
 		s.endAndUnlock(r, s.mismatch)
 	case r.Limit > 0 && r.Refusal == "" && !busy:
@@ -146,7 +148,11 @@ func (s *search) endRoundAndUnlock(busy bool) {
 		s.endAndUnlock(r, contract.ErrWorkersFull)
 	case busy || s.parked || time.Since(s.began)+s.pause > askPatience:
 		signal(s.executor.directory.postponed)
-		s.endAndUnlock(r, noWorkerError(cmp.Or(r.Refusal, reason.WorkersBusy.Text())))
+		last := r
+		if last.Refusal == "" {
+			last = refusedFor(reason.WorkersBusy.With())
+		}
+		s.endAndUnlock(r, last.err())
 	default:
 		s.goOnAfter(s.pause)
 		s.pause *= 2
@@ -199,11 +205,11 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 	}
 	if m, ok := r.answer.(*durabletask.OrchestratorResponse); ok {
 		if r.episode, err = req.Item.Position.episode(m); err != nil { // a node of another version has accepted it
-			return reply{Refusal: reason.WorkerRefused.Text(c.Name + " sent an invalid answer: " + err.Error())}
+			return refusedBy(c.Name, "sent an invalid answer: "+err.Error())
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		return reply{Refusal: reason.WorkerRefused.Text(c.Name + " is out of reach: " + err.Error())}
+		return refusedBy(c.Name, "is out of reach: "+err.Error())
 	}
 	return r
 }

@@ -113,7 +113,7 @@ func (l *Log) Blame(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if differs, ok := errors.AsType[*history.NondeterminismError](err); ok && l.unnoted != nil {
-		return &Error{Reason: l.unnoted.Reason + "; after that: " + differs.Error(), Differs: differs}
+		return &Error{Reason: l.unnoted.Reason + "; after that: " + differs.Error(), Why: l.unnoted.Why, Differs: differs}
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package codecs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
@@ -10,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // Scope is a codec together with what its caller does if it fails. At most one of Context, Outage and Execution is
@@ -132,13 +134,36 @@ func (s *Scope) call(at site, call func() error) error {
 type Error struct {
 	Reason    string
 	Transient bool
+	Why       reason.Reason // see [ReasonOf]
 	// Differs is set if the code did not fit its history after an error of the codec. Either may be at fault.
 	Differs *history.NondeterminismError
 }
 
 // NewError returns the error for a codec that cannot do something.
 func NewError(c envelope.AnyCodec, doing string, err error) *Error {
-	return &Error{Reason: "the codec cannot " + doing + ": " + publicText(c, err), Transient: IsTransient(err)}
+	return &Error{Reason: "the codec cannot " + doing + ": " + publicText(c, err), Transient: IsTransient(err), Why: ReasonOf(err)}
+}
+
+// ReasonOf returns [reason.NoKey] if the error of a codec says that, and otherwise the zero value.
+func ReasonOf(err error) reason.Reason {
+	if err == nil || guard.Endless(err) {
+		return reason.Reason{}
+	}
+	return reasonIn(err)
+}
+
+// reasonIn avoids errors.As and errors.Is, which would count as a look of the code at the error.
+func reasonIn(err error) (why reason.Reason) {
+	if c, ok := err.(reason.Carrier); ok {
+		return c.Why()
+	}
+	if err == envelope.ErrNoKey {
+		return reason.NoKey.With()
+	}
+	for _, inner := range guard.Unwrap(err) {
+		why = cmp.Or(why, reasonIn(inner))
+	}
+	return why
 }
 
 // Error implements error.

@@ -14,11 +14,19 @@ import (
 // it. The instance is parked until Leader.BindingsChanged.
 var ErrUnbound = errors.New(reason.UnknownName.Text())
 
+// ReasonOf returns the reason that an error of code carries, or the zero value.
+func ReasonOf(err error) reason.Reason {
+	if err == ErrUnbound { // those that wrap it have other reasons
+		return reason.UnknownName.With()
+	}
+	return reason.Of(err)
+}
+
 // ErrWorkersFull says that the workers with the code have no room now. The instance stays first in its queue.
-var ErrWorkersFull = errors.New(reason.WorkersBusy.Text())
+var ErrWorkersFull = reason.WorkersBusy.With().Mark(errors.New(reason.WorkersBusy.Text()))
 
 // ErrWithheld is the [ErrUnbound] of a node that has the code, but does not run it yet.
-var ErrWithheld = fmt.Errorf("%w %s", ErrUnbound, history.WithheldReason)
+var ErrWithheld = reason.Withheld.With().Mark(fmt.Errorf("%w %s", ErrUnbound, history.WithheldReason))
 
 // ErrNoLocal is the [ErrUnbound] of an orchestrator that is bound, but calls a local activity
 // that is not. Other instances of the same orchestrator may still run.

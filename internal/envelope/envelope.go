@@ -11,6 +11,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // The parts of an envelope; see the package comment.
@@ -109,7 +110,7 @@ func (k *Keys) keyFor(p history.Payload) (*key, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("%w: its ID is %s", ErrNoKey, KeyID(p))
+	return nil, reason.NoKey.With(KeyID(p)).Mark(fmt.Errorf("%w: its ID is %s", ErrNoKey, KeyID(p)))
 }
 
 // cipherFor returns the cipher of the one envelope that has this header.

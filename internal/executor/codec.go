@@ -12,9 +12,11 @@ import (
 
 // asCodecError returns a [contract.ErrCodec] if an execution or an entity waits for its codec, and otherwise err.
 func asCodecError(err error) error {
-	_, waits := errors.AsType[*codecs.Error](err)
-	if unfit, ok := errors.AsType[*history.UnfitError](err); waits || ok && unfit.Failure.Code == codecs.TransientCode {
-		return contract.Because(contract.ErrCodec, err.Error())
+	if waits, ok := errors.AsType[*codecs.Error](err); ok {
+		return waits.Why.Mark(contract.Because(contract.ErrCodec, err.Error()))
+	}
+	if unfit, ok := errors.AsType[*history.UnfitError](err); ok && unfit.Failure.Code == codecs.TransientCode {
+		return unfit.Why.Mark(contract.Because(contract.ErrCodec, err.Error()))
 	}
 	return err
 }

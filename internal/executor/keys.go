@@ -5,14 +5,16 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // checkKeys returns an error if this node cannot decrypt what the code would get from the events.
 func (e *Orchestrators) checkKeys(events []history.Event) error {
 	if err := envelope.MissingKeyIn(e.registry.Codec(), events); err != nil {
-		return noKeyError{err}
+		return codecs.ReasonOf(err).Or(reason.NoKey).Mark(noKeyError{err})
 	}
 	return nil
 }

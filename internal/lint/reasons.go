@@ -3,15 +3,7 @@ package lint
 import (
 	"go/ast"
 	"regexp"
-	"slices"
 )
-
-// maySearchReasons has the package that reads why work waits, and the files that read other fixed texts of that name.
-var maySearchReasons = []string{
-	"internal/reason",
-	"client/overload.go",  // the refusal of a node, to shorten it
-	"schedule/misread.go", // a mark in stored schedules
-}
 
 var (
 	searchName = regexp.MustCompile(`^(Contains|Has(Prefix|Suffix)|Cut(Prefix|Suffix)?|(Last)?Index|EqualFold|MatchString|Find\w*String\w*|Sscanf)$`)
@@ -21,7 +13,7 @@ var (
 // checkReasons finds code that decides by the words of a reason. It goes by names, because the tree has no types.
 func (t *Tree) checkReasons() (found []Finding) {
 	for _, f := range t.files {
-		if f.test || f.generated || slices.Contains(maySearchReasons, f.pkg) || slices.Contains(maySearchReasons, f.path) {
+		if f.test || f.generated || f.pkg == "internal/reason" {
 			continue
 		}
 		for n := range ast.Preorder(f.syntax) {

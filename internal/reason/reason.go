@@ -2,9 +2,9 @@ package reason
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -29,17 +29,23 @@ func (c Code) row() row {
 	return row{} // of a newer release
 }
 
-// Text returns the form in which the reason is stored and sent.
+// Text is [Reason.Text] for the code with a subject.
 func (c Code) Text(subject ...string) string {
 	return fill(c.row().texts[0], strings.Join(subject, ", "))
 }
 
 func fill(form, subject string) string {
-	return strings.Replace(strings.TrimPrefix(form, "*"), "%s", subject, 1)
+	return strings.Replace(strings.Trim(form, "*"), "%s", subject, 1)
 }
 
 // Sentence returns the reason for people. text is its stored form, which is often good enough.
-func (r Reason) Sentence(text string) string { return cmp.Or(fill(r.Code.row().says, r.Subject), text) }
+func (r Reason) Sentence(text string) string {
+	row := r.Code.row()
+	if row.begins != "" {
+		return strings.Replace(text, r.Text(), row.begins, 1)
+	}
+	return cmp.Or(fill(row.says, r.Subject), text)
+}
 
 // Label returns the label under which metrics count instances that are parked for the reason.
 func (c Code) Label() string { return cmp.Or(c.row().label, c.row().within.row().label) }
@@ -53,51 +59,55 @@ func (c Code) Advice() []Advice { return c.row().advice }
 // OfWorkers reports whether only work for workers has the reason.
 func (c Code) OfWorkers() bool { return c.row().workers }
 
-// Read returns the reason that a text of any release stands for. known is what the caller knows without the text.
-// Only its refinements are tried, so that the words of users in other reasons decide nothing.
-func Read(known Code, text string) Reason {
-	parked := known.Label() != ""
-	_, quotesWorker := match(WorkerRefused.row().texts[0], text)
-	for _, r := range table {
-		if known == Unbound && quotesWorker && !r.workers {
-			continue
-		}
-		if r.within != known && (r.within != anyParked || !parked) {
-			continue
-		}
-		for _, form := range r.texts {
-			if subject, ok := match(form, text); ok {
-				return Reason{r.code, subject}
-			}
-		}
+// Is reports whether a code is known, or refines it.
+func (c Code) Is(known Code) bool {
+	return c == known || known != "" && c.row().within == known || c == NoKey && known.row().decodes
+}
+
+// Or returns the reason if it refines known, and otherwise known.
+func (r Reason) Or(known Code) Reason {
+	if r.Code.Is(known) {
+		return r
 	}
 	return Reason{Code: known}
 }
 
-func match(form, text string) (subject string, ok bool) {
-	before, after, hasSubject := strings.Cut(form, "%s")
-	if words, anywhere := strings.CutPrefix(before, "*"); anywhere {
-		_, text, ok = strings.Cut(text, words)
-	} else {
-		text, ok = strings.CutPrefix(text, before)
-	}
-	subject, ends := strings.CutSuffix(text, after)
-	_, notAName := strconv.Unquote(subject)
-	quotesError := after != "" && notAName != nil && strings.Contains(subject, ": ") // which may end with any words
-	return subject, ok && ends && !quotesError && (hasSubject || subject == "")
+// With returns the reason with a subject, which may be a list.
+func (c Code) With(subject ...string) Reason { return Reason{c, strings.Join(subject, ", ")} }
+
+// Text returns the text that is stored and sent with the reason.
+func (r Reason) Text() string { return r.Code.Text(r.Subject) }
+
+// Carrier is an error that knows why work waits.
+type Carrier interface {
+	error
+	Why() Reason
 }
+
+// Of returns the reason that an error carries, or the zero value.
+func Of(err error) Reason {
+	if c, ok := errors.AsType[Carrier](err); ok {
+		return c.Why()
+	}
+	return Reason{}
+}
+
+// Mark returns err as a [Carrier] of the reason.
+func (r Reason) Mark(err error) error { return &markedError{err, r} }
+
+type markedError struct {
+	error
+	why Reason
+}
+
+func (e *markedError) Why() Reason   { return e.why }
+func (e *markedError) Unwrap() error { return e.error }
 
 // Unwrapped returns the text of an error from where the reason begins, without what other nodes have put before it.
 func (c Code) Unwrapped(text string) string { return text[max(strings.Index(text, c.Text()), 0):] }
 
 // Title returns the title of a group of instances that wait for some code.
 func (c Code) Title(code string) string { return fill(c.row().title, code) }
-
-// HasTitle reports whether [Code.Title] has made a title, on a node of any release.
-func (c Code) HasTitle(title string) bool {
-	_, ok := match(c.row().title, title)
-	return ok
-}
 
 const notPassed = " has not passed preflight: "
 

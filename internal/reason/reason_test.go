@@ -1,11 +1,18 @@
 package reason
 
-import "testing"
+import (
+	"cmp"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
 
 func TestEachTextIsReadAsItsCode(t *testing.T) {
 	for _, r := range table {
-		if r.within == anyParked {
-			r.within = Mismatch
+		if r.code == NoKey {
+			r.within = LacksLocal
 		}
 		for _, form := range r.texts {
 			text := fill(form, "x")
@@ -32,7 +39,11 @@ func TestTextsOfEarlierReleases(t *testing.T) {
 		{CodecFails, "decode int: the payload key is missing: its ID is 0a", Reason{NoKey, "0a"}, true},
 		{ActivityUnbound, "no node runs it: no node that binds it has the labels gpu=yes", Reason{NoLabels, "gpu=yes"}, true},
 		{ActivityUnbound, "it can run only on drained nodes: a, b", Reason{ActivityDrained, "a, b"}, true},
+		{LacksOperation, "decode int: the payload key is missing: its ID is 0a; the operation fails at noon", Reason{NoKey, "0a"}, true},
 		// The words of users decide nothing.
+		{Panicked, "panic: the payload key is missing: its ID is 0a", Reason{Panicked, ""}, true},
+		{Mismatch, "the code does: the payload key is missing", Reason{Mismatch, ""}, true},
+		{LacksOperation, `no node binds operation "the payload key is missing"`, Reason{LacksOperation, ""}, true},
 		{Unbound, "worker w failed: the payload key is missing", Reason{WorkerRefused, "w failed: the payload key is missing"}, true},
 		{Unbound, `no node binds the name: "bill: monthly" is not bound`, Reason{UnknownName, `"bill: monthly"`}, true},
 		{Unbound, "worker w failed: the database is busy", Reason{WorkerRefused, "w failed: the database is busy"}, true},
@@ -51,6 +62,43 @@ func TestMetricLabelsStay(t *testing.T) {
 	} {
 		if got := code.Label(); got != want {
 			t.Errorf("%s has the label %q, want %q", code, got, want)
+		}
+	}
+}
+
+func TestSentences(t *testing.T) {
+	for code, c := range map[Code]struct{ text, want string }{
+		EndsProcess:    {"held, because it may end the process: twice", "quarantined, because it may end the process: twice"},
+		UnknownVersion: {`no node binds the name: version "2" of "a" is not bound`, `version "2" of "a" is not bound`},
+		Panicked:       {"held, because it may end the process", "held, because it may end the process"},
+	} {
+		if got := code.With().Sentence(c.text); got != c.want {
+			t.Errorf("%s says %q, want %q", code, got, c.want)
+		}
+	}
+}
+
+func TestReferenceAgreesWithTheTable(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/reason-codes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	line := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|[^|]+\\| (yes|no) \\|(?: `([a-z-]+)`)?")
+	var listed []Code
+	for section := range strings.SplitSeq(string(page), "\n## ") {
+		_, labelOfAll, _ := strings.Cut(section, "with the metric label `")
+		labelOfAll, _, _ = strings.Cut(labelOfAll, "`")
+		for _, m := range line.FindAllStringSubmatch(section, -1) {
+			code := Code(m[1])
+			listed = append(listed, code)
+			if code.row().code == "" || code.NeedsPerson() != (m[2] == "yes") || code.Label() != cmp.Or(m[3], labelOfAll) {
+				t.Errorf("the page says %q, and the table %+v", m[0], code.row())
+			}
+		}
+	}
+	for _, r := range table {
+		if !slices.Contains(listed, r.code) {
+			t.Errorf("the page lacks %s", r.code)
 		}
 	}
 }

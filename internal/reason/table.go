@@ -1,6 +1,6 @@
 package reason
 
-// Why an instance is parked. Its row has these as numbers, and a text that is only for people or refines them.
+// Why an instance is parked. The key of its row has most of these as numbers.
 const (
 	Unbound        Code = "unbound"
 	Mismatch       Code = "mismatch"
@@ -53,17 +53,16 @@ const (
 	WorkersFull Code = "workers-full"
 )
 
-// anyParked stands for all codes that have a metric label.
-const anyParked Code = "*"
-
 type row struct {
 	code   Code
 	within Code // which it refines
-	// texts are its stored forms; the first one is written. %s is the subject, and a leading * any text.
+	// texts are its stored forms; the first one is written. %s is the subject, and * at either end any text.
 	texts   []string
 	says    string // its sentence, if that is not the stored text
+	begins  string // or what its sentence has instead of the fixed beginning of that
 	title   string // of a group in the overview
 	label   string // in metrics; empty: that of the code which it refines
+	decodes bool   // [NoKey] refines it
 	workers bool
 	person  bool
 	advice  []Advice
@@ -71,7 +70,7 @@ type row struct {
 
 var (
 	startGoWorker = []Advice{{"Start a worker that binds {work}. If an autoscaler should do that, check it", "workers"}}
-	awaitWorkers  = []Advice{{"Wait, or start another worker; the instance continues by itself. Python and Java run steps behind their activities", "workers"}}
+	awaitWorkers  = []Advice{{"Wait, or start another worker; the instance continues by itself. Python and Java run turns only after their earlier activities", "workers"}}
 )
 
 // table has all reasons. [Read] takes the first one that fits.
@@ -82,7 +81,7 @@ var table = []row{
 		{Text: "Then deploy code that fits, with a patch marker or a version; see {recipe}"},
 		{"Write a test that fails until the code fits", "repro"},
 	}},
-	{code: StateMismatch, label: "nondeterministic", person: true, advice: []Advice{
+	{code: StateMismatch, decodes: true, label: "nondeterministic", person: true, advice: []Advice{
 		{Text: "Run a release that can decode the state on at least one {host}, with the keys that its codec needs. The operations continue there at once"},
 		{"Or delete the state, if nobody needs it. The operations that wait then begin with the zero value", "purge"},
 	}},
@@ -90,9 +89,9 @@ var table = []row{
 		advice: []Advice{{Text: "Deploy a program in which this is repaired. If the code has waited for something that works again, restart its {host} instead"}}},
 	{code: Unrecordable, label: "unrecordable", person: true,
 		advice: []Advice{{Text: "Deploy a program in which this is repaired. Each new program tries the instance again"}}},
-	{code: LacksLocal, label: "incomplete", person: true,
+	{code: LacksLocal, decodes: true, label: "incomplete", person: true,
 		advice: []Advice{{Text: "Deploy a program that binds the local activity together with the orchestrator"}}},
-	{code: LacksOperation, label: "incomplete", person: true,
+	{code: LacksOperation, decodes: true, label: "incomplete", person: true,
 		advice: []Advice{{"Deploy a {host} that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", "entity"}}},
 	{code: AwaitsRelease, label: "incomplete", person: true, advice: []Advice{
 		{Text: "Run the newer release on at least one {host}. If it binds the operation, the entity continues there at once"},
@@ -102,19 +101,19 @@ var table = []row{
 		{Text: "Run the previous release, or a repaired one, on at least one {host}. It continues there by itself. The log of the {host} that ran it has the stack"},
 		{"Or let the panic take its course. Its sagas then undo their steps", "let-fail"},
 	}},
-	{code: CodecFails, label: "codec", person: true,
+	{code: CodecFails, decodes: true, label: "codec", person: true,
 		advice: []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}},
 	{code: NoRoom, label: "crowded"},
 	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
 		{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
 		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},
 	}},
-	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process%s"}, says: "quarantined, because it may end the process%s", label: "ends-process", person: true},
-	{code: NoKey, within: anyParked, texts: []string{"*the payload key is missing: its ID is %s", "*the payload key is missing%s"}, person: true,
+	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process*"}, begins: "quarantined, because it may end the process", label: "ends-process", person: true},
+	{code: NoKey, texts: []string{"the payload key is missing"}, person: true,
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 
 	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
-	{code: UnknownVersion, within: Unbound, texts: []string{"no node binds the name: version %s"}, says: "version %s", person: true},
+	{code: UnknownVersion, within: Unbound, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},
 	{code: UnknownName, within: Unbound, texts: []string{"no node binds the name", "no node binds the name: %s is not bound"}, says: "no running node or worker has code named %s", person: true},
 	{code: Drained, within: Unbound, texts: []string{"*there is other code on drained nodes: %s"}, person: true},
 	{code: WorkersDrained, within: Unbound, texts: []string{"its workers are connected to drained nodes: %s"}, workers: true, person: true},

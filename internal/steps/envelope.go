@@ -36,10 +36,8 @@ func Seal(serve Call) Call {
 		if err == nil {
 			return append(answer, noError), nil
 		}
-		for _, known := range workerErrors {
-			if errors.Is(err, known.err) {
-				return append([]byte(bounded(err.Error())), known.code), nil
-			}
+		if code := codeOf(err); code != noError {
+			return append([]byte(bounded(err.Error())), code), nil
 		}
 		return nil, err
 	}
@@ -59,14 +57,28 @@ func Open(call Call) Call {
 		if code == noError {
 			return answer, nil
 		}
-		failure := &hostError{text: bounded(string(answer))}
-		for _, known := range workerErrors {
-			if known.code == code {
-				failure.is = known.err
-			}
-		}
-		return nil, failure
+		return nil, errorOf(code, string(answer))
 	}
+}
+
+// codeOf returns the byte of an error in [workerErrors], or noError.
+func codeOf(err error) byte {
+	for _, known := range workerErrors {
+		if errors.Is(err, known.err) {
+			return known.code
+		}
+	}
+	return noError
+}
+
+func errorOf(code byte, text string) error {
+	failure := &hostError{text: bounded(text)}
+	for _, known := range workerErrors {
+		if known.code == code {
+			failure.is = known.err
+		}
+	}
+	return failure
 }
 
 // hostError is an error with the text of a host.

@@ -80,6 +80,9 @@ func (h *Host) episode(ctx context.Context, r *Request) (Answer, error) {
 	defer end()
 	req.Arrived, req.Fence, req.TooLarge, req.FormatLevel = arrived, r.Fence, r.TooLarge, r.Level
 	episode, err := h.orchestrators.Episode(ctx, req)
+	if r.Level >= history.EffectsLevel && errors.Is(err, contract.ErrUnbound) {
+		return Answer{Unbound: unboundOf(err)}, nil
+	}
 	if err != nil {
 		return refusal(err)
 	}

@@ -79,7 +79,9 @@ func step(ctx context.Context, call Call, method string, r *Request, past *contr
 	}
 	switch {
 	case err != nil:
-		return a, err
+		return a, withReadReason(err)
+	case a.Unbound != nil:
+		return a, a.Unbound.err()
 	case a.Lacks:
 		return a, errors.New("the host asks for the history that it was sent")
 	case a.Unfit != nil:

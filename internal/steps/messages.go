@@ -78,6 +78,8 @@ type Answer struct {
 	// Lacks is set if the host does not have the copy. It has run nothing.
 	Lacks bool                         `msgpack:",omitempty"`
 	Unfit *history.NondeterminismError `msgpack:",omitempty"`
+	// Unbound is only sent from format level 6.
+	Unbound *unbound `msgpack:",omitempty"`
 	// TooLong is the size of an episode that does not fit into a message. Carries is set if it continues as new
 	// with events that it has not received.
 	TooLong int  `msgpack:",omitempty"`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // OperationsRequest is an EntityRequest. Nodes of release 0.3 know it, and its answer.
@@ -24,6 +25,8 @@ type OperationsRequest struct {
 	Fit        history.Fit          `msgpack:",omitempty"`
 	// OlderFit replaces Fit for a host that must not drop fields. Fit is FitBest then, so that release 0.4 does not, either.
 	OlderFit history.Fit `msgpack:",omitempty"`
+	// Reasons is set by a leader that knows [OperationsAnswer].Unbound.
+	Reasons bool `msgpack:",omitempty"`
 }
 
 // OperationsAnswer is a Batch. The results are events: each operation completed or
@@ -38,20 +41,27 @@ type OperationsAnswer struct {
 	Fit history.Fit `msgpack:",omitempty"`
 	// Unfit is the kind of a [history.UnfitError]; 0: there is none. Its failure is the only result.
 	Unfit history.UnfitKind `msgpack:",omitempty"`
+	// Why is that of the same error. Release 0.4 sends none.
+	Why *reason.Reason `msgpack:",omitempty"`
+	// Unbound replaces all other fields.
+	Unbound *unbound `msgpack:",omitempty"`
 }
 
 // Operations runs operations on a host. ignoredFit is set if that has failed those that its code does not fit.
 func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (_ history.Batch, ignoredFit bool, _ error) {
 	r := &OperationsRequest{
 		Key: req.Key, Name: req.Name, State: req.State, Operations: history.EncodeEvents(req.Operations), Now: req.Now, NextID: req.NextID, Full: req.Full,
-		MayFollow: req.MayFollow, Fit: req.Fit,
+		MayFollow: req.MayFollow, Fit: req.Fit, Reasons: true,
 	}
 	if req.Older {
 		r.Fit, r.OlderFit = history.FitBest, req.Fit
 	}
 	a, err := ask[OperationsAnswer](ctx, call, MethodOperations, r)
 	if err != nil {
-		return history.Batch{}, false, err
+		return history.Batch{}, false, withReadReason(err)
+	}
+	if a.Unbound != nil {
+		return history.Batch{}, false, a.Unbound.err()
 	}
 	batch, err := a.batch()
 	switch {
@@ -62,7 +72,11 @@ func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (_ 
 	case a.Unfit > history.UnfitSecondChoice || len(batch.Results) != 1 || batch.Results[0].Failure == nil:
 		return history.Batch{}, false, errors.New("the host does not say why its code does not fit")
 	}
-	return history.Batch{}, false, &history.UnfitError{Kind: a.Unfit, Failure: batch.Results[0].Failure}
+	failure := batch.Results[0].Failure
+	if a.Why == nil {
+		a.Why = new(reason.Read(reason.StateMismatch, failure.Message))
+	}
+	return history.Batch{}, false, &history.UnfitError{Kind: a.Unfit, Failure: failure, Why: boundedReason(*a.Why)}
 }
 
 func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a OperationsAnswer, err error) {
@@ -77,7 +91,9 @@ func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a Operatio
 	switch unfit, ok := errors.AsType[*history.UnfitError](err); {
 	case ok:
 		a = answerOf(history.Batch{Results: []history.OperationResult{{Failure: unfit.Failure}}})
-		a.Unfit = unfit.Kind
+		a.Unfit, a.Why = unfit.Kind, &unfit.Why
+	case r.Reasons && errors.Is(err, contract.ErrUnbound):
+		a.Unbound = unboundOf(err)
 	case err != nil:
 		return a, err
 	default:

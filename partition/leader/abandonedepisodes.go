@@ -34,7 +34,7 @@ func (pk *parking) parkAbandoned(j *job) error {
 	case errors.Is(j.err, ErrMismatch):
 		cause = partition.Nondeterministic
 	}
-	return pk.parkAfter(j, cause, j.err.Error())
+	return pk.parkAfter(j, parkedBy(j.instance, cause, j.err))
 }
 
 // anyProgram stands in the row of a parked instance in place of the programs, if they say nothing about its next

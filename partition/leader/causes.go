@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -164,8 +165,13 @@ func (cs *causes) addParked(rec *partition.Record) {
 	if rec.Parked.AwaitsRelease() {
 		c.State = history.CodeAwaitsRelease
 	}
+	if c.State != history.NeedsUpgrade {
+		setCode(&c, rec.Parked.Why)
+	}
 	cs.add(c)
 }
+
+func setCode(c *history.Cause, why reason.Reason) { c.Code, c.Subject = string(why.Code), why.Subject }
 
 // addNamed adds events or updates.
 func (cs *causes) addNamed(kind history.WaitKind, names []string) {
@@ -220,9 +226,11 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 		c.State = history.ActivityBacksOff
 	} else if rd.awaited.Load().delays(addr.Hub, a) {
 		c.State, c.Reason = history.ActivityQueued, awaitedReason
+		setCode(c, reason.WorkerGrace.With())
 		return
 	}
-	switch err := rd.cfg.Dispatcher.Obstacle(activityWork(addr.Hub, a), a.Options); {
+	err := rd.cfg.Dispatcher.Obstacle(activityWork(addr.Hub, a), a.Options)
+	switch {
 	case errors.Is(err, ErrNoNode):
 		c.State, c.Reason = history.ActivityUnbound, err.Error()
 	case err == nil || c.State != "":
@@ -235,4 +243,10 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 	}
 	rd.describePermit(addr.Hub, c, a)
 	rd.describeSuspicion(id, c, a)
+	switch c.State {
+	case history.ActivityUnbound:
+		setCode(c, reason.Of(err).Or(reason.ActivityUnbound))
+	case history.ActivityQueued:
+		setCode(c, reason.Queued.With())
+	}
 }

@@ -53,7 +53,8 @@ func (ep *episodes) awaitCommit(in *loadedInstance) bool {
 // hold parks an instance whose job got an [ErrEndsProcess].
 func (pk *parking) hold(j *job) error {
 	in, text := j.instance, reason.EndsProcess.Unwrapped(j.err.Error())
-	if err := pk.park(in, partition.Stuck, text, append(slices.Clone(pk.cfg.Programs(in.record.Name)), endsProcess)); err != nil {
+	p := parkedFor(in, partition.Stuck, reason.EndsProcess.With(), text)
+	if err := pk.parkAs(in, p, append(slices.Clone(pk.cfg.Programs(in.record.Name)), endsProcess)); err != nil {
 		return err
 	}
 	if j.bindings != pk.bindingsChanges { // it may have been released meanwhile

@@ -117,7 +117,7 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 			ew.nextRetry = ew.uptime + ew.retryPause
 		}
 		in.entity.putBack(in.record, j.messages)
-		return true, ew.parking.park(in, partition.StateMismatch, "no node can decode the "+text, nil)
+		return true, ew.parking.parkAs(in, parkedFor(in, partition.StateMismatch, unfit.Why, "no node can decode the "+text), nil)
 	}
 	since, err := ew.waitsSince(in, j.messages[0])
 	if err != nil {
@@ -131,7 +131,7 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 	ew.firstEnd = min(ew.firstEnd, end)
 	in.entity.putBack(in.record, j.messages)
 	text += "; the operation fails at " + since.Add(ew.cfg.Limits.OperationWait).UTC().Format(time.RFC3339) + " unless code for it arrives"
-	return true, ew.parking.park(in, partition.OperationUnbound, text, []string{waitNote + since.UTC().Format(time.RFC3339Nano)})
+	return true, ew.parking.parkAs(in, parkedFor(in, partition.OperationUnbound, unfit.Why, text), []string{waitNote + since.UTC().Format(time.RFC3339Nano)})
 }
 
 // waitsSince returns when an operation began to wait for code. The time behind another such operation counts,
@@ -242,7 +242,7 @@ func (ew *entityWaits) retryParked() error {
 // before, preflight must still see that.
 func (ew *entityWaits) withheld(in *loadedInstance, j *job) error {
 	if !in.hasUnfitState() {
-		return ew.parking.parkAfter(j, partition.Unbound, j.err.Error())
+		return ew.parking.parkAfter(j, parkedBy(in, partition.Unbound, j.err))
 	}
 	if j.bindings != ew.parking.bindingsChanges {
 		ew.instances.requestTurn(in)

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -376,7 +377,7 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 	case errors.Is(j.err, ErrNoMemory):
 		return ep.memoryLines.park(in, j.err)
 	case errors.Is(j.err, ErrWithheld) && (parked.Cause == partition.Unbound || slices.Contains(codeCauses, parked.Cause)):
-		return ep.parking.parkAfter(j, parked.Cause, parked.Reason) // preflight must see that it was parked before
+		return ep.parking.parkAfter(j, parked.WithCode()) // preflight must see that it was parked before
 	case errors.Is(j.err, ErrEndsProcess):
 		return ep.parking.hold(j)
 	case errors.Is(j.err, ErrSuspect):
@@ -387,11 +388,13 @@ func (ep *episodes) handleFailure(in *loadedInstance, j *job) error {
 	case errors.Is(j.err, ErrNoLocal):
 		return ep.parking.parkAbandoned(j)
 	case errors.Is(j.err, ErrUnbound):
-		return ep.parking.parkAfter(j, partition.Unbound, j.err.Error())
+		return ep.parking.parkAfter(j, parkedBy(in, partition.Unbound, j.err))
 	case errors.As(j.err, &unfit):
-		return ep.parking.parkAfter(j, partition.Nondeterministic, unfit.Error())
+		p := parkedBy(in, partition.Nondeterministic, unfit)
+		p.Recorded, p.Decided, p.Site = reason.BriefStep(unfit.Recorded), reason.BriefStep(unfit.Decided), unfit.Site
+		return ep.parking.parkAfter(j, p)
 	case errors.Is(j.err, partition.ErrUnsupported):
-		return ep.parking.parkAfter(j, partition.Unrecordable, j.err.Error())
+		return ep.parking.parkAfter(j, parkedBy(in, partition.Unrecordable, j.err))
 	case errors.As(j.err, &full):
 		return ep.parking.parkUntilRoom(in, full)
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -49,10 +51,20 @@ const ParkedMessage = "parked instance"
 // instances, so production does not log them. Nothing else is logged at this level.
 const UnboundLevel = slog.LevelDebug + 1
 
+// parkedFor returns the row of an instance that waits for code. why may refine the cause.
+func parkedFor(in *loadedInstance, cause partition.ParkCause, why reason.Reason, text string) partition.Parked {
+	return partition.Parked{Cause: cause, Name: in.record.Name, Version: in.record.Version, Reason: text, Why: why}
+}
+
+// parkedBy returns that row for an error of an executor.
+func parkedBy(in *loadedInstance, cause partition.ParkCause, err error) partition.Parked {
+	return parkedFor(in, cause, contract.ReasonOf(err), err.Error())
+}
+
 // park parks an instance until there is other code for it than that of the programs that ran it.
-// It stores all its messages.
-func (pk *parking) park(in *loadedInstance, why partition.ParkCause, reason string, programs []string) error {
-	return pk.parkAs(in, partition.Parked{Cause: why, Name: in.record.Name, Version: in.record.Version, Reason: reason}, programs)
+// It stores all its messages. The cause is all that programs learn; else see [parkedFor].
+func (pk *parking) park(in *loadedInstance, cause partition.ParkCause, text string, programs []string) error {
+	return pk.parkAs(in, parkedFor(in, cause, reason.Reason{}, text), programs)
 }
 
 // parkUntilRoom parks an instance until there is room for the messages that it sends.
@@ -62,8 +74,8 @@ func (pk *parking) parkUntilRoom(in *loadedInstance, e *noRoomError) error {
 
 // parkAfter parks an instance whose job found no code that fits. If the bindings have changed
 // since the job began, the instance is tried again at once.
-func (pk *parking) parkAfter(j *job, why partition.ParkCause, reason string) error {
-	in := j.instance
+func (pk *parking) parkAfter(j *job, p partition.Parked) error {
+	in, why := j.instance, p.Cause
 	var programs []string
 	switch {
 	case why == partition.CodecFailed, why == partition.Nondeterministic && in.record.Worker != nil: // SDKs name no program
@@ -73,13 +85,13 @@ func (pk *parking) parkAfter(j *job, why partition.ParkCause, reason string) err
 	}
 	// The flag is read after the programs: if they are newer than the job, it was set before.
 	if j.bindings != pk.bindingsChanges || pk.flags.hasBindings() {
-		if err := pk.park(in, why, reason, nil); err != nil {
+		if err := pk.parkAs(in, p, nil); err != nil {
 			return err
 		}
 		pk.instances.requestTurn(in)
 		return nil
 	}
-	if err := pk.park(in, why, reason, programs); err != nil {
+	if err := pk.parkAs(in, p, programs); err != nil {
 		return err
 	}
 	in.probe = false
@@ -129,6 +141,7 @@ const maxTried = 8
 
 // parkAs parks an instance. programs could not continue it.
 func (pk *parking) parkAs(in *loadedInstance, p partition.Parked, programs []string) error {
+	p = p.StoredAt(pk.cfg.formatLevel())
 	before := in.record.Parked
 	stays := before.Cause == p.Cause && before.Name == p.Name && before.Version == p.Version
 	var tried []string
@@ -137,7 +150,7 @@ func (pk *parking) parkAs(in *loadedInstance, p partition.Parked, programs []str
 		if tried, err = partition.ReadTried(&pk.state, in.addr, before); err != nil {
 			return err
 		}
-		if before == p && !isNewTo(programs, tried) {
+		if before.Reason == p.Reason && !isNewTo(programs, tried) {
 			return pk.instances.store(in) // trying it again has not helped
 		}
 	}

@@ -107,16 +107,19 @@ func (rd *readers) addQueue(cs *causes, rec *partition.Record) {
 	if all == nil || rec.IsHeld() || slices.ContainsFunc(cs.all, runs) || rd.disksFull() || rd.inFreeze.Load() {
 		return
 	}
-	r := (*all)[queueName{cs.addr.Hub, rec.Name}]
+	r, code := (*all)[queueName{cs.addr.Hub, rec.Name}], reason.Queued
 	if r.turns == "" && rd.cfg.Workers != nil && rd.cfg.Workers.Wants(workOf(cs.addr, rec.Name, rec.Version)) {
-		r.turns = (*all)[queueName{hub: cs.addr.Hub}].turns
+		r.turns, code = (*all)[queueName{hub: cs.addr.Hub}].turns, reason.WorkersFull
 	}
-	queued := history.Cause{Kind: history.WaitsForTurn, State: history.TurnQueued}
+	queued := history.Cause{Kind: history.WaitsForTurn, State: history.TurnQueued, Code: string(code)}
 	if rec.Ready && r.turns != "" {
 		cs.all = slices.DeleteFunc(cs.all, func(c history.Cause) bool { return c.Kind == history.WaitsForTurn })
 		queued.Reason = r.turns
 		cs.add(queued)
 		return
+	}
+	if r.timers != "" {
+		queued.Code = string(reason.Queued)
 	}
 	now := rd.cfg.Clock()
 	i := slices.IndexFunc(cs.all, func(c history.Cause) bool {

@@ -211,6 +211,7 @@ func (in *Instance) hideNodes() {
 		case history.ActivityRunning, history.ActivityQueued, history.ActivityLimited, history.ActivityHubLimited, history.ActivityBacksOff,
 			history.ActivityNeedsPermit:
 			c.State, c.Node, c.Began, c.Reason, c.Limiter = "", "", time.Time{}, "", nil
+			c.Code, c.Subject = "", ""
 			in.Waiting[i] = c.String()
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -123,7 +123,7 @@ func (wl *workerLines) wait(line *workerLine, in *loadedInstance) error {
 	case in.record.IsParked() && line.waiting.parkedRoom(turns.queue) <= 0:
 		wl.planFetch(turns.queue, in.record.Name, in.record.Version)
 		is.checkIdle(in)
-		return wl.episodes.parking.park(in, partition.Unbound, reason.WorkersBusy.Text(), nil)
+		return wl.episodes.parking.parkAs(in, parkedBy(in, partition.Unbound, contract.ErrWorkersFull), nil)
 	case !in.record.IsParked() && line.waiting.room(turns) <= 0 && len(in.queries) == 0:
 		if err := is.store(in); err != nil {
 			return err

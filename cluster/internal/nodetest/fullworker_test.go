@@ -227,5 +227,9 @@ func TestMisspeltNameGetsAnOffer(t *testing.T) {
 		if a, err := w.nodes["n2"].Why(w.within(time.Minute), ref); err != nil || !slices.Contains(a.Sentences, "It is parked: "+want+".") {
 			t.Errorf("why says %q, %v", a.Sentences, err)
 		}
+		o, err := w.nodes["n3"].Overview(w.within(time.Minute), ref.Hub)
+		if err != nil || len(o.Troubles) != 1 || o.Troubles[0].Code != "unknown-name" || o.Troubles[0].Detail != want || !o.Troubles[0].NeedsPerson {
+			t.Errorf("the troubles are %+v, %v", o.Troubles, err)
+		}
 	})
 }

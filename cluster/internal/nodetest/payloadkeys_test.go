@@ -105,6 +105,17 @@ func (v *vault) waitsForKey(ref leader.InstanceRef, codec reprise.Codec) {
 	if id := envelope.KeyID(v.seal(codec, 0)); err != nil || !strings.Contains(a.String(), id) || !strings.Contains(fmt.Sprint(a.Advice), "Add the key") {
 		v.t.Fatalf("why %s: %v, %v, %v", ref.ID, a, a.Advice, err)
 	}
+	ctx, id := v.within(time.Minute), envelope.KeyID(v.seal(codec, 0))
+	o, err := v.nodes["b"].Overview(ctx, ref.Hub)
+	if err != nil || slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return t.Code != "no-key" || t.Subject != id || !t.NeedsPerson }) {
+		v.t.Errorf("the troubles are %+v, %v", o.Troubles, err)
+	}
+	if ref.ID.IsEntity() {
+		d, err := v.nodes["b"].DescribeEntity(ctx, ref)
+		if err != nil || len(d.Causes) != 1 || d.Causes[0].Code != "no-key" || d.Causes[0].Subject != id || !d.Causes[0].NeedsPerson {
+			v.t.Errorf("the causes are %#v, %v", d.Causes, err)
+		}
+	}
 }
 
 // ends checks that the activity has run once, and that the code has got its error.

@@ -67,6 +67,7 @@ type entityDetailForm struct {
 	Failed         []failedSignalForm        `json:"failedSignals,omitempty"`
 	FailedCount    int64                     `json:"failedSignalCount,omitempty"`
 	Parked         string                    `json:"parked,omitempty"`
+	Causes         []history.Cause           `json:"causes,omitempty"`
 }
 
 func entityDetailJSON(e history.EntityDetail) entityDetailForm {
@@ -76,6 +77,6 @@ func entityDetailJSON(e history.EntityDetail) entityDetailForm {
 	}
 	return entityDetailForm{
 		EntityForm{string(e.ID), e.Modified, int(e.QueueLength), string(e.LockedBy), cli.AsJSON(e.State)},
-		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete, failed, e.FailedCount, e.Parked,
+		e.LockedSince, e.Queue, e.Scheduled, e.ScheduledCount, e.Incomplete, failed, e.FailedCount, e.Parked, e.Causes,
 	}
 }

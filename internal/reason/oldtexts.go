@@ -1,0 +1,116 @@
+package reason
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// This file reads the texts that earlier releases store or send instead of data.
+
+// missingKey matches the error for [NoKey] within a chain of errors.
+var missingKey = regexp.MustCompile(`(?:^|[:,] )` + NoKey.Text() + `(?:: its ID is ([0-9a-f]+)|[:;] |$)`)
+
+// Read returns the reason that a text without a code stands for. known is what the caller knows without the text.
+// Only its refinements are tried, so that the words of users in other reasons decide nothing.
+func Read(known Code, text string) Reason {
+	if NoKey.Is(known) {
+		if m := missingKey.FindStringSubmatch(text); m != nil {
+			return NoKey.With(m[1])
+		}
+	}
+	_, quotesWorker := match(WorkerRefused.row().texts[0], text)
+	for _, r := range table {
+		if known == Unbound && quotesWorker && !r.workers {
+			continue
+		}
+		if r.within != known {
+			continue
+		}
+		for _, form := range r.texts {
+			if subject, ok := match(form, text); ok {
+				return Reason{r.code, subject}
+			}
+		}
+	}
+	return Reason{Code: known}
+}
+
+// ReadGroup returns the reason of a group of unbound work that has no code. For other groups, it is the zero value.
+func ReadGroup(title, detail string) Reason {
+	for _, known := range []Code{Unbound, ActivityUnbound} {
+		if _, ok := match(known.row().title, title); ok {
+			return Read(known, detail)
+		}
+	}
+	return Reason{}
+}
+
+func match(form, text string) (subject string, ok bool) {
+	if beginning, open := strings.CutSuffix(form, "*"); open {
+		return "", strings.HasPrefix(text, beginning)
+	}
+	before, after, hasSubject := strings.Cut(form, "%s")
+	if words, anywhere := strings.CutPrefix(before, "*"); anywhere {
+		_, text, ok = strings.Cut(text, words)
+	} else {
+		text, ok = strings.CutPrefix(text, before)
+	}
+	subject, ends := strings.CutSuffix(text, after)
+	_, notAName := strconv.Unquote(subject)
+	quotesError := after != "" && notAName != nil && strings.Contains(subject, ": ") // which may end with any words
+	return subject, ok && ends && !quotesError && (hasSubject || subject == "")
+}
+
+// ReadMismatch reads the text of a row for [Mismatch] that has no fields.
+func ReadMismatch(text string) (recorded, decided, site string) {
+	const says, does, at = " the history says: ", "; the code does: ", " (at "
+	_, sides, _ := strings.Cut(text, says)
+	end := strings.LastIndex(sides, at)
+	if end < 0 {
+		return "", "", ""
+	}
+	parts := strings.Split(sides[:end], does)
+	for _, part := range parts[1:] { // several, if a payload has the same words
+		if strings.HasPrefix(part, "#") || len(parts) == 2 {
+			decided = BriefStep(part)
+			break
+		}
+	}
+	return BriefStep(parts[0]), decided, strings.TrimSuffix(sides[end+len(at):], ")")
+}
+
+// stepText matches the beginning of what history.Describe says about a decision: its kind, and its name or status.
+var stepText = regexp.MustCompile(`^(?:#\d+ )?([A-Z]\w+)( "(?:[^"\\]|\\.)*"| [A-Z]\w+)?`)
+
+// BriefStep shortens the description of a decision to what many instances have in common.
+func BriefStep(description string) string {
+	m := stepText.FindStringSubmatch(description)
+	switch {
+	case m == nil:
+		return ""
+	case m[1] == "EntityLockRequested": // IDs follow, not a name
+		return m[1]
+	}
+	return m[1] + m[2]
+}
+
+// ReadOverload returns why a node is overloaded, from a refusal that has no trailer for that. It may be empty.
+func ReadOverload(message string) string {
+	_, why, _ := strings.Cut(message, "partition is overloaded: ")
+	why, _, _ = strings.Cut(why, "; nothing was done")
+	return why
+}
+
+// DaysChanged begins the skipped time with which a schedule records that it has corrected a misread expression.
+// Earlier releases keep and show such an entry, but would drop a new field.
+const DaysChanged = "its days have changed: "
+
+// IsDaysChanged reports whether the reason of a skipped time is such a record.
+func IsDaysChanged(text string) bool { return strings.HasPrefix(text, DaysChanged) }
+
+// IsInvalidMessage reports whether the recorded text of a reprise.PayloadError is about an event or an update that
+// cannot be decoded. The fields of that error are recorded with the user's codec, so a node cannot read them.
+func IsInvalidMessage(text string) bool { return invalidMessage.MatchString(text) }
+
+var invalidMessage = regexp.MustCompile(`^(?:data of event|input of update) "(?:[^"\\]|\\.)*": decode `)
