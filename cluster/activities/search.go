@@ -223,17 +223,20 @@ func (d *Dispatcher) adoptClaimable(found map[leader.AttemptID]peer.NodeID) (new
 	return news
 }
 
-// adoptSurveyed takes the answer of a node to a survey. It notes each attempt of a Go worker only once: the recheck
-// may give it up at any moment, and a second note would then take up room at its node forever.
+// adoptSurveyed takes the answer of a node to a survey. It notes each attempt only once: an audit may give it up
+// at any moment, and a second note would then take up room at its node forever.
 func (d *Dispatcher) adoptSurveyed(node peer.NodeID, answer surveyAnswer) {
 	found := make(map[leader.AttemptID]peer.NodeID)
 	for _, id := range answer.InGo {
 		found[id] = node
 	}
 	d.adoptClaimable(found)
-	inGo := func(id leader.AttemptID) bool { return found[id] != "" }
-	d.adopt(node, slices.DeleteFunc(slices.Clone(answer.Lent), inGo), true)
-	d.adopt(node, slices.DeleteFunc(slices.Clone(answer.Attempts), inGo), false)
+	noted := func(id leader.AttemptID) bool { return found[id] != "" }
+	d.adopt(node, slices.DeleteFunc(slices.Clone(answer.Lent), noted), true)
+	for _, id := range answer.Lent {
+		found[id] = node
+	}
+	d.adopt(node, slices.DeleteFunc(slices.Clone(answer.Attempts), noted), false)
 	d.whereabouts.learn(answer.Gone)
 }
 
