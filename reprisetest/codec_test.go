@@ -1,15 +1,19 @@
 package reprisetest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"os"
 	"sync"
 	"testing"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/dose"
 )
 
 // saltedCodec puts random bytes before the JSON.
@@ -29,6 +33,7 @@ func TestRewindWithTheCodecOfTheRegistry(t *testing.T) {
 	order := reprise.NewOrchestrator[int, int]("salted.order")
 	reserve := reprise.NewActivity[int, int]("salted.reserve")
 	charge := reprise.NewActivity[int, int]("salted.charge")
+	t.Setenv("REPRISETEST_SEED", cmp.Or(os.Getenv("REPRISETEST_SEED"), fmt.Sprint(dose.Seed(1))))
 	Explore(t, func(t testing.TB) {
 		var mu sync.Mutex // guards keys and repaired
 		keys, repaired := map[string]bool{}, false

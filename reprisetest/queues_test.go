@@ -3,9 +3,11 @@
 package reprisetest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -365,6 +368,7 @@ func TestScheduleInQueue(t *testing.T) {
 func TestQueueThroughFaults(t *testing.T) {
 	napper := reprise.NewOrchestrator[int, [2]time.Time]("napper")
 	doze := reprise.NewActivity[int, int]("doze")
+	t.Setenv("REPRISETEST_SEED", cmp.Or(os.Getenv("REPRISETEST_SEED"), fmt.Sprint(dose.Seed(1))))
 	reprisetest.Explore(t, func(t testing.TB) {
 		r := reprise.NewRegistry()
 		reprise.Bind(r, napper, func(o *reprise.Orchestration, _ int) ([2]time.Time, error) {

@@ -3,9 +3,11 @@
 package reprisetest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -197,6 +200,7 @@ func TestTooManyStreamsFailTheActivity(t *testing.T) {
 }
 
 func TestStreamsThroughFaults(t *testing.T) {
+	t.Setenv("REPRISETEST_SEED", cmp.Or(os.Getenv("REPRISETEST_SEED"), fmt.Sprint(dose.Seed(1))))
 	reprisetest.Explore(t, func(t testing.TB) {
 		r := speaker(func(ctx context.Context) error { return sayAll(ctx, spoken, "abc") })
 		if came, left, err := listen(t, reprisetest.Start(t, r).Client()); left != "(abc)" || err != nil {

@@ -28,15 +28,16 @@ func TestTheSumStaysAlthoughANodeDies(t *testing.T) {
 		}
 	}
 	const count = 60
+	random := rand.New(rand.NewPCG(1, 1))
 	var moves []client.Handle[reprise.None]
 	var audits []client.Handle[int]
 	for i := range count {
 		if i == count/3 {
 			c.KillLeader(Account.Key("bob").ID())
 		}
-		from := rand.N(len(names))
-		to := (from + 1 + rand.N(len(names)-1)) % len(names)
-		move, err := client.Run(ctx, c.Client, Move, Transfer{names[from], names[to], rand.N(120)})
+		from := random.IntN(len(names))
+		to := (from + 1 + random.IntN(len(names)-1)) % len(names)
+		move, err := client.Run(ctx, c.Client, Move, Transfer{names[from], names[to], random.IntN(120)})
 		if err != nil {
 			t.Fatal(err)
 		}

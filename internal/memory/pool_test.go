@@ -67,14 +67,15 @@ func TestWithdrawnRequestMakesWay(t *testing.T) {
 func TestPoolLosesNoBytes(t *testing.T) {
 	p := NewPool(mib)
 	var wg sync.WaitGroup
-	for range 8 {
+	for seed := range uint64(8) {
 		wg.Go(func() {
+			random := rand.New(rand.NewPCG(seed, 1))
 			for i := range 1000 {
 				ctx, cancel := context.WithCancel(t.Context())
 				if i%3 == 0 {
 					go cancel()
 				}
-				n := rand.Int64N(1 << (10 + i%12))
+				n := random.Int64N(1 << (10 + i%12))
 				if err := p.Take(ctx, n); err == nil {
 					p.Give(n)
 				} else if !errors.Is(err, context.Canceled) {
