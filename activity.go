@@ -49,9 +49,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 	input, err := EncodePayload(o.codec, "input of "+f.what, in)
 	problem := errors.Join(checkName(a.name), options.problem())
 	if problem == nil && err == nil {
-		problem = o.h.CheckRates(a.name, options.use.recorded(), options.use.ratesProblem(), func(recorded history.Payload) bool {
-			return sameInput[In](o, recorded, input)
-		})
+		problem = o.h.CheckRates(a.name, options.use.recorded(), options.use.ratesProblem())
 	}
 	if problem != nil {
 		err = fmt.Errorf("start %s: %w", f.what, problem)

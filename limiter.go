@@ -1,12 +1,10 @@
 package reprise
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -149,5 +147,8 @@ func (s *limiterOptions) problem() error {
 
 // ratesProblem returns why the rates do not allow the call, or nil.
 func (s *limiterOptions) ratesProblem() error {
-	return cmp.Or(s.limiter.err, engine.CheckCost(s.limiter.name, s.cost, s.limiter.rates.Units))
+	if units := s.limiter.rates.Units; s.limiter.err == nil && units.Amount > 0 && s.cost > units.Amount {
+		return fmt.Errorf("a cost of %d units, but limiter %q has only %d in %v", s.cost, s.limiter.name, units.Amount, units.Window)
+	}
+	return s.limiter.err
 }

@@ -81,13 +81,13 @@ func TestReplayWithMoreUnits(t *testing.T) {
 		before, after  []call // the code tries them until one succeeds
 		patched, parks bool
 	}{
-		"a fallback":           {level: old, before: fallsBack, after: fallsBack},
-		"a fallback, patched":  {level: old, before: fallsBack, after: fallsBack, patched: true},
-		"no fallback":          {level: old, before: fallsBack[:1], after: fallsBack[:1], parks: true},
-		"no fallback, patched": {level: old, before: fallsBack[:1], after: fallsBack[:1], patched: true},
-		"a new cost":           {level: old, before: []call{{1, 80}}, after: fallsBack},
-		"a new cost and input": {level: old, before: []call{{9, 80}}, after: fallsBack, parks: true},
-		"the same at level 6":  {level: history.EffectsLevel, before: []call{{9, 80}}, after: fallsBack},
+		"a fallback at level 6": {level: history.EffectsLevel, before: fallsBack, after: fallsBack},
+		"a fallback, patched":   {level: old, before: fallsBack, after: fallsBack, patched: true},
+		"no fallback":           {level: old, before: fallsBack[:1], after: fallsBack[:1], parks: true},
+		"no fallback, patched":  {level: old, before: fallsBack[:1], after: fallsBack[:1], patched: true},
+		"a new cost":            {level: old, before: []call{{1, 80}}, after: fallsBack},
+		"a new cost and input":  {level: old, before: []call{{9, 80}}, after: fallsBack},
+		"the same at level 6":   {level: history.EffectsLevel, before: []call{{9, 80}}, after: fallsBack},
 	} {
 		ask, seen := reprise.NewActivity[int64, int]("ask"), ""
 		release := func(units int64, calls []call, patched bool) *reprise.Registry {

@@ -23,15 +23,6 @@ func compareInput[In any](from Sender, decision history.Body) {
 	}
 }
 
-// sameInput reports whether two payloads are known to have the same value.
-func sameInput[In any](o *Orchestration, a, b history.Payload) bool {
-	if string(a) == string(b) {
-		return true
-	}
-	equal, err := inputsOf[In]{codecs.Unseen(o.codec)}.Equal(a, b)
-	return equal && err == nil
-}
-
 // inputsOf implements engine.Inputs. It decodes both payloads, so what a codec leaves out makes no difference.
 type inputsOf[In any] struct{ codec Codec }
 

@@ -169,8 +169,6 @@ type replay struct {
 	recorded   []history.Event
 	cursor     int
 	recordedAt int
-	// fallback belongs to the recorded call that has last shown a refusal; see [Handle.unrecordedRefusal].
-	fallback *history.LimiterUse
 }
 
 // New returns an execution that has not started.

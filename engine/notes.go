@@ -108,7 +108,7 @@ func (x *Execution) annotate(e *history.Event) {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && (!writes || x.notes.queueAge == 0 && !countsUnits(e.Body)) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {

@@ -17,7 +17,7 @@ func TestRefusalsThatWereNotRecorded(t *testing.T) {
 		{Body: &history.TaskScheduled{Name: "ask", Options: &history.TaskOptions{Limiter: &history.LimiterUse{Limiter: "l", Cost: 50, Rates: rates}}}},
 	}
 	for use, refused := range map[history.LimiterUse]bool{{Limiter: "l", Cost: 50}: false, {Limiter: "l", Cost: 500}: true, {Limiter: "other", Cost: 50}: true} {
-		if err := h.CheckRates("ask", &use, errors.New("too dear"), nil); (err != nil) != refused {
+		if err := h.CheckRates("ask", &use, errors.New("too dear")); (err != nil) != refused {
 			t.Errorf("%+v: got %v", use, err)
 		}
 	}
