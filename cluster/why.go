@@ -165,7 +165,7 @@ func (n *Node) withReason(work history.Work, c history.Cause, hints nameHints) h
 	c = c.WithCode()
 	r, hint := reasonOf(c), ""
 	switch {
-	case awaitsWorkers(c) && n.directory.AllSilent(work):
+	case awaitsWorkers(work, c) && n.directory.AllSilent(work):
 		before := ""
 		if c.Kind == history.WaitsForTurn && c.Reason != "" {
 			before = c.Reason + "; "
@@ -186,12 +186,12 @@ func (n *Node) withReason(work history.Work, c history.Cause, hints nameHints) h
 }
 
 // awaitsWorkers reports whether a cause would pass by itself if the connected workers of other SDKs answered.
-func awaitsWorkers(c history.Cause) bool {
+func awaitsWorkers(work history.Work, c history.Cause) bool {
 	switch reason.Code(c.Code) {
 	case reason.WorkersFull, reason.WorkersBusy, reason.WorkerBusy, reason.UnknownName, reason.NoWorker:
 		return c.OnWorker
 	}
-	return c.OnWorker && c.Kind == history.WaitsForTurn && !c.Began.IsZero()
+	return c.OnWorker && c.Kind == history.WaitsForTurn && !c.Began.IsZero() && work.Kind != history.EntityWork // operations may be long
 }
 
 // nameHints keeps the results of [Node.hintFor] during one answer, because a list may have one name in all its rows.

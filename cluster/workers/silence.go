@@ -28,9 +28,9 @@ type silentWorker struct {
 
 // formerSilence is that of a worker whose stream has ended. Its SDK connects again, even if all its code hangs.
 type formerSilence struct {
-	hub  history.TaskHub
-	name string
-	kind history.WorkKind
+	hub        history.TaskHub
+	connection string // a new one may be that of a restarted worker, which is healthy
+	kind       history.WorkKind
 }
 
 // judgeSilence reports whether the roster is outdated. Call with mu held.
@@ -42,8 +42,9 @@ func (p *Pool) judgeSilence(l *link, overdue []*lease, now time.Time) (changed b
 	}
 	for kind := range l.silence {
 		s := &l.silence[kind]
-		s.lasts = s.lasts && len(l.places[kind]) > 0
-		if tell := s.lasts && p.cfg.TellsSilence != nil && p.cfg.TellsSilence(); tell != s.told {
+		hasItems := len(l.places[kind]) > 0
+		s.lasts = s.lasts && (hasItems || !s.told) // a new stream may not have its first item yet
+		if tell := s.lasts && hasItems && p.cfg.TellsSilence != nil && p.cfg.TellsSilence(); tell != s.told {
 			s.told, changed = tell, true
 		}
 	}
@@ -54,7 +55,7 @@ func (p *Pool) judgeSilence(l *link, overdue []*lease, now time.Time) (changed b
 func (p *Pool) keepSilence(l *link) {
 	for kind, s := range l.silence {
 		if s.lasts {
-			p.silent = append(p.silent[max(len(p.silent)-maxWorkers, 0):], formerSilence{l.Hub, l.Name, history.WorkKind(kind)})
+			p.silent = append(p.silent[max(len(p.silent)-maxWorkers, 0):], formerSilence{l.Hub, l.caller.Connection, history.WorkKind(kind)})
 		}
 	}
 }
@@ -62,7 +63,7 @@ func (p *Pool) keepSilence(l *link) {
 // resumeSilence gives a worker the silence of its last stream. Call with mu held.
 func (p *Pool) resumeSilence(l *link) {
 	for kind := range l.silence {
-		if i := slices.Index(p.silent, formerSilence{l.Hub, l.Name, history.WorkKind(kind)}); i >= 0 {
+		if i := slices.Index(p.silent, formerSilence{l.Hub, l.caller.Connection, history.WorkKind(kind)}); i >= 0 {
 			l.silence[kind].lasts, p.silent = true, slices.Delete(p.silent, i, i+1)
 		}
 	}

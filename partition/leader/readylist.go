@@ -39,8 +39,10 @@ func (tq *turnQueues) room(line *turnLine) int {
 }
 
 // parkedRoom is like room, for the parked instances in a [workerLine]. They count apart from the others, so that
-// neither can keep the other out.
-func (tq *turnQueues) parkedRoom(q *turnQueue) int { return tq.limit() - tq.parked - q.turns.parked }
+// neither can keep the other out. Each queue has room for one.
+func (tq *turnQueues) parkedRoom(q *turnQueue) int {
+	return max(tq.limit()-tq.parked, 1) - q.turns.parked
+}
 
 // extraRoom is what only instances from the ready list get, so that new ones cannot keep them out.
 func (tq *turnQueues) extraRoom() int { return min(4*rowsPerPage, tq.limit()) }

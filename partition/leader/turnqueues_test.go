@@ -382,3 +382,14 @@ func TestReadyListFindsAnInstanceDuringAQuery(t *testing.T) {
 		t.Error("the instance gets no turn for its stored message")
 	}
 }
+
+func TestEachQueueHasRoomForOneParkedInstance(t *testing.T) {
+	tq, q := newTurnQueues(newStepper(t).loop.episodes.base), new(turnQueue)
+	tq.parked = tq.limit()
+	for _, want := range []int{1, 0} {
+		if got := tq.parkedRoom(q); got != want {
+			t.Errorf("with %d of its own, there is room for %d", q.turns.parked, got)
+		}
+		q.turns.parked++
+	}
+}

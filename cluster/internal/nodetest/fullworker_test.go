@@ -195,9 +195,20 @@ func TestHungWorkerThatConnectsAgainNeedsAPerson(t *testing.T) {
 		refs := w.submitMany("script", 30)
 		<-p.ended
 		time.Sleep(time.Second) // of simulated time, as an SDK does
-		w.puppet("n2", hello)
+		again := hello
+		again.Connection = p.from.Connection
+		p = w.puppet("n2", again)
 		w.tells(stepTimeout/2, refs[29], "its workers do not answer")
 		w.allNeedPerson(true, refs)
+
+		p.leave() // an operator restarts it
+		<-p.ended
+		time.Sleep(time.Second) // of simulated time, until all nodes know
+		w.puppet("n2", hello)
+		time.Sleep(stepTimeout / 2) // of simulated time, in its first turn
+		if c := w.status(w.nodes["n2"], refs[29]).Causes; len(c) == 0 || c[0].Code == "workers-silent" {
+			t.Errorf("after the restart, a run waits for %#v", c)
+		}
 	})
 }
 
