@@ -125,14 +125,14 @@ func (n *Node) withheldByGoWorkers(hub history.TaskHub) []history.Trouble {
 		if w.Go == nil {
 			continue
 		}
-		for name, reason := range w.Go.Withheld {
-			if reason == beingChecked {
+		for name, why := range w.Go.Withheld {
+			if why == reason.BeingChecked {
 				continue
 			}
 			t := history.Trouble{
 				Kind: history.TroublePreflight, Title: fmt.Sprintf("new workers for %q have not passed preflight", name),
 				Name: name, Count: byName[name].Count + 1, Entities: strings.HasPrefix(name, "@"),
-				Detail: fmt.Sprintf("Worker %q of release %s does not run it: %s.", w.Name, w.Go.ShortProgram(), reason),
+				Detail: fmt.Sprintf("Worker %q of release %s does not run it: %s.", w.Name, w.Go.ShortProgram(), why),
 			}
 			if !t.Entities {
 				t.Filter = history.Filter{Name: name, Status: []history.Status{history.Pending, history.Running, history.Suspended}}

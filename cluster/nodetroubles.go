@@ -15,7 +15,7 @@ func preflightTroubles(d Description) (all []history.Trouble) {
 	for _, node := range d.Nodes {
 		for _, withheld := range node.Withheld {
 			quoted, why := reason.ReadNotPassed(withheld)
-			if why == beingChecked {
+			if why == reason.BeingChecked {
 				continue
 			}
 			title := fmt.Sprintf("new code for %s has not passed preflight", quoted)

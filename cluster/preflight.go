@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/replay"
 )
@@ -29,9 +30,6 @@ const (
 	// preflightRestFactor makes both longer, by this multiple of the time that the check took.
 	preflightRestFactor = 9
 )
-
-// beingChecked is why a name is withheld until its first check has ended.
-const beingChecked = "its open instances are being checked"
 
 // preflight withholds the orchestrators and entities of a new program until their instances fit; see
 // [Config].Preflight. Only its own goroutine uses it.
@@ -64,7 +62,7 @@ func (n *Node) newPreflight(names []string) *preflight {
 		return nil
 	}
 	for _, name := range names {
-		n.code.withhold(name, beingChecked)
+		n.code.withhold(name, reason.BeingChecked)
 	}
 	return p
 }

@@ -3,9 +3,8 @@ package rpc
 import (
 	"errors"
 	"fmt"
-	"strings"
-	"time"
 
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -13,24 +12,15 @@ import (
 // know. Its text has the reason and the time. It does not say that nothing was done: an older node shows
 // the text to its caller, even if it has tried the request at another leader before.
 
-const retryAfterText = "; retry after "
-
-func overloadText(e *leader.OverloadError) string {
-	return fmt.Sprintf("%v: %s%s%v", leader.ErrOverloaded, e.Reason, retryAfterText, e.RetryAfter)
-}
+func overloadText(e *leader.OverloadError) string { return reason.PeerOverload(e.Reason, e.RetryAfter) }
 
 // overloadFromText returns the error for which overloadText returned the text; nil for other texts.
 func overloadFromText(text string) *leader.OverloadError {
-	text, ok := strings.CutPrefix(text, leader.ErrOverloaded.Error()+": ")
-	at := strings.LastIndex(text, retryAfterText)
-	if !ok || at < 0 {
+	why, after, ok := reason.ReadPeerOverload(text)
+	if !ok {
 		return nil
 	}
-	after, err := time.ParseDuration(text[at+len(retryAfterText):])
-	if err != nil {
-		return nil
-	}
-	return &leader.OverloadError{Reason: text[:at], RetryAfter: after}
+	return &leader.OverloadError{Reason: why, RetryAfter: after}
 }
 
 // AfterUnknownOutcome returns the error of a request of which an earlier try may have taken effect. A

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/replay"
@@ -20,9 +21,6 @@ import (
 // With preflight, a worker begins with all its orchestrators and entities withheld. Its node sends it their
 // histories and states, and then says which names have passed.
 
-// beingChecked is why a name is withheld until its first check has ended.
-const beingChecked = "its open instances are being checked"
-
 // replaySlots hold the histories of which more pieces follow. A call takes its player out while it runs.
 type replaySlots [workerwire.ReplaySlots]atomic.Pointer[replay.Player]
 
@@ -30,10 +28,10 @@ type replaySlots [workerwire.ReplaySlots]atomic.Pointer[replay.Player]
 func withholdAll(o *workerwire.Offer) {
 	o.About.Withheld = make(map[string]string)
 	for _, name := range o.Names[history.OrchestratorWork] {
-		o.About.Withheld[name] = beingChecked
+		o.About.Withheld[name] = reason.BeingChecked
 	}
 	for _, name := range o.Names[history.EntityWork] {
-		o.About.Withheld["@"+name] = beingChecked
+		o.About.Withheld["@"+name] = reason.BeingChecked
 	}
 	o.Names[history.OrchestratorWork], o.Names[history.EntityWork] = nil, nil
 }

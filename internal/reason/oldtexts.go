@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // This file reads the texts that earlier releases store or send instead of data.
@@ -97,10 +98,31 @@ func BriefStep(description string) string {
 
 // ReadOverload returns why a node is overloaded, from a refusal that has no trailer for that. It may be empty.
 func ReadOverload(message string) string {
-	_, why, _ := strings.Cut(message, "partition is overloaded: ")
+	_, why, _ := strings.Cut(message, overloaded)
 	why, _, _ = strings.Cut(why, "; nothing was done")
 	return why
 }
+
+const overloaded, retryAfter = "partition is overloaded: ", "; retry after "
+
+// PeerOverload returns the form in which nodes of all releases tell each other why they refuse, and for how long.
+func PeerOverload(why string, after time.Duration) string {
+	return overloaded + why + retryAfter + after.String()
+}
+
+// ReadPeerOverload reads a result of [PeerOverload].
+func ReadPeerOverload(text string) (why string, after time.Duration, ok bool) {
+	text, ok = strings.CutPrefix(text, overloaded)
+	at := strings.LastIndex(text, retryAfter)
+	if !ok || at < 0 {
+		return "", 0, false
+	}
+	after, err := time.ParseDuration(text[at+len(retryAfter):])
+	return text[:at], after, err == nil
+}
+
+// BeingChecked is what nodes and Go workers of all releases send for a withheld name until its first check has ended.
+const BeingChecked = "its open instances are being checked"
 
 // DaysChanged begins the skipped time with which a schedule records that it has corrected a misread expression.
 // Earlier releases keep and show such an entry, but would drop a new field.
