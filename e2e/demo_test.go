@@ -80,7 +80,7 @@ func TestDemoRefuses(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "one"), "word")
 	command{}.run(t, "demo", "--dir", filepath.Join(dir, "one")).want(t, 2, "", "is not a directory")
-	if o := (command{}).run(t, "demo", "--dir", dir); o.code != 2 || !strings.Contains(o.stderr, "too few files") {
+	if o := (command{env: []string{"TMPDIR=" + t.TempDir()}}).run(t, "demo", "--dir", dir); o.code != 2 || !strings.Contains(o.stderr, "too few files") {
 		t.Errorf("exit code %d\n%s\n%s", o.code, o.stdout, o.stderr)
 	}
 }
