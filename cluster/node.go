@@ -347,7 +347,7 @@ func (n *Node) connect() {
 		Peers: activityPeers{n.members, n.self, n.layouts}, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 		Own: jobs.Activities(), HubLimit: func(hub history.TaskHub) int { return n.layouts.Hub(hub).Limits.ConcurrentActivities },
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.cfg.workerStopGrace(),
-		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt,
+		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
 		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
 		Streams: n.layouts.FlowControl,
 	})

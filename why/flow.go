@@ -90,7 +90,7 @@ func (a advisor) onPlace(c history.Cause) []Advice {
 	case history.QueueAllFull:
 		return append(all, Advice{"Or give the queue more places", a.morePlaces(c)})
 	case history.QueueRunEnding:
-		return []Advice{{Text: "Wait. To shorten such waits, let activities return when their context is canceled"}}
+		return []Advice{{Text: "Wait. To shorten such waits, let activities return when their context is canceled. Keep local activities short: the end of a run does not cancel them"}}
 	case history.QueueKeyPaused:
 		return []Advice{{"Resume its key", a.command("queue resume", queue, key)}}
 	case history.QueuePaused:

@@ -36,6 +36,8 @@ type Config struct {
 	TakeByWorker   func(task leader.ActivityTask, done func(result leader.ActivityResult, returned <-chan struct{})) (cancel func())
 	// HasWorkers reports whether workers on a node may run activities of a task hub. Nil: there are no workers.
 	HasWorkers func(peer.NodeID, history.TaskHub) bool
+	// HadWorkers reports whether any node has workers of a task hub, or had them when it went. It may be nil.
+	HadWorkers func(history.TaskHub) bool
 	// Gateway has the Go workers of this node, and GoWorkers returns those of the cluster; see
 	// [Dispatcher.GoWorkersChanged]. Nil: there are none.
 	Gateway   *gateway.Gateway

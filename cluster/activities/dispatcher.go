@@ -34,6 +34,7 @@ type Dispatcher struct {
 	starved      bool                 // a leader was told that there is no room
 	audits       map[peer.NodeID]bool // audits that run; true: another one must follow
 	searches     searches
+	losses       nodeLosses
 }
 
 // dispatched is an attempt that was given to a node.

@@ -3,6 +3,7 @@ package activities
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,7 +45,7 @@ func (d *Dispatcher) FindFunctions(ids []leader.AttemptID, done func(runs []bool
 			})
 		}
 		wg.Wait()
-		done(runs)
+		done(d.withUntracked(ids, runs))
 	})
 }
 
@@ -60,7 +61,7 @@ func (d *Dispatcher) handleFunctions(_ context.Context, _ peer.NodeID, body []by
 	if err := msgpack.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("decode activities: %w", err)
 	}
-	return msgpack.Marshal(d.functionsHere(ids))
+	return msgpack.Marshal(d.withUntracked(ids, d.functionsHere(ids)))
 }
 
 // functionsHere says for each activity whether this node or one of its workers runs a function of it. An attempt that
@@ -100,6 +101,57 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 	runs := make([]bool, len(ids))
 	for i, id := range ids {
 		runs[i] = found[id]
+	}
+	return runs
+}
+
+// nodeLosses says when a node has last gone. What it knew of functions in other processes has gone with it.
+type nodeLosses struct {
+	last time.Time
+	// lackingCode is that of a node whose turns may have run on another one, which has activities that it lacked.
+	lackingCode time.Time
+}
+
+// noteLoss notes that the process of a node has ended. Call with mu held.
+func (d *Dispatcher) noteLoss(gone *target) {
+	d.losses.last = time.Now()
+	for _, t := range d.targets {
+		if slices.ContainsFunc(t.names, func(name string) bool { return !gone.binds(name) }) {
+			d.losses.lackingCode = d.losses.last
+		}
+	}
+}
+
+// currentLosses includes the nodes for which [Dispatcher.RemoveTarget] is yet to be called.
+func (d *Dispatcher) currentLosses() nodeLosses {
+	alive := d.cfg.Peers.Processes()
+	for node := range alive {
+		if node != d.cfg.Self && d.cfg.Peers.Gone(node) {
+			delete(alive, node)
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for node, t := range d.targets {
+		if alive[node] != t.process {
+			d.noteLoss(t)
+		}
+	}
+	return d.losses
+}
+
+// withUntracked sets runs for the activities whose functions may have outlived a node within the last grace.
+func (d *Dispatcher) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
+	losses := d.currentLosses()
+	if time.Since(losses.last) >= history.QueueGrace {
+		return runs
+	}
+	onNodes, onGoWorkers := time.Since(losses.lackingCode) < history.QueueGrace, make(map[history.TaskHub]bool)
+	for _, s := range d.Sightings() {
+		onGoWorkers[s.Hub] = true
+	}
+	for i, id := range ids {
+		runs[i] = runs[i] || onNodes && id.TaskID == history.NoID || onGoWorkers[id.Hub] || d.cfg.HadWorkers != nil && d.cfg.HadWorkers(id.Hub)
 	}
 	return runs
 }

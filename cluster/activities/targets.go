@@ -184,6 +184,9 @@ func (d *Dispatcher) RemoveTarget(name peer.NodeID, dead bool) {
 				lost = append(lost, id)
 			}
 		}
+		if t := d.targets[name]; t != nil {
+			d.noteLoss(t)
+		}
 		delete(d.targets, name)
 	} else if t := d.targets[name]; t != nil {
 		t.capacity = 0

@@ -57,6 +57,15 @@ type lostEpisodeError struct{ error }
 // MaxMessages sets no limit; see [leader.Executor].
 func (lostEpisodeError) MaxMessages() int { return 0 }
 
+// HostLost tells the leader that the episode may run on.
+func (lostEpisodeError) HostLost() {}
+
+// lostLastHostError is like [lostEpisodeError], but no other host is left, so the leader asks again later.
+type lostLastHostError struct{ error }
+
+func (lostLastHostError) HostLost()       {}
+func (e lostLastHostError) Unwrap() error { return e.error }
+
 // elsewhere asks hosts until one can run a step. err is what this node's code has answered. If no host can, the
 // error is the one that says most.
 func elsewhere[A any](ctx context.Context, hs *hosts, s *search, err error, run func(*visit) (A, error)) (none A, _ error) {
@@ -74,7 +83,7 @@ func elsewhere[A any](ctx context.Context, hs *hosts, s *search, err error, run 
 		case s.isEpisode && isLost(hostErr) && hs.hasOther(s):
 			return none, lostEpisodeError{hostErr}
 		case s.isEpisode && isLost(hostErr):
-			return none, hostErr
+			return none, lostLastHostError{hostErr}
 		}
 		err = weightier(err, hostErr, v.worker != nil)
 	}

@@ -115,6 +115,18 @@ func (d *Directory) AnyAt(node peer.NodeID, hub history.TaskHub) bool {
 	return r.serves(hub) && r.Process == d.cfg.Processes()[node] // a new process without workers sends no roster
 }
 
+// AnyListed reports whether the last roster of any node has workers of a task hub, even if that node has gone.
+func (d *Directory) AnyListed(hub history.TaskHub) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, r := range d.rosters {
+		if r.serves(hub) {
+			return true
+		}
+	}
+	return false
+}
+
 // CountHere returns how many workers are connected to this node.
 func (d *Directory) CountHere() int {
 	d.mu.Lock()

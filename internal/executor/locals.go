@@ -10,7 +10,7 @@ import (
 )
 
 // locals returns the function that runs the local activities of an episode.
-func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req contract.EpisodeRequest) engine.LocalRunner {
+func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution, req contract.EpisodeRequest) engine.LocalRunner {
 	return func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
 		if _, ok := e.registry.Activity(task.Name); !ok {
 			return nil, nil, fmt.Errorf("%w: orchestrator %q calls the local activity %q, for which %s %s has no code",
@@ -24,7 +24,9 @@ func (e *Orchestrators) locals(ctx context.Context, kept *keptExecution, req con
 		if call == nil || !call.release() {
 			call = e.activities.startLocal(ctx, localAttempt(req, task), task.Uncommitted)
 		}
+		t.local.Store(call)
 		result, asks := call.await(ctx)
+		t.local.Store(nil)
 		if asks {
 			e.useKeys.Store(task.Name, true)
 			kept.local = call

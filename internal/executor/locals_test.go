@@ -3,9 +3,12 @@ package executor
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
@@ -60,4 +63,23 @@ func TestLocals(t *testing.T) {
 	if _, err := call(ctx, "waits"); !errors.Is(err, context.Canceled) || !waits.Load() {
 		t.Errorf("a leadership that ends: %v", err)
 	}
+}
+
+func TestSlowLocalActivityIsNotBlamedOnTheOrchestrator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry()
+		slow := reprise.NewActivity[int, int]("slow", reprise.Local(), reprise.Timeout(25*time.Second))
+		reprise.Bind(r, slow, func(context.Context, int) (int, error) {
+			time.Sleep(15 * time.Second) // simulated work
+			return 0, nil
+		})
+		reprise.Bind(r, reprise.NewOrchestrator[int, int]("caller"), func(o *reprise.Orchestration, n int) (int, error) { return slow.Call(o, n) })
+		var logged strings.Builder
+		e := NewOrchestrators(r, Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		newInstance("a", "caller").start(t, e)
+		synctest.Wait()
+		if log := logged.String(); strings.Contains(log, "does not yield") || !strings.Contains(log, "activity=slow") {
+			t.Errorf("log: %.200s", log)
+		}
+	})
 }

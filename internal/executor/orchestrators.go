@@ -145,12 +145,12 @@ func (e *Orchestrators) Episode(ctx context.Context, req contract.EpisodeRequest
 	}
 	var episode history.Episode
 	if kept != nil {
-		episode, err = e.run(ctx, kept, req)
+		episode, err = e.run(ctx, t, kept, req)
 	} else {
 		kept = e.load(t, program)
 		labelled(t.label, func() {
 			if err = e.replay(ctx, kept, &req); err == nil {
-				episode, err = e.run(ctx, kept, req)
+				episode, err = e.run(ctx, t, kept, req)
 			}
 		})
 	}
@@ -159,7 +159,7 @@ func (e *Orchestrators) Episode(ctx context.Context, req contract.EpisodeRequest
 }
 
 // run runs an episode.
-func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contract.EpisodeRequest) (history.Episode, error) {
+func (e *Orchestrators) run(ctx context.Context, t *turn, kept *keptExecution, req contract.EpisodeRequest) (history.Episode, error) {
 	if err := e.checkKeys(req.Arrived); err != nil {
 		return history.Episode{}, err
 	}
@@ -177,7 +177,7 @@ func (e *Orchestrators) run(ctx context.Context, kept *keptExecution, req contra
 	kept.code.SetFormatLevel(req.FormatLevel)
 	kept.code.LetFail(req.LetFail)
 	kept.code.RefuseStart(req.TooLarge)
-	kept.code.SetLocalRunner(e.locals(ctx, kept, req))
+	kept.code.SetLocalRunner(e.locals(ctx, t, kept, req))
 	episode, err := kept.code.Run(req.Arrived)
 	kept.code.SetLocalRunner(nil) // it holds the request with its payloads
 	if err != nil {

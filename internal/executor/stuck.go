@@ -152,6 +152,12 @@ func (w *watch) report() {
 	}
 	profile := goroutines()
 	for _, t := range stuck {
+		if call := t.local.Load(); call != nil {
+			w.log.Warn("a turn is slow: it waits for a local activity; slow activities should not be local",
+				"taskhub", string(t.key.Hub), "instance", string(t.key.Instance), "execution", string(t.key.Execution),
+				"name", t.name, "since", t.since, "activity", call.attempt.task.Name)
+			continue
+		}
 		text := "an orchestrator does not yield: it loops, or waits for something that is not durable"
 		if t.key.Instance.IsEntity() {
 			text = "an operation of an entity does not end: it loops or blocks"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -23,6 +24,8 @@ type turn struct {
 	label     string // of its goroutines
 	unloading bool
 	mark      uint64 // of the execution afterwards
+
+	local atomic.Pointer[localCall] // the one that it waits for
 
 	// Guarded by watch.mu.
 	reported  bool // it was logged as stuck

@@ -43,7 +43,8 @@ type episodes struct {
 	requested uint64        // episodes so far
 	reported  time.Duration // the queues were last reported then, by the loop's uptime
 
-	dropped map[InstanceRef][]*job // of open instances; see strayturns.go
+	dropped map[InstanceRef][]*job        // of open instances; see strayturns.go
+	lost    map[InstanceRef]time.Duration // when a job was cut off, by the loop's uptime
 }
 
 // job is work beside the loop: an episode, the operations of an entity, or queries.
@@ -73,7 +74,7 @@ type job struct {
 	episode    history.Episode
 	batch      history.Batch
 	err        error
-	cutOff     bool     // by the end of the leadership
+	cutOff     bool     // by the end of the leadership, or the loss of its host
 	unanswered []*query // for lack of memory
 }
 
@@ -234,7 +235,7 @@ func (ep *episodes) execute(j *job) {
 }
 
 func (ep *episodes) giveBack(j *job) {
-	j.cutOff = j.err != nil && ep.ctx.Err() != nil
+	j.cutOff = j.err != nil && (ep.ctx.Err() != nil || lostItsHost(j.err))
 	j.time.returned.Store(true)
 	if err := ep.inputs.push(j, internalInputs); err != nil { // the leadership has ended
 		j.fail()
@@ -245,6 +246,7 @@ func (ep *episodes) giveBack(j *job) {
 func (j *job) handle(l *loop) error {
 	defer j.release()
 	l.episodes.ended(j)
+	l.episodes.noteLost(j)
 	in := j.instance
 	if in.job != j { // the instance went on without it; see endByServer
 		l.stats.LateEpisodes++

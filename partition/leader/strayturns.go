@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -36,11 +38,41 @@ func (ep *episodes) forgetDropped(j *job) {
 	}
 }
 
+// lostItsHost reports whether an episode has failed although another process may still run it.
+func lostItsHost(err error) bool {
+	var lost interface{ HostLost() }
+	return errors.As(err, &lost)
+}
+
+// noteLost remembers a job that was cut off, for the next turn of its instance.
+func (ep *episodes) noteLost(j *job) {
+	if r := j.instance.record; !j.cutOff || j.returned != nil || r == nil || !inOrBelowQueue(r) {
+		return
+	}
+	if ep.lost == nil {
+		ep.lost = make(map[InstanceRef]time.Duration)
+	}
+	maps.DeleteFunc(ep.lost, func(_ InstanceRef, at time.Duration) bool { return ep.uptime-at >= history.QueueGrace })
+	ep.lost[j.instance.ref] = ep.uptime
+}
+
+func inOrBelowQueue(r *partition.Record) bool {
+	return r.Place != nil || r.Parent != nil && r.Parent.Places != ""
+}
+
+func ranLocal(episode history.Episode) bool {
+	return slices.ContainsFunc(episode.Decided, func(e history.Event) bool { return e.Body.Kind() == history.KindLocalTaskRun })
+}
+
 // strayTurns returns the [partition.Turn].Strays. At the end of a run, it lets the nodes find its dropped jobs.
 func (ep *episodes) strayTurns(in *loadedInstance, t partition.Turn) (strays []history.Stray) {
 	if ep.mayRunForEarlierLeader(in.record, t) {
 		strays = append(strays, history.Stray{Age: ep.uptime})
 	}
+	if at, ok := ep.lost[in.ref]; ok && (t.ByServer || ranLocal(t.Episode)) {
+		strays = append(strays, history.Stray{Age: ep.uptime - at})
+	}
+	delete(ep.lost, in.ref)
 	if end := t.Episode.Completion(); end == nil || end.Status == history.ContinuedAsNew || ep.dropped[in.ref] == nil {
 		return strays
 	}
@@ -58,8 +90,7 @@ func (ep *episodes) strayTurns(in *loadedInstance, t partition.Turn) (strays []h
 // leadership.
 func (ep *episodes) mayRunForEarlierLeader(r *partition.Record, t partition.Turn) bool {
 	last := ep.clock.ContinuedFrom()
-	inQueue := r.Place != nil || r.Parent != nil && r.Parent.Places != ""
-	if !inQueue || ep.uptime >= history.QueueGrace || last.IsZero() || r.AwaitsPlace() || r.Worker != nil {
+	if !inOrBelowQueue(r) || ep.uptime >= history.QueueGrace || last.IsZero() || r.AwaitsPlace() || r.Worker != nil {
 		return false
 	}
 	mayHaveHad := func(m *partition.InboxMessage) bool { // one that was not stored comes again, with a new time
@@ -68,8 +99,7 @@ func (ep *episodes) mayRunForEarlierLeader(r *partition.Record, t partition.Turn
 	if t.ByServer {
 		return (r.Place == nil || r.Place.Has(r.Place.Ticket)) && slices.ContainsFunc(slices.Concat(t.Messages, t.Waiting), mayHaveHad)
 	}
-	return slices.ContainsFunc(t.Messages, mayHaveHad) &&
-		slices.ContainsFunc(t.Episode.Decided, func(e history.Event) bool { return e.Body.Kind() == history.KindLocalTaskRun })
+	return slices.ContainsFunc(t.Messages, mayHaveHad) && ranLocal(t.Episode)
 }
 
 // reportReturn calls returned. If the episode may have left a function behind, it does so after the grace.

@@ -29,7 +29,10 @@ func (x *localTurns) Episode(ctx context.Context, req EpisodeRequest) (ep histor
 	select {
 	case <-ctx.Done():
 		return ep, ctx.Err()
-	case completed := <-end:
+	case completed, open := <-end:
+		if !open {
+			return ep, hostLost{context.Canceled}
+		}
 		if ep.Decided = []history.Event{{Body: &history.LocalTaskRun{Name: "local"}}}; completed != nil {
 			ep.Decided = append(ep.Decided, history.Event{ID: 1, Body: completed})
 		}
@@ -37,7 +40,12 @@ func (x *localTurns) Episode(ctx context.Context, req EpisodeRequest) (ep histor
 	}
 }
 
-// Each step takes a second. "return" and "fail" end the newest turn that runs.
+type hostLost struct{ error }
+
+func (hostLost) HostLost()        {}
+func (hostLost) MaxMessages() int { return 0 }
+
+// Each step takes a second. "return", "fail" and "lose" end the newest turn that runs. "restart" makes the nodes forget.
 func TestNextRunWaitsForStrayTurns(t *testing.T) {
 	for _, story := range []string{
 		"terminate waits return begins",
@@ -48,6 +56,12 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 		"suspend elect terminate waits grace begins",
 		"elect suspend return terminate waits grace begins",
 		"terminate elect waits grace begins",
+		"terminate restart waits grace begins",
+		"terminate lose waits grace begins",
+		"lose terminate return waits grace begins",
+		"lose fail waits grace begins",
+		"suspend lose terminate waits grace begins",
+		"suspend lose grace terminate begins",
 		"suspend return terminate begins",
 		"suspend resume suspend return terminate waits return begins",
 		"suspend resume fail waits return begins",
@@ -76,6 +90,11 @@ func TestNextRunWaitsForStrayTurns(t *testing.T) {
 					switch step {
 					case "elect":
 						b.lead()
+					case "restart":
+						b.lead()
+						turns.Store(0)
+					case "lose":
+						close(running[len(running)-1])
 					case "grace":
 						b.pass(history.QueueGrace)
 					case "suspend":

@@ -205,8 +205,10 @@ func (ts *timers) fill(r partition.Reader, id uint32) error {
 	err := partition.Scan(r, from, to, func(key, value []byte) (bool, error) {
 		t, err := partition.ParseTimer(key)
 		if err == nil && (t.Kind == partition.UserTimer || t.Kind == partition.QueueTimer) {
-			t.Step, err = partition.DecodeAwaited(value)
-			ts.watch(t)
+			// A queue's grace from an earlier leader takes its full time: all nodes that knew its functions may be gone.
+			if t.Step, err = partition.DecodeAwaited(value); t.Kind == partition.UserTimer {
+				ts.watch(t)
+			}
 		}
 		ts.heap = append(ts.heap, loadedTimer{string(key), t}) // sorted, so it is a heap
 		return len(ts.heap) < ts.limit, err

@@ -1,0 +1,101 @@
+//go:build long
+
+package nodetest
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// A run on each node is stopped, while its function runs on in a Go worker at node c.
+func TestQueueWaitsForFunctionsThatTheNodesHaveLost(t *testing.T) {
+	late := func(w *testCluster, g *testGoWorker) { w.crash("c"); pass(8 * time.Second); g.moveTo(w.nodes["a"]) }
+	for name, c := range map[string]strayCase{
+		"local, no fault":       {local: true, limits: "waits"},
+		"local, cut":            {true, "waits", func(w *testCluster, g *testGoWorker) { g.moveTo(w.nodes["a"]) }},
+		"local, worker's node":  {true, "waits", late},
+		"local, another node":   {true, "waits", func(w *testCluster, _ *testGoWorker) { w.crash("b") }},
+		"plain, terminated":     {false, "waits", late},
+		"plain, oldest cancels": {false, "cancels", late},
+	} {
+		t.Run(name, func(t *testing.T) { bubble(t, c.run) })
+	}
+}
+
+type strayCase struct {
+	local  bool
+	limits string // those of this one of orderedQueues
+	fault  func(*testCluster, *testGoWorker)
+}
+
+func (c strayCase) run(t *testing.T, w *testCluster) {
+	const takes = 20 * time.Second
+	options := []reprise.ActivityOption{reprise.Timeout(25 * time.Second)}
+	if c.local {
+		options = append(options, reprise.Local())
+	}
+	deaf := reprise.NewActivity[time.Duration, int32]("deaf", options...)
+	job := reprise.NewOrchestrator[time.Duration, int32]("job")
+	var begun atomic.Int32
+	r := reprise.NewRegistry()
+	reprise.Bind(r, deaf, func(_ context.Context, d time.Duration) (int32, error) {
+		defer pass(d)
+		return begun.Add(1), nil
+	})
+	bindJob := func(r *reprise.Registry, _ string) {
+		reprise.Bind(r, job, func(o *reprise.Orchestration, d time.Duration) (int32, error) {
+			if d == 0 {
+				return 0, nil
+			}
+			return deaf.Call(o, d)
+		})
+	}
+	if c.local {
+		bindJob(r, "")
+	} else {
+		w.bind = bindJob
+	}
+	w.three()
+	g := w.goWorker("w1", "c", r)
+	start := func(key int, id string, d time.Duration) leader.InstanceRef {
+		req := startOf(job.Name(), id, d)
+		req.Queue = &history.QueueEntry{Queue: "waits", Key: fmt.Sprint(key), Limits: new(orderedQueues[c.limits].Limits())}
+		w.mustStart(req)
+		return req.Instance
+	}
+	var old, next []leader.InstanceRef
+	began := time.Now()
+	for key, node := range []string{"a", "b", "c"} {
+		old = append(old, start(key, w.idLedBy(node, "old"), takes))
+	}
+	w.until("the functions run", func() bool { return begun.Load() == 3 })
+	for key, ref := range old {
+		if next = append(next, start(key, fmt.Sprint("next", key), 0)); c.limits == "cancels" {
+			continue
+		}
+		if err := w.nodes["a"].Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: ref}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	limit := takes
+	if pass(time.Second); c.fault != nil {
+		limit = history.QueueGrace
+		c.fault(w, g)
+	}
+	for _, ref := range next {
+		in, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: ref, Ended: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if waited := in.Completed.Sub(began); waited < takes || waited > limit+5*time.Second {
+			t.Errorf("%s has waited for %v, want %v to %v", ref.ID, waited, takes, limit)
+		}
+	}
+}
