@@ -136,8 +136,9 @@ func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
 	}
 	c := history.Cause{Code: string(why.Code), Subject: why.Subject, Reason: t.Detail}
 	work := history.WorkOf(hub, t.Name, t.Version)
-	c.OnWorker = t.Kind == history.TroubleUnbound && n.leftToWorkers(work) && n.directory.AllSilent(work)
+	c.OnWorker = t.Kind == history.TroubleUnbound && why.Code.Is(reason.Unbound) && n.leftToWorkers(work)
 	switch {
+	case t.Kind == history.TroubleStuck && why.Code == reason.WorkersSilent: // they are not parked
 	case n.troubleWithGoWorkers(hub, t, &c), !why.Code.OfWorkers() && !c.OnWorker:
 	case n.directory.Wants(work):
 		t.Title = fmt.Sprintf("the workers do not continue %v", work)
@@ -145,6 +146,9 @@ func (n *Node) troubleWithWorkers(hub history.TaskHub, t *history.Trouble) {
 		t.Title = fmt.Sprintf("no worker runs %v", work)
 	}
 	c = n.withReason(work, c, nameHints{})
+	if c.OnWorker && !c.NeedsPerson {
+		t.Title = fmt.Sprintf("%v waits for its turn on a worker", work)
+	}
 	t.Code, t.Subject, t.NeedsPerson, t.Detail = c.Code, c.Subject, c.NeedsPerson, c.Reason
 }
 

@@ -162,6 +162,12 @@ func ReadTried(r Reader, a Address, p Parked) ([]string, error) {
 	return DecodeTried(value)
 }
 
+// Unpark returns a parked instance to the ready list before its next turn.
+func Unpark(s Store, a Address, r *Record) error {
+	unpark(s, a, r)
+	return StoreMessages(s, a, r, nil)
+}
+
 func unpark(s Store, a Address, r *Record) {
 	if r.Parked.Cause != NotParked {
 		s.Delete(a.parkedKey(r.Parked))

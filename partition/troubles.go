@@ -30,6 +30,8 @@ type Surroundings struct {
 	NoRoom func(a Address, taskID int32, activity *Activity) error
 	// Held returns the hold of the limiter for which an activity waits, or nil. It may be nil.
 	Held func(a Address, taskID int32, activity *Activity) *history.LimiterWait
+	// Silent reports whether the workers that get the turns of an instance have all stopped answering. Nil: none has.
+	Silent func(Address, *Record) bool
 }
 
 // finder collects the findings of a partition.
@@ -76,6 +78,9 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 		}
 	}
 	if err := f.findParked(); err != nil {
+		return Findings{}, err
+	}
+	if err := f.findUnanswered(); err != nil {
 		return Findings{}, err
 	}
 	if err := f.findStopped(stopped); err != nil {
@@ -132,6 +137,42 @@ func (f *finder) findParked() error {
 			f.found.note(unread)
 		}
 		return err
+	})
+}
+
+// findUnanswered notes the instances that wait for silent workers. They are not parked, but in the ready list.
+func (f *finder) findUnanswered() error {
+	if f.Silent == nil {
+		return nil
+	}
+	var ids []history.InstanceID
+	keys := f.Records * keysPerRecord // all task hubs share the list
+	from, to := TableRange(f.Partition, TableReady)
+	err := Scan(f.state, from, to, func(key, _ []byte) (bool, error) {
+		if keys--; keys < 0 || len(ids) == f.Records {
+			f.found.Partial = true
+			return false, nil
+		}
+		a, _, err := ParseAddress(key)
+		if a.Hub == f.Hub {
+			ids = append(ids, a.ID)
+		}
+		return true, err
+	})
+	if err != nil {
+		return err
+	}
+	return f.read(f.state, ids, func(a Address, rec *Record) error {
+		if !f.Silent(a, rec) {
+			return nil
+		}
+		f.found.note(history.Trouble{
+			Kind: history.TroubleStuck, Title: reason.WorkersSilent.Title(history.WorkOf(a.Hub, rec.Name, rec.Version).String()),
+			Code: string(reason.WorkersSilent), Detail: reason.WorkersSilent.Text(), Name: rec.Name, Version: rec.Version,
+			Count: 1, Example: a.ID, Entities: a.ID.IsEntity(),
+			Filter: history.Filter{Name: rec.Name, Version: rec.Version, Status: []history.Status{history.Pending, history.Running}},
+		})
+		return nil
 	})
 }
 

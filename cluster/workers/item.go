@@ -69,6 +69,12 @@ func refusedBy(worker, what string) reply {
 	return reply{Refusal: reason.WorkerRefused.Text(worker + " " + what), Why: new(reason.WorkerRefused.With(worker))}
 }
 
+// asLeft marks a result of [refusedBy] as that of a worker that is gone, and has nothing against the instance.
+func (r reply) asLeft() reply {
+	r.Why = new(reason.WorkerLeft.With(r.Why.Subject))
+	return r
+}
+
 // why returns the reason of a refusal.
 func (r reply) why() reason.Reason {
 	if r.Why == nil {

@@ -61,7 +61,7 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 	}
 	l.leases[le] = struct{}{}
 	if l.ctx.Err() != nil { // endAfterGrace may have returned already
-		go p.end(le, l.refusal("has disconnected"))
+		go p.end(le, l.refusal("has disconnected").asLeft())
 		return le
 	}
 	if it.Work.Kind == history.EntityWork && (p.closing || p.draining && p.directory.wantedElsewhere(it.Work)) {

@@ -47,7 +47,7 @@ func (p *Pool) run(ctx context.Context, req runRequest) reply {
 	case ctx.Err() != nil:
 		return reply{}
 	case l.ctx.Err() != nil:
-		return l.refusal("has disconnected")
+		return l.refusal("has disconnected").asLeft()
 	default:
 		return refusedFor(reason.WorkerBusy.With(l.Name))
 	}

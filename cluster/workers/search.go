@@ -209,7 +209,7 @@ func (e *Executor) askElsewhere(ctx context.Context, c *candidate, req runReques
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		return refusedBy(c.Name, "is out of reach: "+err.Error())
+		return refusedBy(c.Name, "is out of reach: "+err.Error()).asLeft()
 	}
 	return r
 }

@@ -1,6 +1,9 @@
 package workers
 
 import (
+	"context"
+	"errors"
+	"net"
 	"slices"
 	"time"
 
@@ -26,11 +29,19 @@ type silentWorker struct {
 	Kind history.WorkKind
 }
 
-// formerSilence is that of a worker whose stream has ended. Its SDK connects again, even if all its code hangs.
+// formerSilence is that of a worker whose stream the node has ended. Its SDK connects again, even if all its code hangs.
 type formerSilence struct {
-	hub        history.TaskHub
-	connection string // a new one may be that of a restarted worker, which is healthy
-	kind       history.WorkKind
+	hub  history.TaskHub
+	name string
+	kind history.WorkKind
+}
+
+// lastingName is the name of a worker, or its host if it has none. The JavaScript SDK comes back from another port.
+func (l *link) lastingName() string {
+	if host, _, err := net.SplitHostPort(l.Name); err == nil && l.Name == l.caller.Connection {
+		return host
+	}
+	return l.Name
 }
 
 // judgeSilence reports whether the roster is outdated. Call with mu held.
@@ -53,9 +64,12 @@ func (p *Pool) judgeSilence(l *link, overdue []*lease, now time.Time) (changed b
 
 // keepSilence remembers the silence of a worker that has disconnected. Call with mu held.
 func (p *Pool) keepSilence(l *link) {
+	if !errors.Is(context.Cause(l.ctx), ErrSilent) {
+		return // somebody may be restarting it
+	}
 	for kind, s := range l.silence {
 		if s.lasts {
-			p.silent = append(p.silent[max(len(p.silent)-maxWorkers, 0):], formerSilence{l.Hub, l.caller.Connection, history.WorkKind(kind)})
+			p.silent = append(p.silent[max(len(p.silent)-maxWorkers, 0):], formerSilence{l.Hub, l.lastingName(), history.WorkKind(kind)})
 		}
 	}
 }
@@ -63,7 +77,7 @@ func (p *Pool) keepSilence(l *link) {
 // resumeSilence gives a worker the silence of its last stream. Call with mu held.
 func (p *Pool) resumeSilence(l *link) {
 	for kind := range l.silence {
-		if i := slices.Index(p.silent, formerSilence{l.Hub, l.caller.Connection, history.WorkKind(kind)}); i >= 0 {
+		if i := slices.Index(p.silent, formerSilence{l.Hub, l.lastingName(), history.WorkKind(kind)}); i >= 0 {
 			l.silence[kind].lasts, p.silent = true, slices.Delete(p.silent, i, i+1)
 		}
 	}
@@ -82,4 +96,18 @@ func (d *Directory) AllSilent(work history.Work) (silent bool) {
 		}
 	}
 	return silent
+}
+
+// AnySilent reports whether a worker of a task hub has stopped answering.
+func (d *Directory) AnySilent(hub history.TaskHub) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.byHub[hub], func(c *candidate) bool {
+		return slices.ContainsFunc(d.rosters[peer.NodeID(c.Node)].Silent, func(s silentWorker) bool { return s.ID == c.ID })
+	})
+}
+
+// HeldUpBySilence is [Directory.AllSilent] for one instance. Unless it has begun on a worker, Go code comes first.
+func (d *Directory) HeldUpBySilence(work history.Work, begun bool) bool {
+	return (begun || !d.cfg.BoundInGo(work)) && d.AllSilent(work)
 }

@@ -38,7 +38,7 @@ func (p *Pool) endAfterGrace(l *link) {
 func (p *Pool) replyOfDisconnected(le *lease) reply {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := le.link.refusal("has disconnected")
+	r := le.link.refusal("has disconnected").asLeft()
 	r.Gone = le.sent && !le.waited && p.cfg.Ctx.Err() == nil && !errors.Is(context.Cause(le.link.ctx), ErrSilent)
 	return r
 }

@@ -59,6 +59,9 @@ func (c Code) Advice() []Advice { return c.row().advice }
 // OfWorkers reports whether only work for workers has the reason.
 func (c Code) OfWorkers() bool { return c.row().workers }
 
+// EndsWithWorker reports whether the reason says nothing about the instance, so that any working worker ends it.
+func (c Code) EndsWithWorker() bool { return c.row().passes }
+
 // Is reports whether a code is known, or refines it.
 func (c Code) Is(known Code) bool {
 	return c == known || known != "" && c.row().within == known || c == NoKey && known.row().decodes

@@ -65,6 +65,7 @@ type row struct {
 	decodes bool   // [NoKey] refines it
 	workers bool
 	person  bool
+	passes  bool // see [Code.EndsWithWorker]
 	advice  []Advice
 }
 
@@ -113,25 +114,25 @@ var table = []row{
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
 
 	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
-	{code: UnknownVersion, within: Unbound, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},
-	{code: UnknownName, within: Unbound, texts: []string{"no node binds the name", "no node binds the name: %s is not bound"}, says: "no running node or worker has code named %s", person: true},
+	{code: UnknownVersion, within: Unbound, passes: true, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},
+	{code: UnknownName, within: Unbound, passes: true, texts: []string{"no node binds the name", "no node binds the name: %s is not bound"}, says: "no running node or worker has code named %s", person: true},
 	{code: Drained, within: Unbound, texts: []string{"*there is other code on drained nodes: %s"}, person: true},
-	{code: WorkersDrained, within: Unbound, texts: []string{"its workers are connected to drained nodes: %s"}, workers: true, person: true},
-	{code: WorkersSentAway, within: Unbound, texts: []string{"no worker runs it; the workers of its task hub were sent away by drained nodes: %s"}, workers: true, person: true},
-	{code: NoWorker, within: Unbound, texts: []string{"no worker is connected that runs %s"}, workers: true, person: true,
+	{code: WorkersDrained, within: Unbound, passes: true, texts: []string{"its workers are connected to drained nodes: %s"}, workers: true, person: true},
+	{code: WorkersSentAway, within: Unbound, passes: true, texts: []string{"no worker runs it; the workers of its task hub were sent away by drained nodes: %s"}, workers: true, person: true},
+	{code: NoWorker, within: Unbound, passes: true, texts: []string{"no worker is connected that runs %s"}, workers: true, person: true,
 		advice: []Advice{{"Start a worker with its code in this task hub. If a node binds the same name, the worker needs work item filters", "workers"}}},
-	{code: NoActiveWorker, within: Unbound, texts: []string{"no worker that takes work runs %s"}, workers: true, person: true},
+	{code: NoActiveWorker, within: Unbound, passes: true, texts: []string{"no worker that takes work runs %s"}, workers: true, person: true},
 	{code: NoGoWorker, within: Unbound, texts: []string{"no worker that binds it is connected"}, workers: true, person: true, advice: startGoWorker},
 	{code: WorkersStopping, within: Unbound, texts: []string{"the workers that bind it are stopping"}, workers: true, person: true, advice: startGoWorker},
 	{code: OtherVersions, within: Unbound, texts: []string{"the connected workers bind only other versions: %s"}, workers: true, person: true,
 		advice: []Advice{{"Start a worker that binds {work}, such as one of the release that started the instance", "workers"}}},
-	{code: WorkersSilent, within: Unbound, texts: []string{"its workers do not answer"}, workers: true, person: true,
+	{code: WorkersSilent, within: Unbound, texts: []string{"its workers do not answer"}, title: "%s waits for workers that do not answer", workers: true, person: true,
 		advice: []Advice{{"Restart the workers, or repair their network; the instance is tried again by itself", "workers"}}},
 	{code: WorkerCame, within: Unbound, texts: []string{"a worker has connected meanwhile, and it waits for its turn"}, workers: true,
 		advice: []Advice{{"Wait: it continues by itself. If many instances wait, start more workers", "workers"}}},
-	{code: WorkerLeft, within: Unbound, texts: []string{"its worker has disconnected"}, workers: true, person: true},
-	{code: WorkersBusy, within: Unbound, texts: []string{"its workers are busy", "its workers are busy, or do not answer"}, workers: true, advice: awaitWorkers},
-	{code: WorkerBusy, within: Unbound, texts: []string{"worker %s is busy"}, workers: true, advice: awaitWorkers},
+	{code: WorkerLeft, within: Unbound, passes: true, texts: []string{"its worker has disconnected"}, workers: true, person: true},
+	{code: WorkersBusy, within: Unbound, passes: true, texts: []string{"its workers are busy", "its workers are busy, or do not answer"}, workers: true, advice: awaitWorkers},
+	{code: WorkerBusy, within: Unbound, passes: true, texts: []string{"worker %s is busy"}, workers: true, advice: awaitWorkers},
 	{code: WorkerRefused, within: Unbound, texts: []string{"worker %s"}, workers: true, person: true,
 		advice: []Advice{{"Read the log of the worker. Repair it, or start one with the right code and version; the instance is tried again by itself", "workers"}}},
 

@@ -61,7 +61,7 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 		if open, err = countOpen(s, rd.cfg.Partition, req.Hub); err != nil {
 			return err
 		}
-		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), Paused: rd.paused(), Frozen: rd.inFreeze.Load(), NoNode: noNode, NoRoom: noRoom, Held: held})
+		found, err = l.sample(req).Findings(s, partition.Surroundings{Now: rd.cfg.Clock(), DisksFull: rd.disksFull(), Paused: rd.paused(), Frozen: rd.inFreeze.Load(), NoNode: noNode, NoRoom: noRoom, Held: held, Silent: rd.silentIn(req.Hub)})
 		return err
 	})
 	if err == nil {
@@ -70,6 +70,24 @@ func (l *Leader) Findings(ctx context.Context, req SampleRequest) (found partiti
 	}
 	found.Partial = found.Partial || incomplete
 	return found, err
+}
+
+// silentWorkers is a [Workers] that knows which of them have stopped answering.
+type silentWorkers interface {
+	AnySilent(history.TaskHub) bool
+	HeldUpBySilence(work history.Work, begun bool) bool
+}
+
+// silentIn returns [partition.Surroundings].Silent.
+func (rd *readers) silentIn(hub history.TaskHub) func(partition.Address, *partition.Record) bool {
+	w, ok := rd.cfg.Workers.(silentWorkers)
+	if !ok || !w.AnySilent(hub) {
+		return nil
+	}
+	return func(a partition.Address, r *partition.Record) bool {
+		begunInGo := r.Entity == nil && r.Worker == nil && r.Episodes > 0
+		return !begunInGo && w.HeldUpBySilence(workOf(a, r.Name, r.Version), r.Worker != nil)
+	}
 }
 
 // CodeInUse counts open orchestrations by name and version, as [partition.Sample.CodeInUse] does.

@@ -187,7 +187,9 @@ func (is *instances) takeReady(ref InstanceRef) error {
 	}
 	is.overflows.add(line, -1)
 	in.queued, in.wantsTurn, in.inLine = true, true, workers != nil
-	tq.add(line, in)
+	if tq.add(line, in); workers != nil {
+		line.sortLast()
+	}
 	return nil
 }
 

@@ -129,7 +129,7 @@ func (tq *turnQueues) add(line *turnLine, in *loadedInstance) {
 		}
 		q.hub.waiting = append(q.hub.waiting, q)
 	}
-	parked := q.workers != nil && in.record.IsParked()
+	parked := q.workers != nil && in.record != nil && in.record.IsParked()
 	if parked {
 		line.parked++
 		tq.parked++

@@ -1,7 +1,9 @@
 package leader
 
 import (
+	"errors"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -29,6 +31,9 @@ type workerQueue struct {
 	slow        int           // of its jobs
 	pausedUntil time.Duration // by the loop's uptime
 	scan        *workerScan   // fetches its parked instances; nil: none are left
+	// answered is set if a worker has done one of its jobs since it last lacked workers. Only that shows that the code
+	// is there: a worker may ask for all names, or hang. reviewed is set once [workerLines.review] has followed.
+	answered, reviewed bool
 }
 
 // limitedWorkers is a [Workers] that knows whether they take another job, besides those that this leader runs.
@@ -115,7 +120,18 @@ func (wl *workerLines) mustWait(line *workerLine, in *loadedInstance) bool {
 // wait lets an instance wait for a place: in memory, or in the ready list if too many do. That list has no parked
 // instances, so these stay parked if they have no room.
 func (wl *workerLines) wait(line *workerLine, in *loadedInstance) error {
-	is, turns := wl.instances, line.queueOf(in).lineOf(in)
+	is, q := wl.instances, line.queueOf(in)
+	returns := q.answered && !in.queued && lackedWorker(in.record)
+	if returns {
+		wl.episodes.parking.resumed(in)
+		if err := is.store(in); err != nil {
+			return err
+		}
+		if err := partition.Unpark(&wl.state, in.addr, in.record); err != nil {
+			return err
+		}
+	}
+	turns := q.lineOf(in)
 	switch {
 	case in.queued:
 		in.wantsTurn = true
@@ -133,8 +149,52 @@ func (wl *workerLines) wait(line *workerLine, in *loadedInstance) error {
 			return nil
 		}
 	}
-	line.add(turns, in)
+	if line.add(turns, in); returns {
+		turns.sortLast()
+	}
 	return nil
+}
+
+// lackedWorker reports whether an instance is only parked because no worker was there, or had room.
+func lackedWorker(r *partition.Record) bool {
+	return r.Parked.Cause == partition.Unbound && r.Parked.WithCode().Why.Code.EndsWithWorker()
+}
+
+// review lines up again the instances that came into a queue before its workers had answered. That unparks them.
+func (wl *workerLines) review(q *turnQueue) error {
+	if q.reviewed = true; q.turns.parked == 0 {
+		return nil
+	}
+	for range len(q.turns.waiting) {
+		in := q.workers.waiting.take(&q.turns)
+		if wl.instances.loaded[in.ref] != in || in.record == nil || in.record.IsStopped() || !lackedWorker(in.record) {
+			q.workers.waiting.add(&q.turns, in)
+			continue
+		}
+		in.queued, in.inLine = false, false
+		if err := wl.wait(q.workers, in); err != nil {
+			return err
+		}
+		if err := wl.proposeIfFull(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sortLast moves the last of a line of starts before the younger ones, after it has come from a list without an
+// order. In the other line, age says nothing about who has waited longer.
+func (line *turnLine) sortLast() {
+	if line.kind != startWork {
+		return
+	}
+	n := len(line.waiting) - 1
+	last := line.waiting[n]
+	at := sort.Search(n, func(i int) bool {
+		r := line.waiting[i].instance.record
+		return r != nil && r.Created.After(last.instance.record.Created)
+	})
+	line.waiting = slices.Insert(line.waiting[:n], at, last)
 }
 
 func (line *workerLine) add(turns *turnLine, in *loadedInstance) {
@@ -248,7 +308,13 @@ func (wl *workerLines) advance() error {
 			}
 		}
 		for turns := wl.next(line); turns != nil; turns = wl.next(line) {
-			if err := wl.release(line.waiting.take(turns)); err != nil {
+			var err error
+			if q := turns.queue; q.answered && !q.reviewed {
+				err = wl.review(q)
+			} else {
+				err = wl.release(line.waiting.take(turns))
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -275,6 +341,11 @@ func (wl *workerLines) release(in *loadedInstance) error {
 
 // ended frees the place of a job.
 func (wl *workerLines) ended(j *job) {
+	if q := j.queue; j.err == nil {
+		q.answered = true
+	} else if errors.Is(j.err, ErrUnbound) && contract.ReasonOf(j.err).Code.EndsWithWorker() {
+		q.answered, q.reviewed = false, false
+	}
 	j.line.running--
 	if j.slow {
 		j.line.slow--

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // workersOf are workers that run the orchestrators and entities whose names begin with a text.
@@ -108,6 +110,54 @@ func TestBacklogOfWorkersKeepsNoParkedRunOut(t *testing.T) {
 				workers.full.Store(false)
 				expect(35+c.parked+2*c.fresh, 0)
 			})
+		})
+	}
+}
+
+// With little room, most of the backlog goes through the ready list, which has no order.
+func TestFirstAnswerOfAWorkerUnparksItsBacklog(t *testing.T) {
+	const backlog = 40
+	for _, room := range []int{8, 4 * backlog} {
+		synctest.Test(t, func(t *testing.T) {
+			s, workers := newStory(t), new(lateWorkers)
+			defer s.close()
+			s.limits, s.workers = Limits{Episodes: 2, Runnable: room, Instances: room}, workers
+			ran := make(chan history.InstanceID, 2*backlog)
+			s.executor.instead = func(req EpisodeRequest) (history.Episode, error) {
+				if !workers.came.Load() {
+					return history.Episode{}, reason.UnknownName.With().Mark(ErrUnbound)
+				}
+				ran <- req.Key.Instance
+				workers.full.Store(len(ran) == 2)
+				return history.Episode{Decided: []history.Event{{Body: &history.ExecutionCompleted{Status: history.Completed}}}}, nil
+			}
+			expect := func(wantRan int, wantParked int64) {
+				t.Helper()
+				time.Sleep(5 * time.Second) // of simulated time, until all has run that can
+				if p := s.parkedNow(); len(ran) != wantRan || p != wantParked {
+					t.Fatalf("room %d: %d have run and %d are parked, want %d and %d", room, len(ran), p, wantRan, wantParked)
+				}
+			}
+			s.lead()
+			for i := range backlog {
+				s.startMany(fmt.Sprint(99-i), "a", 1)
+				time.Sleep(time.Millisecond) // of simulated time, so that their ages differ
+			}
+			workers.full.Store(true)
+			workers.came.Store(true)
+			s.leader.RetryOnWorkers()
+			expect(0, backlog)
+			workers.full.Store(false)
+			expect(2, 0)
+			workers.full.Store(false)
+			expect(backlog, 0)
+			order := make([]history.InstanceID, backlog)
+			for i := range slices.Backward(order) {
+				order[i] = <-ran
+			}
+			if room > backlog && !slices.IsSorted(order[:backlog-1]) {
+				t.Errorf("from the last to the first, they ran as %v", order)
+			}
 		})
 	}
 }

@@ -143,6 +143,56 @@ func TestBacklogOfAFullWorkerOutlivesALeader(t *testing.T) {
 	})
 }
 
+// parkedUnbound returns what the alert on missing code counts.
+func (w *testCluster) parkedUnbound() (sum int64) {
+	for _, n := range w.nodes {
+		for _, l := range n.Replicas.Leaders() {
+			sum += l.Stats().Counts.Parked[partition.Unbound]
+		}
+	}
+	return sum
+}
+
+func (w *testCluster) troublesAt(node string) []history.Trouble {
+	w.t.Helper()
+	o, err := w.nodes[node].Overview(w.within(time.Minute), "default")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return o.Troubles
+}
+
+func TestBacklogOutlivesTheNodeOfItsWorker(t *testing.T) {
+	for _, away := range []time.Duration{time.Second, 30 * time.Second} {
+		t.Run(away.String(), func(t *testing.T) {
+			withThreeNodes(t, func(t *testing.T, w *testCluster) {
+				const limit = 2
+				w.puppet("n2", workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: limit}})
+				refs := w.submitMany("script", 160)
+				w.crash("n2")
+				time.Sleep(away) // of simulated time, until the worker connects again
+				steps := w.steadyWorker("n3", limit, 500*time.Millisecond)
+				w.until("the worker has a turn", func() bool { return len(steps()) > 0 })
+				for _, g := range w.troublesAt("n1") {
+					if g.Code == "unknown-name" || g.Code == "no-worker" {
+						t.Errorf("with a worker, there is %+v", g)
+					}
+				}
+				w.until("the worker has had half", func() bool { return len(steps()) >= len(refs)/2 })
+				if n, all := w.parkedUnbound(), w.troublesAt("n1"); n > 0 || len(all) > 0 {
+					t.Errorf("%d runs are parked, and the troubles are %+v", n, all)
+				}
+				w.allComplete(time.Minute, refs...)
+				for _, ref := range refs[:4*limit] {
+					if at := slices.Index(steps(), ref.ID); at > len(refs)*2/3 {
+						t.Errorf("run %s was among the first, and has had turn %d", ref.ID, at)
+					}
+				}
+			})
+		})
+	}
+}
+
 // allNeedPerson checks the first cause of some runs, on all nodes.
 func (w *testCluster) allNeedPerson(want bool, refs []leader.InstanceRef) {
 	w.t.Helper()
@@ -165,21 +215,21 @@ func TestBacklogOfAHungWorkerNeedsAPerson(t *testing.T) {
 		w.tells(2*stepTimeout, refs[29], "in the queue for the workers", "its workers do not answer", "Restart the workers")
 		w.tells(0, refs[1], "its workers do not answer", "Restart the workers")
 		w.allNeedPerson(true, refs)
+		if all := w.troublesAt("n3"); len(all) != 1 || all[0].Code != "workers-silent" || !all[0].NeedsPerson || all[0].Count != 30 || all[0].Example == "" {
+			t.Errorf("the troubles are %+v", all)
+		}
 
 		p.decide(p.next(), endAction(history.Completed, "1"))
 		w.tells(stepTimeout/2, refs[29], "Wait, or start another worker")
 		w.allNeedPerson(false, refs)
 		w.hasParkedNothing()
+		if all := w.troublesAt("n3"); len(all) > 0 {
+			t.Errorf("after an answer, the troubles are %+v", all)
+		}
 
 		w.crash("n3")
 		w.tells(20*stepTimeout, refs[29], "the workers do not continue")
-		var unbound int64 // what the alert counts
-		for _, n := range w.nodes {
-			for _, l := range n.Replicas.Leaders() {
-				unbound += l.Stats().Counts.Parked[partition.Unbound]
-			}
-		}
-		if unbound == 0 {
+		if w.parkedUnbound() == 0 {
 			t.Error("no run is parked")
 		}
 		w.steadyWorker("n1", 4, 100*time.Millisecond)
@@ -190,14 +240,12 @@ func TestBacklogOfAHungWorkerNeedsAPerson(t *testing.T) {
 // A worker that has sent no token loses its stream when it is late, and opens another.
 func TestHungWorkerThatConnectsAgainNeedsAPerson(t *testing.T) {
 	withImpatientNodes(t, func(t *testing.T, w *testCluster) {
-		hello := workers.Hello{Name: "hung", Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: 1}}
+		hello := workers.Hello{Request: &dt.GetWorkItemsRequest{MaxConcurrentOrchestrationWorkItems: 1}}
 		p := w.puppet("n2", hello)
 		refs := w.submitMany("script", 30)
 		<-p.ended
 		time.Sleep(time.Second) // of simulated time, as an SDK does
-		again := hello
-		again.Connection = p.from.Connection
-		p = w.puppet("n2", again)
+		p = w.puppet("n2", hello)
 		w.tells(stepTimeout/2, refs[29], "its workers do not answer")
 		w.allNeedPerson(true, refs)
 

@@ -48,7 +48,7 @@ func (w *testCluster) puppet(node string, hello workers.Hello) *puppet {
 	if hello.Hub == "" {
 		hello.Hub = "default"
 	}
-	hello.Connection = cmp.Or(hello.Connection, "host:"+rand.Text())
+	hello.Connection = "host:" + rand.Text()
 	ctx, cancel := context.WithCancel(w.t.Context())
 	p := &puppet{t: w.t, node: w.nodes[node], from: hello.Caller, items: make(chan *dt.WorkItem, 2000), ended: make(chan error, 1), leave: cancel}
 	go func(n *testNode) {
