@@ -80,10 +80,10 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 			break
 		}
 		tickets, err := o.ticketsIn(k, stands, 0, probedRuns)
-		if line := k.lines[stands]; err == nil && line.count > probedRuns { // a start that fails is among the newest
+		if line := k.lines[stands]; err == nil && line.count > probedRuns {
 			var newest []*ticketRow
 			newest, err = o.ticketsIn(k, stands, line.next-probedRuns, probedRuns)
-			tickets = slices.Concat(tickets, newest, o.standIns())
+			tickets = slices.Concat(tickets, newest, o.standIns(k))
 		}
 		if err != nil {
 			return err
@@ -99,8 +99,9 @@ func (o *queueOwner) probe(k *queueKeyRow) error {
 	return nil
 }
 
-// standIns returns a ticket for each partition. A probe needs no instance, only an ID that leads there.
-func (o *queueOwner) standIns() (all []*ticketRow) {
+// standIns returns a ticket for each way to a partition: the direct one, and those through the starters of a key's runs.
+// A probe needs no instance, only an ID that leads there.
+func (o *queueOwner) standIns(k *queueKeyRow) (all []*ticketRow) {
 	missing := make(map[uint32]bool)
 	for slot := range history.Slot(history.Slots) {
 		missing[o.homeOfSlot(slot)] = true
@@ -111,8 +112,20 @@ func (o *queueOwner) standIns() (all []*ticketRow) {
 			all = append(all, &ticketRow{ticketName: ticketName{instance: id}})
 		}
 	}
+	direct := all
+	for _, from := range direct {
+		if o.partitionOf == nil || k.starters&starterBit(o.homeOf(from.instance)) == 0 {
+			continue
+		}
+		for _, to := range direct {
+			all = append(all, &ticketRow{ticketName: to.ticketName, via: from.instance})
+		}
+	}
 	return all
 }
+
+// starterBit returns the bit of a partition. If two shared one, that would only cost probes.
+func starterBit(partition uint32) uint64 { return 1 << (partition % 64) }
 
 // homeOf returns a number that only instances of one partition share.
 func (o *queueOwner) homeOf(id history.InstanceID) uint32 {

@@ -294,6 +294,39 @@ func TestLongLineIsProbedInAllPartitions(t *testing.T) {
 	}
 }
 
+// A child that could not be started gives its place back when the grant has come through its parent's partition.
+// A direct probe can overtake that grant.
+func TestFailedStartInALongLineCausesNoRefusal(t *testing.T) {
+	const runs = 2*probedRuns + 1
+	q := newTestQueue(t)
+	q.change(history.QueueChange{Declared: &history.QueueLimits{PerKey: runs, WhenFull: history.FullRefuses}})
+	slot := func(id history.InstanceID) history.Slot { return history.SlotOf(q.addr.Hub, id) }
+	homes := map[history.Slot]uint32{slot("parent"): 1, slot("child"): 2}
+	send := func(from history.InstanceID, m history.QueueMessage) []OutboxMessage {
+		m.Ordered, m.Entry.Queue = true, q.addr.Name
+		return q.result(ApplyQueueMessageIn(func(s history.Slot) uint32 { return homes[s] }, q.store, q.addr, from, &m, at(1)))
+	}
+	for i := range runs - 1 {
+		if i == probedRuns {
+			send("parent", history.QueueMessage{Op: history.QueueAsk, MayRefuse: true, For: "child"})
+		}
+		q.ask(fmt.Sprint("-", i))
+	}
+	var answers []OutboxMessage
+	for _, m := range send("next", tentativeAsk) {
+		if probe := m.Event.Body.(*history.QueueMessage); homes[slot(m.To)] != 1 || homes[slot(probe.For)] != 2 {
+			answers = append(answers, send(m.To, history.QueueMessage{Op: history.QueueEcho, Age: probe.Age})...)
+		}
+	}
+	answers = append(answers, send("child", plainRelease)...)
+	if len(answers) != 1 || answers[0].Event.Body.(*history.QueueMessage).Op != history.QueueGrant {
+		t.Errorf("the owner has sent %v, want a grant", answers)
+	}
+	if probes := send("last", tentativeAsk); len(probes) != 5 { // one echo of the old round is still missing
+		t.Errorf("the next round has %d probes, want 3 direct ones and 2 through the parent", len(probes))
+	}
+}
+
 func TestOldestIsDisplacedAtTheEndOfALongLine(t *testing.T) {
 	const places = 2*evictionsPerAsk + 1
 	q := newTestQueue(t)

@@ -407,6 +407,9 @@ func (o *queueOwner) grantFirst(k *queueKeyRow, stands queueStanding) error {
 
 func (o *queueOwner) enterLine(k *queueKeyRow, t *ticketRow, stands queueStanding) {
 	t.stands, t.since, t.overtakes = stands, o.now, false
+	if t.via != "" && o.partitionOf != nil {
+		k.starters |= starterBit(o.homeOf(t.via))
+	}
 	t.position = k.lines[stands].push(o.store, o.orderPrefix(stands, k.name), encodeQueueRecord(&t.ticketName))
 	o.countRuns(stands, 1)
 	o.writeTicket(k, t)
@@ -441,6 +444,9 @@ func (o *queueOwner) writeKey(k *queueKeyRow) {
 	if due && !k.hasTurn {
 		k.hasTurn, k.turnIn = true, stands
 		k.turn = o.turns[stands].push(o.store, o.turnPrefix(stands), encodeQueueRecord(&turnRow{k.name}))
+	}
+	if k.undecided() == 0 { // a round ends with its last ask
+		k.lines[standsUndecided], k.round, k.echoes, k.covered = queueLine{}, 0, 0, 0
 	}
 	needed := k.runs()+k.undecided() > 0 || k.set != history.QueueSettings{}
 	if needed {

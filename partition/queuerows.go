@@ -269,11 +269,13 @@ type queueKeyRow struct {
 	round   history.QueueAge
 	echoes  int64
 	covered uint64
+	// starters has a [starterBit] for each partition through which one of its runs has been told.
+	starters uint64
 }
 
 func (k *queueKeyRow) fieldCount() int {
 	probes := k.undecided() > 0
-	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes)
+	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes, k.starters != 0)
 }
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
@@ -295,6 +297,7 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	pack.Number(c, &k.round)
 	pack.Number(c, &k.echoes)
 	pack.Number(c, &k.covered)
+	pack.Number(c, &k.starters)
 	if c.R != nil && k.turnIn >= standsHolding {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
