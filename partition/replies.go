@@ -197,15 +197,22 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 }
 
 // reopenedUpdates returns the updates with a message ID that have no reply in the rest of the history.
-func (w *rewinding) reopenedUpdates() (open []*history.UpdateRequested) {
+func (w *rewinding) reopenedUpdates() []*history.UpdateRequested {
+	return slices.DeleteFunc(withoutReply(w.past.rows[:w.cut]), func(u *history.UpdateRequested) bool {
+		return w.forked || !IsMessageRequest(u.Request)
+	})
+}
+
+// withoutReply returns the updates that have no reply in some rows of a history.
+func withoutReply(rows [][]history.Event) (open []*history.UpdateRequested) {
 	replied := map[string]bool{}
-	for _, events := range slices.Backward(w.past.rows[:w.cut]) {
+	for _, events := range slices.Backward(rows) {
 		for _, e := range slices.Backward(events) {
 			switch u := e.Body.(type) {
 			case *history.UpdateCompleted:
 				replied[u.Request] = true
 			case *history.UpdateRequested:
-				if !w.forked && IsMessageRequest(u.Request) && !replied[u.Request] {
+				if !replied[u.Request] {
 					open = append(open, u)
 				}
 			}
@@ -214,9 +221,31 @@ func (w *rewinding) reopenedUpdates() (open []*history.UpdateRequested) {
 	return open
 }
 
+// movableUpdate came with a start and without a message ID, and has no reply. [WithdrawUpdate] would free it.
+type movableUpdate struct {
+	*history.UpdateRequested
+	answer Answer
+}
+
+// movableUpdates returns those in the history. There are none below format level 6.
+func (w *rewinding) movableUpdates(s Reader) (all []movableUpdate, _ error) {
+	for _, u := range withoutReply(w.past.rows) {
+		if answer, err := ReadAnswer(s, w.a, ByMinute, u.Request, u.Sent); err != nil {
+			return nil, err
+		} else if answer != nil && !answer.Started {
+			all = append(all, movableUpdate{u, *answer})
+		}
+	}
+	return all, nil
+}
+
 // markSeenUpdates keeps the updates that a rewind gives to the code again from going to another run, which would repeat
 // their effects. A row with a reply may be large, so [keepFirstReply] marks it when it replaces it.
 func (w *rewinding) markSeenUpdates() error {
+	for _, u := range w.movable {
+		u.answer.Started = true // which ties an update to its run
+		SetAnswer(w, w.a, ByMinute, u.Request, u.Sent, u.answer)
+	}
 	seen := w.reopenedUpdates() // they return to the inbox if the code continues as new
 	for _, events := range w.past.rows[w.cut:] {
 		for _, e := range events {

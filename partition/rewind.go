@@ -133,6 +133,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if w.untaken, w.untakenRows, err = readUntaken(s, a); err != nil {
 		return nil, err
 	}
+	if w.movable, err = w.movableUpdates(s); err != nil {
+		return nil, err
+	}
 	if err := w.check(left); err != nil {
 		return w, err
 	}
@@ -209,6 +212,7 @@ type rewinding struct {
 	untaken     []history.Event
 	untakenRows int
 	dated       bool // it may write [Activity].Declared
+	movable     []movableUpdate
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress
@@ -250,8 +254,8 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
 		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
 	}
-	if open := len(w.reopenedUpdates()); repeated+open > maxRewound {
-		return fmt.Errorf("%w: %d updates with a message ID have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
+	if open := len(w.reopenedUpdates()) + len(w.movable); repeated+open > maxRewound {
+		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
 	}
 	return nil
 }
