@@ -56,8 +56,8 @@ func (r *Record) addUnseen(t Turn) {
 	}
 }
 
-// recallUntaken notes the events that the code has left in the history of a rewind or a fork, for an end before its
-// next turn.
+// recallUntaken notes the events that the code has left in the history of a rewind or a fork, for the status and for an
+// end before its next turn.
 func (r *Record) recallUntaken(rows [][]history.Event) error {
 	r.Unread, r.OldestUnread = 0, nil
 	var lastTurn history.Event

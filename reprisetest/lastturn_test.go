@@ -323,8 +323,12 @@ func TestTerminationRightAfterARewind(t *testing.T) {
 		b.must(errors.Join(err, read, forked, c.Rewind(ctx, "b", "")))
 		b.Crash()
 		for _, id := range []history.InstanceID{"b", "fork"} {
-			b.must(c.Terminate(ctx, id, nil))
+			open, err := c.Status(ctx, id)
+			b.must(errors.Join(err, c.Terminate(ctx, id, nil)))
 			in, err := c.Status(ctx, id)
+			if n := history.MaxUntaken; len(open.Untaken) != n+1 || open.Untaken[0] != in.Untaken[0] || open.Untaken[n] != in.Untaken[n] {
+				t.Errorf("%s lists %v while it waits for its first turn", id, open.Untaken)
+			}
 			if u := in.Untaken; len(u) != history.MaxUntaken+1 || u[0].Bytes>>10 != 1 || u[history.MaxUntaken].More != 4 {
 				t.Errorf("%s lists %v, %v", id, u, err)
 			}

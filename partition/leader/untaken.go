@@ -18,14 +18,20 @@ func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Recor
 	more := rec.Buffered - int64(len(rec.Untaken)) + rec.Stored
 	var err error
 	if rec.Stored > 0 && len(in.Untaken) < history.MaxUntaken {
-		read := 0
+		read, recalled := 0, false
 		err = partition.ScanInbox(s, addr, func(m *partition.InboxMessage) bool {
 			read++
 			more--
-			if u, ok := history.UntakenOf(m.Event); ok {
+			if u, ok := history.UntakenOf(m.Event); ok && len(in.Untaken) >= history.MaxUntaken {
+				more++
+			} else if ok {
 				in.Untaken = append(in.Untaken, u)
+			} else if m.Event.Body.Kind() == history.KindExecutionRewound && !recalled {
+				// No turn has reported the events in the history since the rewind or the fork.
+				in.Untaken, recalled = slices.Concat(rec.OldestUnread, in.Untaken), true
+				more += int64(rec.Unread - len(rec.OldestUnread))
 			}
-			return len(in.Untaken) < history.MaxUntaken && read < maxInboxRead
+			return (len(in.Untaken) < history.MaxUntaken || recalled) && read < maxInboxRead // a rewind also returns results
 		})
 	}
 	in.Untaken = slices.Concat(in.Untaken, rec.Skipped)
