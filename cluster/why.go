@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		}
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return n.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)
+		}
+		facts.Meant = func(c history.Cause) string {
+			return n.meant(history.WorkOf(ref.Hub, c.Name, c.Version), c, nameHints{})
 		}
 		return facts, err
 	})
@@ -151,10 +155,14 @@ func (n *Node) handleCodecWait(ctx context.Context, _ peer.NodeID, key []byte) (
 
 // withReasons applies [Node.withReason] to a status.
 func (n *Node) withReasons(work history.Work, in leader.Instance, hints nameHints) leader.Instance {
-	in.Causes = slices.Clone(in.Causes)
+	in.Causes, in.Waiting = slices.Clone(in.Causes), slices.Clone(in.Waiting)
 	for i, c := range in.Causes {
 		if in.Causes[i] = n.withReason(work, c, hints); c.Kind == history.WaitsForCode && c.State == history.CodeUnbound {
 			in.Parked = in.Causes[i].Reason
+		} else if c.State == history.ActivityUnbound {
+			if line := slices.Index(in.Waiting, c.String()); line >= 0 {
+				in.Waiting[line] = in.Causes[i].String()
+			}
 		}
 	}
 	return in
@@ -163,7 +171,7 @@ func (n *Node) withReasons(work history.Work, in leader.Instance, hints nameHint
 // withReason gives a cause of an instance its code, and the sentence for people in the place of the stored text.
 func (n *Node) withReason(work history.Work, c history.Cause, hints nameHints) history.Cause {
 	c = c.WithCode()
-	r, hint := reasonOf(c), ""
+	r := reasonOf(c)
 	switch {
 	case awaitsWorkers(work, c) && n.directory.AllSilent(work):
 		before := ""
@@ -179,9 +187,8 @@ func (n *Node) withReason(work history.Work, c history.Cause, hints nameHints) h
 		if c.Subject, r.Subject = work.Name, fmt.Sprintf("%q", work.Name); work.Version != "" {
 			r.Subject += fmt.Sprintf(" in version %q", work.Version)
 		}
-		hint = n.hintFor(work, hints)
 	}
-	c.Reason = r.Sentence(c.Reason) + hint
+	c.Reason = r.Sentence(c.Reason) + reason.Offer(n.meant(work, c, hints))
 	return c
 }
 
@@ -194,21 +201,25 @@ func awaitsWorkers(work history.Work, c history.Cause) bool {
 	return c.OnWorker && c.Kind == history.WaitsForTurn && !c.Began.IsZero() && work.Kind != history.EntityWork // operations may be long
 }
 
-// nameHints keeps the results of [Node.hintFor] during one answer, because a list may have one name in all its rows.
+// nameHints keeps the results of [Node.meant] during one answer, because a list may have one name in all its rows.
 type nameHints map[history.Work]string
 
-// hintFor returns the words that offer a known name for an unknown one, if one is similar.
-func (n *Node) hintFor(work history.Work, hints nameHints) string {
-	hint, done := hints[work]
-	if done {
-		return hint
+// meant returns a known name that is similar to the unknown one for which a cause waits, or "". work is that of its
+// instance, or has the name of its group.
+func (n *Node) meant(work history.Work, c history.Cause, hints nameHints) string {
+	switch reason.Code(c.Code) {
+	case reason.UnknownName:
+	case reason.ActivityUnbound:
+		work = history.Work{Hub: work.Hub, Kind: history.ActivityWork, Name: cmp.Or(c.Target, work.Name)}
+	default:
+		return ""
 	}
-	known := slices.Concat(n.goNames.Known(work.Kind), n.goIndex.NamesOf(work.Hub, work.Kind), n.directory.NamesInFilters(work))
-	if near := reason.Nearest(work.Name, known); len(near) > 0 && !slices.Contains(known, work.Name) {
-		hint = fmt.Sprintf(" (did you mean %q?)", near[0])
+	name, done := hints[work]
+	if !done && (work.Kind != history.ActivityWork || !n.directory.Wants(work)) { // filters ignore case
+		name = reason.Meant(work.Name, slices.Concat(n.goNames.Known(work.Kind), n.goIndex.NamesOf(work.Hub, work.Kind), n.directory.NamesInFilters(work)))
+		hints[work] = name
 	}
-	hints[work] = hint
-	return hint
+	return name
 }
 
 func reasonOf(c history.Cause) reason.Reason {

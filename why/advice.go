@@ -18,9 +18,9 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 		}
 		a := advisor{hub, last.Instance}
 		if all := a.onWorker(last.Cause, facts); all != nil {
-			return all
+			return a.orMisspelt(last.Cause, facts, all)
 		}
-		all := append(onDeadlock(hub, t), a.on(last.Cause)...)
+		all := append(onDeadlock(hub, t), a.orMisspelt(last.Cause, facts, a.on(last.Cause))...)
 		for _, c := range facts.Causes { // a timer may be the time limit of an update
 			if last.Cause.Kind == history.WaitsForTimer && c.Kind == history.WaitsForUpdate && c.More == 0 {
 				all = append(all, a.on(c)...)
@@ -98,6 +98,27 @@ func (a advisor) on(c history.Cause) []Advice {
 		return []Advice{{Text: "Wait until its code returns. If that hangs, the log of its node has the stack; move slow work into an activity"}}
 	}
 	return []Advice{{"Wait: it continues by itself. If this answer stays the same, look for a node that is down or overloaded", showCluster()}}
+}
+
+// orMisspelt puts the advice for a misspelt name before that for missing code, if a similar name is known.
+func (a advisor) orMisspelt(c history.Cause, f Facts, others []Advice) []Advice {
+	if f.Meant == nil {
+		return others
+	}
+	var first Advice
+	switch meant := f.Meant(c); {
+	case meant == "":
+		return others
+	case a.id.IsEntity():
+		first.Text = fmt.Sprintf("If you meant %q, correct the name in the sender", meant)
+	case c.Kind == history.WaitsForActivity:
+		first = Advice{fmt.Sprintf("If you meant %q, correct the name in the orchestrator, for new instances. This one keeps the wrong name; end it if you can start it again", meant), a.about("cancel")}
+	default:
+		first = Advice{fmt.Sprintf("If you meant %q, end this instance, and start one with that name", meant), a.about("terminate")}
+	}
+	text := others[0].Text
+	others[0].Text = "If the name is right, " + strings.ToLower(text[:1]) + text[1:]
+	return slices.Insert(others, 0, first)
 }
 
 func (a advisor) onActivity(c history.Cause) []Advice {

@@ -37,6 +37,8 @@ type Facts struct {
 	HeldUntil time.Time
 	// CodecWait returns why a running attempt waits for its codec, or "". It is called like WorkerOf, with its result.
 	CodecWait func(history.Cause, *history.Worker) string
+	// Meant returns a known name that is similar to the unknown one for which a cause waits, or "". It may be nil.
+	Meant func(history.Cause) string
 }
 
 // Look returns the present facts about an instance.

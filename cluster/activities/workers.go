@@ -80,7 +80,7 @@ var (
 
 // workersObstacle is [Dispatcher.Obstacle] for an activity that no node binds. Call with mu held.
 func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOptions) error {
-	err := fmt.Errorf("%w: no node binds it, and no worker asks for it", leader.ErrNoNode)
+	var err error = unknownError{}
 	var drained drainedError
 	for _, t := range d.targetsInOrder() {
 		capacity, room := d.workerRoom(t, work, options)
@@ -106,6 +106,12 @@ func (d *Dispatcher) workersObstacle(work history.Work, options *history.TaskOpt
 	}
 	return err
 }
+
+// unknownError is the [leader.ErrNoNode] of an activity for which nobody has code.
+type unknownError struct{}
+
+func (unknownError) Error() string { return "no node binds it, and no worker asks for it" }
+func (unknownError) Unwrap() error { return leader.ErrNoNode }
 
 // lentAttempts are the attempts that this node has passed on to its workers.
 type lentAttempts struct {

@@ -2,6 +2,7 @@ package reason
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +23,22 @@ func Nearest(name string, names []string) []string {
 		return cmp.Or(cmp.Compare(distances[a], distances[b]), cmp.Compare(a, b))
 	})
 	return near[:min(len(near), 3)]
+}
+
+// Meant returns the known name of which a name may be a misspelling, or "".
+func Meant(name string, known []string) string {
+	if near := Nearest(name, known); len(near) > 0 && !slices.Contains(known, name) {
+		return near[0]
+	}
+	return ""
+}
+
+// Offer returns the words that follow an unknown name, for a result of [Meant].
+func Offer(meant string) string {
+	if meant == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (did you mean %q?)", meant)
 }
 
 // editDistance returns how many bytes must be inserted, deleted or replaced to make b out of a.

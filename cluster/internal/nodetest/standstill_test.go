@@ -133,7 +133,7 @@ func TestStandstill(t *testing.T) {
 		}{
 			{"event", history.Cause{Kind: history.WaitsForEvent, Target: "proceed"}, `event "proceed"`},
 			{"activity without a node", history.Cause{Kind: history.WaitsForActivity, Target: "missing", Task: new(int32), Attempt: 1, State: history.ActivityUnbound, Code: "activity-unbound", NeedsPerson: true},
-				`activity "missing" (task 0), attempt 1: no node runs it: no node binds it`},
+				`activity "missing" (task 0), attempt 1: no node binds it`},
 			{"activity that fails", history.Cause{Kind: history.WaitsForActivity, Target: "broken", Task: new(int32), State: history.ActivityBacksOff}, errBroken.Error()},
 			{"activity that runs", history.Cause{Kind: history.WaitsForActivity, Target: "endless", Task: new(int32), Attempt: 1, State: history.ActivityRunning}, "runs on node "},
 			{"activities with a limit", history.Cause{Kind: history.WaitsForActivity, Target: "narrow", Task: new(int32), Attempt: 1, State: history.ActivityLimited}, "its limits are reached"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -57,5 +58,27 @@ func UnboundNote(nodes []client.Node, workers []history.Worker, name, waits stri
 			return ""
 		}
 	}
-	return fmt.Sprintf("no node has code for orchestration %q; %s for such a node or a worker (\"reprise cluster\" lists what nodes can run)", name, waits)
+	return fmt.Sprintf("no node has code for orchestration %q%s; %s for such a node or a worker (\"reprise cluster\" lists what nodes can run)",
+		name, reason.Offer(reason.Meant(name, orchestrationsOf(nodes, workers))), waits)
+}
+
+// orchestrationsOf returns the names for which nodes and workers have code.
+func orchestrationsOf(nodes []client.Node, workers []history.Worker) (names []string) {
+	for _, n := range nodes {
+		for _, bound := range n.Orchestrations {
+			if name, _, _ := strings.Cut(bound, "@"); name != "" {
+				names = append(names, name)
+			}
+		}
+	}
+	for _, w := range workers {
+		switch {
+		case !w.Disconnected.IsZero():
+		case w.Go != nil && w.Names != nil:
+			names = append(names, w.Names[history.OrchestratorWork]...)
+		case w.Filter != nil:
+			names = slices.AppendSeq(names, maps.Keys(w.Filter[history.OrchestratorWork]))
+		}
+	}
+	return names
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // listJSON is a list for programs.
@@ -162,6 +163,8 @@ func briefCause(in client.Instance) string {
 	switch {
 	case in.Failure != nil:
 		return cli.Shown([]byte(in.Failure.Text()))
+	case len(in.Causes) > 0 && reason.Code(in.Causes[0].Code) == reason.UnknownName: // it offers a similar name
+		return cli.Shown([]byte(in.Causes[0].Reason))
 	case len(in.Waiting) > 0:
 		text := cli.Shown([]byte("waits for " + in.Waiting[0]))
 		if more := len(in.Waiting) - 1; more > 0 {

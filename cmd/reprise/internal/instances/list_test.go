@@ -6,6 +6,9 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 func TestPastTime(t *testing.T) {
@@ -34,5 +37,12 @@ func TestRepeatWhenChanged(t *testing.T) {
 	})
 	if !errors.Is(err, over) || out.String() != "aba" {
 		t.Errorf("printed %q, %v", out.String(), err)
+	}
+}
+
+func TestListOffersASimilarName(t *testing.T) {
+	c := history.Cause{Kind: history.WaitsForCode, Name: "agnet", Code: "unknown-name", Reason: `no code named "agnet" (did you mean "agent"?)`}
+	if got := briefCause(client.Instance{Causes: []history.Cause{c}, Waiting: []string{c.String()}}); got != c.Reason {
+		t.Errorf("the table shows %q", got)
 	}
 }
