@@ -117,3 +117,20 @@ func TestRewindTiesSeenUpdatesToTheirRun(t *testing.T) {
 		}
 	}
 }
+
+// Code replies to all its updates when it ends. An end without the code leaves them open.
+func TestRewindTiesUpdatesWithoutAMessageID(t *testing.T) {
+	for _, rewound := range []bool{false, true} {
+		s, u := newMapStore(), &history.UpdateRequested{Request: "r", Sent: at(1)}
+		SetAnswer(s, anAddress, ByMinute, u.Request, u.Sent, Answer{})
+		w := &rewinding{Store: s, a: anAddress, past: &past{rows: [][]history.Event{{{Body: u}}}}}
+		var err error
+		if w.movable, err = w.movableUpdates(s); rewound && err == nil {
+			err = w.markSeenUpdates()
+		}
+		free, other := WithdrawUpdate(s, anAddress, u, at(2))
+		if err = errors.Join(err, other); err != nil || free == rewound {
+			t.Errorf("rewound: %t; free for another run: %t, %v", rewound, free, err)
+		}
+	}
+}
