@@ -32,8 +32,9 @@ type workerQueue struct {
 	pausedUntil time.Duration // by the loop's uptime
 	scan        *workerScan   // fetches its parked instances; nil: none are left
 	// answered is set if a worker has done one of its jobs since it last lacked workers. Only that shows that the code
-	// is there: a worker may ask for all names, or hang. reviewed is set once [workerLines.review] has followed.
+	// is there: a worker may ask for all names, or hang. reviewed is set once [workerLines.review] has begun.
 	answered, reviewed bool
+	toReview           int // so many at the front of its turns
 }
 
 // limitedWorkers is a [Workers] that knows whether they take another job, besides those that this leader runs.
@@ -161,11 +162,14 @@ func lackedWorker(r *partition.Record) bool {
 }
 
 // review lines up again the instances that came into a queue before its workers had answered. That unparks them.
+// It stops while the log is busy, and the next call goes on.
 func (wl *workerLines) review(q *turnQueue) error {
-	if q.reviewed = true; q.turns.parked == 0 {
-		return nil
+	if q.toReview == 0 {
+		if q.reviewed = true; q.turns.parked > 0 {
+			q.toReview = len(q.turns.waiting)
+		}
 	}
-	for range len(q.turns.waiting) {
+	for ; q.toReview > 0 && !wl.logBusy(); q.toReview-- {
 		in := q.workers.waiting.take(&q.turns)
 		if wl.instances.loaded[in.ref] != in || in.record == nil || in.record.IsStopped() || !lackedWorker(in.record) {
 			q.workers.waiting.add(&q.turns, in)
@@ -309,12 +313,13 @@ func (wl *workerLines) advance() error {
 		}
 		for turns := wl.next(line); turns != nil; turns = wl.next(line) {
 			var err error
-			if q := turns.queue; q.answered && !q.reviewed {
+			q := turns.queue
+			if q.answered && !q.reviewed || q.toReview > 0 {
 				err = wl.review(q)
 			} else {
 				err = wl.release(line.waiting.take(turns))
 			}
-			if err != nil {
+			if err != nil || q.toReview > 0 {
 				return err
 			}
 		}

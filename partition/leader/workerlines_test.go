@@ -161,3 +161,36 @@ func TestFirstAnswerOfAWorkerUnparksItsBacklog(t *testing.T) {
 		})
 	}
 }
+
+func TestUnparkingABacklogWaitsForTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const backlog = 200
+		s, workers := newStory(t), new(lateWorkers)
+		defer s.close()
+		s.limits.EntryBytes, s.maxEntry, s.workers = 1<<10, 8<<10, workers
+		var ran atomic.Int64
+		s.executor.instead = func(EpisodeRequest) (history.Episode, error) {
+			if !workers.came.Load() {
+				return history.Episode{}, reason.UnknownName.With().Mark(ErrUnbound)
+			}
+			workers.full.Store(ran.Add(1) == 2)
+			return history.Episode{Decided: []history.Event{{Body: &history.ExecutionCompleted{Status: history.Completed}}}}, nil
+		}
+		s.lead()
+		for i := range backlog {
+			s.startMany(fmt.Sprint(i), "a", 1)
+			synctest.Wait()
+		}
+		workers.full.Store(true)
+		workers.came.Store(true)
+		s.leader.RetryOnWorkers()
+		synctest.Wait()
+		for _, want := range []int64{2, backlog} {
+			workers.full.Store(false)
+			time.Sleep(5 * time.Second) // of simulated time, until all has run that can
+			if p := s.parkedNow(); ran.Load() != want || p > 0 {
+				t.Fatalf("%d have run and %d are parked, want %d and 0", ran.Load(), p, want)
+			}
+		}
+	})
+}
