@@ -100,7 +100,7 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 	w.mu.Unlock()
 	runs := make([]bool, len(ids))
 	for i, id := range ids {
-		runs[i] = found[id]
+		runs[i] = found[id] || d.cfg.Gateway != nil && d.cfg.Gateway.MayRunUnseen(id.Hub, id.Instance)
 	}
 	return runs
 }

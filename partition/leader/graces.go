@@ -60,6 +60,17 @@ func (ts *timers) watch(t partition.Timer) {
 	gs.pause, gs.next = 0, min(gs.next, ts.uptime+minGracePause)
 }
 
+// addQueueGraces takes the graces of a run. If it has ended shortly before this leadership, they take their full time:
+// all nodes that knew its functions may be gone.
+func (ts *timers) addQueueGraces(armed []partition.Timer, ended time.Time) {
+	for _, t := range armed {
+		if ts.uptime < history.QueueGrace && ts.now.Sub(ended) > ts.uptime {
+			t.Step = nil // so it is not watched
+		}
+		ts.add(t)
+	}
+}
+
 func (gs *graces) add(g grace) {
 	gs.line = append(gs.line, g)
 	gs.bytes += g.bytes()

@@ -37,7 +37,7 @@ func (dl *delivery) deliverToOwner(sent *partition.OutboxMessage, body *history.
 	}
 	dl.discardRecorded(m)
 	dl.state.open.needed = true // it writes how far the lane is, also if the message has changed nothing
-	dl.episodes.timers.addAll(effects.Armed)
+	dl.episodes.timers.addQueueGraces(effects.Armed, sent.Event.Time)
 	return dl.queueOwners.carryOut(a, effects)
 }
 

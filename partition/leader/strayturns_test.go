@@ -132,3 +132,14 @@ func TestChildOfAQueuedRunMayRunForAnEarlierLeader(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseFromBeforeTheLeadershipTakesTheFullGrace(t *testing.T) {
+	for age, watched := range map[time.Duration]int{time.Second: 1, 3 * time.Second: 0} {
+		ts := newStepper(t).loop.episodes.timers
+		ts.uptime, ts.cfg.FindFunctions = 2*time.Second, func([]AttemptID, func([]bool)) {}
+		timer := partition.Timer{Due: ts.now.Add(history.QueueGrace), Kind: partition.QueueTimer, Step: &history.AwaitedStep{Child: "old"}}
+		if ts.addQueueGraces([]partition.Timer{timer}, ts.now.Add(-age)); len(ts.graces.line) != watched {
+			t.Errorf("%v after the end of the run, %d graces are watched, want %d", age, len(ts.graces.line), watched)
+		}
+	}
+}

@@ -168,6 +168,9 @@ func (g *Gateway) beginGrace(l *link, reason error) {
 		end()
 		g.mu.Lock()
 		delete(g.inGrace, l)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			g.noteUnseen(l)
+		}
 		g.mu.Unlock()
 		g.loseLeases(l, errors.Is(ctx.Err(), context.DeadlineExceeded) && !byNode && !l.worker.Go.Stopping)
 	})

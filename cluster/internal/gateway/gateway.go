@@ -52,6 +52,7 @@ type Gateway struct {
 	rooms   rooms
 	writing int                          // bytes of streams on their way to leaders
 	inGrace map[*link]context.CancelFunc // links that have ended, with what ends their grace
+	lost    map[history.Slot]time.Time   // see MayRunUnseen
 }
 
 // link is one connection of a worker.
@@ -70,7 +71,7 @@ var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one",
 
 // New returns a gateway without workers.
 func New(cfg Config) *Gateway {
-	return &Gateway{cfg: cfg, links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc)}
+	return &Gateway{cfg: cfg, links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc), lost: make(map[history.Slot]time.Time)}
 }
 
 // Connect serves a worker of a task hub until ctx is done or the stream ends, and returns the reason.

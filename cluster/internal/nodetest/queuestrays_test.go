@@ -24,6 +24,7 @@ func TestQueueWaitsForFunctionsThatTheNodesHaveLost(t *testing.T) {
 		"local, another node":   {true, "waits", func(w *testCluster, _ *testGoWorker) { w.crash("b") }},
 		"plain, terminated":     {false, "waits", late},
 		"plain, oldest cancels": {false, "cancels", late},
+		"plain, cut off":        {false, "waits", func(w *testCluster, g *testGoWorker) { g.moveTo(nil); pass(15 * time.Second); g.moveTo(w.nodes["a"]) }},
 	} {
 		t.Run(name, func(t *testing.T) { bubble(t, c.run) })
 	}
