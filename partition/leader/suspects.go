@@ -161,6 +161,7 @@ func (rd *readers) describeSuspicion(id AttemptID, c *history.Cause, a *partitio
 	case wait.Reason == "" || pauses || c.State == history.ActivityUnbound:
 	case !wait.HeldUntil.IsZero():
 		c.State, c.Reason = history.ActivityHeld, wait.Reason
+	case c.State == history.ActivityLimited, c.State == history.ActivityHubLimited: // no trial begins before there is room
 	default:
 		c.State, c.Reason = history.ActivitySuspect, wait.Reason
 	}

@@ -190,6 +190,38 @@ func TestStandstill(t *testing.T) {
 	})
 }
 
+// A suspect gets no trial while the limits of its activity are reached, so its status names them.
+func TestSuspectNamesItsLimit(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		atOnce := 2
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, narrow, func(ctx context.Context, _ reprise.None) (reprise.None, error) {
+				<-ctx.Done()
+				return reprise.None{}, ctx.Err()
+			})
+			reprise.LimitActivity(r, narrow, reprise.ActivityLimits{AtOnce: atOnce})
+			reprise.Bind(r, standing, func(o *reprise.Orchestration, _ string) (reprise.None, error) {
+				_, err := reprise.All(o, narrow.Start(o, reprise.None{}), narrow.Start(o, reprise.None{}))
+				return reprise.None{}, err
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		w.launch(w.nodes["a"], startOf(standing.Name(), "it", "it"))
+		for _, atOnce = range []int{2, 1} {
+			time.Sleep(5 * time.Second) // until both run
+			w.crash("a")
+			w.start("a", 1)
+			w.ready()
+		}
+		time.Sleep(time.Minute) // until one has passed its trial
+		in := w.status(w.nodes["a"], refOf("it"))
+		if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.State == history.ActivityLimited }) {
+			t.Errorf("the status says %q, want the limit", in.Waiting)
+		}
+	})
+}
+
 // sameCause compares what want has, except for times and texts.
 func sameCause(got, want history.Cause) bool {
 	if want.Attempt == 0 {
