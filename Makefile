@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long hunt compat race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention schedules preflight workers console journeys backup demo dist proto compare
+.PHONY: help check fmt test test-long hunt compat race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo dist proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -116,6 +116,9 @@ journeys: ## use the console in a browser, with 1,000,000 instances
 
 retention: ## check that memory and disk stay small in an hour of W3 with retention
 	$(GO) test -run '^$$' -timeout 90m -bench Retention -v $(ON) -w0=false -retained=1h
+
+aged: ## fill three nodes with 5 GB of orders; then back up, replace a node, purge and restore; needs 20 GB of disk
+	$(GO) test -run '^$$' -timeout 120m -bench Aged -v $(ON) -w0=false -aged=5000
 
 backup: ## back up 1,000,000 orchestrations under load, and restore them
 	$(BENCH) -bench Backup $(ON) -w0=false -backedup=1000000

@@ -108,6 +108,9 @@ type Faults struct {
 	// OfferSnapshot returns whether a leader offers its newest snapshot with a heartbeat,
 	// although the follower does not need it. This is harmless without WipeOnInstall.
 	OfferSnapshot func(g GroupID) bool
+	// CommitDelay stands for the fsync of log entries in virtual time, which would not pass under the locks of
+	// the store. It is harmless.
+	CommitDelay time.Duration
 }
 
 var noFaults Faults

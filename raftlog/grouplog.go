@@ -272,6 +272,7 @@ func (l *groupLog) writeEntries(logs []*raft.Log) error {
 		return l.beginSync(b, logs[0].Index, last)
 	}
 	defer batchbuf.Close(b)
+	time.Sleep(l.faults.CommitDelay)
 	if err := l.store.commit(b); err != nil {
 		return err
 	}

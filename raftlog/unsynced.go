@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -30,6 +31,7 @@ type unsynced struct {
 	// capacity 1, because simulated time stands still while a goroutine waits for a mutex.
 	lock  chan struct{}
 	batch *pebble.Batch
+	began time.Time
 	last  uint64
 	err   error
 }
@@ -58,7 +60,7 @@ func (l *groupLog) beginSync(b *pebble.Batch, first, last uint64) error {
 	}
 	u := &l.unsynced
 	u.lock <- struct{}{}
-	u.batch, u.last = b, last
+	u.batch, u.last, u.began = b, last, time.Now()
 	u.first.Store(first)
 	<-u.lock
 	if l.faults.MarkUnsynced {
@@ -87,6 +89,7 @@ func (l *groupLog) awaitSynced(index uint64) error {
 	if u.err != nil || l.syncedUpTo(index) == index {
 		return u.err
 	}
+	time.Sleep(l.faults.CommitDelay - time.Since(u.began))
 	err := u.batch.SyncWait()
 	if err == nil {
 		err = batchbuf.Close(u.batch)

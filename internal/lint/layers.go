@@ -36,7 +36,7 @@ var layers = []layer{
 
 	{name: "analyzer", packages: "reprisevet/..."},
 	{name: "testing", on: "service", packages: `internal/certtest internal/compat internal/dose/... internal/heavy internal/lint
-		internal/releases internal/testcluster internal/testworker internal/wiretest`},
+		internal/releases internal/slowdisk internal/testcluster internal/testworker internal/wiretest`},
 	{name: "cli", on: "service", packages: "cmd/reprise/internal/..."},
 	{name: "commands", on: "cli", apart: true, packages: `cmd/reprise/internal/admin/... cmd/reprise/internal/flow/...
 		cmd/reprise/internal/instances/... cmd/reprise/internal/nodes/...`},

@@ -284,7 +284,7 @@ func (m *nemesis) strikeBadNetwork(ctx context.Context, s strike) error {
 	m.network.SetUsual(m.badNetwork())
 	pause(ctx, s.lasts)
 	if m.rng.IntN(2) == 0 {
-		m.network.SetUsual(usualNetwork)
+		m.network.SetUsual(m.hardware.link())
 	}
 	return nil
 }
@@ -359,7 +359,7 @@ func (m *nemesis) strikeDeposedLeader(ctx context.Context, s strike) error {
 	m.isolate(s.victim, true)
 	over.Wait()
 	pause(ctx, s.lasts)
-	m.slow(s.victim, usualNetwork)
+	m.slow(s.victim, m.hardware.link())
 	m.isolate(s.victim, false)
 	return nil
 }
@@ -412,7 +412,7 @@ func (m *nemesis) strikeRelay(ctx context.Context, s strike) error {
 	}
 	err := m.start(second)
 	pause(ctx, m.span(time.Second, 8*time.Second))
-	m.slow(second, usualNetwork)
+	m.slow(second, m.hardware.link())
 	m.isolate(third, false)
 	return err
 }

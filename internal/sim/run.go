@@ -24,6 +24,8 @@ type Options struct {
 	Zones []string
 	// Placement says where the code runs.
 	Placement Placement
+	// Hardware is that of all nodes.
+	Hardware Hardware
 	// Life is the simulated time with faults.
 	Life time.Duration
 	// Problems is the number of problems that ends the run early. 0 means 1.
@@ -187,6 +189,7 @@ func Run(o Options) Report {
 	panics := panicWatch{o.Logger.Handler(), new(atomic.Pointer[error])}
 	world := newWorld(o.Seed, o.Nodes, simPartitions, book.registry, o.Bug, slog.New(panics))
 	world.giveZones(o.Zones)
+	world.equip(o.Hardware)
 	load := newWorkload(world, o.Problems)
 	load.workshop, load.chats.transcript = book.workshop, book.transcript
 	if world.placement = o.Placement; o.Placement != InNodes {

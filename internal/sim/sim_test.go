@@ -26,6 +26,11 @@ var (
 	chatters = flag.Int("sim.chatters", 1, "clients that use streams, at most 20")
 	only     = flag.String("sim.faults", "", "inject only these faults, such as \"crash,cut link\"")
 	verbose  = flag.String("sim.log", "", "print log messages of the nodes from this level on: debug, info or warn")
+
+	roundTrip = flag.Duration("sim.rtt", 0, "round trip between nodes; 0: up to 2 ms")
+	bandwidth = flag.Int("sim.bandwidth", 0, "bytes a second from one node to another; 0: no limit")
+	fsyncTime = flag.Duration("sim.fsync", 0, "time of an fsync of the log")
+	readTime  = flag.Duration("sim.read", 0, "time of a read that misses the cache")
 )
 
 func TestMain(m *testing.M) {
@@ -120,6 +125,7 @@ func placementOf(seed uint64) Placement {
 // options returns what the flags ask for. -sim.seed replaces the given seed.
 func options(usualSeed uint64) Options {
 	o := Options{Seed: cmp.Or(*seed, usualSeed), Nodes: *nodes, Life: *life, Problems: 3, Clients: 8, Chatters: *chatters}
+	o.Hardware = Hardware{RoundTrip: *roundTrip, BytesPerSecond: *bandwidth, Fsync: *fsyncTime, Read: *readTime}
 	if *only != "" {
 		o.Faults = strings.Split(*only, ",")
 	}

@@ -43,6 +43,7 @@ type World struct {
 	// strikes gets a value when a fault begins.
 	strikes chan struct{}
 
+	hardware  Hardware
 	placement Placement
 	fleet     *fleet // nil without Go workers
 
@@ -162,7 +163,7 @@ func (w *World) between(low, high float64) float64 { return low + w.rng.Float64(
 
 // start starts the process of a node. It returns an error only if the configuration is wrong.
 func (w *World) start(n *node) error {
-	var disk vfs.FS = n.disk
+	disk := w.hardware.disk(n.disk)
 	if w.bug.Disk != nil {
 		disk = w.bug.Disk(disk)
 	}
@@ -317,7 +318,7 @@ func (w *World) cut(from, to *node, on bool) {
 func (w *World) calm() error {
 	w.refusals.Store(0)
 	w.offers.Store(0)
-	w.network.SetUsual(usualNetwork)
+	w.network.SetUsual(w.hardware.link())
 	w.network.Heal()
 	if w.fleet != nil {
 		w.fleet.calm()
