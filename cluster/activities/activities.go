@@ -38,6 +38,8 @@ type Config struct {
 	HasWorkers func(peer.NodeID, history.TaskHub) bool
 	// HadWorkers reports whether any node has workers of a task hub, or had them when it went. It may be nil.
 	HadWorkers func(history.TaskHub) bool
+	// EarlierHubs had Go workers before this process began. If all nodes have died, none knows what they still run.
+	EarlierHubs map[history.TaskHub]bool
 	// Gateway has the Go workers of this node, and GoWorkers returns those of the cluster; see
 	// [Dispatcher.GoWorkersChanged]. Nil: there are none.
 	Gateway   *gateway.Gateway

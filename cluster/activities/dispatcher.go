@@ -69,7 +69,7 @@ var _ leader.Dispatcher = (*Dispatcher)(nil)
 
 func newDispatcher(cfg Config) *Dispatcher {
 	d := &Dispatcher{
-		cfg: cfg, durations: make(durations),
+		cfg: cfg, durations: make(durations), losses: nodeLosses{own: time.Now()},
 		targets: make(map[peer.NodeID]*target), attempts: make(map[leader.AttemptID]*dispatched), audits: make(map[peer.NodeID]bool),
 		searches: searches{all: make(map[leader.AttemptID]*search), wake: make(chan struct{}, 1)},
 	}

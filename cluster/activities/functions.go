@@ -108,6 +108,7 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 // nodeLosses says when a node has last gone. What it knew of functions in other processes has gone with it.
 type nodeLosses struct {
 	last time.Time
+	own  time.Time // when this process has taken the place of an earlier one
 	// lackingCode is that of a node whose turns may have run on another one, which has activities that it lacked.
 	lackingCode time.Time
 }
@@ -143,6 +144,11 @@ func (d *Dispatcher) currentLosses() nodeLosses {
 // withUntracked sets runs for the activities whose functions may have outlived a node within the last grace.
 func (d *Dispatcher) withUntracked(ids []leader.AttemptID, runs []bool) []bool {
 	losses := d.currentLosses()
+	if time.Since(losses.own) < history.QueueGrace {
+		for i, id := range ids {
+			runs[i] = runs[i] || d.cfg.EarlierHubs[id.Hub]
+		}
+	}
 	if time.Since(losses.last) >= history.QueueGrace {
 		return runs
 	}

@@ -100,3 +100,49 @@ func (c strayCase) run(t *testing.T, w *testCluster) {
 		}
 	}
 }
+
+// No node is left that saw the others go, and the run ends before its worker is back.
+func TestQueueWaitsForFunctionsThatOutliveAllNodes(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		deaf := reprise.NewActivity[int, int]("deaf")
+		job := reprise.NewOrchestrator[bool, int]("job")
+		var runs atomic.Bool
+		r := reprise.NewRegistry()
+		reprise.Bind(r, deaf, func(context.Context, int) (int, error) {
+			runs.Store(true)
+			defer runs.Store(false)
+			pass(25 * time.Second)
+			return 0, nil
+		})
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, job, func(o *reprise.Orchestration, calls bool) (int, error) {
+				if !calls {
+					return 0, nil
+				}
+				return deaf.Call(o, 0)
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		g := w.goWorker("w1", "a", r)
+		old, next := startOf(job.Name(), "old", true), startOf(job.Name(), "next", false)
+		for _, req := range []leader.StartRequest{old, next} {
+			req.Queue = &history.QueueEntry{Queue: "waits", Key: "k", Limits: new(orderedQueues["waits"].Limits())}
+			w.mustStart(req)
+		}
+		w.until("the function runs", runs.Load)
+		pass(2 * time.Second)
+		g.moveTo(nil)
+		w.crash("a")
+		a := w.start("a", 1)
+		w.ready()
+		pass(2 * time.Second)
+		if err := a.Terminate(w.within(time.Minute), leader.TerminateRequest{Instance: old.Instance}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.Wait(w.within(time.Minute), leader.WaitRequest{Instance: next.Instance, Ended: true}); err != nil || runs.Load() {
+			t.Errorf("the next run has ended with %v; the function still runs: %v", err, runs.Load())
+		}
+		pass(history.QueueGrace)
+	})
+}

@@ -62,6 +62,17 @@ func OpenIndex(cfg IndexConfig) *Index {
 	return x
 }
 
+// Hubs returns the task hubs in which Go workers bind names, or lately did.
+func (x *Index) Hubs() map[history.TaskHub]bool {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	hubs := make(map[history.TaskHub]bool)
+	for n := range x.known {
+		hubs[n.Hub] = true
+	}
+	return hubs
+}
+
 func (x *Index) load(file string, merge func([]byte) error) error {
 	b, err := lastwords.Load(x.cfg.FS, x.cfg.FS.PathJoin(x.cfg.Dir, file))
 	if err != nil || len(b) == 0 {
