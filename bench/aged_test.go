@@ -129,8 +129,8 @@ func (a *agedCluster) replaceNode() {
 		a.must(os.RemoveAll(n.Dir()))
 		a.must(n.Start(a.Context()))
 		a.await("the new node has caught up", time.Second, func(ctx context.Context) bool {
-			_, err := a.api.SafeToStop(ctx, a.cluster.Nodes[0].Name())
-			return err == nil && a.cluster.Balanced(ctx) == nil
+			cost, err := a.api.SafeToStop(ctx, a.cluster.Nodes[0].Name())
+			return err == nil && len(cost.Partitions) == 0 && a.cluster.Balanced(ctx) == nil
 		})
 	})
 	a.checkOrders(a.api, a.orders.Load())
