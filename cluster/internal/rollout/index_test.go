@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/wiretest"
@@ -18,6 +19,7 @@ func TestANameIsFreedAfterAMonthOrWithItsTaskHub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var connected atomic.Pointer[[]history.Worker]
 		cfg := IndexConfig{FS: vfs.NewMem(), Log: slog.New(slog.DiscardHandler), Workers: func() []history.Worker { return *connected.Load() }, Freed: func() {}}
+		cfg.Replace = func(file string, b []byte) error { return lastwords.Save(cfg.FS, cfg.FS.PathJoin(cfg.Dir, file), b) }
 		x := OpenIndex(cfg)
 		go x.Run(t.Context())
 		connect := func(hubs ...history.TaskHub) {

@@ -81,8 +81,6 @@ func (x *Index) load(file string, merge func([]byte) error) error {
 	return merge(b)
 }
 
-func (x *Index) path() string { return x.cfg.FS.PathJoin(x.cfg.Dir, namesFile) }
-
 // Serve answers the calls of other nodes.
 func (x *Index) Serve() {
 	x.cfg.RPC.Handle(methodNames, func(context.Context, peer.NodeID, []byte) ([]byte, error) { return x.encode() })
@@ -182,7 +180,7 @@ func (x *Index) Run(ctx context.Context) {
 		}
 		b, err := x.encode()
 		if err == nil {
-			err = lastwords.Save(x.cfg.FS, x.path(), b)
+			err = x.cfg.Replace(namesFile, b)
 		}
 		if err != nil {
 			x.cfg.Log.Warn("could not store which names Go workers bind", "error", err)
