@@ -10,16 +10,21 @@ import (
 
 const (
 	// A disk is slow if its fsyncs take longer than slowFsync, and slowFactor times as long as on
-	// other nodes.
-	slowFsync  = 500 * time.Millisecond
-	slowFactor = 10
+	// other nodes, in slowChecks checks in a row. It is fast again below half of either.
+	slowFsync  = 25 * time.Millisecond
+	slowFactor = 5
+	slowChecks = 3
+	// With fsyncs above urgentFsync, leaders lose elections. Then one check is enough.
+	urgentFsync = 500 * time.Millisecond
 	// diskMemory and diskSamples are how long, and how many, fsyncs count. With fewer than
 	// minDiskSamples, nothing is known.
 	diskMemory     = 20 * time.Second
 	diskSamples    = 64
 	minDiskSamples = 3
-	// diskRecovery is how long a disk must be fast again, so that leaderships do not wander.
-	diskRecovery = time.Minute
+	// diskRecovery is how long a disk must be fast again, so that leaderships do not wander. A disk may be slow
+	// only while its node leads. So each relapse within failureMemory doubles the time, up to maxDiskRecovery.
+	diskRecovery    = time.Minute
+	maxDiskRecovery = time.Hour
 )
 
 // DiskSpeed finds out whether the disk of this node is slow. Its methods are safe for concurrent
@@ -27,11 +32,15 @@ const (
 type DiskSpeed struct {
 	log *slog.Logger
 
-	mu     sync.Mutex // guards the fields below
-	recent []fsyncTime
-	next   int       // where the next one goes, once recent is full
-	slow   string    // says that the disk is slow; "" if it is not
-	last   time.Time // when it was last found slow
+	mu        sync.Mutex // guards the fields below
+	recent    []fsyncTime
+	next      int           // where the next one goes, once recent is full
+	slow      string        // says that the disk is slow; "" if it is not
+	last      time.Time     // when it was last not known to be fast
+	checks    int           // how many in a row have found it slow
+	counted   time.Time     // when the last of them was
+	recovery  time.Duration // how long it must be fast
+	recovered time.Time     // when it last stopped being slow
 }
 
 type fsyncTime struct {
@@ -55,13 +64,13 @@ func (d *DiskSpeed) Observe(took time.Duration) {
 	d.next = (d.next + 1) % diskSamples
 }
 
-// median returns how long recent fsyncs took; false if there were too few.
-func (d *DiskSpeed) median() (time.Duration, bool) {
+// median returns how long the recent fsyncs since a time took; false if there were too few.
+func (d *DiskSpeed) median(since time.Time) (time.Duration, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var times []time.Duration
 	for _, f := range d.recent {
-		if time.Since(f.at) < diskMemory {
+		if time.Since(f.at) < diskMemory && !f.at.Before(since) {
 			times = append(times, f.took)
 		}
 	}
@@ -73,33 +82,51 @@ func (d *DiskSpeed) median() (time.Duration, bool) {
 }
 
 // compare compares this disk with others, if there is a reason. others returns how long fsyncs take
-// there.
+// there. Only one goroutine may call it.
 func (d *DiskSpeed) compare(others func() []time.Duration) {
-	own, known := d.median()
-	was := d.Problem()
-	if was == "" && own <= slowFsync {
-		return
+	was := d.Problem() != ""
+	var since time.Time
+	if !was {
+		since = d.counted // one burst of slow fsyncs counts once
 	}
+	own, known := d.median(since)
 	var usual time.Duration
-	if times := others(); len(times) > 0 {
-		slices.Sort(times)
-		usual = times[len(times)/2]
+	if known && (was || own > slowFsync) {
+		if times := others(); len(times) > 0 {
+			slices.Sort(times)
+			usual = times[len(times)/2]
+		} else {
+			known = own <= slowFsync/2
+		}
 	}
+	limit, now := max(slowFsync, slowFactor*usual), time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case !known || usual == 0: // nothing is known, so nothing has changed
-		d.last = time.Now()
-	case own > slowFsync && own > slowFactor*usual:
-		d.last = time.Now()
-		d.slow = fmt.Sprintf("its disk is slow: an fsync takes %v, on other nodes %v", own.Round(time.Millisecond), usual.Round(10*time.Microsecond))
-		if was == "" {
-			d.log.Warn("the disk of this node is slow, so this node gives its leaderships away. Check the disk", "fsync", own, "others", usual)
+	case !known: // so nothing has changed
+		d.last = now
+	case was && own > limit/2:
+		d.last, d.slow = now, slowText(own, usual)
+	case was:
+		if now.Sub(d.last) >= d.recovery {
+			d.slow, d.checks, d.recovered = "", 0, now
+			d.log.Info("the disk of this node is no longer slow", "fsync", own, "others", usual)
 		}
-	case was != "" && time.Since(d.last) >= diskRecovery:
-		d.slow = ""
-		d.log.Info("the disk of this node is no longer slow", "fsync", own, "others", usual)
+	case own <= limit:
+		d.checks = 0
+	case d.checks+1 < slowChecks && own <= urgentFsync:
+		d.checks, d.counted = d.checks+1, now
+	default:
+		d.last, d.slow, d.recovery = now, slowText(own, usual), min(2*d.recovery, maxDiskRecovery)
+		if now.Sub(d.recovered) >= failureMemory {
+			d.recovery = diskRecovery
+		}
+		d.log.Warn("the disk of this node is slow, so this node gives its leaderships away. Check the disk", "fsync", own, "others", usual, "recovery", d.recovery)
 	}
+}
+
+func slowText(own, usual time.Duration) string {
+	return fmt.Sprintf("its disk is slow: an fsync takes %v, on other nodes %v", own.Round(time.Millisecond), usual.Round(10*time.Microsecond))
 }
 
 // Problem says that the disk is slow; "" if it is not.

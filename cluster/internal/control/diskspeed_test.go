@@ -11,6 +11,8 @@ import (
 func TestDiskSpeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &DiskSpeed{log: slog.New(slog.DiscardHandler)}
+		const ms = time.Millisecond
+		fast := []time.Duration{2 * ms, 2 * ms}
 		for i, step := range []struct {
 			fsync  time.Duration // 0: there is none
 			others []time.Duration
@@ -24,6 +26,20 @@ func TestDiskSpeed(t *testing.T) {
 			{0, []time.Duration{time.Millisecond}, 100, true}, // idle: it may still be slow
 			{5 * time.Millisecond, []time.Duration{time.Millisecond}, 5, true},
 			{5 * time.Millisecond, []time.Duration{time.Millisecond}, 15, false},
+
+			{20 * ms, []time.Duration{ms / 10}, 800, false},         // fast enough; the first time is forgotten
+			{100 * ms, []time.Duration{2 * ms, 80 * ms}, 10, false}, // each majority has a slow disk
+			{0, fast, 10, false},
+			{100 * ms, fast, 1, false}, // a burst
+			{0, fast, 10, false},
+			{2 * ms, fast, 1, false},
+			{100 * ms, fast, 2, false},
+			{100 * ms, fast, 1, true},
+			{20 * ms, fast, 100, true}, // near the limit
+			{2 * ms, fast, 15, false},
+			{100 * ms, fast, 5, true}, // a relapse
+			{2 * ms, fast, 20, true},
+			{2 * ms, fast, 7, false},
 		} {
 			for range step.rounds {
 				if step.fsync > 0 {

@@ -105,6 +105,12 @@ func TestFailingLeaderGivesWay(t *testing.T) {
 // away, and gets them back when the disk has recovered.
 func TestSlowDiskLeadsNothing(t *testing.T) {
 	dose.FullOnly(t, "it simulates many minutes of a cluster")
+	for _, fsync := range []time.Duration{100 * time.Millisecond, 3 * time.Second} {
+		t.Run(fsync.String(), func(t *testing.T) { testSlowDiskLeadsNothing(t, fsync) })
+	}
+}
+
+func testSlowDiskLeadsNothing(t *testing.T, fsync time.Duration) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		disks := make(map[string]*slowDisk)
 		w.configure = func(c *cluster.Config) {
@@ -135,7 +141,7 @@ func TestSlowDiskLeadsNothing(t *testing.T) {
 			t.Fatalf("%s does not become true", what)
 			return cluster.Description{}
 		}
-		disks["a"].fsync.Store(int64(3 * time.Second))
+		disks["a"].fsync.Store(int64(fsync))
 		d := work("a leads nothing", func(d cluster.Description) bool { return leads(d)["a"] == 0 && leads(d)[""] == 0 })
 		if problems := strings.Join(d.Nodes[0].Problems, "\n"); !strings.Contains(problems, "disk is slow") {
 			t.Errorf("the status of the node says %q", problems)
