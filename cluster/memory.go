@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"runtime"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -14,16 +15,10 @@ import (
 // MemoryBudget returns the shares of the node's memory, for the servers of this module. Programs read the metrics.
 func (n *Node) MemoryBudget() memory.Budget { return n.memory }
 
-// The stores gain nothing from more memory than this.
-const (
-	maxCacheBytes    = 64 << 20
-	maxMemTableBytes = 16 << 20
-)
-
-// sizeLog gives the stores and the Raft groups their shares. Each of the two stores has two memtables.
+// sizeLog gives the stores and the Raft groups their shares.
 func sizeLog(cfg *raftlog.Config, b memory.Budget) {
-	cfg.CacheBytes = min(b.BlockCache, maxCacheBytes)
-	cfg.MemTableBytes = min(b.MemTables/4, maxMemTableBytes)
+	s := b.Stores(min(runtime.GOMAXPROCS(0), runtime.NumCPU()), memory.MaxFiles())
+	cfg.CacheBytes, cfg.MemTableBytes, cfg.OpenFiles, cfg.Compactions = s.CacheBytes, s.MemTableBytes, s.OpenFiles, s.Compactions
 	cfg.TransitBytes = b.Transit
 	cfg.Unapplied = b.Replays // so the next large turn or request waits until the last one is written
 }

@@ -62,8 +62,12 @@ type Config struct {
 	TruncateEntries int
 	// CacheBytes is how much of the files of both stores is kept in memory (64 MiB).
 	CacheBytes int64
-	// MemTableBytes is the size of a memtable (16 MiB).
+	// MemTableBytes is the size of a memtable (16 MiB). Those of the log store have at most 16 MiB.
 	MemTableBytes int64
+	// OpenFiles is how many files both stores keep open together (1024). Each store may keep 74 in any case.
+	OpenFiles int
+	// Compactions is how many compactions of the state store may run at a time, when it is behind (1).
+	Compactions int
 	// LogCacheBytes is how much of the end of each group's log is kept in memory at most (2 MiB).
 	LogCacheBytes int64
 	// TransitBytes is about how much memory the entries of all groups may take together: in the caches of the
@@ -153,11 +157,15 @@ func (c Config) filled() Config {
 	def(&c.TruncateEntries, 1000)
 	def(&c.CacheBytes, 64<<20)
 	def(&c.MemTableBytes, 16<<20)
+	def(&c.OpenFiles, 1024)
+	def(&c.Compactions, 1)
 	def(&c.LogCacheBytes, 2<<20)
 	def(&c.TransitBytes, 1<<30)
 	def(&c.HashInterval, 1024)
 	return c
 }
+
+func (c Config) logMemTableBytes() int64 { return min(c.MemTableBytes, memory.MaxLogMemTable) }
 
 func def[T comparable](field *T, value T) {
 	var zero T

@@ -74,12 +74,14 @@ func (f *flusher) flush() error {
 func (f *flusher) run(stop <-chan struct{}) {
 	ticker := time.NewTicker(snapshotCheckInterval)
 	defer ticker.Stop()
+	space := reclaimer{host: f.host}
 	for {
 		select {
 		case <-stop:
 			return
 		case <-ticker.C:
 			f.makeDueSnapshots()
+			space.round()
 		}
 	}
 }

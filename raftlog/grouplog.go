@@ -345,7 +345,7 @@ func (l *groupLog) truncate(index uint64) error {
 	if err := l.awaitSynced(index + 1); err != nil {
 		return err
 	}
-	if err := l.store.discard(entryKey(l.group, 0), entryKey(l.group, index+1)); err != nil {
+	if err := l.store.discard(l.group, index+1); err != nil {
 		return err
 	}
 	l.mu.Lock()

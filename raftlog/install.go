@@ -221,6 +221,7 @@ func (l *groupLog) writeIngested(applied uint64) error {
 
 // reset writes the metadata of an installed snapshot and empties the log, in one batch.
 func (l *groupLog) reset(m *raft.SnapshotMeta) error {
+	l.store.truncated.forget(l.group)
 	b := l.store.db.NewBatch()
 	defer b.Close()
 	err := errors.Join(

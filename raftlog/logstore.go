@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,10 +19,19 @@ type logStore struct {
 	fatal   func(error)
 	transit *transit
 
+	truncated truncations
+
 	// closing guards closed, and is held for reading while an entry is read. hashicorp/raft reads entries
 	// for its metrics on a goroutine that its shutdown does not wait for, and a closed Pebble panics.
 	closing sync.RWMutex
 	closed  bool
+}
+
+func (h *Host) newLogStore(db *pebble.DB) *logStore {
+	return &logStore{
+		db: db, marks: h.marks, fatal: h.fatal, transit: newTransit(h.cfg.TransitBytes),
+		truncated: truncations{lock: make(chan struct{}, 1), first: make(map[GroupID]uint64)},
+	}
 }
 
 func (s *logStore) close() error {
@@ -43,31 +51,6 @@ func (s *logStore) commit(b *pebble.Batch) error {
 		return err
 	}
 	return nil
-}
-
-// discard deletes the rows from start up to end, which are no longer read. An error is fatal.
-//
-// It excises them, which deletes their files at once. With a range tombstone the files would
-// stay until a compaction, and in level 0, where a log is, that takes long (pebble#1793).
-//
-// But an excise cancels running compactions and flushes, and a busy store might never finish
-// one. So discard writes a tombstone while any of them runs. The next excise deletes those
-// rows too, if its start is the beginning of the log.
-func (s *logStore) discard(start, end []byte) error {
-	if m := s.db.Metrics(); m.Compact.NumInProgress > 0 || m.Flush.NumInProgress > 0 {
-		b := s.db.NewBatch()
-		defer b.Close()
-		if err := b.DeleteRange(start, end, nil); err != nil {
-			return err
-		}
-		return s.commit(b)
-	}
-	err := s.db.Excise(context.Background(), pebble.KeyRange{Start: start, End: end})
-	if err != nil {
-		err = fmt.Errorf("remove rows of the log store: %w", err)
-		s.fatal(err)
-	}
-	return err
 }
 
 // readEntries reads the entries from first to last. It stops at a gap, or before it has more than [maxAheadBytes],
@@ -165,6 +148,7 @@ func (s *logStore) identity(g GroupID) (ServerID, error) {
 // create replaces all rows of a group by an empty replica, durably. The mark is written
 // after that. A mark with another server ID is ignored.
 func (s *logStore) create(g GroupID, id ServerID) error {
+	s.truncated.forget(g)
 	b := s.db.NewBatch()
 	defer b.Close()
 	err := errors.Join(

@@ -83,7 +83,7 @@ func (h *Host) openStores() error {
 	if err != nil {
 		return storeError("log store", err)
 	}
-	h.log = &logStore{db: logDB, marks: h.marks, fatal: h.fatal, transit: newTransit(h.cfg.TransitBytes)}
+	h.log = h.newLogStore(logDB)
 	stateOptions := h.storeOptions()
 	stateOptions.DisableWAL = true
 	// An ingested snapshot must be durable when ingest returns. As a flushable it would wait
@@ -114,8 +114,11 @@ func (h *Host) lockDir() (err error) {
 // the one that it writes, and the one before. So the cache gets that much more. Otherwise nothing would be
 // left for blocks on a busy node, and each read would go to the disk.
 func (h *Host) newCache() *pebble.Cache {
-	return pebble.NewCache(h.cfg.CacheBytes + 4*h.cfg.MemTableBytes)
+	return pebble.NewCache(h.cfg.CacheBytes + 2*h.cfg.MemTableBytes + 2*h.cfg.logMemTableBytes())
 }
+
+// logFileShare: the log store, which is rarely read, gets 1/logFileShare of the open files.
+const logFileShare = 4
 
 func (h *Host) storeOptions() *pebble.Options {
 	o := &pebble.Options{
@@ -126,8 +129,16 @@ func (h *Host) storeOptions() *pebble.Options {
 		MemTableSize:                uint64(h.cfg.MemTableBytes),
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       4,
-		MaxOpenFiles:                512,
+		MaxOpenFiles:                h.cfg.OpenFiles - h.cfg.OpenFiles/logFileShare,
+		CompactionConcurrencyRange:  func() (int, int) { return 1, h.cfg.Compactions },
 	}
+	// Keys begin with a hash, so each compaction of level 0 writes the whole level below it again. Level 0
+	// therefore collects six flushes instead of two. Readers hold a block of each, which the smallest nodes cannot afford.
+	if h.cfg.MemTableBytes >= 8<<20 {
+		o.L0CompactionThreshold, o.L0StopWritesThreshold = 12, 16
+	}
+	o.LBaseMaxBytes = max(64<<20, 4*h.cfg.MemTableBytes)
+	o.Experimental.CompactionDebtConcurrency = uint64(o.LBaseMaxBytes) // each such backlog allows one more compaction
 	o.EventListener = &pebble.EventListener{
 		BackgroundError: func(err error) {
 			// Pebble repeats a flush or compaction that an ingest or an excise has canceled.
@@ -139,12 +150,8 @@ func (h *Host) storeOptions() *pebble.Options {
 	if h.cfg.CompactAtOnce {
 		o.Experimental.CompactionScheduler = atOnce{}
 	}
-	// Only the last level is compressed. Data in the others is soon overwritten.
-	for i := range o.Levels[:len(o.Levels)-1] {
-		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
-	}
-	o.Levels[len(o.Levels)-1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 	for i := range o.Levels {
+		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		// A large value gets a block of its own. Otherwise each read of the rows before it would load it, too.
 		o.Levels[i].BlockSizeThreshold = 1
@@ -159,6 +166,10 @@ func (h *Host) storeOptions() *pebble.Options {
 // of 2 MB, before Pebble merges tables.
 func (h *Host) logStoreOptions() *pebble.Options {
 	o := h.storeOptions()
+	o.MemTableSize = uint64(h.cfg.logMemTableBytes())
+	o.MaxOpenFiles = max(h.cfg.OpenFiles/logFileShare, 1)
+	o.CompactionConcurrencyRange = nil
+	o.Experimental.SpanPolicyFunc = h.endOfLogTable
 	o.WALBytesPerSync = 0
 	o.L0CompactionThreshold = 96
 	o.L0CompactionFileThreshold = 1000

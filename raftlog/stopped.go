@@ -142,7 +142,7 @@ func (s *Stopped) openLog(readOnly bool) error {
 	if err != nil {
 		return storeError("log store", err)
 	}
-	h.log = &logStore{db: db, marks: h.marks, fatal: h.fatal, transit: newTransit(h.cfg.TransitBytes)}
+	h.log = h.newLogStore(db)
 	return nil
 }
 

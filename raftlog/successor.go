@@ -96,6 +96,7 @@ func (h *Host) replace(g GroupID, lineage Lineage, reason string) (ServerID, err
 
 // changeID gives a replica a new ID, without a vote. It keeps the log if that joins the state.
 func (l *groupLog) changeID(rec record, id ServerID) error {
+	l.store.truncated.forget(l.group)
 	b := l.store.db.NewBatch()
 	defer b.Close()
 	err := errors.Join(

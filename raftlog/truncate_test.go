@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -106,12 +108,15 @@ func (h *heldFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 	return h.FS.Create(name, c)
 }
 
-// TestTruncateBesideAFlush truncates a log during a flush, which must not be canceled. A second
-// truncation of the idle store must delete the files that the first one left.
-func TestTruncateBesideAFlush(t *testing.T) {
+// TestTruncateBesideAFlush truncates a log during a flush, which must not be canceled. The entries
+// must leave the disk later, although nothing else happens. But a new replica of a group keeps its entries.
+func TestTruncateBesideAFlush(t *testing.T) { synctest.Test(t, testTruncateBesideAFlush) }
+
+func testTruncateBesideAFlush(t *testing.T) {
 	disk := &heldFS{FS: vfs.NewMem()}
-	h, logs := openLogs(t, Config{Dir: "data", FS: disk}, 1)
+	h, logs := openLogs(t, Config{Dir: "data", FS: disk}, 2)
 	for range 10 {
+		appendEntry(t, logs[1], 100)
 		appendEntry(t, logs[0], 100)
 	}
 	arrived, released := disk.hold()
@@ -120,8 +125,12 @@ func TestTruncateBesideAFlush(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-arrived
-	if err := logs[0].truncate(5); err != nil {
+	if err := errors.Join(logs[0].truncate(5), logs[1].truncate(5), h.log.create(2, logs[1].server)); err != nil {
 		t.Fatal(err)
+	}
+	appendEntry(t, reopenLog(t, h, 2), 100)
+	if first := reopenLog(t, h, 1).first; first != 1 {
+		t.Errorf("during the flush, the log on disk begins at %d", first)
 	}
 	close(released)
 	<-flushed
@@ -131,15 +140,102 @@ func TestTruncateBesideAFlush(t *testing.T) {
 	if err := logs[0].GetLog(5, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("entry 5: %v", err)
 	}
-	again, err := openGroupLog(h.log, 1, 0, h.failed)
-	if err != nil || again.first != 6 || again.last != 10 {
-		t.Errorf("read again: %d to %d, %v", again.first, again.last, err)
+	time.Sleep(2 * snapshotCheckInterval) // a round of the flusher
+	if l := reopenLog(t, h, 1); l.first != 6 || l.last != 10 {
+		t.Errorf("read again: %d to %d", l.first, l.last)
 	}
-	if err := again.truncate(8); err != nil {
-		t.Fatal(err)
+	if l := reopenLog(t, h, 2); l.first != 1 || l.last != 1 {
+		t.Errorf("the new replica has %d to %d", l.first, l.last)
 	}
 	if m := h.log.db.Metrics(); m.Ingest.Count != 1 {
-		t.Errorf("%d excises, want the second truncation to be one", m.Ingest.Count)
+		t.Errorf("%d excises, want 1", m.Ingest.Count)
+	}
+}
+
+func reopenLog(t *testing.T, h *Host, g GroupID) *groupLog {
+	t.Helper()
+	l, err := openGroupLog(h.log, g, 0, h.failed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// A log that its snapshot has left long is cut later, without a write.
+func TestIdleLongLogIsCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, func(cfg *Config) {
+			cfg.SnapshotLogBytes, cfg.TrailingLogBytes, cfg.TruncateEntries = 100<<10, 1<<10, 1
+		}, "a")
+		c.bootstrap(1)
+		g := c.nodes["a"].group[1]
+		for range 2 * entriesPerSizeStep {
+			c.put(1, "key", strings.Repeat("x", 1<<10))
+			if err := g.running().raft.Snapshot().Error(); err != nil { // so the flusher makes none
+				t.Fatal(err)
+			}
+		}
+		time.Sleep((garbageRounds + 1) * snapshotCheckInterval) // one measurement
+		if first := reopenLog(t, g.host, 1).first; first <= entriesPerSizeStep {
+			t.Errorf("the log on disk begins at %d", first)
+		}
+	})
+}
+
+// A table has the entries of one group, or no entries. So a truncation frees whole files.
+func TestLogsHaveTheirOwnTables(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, nil, "a")
+		for _, g := range []GroupID{1, 2} {
+			c.bootstrap(g)
+			c.put(g, "key", "value")
+		}
+		db := c.nodes["a"].host.log.db
+		if err := db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		levels, err := db.SSTables()
+		if err != nil || len(levels[0]) != 4 {
+			t.Fatalf("got the tables %v and %v, want two for each group", levels, err)
+		}
+	})
+}
+
+// Logs that tombstones have deleted leave the disk of an idle node, and then the node rests.
+func TestIdleLogStoreShrinks(t *testing.T) {
+	const entry, entries = 32 << 10, 64
+	for name, remove := range map[string]func(*Host, *groupLog) error{
+		"removed":  func(h *Host, l *groupLog) error { return h.Remove(l.group) },
+		"replaced": func(_ *Host, l *groupLog) error { return l.reset(&raft.SnapshotMeta{Index: 100, Term: 1}) },
+		"truncated by 0.4": func(h *Host, l *groupLog) error {
+			return h.log.db.DeleteRange(entryKey(l.group, 0), entryKey(l.group, entries), pebble.Sync)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h, logs := openLogs(t, Config{Dir: "data", FS: vfs.NewMem(), MemTableBytes: 256 << 10, CompactAtOnce: true}, 2)
+				for i := range 2 * entries {
+					appendEntry(t, logs[i%2], entry)
+				}
+				if err := remove(h, logs[0]); err != nil {
+					t.Fatal(err)
+				}
+				idle := func() *pebble.Metrics {
+					time.Sleep((2*garbageRounds + 1) * snapshotCheckInterval) // two measurements
+					return h.log.db.Metrics()
+				}
+				m := idle()
+				if size := m.Table.Local.LiveSize; size > entry*entries*9/8 {
+					t.Errorf("the tables have %d bytes for a log of %d", size, entry*entries)
+				}
+				if more := idle().Compact.Count - m.Compact.Count; more > 0 {
+					t.Errorf("%d compactions without garbage", more)
+				}
+				if l := reopenLog(t, h, 2); l.first != 1 || l.last != entries {
+					t.Errorf("the other log has %d to %d", l.first, l.last)
+				}
+			})
+		})
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+
+	"github.com/reprise-run/reprise/internal/memory"
 )
 
 const (
@@ -51,7 +53,7 @@ func (a *address) String() string { return a.text }
 func newConnections(most int, log *slog.Logger) *connections {
 	if most == 0 {
 		most = defaultConnections
-		if files := maxFiles(); files > 0 {
+		if files := memory.MaxFiles(); files > 0 {
 			most = int(min(files/2, defaultConnections))
 		}
 	}

@@ -1,11 +1,11 @@
 //go:build unix
 
-package access
+package memory
 
 import "syscall"
 
-// maxFiles returns how many files the process may open; 0: that is not known.
-func maxFiles() uint64 {
+// MaxFiles returns how many files the process may open; 0: that is not known.
+func MaxFiles() uint64 {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0
