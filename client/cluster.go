@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/internal/units"
 )
 
 // Cluster describes a cluster as one of its nodes sees it. It is not a snapshot. "reprise
@@ -102,6 +104,41 @@ type Replica struct {
 	Reachable bool   `json:"reachable"`
 	// Damage says why the node does not run the replica.
 	Damage string `json:"damage,omitempty"`
+	// CatchUp is the zero value unless the replica is far behind its leader.
+	CatchUp CatchUp `json:"catchUp,omitzero"`
+}
+
+// CatchUp is the progress of a replica that is far behind. The figures are estimates for its stage.
+type CatchUp struct {
+	// Stage is "waiting" (for a snapshot), "snapshot" or "log".
+	Stage     string        `json:"stage"`
+	DoneBytes int64         `json:"doneBytes"` // only of a snapshot
+	LeftBytes int64         `json:"leftBytes"`
+	TimeLeft  time.Duration `json:"timeLeftNanos"` // 0 if no end is in sight
+	// Code is set if the replica cannot catch up, and Reason then says why. docs/operate/catch-up.md lists the codes.
+	Code   string `json:"code,omitempty"`
+	Reason string `json:"reason,omitempty"`
+}
+
+// String describes the progress for people.
+func (c CatchUp) String() string {
+	text := c.Stage
+	switch total := c.DoneBytes + c.LeftBytes; {
+	case c.Stage == "waiting":
+		text = "waiting for a snapshot"
+	case c.Stage == "snapshot" && total > 0:
+		text += fmt.Sprintf(", %d%% of %s", 100*c.DoneBytes/total, units.Size(uint64(total)))
+	case total > 0:
+		text += fmt.Sprintf(", %s behind", units.Size(uint64(c.LeftBytes)))
+	}
+	if c.TimeLeft > 0 {
+		text += fmt.Sprintf(", about %s left", units.Duration(c.TimeLeft))
+	}
+	return text
+}
+
+func catchUpOf(m *reprisev1.CatchUp) CatchUp {
+	return CatchUp{Stage: m.GetStage(), DoneBytes: m.GetDoneBytes(), LeftBytes: m.GetLeftBytes(), TimeLeft: m.GetTimeLeft().AsDuration(), Code: m.GetCode(), Reason: m.GetReason()}
 }
 
 // StopCost is what a cluster would lose if a node stopped now. Each string of Partitions and Code is
@@ -174,7 +211,7 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 			part.Slots = append(part.Slots, SlotRange{First: s.GetFirst(), Last: s.GetLast()})
 		}
 		for _, r := range p.GetReplicas() {
-			part.Replicas = append(part.Replicas, Replica{Node: r.GetNode(), ServerID: r.GetServerId(), Voter: r.GetVoter(), Applied: r.GetApplied(), Reachable: r.GetReachable(), Damage: r.GetDamage()})
+			part.Replicas = append(part.Replicas, Replica{Node: r.GetNode(), ServerID: r.GetServerId(), Voter: r.GetVoter(), Applied: r.GetApplied(), Reachable: r.GetReachable(), Damage: r.GetDamage(), CatchUp: catchUpOf(r.GetCatchUp())})
 		}
 		d.Partitions = append(d.Partitions, part)
 	}

@@ -141,6 +141,10 @@ type Config struct {
 	// Memory is the node's memory budget in bytes: caches, replays, payloads and requests together stay within it.
 	// 0 is half of what the process may use, or all of that in the command reprise. See docs/deploy/memory.md.
 	Memory int64
+	// CatchUpDisk is how many bytes of log the node may keep for replicas that catch up. 0 is half of the free disk space.
+	CatchUpDisk int64
+	// SnapshotRate is how many bytes of snapshots the node sends in a second: at least 1 MB, or 0 for no limit.
+	SnapshotRate int64
 	// KeptExecutions is how many executions stay in memory between their episodes. They use about
 	// 16 KiB each, and fewer stay if they do not fit into their share of Memory.
 	// 0 is 10,000. With a negative number, each episode replays the
@@ -214,6 +218,10 @@ func (c Config) withDefaults() (Config, error) {
 		return invalid("bootstrap-expect is %d; it cannot be negative", c.BootstrapExpect)
 	case c.Memory < 0:
 		return invalid("the memory budget is %d bytes; it cannot be negative", c.Memory)
+	case c.CatchUpDisk != 0 && c.CatchUpDisk < 1e6:
+		return invalid("catch-up-disk is %d bytes; give at least 1MB, or 0 for half of the free space", c.CatchUpDisk)
+	case c.SnapshotRate != 0 && c.SnapshotRate < 1e6:
+		return invalid("snapshot-rate is %d bytes a second; give at least 1MB, or 0 for no limit", c.SnapshotRate)
 	case c.Partitions < 0 || c.Partitions > MaxPartitions:
 		return invalid("%d partitions; 1 to %d are possible", c.Partitions, MaxPartitions)
 	}

@@ -29,6 +29,8 @@ func TestConfig(t *testing.T) {
 		{"short gossip key", func(c *Config) { c.GossipKey = make([]byte, 5) }, false},
 		{"labels", func(c *Config) { c.Labels = map[string]string{"gpu": "true", "zone": ""} }, true},
 		{"a label with a comma", func(c *Config) { c.Labels = map[string]string{"gpu": "a,b"} }, false},
+		{"a rate without a unit", func(c *Config) { c.SnapshotRate = 50 }, false},
+		{"a negative disk budget", func(c *Config) { c.CatchUpDisk = -1 }, false},
 		{"too many partitions", func(c *Config) { c.Partitions = MaxPartitions + 1 }, false},
 	}
 	for _, c := range cases {

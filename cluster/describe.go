@@ -122,6 +122,8 @@ type ReplicaDescription struct {
 	Reachable bool
 	// Damage says why the node does not run the replica.
 	Damage string
+	// CatchUp is the zero value unless the replica is far behind its leader.
+	CatchUp raftlog.CatchUp
 }
 
 // SlotRange is the slots First to Last, both included.
@@ -229,7 +231,7 @@ func describePartition(l *layout.Layout, g uint32, told map[peer.NodeID]*local.N
 	for _, s := range newest.Servers {
 		r, ok := found[s.ID]
 		d.Replicas = append(d.Replicas, ReplicaDescription{
-			Node: string(s.ID.Node()), ServerID: string(s.ID), Voter: s.Voter, Applied: r.Applied, Reachable: ok,
+			Node: string(s.ID.Node()), ServerID: string(s.ID), Voter: s.Voter, Applied: r.Applied, Reachable: ok, CatchUp: newest.CatchingUp[s.ID],
 		})
 	}
 	for node, info := range told {

@@ -76,6 +76,7 @@ func (n *Node) info() local.NodeInfo {
 		i.Replicas = append(i.Replicas, local.ReplicaInfo{
 			// A leadership ends a moment after Raft has elected another leader.
 			Group: g, Server: s.Server, Leads: r.Leads && s.Role == "leader", Term: s.Term, Epoch: s.Epoch, Applied: s.Applied, Servers: s.Servers,
+			CatchingUp: s.CatchingUp,
 		})
 	}
 	slices.SortFunc(i.Replicas, func(a, b local.ReplicaInfo) int { return int(a.Group) - int(b.Group) })

@@ -255,6 +255,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	n.tasks.Go(func() { n.follow(n.ctx) })
 	n.tasks.Go(func() { n.control.Fitness.Run(n.ctx) })
 	n.tasks.Go(func() { n.space.Run(n.ctx) })
+	n.tasks.Go(func() { n.replicas.DropLeftovers(n.ctx, n.layouts, n.askAll) })
 	n.tasks.Go(func() { n.control.Upgrades.Run(n.ctx) })
 	n.tasks.Go(func() { n.forgetDeletedHubs(n.ctx) })
 	n.tasks.Go(func() { n.diagnosis.run(n.ctx) })
@@ -274,6 +275,8 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 func (n *Node) openLog() (err error) {
 	cfg := raftlog.Config{
 		Self: n.self, Dir: n.data.RaftDir(), FS: n.cfg.FS, Network: n.net, Logger: n.log, OnFatal: n.fatal,
+		CatchUpBytes: n.cfg.CatchUpDisk, SnapshotRate: n.cfg.SnapshotRate,
+		CompressSnapshots: func() bool { return n.layouts.AtLevel(history.EffectsLevel) },
 		TimeFsync: func(took time.Duration) {
 			n.metrics.Fsync(took)
 			n.disk.Observe(took)

@@ -58,6 +58,9 @@ func nodeProblems(d Description) (all []string) {
 	}
 	for _, p := range d.Partitions {
 		for _, r := range p.Replicas {
+			if r.CatchUp.Code != "" && r.Reachable {
+				all = append(all, fmt.Sprintf("the replica of partition %d on node %s cannot catch up", p.ID, r.Node))
+			}
 			if problem := fmt.Sprintf("node %s has a damaged replica", r.Node); r.Damage != "" && !slices.Contains(all, problem) {
 				all = append(all, problem)
 			}

@@ -91,6 +91,10 @@ func (health) Replica(p client.Partition, node string) replica {
 		return replica{"No answer", "failed"}
 	case p.Leader == node:
 		return replica{"Leader", "running"}
+	case r.CatchUp.Code != "":
+		return replica{"Cannot catch up: " + r.CatchUp.Reason, "failed"}
+	case r.CatchUp.Stage != "":
+		return replica{"Catching up: " + r.CatchUp.String(), "warning"}
 	case !r.Voter:
 		return replica{"No vote, " + number(lag) + " behind", "warning"}
 	case lag > 0:

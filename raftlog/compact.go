@@ -19,6 +19,8 @@ const (
 	compactPause = 50 * time.Millisecond
 	// readerPatience is how long Compact waits for readers of old tables. Only a backup or a snapshot reads longer.
 	readerPatience = 5 * time.Second
+	// followerPatience is how long Compact keeps entries for a follower that makes no progress.
+	followerPatience = 5 * time.Second
 )
 
 // Barrier writes an entry without data, and returns its index when it is applied. Only the leader can.
@@ -44,10 +46,8 @@ func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 			err = g.snapshot()
 		}
 		if err == nil {
-			err = waitUntil(ctx, func() bool { return h.ended() || !g.sends() })
-		}
-		if err == nil {
-			err = g.truncateAll()
+			g.installs.cancelBefore(through[g.id]) // its sender is gone
+			err = g.truncateAll(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("truncate the log of group %d: %w", g.id, err)
@@ -73,33 +73,39 @@ func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 	return nil
 }
 
-// hasApplied reports whether the replica has applied an entry of the log. One that does not run has not.
+// hasApplied reports whether the replica has applied an entry of the log. One that never runs again counts, too.
 func (g *Group) hasApplied(index uint64) bool {
 	run := g.running()
 	if run == nil {
-		return g.isQuarantined()
+		return g.isQuarantined() || g.host.group(g.id) != g
 	}
 	return run.raft.AppliedIndex() >= index && run.raft.Stats()["fsm_pending"] == "0" // entries are counted before that
 }
 
-// sends reports whether a snapshot is being sent to a follower, which then needs the log behind it.
-func (g *Group) sends() bool {
-	g.installs.sending.Lock()
-	defer g.installs.sending.Unlock()
-	return g.installs.senders > 0
+// sendsUpTo reports whether a follower is about to get entries up to an index.
+func (g *Group) sendsUpTo(index uint64) bool {
+	for _, m := range g.followers() {
+		if after, ok := g.needs(m); ok && after < index && (m.stage == stageSnapshot || time.Since(m.moved) < followerPatience) {
+			return true
+		}
+	}
+	return false
 }
 
-// truncateAll deletes all entries before the snapshot. A follower that lacks some gets a snapshot.
-func (g *Group) truncateAll() error {
-	g.installs.sending.Lock()
-	defer g.installs.sending.Unlock()
+// truncateAll deletes all entries before the snapshot. It waits until the followers that make progress have them.
+// The others get a snapshot.
+func (g *Group) truncateAll(ctx context.Context) error {
 	g.log.mu.RLock()
-	if g.log.snapshot == nil || g.log.last == 0 {
-		g.log.mu.RUnlock()
+	to := min(g.log.snapshotIndex(), max(g.log.last, 1)-1) // a log keeps its last entry
+	g.log.mu.RUnlock()
+	if err := waitUntil(ctx, func() bool { return g.host.ended() || !g.sendsUpTo(to) }); err != nil {
+		return err
+	}
+	g.lifecycle <- struct{}{}
+	defer func() { <-g.lifecycle }()
+	if g.host.ended() || g.host.group(g.id) != g {
 		return nil
 	}
-	to := min(g.log.snapshot.Index, g.log.last-1) // a log keeps its last entry
-	g.log.mu.RUnlock()
 	return g.log.truncate(to)
 }
 

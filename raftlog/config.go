@@ -44,7 +44,7 @@ type Config struct {
 	// CommitTimeout is how often an idle leader sends its commit index (500 ms). A busy
 	// leader sends it with every message.
 	CommitTimeout time.Duration
-	// MaxAppendEntries is the largest number of entries in one message (16).
+	// MaxAppendEntries is the number of entries in one message (16). A follower that lacks more gets larger messages.
 	MaxAppendEntries int
 	// RequestTimeout is how long a replica waits for the answer to a short request (2 s). Log
 	// entries and snapshots may take longer.
@@ -58,6 +58,13 @@ type Config struct {
 	// TrailingLogBytes is how much log before a snapshot is kept, for followers that were
 	// away (32 MiB).
 	TrailingLogBytes int64
+	// CatchUpBytes is how much more all logs together may keep for followers that still need it (half of the free
+	// disk space).
+	CatchUpBytes int64
+	// SnapshotRate is how many bytes of snapshots the host sends in a second (no limit).
+	SnapshotRate int64
+	// CompressSnapshots reports whether all nodes can receive compressed snapshots. Nil: they cannot.
+	CompressSnapshots func() bool
 	// TruncateEntries is the smallest number of entries that are deleted at once (1000), unless they have 16 MiB.
 	TruncateEntries int
 	// CacheBytes is how much of the files of both stores is kept in memory (64 MiB).

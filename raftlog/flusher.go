@@ -80,6 +80,9 @@ func (f *flusher) run(stop <-chan struct{}) {
 		case <-stop:
 			return
 		case <-ticker.C:
+			if err := f.host.tendFollowers(); err != nil && !f.host.failed() {
+				f.host.cfg.Logger.Warn("could not limit the logs that are kept for followers", "error", err)
+			}
 			f.makeDueSnapshots()
 			space.round()
 		}
@@ -172,22 +175,24 @@ func (g *Group) snapshot() error {
 	return g.truncate()
 }
 
-// truncate deletes entries before the snapshot, but keeps some for followers that are
-// behind. It does nothing while a snapshot is being sent: the follower will need the
-// entries after that snapshot.
-func (g *Group) truncate() error {
-	g.installs.sending.Lock()
-	defer g.installs.sending.Unlock()
-	if g.installs.senders > 0 {
-		return nil
+// truncate deletes entries before the snapshot, but keeps some for followers that are behind.
+func (g *Group) truncate() error { return g.truncateWith(g.spare) }
+
+// truncateWith lets limit lower the index up to which entries are deleted.
+func (g *Group) truncateWith(limit func(to uint64) uint64) error {
+	select {
+	case g.lifecycle <- struct{}{}:
+		defer func() { <-g.lifecycle }()
+	default:
+		return nil // other groups must not wait for an install; the next snapshot tries again
 	}
 	cfg := g.host.cfg
 	g.log.mu.RLock()
-	first := g.log.first
-	to := min(g.log.snapshot.Index, g.log.sizes.keeping(cfg.TrailingLogBytes))
-	bytes := g.log.sizes.total - g.log.sizes.after(to)
+	first, to := g.log.first, min(g.log.snapshotIndex(), g.log.sizes.keeping(cfg.TrailingLogBytes))
 	g.log.mu.RUnlock()
-	if to < first || to-first+1 < uint64(cfg.TruncateEntries) && bytes < truncateBytes {
+	to = limit(to)
+	bytes := g.log.bytesAfter(0) - g.log.bytesAfter(to)
+	if g.running() == nil || to < first || to-first+1 < uint64(cfg.TruncateEntries) && bytes < truncateBytes {
 		return nil
 	}
 	return g.log.truncate(to)

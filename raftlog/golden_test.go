@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 )
 
 var (
@@ -136,6 +137,11 @@ func forms() map[string]form {
 			block := [5]any{d.uint64(), d.uint32(), string(d.bytes(1 << 20)), string(d.bytes(1 << 20))}
 			return block, d.end()
 		}), [5]any{uint64(99), uint32(2), string(testKey(7, "k")), "v"}},
+		"snapshot-s2block": {seal(append(beginBlock(goldenFrame, 99, 2, 0), s2.Encode(nil, []byte("rows"))...)), framed(func(_ frame, d decoder) (any, error) {
+			stream, number := d.uint64(), d.uint32()
+			rows, err := decompress(nil, d.b)
+			return [3]any{stream, number, string(rows)}, err
+		}), [3]any{uint64(99), uint32(2), "rows"}},
 		"snapshot-finish": {encodeFinish(goldenFrame, 99, 3, 1000), framed(func(_ frame, d decoder) (any, error) {
 			finish := [3]any{d.uint64(), d.uint32(), d.uint64()}
 			return finish, d.end()

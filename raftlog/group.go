@@ -29,7 +29,7 @@ type Group struct {
 	elections   atomic.Uint64 // that this replica started
 	leaderships atomic.Uint64 // that this replica had
 
-	// lifecycle (capacity 1) is held while Raft is stopped or started.
+	// lifecycle (capacity 1) is held while Raft is stopped or started, and while the log is truncated.
 	lifecycle chan struct{}
 
 	mu          sync.Mutex // guards the fields below

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/raftlog/internal/flow"
 )
 
 // Host owns the disk of a node and runs the node's replicas. It is safe for concurrent use.
@@ -31,6 +32,7 @@ type Host struct {
 	heartbeats *heartbeats
 	streams    chan struct{} // capacity 1: held while an iterator is made for a stream, and while a snapshot is ingested
 	senders    chan struct{} // held while a snapshot is sent
+	throttle   flow.Throttle // of the snapshots that it sends
 	stop       chan struct{} // closed by Close
 	tasks      sync.WaitGroup
 	mute       atomic.Bool // set when the host has failed
@@ -63,6 +65,12 @@ func (h *Host) failed() bool { return h.mute.Load() }
 // Groups returns the groups that have a replica on this node, in order.
 func (h *Host) Groups() []GroupID {
 	return h.marks.groups()
+}
+
+// Server returns the ID of this node's replica of a group, also of a damaged one; "" if there is none.
+func (h *Host) Server(g GroupID) ServerID {
+	k, _ := h.marks.get(g)
+	return k.server
 }
 
 // claim locks a group for the creation or start of its replica.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -12,12 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// installs holds the snapshots that a replica is sending or receiving.
+// installs holds the snapshots that a replica receives.
 type installs struct {
 	count atomic.Uint64 // snapshots installed since the start
-
-	sending sync.Mutex // guards senders; held by truncation
-	senders int        // snapshots being sent to followers
 
 	mu       sync.Mutex // guards the fields below
 	incoming *incoming  // nil: none
@@ -29,9 +27,16 @@ type installs struct {
 func (i *installs) abort() {
 	i.mu.Lock()
 	i.aborted = true
+	i.mu.Unlock()
+	i.cancelBefore(math.MaxUint64)
+}
+
+// cancelBefore cancels the snapshot that is being received, if it ends before an index. Then its files are gone.
+func (i *installs) cancelBefore(index uint64) {
+	i.mu.Lock()
 	in := i.incoming
 	i.mu.Unlock()
-	if in != nil {
+	if in != nil && in.offer.index < index {
 		in.cancel()
 		<-in.done
 	}
@@ -79,7 +84,10 @@ func decodeVerdict(b []byte) (verdict, error) {
 	}
 	d := decoder{b: body}
 	v := verdict{want: d.bool(), has: d.bool(), term: d.uint64()}
-	return v, d.end()
+	if err := d.end(); err != nil {
+		return verdict{}, err
+	}
+	return v, nil
 }
 
 // judge decides whether the replica needs a snapshot. If it has the snapshot's last entry,

@@ -37,6 +37,7 @@ func Open(cfg Config) (*Host, error) {
 	h.confirms = newConfirmer(h)
 	h.heartbeats = newHeartbeats(cfg.HeartbeatTimeout)
 	h.ages = newAges(h)
+	h.throttle.BytesPerSecond = cfg.SnapshotRate
 	err = h.openStores()
 	if err == nil {
 		err = h.checkReplicas()

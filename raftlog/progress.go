@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -35,44 +36,72 @@ func (r *recency) with(has uint64) time.Time {
 // progress holds how much of the log each follower has, as the leader learned from their
 // answers. Raft has this information too, but does not expose it.
 type progress struct {
+	keptBytes atomic.Int64 // of entries that only followers still need
+
 	mu      sync.Mutex // guards matched
-	matched map[ServerID]match
+	matched map[ServerID]*match
 }
 
+// match is what the leader of a term knows of a follower.
 type match struct {
-	term, index uint64
+	term             uint64
+	index, indexTerm uint64    // of the newest entry that it has
+	moved            time.Time // when it last confirmed entries or a part of a snapshot
 	recency
+	catching
 }
 
 // note updates the progress of a follower from an answer to AppendEntries.
 func (g *Group) note(id ServerID, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) {
 	if r.Success && !isHeartbeat(a) {
-		g.noteMatch(id, a.Term, a.PrevLogEntry+uint64(len(a.Entries)))
+		g.noteMatch(id, a.Term, endOf(a))
 	}
 }
 
-// noteMatch notes that a follower has the log of a term up to an index.
-func (g *Group) noteMatch(id ServerID, term, index uint64) {
+// endOf returns where the log of a follower ends after a request.
+func endOf(a *raft.AppendEntriesRequest) logEnd {
+	if n := len(a.Entries); n > 0 {
+		return logEnd{a.Entries[n-1].Term, a.Entries[n-1].Index}
+	}
+	return logEnd{a.PrevLogTerm, a.PrevLogEntry}
+}
+
+// noteMatch notes that a follower has the log of a term up to an entry.
+func (g *Group) noteMatch(id ServerID, term uint64, end logEnd) {
 	newest := g.log.newest()
-	p := &g.progress
+	g.progress.update(id, term, func(m *match) {
+		if end.index > m.index {
+			m.index, m.indexTerm = end.index, end.term
+		}
+		m.moved = time.Now()
+		m.recency.note(m.index, newest)
+	})
+}
+
+// update changes what is known of a follower in a term, unless a later term has begun.
+func (p *progress) update(id ServerID, term uint64, change func(*match)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.matched == nil {
-		p.matched = make(map[ServerID]match)
+		p.matched = make(map[ServerID]*match)
 	}
 	m := p.matched[id]
-	if m.term != term {
-		m = match{term: term}
+	if m == nil || m.term < term {
+		m = &match{term: term, moved: time.Now()}
+		p.matched[id] = m
 	}
-	m.index = max(m.index, index)
-	m.recency.note(m.index, newest)
-	p.matched[id] = m
+	if m.term == term {
+		change(m)
+	}
 }
 
 func (p *progress) get(id ServerID) match {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.matched[id]
+	if m := p.matched[id]; m != nil {
+		return *m
+	}
+	return match{}
 }
 
 // isHeartbeat reports whether a request is one of Raft's heartbeats, which say nothing about

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/klauspost/compress/s2"
+
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // incomingIdle is how long a stream may pause before the receiver gives it up.
-const incomingIdle = time.Minute
+const incomingIdle = resumePatience + blockTimeout
 
 // incoming is a snapshot that is being received. One goroutine writes it to files while Raft
 // keeps running, and installs it at the end.
@@ -27,12 +29,14 @@ type incoming struct {
 	early  map[uint32]streamPart // blocks that arrived before an earlier one
 	spool  spool
 	record record
+	plain  []byte // a buffer
 }
 
 // streamPart is a block, or the end of the stream.
 type streamPart struct {
 	number uint32
 	rows   decoder
+	s2     bool // the rows are compressed
 	end    bool
 	count  uint64 // at the end: the number of rows in the stream
 	answer reply
@@ -108,12 +112,14 @@ func (g *Group) stream(id uint64) *incoming {
 	return nil
 }
 
-func (h *Host) handleBlock(from peer.NodeID, body []byte, answer reply) {
-	h.handlePart(from, body, answer, func(d *decoder) (streamPart, error) {
-		p := streamPart{number: d.uint32()}
-		p.rows = *d
-		return p, d.err
-	})
+func (h *Host) blockHandler(m peer.Method) func(peer.NodeID, []byte, reply) {
+	return func(from peer.NodeID, body []byte, answer reply) {
+		h.handlePart(from, body, answer, func(d *decoder) (streamPart, error) {
+			p := streamPart{number: d.uint32(), s2: m == methodS2Block}
+			p.rows = *d
+			return p, d.err
+		})
+	}
 }
 
 func (h *Host) handleFinish(from peer.NodeID, body []byte, answer reply) {
@@ -222,7 +228,7 @@ func (in *incoming) take(p streamPart) (ended bool, err error) {
 			p.answer(encodeVerdict(v), nil)
 			return true, nil
 		}
-		if err := in.write(p.rows); err != nil {
+		if err := in.write(p); err != nil {
 			p.answer(nil, err)
 			return true, err
 		}
@@ -232,9 +238,16 @@ func (in *incoming) take(p streamPart) (ended bool, err error) {
 }
 
 // write writes the rows of a block to a file. Rows arrive in the order of their keys.
-func (in *incoming) write(d decoder) error {
+func (in *incoming) write(p streamPart) (err error) {
+	d := p.rows
+	if p.s2 {
+		if in.plain, err = decompress(in.plain, d.b); err != nil {
+			return err
+		}
+		d.b = in.plain
+	}
 	for len(d.b) > 0 {
-		key, value := d.bytes(1<<20), d.bytes(maxFrameBytes)
+		key, value := d.bytes(1<<20), d.bytes(MaxEntryBytes)
 		if d.err != nil {
 			return d.err
 		}
@@ -250,6 +263,13 @@ func (in *incoming) write(d decoder) error {
 		}
 	}
 	return d.err
+}
+
+func decompress(buffer, block []byte) ([]byte, error) {
+	if size, err := s2.DecodedLen(block); err != nil || size > peer.MaxMessageBytes {
+		return nil, errMalformed
+	}
+	return s2.Decode(buffer, block)
 }
 
 // finish checks that the stream is complete and installs the snapshot.

@@ -6,26 +6,34 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/raftlog/internal/flow"
 )
 
 const (
 	// snapshotBlockBytes is the approximate size of a block. A large row can exceed it.
 	snapshotBlockBytes = 256 << 10
-	// snapshotWindow is how many blocks of a stream may be unanswered.
-	snapshotWindow = 8
+	// snapshotWindow is how many blocks of a stream may be unanswered, and snapshotWindowBytes bounds their size.
+	// Nodes that know no compressed blocks take only plainWindow.
+	snapshotWindow      = 256
+	snapshotWindowBytes = 16 << 20
+	plainWindow         = 8
 	// snapshotSenders is how many snapshots a host sends at a time.
 	snapshotSenders = 2
 	// blockTimeout is for one block, installTimeout for the install at the end.
 	blockTimeout   = 30 * time.Second
 	installTimeout = 2 * time.Minute
+	// resumePatience is how long a stream waits for a follower that does not answer. Other snapshots may wait for it.
+	resumePatience = 2 * time.Minute
 )
+
+var errLogCut = errors.New("the entries after the snapshot were deleted")
 
 // sendSnapshot streams this replica's state to a follower that needs entries which were
 // deleted. It sends what is applied now, which may be newer than the index in the metadata.
@@ -35,36 +43,39 @@ const (
 // would do the same, but has restrictions on excises of other groups.
 func (t *transport) sendSnapshot(id raft.ServerID, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse) error {
 	g := t.run.group
-	if err := t.awaitReachable(ServerID(id), args.Term); err != nil {
-		return err
-	}
+	s := &snapshotSender{transport: t, target: id, offer: offer{
+		stream: rand.Uint64(), term: args.Term,
+		index: args.LastLogIndex, indexTerm: args.LastLogTerm,
+		configurationIndex: args.ConfigurationIndex, configuration: args.Configuration,
+	}}
+	s.update(func(m *match) { m.enter(stageWaiting) })
 	select {
 	case g.host.senders <- struct{}{}:
 	case <-t.run.ctx.Done():
 		return ErrClosed
 	}
 	defer func() { <-g.host.senders }()
-	if !g.holdLog(args.LastLogIndex) {
-		return errors.New("a newer snapshot has replaced it")
+	if err := s.holdLog(); err != nil {
+		return err
 	}
-	defer g.releaseLog()
-	o := offer{
-		stream: rand.Uint64(), term: args.Term,
-		index: args.LastLogIndex, indexTerm: args.LastLogTerm,
-		configurationIndex: args.ConfigurationIndex, configuration: args.Configuration,
-	}
-	v, err := t.ask(id, methodBegin, encodeOffer(t.frame(id), o), g.host.cfg.RequestTimeout)
-	if err == nil && v.want {
-		v, err = t.stream(id, o)
-	}
+	v, err := s.send()
 	if err != nil {
-		return fmt.Errorf("send snapshot of group %d to %s: %w", g.id, id, err)
+		err = fmt.Errorf("send snapshot of group %d to %s: %w", g.id, ServerID(id).Node(), err)
 	}
-	resp.Term, resp.Success = v.term, v.has
-	if v.has {
-		g.noteMatch(ServerID(id), args.Term, o.index)
+	if resp.Term, resp.Success = v.term, v.has; v.has {
+		g.noteMatch(ServerID(id), args.Term, logEnd{args.LastLogTerm, args.LastLogIndex})
 	}
-	return nil
+	s.update(func(m *match) {
+		if m.failure = err; v.has {
+			m.enter(stageLog)
+			return
+		}
+		m.enter(stageWaiting)
+		if s.blocks > 0 {
+			m.broken++
+		}
+	})
+	return err
 }
 
 // offerUnasked offers the newest snapshot to a follower although Raft did not ask for that.
@@ -72,7 +83,7 @@ func (t *transport) sendSnapshot(id raft.ServerID, args *raft.InstallSnapshotReq
 func (t *transport) offerUnasked(id raft.ServerID, term uint64) {
 	g := t.run.group
 	have, err := snapshotStore{g}.List()
-	if err != nil || len(have) == 0 {
+	if err != nil || len(have) == 0 || t.awaitReachable(ServerID(id), term) != nil {
 		return
 	}
 	m := have[0]
@@ -85,64 +96,181 @@ func (t *transport) offerUnasked(id raft.ServerID, term uint64) {
 	}
 }
 
-// holdLog prevents truncation of the log until releaseLog. It returns false if entries after
-// the index are already deleted.
-func (g *Group) holdLog(index uint64) bool {
-	g.installs.sending.Lock()
-	defer g.installs.sending.Unlock()
-	g.log.mu.RLock()
-	defer g.log.mu.RUnlock()
-	if g.log.first > index+1 {
-		return false
+// snapshotSender sends one snapshot. It repeats what a broken connection has lost; the receiver ignores duplicates.
+type snapshotSender struct {
+	*transport
+	target raft.ServerID
+	offer  offer
+
+	window     flow.Window
+	compresses bool
+	compressed []byte // a buffer
+	blocks     uint32
+	rows       uint64
+	measured   time.Time
+}
+
+func (s *snapshotSender) update(change func(*match)) {
+	s.run.group.progress.update(ServerID(s.target), s.offer.term, change)
+}
+
+// holdLog makes the group keep the entries after the snapshot.
+func (s *snapshotSender) holdLog() error {
+	select {
+	case s.run.group.lifecycle <- struct{}{}:
+		defer func() { <-s.run.group.lifecycle }()
+	case <-s.run.ctx.Done():
+		return ErrClosed
 	}
-	g.installs.senders++
-	return true
+	if err := s.useless(); err != nil {
+		return err
+	}
+	s.update(func(m *match) {
+		m.enter(stageSnapshot)
+		m.snapshot = s.offer.index
+	})
+	return nil
 }
 
-func (g *Group) releaseLog() {
-	g.installs.sending.Lock()
-	defer g.installs.sending.Unlock()
-	g.installs.senders--
+// useless returns why the snapshot would no longer help, or nil.
+func (s *snapshotSender) useless() error {
+	if !s.run.group.log.continues(s.offer.index) {
+		return errLogCut
+	}
+	return s.checkLeads(ServerID(s.target), s.offer.term)
 }
 
-func (t *transport) ask(id raft.ServerID, m peer.Method, body []byte, timeout time.Duration) (verdict, error) {
-	answer, err := t.call(id, m, peer.Normal, body, timeout)
-	if err != nil {
+func (s *snapshotSender) send() (verdict, error) {
+	begin, timeout := encodeOffer(s.frame(s.target), s.offer), s.run.group.host.cfg.RequestTimeout
+	v, err := s.ask(methodBegin, begin, timeout)
+	if err != nil || !v.want {
+		return v, err
+	}
+	s.moved()
+	if err := s.stream(); err != nil {
 		return verdict{}, err
 	}
-	return decodeVerdict(answer)
+	v, err = s.ask(methodFinish, encodeFinish(s.frame(s.target), s.offer.stream, s.blocks, s.rows), installTimeout)
+	if err != nil { // perhaps it has installed the snapshot, and only the answer was lost
+		if again, failed := s.ask(methodBegin, begin, timeout); failed == nil && again.has {
+			return again, nil
+		}
+	}
+	return v, err
 }
 
-// stream sends the rows of the group in blocks, then asks the follower to install them.
-func (t *transport) stream(id raft.ServerID, o offer) (verdict, error) {
-	g := t.run.group
+func (s *snapshotSender) moved() { s.update(func(m *match) { m.moved = time.Now() }) }
+
+// ask sends a request. It repeats it if there are blocks to lose.
+func (s *snapshotSender) ask(m peer.Method, body []byte, timeout time.Duration) (verdict, error) {
+	for {
+		answer, err := s.call(s.target, m, peer.Normal, body, timeout)
+		if err == nil {
+			return decodeVerdict(answer)
+		}
+		if s.blocks > 0 {
+			err = s.resume(err)
+		}
+		if err != nil {
+			return verdict{}, err
+		}
+	}
+}
+
+// resume waits until a request that has failed can be sent again. It returns an error if the stream cannot go on.
+func (s *snapshotSender) resume(failure error) error {
+	id := ServerID(s.target)
+	transient := errors.Is(failure, peer.ErrUnreachable) || errors.Is(failure, peer.ErrBusy) || errors.Is(failure, context.DeadlineExceeded)
+	for transient && time.Since(s.run.group.progress.get(id).moved) < resumePatience && s.run.sleep(unreachablePoll) {
+		if err := s.useless(); err != nil || s.network.Connected(id.Node()) {
+			return err
+		}
+	}
+	return failure
+}
+
+// stream sends the rows of the group in blocks, and returns when the follower has all of them.
+func (s *snapshotSender) stream() error {
+	g, cfg := s.run.group, s.run.group.host.cfg
+	s.window = flow.Window{MaxRequests: plainWindow, MaxBytes: int(min(cfg.TransitBytes/4, snapshotWindowBytes)), Recover: s.resume}
+	if s.compresses = cfg.CompressSnapshots != nil && cfg.CompressSnapshots(); s.compresses {
+		s.window.MaxRequests = snapshotWindow
+	}
 	it, err := g.host.groupIter(g.id)
 	if err != nil {
-		return verdict{}, err
+		return err
 	}
-	s := &blockSender{transport: t, target: id, stream: o.stream, window: make(chan struct{}, snapshotWindow)}
-	s.ctx, s.cancel = context.WithCancelCause(t.run.ctx)
-	defer s.cancel(nil)
-	for ok := it.First(); ok && s.ctx.Err() == nil; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
+	ctx, cancel := context.WithCancel(s.run.ctx)
+	defer cancel()
+	var rows []byte
+	for it.First(); it.Valid() && err == nil; {
+		if len(rows) == 0 {
+			s.measure(it.Key())
+		}
+		value, failed := it.ValueAndErr()
+		if failed != nil {
 			break // it.Error returns it too
 		}
-		s.add(it.Key(), value)
+		rows = appendBytes(appendBytes(rows, it.Key()), value)
+		s.rows++
+		if !it.Next() || len(rows) >= snapshotBlockBytes {
+			rows, err = rows[:0], s.sendBlock(ctx, rows)
+		}
 	}
 	if err := errors.Join(it.Error(), it.Close()); err != nil {
 		g.host.fatal(fmt.Errorf("read state of group %d: %w", g.id, err))
-		return verdict{}, err
+		return err
 	}
-	s.flush()
-	if err := s.wait(); err != nil {
-		return verdict{}, err
+	if err != nil {
+		return err
 	}
-	return t.ask(id, methodFinish, encodeFinish(t.frame(id), o.stream, s.blocks, s.rows), installTimeout)
+	return s.window.Wait()
+}
+
+// measure notes, once a second, how much of the state comes before and after a key.
+func (s *snapshotSender) measure(key []byte) {
+	if time.Since(s.measured) < time.Second {
+		return
+	}
+	s.measured = time.Now()
+	g := s.run.group
+	done, left := g.host.stateBytes(groupStart(g.id), key), g.host.stateBytes(key, groupEnd(g.id))
+	s.update(func(m *match) {
+		m.doneBytes = done
+		m.forecast.Note(left)
+	})
+}
+
+// sendBlock sends a copy of rows. It waits for the throttle, and for room in the window.
+func (s *snapshotSender) sendBlock(ctx context.Context, rows []byte) error {
+	method := methodBlock
+	if s.compresses {
+		s.compressed = s2.Encode(s.compressed[:cap(s.compressed)], rows)
+		method, rows = methodS2Block, s.compressed
+	}
+	body := seal(append(beginBlock(s.frame(s.target), s.offer.stream, s.blocks, len(rows)+32), rows...))
+	s.blocks++
+	if !s.run.sleep(s.run.group.host.throttle.Delay(len(body))) {
+		return ErrClosed
+	}
+	return s.window.Send(len(body), func(done func(error)) {
+		if err := s.useless(); err != nil {
+			done(err)
+			return
+		}
+		ctx, cancel := context.WithTimeout(ctx, blockTimeout)
+		s.network.Request(ctx, ServerID(s.target).Node(), method, peer.Bulk, body, func(_ []byte, err error) {
+			cancel()
+			if err == nil {
+				s.moved()
+			}
+			done(err)
+		})
+	})
 }
 
 // beginBlock begins a block: stream ID (8) and number of the block, from 0 (4). The rows
-// follow, each with length and bytes of key and value.
+// follow, each with length and bytes of key and value. With methodS2Block they are one block of S2.
 func beginBlock(f frame, stream uint64, number uint32, size int) []byte {
 	b := binary.BigEndian.AppendUint64(f.begin(size), stream)
 	return binary.BigEndian.AppendUint32(b, number)
@@ -166,66 +294,4 @@ func (h *Host) groupIter(g GroupID) (*pebble.Iterator, error) {
 // groupIterLocked is groupIter for a caller that holds h.streams.
 func (h *Host) groupIterLocked(g GroupID) (*pebble.Iterator, error) {
 	return h.state.NewIter(&pebble.IterOptions{LowerBound: groupStart(g), UpperBound: groupEnd(g)})
-}
-
-// blockSender collects rows into blocks and sends them.
-type blockSender struct {
-	transport *transport
-	target    raft.ServerID
-	stream    uint64
-	ctx       context.Context
-	cancel    context.CancelCauseFunc
-	window    chan struct{} // has a token for each unanswered block
-	sent      sync.WaitGroup
-
-	block  []byte
-	blocks uint32
-	rows   uint64
-}
-
-func (s *blockSender) add(key, value []byte) {
-	if s.block == nil {
-		s.block = beginBlock(s.transport.frame(s.target), s.stream, s.blocks, snapshotBlockBytes+len(key)+len(value)+64)
-	}
-	s.block = appendBytes(appendBytes(s.block, key), value)
-	s.rows++
-	if len(s.block) >= snapshotBlockBytes {
-		s.flush()
-	}
-}
-
-// flush sends the block. It waits while too many are unanswered.
-func (s *blockSender) flush() {
-	if s.block == nil {
-		return
-	}
-	body := seal(s.block)
-	s.block = nil
-	s.blocks++
-	select {
-	case s.window <- struct{}{}:
-	case <-s.ctx.Done():
-		return
-	}
-	if s.transport.run.group.host.failed() {
-		s.cancel(ErrClosed)
-		<-s.window
-		return
-	}
-	ctx, cancel := context.WithTimeout(s.ctx, blockTimeout)
-	s.sent.Add(1)
-	s.transport.network.Request(ctx, ServerID(s.target).Node(), methodBlock, peer.Bulk, body, func(_ []byte, err error) {
-		cancel()
-		if err != nil {
-			s.cancel(err)
-		}
-		<-s.window
-		s.sent.Done()
-	})
-}
-
-// wait returns when all blocks are answered. The error is that of the first one that failed.
-func (s *blockSender) wait() error {
-	s.sent.Wait()
-	return context.Cause(s.ctx)
 }

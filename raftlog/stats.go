@@ -33,6 +33,10 @@ type Stats struct {
 	// itself, and negative if there was never a message.
 	Contact time.Duration
 	Servers []Server
+	// CatchingUp has the followers of a leader that are far behind. KeptBytes is the part of LogBytes that only
+	// followers still need.
+	CatchingUp map[ServerID]CatchUp
+	KeptBytes  int64
 }
 
 // Stats describes the replica.
@@ -79,5 +83,6 @@ func (g *Group) Stats() Stats {
 	s.Leader = ServerID(leader)
 	s.Commit = g.log.syncedUpTo(run.raft.CommitIndex())
 	s.Servers = serversOf(run.raft.GetConfiguration().Configuration())
+	s.CatchingUp, s.KeptBytes = g.catchingUp(), g.progress.keptBytes.Load()
 	return s
 }

@@ -107,6 +107,7 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	if isHeartbeat(args) {
 		send = t.sendHeartbeat
 	}
+	full := t.limitEntries(args)
 	answer, err := send(id, args)
 	if err != nil {
 		return err
@@ -115,6 +116,9 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 		return err
 	}
 	t.run.group.note(ServerID(id), args, resp)
+	if full && resp.Success && endOf(args).index < t.run.raft.LastIndex() {
+		t.sendRest(id, args)
+	}
 	return nil
 }
 
@@ -144,8 +148,18 @@ func (t *transport) leadsIn(term uint64) bool {
 	return t.run.raft.State() == raft.Leader && t.run.group.log.currentTerm() == term
 }
 
+// checkLeads returns an error unless this replica leads in a term, and a server is in its group.
+func (t *transport) checkLeads(id ServerID, term uint64) error {
+	switch {
+	case t.run.group.host.failed():
+		return ErrClosed
+	case !t.leadsIn(term) || !contains(t.run.raft.GetConfiguration().Configuration(), id):
+		return raft.ErrNotLeader
+	}
+	return nil
+}
+
 func (t *transport) sendEntries(id raft.ServerID, args *raft.AppendEntriesRequest) ([]byte, error) {
-	t.limitEntries(args)
 	t.run.group.log.limitCommit(args)
 	for {
 		if err := t.awaitReachable(ServerID(id), args.Term); err != nil {
@@ -173,8 +187,8 @@ func (t *transport) sendEntries(id raft.ServerID, args *raft.AppendEntriesReques
 // and a node that is back would stay behind for so long.
 func (t *transport) awaitReachable(id ServerID, term uint64) error {
 	for !t.network.Connected(id.Node()) || !t.run.group.host.ages.maySend(t.run.group, id.Node()) {
-		if !t.leadsIn(term) || !contains(t.run.raft.GetConfiguration().Configuration(), id) {
-			return peer.ErrUnreachable
+		if err := t.checkLeads(id, term); err != nil {
+			return err
 		}
 		if !t.run.sleep(unreachablePoll) {
 			return ErrClosed
@@ -184,17 +198,18 @@ func (t *transport) awaitReachable(id ServerID, term uint64) error {
 }
 
 // limitEntries removes entries from a request that is too large for a message. Raft expects
-// that: it continues after the last entry that is left.
-func (t *transport) limitEntries(args *raft.AppendEntriesRequest) {
+// that: it continues after the last entry that is left. If the request is full, the follower may lack more.
+func (t *transport) limitEntries(args *raft.AppendEntriesRequest) (full bool) {
 	size, limit := 0, t.run.group.log.store.transit.ofMessage()
 	for i, e := range args.Entries {
 		size += dataBytes(e)
 		if size > limit && i > 0 {
 			clear(args.Entries[i:])
 			args.Entries = args.Entries[:i]
-			return
+			return true
 		}
 	}
+	return len(args.Entries) >= t.run.group.host.cfg.MaxAppendEntries
 }
 
 // RequestVote implements raft.Transport.
@@ -231,6 +246,16 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 // InstallSnapshot implements raft.Transport. It ignores the reader, which is empty
 // ([snapshotStore.Open]).
 func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, _ io.Reader) error {
+	if err := t.awaitReachable(ServerID(id), args.Term); err != nil {
+		return err
+	}
+	// Raft also asks for a snapshot if it has missed answers, or if only the follower's own last entry is deleted.
+	if m := t.run.group.progress.get(ServerID(id)); m.term == args.Term && m.index > 0 && t.run.group.log.continues(m.index) {
+		if _, err := t.sendBacklog(id, args.Term, logEnd{m.indexTerm, m.index}); !errors.Is(err, errEntriesRefused) {
+			resp.Term, resp.Success = args.Term, err == nil
+			return err
+		}
+	}
 	return t.sendSnapshot(id, args, resp)
 }
 

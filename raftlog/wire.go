@@ -13,21 +13,23 @@ import (
 
 // The methods between hosts.
 const (
-	methodAppend   peer.Method = "raft.append"
-	methodVote     peer.Method = "raft.vote"
-	methodPreVote  peer.Method = "raft.prevote"
-	methodTimeout  peer.Method = "raft.timeoutnow"
-	methodBegin    peer.Method = "raft.snapshot.begin"
-	methodBlock    peer.Method = "raft.snapshot.block"
-	methodFinish   peer.Method = "raft.snapshot.finish"
-	methodTerms    peer.Method = "raft.terms"
-	methodLost     peer.Method = "raft.lost"
-	methodHashes   peer.Method = "raft.hashes"
-	methodAges     peer.Method = "raft.ages"
-	wireVersion                = 1
-	frameSumBytes              = 8
-	maxFrameBytes              = 6 << 20  // approximate limit for the entries in one message
-	maxConfigBytes             = 64 << 10 // of an encoded configuration
+	methodAppend    peer.Method = "raft.append"
+	methodVote      peer.Method = "raft.vote"
+	methodPreVote   peer.Method = "raft.prevote"
+	methodTimeout   peer.Method = "raft.timeoutnow"
+	methodBegin     peer.Method = "raft.snapshot.begin"
+	methodBlock     peer.Method = "raft.snapshot.block"
+	methodS2Block   peer.Method = "raft.snapshot.s2block"
+	methodFinish    peer.Method = "raft.snapshot.finish"
+	methodTerms     peer.Method = "raft.terms"
+	methodLost      peer.Method = "raft.lost"
+	methodHashes    peer.Method = "raft.hashes"
+	methodAges      peer.Method = "raft.ages"
+	wireVersion                 = 1
+	frameSumBytes               = 8
+	maxFrameEntries             = 1024
+	maxFrameBytes               = 6 << 20  // approximate limit for the entries in one message
+	maxConfigBytes              = 64 << 10 // of an encoded configuration
 )
 
 // errFrameRefused is the answer to a frame for a replica that does not run here: the group is
@@ -127,7 +129,7 @@ func decodeAppend(f frame, d decoder) (a *raft.AppendEntriesRequest, committed u
 		LeaderCommitIndex: d.uint64(),
 	}
 	n := d.uint32()
-	if n > 1024 {
+	if n > maxFrameEntries {
 		return nil, 0, errMalformed
 	}
 	logs := make([]raft.Log, n)

@@ -912,7 +912,9 @@ type Replica struct {
 	Applied   uint64 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
 	Reachable bool   `protobuf:"varint,5,opt,name=reachable,proto3" json:"reachable,omitempty"`
 	// Why the node does not run the replica; empty if it does.
-	Damage        string `protobuf:"bytes,6,opt,name=damage,proto3" json:"damage,omitempty"`
+	Damage string `protobuf:"bytes,6,opt,name=damage,proto3" json:"damage,omitempty"`
+	// Set while the replica is far behind its leader.
+	CatchUp       *CatchUp `protobuf:"bytes,7,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -989,6 +991,101 @@ func (x *Replica) GetDamage() string {
 	return ""
 }
 
+func (x *Replica) GetCatchUp() *CatchUp {
+	if x != nil {
+		return x.CatchUp
+	}
+	return nil
+}
+
+// CatchUp is the progress of a replica that is far behind. The figures are estimates for its stage.
+type CatchUp struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "waiting", "snapshot" or "log".
+	Stage     string `protobuf:"bytes,1,opt,name=stage,proto3" json:"stage,omitempty"`
+	DoneBytes int64  `protobuf:"varint,2,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
+	LeftBytes int64  `protobuf:"varint,3,opt,name=left_bytes,json=leftBytes,proto3" json:"left_bytes,omitempty"`
+	// 0 if no end is in sight.
+	TimeLeft *durationpb.Duration `protobuf:"bytes,4,opt,name=time_left,json=timeLeft,proto3" json:"time_left,omitempty"`
+	// Why the replica cannot catch up, for scripts and for people; empty if it can.
+	Code          string `protobuf:"bytes,5,opt,name=code,proto3" json:"code,omitempty"`
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatchUp) Reset() {
+	*x = CatchUp{}
+	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatchUp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatchUp) ProtoMessage() {}
+
+func (x *CatchUp) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatchUp.ProtoReflect.Descriptor instead.
+func (*CatchUp) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CatchUp) GetStage() string {
+	if x != nil {
+		return x.Stage
+	}
+	return ""
+}
+
+func (x *CatchUp) GetDoneBytes() int64 {
+	if x != nil {
+		return x.DoneBytes
+	}
+	return 0
+}
+
+func (x *CatchUp) GetLeftBytes() int64 {
+	if x != nil {
+		return x.LeftBytes
+	}
+	return 0
+}
+
+func (x *CatchUp) GetTimeLeft() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLeft
+	}
+	return nil
+}
+
+func (x *CatchUp) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *CatchUp) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type GetRoutesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -997,7 +1094,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1106,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[12]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1119,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 // GetRoutesResponse has a route for every slot with a known leader.
@@ -1040,7 +1137,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1149,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[13]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1162,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetRoutesResponse) GetRoutes() []*Route {
@@ -1102,7 +1199,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1211,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[14]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1224,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Route) GetPartition() uint32 {
@@ -1170,7 +1267,7 @@ type GetInstanceDetailRequest struct {
 
 func (x *GetInstanceDetailRequest) Reset() {
 	*x = GetInstanceDetailRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1279,7 @@ func (x *GetInstanceDetailRequest) String() string {
 func (*GetInstanceDetailRequest) ProtoMessage() {}
 
 func (x *GetInstanceDetailRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[15]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1292,7 @@ func (x *GetInstanceDetailRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInstanceDetailRequest.ProtoReflect.Descriptor instead.
 func (*GetInstanceDetailRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetInstanceDetailRequest) GetInstanceId() string {
@@ -1243,7 +1340,7 @@ type GetInstanceDetailResponse struct {
 
 func (x *GetInstanceDetailResponse) Reset() {
 	*x = GetInstanceDetailResponse{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1352,7 @@ func (x *GetInstanceDetailResponse) String() string {
 func (*GetInstanceDetailResponse) ProtoMessage() {}
 
 func (x *GetInstanceDetailResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[16]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1365,7 @@ func (x *GetInstanceDetailResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInstanceDetailResponse.ProtoReflect.Descriptor instead.
 func (*GetInstanceDetailResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetInstanceDetailResponse) GetExists() bool {
@@ -1366,7 +1463,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1475,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[17]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1488,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Suspension) GetSince() *timestamppb.Timestamp {
@@ -1419,7 +1516,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1528,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_cluster_proto_msgTypes[18]
+	mi := &file_reprise_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1541,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_reprise_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CancelRequest) GetRequested() *timestamppb.Timestamp {
@@ -1550,14 +1647,24 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x1c\n" +
 	"\tpreferred\x18\x04 \x01(\tR\tpreferred\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12/\n" +
-	"\breplicas\x18\x06 \x03(\v2\x13.reprise.v1.ReplicaR\breplicas\"\xa0\x01\n" +
+	"\breplicas\x18\x06 \x03(\v2\x13.reprise.v1.ReplicaR\breplicas\"\xd0\x01\n" +
 	"\aReplica\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tserver_id\x18\x02 \x01(\tR\bserverId\x12\x14\n" +
 	"\x05voter\x18\x03 \x01(\bR\x05voter\x12\x18\n" +
 	"\aapplied\x18\x04 \x01(\x04R\aapplied\x12\x1c\n" +
 	"\treachable\x18\x05 \x01(\bR\treachable\x12\x16\n" +
-	"\x06damage\x18\x06 \x01(\tR\x06damage\"\x12\n" +
+	"\x06damage\x18\x06 \x01(\tR\x06damage\x12.\n" +
+	"\bcatch_up\x18\a \x01(\v2\x13.reprise.v1.CatchUpR\acatchUp\"\xc1\x01\n" +
+	"\aCatchUp\x12\x14\n" +
+	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x1d\n" +
+	"\n" +
+	"done_bytes\x18\x02 \x01(\x03R\tdoneBytes\x12\x1d\n" +
+	"\n" +
+	"left_bytes\x18\x03 \x01(\x03R\tleftBytes\x126\n" +
+	"\ttime_left\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\btimeLeft\x12\x12\n" +
+	"\x04code\x18\x05 \x01(\tR\x04code\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x12\n" +
 	"\x10GetRoutesRequest\"{\n" +
 	"\x11GetRoutesResponse\x12)\n" +
 	"\x06routes\x18\x01 \x03(\v2\x11.reprise.v1.RouteR\x06routes\x12\x1c\n" +
@@ -1620,7 +1727,7 @@ func file_reprise_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_cluster_proto_rawDescData
 }
 
-var file_reprise_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_reprise_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_reprise_v1_cluster_proto_goTypes = []any{
 	(*DescribeClusterRequest)(nil),                   // 0: reprise.v1.DescribeClusterRequest
 	(*RemoveNodeRequest)(nil),                        // 1: reprise.v1.RemoveNodeRequest
@@ -1634,59 +1741,62 @@ var file_reprise_v1_cluster_proto_goTypes = []any{
 	(*SlotRange)(nil),                                // 9: reprise.v1.SlotRange
 	(*Partition)(nil),                                // 10: reprise.v1.Partition
 	(*Replica)(nil),                                  // 11: reprise.v1.Replica
-	(*GetRoutesRequest)(nil),                         // 12: reprise.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),                        // 13: reprise.v1.GetRoutesResponse
-	(*Route)(nil),                                    // 14: reprise.v1.Route
-	(*GetInstanceDetailRequest)(nil),                 // 15: reprise.v1.GetInstanceDetailRequest
-	(*GetInstanceDetailResponse)(nil),                // 16: reprise.v1.GetInstanceDetailResponse
-	(*Suspension)(nil),                               // 17: reprise.v1.Suspension
-	(*CancelRequest)(nil),                            // 18: reprise.v1.CancelRequest
-	nil,                                              // 19: reprise.v1.Node.LabelsEntry
-	(*timestamppb.Timestamp)(nil),                    // 20: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),                      // 21: google.protobuf.Duration
-	(*durabletask.OrchestrationState)(nil),           // 22: reprise.durabletask.v1.OrchestrationState
-	(*Cause)(nil),                                    // 23: reprise.v1.Cause
-	(*Untaken)(nil),                                  // 24: reprise.v1.Untaken
-	(*durabletask.StreamInstanceHistoryRequest)(nil), // 25: reprise.durabletask.v1.StreamInstanceHistoryRequest
-	(*durabletask.HistoryChunk)(nil),                 // 26: reprise.durabletask.v1.HistoryChunk
+	(*CatchUp)(nil),                                  // 12: reprise.v1.CatchUp
+	(*GetRoutesRequest)(nil),                         // 13: reprise.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),                        // 14: reprise.v1.GetRoutesResponse
+	(*Route)(nil),                                    // 15: reprise.v1.Route
+	(*GetInstanceDetailRequest)(nil),                 // 16: reprise.v1.GetInstanceDetailRequest
+	(*GetInstanceDetailResponse)(nil),                // 17: reprise.v1.GetInstanceDetailResponse
+	(*Suspension)(nil),                               // 18: reprise.v1.Suspension
+	(*CancelRequest)(nil),                            // 19: reprise.v1.CancelRequest
+	nil,                                              // 20: reprise.v1.Node.LabelsEntry
+	(*timestamppb.Timestamp)(nil),                    // 21: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),                      // 22: google.protobuf.Duration
+	(*durabletask.OrchestrationState)(nil),           // 23: reprise.durabletask.v1.OrchestrationState
+	(*Cause)(nil),                                    // 24: reprise.v1.Cause
+	(*Untaken)(nil),                                  // 25: reprise.v1.Untaken
+	(*durabletask.StreamInstanceHistoryRequest)(nil), // 26: reprise.durabletask.v1.StreamInstanceHistoryRequest
+	(*durabletask.HistoryChunk)(nil),                 // 27: reprise.durabletask.v1.HistoryChunk
 }
 var file_reprise_v1_cluster_proto_depIdxs = []int32{
 	8,  // 0: reprise.v1.DescribeClusterResponse.nodes:type_name -> reprise.v1.Node
 	10, // 1: reprise.v1.DescribeClusterResponse.partitions:type_name -> reprise.v1.Partition
-	20, // 2: reprise.v1.DescribeClusterResponse.last_backup:type_name -> google.protobuf.Timestamp
-	19, // 3: reprise.v1.Node.labels:type_name -> reprise.v1.Node.LabelsEntry
-	21, // 4: reprise.v1.Node.clock_ahead:type_name -> google.protobuf.Duration
+	21, // 2: reprise.v1.DescribeClusterResponse.last_backup:type_name -> google.protobuf.Timestamp
+	20, // 3: reprise.v1.Node.labels:type_name -> reprise.v1.Node.LabelsEntry
+	22, // 4: reprise.v1.Node.clock_ahead:type_name -> google.protobuf.Duration
 	9,  // 5: reprise.v1.Partition.slots:type_name -> reprise.v1.SlotRange
 	11, // 6: reprise.v1.Partition.replicas:type_name -> reprise.v1.Replica
-	14, // 7: reprise.v1.GetRoutesResponse.routes:type_name -> reprise.v1.Route
-	9,  // 8: reprise.v1.Route.slots:type_name -> reprise.v1.SlotRange
-	22, // 9: reprise.v1.GetInstanceDetailResponse.state:type_name -> reprise.durabletask.v1.OrchestrationState
-	20, // 10: reprise.v1.GetInstanceDetailResponse.deadline:type_name -> google.protobuf.Timestamp
-	18, // 11: reprise.v1.GetInstanceDetailResponse.cancel_request:type_name -> reprise.v1.CancelRequest
-	23, // 12: reprise.v1.GetInstanceDetailResponse.causes:type_name -> reprise.v1.Cause
-	24, // 13: reprise.v1.GetInstanceDetailResponse.untaken:type_name -> reprise.v1.Untaken
-	17, // 14: reprise.v1.GetInstanceDetailResponse.suspension:type_name -> reprise.v1.Suspension
-	20, // 15: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
-	20, // 16: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
-	0,  // 17: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
-	6,  // 18: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
-	1,  // 19: reprise.v1.RepriseService.RemoveNode:input_type -> reprise.v1.RemoveNodeRequest
-	3,  // 20: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
-	12, // 21: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
-	15, // 22: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
-	25, // 23: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
-	5,  // 24: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
-	7,  // 25: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
-	2,  // 26: reprise.v1.RepriseService.RemoveNode:output_type -> reprise.v1.RemoveNodeResponse
-	4,  // 27: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
-	13, // 28: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
-	16, // 29: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
-	26, // 30: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
-	24, // [24:31] is the sub-list for method output_type
-	17, // [17:24] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	12, // 7: reprise.v1.Replica.catch_up:type_name -> reprise.v1.CatchUp
+	22, // 8: reprise.v1.CatchUp.time_left:type_name -> google.protobuf.Duration
+	15, // 9: reprise.v1.GetRoutesResponse.routes:type_name -> reprise.v1.Route
+	9,  // 10: reprise.v1.Route.slots:type_name -> reprise.v1.SlotRange
+	23, // 11: reprise.v1.GetInstanceDetailResponse.state:type_name -> reprise.durabletask.v1.OrchestrationState
+	21, // 12: reprise.v1.GetInstanceDetailResponse.deadline:type_name -> google.protobuf.Timestamp
+	19, // 13: reprise.v1.GetInstanceDetailResponse.cancel_request:type_name -> reprise.v1.CancelRequest
+	24, // 14: reprise.v1.GetInstanceDetailResponse.causes:type_name -> reprise.v1.Cause
+	25, // 15: reprise.v1.GetInstanceDetailResponse.untaken:type_name -> reprise.v1.Untaken
+	18, // 16: reprise.v1.GetInstanceDetailResponse.suspension:type_name -> reprise.v1.Suspension
+	21, // 17: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
+	21, // 18: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
+	0,  // 19: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
+	6,  // 20: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
+	1,  // 21: reprise.v1.RepriseService.RemoveNode:input_type -> reprise.v1.RemoveNodeRequest
+	3,  // 22: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
+	13, // 23: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
+	16, // 24: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
+	26, // 25: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
+	5,  // 26: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
+	7,  // 27: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
+	2,  // 28: reprise.v1.RepriseService.RemoveNode:output_type -> reprise.v1.RemoveNodeResponse
+	4,  // 29: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
+	14, // 30: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
+	17, // 31: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
+	27, // 32: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
+	26, // [26:33] is the sub-list for method output_type
+	19, // [19:26] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_cluster_proto_init() }
@@ -1701,7 +1811,7 @@ func file_reprise_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_cluster_proto_rawDesc), len(file_reprise_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -44,7 +44,11 @@ func (s *repriseService) DescribeCluster(ctx context.Context, _ *reprisev1.Descr
 	for _, p := range d.Partitions {
 		w := &reprisev1.Partition{Id: p.ID, Slots: slotsToWire(p.Slots), Leader: p.Leader, Preferred: p.Preferred, Epoch: p.Epoch}
 		for _, r := range p.Replicas {
-			w.Replicas = append(w.Replicas, &reprisev1.Replica{Node: r.Node, ServerId: r.ServerID, Voter: r.Voter, Applied: r.Applied, Reachable: r.Reachable, Damage: r.Damage})
+			replica := &reprisev1.Replica{Node: r.Node, ServerId: r.ServerID, Voter: r.Voter, Applied: r.Applied, Reachable: r.Reachable, Damage: r.Damage}
+			if c := r.CatchUp; c.Stage != "" {
+				replica.CatchUp = &reprisev1.CatchUp{Stage: c.Stage, DoneBytes: c.DoneBytes, LeftBytes: c.LeftBytes, TimeLeft: durationpb.New(c.TimeLeft), Code: c.Code, Reason: c.Reason}
+			}
+			w.Replicas = append(w.Replicas, replica)
 		}
 		m.Partitions = append(m.Partitions, w)
 	}

@@ -83,6 +83,11 @@ groups:
         expr: reprise_disk_late > 0
         labels: {severity: warning}
         annotations: {summary: "A write on {{ $labels.instance }} has not returned for seconds."}
+      - alert: RepriseReplicaCannotCatchUp
+        expr: sum without (partition) (reprise_raft_followers_stuck) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} replicas cannot catch up with their leader on {{ $labels.instance }}."}
       - alert: RepriseReplicaIsDamaged
         expr: sum without (partition) (reprise_raft_quarantined) > 0
         for: 10m

@@ -42,6 +42,8 @@ func (s *Node) Flags(f *pflag.FlagSet) {
 	f.IntVar(&s.node.Partitions, "partitions", 0, "number of partitions of a new cluster, which only a restore can change; 0: at least 6, and more with more nodes and cores")
 	f.IntVar(&s.node.Activities, "activities", 0, "how many activities run here at the same time; 0: 64 for each processor")
 	f.Var((*ByteSize)(&s.node.Memory), "memory", "memory for the whole process, such as 512MiB; 0: GOMEMLIMIT, else the limit of the cgroup, else half of the machine")
+	f.Var((*ByteSize)(&s.node.CatchUpDisk), "catch-up-disk", "disk space for the log that this node keeps for replicas that catch up, such as 50GB; 0: half of the free space")
+	f.Var((*ByteSize)(&s.node.SnapshotRate), "snapshot-rate", "how much this node sends in a second to replicas that need a snapshot, such as 50MB; 0: no limit")
 	f.DurationVar(&s.node.StopGrace, "stop-grace", cluster.DefaultStopGrace, "how long a node that stops waits for running activities; 0: not at all")
 	f.DurationVar(&s.node.WorkerStepTimeout, "worker-step-timeout", 0, "how long a worker may take for a turn of an orchestration; 0: 30s")
 	f.DurationVar(&s.node.WorkerActivityTimeout, "worker-activity-timeout", 0, "how long a worker may take for an activity; 0: 1h")

@@ -256,7 +256,7 @@ func (r *reconciler) remove(ctx context.Context, l *layout.Layout, id raftlog.Se
 	after := r.group.Stats().LastIndex
 	delete(r.asked, id.Node()) // its next replica is another one
 	if _, alive := r.members.Get(id.Node()); alive {
-		// If the node does not answer, it keeps a useless replica on its disk.
+		// If the node does not answer, it finds out later: see [local.Replicas.DropLeftovers].
 		_, err := route.Ask(ctx, r.rpc, id.Node(), local.MethodDrop, route.MustJSON(local.ReplicaRequest{Cluster: l.Cluster, Group: r.g, Server: id, After: after}))
 		return err
 	}
@@ -273,7 +273,7 @@ func (r *reconciler) prefer(ctx context.Context, replicas []layout.Replica, ids 
 		return true, nil
 	}
 	alive, since := r.members.IsAlive(preferred)
-	if !alive || time.Since(since) < returnPause || time.Since(r.since) < returnPause || !replicas[i].CaughtUp {
+	if !alive || time.Since(since) < returnPause || time.Since(r.since) < returnPause || !replicas[i].CaughtUp || r.group.Copies() {
 		return false, nil
 	}
 	if o, err := r.fitness.ask(ctx, preferred, r.g); o.Reason != "" || err != nil {

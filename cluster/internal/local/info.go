@@ -53,6 +53,8 @@ type ReplicaInfo struct {
 	Epoch   uint64
 	Applied uint64
 	Servers []raftlog.Server
+	// CatchingUp has the followers of a leader that are far behind.
+	CatchingUp map[raftlog.ServerID]raftlog.CatchUp `json:",omitempty"`
 }
 
 // ClockState is what a node knows of its own clock.

@@ -130,6 +130,9 @@ var raftMetrics = []Metric[raftlog.Stats]{
 	Gauge("reprise_raft_commit_index", "The newest index that is known to be committed.", func(s raftlog.Stats) float64 { return float64(s.Commit) }, ofPartition),
 	Gauge("reprise_raft_last_index", "The newest index of the log.", func(s raftlog.Stats) float64 { return float64(s.LastIndex) }, ofPartition),
 	Gauge("reprise_raft_log_bytes", "Approximate size of the log.", func(s raftlog.Stats) float64 { return float64(s.LogBytes) }, ofPartition),
+	Gauge("reprise_raft_log_kept_bytes", "The part of the log that a leader keeps only for followers that are behind.", func(s raftlog.Stats) float64 { return float64(s.KeptBytes) }, ofPartition),
+	Gauge("reprise_raft_followers_behind", "Followers of this leader that are catching up.", func(s raftlog.Stats) float64 { return float64(len(s.CatchingUp)) }, ofPartition),
+	Gauge("reprise_raft_followers_stuck", "Followers of this leader that cannot catch up.", stuckFollowers, ofPartition),
 	Gauge("reprise_raft_voters", "Voters of the newest configuration.", func(s raftlog.Stats) float64 { return voters(s) }, ofPartition),
 	Counter("reprise_raft_elections_total", "Elections that this replica began.", func(s raftlog.Stats) float64 { return float64(s.Elections) }, ofPartition),
 	Counter("reprise_raft_reigns_total", "How often this replica gained leadership.", func(s raftlog.Stats) float64 { return float64(s.Leaderships) }, ofPartition),
@@ -147,6 +150,13 @@ func contact(s raftlog.Stats) float64 {
 		return -1
 	}
 	return s.Contact.Seconds()
+}
+
+func stuckFollowers(s raftlog.Stats) (n float64) {
+	for _, c := range s.CatchingUp {
+		n += Truth(c.Code != "")
+	}
+	return n
 }
 
 func voters(s raftlog.Stats) float64 {

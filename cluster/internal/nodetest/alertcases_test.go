@@ -119,6 +119,7 @@ var gaugeAlerts = []struct {
 	{"RepriseDiskIsLow", "reprise_disk_low", 0},
 	{"RepriseDiskIsSlow", "reprise_disk_slow", 10},
 	{"RepriseDiskHangs", "reprise_disk_late", 0},
+	{"RepriseReplicaCannotCatchUp", "reprise_raft_followers_stuck", 10},
 	{"RepriseReplicaIsDamaged", "reprise_raft_quarantined", 10},
 	{"ReprisePurgesAreBlocked", "reprise_purges_blocked", 15},
 	{"RepriseActivitiesWait", "reprise_attempts_queued", 30},

@@ -104,7 +104,7 @@ func TestZoneAwayForLong(t *testing.T) {
 }
 
 // The two nodes of a zone come back, and each gets some groups that the other one had. Their old
-// replicas of the remaining groups hear of no leader any more.
+// replicas of the remaining groups hear of no leader any more, and are deleted.
 func TestNodesServeWhenTheirZoneIsBack(t *testing.T) {
 	dose.FullOnly(t, "it runs five nodes for minutes")
 	bubble(t, func(t *testing.T, w *testCluster) {
@@ -120,6 +120,7 @@ func TestNodesServeWhenTheirZoneIsBack(t *testing.T) {
 		w.eventually(w.nodes["n3"], "both nodes serve", func(cluster.Description) bool {
 			return w.nodes["n1"].Serving(t.Context()) == nil && w.nodes["n4"].Serving(t.Context()) == nil
 		})
+		w.until("the old replicas are deleted", func() bool { return len(w.nodes["n1"].groups())+len(w.nodes["n4"].groups()) == 5 })
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"text/tabwriter"
 	"time"
 
@@ -100,6 +101,7 @@ func printCluster(p *cli.Program, d client.Cluster) error {
 	printDrains(p, d)
 	printClocks(p, d)
 	printDamage(p, d)
+	printCatchUps(p, d)
 	printProblems(p, d)
 	printDisks(p, d)
 	printDown(p, d)
@@ -170,6 +172,22 @@ func printDamage(p *cli.Program, d client.Cluster) {
 	cli.Printf(p.Stdout, "\nDAMAGED REPLICAS do not run. The leader of each partition replaces them. Without a leader, see \"reprise recover --help\".\n")
 	for _, key := range slices.Sorted(maps.Keys(where)) {
 		cli.Printf(p.Stdout, "  %s (%s)\n", key, strings.Join(where[key], ", "))
+	}
+}
+
+// printCatchUps says how far the replicas are that catch up, and why some cannot.
+func printCatchUps(p *cli.Program, d client.Cluster) {
+	heading := sync.OnceFunc(func() { cli.Printf(p.Stdout, "\nCATCHING UP:\n") })
+	for _, part := range d.Partitions {
+		for _, r := range part.Replicas {
+			if r.CatchUp.Stage != "" {
+				heading()
+				cli.Printf(p.Stdout, "  %s, partition %s: %s\n", r.Node, groupName(raftlog.GroupID(part.ID)), r.CatchUp.String())
+			}
+			if r.CatchUp.Code != "" {
+				cli.Printf(p.Stdout, "    CANNOT CATCH UP (%s): %s\n", r.CatchUp.Code, r.CatchUp.Reason)
+			}
+		}
 	}
 }
 

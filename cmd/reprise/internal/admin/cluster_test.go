@@ -66,6 +66,24 @@ func TestClusterShowsWhatIsDown(t *testing.T) {
 	}
 }
 
+func TestClusterShowsCatchUps(t *testing.T) {
+	var out bytes.Buffer
+	printCatchUps(&cli.Program{Stdout: &out}, client.Cluster{Partitions: []client.Partition{{ID: 1, Replicas: []client.Replica{
+		{Node: "n1"},
+		{Node: "n2", CatchUp: client.CatchUp{Stage: "snapshot", DoneBytes: 1e9, LeftBytes: 3e9, TimeLeft: 90 * time.Second}},
+		{Node: "n3", CatchUp: client.CatchUp{Stage: "log", LeftBytes: 2e6, Code: "too-slow", Reason: "why"}},
+	}}}})
+	const want = `
+CATCHING UP:
+  n2, partition 1: snapshot, 25% of 4.0 GB, about 1m30s left
+  n3, partition 1: log, 2.0 MB behind
+    CANNOT CATCH UP (too-slow): why
+`
+	if out.String() != want {
+		t.Error(&out)
+	}
+}
+
 // TestClusterShowsClocks: who differs, and what to do where that is too much.
 func TestClusterShowsClocks(t *testing.T) {
 	d := client.Cluster{Nodes: []client.Node{
