@@ -32,9 +32,11 @@ func (c *PayloadCache) Bytes() (n int) {
 
 // Trim drops the oldest payloads until the rest has at most so many bytes.
 func (c *PayloadCache) Trim(bytes int) {
-	for len(c.entries) > 0 && c.Bytes() > bytes {
-		c.entries = slices.Delete(c.entries, 0, 1)
+	n := 0
+	for over := c.Bytes() - bytes; over > 0 && n < len(c.entries); n++ {
+		over -= cap(c.entries[n].data)
 	}
+	c.entries = slices.Delete(c.entries, 0, n)
 }
 
 func (c *PayloadCache) find(id payloadID) []byte {
@@ -51,7 +53,8 @@ func (c *PayloadCache) add(id payloadID, sum uint64, data []byte) {
 // keepOnly drops all but the bases. It compares the sums, because a rewind and a new execution use IDs again.
 func (c *PayloadCache) keepOnly(bases []payloadBase) {
 	c.entries = slices.DeleteFunc(c.entries, func(e cachedPayload) bool {
-		return !slices.ContainsFunc(bases, func(b payloadBase) bool { return b.id == e.id && b.sum == e.sum })
+		i := indexOfBase(bases, e.id)
+		return i < 0 || bases[i].sum != e.sum
 	})
 }
 

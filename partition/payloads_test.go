@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -24,7 +25,8 @@ type agent struct {
 	r       *Record
 	cache   *PayloadCache // nil: the format level is below 5
 	want    [][]history.Event
-	pending []int32 // activities
+	pending []int32   // activities
+	ended   time.Time // set from format level 6 on
 }
 
 func newAgent(t *testing.T, cache *PayloadCache, input history.Payload, first ...history.Body) *agent {
@@ -40,7 +42,7 @@ func (g *agent) turn(arrived []history.Body, decided ...history.Body) {
 	g.t.Helper()
 	stored, err := ReadInbox(g.s, anAddress)
 	must(g.t, err)
-	turn := Turn{Began: at(0), Messages: stored, Payloads: g.cache}
+	turn := Turn{Began: at(0), Ended: g.ended, Messages: stored, Payloads: g.cache}
 	for _, b := range arrived {
 		turn.Messages = append(turn.Messages, &InboxMessage{Event: event(b)})
 	}
@@ -241,6 +243,9 @@ func TestPayloadsAreReadBack(t *testing.T) {
 			}
 			g, upgradeAt := newAgent(t, nil, all[0], call(next())), rng.IntN(8)
 			for i := range 40 {
+				if i == upgradeAt+int(seed) {
+					g.ended = at(0)
+				}
 				switch n := rng.IntN(20); {
 				case i == upgradeAt, n == 0 && g.cache != nil: // or another leader has taken over
 					g.cache = new(PayloadCache)
@@ -371,8 +376,18 @@ func shortConversation(t *testing.T) *agent {
 }
 
 func TestGoldenPayloads(t *testing.T) {
-	s := shortConversation(t).s
-	datadriven.RunTest(t, "testdata/payloads.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
+	g := shortConversation(t)
+	goldenRows(t, g.s, "testdata/payloads.golden.txt")
+	g.ended = at(0)
+	for _, n := range []int{100, 200} {
+		g.step(nil, append(bytes.Repeat([]byte("a"), largePayloadBytes), words(rand.New(rand.NewPCG(1, 1)), n)...))
+	}
+	maps.DeleteFunc(g.s.rows, func(key string, _ []byte) bool { return TableOf(key) != TableInstances })
+	goldenRows(t, g.s, "testdata/leases.golden.txt")
+}
+
+func goldenRows(t *testing.T, s *mapStore, file string) {
+	datadriven.RunTest(t, file, func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
 			if table := TableOf(key); table == TableHistory || table == TableInstances {
 				value := strings.Replace(fmt.Sprintf("%x", s.rows[key]), strings.Repeat("61", largePayloadBytes), "(2048 times 61)", 1)

@@ -12,8 +12,8 @@ import (
 type Turn struct {
 	// Began is the orchestrator's clock in the episode.
 	Began time.Time
-	// Ended is the partition's clock after the episode. If it is set, the turn notes [history.Strays], which
-	// needs format level 6.
+	// Ended is the partition's clock after the episode. If it is set, the turn notes [history.Strays] and
+	// the leases of bases, which need format level 6.
 	Ended time.Time
 	// Messages are those that the episode took, oldest first.
 	Messages []*InboxMessage
@@ -117,7 +117,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		return fx, err
 	}
 	events := recordedEvents(t)
-	if err := recordEpisode(s, a, r, events, t.Payloads, &fx); err != nil {
+	if err := recordEpisode(s, a, r, events, t, &fx); err != nil {
 		return fx, err
 	}
 
