@@ -6,12 +6,14 @@ import "github.com/reprise-run/reprise/history"
 // a critical section has the ID of that section's [Handle.RequestLock] promise as its
 // Section, any other call has [history.NoID]. The callback runs as in [Handle.Schedule].
 func (h *Handle) CallEntity(call *history.EntityOperationCalled, settled func(*Promise)) *Promise {
+	h.makeRoom(call)
 	return h.start(call, &Promise{kind: callPromise, settled: settled})
 }
 
 // SignalEntity decides to run an operation of an entity without awaiting its outcome.
 func (h *Handle) SignalEntity(signal *history.EntityOperationSignaled) {
 	if h.checkUse("signal an entity"); !h.x.unwinding {
+		h.makeRoom(signal)
 		h.decide(signal)
 	}
 }

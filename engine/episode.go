@@ -10,7 +10,7 @@ import (
 
 // runEpisode applies the events of one episode in order, and runs the code after each.
 func (x *Execution) runEpisode(arrived []history.Event) {
-	x.applied, x.tracedEvents, x.denied = 0, nil, nil
+	x.applied, x.tracedEvents, x.denied, x.handed = 0, nil, nil, handed{}
 	x.childIDs.noteRewinds(arrived)
 	x.noteRewoundTimes(arrived)
 	x.beginCodecLog()
@@ -144,6 +144,7 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 		x.decided = append(x.decided, e)
 	}
 	x.nextID++
+	x.handed.now += weightOf(body, len(e.Extra))
 	x.cancel.refused = 0
 	return e.ID, true
 }

@@ -24,6 +24,7 @@ func (e arrivedEvent) untaken() history.Untaken {
 // SendEvent decides to send an event to another instance.
 func (h *Handle) SendEvent(event *history.EventSent) {
 	if h.checkUse("send an event"); !h.x.unwinding {
+		h.makeRoom(event)
 		h.decide(event)
 	}
 }
@@ -46,6 +47,7 @@ func (h *Handle) StartAndSend(child *history.SubOrchestrationInstanceCreated, ev
 	event.Instance = child.Instance
 	h.x.notes.with = child
 	defer func() { h.x.notes.with = nil }()
+	h.makeRoom(event)
 	h.decide(event)
 }
 

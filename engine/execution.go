@@ -94,6 +94,7 @@ type Execution struct {
 	// locals runs local activities.
 	locals LocalRunner
 	pause  pause
+	handed handed
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
 	// place is what it knows of its place in a queue.

@@ -91,6 +91,7 @@ func (h *Handle) Quiet() bool { return h.x.replay.active || h.x.unwinding }
 // the orchestrator's goroutine, in a later wait.
 func (h *Handle) Schedule(task *history.TaskScheduled, settled func(*Promise)) *Promise {
 	h.keepDenial(task)
+	h.makeRoom(task)
 	return h.start(task, &Promise{settled: settled})
 }
 
@@ -98,6 +99,7 @@ func (h *Handle) Schedule(task *history.TaskScheduled, settled func(*Promise)) *
 // have the idempotency key of the first one.
 func (h *Handle) ScheduleAgain(first *Promise, task *history.TaskScheduled, settled func(*Promise)) *Promise {
 	h.keepDenial(task)
+	h.makeRoom(task)
 	task.SinceFirst = h.x.nextID - first.id
 	return h.Schedule(task, settled)
 }
@@ -113,6 +115,7 @@ func (h *Handle) CreateTimer(fireAt time.Time, settled func(*Promise)) *Promise 
 // [Handle.Schedule].
 func (h *Handle) StartChild(child *history.SubOrchestrationInstanceCreated, settled func(*Promise)) *Promise {
 	h.keepDenial(child)
+	h.makeRoom(child)
 	h.chooseID(child)
 	return h.start(child, &Promise{kind: childPromise, settled: settled})
 }
@@ -122,6 +125,7 @@ func (h *Handle) StartChild(child *history.SubOrchestrationInstanceCreated, sett
 func (h *Handle) StartDetached(child *history.SubOrchestrationInstanceCreated) {
 	child.Detached = true
 	h.keepDenial(child)
+	h.makeRoom(child)
 	h.chooseID(child)
 	if h.checkUse("start something"); !h.x.unwinding {
 		h.decide(child)

@@ -78,7 +78,10 @@ func (x *Execution) SetKept(all []history.KeptDecision) {
 
 // MayRepeat reports whether the next decision may be one from before a rewind. Then it needs [Handle.CompareInput].
 func (h *Handle) MayRepeat() bool {
-	return len(h.x.kept.groups) > 0 && !h.x.replay.active && !h.x.unwinding
+	if h.x.replay.active {
+		return h.x.replaysFullTurn()
+	}
+	return len(h.x.kept.groups) > 0 && !h.x.unwinding
 }
 
 // CompareInput says how to compare the input of the decision that the code is about to make. Without it, only equal

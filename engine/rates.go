@@ -40,6 +40,9 @@ func (h *Handle) recordedRefusal(use *history.LimiterUse, problem error) error {
 				h.decide(b)
 				return errors.New(reason)
 			}
+			if history.IsTurnFull(b) { // a refusal would stand before it
+				return nil
+			}
 			if problem != nil {
 				continue
 			}

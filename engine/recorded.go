@@ -21,7 +21,8 @@ func (h *Handle) Recorded(step Step) bool {
 	h.checkUse("ask for a recorded step")
 	x := h.x
 	if r := x.replay; r.active {
-		return r.cursor < len(r.recorded) && stepOf(r.recorded[r.cursor].Body) == step || !step.Child && x.nextBeginsLocal(step.Name)
+		return r.cursor < len(r.recorded) && stepOf(r.recorded[r.cursor].Body) == step || !step.Child && x.nextBeginsLocal(step.Name) ||
+			x.nextIsPatch(step.turnFull())
 	}
 	if x.denied == nil {
 		x.denied = make(map[Step]int32)

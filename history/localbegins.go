@@ -5,6 +5,7 @@ import "strings"
 const (
 	localBegins = "reprise.local-begins: "
 	looksFor    = "reprise.looks-for: "
+	turnFull    = "reprise.turn-full: "
 )
 
 // LocalBegins returns the patch that ends an episode just before an attempt of a local activity. The attempt runs
@@ -41,9 +42,21 @@ func Finds(look string, e Event) bool {
 	return ok && LooksFor(raised.Name) == look
 }
 
-// Paused reports whether the episode has ended with [LocalBegins] or [LooksFor]. The code goes on in an episode in which
-// nothing arrives but the events that it looks for.
-func (e Episode) Paused() bool { return e.lastPatch(localBegins) != "" || e.Look() != "" }
+// TurnFull returns the patch that ends an episode that has no room for the input of the next step, which may have no
+// name. It needs [EffectsLevel].
+func TurnFull(step string) string { return cutPatch(turnFull + step) }
+
+// IsTurnFull reports whether a decision is the patch of [TurnFull].
+func IsTurnFull(decision Body) bool {
+	p, ok := decision.(*PatchApplied)
+	return ok && strings.HasPrefix(p.Patch, turnFull)
+}
+
+// Paused reports whether the episode has ended with [LocalBegins], [TurnFull] or [LooksFor]. The code goes on in an
+// episode in which nothing arrives but the events that it looks for.
+func (e Episode) Paused() bool {
+	return e.lastPatch(localBegins) != "" || e.lastPatch(turnFull) != "" || e.Look() != ""
+}
 
 // Look returns the patch of [LooksFor] with which the episode has ended, or "".
 func (e Episode) Look() string { return e.lastPatch(looksFor) }

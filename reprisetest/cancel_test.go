@@ -207,7 +207,7 @@ func TestSagaOfATurnThatIsTooLarge(t *testing.T) {
 	for name, excess := range map[string]func(o *reprise.Orchestration) error{
 		"inputs": func(o *reprise.Orchestration) error {
 			var all []reprise.Future[int]
-			for range 3 {
+			for range 22 {
 				all = append(all, archive.Start(o, make(reprise.Raw, 12<<20)))
 			}
 			_, err := reprise.All(o, all...)

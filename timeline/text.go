@@ -48,6 +48,9 @@ func textOf(body history.Body, about topic) string {
 		if event, ok := history.IsLook(b); ok {
 			return "looks for event " + event
 		}
+		if history.IsTurnFull(b) {
+			return "turn is full, and continues in the next one"
+		}
 		return "patch " + b.Patch + " applied"
 	case *history.PlaceReleased:
 		return "place in the queue given up"

@@ -234,7 +234,7 @@ func untaken(in *loadedInstance) int {
 	return n
 }
 
-// beforeLocal reports whether the next turn runs a local activity that has waited for a commit.
+// beforeLocal reports whether the next turn waits for a commit: it runs a local activity, or follows a full turn.
 func (in *loadedInstance) beforeLocal() bool { return in.paused() && in.record.Look == "" }
 
 // paused reports whether the next turn ends a pause.

@@ -11,7 +11,7 @@ import (
 // A turn is recorded in one entry, and an entry has a maximum size. So these limits apply to
 // every turn, before it is recorded.
 const (
-	// episodeBytes limits all payloads that one episode decides.
+	// episodeBytes limits all payloads that one episode decides. Code in Go pauses before; see [history.TurnFull].
 	episodeBytes = 2 * history.MaxPayloadBytes
 	// messageBytes limits the payloads of the messages that one episode takes. The last message
 	// may exceed it.

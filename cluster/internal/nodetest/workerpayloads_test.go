@@ -3,12 +3,15 @@
 package nodetest
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
 	dt "github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
@@ -79,4 +82,33 @@ func inputAndResults(req *dt.OrchestratorRequest) (payloads []string) {
 		}
 	}
 	return payloads
+}
+
+// The leader dies after a full turn, before the next one is recorded.
+func TestFullTurnSurvivesItsLeader(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		ask, r := reprise.NewActivity[reprise.Raw, int]("ask about"), reprise.NewRegistry()
+		reached, crashed := make(chan struct{}), make(chan struct{})
+		reach := sync.OnceFunc(func() { close(reached) })
+		reprise.Bind(r, ask, func(_ context.Context, in reprise.Raw) (int, error) { return len(in), nil })
+		hold := reprise.NewActivity[int, int]("hold", reprise.Local())
+		reprise.Bind(r, hold, func(context.Context, int) (int, error) { reach(); <-crashed; return 0, nil })
+		reprise.Bind(r, reprise.NewOrchestrator[int, int]("review"), func(o *reprise.Orchestration, n int) (sum int, err error) {
+			var all []reprise.Future[int]
+			for i := range n {
+				all = append(all, ask.Start(o, make(reprise.Raw, 1e6+i)))
+			}
+			sizes, err := reprise.All(o, append(all, hold.Start(o, 0))...)
+			for _, size := range sizes {
+				sum += size
+			}
+			return sum, err
+		})
+		w.goWorker("w", "n1", r)
+		ref := w.submit(startOf("review", w.idLedBy("n2", "review"), 40))
+		<-reached
+		w.crash("n2")
+		close(crashed)
+		w.endsAs(ref, history.Completed, "40000780")
+	})
 }
