@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -18,8 +19,12 @@ var listedFlag = flag.Int("listed", 5000, "orchestrations of BenchmarkList")
 // pages is how many pages BenchmarkList reads for each filter.
 const pages = 500
 
+// customers is how many there are. Each has 50 orders, spread over the whole history.
+func customers() int { return max(*listedFlag/50, 1) }
+
 // BenchmarkList measures a page of 50 out of many orchestrations: the newest, the 100 that failed, and
-// those with one name and status. Then it kills a node, and later restarts all nodes. Each time it measures
+// those with one name and status, of one customer, of one parent, and in a range of a tag, which has no index.
+// Then it kills a node, and later restarts all nodes. Each time it measures
 // again, from the first answer on.
 func BenchmarkList(b *testing.B) {
 	c, api := startCluster(b)
@@ -31,7 +36,15 @@ func BenchmarkList(b *testing.B) {
 	if _, err := startAll(ctx, api, listener, newValue(1), *listedFlag/100, 128, "waiting"); err != nil {
 		b.Fatal(err)
 	}
-	if _, err := startAll(ctx, api, empty, newValue(0), *listedFlag, 256, "done"); err != nil {
+	if _, err := startAll(ctx, api, family, newValue(50), 1, 1, "parent"); err != nil {
+		b.Fatal(err)
+	}
+	err = each(*listedFlag, 256, func(i int) error {
+		tags := map[string]string{"customer": fmt.Sprint(i % customers()), "app": "shop", "total": fmt.Sprint(i % 10)}
+		_, err := client.Run(ctx, api, empty, newValue(0), client.WithID(history.InstanceID(fmt.Sprint("done-", i))), client.WithTags(tags))
+		return err
+	})
+	if err != nil {
 		b.Fatal(err)
 	}
 	for _, h := range failed {
@@ -79,12 +92,19 @@ func listPages(ctx context.Context, b *testing.B, c *testcluster.Cluster, api *c
 		{"newest", client.Filter{}},
 		{"failed", client.Filter{Status: []history.Status{history.Failed}}},
 		{"name", client.Filter{Status: []history.Status{history.Completed}, Name: empty.Name()}},
+		{"tag", client.Filter{Tags: map[string]string{}}},
+		{"tags", client.Filter{Tags: map[string]string{"app": "shop"}, Name: empty.Name()}},
+		{"parent", client.Filter{Parent: "parent-0"}},
+		{"range", client.Filter{Where: []client.TagCondition{client.TagAtLeast("total", 9)}}},
 	} {
 		var took latencies
 		for range pages {
+			if f.filter.Tags != nil { // another one each time, so that the cache does not have the page
+				f.filter.Tags["customer"] = fmt.Sprint(rand.IntN(customers()))
+			}
 			began := time.Now()
 			page, err := api.ListPage(ctx, f.filter, client.WithPageSize(50))
-			if err != nil || len(page.Instances) != min(50, *listedFlag) {
+			if err != nil || len(page.Instances) < min(50, *listedFlag/10) {
 				b.Fatalf("%s: %d instances, %v", f.name, len(page.Instances), err)
 			}
 			took = append(took, time.Since(began))

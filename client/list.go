@@ -144,16 +144,26 @@ const topLevelFormat = 4
 // checkFilter refuses a filter that some nodes may not understand. A node of an older release would ignore
 // the new field, and so select too much.
 func (c *Client) checkFilter(ctx context.Context, f Filter) error {
-	if !f.TopLevel || c.nodes.knowTopLevel.Load() {
+	level, what := 0, ""
+	switch {
+	case len(f.Where) > 0:
+		if _, err := history.TagMatcher(f.Where); err != nil {
+			return fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		level, what = history.EffectsLevel, "a condition on a tag"
+	case f.TopLevel:
+		level, what = topLevelFormat, "a filter for top-level orchestrations"
+	}
+	if c.nodes.filterLevel.Load() >= int64(level) {
 		return nil
 	}
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	if cluster.FormatLevel < topLevelFormat {
-		return fmt.Errorf("%w: a filter for top-level orchestrations needs format level %d; finish the upgrade with \"reprise cluster upgrade\"", ErrNotSupported, topLevelFormat)
+	if cluster.FormatLevel < level {
+		return fmt.Errorf("%w: %s needs format level %d; finish the upgrade with \"reprise cluster upgrade\"", ErrNotSupported, what, level)
 	}
-	c.nodes.knowTopLevel.Store(true)
+	c.nodes.filterLevel.Store(int64(cluster.FormatLevel))
 	return nil
 }

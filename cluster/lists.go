@@ -91,7 +91,8 @@ type InstanceCounts struct {
 }
 
 // CountInstances counts orchestrations. Counts by status and name take the same time for any number of
-// orchestrations. Other filters make the leaders look at each one. Errors: as for [Node.Instances].
+// orchestrations. Other filters make the leaders look at each one, or at those with the tag or the parent.
+// Errors: as for [Node.Instances].
 func (n *Node) CountInstances(ctx context.Context, q CountQuery) (InstanceCounts, error) {
 	counts := InstanceCounts{Groups: make(map[string]int64)}
 	if err := n.checkFilterLevel(q.Filter); err != nil {
@@ -268,10 +269,15 @@ func (n *Node) listedPartitions() ([]layout.Partition, error) {
 
 // checkFilterLevel refuses a filter of which some leaders might ignore a part.
 func (n *Node) checkFilterLevel(f history.Filter) error {
-	if !f.TopLevel {
-		return nil
+	switch _, err := n.listedPartitions(); { // without a layout, the level is unknown
+	case err != nil:
+		return err
+	case len(f.Where) > 0:
+		return n.layouts.NeedsLevel(layout.EffectsLevel, "a condition on a tag")
+	case f.TopLevel:
+		return n.layouts.NeedsLevel(layout.ConsoleLevel, "a filter for top-level orchestrations")
 	}
-	return n.layouts.NeedsLevel(layout.ConsoleLevel, "a filter for top-level orchestrations")
+	return nil
 }
 
 // filterHash tells lists apart. Times do not count: somebody who lists the last two hours sends other

@@ -127,7 +127,7 @@ func (s *site) dialog(query, says string) url.Values {
 	w, form := s.ask("act?hub=shop&"+query, nil), url.Values{}
 	s.expect(w, http.StatusOK, says)
 	for _, m := range hidden.FindAllStringSubmatch(w.Body.String(), -1) {
-		form.Set(m[1], html.UnescapeString(m[2]))
+		form.Add(m[1], html.UnescapeString(m[2]))
 	}
 	return form
 }
@@ -256,6 +256,23 @@ func TestCodeInUseMustStay(t *testing.T) {
 		s.start("a", `""`)
 		if page := s.ask("code?hub=shop", nil).Body.String(); strings.Contains(page, "Yes, if") {
 			t.Error(page)
+		}
+	})
+}
+
+func TestConditionsOnTags(t *testing.T) {
+	withSite(t, func(s *site) {
+		for _, total := range []string{"9", "10", "200"} {
+			_, err := s.client.Start(s.t.Context(), order.Name(), []byte(`"fail"`), client.WithTags(map[string]string{"total": total, "k": evil}))
+			s.must(err)
+		}
+		const where = "where=total%3E%3D10&where=total+in+9%2C10"
+		s.expect(s.ask("instances?hub=shop&show-tags=on&where=&"+where, nil), http.StatusOK, "total=10</a>")
+		s.expect(s.ask("instances?where=total%3Ex", nil), http.StatusOK, "needs a number")
+		s.ask("act", s.dialog("action=purge&"+where, "Changes 1 instance"))
+		s.must(nil)
+		if n, err := s.client.Count(s.t.Context(), client.Filter{Where: []client.TagCondition{client.TagIn("k", evil)}}); err != nil || n != 2 {
+			t.Errorf("the purge has left %d, %v", n, err)
 		}
 	})
 }

@@ -63,6 +63,10 @@ func parseFilter(query url.Values) (f client.Filter, err error) {
 			return f, badInput("the tag %q needs the form key=value", tag)
 		}
 	}
+	typed := slices.DeleteFunc(slices.Clone(query["where"]), func(text string) bool { return text == "" }) // the form has an empty field
+	if f.Where, err = history.ParseTagConditions(typed...); err != nil {
+		return f, inputError{err}
+	}
 	return f, nil
 }
 
@@ -102,6 +106,9 @@ func filterQuery(f client.Filter) url.Values {
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Tags)) {
 		query.Add("tag", key+"="+f.Tags[key])
+	}
+	for _, c := range f.Where {
+		query.Add("where", c.String())
 	}
 	return query
 }

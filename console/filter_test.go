@@ -34,7 +34,7 @@ func TestTypedFilters(t *testing.T) {
 
 // The link to a job selects what the list has shown.
 func FuzzFilter(f *testing.F) {
-	f.Add("status=Cancelled,+failed&waits-for=Event:Go&tag=a%3Db%3Dc&top-level=on")
+	f.Add("status=Cancelled,+failed&waits-for=Event:Go&tag=a%3Db%3Dc&top-level=on&where=a+in+b,c&where=&where=n>1")
 	f.Add("created-after=2027-01-31+08:00&zone=Asia/Tokyo&changed-before=1w&completed-after=0000-01-01")
 	f.Fuzz(func(t *testing.T, raw string) {
 		query, err := url.ParseQuery(raw)

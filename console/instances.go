@@ -20,6 +20,8 @@ type instances struct {
 	client.Page
 	Filter   client.Filter
 	Filtered bool
+	// Where has the conditions on tags as they were typed, so that a person can correct them.
+	Where []string
 	// Mistake is what is wrong with the filter.
 	Mistake error
 	// Statuses and Total are from counters, so they know only the name. Counted says that this is all of
@@ -34,7 +36,7 @@ type instances struct {
 }
 
 func loadInstances(ctx context.Context, v *visit) (_ any, err error) {
-	var l instances
+	l := instances{Where: v.query["where"]}
 	if l.Filter, l.Mistake = parseFilter(v.query); l.Mistake != nil {
 		return l, nil
 	}

@@ -76,6 +76,10 @@ var newForms = []struct {
 		_, err := api.ListPage(ctx, client.Filter{TopLevel: true}, client.WithPageSize(1))
 		return err
 	}},
+	{"a condition on a tag", 6, func(ctx context.Context, api *client.Client) error {
+		_, err := api.ListPage(ctx, client.Filter{Where: []client.TagCondition{client.TagAtLeast("total", 1)}}, client.WithPageSize(1))
+		return err
+	}},
 	{"a suspended instance", 3, func(ctx context.Context, api *client.Client) error {
 		id, err := api.Start(ctx, "nobody-binds-this", nil)
 		if err != nil {

@@ -29,6 +29,9 @@ type Filter struct {
 	Created   Period
 	Changed   Period
 	Completed Period // selects only orchestrations that have ended
+
+	// Where has more conditions on tags; all must hold. They need format level 6.
+	Where []TagCondition `json:",omitempty"`
 }
 
 // Period is a time from From on, and before To. A zero time is no bound; see [Bound].

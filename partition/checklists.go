@@ -4,11 +4,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/reprise-run/reprise/history"
 )
 
-// checkLists compares the lists of instances, and their counts, with the records.
+// checkLists compares the lists of instances, their counts and the index with the records.
 func (c *checker) checkLists(r Reader) error {
-	want, tallies := map[string]bool{}, map[string]Tally{}
+	meta, err := readMeta(r, c.partition)
+	if err != nil {
+		return err
+	}
+	want, tallies := map[string]bool{}, map[string]Tally{} // a row that is false in want may be missing
 	for _, path := range slices.Sorted(maps.Keys(c.instances)) {
 		in := c.instances[path]
 		if key, size := in.countedSize(); size != 0 {
@@ -26,11 +32,16 @@ func (c *checker) checkLists(r Reader) error {
 		if err := in.checkListing(r, want); err != nil {
 			return err
 		}
+		if meta.Indexing {
+			for _, t := range in.record.terms() {
+				want[string(in.addr.indexKey(in.record, t))] = int(history.SlotOf(in.addr.Hub, in.addr.ID)) < meta.IndexedSlots
+			}
+		}
 	}
-	for _, t := range []Table{TableListed, TableWaits, TableEnded} {
+	for _, t := range []Table{TableListed, TableWaits, TableEnded, TableIndex} {
 		from, to := TableRange(c.partition, t)
 		err := r.Scan(from, to, func(key, _ []byte) bool {
-			if !want[string(key)] {
+			if _, ok := want[string(key)]; !ok {
 				c.bad("no instance belongs to %s", Describe(key, nil))
 			}
 			delete(want, string(key))
@@ -46,10 +57,12 @@ func (c *checker) checkLists(r Reader) error {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
-		c.bad("a list lacks %s", Describe([]byte(key), nil))
+		if want[key] {
+			c.bad("a list lacks %s", Describe([]byte(key), nil))
+		}
 	}
 	from, to := TableRange(c.partition, TableTallies)
-	err := Scan(r, from, to, func(key, value []byte) (bool, error) {
+	err = Scan(r, from, to, func(key, value []byte) (bool, error) {
 		t, err := DecodeTally(value)
 		if has := tallies[string(key)]; err == nil && (t != has || t == Tally{}) {
 			c.bad("%s, but it should be %+v", Describe(key, value), has)

@@ -40,11 +40,7 @@ func (c *checker) checkLanes(r Reader) error {
 
 // checkCounts compares the counts of the partition's record with the rows.
 func (c *checker) checkCounts(r Reader) error {
-	value, err := r.Get(MetaKey(c.partition))
-	if err != nil {
-		return err
-	}
-	meta, err := DecodeMeta(value)
+	meta, err := readMeta(r, c.partition)
 	if err != nil || meta.Counts == nil {
 		return err
 	}

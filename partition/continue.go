@@ -31,7 +31,7 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 	if err := setCustomStatus(s, a, r, t.Episode.CustomStatus); err != nil {
 		return fx, err
 	}
-	setTags(r, t.Episode.Tags)
+	setTags(s, a, r, t.Episode.Tags)
 	err = continueAsNew(s, a, r, t, end, &fx)
 	return fx, err
 }

@@ -42,7 +42,7 @@ func TestEveryTableIsDealtOut(t *testing.T) {
 }
 
 func TestEveryFieldOfMetaIsJoined(t *testing.T) {
-	joined := []string{"Clock", "Cut", "Counts", "Listed", "Freeze", "Thawed"} // RestoreRow clears the last two
+	joined := []string{"Clock", "Cut", "Counts", "Listed", "Indexing", "IndexedSlots", "Freeze", "Thawed"} // RestoreRow clears the last two
 	for field := range reflect.TypeFor[Meta]().Fields() {
 		if !slices.Contains(joined, field.Name) {
 			t.Errorf("decide in joinMeta what becomes of %s when partitions are merged", field.Name)

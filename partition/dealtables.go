@@ -40,6 +40,8 @@ func dealingOf(t Table) dealing {
 		return dealing{slot: slotOfEntity}
 	case TableEnded:
 		return dealing{slot: slotOfEnded}
+	case TableIndex:
+		return dealing{slot: slotOfIndexed}
 	case TableParked: // the name of a full lane is out of date, but a new leader tries all that wait for room again
 		return dealing{slot: slotOfParked}
 
@@ -132,6 +134,7 @@ func joinMeta(a, b []byte) ([]byte, error) {
 		m.Clock = other.Clock
 	}
 	m.Cut, m.Counts, m.Listed = max(m.Cut, other.Cut), nil, m.Listed && other.Listed
+	m.Indexing, m.IndexedSlots = m.Indexing || other.Indexing, min(m.IndexedSlots, other.IndexedSlots)
 	return m.Encode(), err
 }
 

@@ -54,6 +54,8 @@ func describe(key, value []byte) (string, error) {
 		return describeWait(key)
 	case TableEnded:
 		return describeEnded(key)
+	case TableIndex:
+		return describeIndexed(key)
 	case TableTallies:
 		return describeTally(key, value)
 	case TablePurged:

@@ -45,6 +45,7 @@
 //	waits       instances that stand still, by what they wait for
 //	ended       instances that have ended, by that time
 //	tallies     how many rows each list in "listed" and "waits" has
+//	index       instances by tag and by parent, newest first
 //	queues      the queues that the partition owns, with their limits and counts
 //	queue-keys  the keys of those queues
 //	tickets     the runs that have a place or wait for one

@@ -58,6 +58,7 @@ func DeleteInstance(s Store, a Address, r *Record) error {
 	disarmStart(s, a, r)
 	setReady(s, a, r)
 	deleteCustomStatus(s, a, r)
+	reindex(s, a, r, r.terms(), nil)
 	if err := unlist(s, a, r); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 type Table byte
 
 // The tables. The numbers are stored and never reused. 0 belongs to package raftlog. 9 is
-// reserved for payloads, 27–31 for indexes.
+// reserved for payloads, 28–31 for indexes.
 const (
 	TableMeta          Table = 1
 	TableInstances     Table = 2
@@ -44,6 +44,7 @@ const (
 	TableWaits         Table = 24
 	TableEnded         Table = 25
 	TableTallies       Table = 26
+	TableIndex         Table = 27
 	TableProgress      Table = 32
 	TableKept          Table = 33
 	TablePurged        Table = 34
@@ -73,7 +74,7 @@ var tableNames = map[Table]string{
 	TableSections: "locks", TableSignals: "signals", TableUpdates: "updates", TableReady: "ready",
 	TableTimers: "timers", TableParked: "parked", TableAnswers: "answers", TableUnfinished: "unfinished",
 	TableOutbox: "outbox", TableLanes: "lanes",
-	TableListed: "listed", TableWaits: "waits", TableEnded: "ended", TableTallies: "tallies",
+	TableListed: "listed", TableWaits: "waits", TableEnded: "ended", TableTallies: "tallies", TableIndex: "index",
 	TableProgress: "progress", TablePurged: "purged", TableKept: "kept", TableFailedSignals: "failed", TableRestored: "restored",
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
 	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",

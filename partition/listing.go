@@ -146,6 +146,9 @@ func (a Address) endedKey(r *Record) []byte {
 
 // writeRecord writes the record of an orchestration, and moves it to the right list.
 func writeRecord(s Store, a Address, r *Record) error {
+	if r.Listing == ToBeListed {
+		reindex(s, a, r, nil, r.terms())
+	}
 	if r.Listing != NotListed {
 		if err := list(s, a, r, ListingOf(r.ShownStatus(), false)); err != nil {
 			return err
@@ -244,10 +247,14 @@ func AddToLists(s Store, a Address, r *Record) error {
 // ListRange returns the bounds of the rows of a list that come after a position. The zero position is
 // the beginning.
 func ListRange(partition uint32, l List, after Position) (from, to []byte) {
-	from = l.prefix(partition, 0)
-	to = prefixEnd(from)
-	if after != (Position{}) {
-		from = append(after.appendNewest(from), 0)
+	return after.rangeAfter(l.prefix(partition, 0))
+}
+
+// rangeAfter returns the bounds of the keys that have a prefix, and then a position after p.
+func (p Position) rangeAfter(prefix []byte) (from, to []byte) {
+	from, to = prefix, prefixEnd(prefix)
+	if p != (Position{}) {
+		from = append(p.appendNewest(from), 0)
 	}
 	return from, to
 }

@@ -22,6 +22,10 @@ type Meta struct {
 	Freeze freeze.State
 	// Thawed is when the partition last began to work after a freeze, by its clock.
 	Thawed time.Time
+	// Indexing is set once the index may have rows; from then on, every change keeps it up to date. The instances of
+	// the slots below IndexedSlots have all their rows. Both need format level 6.
+	Indexing     bool
+	IndexedSlots int
 }
 
 // MetaKey is the key of the partition's own record.
@@ -29,7 +33,8 @@ func MetaKey(partition uint32) []byte { return tableKey(partition, TableMeta, 0)
 
 // Encode returns the stored form.
 func (m Meta) Encode() []byte {
-	c := pack.NewRecord(48, pack.Count(2, m.Counts != nil, m.Listed, m.Freeze.Since != 0, m.Freeze.Stage != freeze.Thawed, !m.Thawed.IsZero()))
+	c := pack.NewRecord(48, pack.Count(2, m.Counts != nil, m.Listed, m.Freeze.Since != 0, m.Freeze.Stage != freeze.Thawed, !m.Thawed.IsZero(),
+		m.Indexing, m.IndexedSlots > 0))
 	m.fields(c)
 	return c.W.Bytes()
 }
@@ -45,6 +50,14 @@ func DecodeMeta(value []byte) (Meta, error) {
 	return m, c.Close()
 }
 
+func readMeta(r Reader, partition uint32) (Meta, error) {
+	value, err := r.Get(MetaKey(partition))
+	if err != nil {
+		return Meta{}, err
+	}
+	return DecodeMeta(value)
+}
+
 func (m *Meta) fields(c *pack.Codec) {
 	c.Time(&m.Clock)
 	pack.Number(c, &m.Cut)
@@ -53,6 +66,8 @@ func (m *Meta) fields(c *pack.Codec) {
 	pack.Number(c, &m.Freeze.Since)
 	pack.Number(c, &m.Freeze.Stage)
 	c.Time(&m.Thawed)
+	c.Bool(&m.Indexing)
+	pack.Number(c, &m.IndexedSlots)
 }
 
 // Counts says how many rows two tables have. No reader scans these tables as a whole. The

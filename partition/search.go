@@ -11,7 +11,7 @@ import (
 )
 
 // Search looks for orchestrations of a task hub, newest first. It merges only the lists that can have
-// some, and checks in the records what the lists do not tell.
+// some, or reads the index, and checks the rest in the records.
 //
 // An orchestration keeps its position. So a search that is continued later finds each one that was
 // there all the time exactly once, even if it moved to another list meanwhile.
@@ -37,7 +37,15 @@ func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next Po
 	if err != nil {
 		return next, err
 	}
-	var all sources
+	all, err := q.plan(r, wait)
+	if err != nil {
+		return next, err
+	}
+	return q.merge(r, all, wait, fn)
+}
+
+// listSources returns the lists that can have orchestrations that fit.
+func (q Search) listSources(r Reader, wait history.Wait) (all sources, err error) {
 	if wait != (history.Wait{}) {
 		from, to := WaitRange(q.Partition, q.Hub, wait, q.begin())
 		standing := &source{from: from, to: to, left: math.MaxInt64, parse: func(key []byte) (Position, error) {
@@ -45,7 +53,7 @@ func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next Po
 			return p, err
 		}}
 		if err := q.add(r, &all, standing); err != nil {
-			return next, err
+			return nil, err
 		}
 	}
 	err = q.eachList(r, func(l List, n int64) error {
@@ -54,10 +62,7 @@ func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next Po
 		}
 		return nil
 	})
-	if err != nil {
-		return next, err
-	}
-	return q.merge(r, all, wait, fn)
+	return all, err
 }
 
 // wait returns what the orchestrations must wait for. The zero value is anything.
@@ -147,6 +152,10 @@ func (q Search) add(r Reader, all *sources, s *source) error {
 
 // merge calls fn with what fits in all sources.
 func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address, *Record) (bool, error)) (next Position, err error) {
+	where, err := history.TagMatcher(q.Filter.Where)
+	if err != nil {
+		return next, err
+	}
 	heap.Init(&all)
 	last := q.After
 	rec := new(Record) // one for all, because it is large
@@ -160,7 +169,7 @@ func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address,
 			return last, nil
 		}
 		addr := NewAddress(q.Partition, q.Hub, p.ID)
-		fits, err := q.match(r, addr, rec, wait, first.moves)
+		fits, err := q.match(r, addr, rec, where, wait, first.moves)
 		if err != nil {
 			return next, err
 		}
@@ -170,15 +179,8 @@ func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address,
 			}
 		}
 		last = p
-		if first.rows = first.rows[1:]; len(first.rows) == 0 {
-			if err := first.fill(r); err != nil {
-				return next, err
-			}
-		}
-		if len(first.rows) == 0 {
-			heap.Pop(&all)
-		} else {
-			heap.Fix(&all, 0)
+		if err := all.advance(r); err != nil {
+			return next, err
 		}
 	}
 	return Position{}, nil
@@ -186,7 +188,7 @@ func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address,
 
 // match reads the record of an orchestration into rec, and reports whether it fits. An orchestration that
 // moves has no rows for what it waits for.
-func (q Search) match(r Reader, a Address, rec *Record, wait history.Wait, moves bool) (bool, error) {
+func (q Search) match(r Reader, a Address, rec *Record, where func(map[string]string) bool, wait history.Wait, moves bool) (bool, error) {
 	if !strings.HasPrefix(string(a.ID), string(q.Filter.IDPrefix)) {
 		return false, nil
 	}
@@ -197,7 +199,7 @@ func (q Search) match(r Reader, a Address, rec *Record, wait history.Wait, moves
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", a, err)
 	}
-	if value == nil || !rec.fits(&q.Filter) {
+	if value == nil || !rec.fits(&q.Filter) || !where(rec.Tags) {
 		return false, nil
 	}
 	if wait != (history.Wait{}) && moves {
@@ -293,6 +295,22 @@ func (s *source) fill(r Reader) error {
 
 // sources is a heap; the source with the next row is first.
 type sources []*source
+
+// advance drops the next row.
+func (s *sources) advance(r Reader) error {
+	first := (*s)[0]
+	if first.rows = first.rows[1:]; len(first.rows) == 0 {
+		if err := first.fill(r); err != nil {
+			return err
+		}
+	}
+	if len(first.rows) == 0 {
+		heap.Pop(s)
+	} else {
+		heap.Fix(s, 0)
+	}
+	return nil
+}
 
 func (s sources) Len() int           { return len(s) }
 func (s sources) Less(i, j int) bool { return s[i].rows[0].Compare(s[j].rows[0]) < 0 }

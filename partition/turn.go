@@ -148,7 +148,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		if err := setCustomStatus(s, a, r, t.Episode.CustomStatus); err != nil {
 			return fx, err
 		}
-		setTags(r, t.Episode.Tags)
+		setTags(s, a, r, t.Episode.Tags)
 		r.Awaits, r.Updates = t.Episode.Awaits, t.Episode.Updates
 		r.noteUntaken(t)
 		if err := setRetries(s, a, r, t.Episode.Retries); err != nil {
@@ -340,11 +340,4 @@ func recursiveTermination(messages []*InboxMessage) *history.ExecutionTerminated
 		}
 	}
 	return nil
-}
-
-// setTags replaces the tags if the code has changed them.
-func setTags(r *Record, tags map[string]string) {
-	if tags != nil {
-		r.Tags = tags
-	}
 }

@@ -44,7 +44,10 @@ type InstanceFilter struct {
 	// failure selects failed orchestrations whose failure contains this text, in upper or lower case.
 	Failure string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
 	// top_level selects orchestrations whose parent is no orchestration.
-	TopLevel      bool `protobuf:"varint,12,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
+	TopLevel bool `protobuf:"varint,12,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
+	// where has more conditions on tags; all must hold. They need format level 6. With them, begin waits_for with
+	// "tag-conditions:", also if nothing follows. So a release that does not know this field refuses the filter.
+	Where         []*TagCondition `protobuf:"bytes,13,rep,name=where,proto3" json:"where,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +166,76 @@ func (x *InstanceFilter) GetTopLevel() bool {
 	return false
 }
 
+func (x *InstanceFilter) GetWhere() []*TagCondition {
+	if x != nil {
+		return x.Where
+	}
+	return nil
+}
+
+// TagCondition is a condition on the value of a tag.
+type TagCondition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// operator is "in", "^=" for a prefix, or ">=", ">", "<=" or "<" for a number or a time.
+	Operator string `protobuf:"bytes,2,opt,name=operator,proto3" json:"operator,omitempty"`
+	// values has one item, except for "in".
+	Values        []string `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TagCondition) Reset() {
+	*x = TagCondition{}
+	mi := &file_reprise_v1_lists_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TagCondition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TagCondition) ProtoMessage() {}
+
+func (x *TagCondition) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_lists_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TagCondition.ProtoReflect.Descriptor instead.
+func (*TagCondition) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TagCondition) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *TagCondition) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+func (x *TagCondition) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 // Period is a time from from on, and before to. An absent time is no bound.
 type Period struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -174,7 +247,7 @@ type Period struct {
 
 func (x *Period) Reset() {
 	*x = Period{}
-	mi := &file_reprise_v1_lists_proto_msgTypes[1]
+	mi := &file_reprise_v1_lists_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +259,7 @@ func (x *Period) String() string {
 func (*Period) ProtoMessage() {}
 
 func (x *Period) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_lists_proto_msgTypes[1]
+	mi := &file_reprise_v1_lists_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +272,7 @@ func (x *Period) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Period.ProtoReflect.Descriptor instead.
 func (*Period) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{1}
+	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Period) GetFrom() *timestamppb.Timestamp {
@@ -231,7 +304,7 @@ type ListInstancesRequest struct {
 
 func (x *ListInstancesRequest) Reset() {
 	*x = ListInstancesRequest{}
-	mi := &file_reprise_v1_lists_proto_msgTypes[2]
+	mi := &file_reprise_v1_lists_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -243,7 +316,7 @@ func (x *ListInstancesRequest) String() string {
 func (*ListInstancesRequest) ProtoMessage() {}
 
 func (x *ListInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_lists_proto_msgTypes[2]
+	mi := &file_reprise_v1_lists_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -256,7 +329,7 @@ func (x *ListInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstancesRequest.ProtoReflect.Descriptor instead.
 func (*ListInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{2}
+	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListInstancesRequest) GetFilter() *InstanceFilter {
@@ -300,7 +373,7 @@ type ListInstancesResponse struct {
 
 func (x *ListInstancesResponse) Reset() {
 	*x = ListInstancesResponse{}
-	mi := &file_reprise_v1_lists_proto_msgTypes[3]
+	mi := &file_reprise_v1_lists_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +385,7 @@ func (x *ListInstancesResponse) String() string {
 func (*ListInstancesResponse) ProtoMessage() {}
 
 func (x *ListInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_lists_proto_msgTypes[3]
+	mi := &file_reprise_v1_lists_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +398,7 @@ func (x *ListInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstancesResponse.ProtoReflect.Descriptor instead.
 func (*ListInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{3}
+	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListInstancesResponse) GetInstances() []*GetInstanceDetailResponse {
@@ -360,7 +433,7 @@ type CountInstancesRequest struct {
 
 func (x *CountInstancesRequest) Reset() {
 	*x = CountInstancesRequest{}
-	mi := &file_reprise_v1_lists_proto_msgTypes[4]
+	mi := &file_reprise_v1_lists_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +445,7 @@ func (x *CountInstancesRequest) String() string {
 func (*CountInstancesRequest) ProtoMessage() {}
 
 func (x *CountInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_lists_proto_msgTypes[4]
+	mi := &file_reprise_v1_lists_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +458,7 @@ func (x *CountInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountInstancesRequest.ProtoReflect.Descriptor instead.
 func (*CountInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{4}
+	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CountInstancesRequest) GetFilter() *InstanceFilter {
@@ -413,7 +486,7 @@ type CountInstancesResponse struct {
 
 func (x *CountInstancesResponse) Reset() {
 	*x = CountInstancesResponse{}
-	mi := &file_reprise_v1_lists_proto_msgTypes[5]
+	mi := &file_reprise_v1_lists_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +498,7 @@ func (x *CountInstancesResponse) String() string {
 func (*CountInstancesResponse) ProtoMessage() {}
 
 func (x *CountInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_v1_lists_proto_msgTypes[5]
+	mi := &file_reprise_v1_lists_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +511,7 @@ func (x *CountInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountInstancesResponse.ProtoReflect.Descriptor instead.
 func (*CountInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{5}
+	return file_reprise_v1_lists_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CountInstancesResponse) GetGroups() map[string]int64 {
@@ -460,7 +533,7 @@ var File_reprise_v1_lists_proto protoreflect.FileDescriptor
 const file_reprise_v1_lists_proto_rawDesc = "" +
 	"\n" +
 	"\x16reprise/v1/lists.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x18reprise/v1/cluster.proto\"\x8d\x04\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x18reprise/v1/cluster.proto\"\xbd\x04\n" +
 	"\x0eInstanceFilter\x12C\n" +
 	"\x06status\x18\x01 \x03(\x0e2+.reprise.durabletask.v1.OrchestrationStatusR\x06status\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -474,10 +547,15 @@ const file_reprise_v1_lists_proto_rawDesc = "" +
 	"\tcompleted\x18\n" +
 	" \x01(\v2\x12.reprise.v1.PeriodR\tcompleted\x12\x18\n" +
 	"\afailure\x18\v \x01(\tR\afailure\x12\x1b\n" +
-	"\ttop_level\x18\f \x01(\bR\btopLevel\x1a7\n" +
+	"\ttop_level\x18\f \x01(\bR\btopLevel\x12.\n" +
+	"\x05where\x18\r \x03(\v2\x18.reprise.v1.TagConditionR\x05where\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"T\n" +
+	"\fTagCondition\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
+	"\boperator\x18\x02 \x01(\tR\boperator\x12\x16\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"d\n" +
 	"\x06Period\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\"\x94\x01\n" +
@@ -519,41 +597,43 @@ func file_reprise_v1_lists_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_lists_proto_rawDescData
 }
 
-var file_reprise_v1_lists_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_reprise_v1_lists_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_reprise_v1_lists_proto_goTypes = []any{
 	(*InstanceFilter)(nil),               // 0: reprise.v1.InstanceFilter
-	(*Period)(nil),                       // 1: reprise.v1.Period
-	(*ListInstancesRequest)(nil),         // 2: reprise.v1.ListInstancesRequest
-	(*ListInstancesResponse)(nil),        // 3: reprise.v1.ListInstancesResponse
-	(*CountInstancesRequest)(nil),        // 4: reprise.v1.CountInstancesRequest
-	(*CountInstancesResponse)(nil),       // 5: reprise.v1.CountInstancesResponse
-	nil,                                  // 6: reprise.v1.InstanceFilter.TagsEntry
-	nil,                                  // 7: reprise.v1.CountInstancesResponse.GroupsEntry
-	(durabletask.OrchestrationStatus)(0), // 8: reprise.durabletask.v1.OrchestrationStatus
-	(*timestamppb.Timestamp)(nil),        // 9: google.protobuf.Timestamp
-	(*GetInstanceDetailResponse)(nil),    // 10: reprise.v1.GetInstanceDetailResponse
+	(*TagCondition)(nil),                 // 1: reprise.v1.TagCondition
+	(*Period)(nil),                       // 2: reprise.v1.Period
+	(*ListInstancesRequest)(nil),         // 3: reprise.v1.ListInstancesRequest
+	(*ListInstancesResponse)(nil),        // 4: reprise.v1.ListInstancesResponse
+	(*CountInstancesRequest)(nil),        // 5: reprise.v1.CountInstancesRequest
+	(*CountInstancesResponse)(nil),       // 6: reprise.v1.CountInstancesResponse
+	nil,                                  // 7: reprise.v1.InstanceFilter.TagsEntry
+	nil,                                  // 8: reprise.v1.CountInstancesResponse.GroupsEntry
+	(durabletask.OrchestrationStatus)(0), // 9: reprise.durabletask.v1.OrchestrationStatus
+	(*timestamppb.Timestamp)(nil),        // 10: google.protobuf.Timestamp
+	(*GetInstanceDetailResponse)(nil),    // 11: reprise.v1.GetInstanceDetailResponse
 }
 var file_reprise_v1_lists_proto_depIdxs = []int32{
-	8,  // 0: reprise.v1.InstanceFilter.status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	6,  // 1: reprise.v1.InstanceFilter.tags:type_name -> reprise.v1.InstanceFilter.TagsEntry
-	1,  // 2: reprise.v1.InstanceFilter.created:type_name -> reprise.v1.Period
-	1,  // 3: reprise.v1.InstanceFilter.changed:type_name -> reprise.v1.Period
-	1,  // 4: reprise.v1.InstanceFilter.completed:type_name -> reprise.v1.Period
-	9,  // 5: reprise.v1.Period.from:type_name -> google.protobuf.Timestamp
-	9,  // 6: reprise.v1.Period.to:type_name -> google.protobuf.Timestamp
-	0,  // 7: reprise.v1.ListInstancesRequest.filter:type_name -> reprise.v1.InstanceFilter
-	10, // 8: reprise.v1.ListInstancesResponse.instances:type_name -> reprise.v1.GetInstanceDetailResponse
-	0,  // 9: reprise.v1.CountInstancesRequest.filter:type_name -> reprise.v1.InstanceFilter
-	7,  // 10: reprise.v1.CountInstancesResponse.groups:type_name -> reprise.v1.CountInstancesResponse.GroupsEntry
-	2,  // 11: reprise.v1.ListService.ListInstances:input_type -> reprise.v1.ListInstancesRequest
-	4,  // 12: reprise.v1.ListService.CountInstances:input_type -> reprise.v1.CountInstancesRequest
-	3,  // 13: reprise.v1.ListService.ListInstances:output_type -> reprise.v1.ListInstancesResponse
-	5,  // 14: reprise.v1.ListService.CountInstances:output_type -> reprise.v1.CountInstancesResponse
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	9,  // 0: reprise.v1.InstanceFilter.status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	7,  // 1: reprise.v1.InstanceFilter.tags:type_name -> reprise.v1.InstanceFilter.TagsEntry
+	2,  // 2: reprise.v1.InstanceFilter.created:type_name -> reprise.v1.Period
+	2,  // 3: reprise.v1.InstanceFilter.changed:type_name -> reprise.v1.Period
+	2,  // 4: reprise.v1.InstanceFilter.completed:type_name -> reprise.v1.Period
+	1,  // 5: reprise.v1.InstanceFilter.where:type_name -> reprise.v1.TagCondition
+	10, // 6: reprise.v1.Period.from:type_name -> google.protobuf.Timestamp
+	10, // 7: reprise.v1.Period.to:type_name -> google.protobuf.Timestamp
+	0,  // 8: reprise.v1.ListInstancesRequest.filter:type_name -> reprise.v1.InstanceFilter
+	11, // 9: reprise.v1.ListInstancesResponse.instances:type_name -> reprise.v1.GetInstanceDetailResponse
+	0,  // 10: reprise.v1.CountInstancesRequest.filter:type_name -> reprise.v1.InstanceFilter
+	8,  // 11: reprise.v1.CountInstancesResponse.groups:type_name -> reprise.v1.CountInstancesResponse.GroupsEntry
+	3,  // 12: reprise.v1.ListService.ListInstances:input_type -> reprise.v1.ListInstancesRequest
+	5,  // 13: reprise.v1.ListService.CountInstances:input_type -> reprise.v1.CountInstancesRequest
+	4,  // 14: reprise.v1.ListService.ListInstances:output_type -> reprise.v1.ListInstancesResponse
+	6,  // 15: reprise.v1.ListService.CountInstances:output_type -> reprise.v1.CountInstancesResponse
+	14, // [14:16] is the sub-list for method output_type
+	12, // [12:14] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_lists_proto_init() }
@@ -568,7 +648,7 @@ func file_reprise_v1_lists_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_lists_proto_rawDesc), len(file_reprise_v1_lists_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

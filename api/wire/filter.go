@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -9,6 +10,10 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 )
+
+// conditionsMark stands before waits_for in a filter with conditions on tags. Older programs drop the conditions, and
+// a purge would then delete too much. They keep the mark, which makes the rest of the filter invalid.
+const conditionsMark = "tag-conditions:"
 
 // Filter reads a filter.
 func Filter(m *reprisev1.InstanceFilter) history.Filter {
@@ -19,6 +24,12 @@ func Filter(m *reprisev1.InstanceFilter) history.Filter {
 	}
 	for _, s := range m.GetStatus() {
 		f.Status = append(f.Status, history.Status(s))
+	}
+	for _, c := range m.GetWhere() {
+		f.Where = append(f.Where, history.TagCondition{Key: c.GetKey(), Operator: history.TagOperator(c.GetOperator()), Values: c.GetValues()})
+	}
+	if len(f.Where) > 0 {
+		f.WaitsFor = strings.TrimPrefix(f.WaitsFor, conditionsMark)
 	}
 	return f
 }
@@ -31,6 +42,12 @@ func FromFilter(f history.Filter) *reprisev1.InstanceFilter {
 	}
 	for _, s := range f.Status {
 		m.Status = append(m.Status, durabletask.OrchestrationStatus(s))
+	}
+	for _, c := range f.Where {
+		m.Where = append(m.Where, &reprisev1.TagCondition{Key: c.Key, Operator: string(c.Operator), Values: c.Values})
+	}
+	if len(f.Where) > 0 {
+		m.WaitsFor = conditionsMark + f.WaitsFor
 	}
 	return m
 }

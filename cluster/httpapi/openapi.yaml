@@ -31,6 +31,7 @@ x-shared:
   - &createdTimeFrom {name: createdTimeFrom, in: query, schema: {type: string, format: date-time}, description: Created at or after this time.}
   - &createdTimeTo {name: createdTimeTo, in: query, schema: {type: string, format: date-time}, description: Created before this time.}
   - &instanceIdPrefix {name: instanceIdPrefix, in: query, schema: {type: string}, description: The beginning of the ID.}
+  - &where {name: where, in: query, schema: {type: array, items: {type: string}}, description: "Conditions on tags that must all hold, such as customer=42, region in eu,us, sku^=AB- or total>=100."}
   - &top {name: top, in: query, schema: {type: integer, minimum: 0, default: 100}, description: The size limit of a page.}
   - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
   - &undone {name: undone, in: query, schema: {type: string, enum: [redo, keep]}, description: What happens to steps that a saga has undone. Without it such a rewind is refused.}
@@ -116,6 +117,15 @@ paths:
         <<: *started
         "409": {description: The cluster needs an upgrade., content: *problem}
         "410": {description: The instance has ended., content: *problem}
+  /search:
+    get:
+      operationId: searchInstances
+      summary: List instances by their tags, newest first
+      x-role: read
+      parameters: [*taskHub, *connection, *where, *runtimeStatus, *createdTimeFrom, *createdTimeTo, *instanceIdPrefix, *showInput, *top, *continuation]
+      responses:
+        <<: *errors
+        "200": {description: A page., headers: *next, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Status"}}}}}
   /instances:
     get:
       operationId: listInstances
@@ -129,7 +139,7 @@ paths:
       operationId: purgeInstances
       summary: Purge the ended instances that match
       x-role: administer
-      parameters: [*taskHub, *connection, *runtimeStatus, {<<: *createdTimeFrom, required: true}, *createdTimeTo, *instanceIdPrefix]
+      parameters: [*taskHub, *connection, *runtimeStatus, {<<: *createdTimeFrom, required: true}, *createdTimeTo, *instanceIdPrefix, *where]
       responses:
         <<: *errors
         "200": {description: The purge is done., content: *purged}
@@ -300,6 +310,7 @@ components:
         createdTime: {type: string, format: date-time}
         lastUpdatedTime: {type: string, format: date-time}
         historyEvents: {type: array, items: {$ref: "#/components/schemas/Event"}}
+        tags: {type: object, additionalProperties: {type: string}, description: Only in the answer of a search.}
         untaken:
           description: The oldest events and updates that the code has not taken. A last item with "more" counts the rest.
           type: array

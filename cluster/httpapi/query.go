@@ -146,8 +146,12 @@ func statusNamed(word string) (history.Status, bool) {
 
 // filter returns which instances a list or a purge is about.
 func (q *query) filter() history.Filter {
+	where, err := history.ParseTagConditions(q.list("where")...)
+	if err != nil {
+		q.err = cmp.Or(q.err, invalid("where: %v", err))
+	}
 	return history.Filter{
 		Status: q.statuses("runtimeStatus"), IDPrefix: history.InstanceID(q.text("instanceIdPrefix")),
-		Created: history.Period{From: q.time("createdTimeFrom"), To: q.time("createdTimeTo")},
+		Created: history.Period{From: q.time("createdTimeFrom"), To: q.time("createdTimeTo")}, Where: where,
 	}
 }

@@ -31,6 +31,7 @@ var routes = []route{
 	{"POST", "/orchestrators/{functionName}/{instanceId}", operator, (*Handler).start},
 	{"POST", "/orchestrators/{functionName}/{instanceId}/raiseEvent/{eventName}", operator, (*Handler).startAndRaise},
 
+	{"GET", "/search", reader, (*Handler).search},
 	{"GET", "/instances", reader, (*Handler).listInstances},
 	{"DELETE", "/instances", admin, (*Handler).purgeMatching},
 	{"GET", "/instances/{instanceId}", reader, (*Handler).status},

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/httpapi"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -101,6 +102,15 @@ func testListsAndPurges(a api) {
 	a.want(purge+"&instanceIdPrefix=b", 200, `{"instancesDeleted":1}`)
 	a.want(purge, 200, `{"instancesDeleted":2}`)
 	a.want("GET /instances/a3?taskHub=lists", 202, "…")
+
+	for _, total := range []string{"9", "10"} {
+		c := a.node.Client().InTaskHub("lists")
+		id := must(c.Start(a.t.Context(), "gate", nil, client.WithTags(map[string]string{"total": total})))
+		a.want("POST /instances/"+string(id)+"/terminate?taskHub=lists", 202, "")
+	}
+	a.want("GET /search?taskHub=lists&where=total%3E9", 200, `…"tags":{"total":"10"}}]`)
+	a.want("GET /search?where=total", 400, "…no condition…")
+	a.want(purge+"&where=total=9", 200, `{"instancesDeleted":1}`)
 }
 
 func testEntities(a api) {

@@ -37,6 +37,7 @@ type instanceStatus struct {
 	Updated      string             `json:"lastUpdatedTime"`
 	History      []*event           `json:"historyEvents,omitzero"`
 	Untaken      []history.Untaken  `json:"untaken,omitempty"`
+	Tags         map[string]string  `json:"tags,omitempty"` // only in a search
 }
 
 func statusOf(in leader.Instance, showInput bool) instanceStatus {
@@ -93,6 +94,19 @@ func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view)
 }
 
 func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
+	if len(c.query.list("where")) > 0 {
+		return answer{}, invalid("this route has no parameter where; use GET /search")
+	}
+	return h.listPage(ctx, c, false)
+}
+
+// search is a route of its own, because older nodes ignore unknown parameters of a list.
+func (h *Handler) search(ctx context.Context, c *call) (answer, error) {
+	c.query.only("where", "createdTimeFrom", "createdTimeTo", "runtimeStatus", "instanceIdPrefix", "showInput", "top", "taskHub", "connection", "code")
+	return h.listPage(ctx, c, true)
+}
+
+func (h *Handler) listPage(ctx context.Context, c *call, showTags bool) (answer, error) {
 	q := cluster.InstancesQuery{Hub: c.ref.Hub, Filter: c.query.filter(), Payloads: true, Limit: c.query.count("top"), Cursor: c.continuation()}
 	showInput := c.query.flag("showInput", true)
 	if c.query.err != nil {
@@ -112,7 +126,11 @@ func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
 		return answer{}, fmt.Errorf("list instances: %w", err)
 	}
 	for _, in := range list.Instances {
-		all = append(all, statusOf(*in, showInput))
+		s := statusOf(*in, showInput)
+		if showTags {
+			s.Tags = in.Tags
+		}
+		all = append(all, s)
 	}
 	return page(all, list.Cursor), nil
 }

@@ -25,6 +25,7 @@ func (lists) Instances(_ context.Context, q cluster.InstancesQuery) (list cluste
 	in := leader.Instance{Ref: leader.InstanceRef{ID: "a"}, Name: "o", Created: time.Unix(1, 0), Status: history.Failed, Failure: &history.Failure{Message: "no stock"}}
 	if q.Cursor == "" {
 		list.Cursor = "next"
+		in.Tags = map[string]string{"shop": "north", "a\tb": ""}
 	} else {
 		in.Ref.ID = "b"
 	}
@@ -73,6 +74,9 @@ func TestListCommands(t *testing.T) {
 		{args: "list --failure x --status running", code: 2, stderr: "does not go together with --status running"},
 		{args: "count --created-after 2026-12-21", stdout: "total  7\n"},
 		{args: "list --tag k", code: 2, stderr: "want key=value"},
+		{args: "list --where total", code: 2, stderr: "is no condition on a tag"},
+		{args: "purge --where total>=x", code: 2, stderr: "needs a number"},
+		{args: "purge --name o --where=", code: 2, stderr: "--where"},
 		{args: "list --limit 0", code: 2, stderr: "positive"},
 		{args: "list --name old", code: 5, stderr: "reprise cluster upgrade"},
 		{args: "list o", code: 2, stderr: "use flags such as --name"},
@@ -81,6 +85,9 @@ func TestListCommands(t *testing.T) {
 	all := try(t, "", "list")
 	if all.code != 0 || all.stderr != "" || !strings.Contains(all.stdout, "a   o     Failed") || !strings.Contains(all.stdout, "b   o") || !strings.Contains(all.stdout, "no stock") {
 		t.Errorf("list: %+v", all)
+	}
+	if tags := try(t, "", "list", "--show-tags"); !strings.Contains(tags.stdout, "b=, shop=north  no stock") || strings.Contains(all.stdout, "north") {
+		t.Errorf("with tags: %+v", tags)
 	}
 	one := try(t, "", "list", "--limit", "1", "-o", "json")
 	if !strings.Contains(one.stdout, `"instanceId": "a"`) || !strings.Contains(one.stdout, `"cursor": "next"`) || strings.Contains(one.stdout, `"b"`) {

@@ -91,6 +91,15 @@ type selection struct {
 	fits func(idState) bool
 }
 
+// lastDigit is the value of the tag "digit".
+func lastDigit(id history.InstanceID) string { return string(id[len(id)-1:]) }
+
+// fitsTags reports whether the tag of an ID fits.
+func (s selection) fitsTags(id history.InstanceID) bool {
+	digit := lastDigit(id)
+	return (s.Tags == nil || s.Tags["digit"] == digit) && (s.Where == nil || digit == "2" || digit == "3")
+}
+
 func (c *client) randomSelection() selection {
 	all := func(idState) bool { return true }
 	some := []selection{
@@ -105,6 +114,14 @@ func (c *client) randomSelection() selection {
 	if c.rng.IntN(2) == 0 {
 		chosen.Name = hold.Name()
 	}
+	switch c.rng.IntN(4) {
+	case 0:
+		chosen.Tags = map[string]string{"digit": fmt.Sprint(c.rng.IntN(10))}
+	case 1:
+		chosen.Where = []history.TagCondition{
+			{Key: "digit", Operator: history.TagIn, Values: []string{"1", "2", "3"}}, {Key: "digit", Operator: history.TagAbove, Values: []string{"1"}},
+		}
+	}
 	return chosen
 }
 
@@ -118,7 +135,7 @@ func (c *client) list(s *stock, which selection) {
 	for id, item := range s.items {
 		got, listed := found[id]
 		delete(found, id)
-		fits := item.execution != "" && which.fits(item.idState)
+		fits := item.execution != "" && which.fits(item.idState) && which.fitsTags(id)
 		switch {
 		case item.unsure:
 			most++

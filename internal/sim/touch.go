@@ -121,7 +121,7 @@ func (c *client) operate(ref leader.InstanceRef, in asked) answered {
 		switch in.action {
 		case actStart:
 			execution = tried(execution)
-			_, err := node.StartInstance(ctx, leader.StartRequest{Instance: ref, Execution: execution, Name: hold.Name(), Identity: identity})
+			_, err := node.StartInstance(ctx, leader.StartRequest{Instance: ref, Execution: execution, Name: hold.Name(), Tags: map[string]string{"digit": lastDigit(ref.ID)}, Identity: identity})
 			return err
 		case actRestart:
 			execution = tried(execution)

@@ -36,6 +36,8 @@ type base struct {
 	nextCut   uint64                // the one in which it is about to take part; 0: none
 	restored  partition.Restoration // from a backup; zero: it was not
 	listed    bool                  // all orchestrations are in the lists
+	// indexedSlots is how far the [indexer] is.
+	indexedSlots int
 	// beforeProposal completes the open entry; see [lanes.finishEntry].
 	beforeProposal func() error
 	// beforeSizeCheck adds what is too large to wait for beforeProposal.

@@ -85,6 +85,7 @@ func (l *loop) allChores() []chore {
 		{always, l.instances.unstoredDue, l.instances.storeOverdue},
 		{unlessPaused, l.episodes.slowDue, l.episodes.handleSlow},
 		{always, l.lanes.due, l.lanes.maintain},
+		{whileThawed.withSpace(), l.indexer.due, l.indexer.step},
 		{always, l.lister.due, l.lister.step},
 		{whileThawed, l.retention.due, l.retention.step},
 		{whileThawed, l.hubDeletion.due, l.hubDeletion.step},

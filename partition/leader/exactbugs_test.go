@@ -44,6 +44,7 @@ func TestExactPlantedBugs(t *testing.T) {
 		{"messages deleted when they are sent", exactBug{leader: answerEarly}},
 		{"locks kept on terminate", exactBug{message: keepLocks}},
 		{"an entity's reply is lost", exactBug{message: loseReplies}},
+		{"a row of the index is missing", loseWrites(set, partition.TableIndex, 5)},
 		{"a row of a list is missing", loseWrites(set, partition.TableListed, 50)},
 		{"a count of a list is not written", loseWrites(set, partition.TableTallies, 5)},
 		{"a purge leaves an answer", loseWrites(del, partition.TableAnswers, 1)},

@@ -191,6 +191,9 @@ func validateFilter(hub history.TaskHub, f history.Filter) error {
 	if f.Failure != "" && len(f.Status) > 0 && !slices.Contains(f.Status, history.Failed) {
 		return fmt.Errorf("%w: the filter wants a failure, and only failed orchestrations have one; select no other status", ErrInvalid)
 	}
+	if _, err := history.TagMatcher(f.Where); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	if f.WaitsFor == "" {
 		return nil
 	}

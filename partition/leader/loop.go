@@ -37,6 +37,7 @@ type loop struct {
 	tracer       tracer
 	cuts         cuts
 	lister       lister
+	indexer      indexer
 	retention    retention
 	hubDeletion  hubDeletion
 
@@ -98,6 +99,7 @@ func newLoop(cfg Config) *loop {
 	l.limiters = limiters{base: b}
 	l.streamWrites.base, l.streamWrites.activities = b, &l.activities
 	l.cuts = cuts{base: b}
+	l.indexer = indexer{base: b}
 	l.lister = lister{base: b, instances: &l.instances}
 	l.retention = retention{base: b, instances: &l.instances, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
 	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, limiters: &l.limiters, known: true}
@@ -241,6 +243,7 @@ func (l *loop) recover() error {
 	l.clock = partition.NewClock(meta.Clock)
 	l.cut = meta.Cut
 	l.listed = meta.Listed || value == nil && l.cfg.Lists()
+	l.indexer.recover(meta, value == nil)
 	switch {
 	case meta.Counts != nil:
 		l.state.Counts.Counts = *meta.Counts

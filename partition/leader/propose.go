@@ -56,7 +56,10 @@ func (b *base) propose() error {
 	}
 	e := b.state.open
 	b.state.open = &entry{Writes: state.Writes{Keys: make([]string, 0, min(len(e.Keys)*5/4, 1024))}}
-	meta := partition.Meta{Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.Counts.Recorded(), Listed: b.listed, Freeze: b.freeze, Thawed: b.thawed}.Encode()
+	meta := partition.Meta{
+		Clock: b.clock.Now(), Cut: b.cut, Counts: b.state.Counts.Recorded(), Listed: b.listed, Freeze: b.freeze, Thawed: b.thawed,
+		Indexing: b.state.indexing, IndexedSlots: b.indexedSlots,
+	}.Encode()
 	_ = e.Batch.Set(partition.MetaKey(b.cfg.Partition), meta, nil) // into memory; cannot fail
 	buffer := e.Batch.Repr()
 	if err := b.send(e); err != nil {

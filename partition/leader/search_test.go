@@ -90,6 +90,11 @@ func ask(rng *rand.Rand, all []recorded) question {
 		q.filter.Tags = map[string]string{"odd": x.rec.Tags["odd"]}
 		q.and(func(r recorded) bool { return r.rec.Tags["odd"] == x.rec.Tags["odd"] })
 	}
+	if some() {
+		values := []string{"0", "1", "2"}[rng.IntN(2):]
+		q.filter.Where = []history.TagCondition{{Key: "odd", Operator: history.TagIn, Values: values}}
+		q.and(func(r recorded) bool { return slices.Contains(values, r.rec.Tags["odd"]) })
+	}
 	if some() && x.rec.Parent != nil {
 		q.filter.Parent = x.rec.Parent.Instance
 		q.and(func(r recorded) bool { return r.rec.Parent != nil && r.rec.Parent.Instance == q.filter.Parent })

@@ -21,23 +21,35 @@ type view struct {
 	// activityDeleted is called with the key of each pending activity that is deleted. It may be nil.
 	activityDeleted func(key []byte)
 	unbound         unboundCounts
+	indexing        bool // see [partition.Meta]
 }
 
 var _ partition.Store = (*view)(nil)
 
 // Set implements partition.Store.
 func (v *view) Set(key, value []byte) {
+	if v.drops(key) {
+		return
+	}
 	v.unbound.wrote(key, 1)
 	v.SetIn(&v.open.Writes, key, value)
 }
 
 // Delete implements partition.Store.
 func (v *view) Delete(key []byte) {
+	if v.drops(key) {
+		return
+	}
 	v.unbound.wrote(key, -1)
 	v.DeleteIn(&v.open.Writes, key)
 	if v.activityDeleted != nil && partition.TableOf(key) == partition.TableActivities {
 		v.activityDeleted(key)
 	}
+}
+
+// drops reports whether a key is of the index, while that must stay empty.
+func (v *view) drops(key []byte) bool {
+	return !v.indexing && partition.TableOf(key) == partition.TableIndex
 }
 
 // DeleteRange implements partition.Store.

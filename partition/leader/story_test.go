@@ -99,30 +99,31 @@ func TestStories(t *testing.T) {
 var largeStories = []string{"entity-large-results.txt", "large-payloads.txt", "too-many-activities.txt", "updates-large.txt"}
 
 type story struct {
-	workers   Workers
-	t         *testing.T
-	db        *pebble.DB
-	log       *fakeLog
-	executor  *fakeExecutor
-	entities  *fakeEntities
-	nodes     *fakeDispatcher
-	transport *fakeTransport
-	far       map[history.Slot]bool
-	leader    *Leader
-	stop      context.CancelFunc
-	ended     chan struct{}
-	epoch     uint64
-	begin     time.Time
-	skew      atomic.Int64 // of the wall clock, in nanoseconds
-	program   atomic.Pointer[string]
-	space     atomic.Uint32
-	oldLevel  atomic.Bool // the cluster knows no queues
-	hub       atomic.Pointer[history.HubSettings]
-	mounted   chan struct{} // closed when the archive "remote" answers
-	limits    Limits
-	maxEntry  int   // bytes; 0: any
-	streamMax int64 // bytes; 0: the default
-	shown     shown
+	workers    Workers
+	t          *testing.T
+	db         *pebble.DB
+	log        *fakeLog
+	executor   *fakeExecutor
+	entities   *fakeEntities
+	nodes      *fakeDispatcher
+	transport  *fakeTransport
+	far        map[history.Slot]bool
+	leader     *Leader
+	stop       context.CancelFunc
+	ended      chan struct{}
+	epoch      uint64
+	begin      time.Time
+	skew       atomic.Int64 // of the wall clock, in nanoseconds
+	program    atomic.Pointer[string]
+	space      atomic.Uint32
+	oldLevel   atomic.Bool  // the cluster knows no queues
+	levelsBack atomic.Int32 // how far the format level is behind the newest
+	hub        atomic.Pointer[history.HubSettings]
+	mounted    chan struct{} // closed when the archive "remote" answers
+	limits     Limits
+	maxEntry   int   // bytes; 0: any
+	streamMax  int64 // bytes; 0: the default
+	shown      shown
 	// oversized are instances whose turns were too large for the log. The next leader needs
 	// them.
 	oversized []*OversizedError
@@ -228,6 +229,7 @@ func (s *story) lead() {
 		Clock: func() time.Time { return time.Now().Add(time.Duration(s.skew.Load())) }, Limits: s.limits,
 		Space: func() Space { return Space(s.space.Load()) },
 		Hub:   s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive,
+		FormatLevel: func() int { return history.EffectsLevel - int(s.levelsBack.Load()) },
 		FlowControl: func() bool { return !s.oldLevel.Load() },
 		Hold:        s.holdState, Spans: s.span, MaxEntryBytes: s.maxEntry, Oversized: s.oversized, StreamBytes: s.streamMax,
 	})

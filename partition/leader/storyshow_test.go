@@ -74,7 +74,7 @@ func (s *story) applying(epoch, index uint64) {
 
 // everywhere are the tables that a story shows only if it names them, because every orchestration
 // writes them.
-var everywhere = []partition.Table{partition.TableListed, partition.TableWaits, partition.TableEnded, partition.TableTallies}
+var everywhere = []partition.Table{partition.TableListed, partition.TableWaits, partition.TableEnded, partition.TableTallies, partition.TableIndex}
 
 // isShown reports whether a story that names some tables, or none, shows the rows of a table. The row
 // of the partition itself is never shown, because every entry writes it.

@@ -155,7 +155,7 @@ func TestRestoreIntoOtherPartitions(t *testing.T) {
 		}
 		for _, table := range []partition.Table{
 			partition.TableChildren, partition.TableCalls, partition.TableSections, partition.TableSignals, partition.TableTickets, partition.TableLimiterKeys,
-			partition.TableStreamItems, partition.TableWaits, partition.TableEnded, partition.TableFailedSignals, partition.TableParked,
+			partition.TableStreamItems, partition.TableWaits, partition.TableEnded, partition.TableFailedSignals, partition.TableParked, partition.TableIndex,
 		} {
 			if seen[table] == 0 {
 				t.Errorf("no backup had rows in the table %s", table)

@@ -22,7 +22,7 @@ var (
 	// These change what a command does to instances, unseen on its command line.
 	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others"}
 	// Without these, a change may reach other instances, or more.
-	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level"}
+	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level", "where"}
 	// Without these, secrets are stored as plain text.
 	encryptingFlags = []string{"encrypt-to", "payload-key"}
 )

@@ -20,7 +20,7 @@ import (
 type filterFlags struct {
 	status                                           []string
 	name, version, prefix, parent, waitsFor, failure string
-	tags                                             []string
+	tags, where                                      []string
 	created, changed, completed                      periodFlags
 	topLevel                                         bool
 
@@ -37,6 +37,7 @@ func (f *filterFlags) flags(cmd *cobra.Command) {
 	flags.StringVar(&f.version, "version", "", "only with this `version`")
 	flags.StringVar(&f.prefix, "id-prefix", "", "only with an ID that begins with this `prefix`")
 	flags.StringArrayVar(&f.tags, "tag", nil, "only with this tag, as `key=value`; may be repeated")
+	flags.StringArrayVar(&f.where, "where", nil, "only if a tag fits this `condition`, such as 'region in eu,us', 'sku^=AB-' (prefix), 'total>=100' or 'due<2027-01-31' (UTC); may be repeated")
 	flags.StringVar(&f.parent, "parent", "", "only those that the orchestration or entity with this `ID` has started and follows")
 	flags.BoolVar(&f.topLevel, "top-level", false, "only those whose parent is no orchestration")
 	flags.StringVar(&f.waitsFor, "waits-for", "", "only if it waits for this `cause`: event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity or resume")
@@ -88,6 +89,10 @@ func (f *filterFlags) filter(now time.Time) (client.Filter, error) {
 		}
 		out.Tags[key] = value
 	}
+	var err error
+	if out.Where, err = history.ParseTagConditions(f.where...); err != nil {
+		return out, cli.Usage("--where: %w", err)
+	}
 	for _, one := range []struct {
 		name  string
 		flags periodFlags
@@ -137,6 +142,9 @@ func filterText(f client.Filter) string {
 	add("id-prefix", string(f.IDPrefix))
 	for _, key := range slices.Sorted(maps.Keys(f.Tags)) {
 		add("tag", key+"="+f.Tags[key])
+	}
+	for _, c := range f.Where {
+		add("where", c.String())
 	}
 	add("parent", string(f.Parent))
 	if f.TopLevel {

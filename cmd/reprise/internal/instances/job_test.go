@@ -18,6 +18,7 @@ func TestFilterText(t *testing.T) {
 	want := client.Filter{
 		Status: []history.Status{history.Failed, history.Canceled}, Name: "o", Version: "v", IDPrefix: "p-", Tags: map[string]string{"a": "b", "c": "d"},
 		Parent: "x", TopLevel: true, WaitsFor: "event:go", Failure: "stock", Created: period, Changed: period, Completed: period,
+		Where: []client.TagCondition{client.TagHasPrefix("a", "b"), client.TagAtLeast("n", 1e21), client.TagAbove("n", -1), client.TagAtMost("n", 0.5), client.TagBelow("t", period.From)},
 	}
 	all := reflect.ValueOf(want)
 	for i := range all.NumField() {
@@ -28,7 +29,7 @@ func TestFilterText(t *testing.T) {
 	var f filterFlags
 	cmd := &cobra.Command{}
 	f.flags(cmd)
-	if err := cmd.ParseFlags(strings.Fields(filterText(want))); err != nil {
+	if err := cmd.ParseFlags(strings.Fields(strings.ReplaceAll(filterText(want), "'", ""))); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := f.filter(time.Now()); err != nil || !reflect.DeepEqual(got, want) {

@@ -2,10 +2,14 @@ package instances
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -35,7 +39,7 @@ func ListCommand(p *cli.Program) *cobra.Command {
 	var f filterFlags
 	var limit int
 	var cursor string
-	var payloads, watch bool
+	var payloads, showTags, watch bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List orchestrations, newest first",
@@ -47,7 +51,8 @@ means that an orchestration cannot go on because an entity or a partition to whi
 
 If there are more, --cursor shows the next ones; keep the filters the same.`,
 		Example: `  reprise list --status failed --completed-after 1d    what failed since yesterday
-  reprise list --waits-for event:approved              which orders wait for approval`,
+  reprise list --waits-for event:approved              which orders wait for approval
+  reprise list --where 'total>=100' --show-tags        the large orders`,
 		Args: cli.NoArguments,
 	}
 	t.Flags(cmd)
@@ -55,6 +60,7 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 	cmd.Flags().IntVar(&limit, "limit", 50, "show at most `N`")
 	cmd.Flags().StringVar(&cursor, "cursor", "", "continue behind an earlier list; it printed this `cursor`")
 	cmd.Flags().BoolVar(&payloads, "payloads", false, "show inputs, outputs and custom statuses, too (with -o json)")
+	cmd.Flags().BoolVar(&showTags, "show-tags", false, "add a column with the tags; -o json always has them")
 	cmd.Flags().BoolVar(&watch, "watch", false, "print the list again whenever it changes, until Ctrl-C")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
 		if limit <= 0 {
@@ -82,7 +88,7 @@ If there are more, --cursor shows the next ones; keep the filters the same.`,
 			if len(page.Instances) == 0 && cursor == "" && !watch {
 				noteNothing(ctx, p, c, &t, filter)
 			}
-			if err := printList(out, page.Instances); err != nil {
+			if err := printList(out, page.Instances, showTags); err != nil {
 				return err
 			}
 			if page.Cursor != "" && !watch {
@@ -148,13 +154,29 @@ func listJSONOf(page client.Page) listJSON {
 	return list
 }
 
-func printList(out io.Writer, all []client.Instance) error {
+func printList(out io.Writer, all []client.Instance, showTags bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	cli.Printf(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\tWHY\n")
+	cli.Printf(w, "ID\tNAME\tSTATUS\tCREATED\tCHANGED\t")
+	if showTags {
+		cli.Printf(w, "TAGS\t")
+	}
+	cli.Printf(w, "WHY\n")
 	for _, in := range all {
-		cli.Printf(w, "%s\t%s\t%v\t%s\t%s\t%s\n", in.ID, in.Name, in.Status, cli.ShownTime(in.Created), cli.ShownTime(in.Updated), briefCause(in))
+		cli.Printf(w, "%s\t%s\t%v\t%s\t%s\t", in.ID, in.Name, in.Status, cli.ShownTime(in.Created), cli.ShownTime(in.Updated))
+		if showTags {
+			cli.Printf(w, "%s\t", tagsText(in.Tags))
+		}
+		cli.Printf(w, "%s\n", briefCause(in))
 	}
 	return w.Flush()
+}
+
+func tagsText(tags map[string]string) string {
+	var all []string
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		all = append(all, key+"="+tags[key])
+	}
+	return cmp.Or(strings.Join(all, ", "), "-")
 }
 
 // briefCause says in a few words why an instance has its status: its failure, or the first thing that it waits
@@ -183,8 +205,8 @@ func CountCommand(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "count",
 		Short: "Count orchestrations",
-		Long: `Count the orchestrations that fit all filters. Counts by status and name take no time; other
-filters make the cluster look at each orchestration.
+		Long: `Count the orchestrations that fit all filters. Counts by status and name take no time. Other
+filters make the cluster look at each orchestration, or at those with the --tag or the --parent.
 
 With --by cause, the groups are what orchestrations wait for. One that waits for two things
 counts in both groups, and one that has ended in none.

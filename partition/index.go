@@ -1,0 +1,148 @@
+package partition
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// The index has a row for the parent and for each tag of a listed orchestration. The key has the task hub, the term
+// and the [Position]. So the rows of a term have the order of the lists, and a search can go on in either of them.
+//
+// The rows follow from the record, and nothing counts them. So they are set and deleted without a read, whether
+// they are there or not. The leader drops these writes until [Meta].Indexing is set.
+
+// term is the hash of a tag or a parent. It is long enough that two are never the same.
+type term [16]byte
+
+// maxIndexedTags bounds the rows of an orchestration. With more tags, it has the term manyTags for all of them.
+const maxIndexedTags = 32
+
+var manyTags = term{}
+
+func tagTerm(key, value string) term {
+	text := binary.AppendUvarint(make([]byte, 0, 128), uint64(len(key)))
+	sum := sha256.Sum256(append(append(text, key...), value...))
+	return term(sum[:])
+}
+
+// parentTerm uses the empty key, which no tag has.
+func parentTerm(id history.InstanceID) term { return tagTerm("", string(id)) }
+
+// terms returns the terms under which the instance belongs in the index.
+func (r *Record) terms() (all []term) {
+	if r.Listing == NotListed {
+		return nil
+	}
+	if r.Parent != nil {
+		all = append(all, parentTerm(r.Parent.Instance))
+	}
+	switch {
+	case len(r.Tags) > maxIndexedTags:
+		all = append(all, manyTags)
+	case len(r.Tags) > 0:
+		for _, key := range slices.Sorted(maps.Keys(r.Tags)) {
+			all = append(all, tagTerm(key, r.Tags[key]))
+		}
+	}
+	return all
+}
+
+func (t term) prefix(partition uint32, hub history.TaskHub, extra int) []byte {
+	key := tableKey(partition, TableIndex, len(hub)+1+len(t)+extra)
+	return append(append(append(key, hub...), 0), t[:]...)
+}
+
+func (a Address) indexKey(r *Record, t term) []byte {
+	return r.position(a).appendNewest(t.prefix(a.Partition, a.Hub, 9+len(a.ID)))
+}
+
+func parseIndexKey(key []byte) (_ history.TaskHub, t term, p Position, err error) {
+	hub, rest, err := cutText(key[tableHeader:])
+	if err != nil || len(rest) < len(t) {
+		return "", t, p, errShortKey
+	}
+	p, err = parseNewest(rest[len(t):])
+	return history.TaskHub(hub), term(rest), p, err
+}
+
+// reindex replaces the rows of some terms by those of others.
+func reindex(s Store, a Address, r *Record, from, to []term) {
+	for _, t := range from {
+		if !slices.Contains(to, t) {
+			s.Delete(a.indexKey(r, t))
+		}
+	}
+	for _, t := range to {
+		if !slices.Contains(from, t) {
+			s.Set(a.indexKey(r, t), emptyValue)
+		}
+	}
+}
+
+// setTags replaces the tags if the code has changed them.
+func setTags(s Store, a Address, r *Record, tags map[string]string) {
+	if tags == nil || maps.Equal(tags, r.Tags) {
+		return
+	}
+	before := r.terms()
+	r.Tags = tags
+	reindex(s, a, r, before, r.terms())
+}
+
+// Backfill adds a page of stored instances to the index, from a key of [SlotStart] or of the page before. It reads
+// and writes about maxBytes. It returns the key of the next page, and [Meta].IndexedSlots.
+func Backfill(s Store, from []byte, maxBytes int) (next []byte, slots int, err error) {
+	var rows [][]byte
+	rec := new(Record)
+	err = Scan(s, from, prefixEnd(from[:tableHeader]), func(key, value []byte) (bool, error) {
+		if maxBytes <= 0 {
+			next = bytes.Clone(key)
+			return false, nil
+		}
+		a, _, err := ParseAddress(key)
+		if err == nil {
+			err = rec.decode(value)
+		}
+		if err != nil {
+			return false, fmt.Errorf("index %s: %w", a, err)
+		}
+		maxBytes -= len(key) + len(value)
+		for _, t := range rec.terms() {
+			row := a.indexKey(rec, t)
+			rows, maxBytes = append(rows, row), maxBytes-len(row)
+		}
+		return true, nil
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, row := range rows {
+		s.Set(row, emptyValue)
+	}
+	if next == nil {
+		return nil, history.Slots, nil
+	}
+	slot, err := slotAtFront(next)
+	return next, int(slot), err
+}
+
+// SlotStart returns the key at which the records of a slot begin.
+func SlotStart(partition uint32, slot int) []byte {
+	return binary.BigEndian.AppendUint16(tableKey(partition, TableInstances, 2), uint16(slot))
+}
+
+func slotOfIndexed(key []byte) (history.Slot, error) {
+	hub, _, p, err := parseIndexKey(key)
+	return history.SlotOf(hub, p.ID), err
+}
+
+func describeIndexed(key []byte) (string, error) {
+	hub, t, p, err := parseIndexKey(key)
+	return fmt.Sprintf("index %s %x %s %s", hub, t[:4], clockText(p.Created), p.ID), err
+}

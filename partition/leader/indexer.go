@@ -1,0 +1,67 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// indexer turns the index of tags and parents on when the format level allows it, and then adds the instances that
+// exist already. It neither loads nor changes them. Each entry says how many slots are done, so the next leader goes
+// on from there.
+type indexer struct {
+	*base
+	next   []byte        // the next record; nil: the first one of the next slot
+	nextAt time.Duration // by the loop's uptime
+}
+
+// The loop spends at most a fifth of its time on the backfill, in short pages.
+const (
+	backfillBytes    = 64 << 10
+	backfillRest     = 4
+	minBackfillPause = 10 * time.Millisecond
+)
+
+// recover takes over from the leader before. That one may have known of a higher format level than this node does yet.
+func (ix *indexer) recover(meta partition.Meta, empty bool) {
+	ix.state.indexing, ix.indexedSlots = meta.Indexing, meta.IndexedSlots
+	if empty && ix.mayIndex() {
+		ix.state.indexing, ix.indexedSlots = true, history.Slots
+	}
+}
+
+func (ix *indexer) mayIndex() bool { return ix.listed && ix.cfg.atLevel(history.EffectsLevel) }
+
+func (ix *indexer) due() time.Duration {
+	switch {
+	case ix.indexedSlots == history.Slots:
+		return never
+	case !ix.mayIndex():
+		return ix.uptime + settleEvery
+	}
+	return ix.nextAt
+}
+
+func (ix *indexer) step() (err error) {
+	if ix.logBusy() {
+		return nil
+	}
+	if ix.next == nil {
+		ix.next = partition.SlotStart(ix.cfg.Partition, ix.indexedSlots)
+	}
+	ix.state.indexing = true
+	began, before := ix.elapsed(), ix.indexedSlots
+	if ix.next, ix.indexedSlots, err = partition.Backfill(&ix.state, ix.next, backfillBytes); err != nil {
+		return err
+	}
+	ended := ix.elapsed()
+	ix.nextAt = ended + max(backfillRest*(ended-began), minBackfillPause)
+	if ix.indexedSlots != before {
+		ix.state.open.needed = true
+	}
+	if ix.indexedSlots == history.Slots {
+		ix.whenCommitted(func() { ix.logger.Info("indexed the tags and parents of all instances") })
+	}
+	return ix.proposeIfFull()
+}
