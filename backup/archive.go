@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/reprise-run/reprise/internal/agekeys"
 	"github.com/reprise-run/reprise/internal/rowpage"
@@ -49,6 +50,8 @@ type archive struct {
 	packs      []*pack // as in the manifest
 	decoder    *zstd.Decoder
 	identities agekeys.Identities
+	budget     int64
+	memory     *semaphore.Weighted // of the budget, for the partitions that are being read
 }
 
 // open checks the parts of a backup that are not rows.
@@ -62,7 +65,8 @@ func (s storage) open(ctx context.Context, e entry) (*archive, error) {
 	case err != nil:
 		return nil, err
 	}
-	a := &archive{storage: s, manifest: m}
+	a := &archive{storage: s, manifest: m, budget: memoryBudget()}
+	a.memory = semaphore.NewWeighted(a.budget)
 	if a.identities, err = s.identitiesFor(m); err != nil {
 		return nil, err
 	}
@@ -88,85 +92,101 @@ func (s storage) open(ctx context.Context, e entry) (*archive, error) {
 // damaged returns the error for a damaged pack. It names a partition that needs it.
 func (a *archive) damaged(name string, err error) error {
 	for _, p := range a.Partitions {
-		if slices.ContainsFunc(p.Pages, func(s span) bool { return a.Packs[s.pack()].Name == name }) {
-			return &DamagedError{Backup: a.ID, Partition: p.ID, Err: err}
+		for _, l := range p.layers() {
+			if slices.ContainsFunc(l.Pages, func(s span) bool { return a.Packs[s.pack()].Name == name }) {
+				return &DamagedError{Backup: a.ID, Partition: p.ID, Err: err}
+			}
 		}
 	}
 	return &DamagedError{Backup: a.ID, Err: err}
 }
 
 // rows calls row for all rows of a partition, after it has checked the page that they are in. It
-// can be called for several partitions at the same time.
+// can be called for several partitions at the same time, and waits for memory.
 func (a *archive) rows(ctx context.Context, partition uint32, progress *tracker, row func(key, value []byte) error) error {
 	i := slices.IndexFunc(a.Partitions, func(p manifestPartition) bool { return p.ID == partition })
 	if i < 0 {
 		return fmt.Errorf("backup %s has no partition %d", a.ID, partition)
 	}
 	p := a.Partitions[i]
-	var last []byte
-	var rows, size uint64
-	for _, s := range p.Pages {
-		err := a.pages(ctx, s, func(page []byte) error {
-			count, end, err := checkPage(partition, last, page)
-			if err != nil {
-				return fmt.Errorf("%w: %w", ErrDamaged, err)
-			}
-			last = bytes.Clone(end)
-			rows += uint64(count)
-			size += uint64(len(page))
-			progress.change(func(now *Progress) {
-				now.Rows += uint64(count)
-				now.Bytes += uint64(len(page))
-			})
-			return rowpage.Each(page, row)
-		})
-		if errors.Is(err, ErrDamaged) {
-			return &DamagedError{Backup: a.ID, Partition: partition, Err: err}
+	var layers []*cursor
+	need := int64(partitionBytes)
+	for level, l := range p.layers() {
+		ahead := int64(readBytes)
+		if level > 0 { // an increment holds so many compressed bytes, and as many of one page
+			ahead = min(max(a.budget/4/int64(len(p.Increments)), rowpage.ChangeBytes), readBytes)
+			need += 2 * min(ahead, int64(l.Bytes))
 		}
-		if err != nil {
-			return err
-		}
+		layers = append(layers, &cursor{pages: pageReader{archive: a, spans: l.Pages, ahead: ahead}, partition: partition, level: level, want: l, progress: progress})
 	}
-	if rows != p.Rows || size != p.Bytes {
-		return &DamagedError{Backup: a.ID, Partition: partition, Err: fmt.Errorf("%w: it has %d rows, not %d", ErrDamaged, rows, p.Rows)}
+	need = min(need, a.budget)
+	if err := a.memory.Acquire(ctx, need); err != nil {
+		return err
 	}
-	progress.change(func(now *Progress) { now.Partitions++ })
-	return nil
+	defer a.memory.Release(need)
+	err := merge(ctx, layers, row)
+	if errors.Is(err, ErrDamaged) {
+		return &DamagedError{Backup: a.ID, Partition: partition, Err: err}
+	}
+	if err == nil {
+		progress.change(func(now *Progress) { now.Partitions++ })
+	}
+	return err
 }
 
-// pages calls do for the rows of each page of a span.
-func (a *archive) pages(ctx context.Context, s span, do func(rows []byte) error) error {
-	p := a.packs[s.pack()]
-	at, pages := p.offset(s.first()), p.pages[s.first():s.first()+s.count()]
-	for len(pages) > 0 {
-		size, n := int64(pages[0].Stored), 1
-		for n < len(pages) && size+int64(pages[n].Stored) <= readBytes {
-			size += int64(pages[n].Stored)
-			n++
+// pageReader reads the pages of some spans.
+type pageReader struct {
+	*archive
+	spans []span // that it has not begun
+	ahead int64  // how many bytes it reads at a time; one page can be larger
+
+	pack     *pack
+	from, to int    // the pages that are left of the present span
+	data     []byte // the first of them
+	last     place  // what next has returned
+}
+
+// next returns the rows of the next page; nil at the end.
+func (r *pageReader) next(ctx context.Context) ([]byte, error) {
+	if r.from == r.to {
+		if len(r.spans) == 0 {
+			return nil, nil
 		}
-		data, err := a.get(ctx, packFolder(a.Cluster)+p.name, at, size)
-		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%w: %s is missing", ErrDamaged, p.name)
-		}
-		if err != nil {
-			return err
-		}
-		if int64(len(data)) < size {
-			return fmt.Errorf("%w: %s ends too early", ErrDamaged, p.name)
-		}
-		for _, page := range pages[:n] {
-			rows, err := a.unpack(data[:page.Stored], page)
-			if err != nil {
-				return fmt.Errorf("%s: %w", p.name, err)
-			}
-			if err := do(rows); err != nil {
-				return err
-			}
-			data = data[page.Stored:]
-		}
-		at, pages = at+size, pages[n:]
+		s := r.spans[0]
+		r.pack, r.from, r.to, r.spans = r.packs[s.pack()], s.first(), s.first()+s.count(), r.spans[1:]
 	}
-	return nil
+	if r.data == nil {
+		if err := r.fill(ctx); err != nil {
+			return nil, err
+		}
+	}
+	r.last = place{r.pack, r.from, r.pack.pages[r.from]}
+	rows, err := r.unpack(r.data[:r.last.Stored], r.last.page)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", r.pack.name, err)
+	}
+	if r.from, r.data = r.from+1, r.data[r.last.Stored:]; len(r.data) == 0 {
+		r.data = nil
+	}
+	return rows, nil
+}
+
+func (r *pageReader) fill(ctx context.Context) (err error) {
+	var size int64
+	for i, p := range r.pack.pages[r.from:r.to] {
+		if i > 0 && size+int64(p.Stored) > r.ahead {
+			break
+		}
+		size += int64(p.Stored)
+	}
+	r.data, err = r.get(ctx, packFolder(r.Cluster)+r.pack.name, r.pack.offset(r.from), size)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w: %s is missing", ErrDamaged, r.pack.name)
+	case err == nil && int64(len(r.data)) < size:
+		return fmt.Errorf("%w: %s ends too early", ErrDamaged, r.pack.name)
+	}
+	return err
 }
 
 // unpack returns the rows of a stored page.

@@ -60,37 +60,10 @@ func Delete(ctx context.Context, in Store, id string) (postponed string, err err
 	return s.clean(ctx, e.cluster, id, needsWithout(id))
 }
 
-// keep deletes the backups of a cluster except for the newest ones and the one with the ID self. It
-// returns what it has deleted.
-func (s storage) keep(ctx context.Context, cluster, self string, count int) ([]string, error) {
-	backups, err := s.entries(ctx, cluster)
-	if err != nil {
-		return nil, err
-	}
-	deleted := []string{}
-	for _, e := range backups {
-		_, err := s.load(ctx, e)
-		switch {
-		case err == nil && count > 0:
-			count--
-			continue
-		case errors.Is(err, ErrNewerVersion), errors.Is(err, ErrNoBackup), errors.Is(err, ErrDamaged) && count > 0, e.id == self:
-			continue
-		case err != nil && !errors.Is(err, ErrDamaged):
-			return deleted, err
-		}
-		if err := s.delete(ctx, manifestName(cluster, e.id)); err != nil {
-			return deleted, err
-		}
-		deleted = append(deleted, e.id)
-	}
-	return deleted, nil
-}
-
 // clean deletes the packs that no backup needs. The package comment says why no running backup can
 // miss them. id must be new, or that of a backup that has ended. needed has what the caller knows,
 // because a list may lag behind its last changes.
-func (s storage) clean(ctx context.Context, cluster, id string, needed needs) (postponed string, err error) {
+func (s storage) clean(ctx context.Context, cluster, id string, needed *needs) (postponed string, err error) {
 	objects, err := s.list(ctx, packFolder(cluster))
 	if err != nil {
 		return "", err
@@ -155,18 +128,22 @@ func (s storage) clean(ctx context.Context, cluster, id string, needed needs) (p
 }
 
 // needs says which packs are needed by which backups. Only their names stay in memory.
-type needs struct{ packs, backups map[string]bool }
+type needs struct {
+	packs, backups map[string]bool
+	encrypted      bool // one of the backups is
+}
 
 // needsWithout returns needs that know only that some backups are deleted.
-func needsWithout(deleted ...string) needs {
-	n := needs{map[string]bool{}, map[string]bool{}}
+func needsWithout(deleted ...string) *needs {
+	n := &needs{packs: map[string]bool{}, backups: map[string]bool{}}
 	for _, id := range deleted {
 		n.backups[id] = true
 	}
 	return n
 }
 
-func (n needs) add(id string, m *manifest) {
+func (n *needs) add(id string, m *manifest) {
+	n.encrypted = n.encrypted || len(m.Recipients) > 0
 	n.backups[id] = true
 	for _, p := range m.Packs {
 		n.packs[p.Name] = true
@@ -175,7 +152,7 @@ func (n needs) add(id string, m *manifest) {
 
 // need adds the packs that backups refer to. It reads only backups that are not in known yet. If it
 // cannot know what one needs, it says why.
-func (s storage) need(ctx context.Context, cluster string, known needs) (problem string, err error) {
+func (s storage) need(ctx context.Context, cluster string, known *needs) (problem string, err error) {
 	backups, err := s.entries(ctx, cluster)
 	if err != nil {
 		return "", err

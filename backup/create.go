@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -24,27 +26,40 @@ type Source interface {
 // Options change how [Create] works. The zero value is usual.
 type Options struct {
 	// Keep is how many backups of the cluster stay. Older ones are deleted when the new one is
-	// complete. 0 means all.
+	// complete. 0 means all, unless a rule below is set.
 	Keep int
+	// These keep backups up to an age: all, the last one of each hour, and the last one of each day in UTC.
+	// A backup stays if Keep or any of them keeps it.
+	KeepAllFor, KeepHourlyFor, KeepDailyFor time.Duration
+	// Parallel is how many partitions are copied at the same time if the memory allows it, up to [MaxParallel].
+	// 0 means 3, or the most for a frozen cluster, or 1 for a [Source] that is not a client.
+	Parallel int
 	// Full copies everything, also what older backups have. Use it after [Verify] found damage.
 	Full bool
-	// Progress is called after each page.
+	// Progress is called after each page, one call at a time.
 	Progress func(Progress)
 	// EncryptTo are public keys of age ("age1…"). The private key of any of them reads the backup; see
 	// [WithIdentities]. The first backup for a set of keys copies everything. Empty: no encryption.
 	EncryptTo []string
+	// EncryptedOnly marks the store, so that this backup and all later ones fail with [ErrPlain] without EncryptTo.
+	EncryptedOnly bool
 }
+
+// MaxParallel is the largest [Options].Parallel.
+const MaxParallel = 16
 
 // Report says what [Create] has done.
 type Report struct {
 	Backup
 	CopiedBytes uint64   `json:"copiedBytes"`    // of the rows, those that came from the cluster
 	AddedBytes  uint64   `json:"addedBytes"`     // what the store has grown by
-	Deleted     []string `json:"deletedBackups"` // because of Options.Keep
+	Deleted     []string `json:"deletedBackups"` // because no option keeps them
 	// Postponed says why data that no backup needs is still there; empty if none is.
 	Postponed string `json:"postponed,omitempty"`
 	// Unrecorded says why the cluster could not be told of this backup. Its metrics then show an older one.
 	Unrecorded string `json:"unrecorded,omitempty"`
+	// PlainBesideEncrypted is set if this backup is plain, and others in the store are encrypted.
+	PlainBesideEncrypted bool `json:"plainBesideEncrypted,omitempty"`
 }
 
 const (
@@ -55,7 +70,7 @@ const (
 	lastWords = 10 * time.Second
 )
 
-// Create makes a backup of a running cluster. It reads one page at a time, and then lets the cluster
+// Create makes a backup of a running cluster. After each page it lets the partition
 // rest for as long as that took, unless it is frozen. If it fails, the next call continues where it ended.
 //
 // If only the deletion of older backups fails, it returns the report and an error.
@@ -65,8 +80,13 @@ func Create(ctx context.Context, from Source, to Store, o Options) (Report, erro
 
 func create(ctx context.Context, from Source, to Store, o Options, packBytes int) (Report, error) {
 	s := storage{to}
-	if o.Keep < 0 {
+	switch age := min(o.KeepAllFor, o.KeepHourlyFor, o.KeepDailyFor); {
+	case o.Keep < 0:
 		return Report{}, fmt.Errorf("cannot keep %d backups", o.Keep)
+	case age < 0:
+		return Report{}, fmt.Errorf("cannot keep backups for %v", age)
+	case o.Parallel < 0 || o.Parallel > MaxParallel:
+		return Report{}, fmt.Errorf("cannot copy %d partitions at a time; 1 to %d are possible", o.Parallel, MaxParallel)
 	}
 	recipients, err := agekeys.ParseRecipients(o.EncryptTo)
 	if err != nil {
@@ -75,12 +95,12 @@ func create(ctx context.Context, from Source, to Store, o Options, packBytes int
 	if err := s.claim(ctx); err != nil {
 		return Report{}, err
 	}
-	// A larger window would only cost memory: few pages are larger.
-	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
+	plain := len(recipients.Names) == 0
+	afterEncrypted, err := s.guard(ctx, plain, o.EncryptedOnly)
 	if err != nil {
 		return Report{}, err
 	}
-	r := &run{from: from, storage: s, encoder: encoder, packBytes: packBytes, full: o.Full, recipients: recipients, tracker: tracker{report: o.Progress}}
+	r := &run{from: from, storage: s, packBytes: packBytes, options: o, recipients: recipients, tracker: tracker{report: o.Progress}}
 	m, err := r.complete(ctx)
 	if err != nil {
 		r.leave(ctx, err)
@@ -88,14 +108,15 @@ func create(ctx context.Context, from Source, to Store, o Options, packBytes int
 	}
 	report := Report{Backup: m.summary(), CopiedBytes: r.now.Copied, AddedBytes: r.now.Stored, Deleted: []string{}, Unrecorded: r.unrecorded}
 	err = s.retire(ctx, r.cluster, r.id)
-	if err == nil && o.Keep > 0 {
-		report.Deleted, err = s.keep(ctx, r.cluster, r.id, o.Keep)
+	needed := needsWithout()
+	needed.add(r.id, m)
+	if err == nil && o.deletes() {
+		report.Deleted, err = s.keep(ctx, r.cluster, r.id, o, needed)
 	}
 	if err == nil {
-		needed := needsWithout(report.Deleted...)
-		needed.add(r.id, m)
 		report.Postponed, err = s.clean(ctx, r.cluster, r.id, needed)
 	}
+	report.PlainBesideEncrypted = plain && (afterEncrypted || needed.encrypted)
 	if err != nil {
 		err = fmt.Errorf("backup %s is complete, but old data could not be deleted: %w", r.id, err)
 	}
@@ -107,18 +128,27 @@ type run struct {
 	from Source
 	storage
 	tracker
-	encoder    *zstd.Encoder
 	packBytes  int
-	full       bool
+	options    Options
 	recipients agekeys.Recipients
 
-	cluster, id string // set when the first cut has begun
-	known       map[uint64]place
-	open        openPack
-	packs       int // how many have been opened
+	// These are set when the first cut has begun.
+	cluster, id string
+	encoder     *zstd.Encoder
+	copiers     []*copier
+	base        *manifest        // the last backup; empty if there is none
+	usable      map[string]int64 // the sizes of the packs to which this backup may refer
+	loadKnown   func() error     // fills known once; increments do not need it
 
-	unrecorded string // see Report
+	mu    sync.Mutex // protects known
+	known map[uint64]place
+	packs atomic.Int64 // how many have been opened
 
+	reads      context.Context // ends when the present cut has failed
+	begun      atomic.Int64    // partitions of that cut
+	unrecorded string          // see Report
+
+	keepingUp sync.Mutex // protects the fields below
 	saidAlive time.Time
 	touched   time.Time
 	firstSums map[uint32][]byte // of the first page of partitions; see keepUp
@@ -154,7 +184,7 @@ func (r *run) copyCut(ctx context.Context) (*manifest, error) {
 		}
 	}()
 	if r.id == "" {
-		if err := r.begin(ctx, cut.Cluster, began); err != nil {
+		if err := r.begin(ctx, cut, began); err != nil {
 			return nil, err
 		}
 	}
@@ -164,15 +194,8 @@ func (r *run) copyCut(ctx context.Context) (*manifest, error) {
 	r.change(func(now *Progress) {
 		*now = Progress{Of: len(cut.Partitions), Expected: now.Expected, Copied: now.Copied, Stored: now.Stored}
 	})
-	r.touched, r.firstSums = time.Now(), map[uint32][]byte{}
 	d := newDraft(manifest{ID: r.id, Cluster: r.cluster, Time: began, Cut: cut.Number, FormatLevel: cut.FormatLevel, Settings: cut.Settings, Recipients: r.recipients.Names})
-	for i := range cut.Partitions {
-		if err := r.copyPartition(ctx, d, cut, i); err != nil {
-			return nil, err
-		}
-		r.change(func(now *Progress) { now.Partitions++ })
-	}
-	if err := r.flush(ctx); err != nil {
+	if err := r.copyAll(ctx, d, cut); err != nil {
 		return nil, err
 	}
 	m, err := r.finish(ctx, d)
@@ -181,15 +204,22 @@ func (r *run) copyCut(ctx context.Context) (*manifest, error) {
 }
 
 // begin says that a backup runs, and then finds out what the store has.
-func (r *run) begin(ctx context.Context, cluster string, at time.Time) error {
+func (r *run) begin(ctx context.Context, cut client.Cut, at time.Time) (err error) {
+	for range max(r.parallel(cut), 1) {
+		r.copiers = append(r.copiers, &copier{run: r})
+	}
+	// A larger window would only cost memory: few pages are larger.
+	if r.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(len(r.copiers)), zstd.WithWindowSize(1<<20)); err != nil {
+		return err
+	}
 	var random [2]byte
 	_, _ = rand.Read(random[:]) // never fails
-	r.cluster, r.id = cluster, at.Format("20060102T150405.000Z")+"-"+hex.EncodeToString(random[:])
+	r.cluster, r.id = cut.Cluster, at.Format(idTime)+"-"+hex.EncodeToString(random[:])
 	if err := r.announce(ctx, r.cluster, r.id); err != nil {
 		return err
 	}
 	r.saidAlive = time.Now()
-	return r.findKnown(ctx)
+	return r.findBase(ctx)
 }
 
 // finish stores the manifest. From then on the backup exists.
@@ -220,7 +250,9 @@ func (r *run) leave(ctx context.Context, why error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
 	defer cancel()
 	if !errors.Is(why, ErrStorage) {
-		_ = r.flush(ctx)
+		for _, c := range r.copiers {
+			_ = c.flush(ctx)
+		}
 	}
 	_ = r.retire(ctx, r.cluster, r.id)
 }

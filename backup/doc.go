@@ -6,12 +6,15 @@
 //	…
 //	report, err := backup.Create(ctx, c, backup.Dir("/backups/orders"), backup.Options{Keep: 7})
 //
-// A backup is one consistent cut over all partitions. Only the first one copies everything. Later
-// ones copy the pages of rows that have changed since, and refer to the others.
+// A backup is one consistent cut over all partitions. For each partition it has layers: all rows at some cut,
+// and increments with the changes from cut to cut, which a restore merges. If the node does not know the
+// changes, or the increments have grown, a backup reads the whole partition, and copies the pages that differ.
+// It lists all its layers itself, so any other backup can be deleted.
 //
 // # What is in a store
 //
 //	REPRISE-BACKUPS.txt          says what this is
+//	ENCRYPTED-ONLY.txt           if it is there, plain backups are refused
 //	backups/CLUSTER/ID.json      a backup: its partitions, and where their pages are
 //	data/CLUSTER/ID/N            a pack: some MiB of pages, and a list of them
 //	running/CLUSTER/ID/…         a backup that is being made

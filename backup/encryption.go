@@ -2,10 +2,12 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 
 	"github.com/reprise-run/reprise/internal/agekeys"
@@ -17,7 +19,42 @@ var (
 	ErrEncrypted = errors.New("backup is encrypted")
 	// ErrInvalidKey: a public or private key is not one of age.
 	ErrInvalidKey = errors.New("invalid key")
+	// ErrPlain: the backup has no public key, and [Options].EncryptedOnly is set or has marked the store.
+	ErrPlain = errors.New("only encrypted backups are allowed")
 )
+
+const (
+	encryptedOnlyName = "ENCRYPTED-ONLY.txt"
+	encryptedOnlyText = "While this file is here, \"reprise backup\" refuses to make a backup without --encrypt-to.\n"
+)
+
+// guard marks a store as one for encrypted backups, or refuses a plain backup in such a store. It reports
+// whether a plain backup follows an encrypted one, of any cluster.
+func (s storage) guard(ctx context.Context, plain, mark bool) (afterEncrypted bool, err error) {
+	if plain && mark {
+		return false, fmt.Errorf("%w, and no public key was given", ErrPlain)
+	}
+	_, err = s.get(ctx, encryptedOnlyName, 0, whole)
+	switch {
+	case err == nil && plain:
+		return false, fmt.Errorf("%w in this location; give a public key with --encrypt-to, or delete %s there", ErrPlain, encryptedOnlyName)
+	case !errors.Is(err, fs.ErrNotExist):
+		return false, err
+	case mark:
+		return false, s.put(ctx, encryptedOnlyName, []byte(encryptedOnlyText))
+	case !plain:
+		return false, nil
+	}
+	all, err := s.entries(ctx, "")
+	if err != nil || len(all) == 0 {
+		return false, err
+	}
+	newest, err := s.load(ctx, all[0])
+	if unusable(err) || errors.Is(err, ErrNoBackup) {
+		return false, nil
+	}
+	return err == nil && len(newest.Recipients) > 0, err
+}
 
 // WithIdentities returns a store from which [Verify] and [Restore] can read encrypted backups, as well as
 // plain ones. identities is the text of a file that age-keygen has made: private keys, one on each line.

@@ -7,13 +7,20 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"sync"
+	"time"
 )
 
-// findKnown finds the pages that need not be copied if they have not changed: those of the newest
-// backup, and those of interrupted ones. Only what is encrypted for the same keys counts, or is as plain.
-func (r *run) findKnown(ctx context.Context) error {
-	r.known = map[uint64]place{}
-	if r.full {
+// maxPackAge is how long new backups refer to a pack, if old backups are deleted. So purged data leaves the store.
+const maxPackAge = 7 * 24 * time.Hour
+
+// findBase finds the newest backup that is encrypted for the same keys, or is as plain, and the packs to
+// which this one may refer.
+func (r *run) findBase(ctx context.Context) error {
+	r.base, r.usable, r.known = &manifest{}, map[string]int64{}, map[uint64]place{}
+	complete := map[string]bool{}
+	r.loadKnown = sync.OnceValue(func() error { return r.findKnown(ctx, complete) })
+	if r.options.Full {
 		return nil
 	}
 	// First what is unwanted, then what is there: a clean-up may be under way.
@@ -25,36 +32,43 @@ func (r *run) findKnown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	complete := map[string]bool{}
-	base := &manifest{}
 	for _, e := range backups {
 		complete[e.id] = true
 	}
 	for _, e := range backups {
 		m, err := r.load(ctx, e)
 		if err == nil && slices.Equal(m.Recipients, r.recipients.Names) {
-			base = m
+			r.base = m
 			break
 		}
 		if err != nil && !unusable(err) && !errors.Is(err, ErrNoBackup) {
 			return err
 		}
 	}
-	wanted := map[string]bool{}
-	for i, worth := range base.worthReferring() {
-		if name := base.Packs[i].Name; worth && !unwanted[name] {
-			wanted[name] = true
-		}
-	}
 	objects, err := r.list(ctx, packFolder(r.cluster))
 	if err != nil {
 		return err
 	}
-	sizes := map[string]int64{}
-	var names []string
 	for _, o := range objects {
 		name := o.Name[len(packFolder(r.cluster)):]
-		if sizes[name] = o.Size; wanted[name] || !complete[path.Dir(name)] && !unwanted[name] {
+		if old := r.options.deletes() && timeOf(r.id).Sub(timeOf(name)) > maxPackAge; !old && !unwanted[name] {
+			r.usable[name] = o.Size
+		}
+	}
+	r.change(func(now *Progress) { now.Expected = r.base.summary().Bytes })
+	return nil
+}
+
+// findKnown finds the pages that need not be copied if they have not changed: those of the base, and those of
+// backups that were interrupted since. complete has the IDs of the others.
+func (r *run) findKnown(ctx context.Context, complete map[string]bool) error {
+	wanted := map[string]bool{}
+	for i, worth := range r.base.worthReferring() {
+		wanted[r.base.Packs[i].Name] = worth
+	}
+	var names []string
+	for name := range r.usable {
+		if wanted[name] || !complete[path.Dir(name)] && path.Dir(name) > r.base.ID {
 			names = append(names, name)
 		}
 	}
@@ -65,33 +79,19 @@ func (r *run) findKnown(ctx context.Context) error {
 		return err
 	}
 	own := audienceOf(r.recipients.Names)
-	packs = slices.DeleteFunc(packs, func(p *pack) bool { return p == nil || p.size() != sizes[p.name] || p.audience != own })
-	r.know(base, packs)
-	r.change(func(now *Progress) { now.Expected = base.summary().Bytes })
+	r.know(r.base, slices.DeleteFunc(packs, func(p *pack) bool { return p == nil || p.size() != r.usable[p.name] || p.audience != own }))
 	return nil
 }
 
 // know remembers the pages of some packs. If there are several that begin at the same place, it
 // prefers the newest one.
 func (r *run) know(base *manifest, packs []*pack) {
-	byName, inBase := map[string]*pack{}, map[string]bool{}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	byName := map[string]*pack{}
 	for _, p := range packs {
 		byName[p.name] = p
 	}
-	for _, p := range base.Packs {
-		inBase[p.Name] = true
-	}
-	interrupted := func(newer bool) {
-		for _, p := range packs {
-			if inBase[p.name] || (p.name > base.ID) != newer {
-				continue
-			}
-			for i, page := range p.pages {
-				r.known[page.Begin] = place{p, i}
-			}
-		}
-	}
-	interrupted(false)
 	for _, partition := range base.Partitions {
 		for _, s := range partition.Pages {
 			p := byName[base.Packs[s.pack()].Name]
@@ -99,11 +99,17 @@ func (r *run) know(base *manifest, packs []*pack) {
 				continue
 			}
 			for i := s.first(); i < s.first()+s.count(); i++ {
-				r.known[p.pages[i].Begin] = place{p, i}
+				r.known[p.pages[i].Begin] = place{p, i, p.pages[i]}
 			}
 		}
 	}
-	interrupted(true)
+	for _, p := range packs {
+		if path.Dir(p.name) > base.ID {
+			for i, page := range p.pages {
+				r.known[page.Begin] = place{p, i, page}
+			}
+		}
+	}
 }
 
 // worthReferring says for each pack of a backup whether the next backup should refer to it. It copies

@@ -26,8 +26,9 @@ type Backup struct {
 	Time        time.Time `json:"time"`
 	FormatLevel int       `json:"formatLevel"`
 	Partitions  int       `json:"partitions"`
-	Rows        uint64    `json:"rows"`
-	Bytes       uint64    `json:"bytes"` // of the rows
+	// Rows counts what a restore reads. With increments, that includes replaced and deleted rows.
+	Rows  uint64 `json:"rows"`
+	Bytes uint64 `json:"bytes"` // of the rows
 	// StoredBytes is the size of the packs that the backup needs. Other backups may need them, too.
 	StoredBytes uint64 `json:"storedBytes"`
 	// Problem says why the backup cannot be used; empty if nothing is known. See [Verify].
@@ -36,6 +37,8 @@ type Backup struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Frozen is set if the cluster stood still. Unless it was thawed since, a restore loses and repeats nothing.
 	Frozen bool `json:"frozen,omitempty"`
+	// Increments is the largest number of increments that a partition has on top of its last whole copy.
+	Increments int `json:"increments,omitempty"`
 }
 
 // manifest is the stored description of a backup.
@@ -57,9 +60,28 @@ type manifestPartition struct {
 	ID    uint32             `json:"id"`
 	Slots []client.SlotRange `json:"slots"`
 	Epoch uint64             `json:"epoch"`
-	Rows  uint64             `json:"rows"`
-	Bytes uint64             `json:"bytes"`
-	Pages []span             `json:"pages"` // in the order of their keys
+	layer                    // all rows at this cut, or at an earlier one
+	// Increments are the changes since, the oldest first. Deleted is about how many rows they delete.
+	Increments []layer `json:"increments,omitempty"`
+	Deleted    uint64  `json:"deleted,omitempty"`
+	Position   []byte  `json:"position,omitempty"` // see [client.CutPartition]
+}
+
+// layer is a sorted list of rows or of changes.
+type layer struct {
+	Rows  uint64 `json:"rows"`
+	Bytes uint64 `json:"bytes"`
+	Pages []span `json:"pages"` // in the order of their keys
+}
+
+func (p manifestPartition) layers() []layer { return append([]layer{p.layer}, p.Increments...) }
+
+// total returns the size of all layers.
+func (p manifestPartition) total() (rows, bytes uint64) {
+	for _, l := range p.layers() {
+		rows, bytes = rows+l.Rows, bytes+l.Bytes
+	}
+	return rows, bytes
 }
 
 // span is a row of pages in a pack: the index of the pack in the manifest, that of the first page in
@@ -82,7 +104,8 @@ type manifestPack struct {
 const (
 	plainVersion     = 1
 	encryptedVersion = 2
-	manifestVersion  = encryptedVersion // the newest
+	incrementVersion = 3
+	manifestVersion  = incrementVersion // the newest
 )
 
 // manifestFile is the content of a manifest's file.
@@ -100,6 +123,9 @@ func (m *manifest) encode() ([]byte, error) {
 	version := plainVersion
 	if len(m.Recipients) > 0 {
 		version = encryptedVersion
+	}
+	if m.summary().Increments > 0 {
+		version = incrementVersion
 	}
 	return json.Marshal(manifestFile{version, sumOf(inner), inner})
 }
@@ -139,9 +165,11 @@ func (m *manifest) check() error {
 				slots[s] = true
 			}
 		}
-		for _, s := range p.Pages {
-			if s.pack() < 0 || s.pack() >= len(m.Packs) || s.first() < 0 || s.count() < 1 || s.first()+s.count() > m.Packs[s.pack()].Pages {
-				return fmt.Errorf("%w: partition %d refers to pages %v, which do not exist", ErrDamaged, p.ID, s)
+		for _, l := range p.layers() {
+			for _, s := range l.Pages {
+				if s.pack() < 0 || s.pack() >= len(m.Packs) || s.first() < 0 || s.count() < 1 || s.first()+s.count() > m.Packs[s.pack()].Pages {
+					return fmt.Errorf("%w: partition %d refers to pages %v, which do not exist", ErrDamaged, p.ID, s)
+				}
 			}
 		}
 	}
@@ -155,8 +183,8 @@ func (m *manifest) summary() Backup {
 	b := Backup{ID: m.ID, Cluster: m.Cluster, Time: m.Time, FormatLevel: m.FormatLevel, Partitions: len(m.Partitions), Encrypted: len(m.Recipients) > 0}
 	b.Frozen = cluster.Cut{Settings: m.Settings}.Frozen()
 	for _, p := range m.Partitions {
-		b.Rows += p.Rows
-		b.Bytes += p.Bytes
+		rows, bytes := p.total()
+		b.Rows, b.Bytes, b.Increments = b.Rows+rows, b.Bytes+bytes, max(b.Increments, len(p.Increments))
 	}
 	for _, p := range m.Packs {
 		b.StoredBytes += uint64(p.Size)

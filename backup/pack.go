@@ -11,6 +11,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/reprise-run/reprise/client"
 )
 
 // A pack is an object with pages, because object storage is slow with many small objects. It has:
@@ -46,9 +48,9 @@ type page struct {
 
 var pageEntry = binary.Size(page{})
 
-// beginOf stands for the place where a page begins: behind a key of a partition.
-func beginOf(partition uint32, after []byte) uint64 {
-	return xxhash.Sum64(append(binary.BigEndian.AppendUint32(nil, partition), after...))
+// beginOf stands for the place where a page begins: behind a key of a partition, or of its changes.
+func beginOf(p client.CutPartition, after []byte) uint64 {
+	return xxhash.Sum64(append(append(binary.BigEndian.AppendUint32(nil, p.ID), p.Since...), after...))
 }
 
 // pack is a pack without its pages.

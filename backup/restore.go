@@ -3,6 +3,9 @@ package backup
 import (
 	"context"
 	"errors"
+	"runtime"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
@@ -30,12 +33,12 @@ func (s storage) verify(ctx context.Context, e entry, progress func(Progress)) (
 		return Backup{}, err
 	}
 	t := a.tracker(progress)
+	all, ctx := errgroup.WithContext(ctx)
+	all.SetLimit(2 * runtime.GOMAXPROCS(0))
 	for _, p := range a.Partitions {
-		if err := a.rows(ctx, p.ID, t, func(_, _ []byte) error { return nil }); err != nil {
-			return Backup{}, err
-		}
+		all.Go(func() error { return a.rows(ctx, p.ID, t, func(_, _ []byte) error { return nil }) })
 	}
-	return a.summary(), nil
+	return a.summary(), all.Wait()
 }
 
 func (a *archive) tracker(report func(Progress)) *tracker {

@@ -26,6 +26,10 @@ type CutPartition struct {
 	Slots []SlotRange
 	Node  string
 	Epoch uint64
+	// Position names the state. It is empty below format level 6.
+	Position []byte
+	// Since, if you set it to the Position of an earlier cut, asks [Client.ReadBackup] only for the changes since.
+	Since []byte
 }
 
 // BackupPage is a part of a partition's rows, in the order of their keys.
@@ -36,6 +40,8 @@ type BackupPage struct {
 	Size int      // its length, also if Rows is nil
 	Last []byte   // the key of its last row
 	More bool     // another page follows
+	// Changes is set if the rows are the changes since [CutPartition].Since. A node that does not know them sends all rows.
+	Changes bool
 }
 
 // BeginBackup makes all partitions take part in a new cut. End it with [Client.EndBackup].
@@ -49,7 +55,7 @@ func (c *Client) BeginBackup(ctx context.Context) (Cut, error) {
 	}
 	cut := Cut{Number: m.GetCut(), Cluster: m.GetClusterId(), FormatLevel: int(m.GetFormatLevel()), Settings: m.GetSettings()}
 	for _, p := range m.GetPartitions() {
-		part := CutPartition{ID: p.GetId(), Node: p.GetNode(), Epoch: p.GetEpoch()}
+		part := CutPartition{ID: p.GetId(), Node: p.GetNode(), Epoch: p.GetEpoch(), Position: p.GetPosition()}
 		for _, s := range p.GetSlots() {
 			part.Slots = append(part.Slots, SlotRange{First: s.GetFirst(), Last: s.GetLast()})
 		}
@@ -63,12 +69,12 @@ func (c *Client) BeginBackup(ctx context.Context) (Cut, error) {
 func (c *Client) ReadBackup(ctx context.Context, cut Cut, p CutPartition, after, known []byte) (BackupPage, error) {
 	what := c.general("read-backup", "read partition %d for a backup", p.ID)
 	m, err := ask(ctx, c, what, reprisev1.NewBackupServiceClient, reprisev1.BackupServiceClient.ReadBackup, &reprisev1.ReadBackupRequest{
-		Cut: cut.Number, Partition: p.ID, Node: p.Node, After: after, Known: known,
+		Cut: cut.Number, Partition: p.ID, Node: p.Node, After: after, Known: known, Since: p.Since,
 	})
 	if err != nil {
 		return BackupPage{}, err
 	}
-	page := BackupPage{Rows: m.GetRows(), Size: int(m.GetSize()), Last: m.GetLast(), More: m.GetMore()}
+	page := BackupPage{Rows: m.GetRows(), Size: int(m.GetSize()), Last: m.GetLast(), More: m.GetMore(), Changes: m.GetChanges()}
 	if copy(page.Sum[:], m.GetSum()) != len(page.Sum) {
 		return BackupPage{}, fmt.Errorf("%s: the node sent no checksum", what.what)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/raftlog"
 )
 
 // A backup reads the state of all partitions at one cut; partition/leader/cuts.go says why that is
@@ -53,6 +54,8 @@ type CutPartition struct {
 	Slots []SlotRange
 	Node  string
 	Epoch uint64 // of the leader that took part in the cut
+	// Position names the state, for [BackupRead].Since of a later backup. It is empty below format level 6.
+	Position []byte
 }
 
 // BackupPage is a part of a partition's rows; see package rowpage.
@@ -62,6 +65,8 @@ type BackupPage struct {
 	Size int
 	Last []byte // key
 	More bool   // another page follows
+	// Changes is set if the rows are the changes that [BackupRead].Since has asked for.
+	Changes bool `msgpack:",omitempty"`
 }
 
 // BackupRead asks for the page of a partition behind the key After.
@@ -71,6 +76,8 @@ type BackupRead struct {
 	Node      string
 	After     []byte
 	Known     []byte // SHA-256 of the page that the caller has
+	// Since asks only for the changes since an earlier [CutPartition].Position. A node that does not know them ignores it.
+	Since []byte `msgpack:",omitempty"`
 }
 
 // BeginBackup makes all partitions take part in a new cut. The state has everything that was
@@ -133,10 +140,11 @@ func (n *Node) newestSettings(ctx context.Context) *layout.Layout {
 
 // cutAnswer is what the leader of a partition says about a cut.
 type cutAnswer struct {
-	Newest uint64 // the newest cut in which the partition has taken part
-	Held   bool   // the leader's node holds the state at the cut that was asked for
-	Node   string
-	Epoch  uint64
+	Newest   uint64 // the newest cut in which the partition has taken part
+	Held     bool   // the leader's node holds the state at the cut that was asked for
+	Node     string
+	Epoch    uint64
+	Position []byte `json:",omitempty"`
 }
 
 type cutRequest struct {
@@ -158,7 +166,7 @@ func (n *Node) cutAll(ctx context.Context, l *layout.Layout, number uint64) (new
 	for i, a := range answers {
 		newest = max(newest, a.Newest)
 		if a.Held {
-			parts = append(parts, CutPartition{ID: l.Partitions[i].ID, Slots: l.Partitions[i].Slots, Node: a.Node, Epoch: a.Epoch})
+			parts = append(parts, CutPartition{ID: l.Partitions[i].ID, Slots: l.Partitions[i].Slots, Node: a.Node, Epoch: a.Epoch, Position: a.Position})
 		}
 	}
 	return newest, parts, nil
@@ -185,13 +193,24 @@ func (n *Node) cutOne(ctx context.Context, req cutRequest) (answer cutAnswer, er
 }
 
 func (n *Node) cutHere(ctx context.Context, l *leader.Leader, req cutRequest) (cutAnswer, error) {
+	increments := n.layouts.AtLevel(layout.EffectsLevel)
+	if increments && req.Number == 0 { // later, a message from another partition can bring the cut first
+		n.host.AnnounceBackup(raftlog.GroupID(req.Partition))
+	}
 	newest, err := l.TakeCut(ctx, req.Number)
 	if err != nil {
 		return cutAnswer{}, err
 	}
 	answer := cutAnswer{Newest: newest, Node: string(n.self)}
-	if s, err := n.held.Get(req.Partition, req.Number); err == nil {
+	s, err := n.held.Get(req.Partition, req.Number)
+	if err == nil && increments {
+		answer.Position, err = s.Position()
+	}
+	switch {
+	case err == nil:
 		answer.Held, answer.Epoch = true, s.Epoch
+	case !errors.Is(err, ErrCutGone):
+		return cutAnswer{}, err
 	}
 	return answer, nil
 }
@@ -245,7 +264,7 @@ func (n *Node) readHeld(req BackupRead) (BackupPage, error) {
 	if err != nil {
 		return BackupPage{}, err
 	}
-	held, err := s.Page(req.After)
+	held, err := s.Read(req.Since, req.After, int(min(max(n.memory.Total/128, 1<<20), 64<<20)))
 	page := BackupPage(held)
 	if err == nil && bytes.Equal(page.Sum[:], req.Known) {
 		page.Rows = nil

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/journal"
 )
 
 // Deleted data leaves the disk at some time: when logs are truncated, when Pebble merges its tables, and
@@ -55,6 +57,9 @@ func (h *Host) Compact(ctx context.Context, through map[GroupID]uint64) error {
 	}
 	if h.ended() {
 		return ErrClosed
+	}
+	if err := journal.Forget(h.state); err != nil { // its keys have the IDs of what was deleted
+		return fmt.Errorf("delete the journals: %w", err)
 	}
 	if err := h.flusher.flush(); err != nil {
 		return err

@@ -160,7 +160,7 @@ func (h *Host) dropForeignState() error {
 		return corrupt("state store", err)
 	}
 	for _, g := range groups {
-		if _, ok := h.marks.get(g); ok {
+		if _, ok := h.marks.get(g); ok || g == journalGroup {
 			continue
 		}
 		if err := h.wipeState(g); err != nil {

@@ -71,6 +71,11 @@ func encodeBarrier() []byte { return encodeWrite(0, 0, nil) }
 
 func (e entry) isBarrier() bool { return e.kind == kindWrite && e.epoch == 0 }
 
+// encodeBackupBarrier returns a barrier from which replicas keep a journal; see [Host.AnnounceBackup].
+func encodeBackupBarrier() []byte { return encodeWrite(0, 1, nil) }
+
+func (e entry) announcesBackup() bool { return e.isBarrier() && e.sequence == 1 }
+
 func encodeRecover(step uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{entryVersion, byte(kindRecover)}, step)
 }

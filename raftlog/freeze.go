@@ -28,15 +28,19 @@ func (l *Leadership) Freeze(sequence uint64) (*pebble.Iterator, error) {
 	if err != nil {
 		return nil, fmt.Errorf("freeze the state of group %d: %w", g.id, err)
 	}
-	err = errors.New("it has no record")
-	if it.SeekGE(recordKey(g.id)) && string(it.Key()) == string(recordKey(g.id)) {
-		var rec record
-		if rec, err = decodeRecord(it.Value()); err == nil && (rec.epoch != l.epoch || rec.sequence != sequence) {
-			err = fmt.Errorf("entry %d.%d was wanted, and entry %d.%d is applied", l.epoch, sequence, rec.epoch, rec.sequence)
-		}
+	rec, err := recordIn(it, g.id)
+	if err == nil && (rec.epoch != l.epoch || rec.sequence != sequence) {
+		err = fmt.Errorf("entry %d.%d was wanted, and entry %d.%d is applied", l.epoch, sequence, rec.epoch, rec.sequence)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("freeze the state of group %d: %w", g.id, errors.Join(err, it.Error(), it.Close()))
+		return nil, fmt.Errorf("freeze the state of group %d: %w", g.id, errors.Join(err, it.Close()))
 	}
 	return it, nil
+}
+
+func recordIn(it *pebble.Iterator, g GroupID) (record, error) {
+	if !it.SeekGE(recordKey(g)) || string(it.Key()) != string(recordKey(g)) {
+		return record{}, errors.Join(errors.New("it has no record"), it.Error())
+	}
+	return decodeRecord(it.Value())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/reprise-run/reprise/internal/batchbuf"
+	"github.com/reprise-run/reprise/internal/journal"
 )
 
 // machine applies the log of one replica to the state store. It implements
@@ -20,8 +21,9 @@ type machine struct {
 	db    *pebble.DB
 
 	// These belong to ApplyBatch. Batches from Pebble's pool are mostly too small, and would have to grow.
-	merger merger
-	batch  *pebble.Batch
+	merger  merger
+	batch   *pebble.Batch
+	journal *journal.Writer
 
 	mu      sync.Mutex // guards the fields below
 	rec     record
@@ -49,8 +51,12 @@ func newMachine(g *Group) (*machine, error) {
 	if err != nil {
 		return nil, err
 	}
+	touched, err := journal.NewWriter(g.host.state, uint32(g.id))
+	if err != nil {
+		return nil, err
+	}
 	batch := g.host.state.NewBatch(pebble.WithMaxRetainedSizeBytes(keptBatchBytes))
-	return &machine{group: g, db: g.host.state, batch: batch, rec: rec}, nil
+	return &machine{group: g, db: g.host.state, batch: batch, journal: touched, rec: rec}, nil
 }
 
 // record returns the record of what was applied.
@@ -189,7 +195,9 @@ func (m *machine) applyCommand(a *applying, l *raft.Log, data []byte) error {
 	if err != nil {
 		return err
 	}
-	a.rec.hash = rollHash(a.rec.hash, l.Index, l.Term, data)
+	before := a.rec.hash
+	a.rec.hash = rollHash(before, l.Index, l.Term, data)
+	m.journal.Entry(before, a.rec.hash, e.announcesBackup())
 	switch {
 	case e.isBarrier():
 		return nil
@@ -226,6 +234,9 @@ func (m *machine) accepts(rec record, e entry) bool {
 
 func (m *machine) commit(a *applying) error {
 	if err := m.merger.flush(a.batch); err != nil {
+		return err
+	}
+	if err := m.journal.Note(a.batch, a.rec.applied); err != nil {
 		return err
 	}
 	if err := a.batch.Set(recordKey(m.group.id), a.rec.encode(), nil); err != nil {

@@ -109,6 +109,8 @@ func forms() map[string]form {
 			entry{kind: kindOpen, nonce: nonce{1, 2, 3}}},
 		"write": {goldenLog.Data, func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindWrite, epoch: 257, sequence: 4, batch: testBatch(7, "k", "v")}},
+		"backup-barrier": {encodeBackupBarrier(), func(b []byte) (any, error) { return decodeEntry(b) },
+			entry{kind: kindWrite, sequence: 1, batch: []byte{}}},
 		"barrier": {encodeBarrier(), func(b []byte) (any, error) { return decodeEntry(b) },
 			entry{kind: kindWrite, batch: []byte{}}},
 		"recover": {encodeRecover(1 << 32), func(b []byte) (any, error) { return decodeEntry(b) },

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/reprise-run/reprise/internal/journal"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog/internal/flow"
 )
@@ -191,7 +192,7 @@ func (h *Host) erase(g GroupID) error {
 
 // wipeState deletes the state of a group, durably.
 func (h *Host) wipeState(g GroupID) error {
-	err := h.state.DeleteRange(groupStart(g), groupEnd(g), pebble.NoSync)
+	err := errors.Join(journal.Drop(h.state, uint32(g)), h.state.DeleteRange(groupStart(g), groupEnd(g), pebble.NoSync))
 	if err == nil {
 		err = h.state.Flush()
 	}

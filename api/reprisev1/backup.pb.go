@@ -144,7 +144,9 @@ type BackupPartition struct {
 	Slots []*SlotRange           `protobuf:"bytes,2,rep,name=slots,proto3" json:"slots,omitempty"`
 	Node  string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	// epoch is that of the leader that took part in the cut.
-	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// position names this state of the partition. It is empty below format level 6.
+	Position      []byte `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +209,13 @@ func (x *BackupPartition) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *BackupPartition) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 type ReadBackupRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Cut       uint64                 `protobuf:"varint,1,opt,name=cut,proto3" json:"cut,omitempty"`
@@ -216,7 +225,10 @@ type ReadBackupRequest struct {
 	After []byte `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
 	// known is the SHA-256 of a page that the caller has and expects here. The rows are left out if
 	// the page is still the same.
-	Known         []byte `protobuf:"bytes,5,opt,name=known,proto3" json:"known,omitempty"`
+	Known []byte `protobuf:"bytes,5,opt,name=known,proto3" json:"known,omitempty"`
+	// since is the position of an earlier cut, and asks only for the changes since. A node that does
+	// not know them ignores it.
+	Since         []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +298,13 @@ func (x *ReadBackupRequest) GetKnown() []byte {
 	return nil
 }
 
+func (x *ReadBackupRequest) GetSince() []byte {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 type ReadBackupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// rows is the page: for each row, the length of the key, the key, the length of the value and
@@ -297,7 +316,11 @@ type ReadBackupResponse struct {
 	Last []byte `protobuf:"bytes,3,opt,name=last,proto3" json:"last,omitempty"`
 	More bool   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	// size is the length of the page, also if the rows are left out.
-	Size          uint64 `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
+	Size uint64 `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
+	// changes is set if the rows are those that since has asked for. Then each value has the length
+	// and the bytes of a key, and, unless the row is deleted, the byte 1 and the row's value. Earlier
+	// rows from the row's key up to that key are deleted; mostly it is empty.
+	Changes       bool `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -365,6 +388,13 @@ func (x *ReadBackupResponse) GetSize() uint64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *ReadBackupResponse) GetChanges() bool {
+	if x != nil {
+		return x.Changes
+	}
+	return false
 }
 
 type EndBackupRequest struct {
@@ -472,24 +502,27 @@ const file_reprise_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2\x1b.reprise.v1.BackupPartitionR\n" +
 	"partitions\x12\x1a\n" +
-	"\bsettings\x18\x05 \x01(\fR\bsettings\"x\n" +
+	"\bsettings\x18\x05 \x01(\fR\bsettings\"\x94\x01\n" +
 	"\x0fBackupPartition\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12+\n" +
 	"\x05slots\x18\x02 \x03(\v2\x15.reprise.v1.SlotRangeR\x05slots\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\x83\x01\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x1a\n" +
+	"\bposition\x18\x05 \x01(\fR\bposition\"\x99\x01\n" +
 	"\x11ReadBackupRequest\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x04R\x03cut\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\fR\x05after\x12\x14\n" +
-	"\x05known\x18\x05 \x01(\fR\x05known\"v\n" +
+	"\x05known\x18\x05 \x01(\fR\x05known\x12\x14\n" +
+	"\x05since\x18\x06 \x01(\fR\x05since\"\x90\x01\n" +
 	"\x12ReadBackupResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x10\n" +
 	"\x03sum\x18\x02 \x01(\fR\x03sum\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\fR\x04last\x12\x12\n" +
 	"\x04more\x18\x04 \x01(\bR\x04more\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x04R\x04size\"P\n" +
+	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x18\n" +
+	"\achanges\x18\x06 \x01(\bR\achanges\"P\n" +
 	"\x10EndBackupRequest\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x04R\x03cut\x12*\n" +
 	"\x11stored_cluster_id\x18\f \x01(\tR\x0fstoredClusterId\"\x13\n" +

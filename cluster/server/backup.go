@@ -31,7 +31,7 @@ func (s *backupService) BeginBackup(ctx context.Context, _ *reprisev1.BeginBacku
 	}
 	m := &reprisev1.BeginBackupResponse{Cut: cut.Number, ClusterId: cut.Cluster, FormatLevel: uint32(cut.FormatLevel), Settings: cut.Settings}
 	for _, p := range cut.Partitions {
-		m.Partitions = append(m.Partitions, &reprisev1.BackupPartition{Id: p.ID, Slots: slotsToWire(p.Slots), Node: p.Node, Epoch: p.Epoch})
+		m.Partitions = append(m.Partitions, &reprisev1.BackupPartition{Id: p.ID, Slots: slotsToWire(p.Slots), Node: p.Node, Epoch: p.Epoch, Position: p.Position})
 	}
 	return m, nil
 }
@@ -39,12 +39,12 @@ func (s *backupService) BeginBackup(ctx context.Context, _ *reprisev1.BeginBacku
 // ReadBackup returns the next page of a partition.
 func (s *backupService) ReadBackup(ctx context.Context, m *reprisev1.ReadBackupRequest) (*reprisev1.ReadBackupResponse, error) {
 	page, err := s.backend.ReadBackup(ctx, cluster.BackupRead{
-		Cut: m.GetCut(), Partition: m.GetPartition(), Node: m.GetNode(), After: m.GetAfter(), Known: m.GetKnown(),
+		Cut: m.GetCut(), Partition: m.GetPartition(), Node: m.GetNode(), After: m.GetAfter(), Known: m.GetKnown(), Since: m.GetSince(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &reprisev1.ReadBackupResponse{Rows: page.Rows, Sum: page.Sum[:], Last: page.Last, More: page.More, Size: uint64(page.Size)}, nil
+	return &reprisev1.ReadBackupResponse{Rows: page.Rows, Sum: page.Sum[:], Last: page.Last, More: page.More, Size: uint64(page.Size), Changes: page.Changes}, nil
 }
 
 // backupRecorder is a backend that knows the time of its last backup.

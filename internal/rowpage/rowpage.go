@@ -33,11 +33,7 @@ func Ends(page, key []byte) bool {
 // Each calls row for each row of a page, until it returns an error. Key and value are parts of the page.
 func Each(page []byte, row func(key, value []byte) error) error {
 	for len(page) > 0 {
-		key, rest, err := cut(page)
-		if err != nil {
-			return err
-		}
-		value, rest, err := cut(rest)
+		key, value, rest, err := First(page)
 		if err != nil {
 			return err
 		}
@@ -47,6 +43,14 @@ func Each(page []byte, row func(key, value []byte) error) error {
 		page = rest
 	}
 	return nil
+}
+
+// First returns the first row of a page, and the others.
+func First(page []byte) (key, value, rest []byte, err error) {
+	if key, rest, err = cut(page); err == nil {
+		value, rest, err = cut(rest)
+	}
+	return key, value, rest, err
 }
 
 func cut(b []byte) (text, rest []byte, err error) {

@@ -2,12 +2,12 @@ package backups
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/journal"
 	"github.com/reprise-run/reprise/internal/rowpage"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -40,17 +40,20 @@ type State struct {
 	leader.HeldState
 	expiry *time.Timer
 
-	mu     sync.Mutex // held while Rows is used
-	closed bool
+	mu       sync.Mutex // held while Rows is used
+	closed   bool
+	changes  journal.Reader
+	lastSize int // of a page; the next one is mostly similar
 }
 
 // Page is BackupPage of package cluster.
 type Page struct {
-	Rows []byte
-	Sum  [32]byte
-	Size int
-	Last []byte
-	More bool
+	Rows    []byte
+	Sum     [32]byte
+	Size    int
+	Last    []byte
+	More    bool
+	Changes bool
 }
 
 // NewHeld returns an empty set of states.
@@ -137,22 +140,17 @@ func (s *State) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	_ = s.Rows.Close() // Page has returned the errors that matter
+	_ = s.Rows.Close() // Read has returned the errors that matter
 }
 
-// Page returns the rows behind a key, up to the end of their page.
-func (s *State) Page(after []byte) (p Page, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
-		return p, rpc.ErrCutGone
-	}
+// rowsLocked returns the rows behind a key, up to the end of their page.
+func (s *State) rowsLocked(after []byte) (p Page, err error) {
 	meta := partition.MetaKey(s.Partition) // the first key that is not one of the log
 	from := meta
 	if len(after) > 0 {
 		from = append(after, 0)
 	}
-	p.Rows = []byte{}
+	p.Rows = make([]byte, 0, min(s.lastSize, 1<<20)*9/8)
 	for s.Rows.SeekGE(from); s.Rows.Valid(); s.Rows.Next() {
 		// Each cut changes the record of the partition, so it has a page of its own.
 		if p.Last != nil && (rowpage.Ends(p.Rows, p.Last) || bytes.Equal(p.Last, meta)) {
@@ -161,14 +159,10 @@ func (s *State) Page(after []byte) (p Page, err error) {
 		}
 		value, err := s.Rows.ValueAndErr()
 		if err != nil {
-			return p, fmt.Errorf("read partition %d for a backup: %w", s.Partition, err)
+			return p, err
 		}
 		p.Rows = rowpage.Append(p.Rows, s.Rows.Key(), value)
 		p.Last = append(p.Last[:0], s.Rows.Key()...)
 	}
-	if err := s.Rows.Error(); err != nil {
-		return p, fmt.Errorf("read partition %d for a backup: %w", s.Partition, err)
-	}
-	p.Sum, p.Size = sha256.Sum256(p.Rows), len(p.Rows)
-	return p, nil
+	return p, s.Rows.Error()
 }

@@ -101,6 +101,7 @@ backup:
   volumeClaim: ""
   keep: 7
   encryptTo: [] # public keys of age
+  args: [] # such as [--keep-daily-for=30d, --encrypted-only]
   # A Secret whose key "token" has a token with the role backup.
   tokenSecret: ""
   # A backup that takes longer fails. The next one uses what it has copied.

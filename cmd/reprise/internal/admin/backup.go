@@ -48,6 +48,8 @@ The backup has everything that was acknowledged before the command began. The fi
 copies everything, later ones what has changed. If the command is interrupted, start it
 again: it continues where it ended.
 
+Without a --keep flag, all backups stay. With several, a backup stays if any of them keeps it.
+
 For S3, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For storage that is not Amazon's,
 also set AWS_ENDPOINT_URL. If it wants the bucket in the host name, set
 AWS_S3_ADDRESSING_STYLE=virtual.`,
@@ -60,11 +62,23 @@ AWS_S3_ADDRESSING_STYLE=virtual.`,
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "`place` for the backups")
 	f.IntVar(&o.Keep, "keep", 0, "delete older backups of this cluster, except for so many; 0: keep all")
+	f.DurationVar(&o.KeepAllFor, "keep-all-for", 0, "keep all backups up to this `age`, such as 2h, and delete others")
+	f.DurationVar(&o.KeepHourlyFor, "keep-hourly-for", 0, "keep the last backup of each hour up to this `age`, such as 2d, and delete others")
+	f.DurationVar(&o.KeepDailyFor, "keep-daily-for", 0, "keep the last backup of each day (UTC) up to this `age`, such as 30d, and delete others")
+	f.IntVar(&o.Parallel, "parallel", 0, "`number` of partitions to copy at a time (default 3, or 16 if the cluster is frozen)")
+	f.BoolVar(&o.EncryptedOnly, "encrypted-only", false, "mark the place, so that later backups without --encrypt-to are refused")
 	f.BoolVar(&o.Full, "full", false, "copy everything again, for example after \"backup verify\" found damage")
 	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt for this public `key` of age, or for the keys in this file; can be repeated")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
-		if o.Keep < 0 {
+		switch age := min(o.KeepAllFor, o.KeepHourlyFor, o.KeepDailyFor); {
+		case o.Keep < 0:
 			return cli.Usage("--keep %d is negative", o.Keep)
+		case age < 0:
+			return cli.Usage("cannot keep backups for %v: the age is negative", age)
+		case o.Parallel < 0 || o.Parallel > backup.MaxParallel:
+			return cli.Usage("--parallel is %d; want 1 to %d", o.Parallel, backup.MaxParallel)
+		case o.EncryptedOnly && len(encryptTo) == 0:
+			return cli.Usage("--encrypted-only needs --encrypt-to")
 		}
 		store, err := openStore(to)
 		if err != nil {
@@ -77,6 +91,9 @@ AWS_S3_ADDRESSING_STYLE=virtual.`,
 		r, err := backup.Create(ctx, c, store, o)
 		if r.ID == "" {
 			return err
+		}
+		if r.PlainBesideEncrypted {
+			p.Note(`backup %s is not encrypted, but earlier ones in this location are; if you forgot --encrypt-to, remove it with "reprise backup delete", and use --encrypted-only`, r.ID)
 		}
 		if r.Unrecorded != "" {
 			p.Note("the backup is complete, but the cluster could not record it, so its metrics show an older one: %s", r.Unrecorded)

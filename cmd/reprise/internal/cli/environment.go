@@ -24,7 +24,7 @@ var (
 	// Without these, a change may reach other instances, or more.
 	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level", "where"}
 	// Without these, secrets are stored as plain text.
-	encryptingFlags = []string{"encrypt-to", "payload-key"}
+	encryptingFlags = []string{"encrypt-to", "encrypted-only", "payload-key"}
 )
 
 // clientEnvironment sets the flags of a client command that are not on the command line from their variables,

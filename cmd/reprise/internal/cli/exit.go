@@ -57,6 +57,7 @@ func ExitCode(err error) int {
 		{backup.ErrNoBackup, ExitNotFound},
 		{backup.ErrEncrypted, ExitUsage},
 		{backup.ErrNotEmpty, ExitRefused},
+		{backup.ErrPlain, ExitRefused},
 		{backup.ErrDamaged, ExitStore},
 		{backup.ErrNewerVersion, ExitStore},
 		{backup.ErrStorage, ExitStore},

@@ -32,6 +32,9 @@ spec:
                 {{- range $backup.encryptTo }}
                 - --encrypt-to={{ . }}
                 {{- end }}
+                {{- range $backup.args }}
+                - {{ quote . }}
+                {{- end }}
                 {{- if not .Values.insecure }}
                 - --tls-ca=/run/reprise/ca.crt
                 {{- end }}
