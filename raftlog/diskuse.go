@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // DiskUse returns how much disk space the files of the log store and of the state store take. These
@@ -34,4 +36,19 @@ func (h *Host) diskUseOf(store string) (total int64, err error) {
 		}
 	}
 	return total, nil
+}
+
+// ProbeDisk causes one fsync of the log store, for [Config].TimeFsync. A failure is fatal. After Close it does nothing.
+func (h *Host) ProbeDisk() {
+	h.mu.Lock()
+	if h.closed || h.failed() {
+		h.mu.Unlock()
+		return
+	}
+	h.tasks.Add(1)
+	h.mu.Unlock()
+	defer h.tasks.Done()
+	if err := h.log.db.LogData([]byte{0}, pebble.Sync); err != nil {
+		h.fatal(fmt.Errorf("write to the log store: %w", err))
+	}
 }

@@ -83,7 +83,7 @@ func New(cfg Config) *Control {
 	}
 	c.Fitness = &Fitness{
 		self: cfg.Self, log: cfg.Log, rpc: cfg.RPC, members: cfg.Members, replicas: cfg.Replicas, relay: cfg.Relay, clocks: c.Clocks, disk: cfg.Disk,
-		layouts: cfg.Layouts, failed: make(map[uint32]failedLead),
+		host: cfg.Host, layouts: cfg.Layouts, failed: make(map[uint32]failedLead),
 	}
 	return c
 }

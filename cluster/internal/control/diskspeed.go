@@ -10,7 +10,7 @@ import (
 
 const (
 	// A disk is slow if its fsyncs take longer than slowFsync, and slowFactor times as long as on
-	// other nodes, in slowChecks checks in a row. It is fast again below half of either.
+	// other nodes, in slowChecks checks in a row.
 	slowFsync  = 25 * time.Millisecond
 	slowFactor = 5
 	slowChecks = 3
@@ -30,7 +30,8 @@ const (
 // DiskSpeed finds out whether the disk of this node is slow. Its methods are safe for concurrent
 // use.
 type DiskSpeed struct {
-	log *slog.Logger
+	log   *slog.Logger
+	usual time.Duration // how long fsyncs last took on other nodes; only compare uses it
 
 	mu        sync.Mutex // guards the fields below
 	recent    []fsyncTime
@@ -90,22 +91,22 @@ func (d *DiskSpeed) compare(others func() []time.Duration) {
 		since = d.counted // one burst of slow fsyncs counts once
 	}
 	own, known := d.median(since)
-	var usual time.Duration
-	if known && (was || own > slowFsync) {
+	if known && own > slowFsync {
 		if times := others(); len(times) > 0 {
 			slices.Sort(times)
-			usual = times[len(times)/2]
+			d.usual = times[len(times)/2]
 		} else {
-			known = own <= slowFsync/2
+			known = was // idle nodes tell nothing, so a recovery is judged by their last answer
 		}
 	}
+	usual := d.usual
 	limit, now := max(slowFsync, slowFactor*usual), time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
 	case !known: // so nothing has changed
 		d.last = now
-	case was && own > limit/2:
+	case was && own > limit:
 		d.last, d.slow = now, slowText(own, usual)
 	case was:
 		if now.Sub(d.last) >= d.recovery {

@@ -35,11 +35,13 @@ func TestDiskSpeed(t *testing.T) {
 			{2 * ms, fast, 1, false},
 			{100 * ms, fast, 2, false},
 			{100 * ms, fast, 1, true},
-			{20 * ms, fast, 100, true}, // near the limit
-			{2 * ms, fast, 15, false},
-			{100 * ms, fast, 5, true}, // a relapse
+			{20 * ms, fast, 15, false}, // as fast as it was before
+			{100 * ms, fast, 5, true},  // a relapse
 			{2 * ms, fast, 20, true},
 			{2 * ms, fast, 7, false},
+			{400 * ms, []time.Duration{40 * ms, 40 * ms}, 5, true},
+			{400 * ms, nil, 100, true}, // the others are idle
+			{40 * ms, nil, 55, false},
 		} {
 			for range step.rounds {
 				if step.fsync > 0 {

@@ -58,6 +58,7 @@ type Fitness struct {
 	relay    *peer.Relay
 	clocks   *Clocks
 	disk     *DiskSpeed
+	host     *raftlog.Host
 
 	mu     sync.Mutex // guards failed
 	failed map[uint32]failedLead
@@ -89,6 +90,9 @@ func (f *Fitness) Run(ctx context.Context) {
 		f.clocks.compare(ctx)
 		f.disk.compare(func() []time.Duration { return f.askDisks(ctx) })
 		f.giveAway(ctx)
+		if f.disk.Problem() != "" {
+			f.host.ProbeDisk() // or an idle node would never see its disk recover
+		}
 	}
 }
 

@@ -153,7 +153,21 @@ func testSlowDiskLeadsNothing(t *testing.T, fsync time.Duration) {
 			}
 			return time.Now().After(end)
 		})
+		idle := func() cluster.Description {
+			time.Sleep(2 * time.Minute) // enough to recover
+			d, err := w.nodes["b"].Describe(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return d
+		}
+		if d := idle(); leads(d)["a"] > 0 {
+			t.Errorf("a leads an idle cluster with a slow disk: %v", leads(d))
+		}
 		disks["a"].fsync.Store(int64(time.Millisecond))
-		work("leaders are spread again", spreadAsPreferred)
+		if problems := idle().Nodes[0].Problems; len(problems) > 0 {
+			t.Errorf("an idle node with a fast disk says %q", problems)
+		}
+		w.eventually(w.nodes["b"], "leaders are spread again", spreadAsPreferred)
 	})
 }
