@@ -18,8 +18,9 @@ import (
 // memory: after a crash, the log begins earlier.
 
 const (
-	// excisePatience is how many rounds of the flusher an excise waits for a busy store.
-	excisePatience = 3
+	// excisePatience is how many rounds of the flusher an excise waits for a busy store. A compaction must fit
+	// into it. Otherwise a busy log would cancel each one, until level 0 is full and stops all writes.
+	excisePatience = 30
 	// garbageRounds is how many rounds lie between two measurements of the log store.
 	garbageRounds = 30
 	// A store is quiet if it gets less than quietBytes in that time. Then 1/quietGarbageShare of its logs may be garbage.

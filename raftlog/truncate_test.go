@@ -129,6 +129,7 @@ func testTruncateBesideAFlush(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendEntry(t, reopenLog(t, h, 2), 100)
+	time.Sleep(10 * time.Second) // as long as a compaction of 1 GB
 	if first := reopenLog(t, h, 1).first; first != 1 {
 		t.Errorf("during the flush, the log on disk begins at %d", first)
 	}
