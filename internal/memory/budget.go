@@ -5,6 +5,8 @@ const (
 	Minimum = 128 << 20
 	// Unlimited is the size of a nil [Pool]. It can be multiplied by 1,000 without an overflow.
 	Unlimited = 1 << 53
+	// maxGuessedStores bounds the stores of an embedded node for which nobody has set a limit.
+	maxGuessedStores = 256 << 20
 )
 
 // Budget is the memory of one node, divided into shares. Copies of it have the same pools. In the zero
@@ -48,6 +50,10 @@ type Budget struct {
 func (l Limit) Budget() Budget {
 	b := Divide(l.Bytes)
 	b.Limit, b.Heap.alone = l, l.WholeProcess
+	if l.Source == FromMachine && !l.WholeProcess {
+		// The program may need most of the machine, and unlike the other shares, these fill up without any load.
+		b.BlockCache, b.MemTables = min(b.BlockCache, maxGuessedStores/2), min(b.MemTables, maxGuessedStores/2)
+	}
 	return b
 }
 

@@ -27,3 +27,16 @@ func TestStoresFitTheMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestStoresLeaveTheMachineToTheProgram(t *testing.T) {
+	for limit, cache := range map[Limit]int64{
+		{Bytes: 64 << 30, Source: FromMachine}:                     128 << 20,
+		{Bytes: 512 << 20, Source: FromMachine}:                    32 << 20,
+		{Bytes: 64 << 30, Source: FromMachine, WholeProcess: true}: 8032 << 20,
+		{Bytes: 64 << 30, Source: FromSetting}:                     8032 << 20,
+	} {
+		if got := limit.Budget().Stores(8, 0).CacheBytes; got != cache {
+			t.Errorf("%+v: the cache has %d MiB, want %d", limit, got>>20, cache>>20)
+		}
+	}
+}
