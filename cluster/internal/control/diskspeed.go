@@ -14,8 +14,13 @@ const (
 	slowFsync  = 25 * time.Millisecond
 	slowFactor = 5
 	slowChecks = 3
-	// With fsyncs above urgentFsync, leaders lose elections. Then one check is enough.
-	urgentFsync = 500 * time.Millisecond
+	// With fsyncs above urgentFsync, leaders lose elections. Then urgentChecks are enough. One is not:
+	// when a shared disk stalls, some node is the first to notice.
+	urgentFsync  = 500 * time.Millisecond
+	urgentChecks = 2
+	// A node compares its median with the upper quartile of the others. On a shared disk that stalls
+	// half of the time, medians differ widely by chance.
+	ownQuartile, toldQuartile = 2, 3
 	// diskMemory and diskSamples are how long, and how many, fsyncs count. With fewer than
 	// minDiskSamples, nothing is known.
 	diskMemory     = 20 * time.Second
@@ -30,16 +35,18 @@ const (
 // DiskSpeed finds out whether the disk of this node is slow. Its methods are safe for concurrent
 // use.
 type DiskSpeed struct {
-	log   *slog.Logger
-	usual time.Duration // how long fsyncs last took on other nodes; only compare uses it
+	log *slog.Logger
+
+	// Only compare uses these.
+	usual   time.Duration // how long fsyncs last took on other nodes
+	checks  int           // how many in a row have found this disk slow
+	counted time.Time     // when the last of them was
 
 	mu        sync.Mutex // guards the fields below
 	recent    []fsyncTime
 	next      int           // where the next one goes, once recent is full
 	slow      string        // says that the disk is slow; "" if it is not
 	last      time.Time     // when it was last not known to be fast
-	checks    int           // how many in a row have found it slow
-	counted   time.Time     // when the last of them was
 	recovery  time.Duration // how long it must be fast
 	recovered time.Time     // when it last stopped being slow
 }
@@ -65,8 +72,8 @@ func (d *DiskSpeed) Observe(took time.Duration) {
 	d.next = (d.next + 1) % diskSamples
 }
 
-// median returns how long the recent fsyncs since a time took; false if there were too few.
-func (d *DiskSpeed) median(since time.Time) (time.Duration, bool) {
+// quartile returns a quartile of the durations of the recent fsyncs since a time; false if there were too few.
+func (d *DiskSpeed) quartile(q int, since time.Time) (time.Duration, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var times []time.Duration
@@ -79,18 +86,22 @@ func (d *DiskSpeed) median(since time.Time) (time.Duration, bool) {
 		return 0, false
 	}
 	slices.Sort(times)
-	return times[len(times)/2], true
+	return times[len(times)*q/4], true
 }
 
 // compare compares this disk with others, if there is a reason. others returns how long fsyncs take
 // there. Only one goroutine may call it.
 func (d *DiskSpeed) compare(others func() []time.Duration) {
 	was := d.Problem() != ""
-	var since time.Time
-	if !was {
-		since = d.counted // one burst of slow fsyncs counts once
+	own, known := d.quartile(ownQuartile, time.Time{})
+	if !known {
+		d.checks = 0 // a pause ends the row
 	}
-	own, known := d.median(since)
+	checks := urgentChecks
+	if !was && own <= urgentFsync {
+		fresh, enough := d.quartile(ownQuartile, d.counted) // one burst of slow fsyncs counts once
+		own, known, checks = min(own, fresh), enough, slowChecks
+	}
 	if known && own > slowFsync {
 		if times := others(); len(times) > 0 {
 			slices.Sort(times)
@@ -115,7 +126,7 @@ func (d *DiskSpeed) compare(others func() []time.Duration) {
 		}
 	case own <= limit:
 		d.checks = 0
-	case d.checks+1 < slowChecks && own <= urgentFsync:
+	case d.checks+1 < checks:
 		d.checks, d.counted = d.checks+1, now
 	default:
 		d.last, d.slow, d.recovery = now, slowText(own, usual), min(2*d.recovery, maxDiskRecovery)

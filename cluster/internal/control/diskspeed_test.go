@@ -42,6 +42,10 @@ func TestDiskSpeed(t *testing.T) {
 			{400 * ms, []time.Duration{40 * ms, 40 * ms}, 5, true},
 			{400 * ms, nil, 100, true}, // the others are idle
 			{40 * ms, nil, 55, false},
+			{0, fast, 10, false},
+			{800 * ms, fast, 1, false}, // a shared disk stalls, and the others notice it later
+			{800 * ms, []time.Duration{800 * ms, 800 * ms}, 1, false},
+			{800 * ms, fast, 2, true},
 		} {
 			for range step.rounds {
 				if step.fsync > 0 {

@@ -155,7 +155,7 @@ func (f *Fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte,
 	if err := json.Unmarshal(body, &g); err != nil {
 		return nil, fmt.Errorf("decode group: %w", err)
 	}
-	fsync, _ := f.disk.median(time.Time{})
+	fsync, _ := f.disk.quartile(toldQuartile, time.Time{})
 	return route.MustJSON(fitnessAnswer{Reason: f.reason(g), Fsync: fsync}), nil
 }
 
