@@ -30,6 +30,9 @@ const (
 	// A lease lasts leaseFactor times as many events as the last step took. No base is held beyond maxLease events.
 	leaseFactor = 4
 	maxLease    = 1 << 15
+	// baseBytes is about what a base adds to the record. It is held only until the turns since its last use have written
+	// as much for it as it could save.
+	baseBytes = 64
 	// minSamples is how many inputs without a lease are held for each doubling of their age.
 	minSamples = 4
 	// writerCacheBytes bounds the bases that a turn has in memory.
@@ -281,8 +284,9 @@ func (w *payloadWriter) evict() {
 	}
 }
 
-// notHeld returns the bases that have no lease, and are no samples. The more leases there are, the more samples it
-// takes, and the longer. Older bases go first, so that too many conversations do not all push each other out.
+// notHeld returns the bases that have no lease, and are no samples. One whose lease has run out is no sample. The more
+// leases there are, the more samples it takes, and the longer.
+// Older bases go first, so that too many conversations do not all push each other out.
 func (w *payloadWriter) notHeld() (loose []payloadBase) {
 	leased, room := 0, maxHeldBases
 	for _, b := range w.bases {
@@ -295,9 +299,11 @@ func (w *payloadWriter) notHeld() (loose []payloadBase) {
 	for _, b := range w.bases {
 		age := w.at - b.seenAt
 		switch taken := &samples[bits.Len64(uint64(age)/32)]; {
+		case (w.episode-b.usedIn)*baseBytes > int64(b.size):
+			loose = append(loose, b)
 		case age <= b.lease && room > 0:
 			room--
-		case b.seenAt > 0 && spare > 0 && *taken < quota && age <= min(int64(b.size)*quota/32, maxLease):
+		case b.seenAt > 0 && b.lease == 0 && spare > 0 && *taken < quota && age <= min(int64(b.size)*quota/32, maxLease):
 			*taken, spare = *taken+1, spare-1
 		default:
 			loose = append(loose, b)
@@ -318,6 +324,11 @@ func (w *payloadWriter) load(b payloadBase) ([]byte, error) {
 // recordEpisode appends the events of a turn to the history.
 func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn, fx *Effects) error {
 	if t.Payloads == nil || !hasLargePayload(events) {
+		if len(r.bases) > maxBases { // leases run out in such turns, too
+			w := payloadWriter{bases: slices.Clone(r.bases), episode: r.Episodes, at: r.Events}
+			w.evict()
+			r.bases = w.bases
+		}
 		fx.Row = history.EncodeEvents(events)
 		appendHistory(s, a, r, fx.Row)
 		return nil

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -96,14 +95,24 @@ func TestBaseOfTheSameTurnLeavesTheCache(t *testing.T) {
 	}
 }
 
-// Children get whole inputs, so a rewind must not send at once what has taken many turns.
-func TestRewindSendsBoundedInputs(t *testing.T) {
-	input, g := make(history.Payload, 2<<20), newAgent(t, new(PayloadCache), nil, call(nil))
-	for i := range maxResentInputBytes/len(input) + 1 {
-		g.turn(nil, &history.SubOrchestrationInstanceCreated{Name: "c", Instance: history.InstanceID(fmt.Sprint(i)), Input: input})
+// Each item is the input of two steps, so it gets a lease. Later, the run has only small payloads.
+func TestRecordOfAPipelineStaysSmall(t *testing.T) {
+	const atOnce = 20
+	rng, g := rand.New(rand.NewPCG(1, 1)), newAgent(t, new(PayloadCache), nil, call(nil))
+	g.ended = at(0)
+	var items [][]byte
+	for i := range 600 {
+		items = append(items, words(rng, 8000))
+		g.turn(nil, call(items[i]))
+		g.turn(nil, call(items[max(i-atOnce, 0)]))
 	}
-	g.turn(nil, &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Message: "broken"}})
-	if _, err := RewindAs(WithNotes, g.s, anAddress, g.r, "", at(0)); !errors.Is(err, ErrNotRewindable) {
-		t.Errorf("got %v", err)
+	if t.Logf("%d bases, %d bytes", len(g.r.bases), g.r.Bytes); len(g.r.bases) > 7*maxBases || g.r.Bytes > 700*8000 {
+		t.Error("want few bases, and most items stored once")
+	}
+	for range 200 {
+		g.turn(nil, call(nil))
+	}
+	if len(g.r.bases) > maxBases {
+		t.Errorf("the record still lists %d bases", len(g.r.bases))
 	}
 }

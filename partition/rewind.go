@@ -27,8 +27,6 @@ var ErrNotRewindable = errors.New("the instance cannot be rewound")
 const (
 	maxRewound     = 30_000
 	maxResentBytes = 16 << 20
-	// maxResentInputBytes also counts the pieces that go ahead of the entry; see [maxCopiedBytes].
-	maxResentInputBytes = 128 << 20
 )
 
 // RewindForm says what a rewind may write, so that all nodes can read it.
@@ -224,11 +222,8 @@ type rewinding struct {
 // check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
 // holds them in memory, together with the new ones.
 func (w *rewinding) check(left []history.KeptDecision) error {
-	repeated, resent, inputs := len(w.untaken), 0, 0
+	repeated, resent := len(w.untaken), 0
 	for _, d := range w.past.decisions {
-		if w.past.isResent(d.ID, w.cut) && w.isResumed(d) {
-			inputs += len(history.PayloadOf(d.Body))
-		}
 		if d.isOpen(w.cut) && d.isWork() {
 			resent += d.againBytes() + PlaceBytes(w.r, d.Body)
 		}
@@ -252,9 +247,6 @@ func (w *rewinding) check(left []history.KeptDecision) error {
 	}
 	if err := refuseCopies(copied); err != nil {
 		return err
-	}
-	if inputs > maxResentInputBytes {
-		return fmt.Errorf("%w: its children and entities would get %d bytes of large inputs again; at most %d are allowed; restart it instead", ErrNotRewindable, inputs, maxResentInputBytes)
 	}
 	if resent > maxResentBytes {
 		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", ErrNotRewindable, resent, maxResentBytes)
