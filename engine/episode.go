@@ -27,6 +27,7 @@ func (x *Execution) runEpisode(arrived []history.Event) {
 		}
 		x.applied++
 		x.work++
+		x.handed = handed{}
 		x.apply(e)
 		if x.next != nil && len(x.settled) > 0 && !x.pause.active {
 			x.resume()
@@ -144,7 +145,7 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 		x.decided = append(x.decided, e)
 	}
 	x.nextID++
-	x.handed.now += weightOf(body, len(e.Extra))
+	x.handed.add(body, len(e.Extra))
 	x.cancel.refused = 0
 	return e.ID, true
 }

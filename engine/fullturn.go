@@ -4,42 +4,51 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 )
 
 // A turn is whole in memory and in messages, however little of it is stored, so its size has a limit. Code that hands
 // over more pauses, and goes on when the turn is committed. The history says where, because sizes may differ on replay.
 
 const (
-	// fullTurnBytes is just below the leader's limit, so that what fits stays one turn. The turns that follow a full one
-	// are smaller, to save memory.
-	fullTurnBytes    = 2*history.MaxPayloadBytes - 64<<10
+	// The turns that follow a full one are smaller, to save memory.
 	furtherTurnBytes = 8 << 20
 	// maxHandedBytes bounds all of them together. The code keeps the inputs of calls that it may retry itself, and gets
 	// no result and no cancellation before it waits.
 	maxHandedBytes = 256 << 20
-	// A message of up to smallMessageBytes is in the turn's own log entry, which has less room. So it counts more.
-	smallMessageBytes = 256 << 10
+	// spareBytes are for what is not known before a decision is made: its note, trace and ID, and the rows of streams.
+	spareBytes = 64 << 10
 )
 
-// handed counts the bytes of decisions: in this episode, and in the full ones just before it.
-type handed struct{ now, before int }
+// handed counts what the code has decided since an event last arrived. If only several events together overfill a
+// turn, the leader divides it between them, so that what follows from each is committed at once.
+type handed struct {
+	now, sent int // in this episode: bytes of payloads, and [decision.SentBytes]
+	spare     int // spareBytes if it has notes or items of streams
+	before    int // bytes of payloads in the full episodes just before it
+}
 
-// weightOf returns how much of a turn a decision takes, with a note of so many bytes.
-func weightOf(decision history.Body, note int) int {
-	n := len(history.PayloadOf(decision)) + note
-	switch b := decision.(type) {
-	case *history.TaskScheduled:
-		n += len(b.Progress)
-	case *history.SubOrchestrationInstanceCreated, *history.EventSent, *history.EntityOperationSignaled, *history.EntityOperationCalled:
-		if n <= smallMessageBytes {
-			n += n / 2
-		}
+// add counts a decision with a note of so many bytes.
+func (s *handed) add(body history.Body, note int) {
+	s.now += len(history.PayloadOf(body)) + history.FailureIn(body).Bytes() + note
+	if task, ok := body.(*history.TaskScheduled); ok {
+		s.now += len(task.Progress)
+	} else if n := decision.SentBytes(body); n > 0 {
+		s.sent += n + decision.InlineBytes(note)
 	}
-	return n
+	if note > 0 {
+		s.spare = spareBytes
+	}
+}
+
+// overfills reports whether that is too much for a turn with this custom status.
+func (s handed) overfills(status history.Payload) bool {
+	return s.now+s.spare+len(status) > decision.TurnBytes || s.sent+spareBytes > decision.TurnSentBytes ||
+		s.before > 0 && s.now > furtherTurnBytes
 }
 
 // makeRoom pauses if the turn has no room for a decision. Call it before you derive something from the decision's ID.
-func (h *Handle) makeRoom(decision history.Body) {
+func (h *Handle) makeRoom(body history.Body) {
 	h.checkUse("start something")
 	x := h.x
 	if x.unwinding {
@@ -51,14 +60,14 @@ func (h *Handle) makeRoom(decision history.Body) {
 		}
 		return
 	}
-	size := x.handed.now + weightOf(decision, len(history.PayloadOf(x.notes.with)))
-	full := size+len(x.status)+x.publishedBytes > fullTurnBytes || x.handed.before > 0 && size > furtherTurnBytes
+	next := x.handed
+	next.add(body, len(history.PayloadOf(x.notes.with)))
 	switch {
-	case x.handed.before+size > maxHandedBytes:
+	case next.before > 0 && next.before+next.now > maxHandedBytes:
 		x.handed.before = 0 // so that sagas can undo their steps
 		x.RefuseStart(fmt.Sprintf("the orchestrator handed over more than %d MiB between two waits; await something in between, or pass references to large data", maxHandedBytes>>20))
-	case full && x.handed.now > 0 && x.refusal == "" && x.level >= history.EffectsLevel && x.onOwnGoroutine():
-		h.endFullTurn(stepOf(decision).turnFull())
+	case next.overfills(x.status) && x.handed.now > 0 && x.refusal == "" && x.level >= history.EffectsLevel && x.onOwnGoroutine():
+		h.endFullTurn(stepOf(body).turnFull())
 	}
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -83,6 +84,49 @@ func TestFullTurnsPause(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A turn that the leader takes stays one turn, and one that it would refuse does not.
+func TestOnlyFullTurnsPause(t *testing.T) {
+	send := func(h *Handle, p history.Payload) { h.SendEvent(&history.EventSent{Name: "e", Input: p}) }
+	tags := map[string]string{"text": strings.Repeat("x", 7000)}
+	for name, c := range map[string]struct {
+		program Program
+		turns   int
+	}{
+		"32 MiB":             {fanOut(32, 1<<20, scheduleWith), 1},
+		"small messages":     {fanOut(125, 2e5, send), 1},
+		"one more":           {fanOut(126, 2e5, send), 2},
+		"messages and calls": {fanOut(83, 2e5, func(h *Handle, p history.Payload) { send(h, p); scheduleWith(h, p) }), 1},
+		"children with tags": {fanOut(2000, 7000, func(h *Handle, p history.Payload) {
+			h.StartDetached(&history.SubOrchestrationInstanceCreated{Name: "c", Input: p, Tags: tags})
+		}), 2},
+	} {
+		if _, episodes := turnsOf(t, c.program, history.EffectsLevel); len(episodes) != c.turns {
+			t.Errorf("%s: %d turns, want %d", name, len(episodes), c.turns)
+		}
+	}
+}
+
+// The leader divides such a turn between its updates. A pause would commit half of a handler, and a refusal would run
+// the deferred functions of code that has done nothing wrong.
+func TestUpdatesThatFitAloneDoNotPause(t *testing.T) {
+	input := make(history.Payload, 6<<20)
+	arrived := []history.Event{{ID: history.NoID, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Body: &history.ExecutionStarted{}}}
+	for range 30 {
+		arrived = append(arrived, history.Event{ID: history.NoID, Body: &history.UpdateRequested{Name: "u"}})
+	}
+	for _, level := range []int{history.EffectsLevel - 1, history.EffectsLevel} {
+		x := afterReplay(t, func(h *Handle) (history.Payload, *history.Failure) {
+			h.HandleUpdates("u", func(*Update) { scheduleWith(h, input); scheduleWith(h, input) })
+			h.Wait(func() bool { return false })
+			return nil, nil
+		}, nil)
+		x.SetFormatLevel(level)
+		if e, err := x.Run(arrived); err != nil || e.Paused() || e.Refused || len(e.Decided) != 60 {
+			t.Errorf("level %d: %d decisions, paused: %v, refused: %v, %v", level, len(e.Decided), e.Paused(), e.Refused, err)
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ func (x *Execution) publish(item history.Published) {
 	if x.publishedBytes <= history.MaxStreamBytes {
 		x.published = append(x.published, item)
 		x.publishedBytes += len(item.Value) + history.StreamItemOverhead
+		x.handed.now, x.handed.spare = x.handed.now+len(item.Value)+history.StreamItemOverhead, spareBytes
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
@@ -36,23 +37,7 @@ func (a Address) messageTo(r *Record, to history.InstanceID, execution history.E
 
 // SentBytes returns how many bytes of an entry the message takes with which a decision starts a child, calls
 // an entity, or sends something, besides the names of the sender. It is 0 for other decisions.
-func SentBytes(decision history.Body) int {
-	switch b := decision.(type) {
-	case *history.SubOrchestrationInstanceCreated:
-		queue := 0
-		if e := QueueOfChild(b); e != nil {
-			queue = 3*len(e.Queue) + 2*len(e.Key) + len(b.Instance) + 256 // with the ask
-		}
-		return InlineBytes(queue + len(b.Name) + 2*len(b.Instance) + len(b.Version) + len(b.TellEnd) + history.TagBytes(b.Tags) + len(b.Input) + b.Trace.Bytes())
-	case *history.EventSent:
-		return InlineBytes(len(b.Name) + len(b.Instance) + len(b.Input) + b.Trace.Bytes())
-	case *history.EntityOperationSignaled:
-		return InlineBytes(len(b.Operation) + len(b.Target) + len(b.Input) + b.Trace.Bytes())
-	case *history.EntityOperationCalled:
-		return InlineBytes(2*len(b.Operation) + 2*len(b.Target) + len(b.Input) + b.Trace.Bytes())
-	}
-	return 0
-}
+func SentBytes(body history.Body) int { return decision.SentBytes(body) }
 
 // Slot returns the slot of the receiver.
 func (m *OutboxMessage) Slot() history.Slot { return history.SlotOf(m.Hub, m.To) }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
@@ -17,9 +18,9 @@ import (
 
 const (
 	// rowBytes is the longest row that is not split.
-	rowBytes = 256 << 10
+	rowBytes = decision.RowBytes
 	// pieceBytes is the longest piece.
-	pieceBytes = 128 << 10
+	pieceBytes = decision.PieceBytes
 	// maxRowBytes bounds the room that is made for a row before its pieces are read. The count may be damaged.
 	maxRowBytes = 64 << 20
 
@@ -45,12 +46,7 @@ func unfinishedKey(partition uint32, row []byte) []byte {
 }
 
 // InlineBytes returns how many bytes of a row with this length are in the entry itself.
-func InlineBytes(length int) int {
-	if length > rowBytes {
-		return pieceBytes
-	}
-	return length
-}
+func InlineBytes(length int) int { return decision.InlineBytes(length) }
 
 // setRow writes a row and returns how many pieces it has. The caller must not use row afterwards.
 func setRow(s Store, row, data []byte) int { return setRowWithin(s, row, data, rowBytes) }

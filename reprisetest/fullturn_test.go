@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -123,4 +125,56 @@ func TestParallelCallsWithOneDocument(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Two updates each need several turns. Queries see no half of a handler, and events get to the next execution.
+func TestMessagesAroundFullTurns(t *testing.T) {
+	ask, spread := reprise.NewActivity[reprise.Raw, int]("ask"), reprise.NewUpdate[int, int]("spread")
+	document := make(reprise.Raw, 5<<20)
+	bothWays(t, func(t *testing.T, start starter) {
+		var asked atomic.Int32
+		r := reprise.NewRegistry()
+		reprise.Bind(r, ask, func(context.Context, reprise.Raw) (int, error) { asked.Add(1); return 0, nil })
+		reprise.Bind(r, basket, func(o *reprise.Orchestration, round int) (string, error) {
+			if round > 0 {
+				return drain(o, putIn), nil
+			}
+			var all []reprise.Future[int]
+			basketSize.Handle(o, func(reprise.None) (int, error) { return len(all), nil })
+			spread.Handle(o, func(n int) (int, error) {
+				for range n {
+					all = append(all, ask.Start(o, document))
+				}
+				return n, nil
+			})
+			_ = o.Sleep(time.Minute)
+			if _, err := reprise.All(o, all...); err != nil {
+				return "", err
+			}
+			return "", basket.ContinueAsNew(o, 1)
+		})
+		c, ctx := start(t, r).Client(), t.Context()
+		h, err := client.Run(ctx, c, basket, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var callers sync.WaitGroup
+		for range 2 {
+			callers.Go(func() {
+				if n, err := client.Update(ctx, c, h.ID(), spread, 8); n != 8 || err != nil {
+					t.Errorf("the update returns %d, %v", n, err)
+				}
+			})
+		}
+		for _, item := range []string{"a", "b", "c"} {
+			n, err := client.Query(ctx, c, h.ID(), basketSize, reprise.None{})
+			if err := errors.Join(err, client.Raise(ctx, c, h.ID(), putIn, item)); err != nil || n%8 != 0 {
+				t.Errorf("a query sees %d calls: %v", n, err)
+			}
+		}
+		callers.Wait()
+		if got, err := h.Result(ctx); got != "abc" || err != nil || asked.Load() != 16 {
+			t.Errorf("got %q after %d calls: %v", got, asked.Load(), err)
+		}
+	})
 }

@@ -12,13 +12,13 @@ import (
 // every turn, before it is recorded.
 const (
 	// episodeBytes limits all payloads that one episode decides. Code in Go pauses before; see [history.TurnFull].
-	episodeBytes = 2 * history.MaxPayloadBytes
+	episodeBytes = decision.TurnBytes
 	// messageBytes limits the payloads of the messages that one episode takes. The last message
 	// may exceed it.
 	messageBytes = 8 << 20
 	// inlineBytes limits what a turn sends or carries over to the next execution in the entry
 	// itself, besides one payload of the largest size. Larger payloads go ahead in pieces.
-	inlineBytes = 8 << 20
+	inlineBytes = decision.TurnSentBytes - history.MaxPayloadBytes
 	// turnBytes limits the rows of one turn in the entry itself. An entry has
 	// [raftlog.MaxEntryBytes] at most.
 	turnBytes = 44 << 20
