@@ -3,6 +3,7 @@ package family
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 func TestCallersShareTheNextSearch(t *testing.T) {
@@ -58,4 +60,42 @@ func TestCallersShareTheNextSearch(t *testing.T) {
 			t.Errorf("kept %v", searches.latest)
 		}
 	})
+}
+
+func TestManyParentsDoNotReadALargeHub(t *testing.T) {
+	const parents = 2 * maxSingleSearches
+	wanted := make(wantedChildren)
+	var children []*leader.Instance
+	for i := range parents {
+		id := history.InstanceID(fmt.Sprint(i))
+		wanted[id] = history.Period{}
+		children = append(children, &leader.Instance{Parent: &history.ParentInstance{Instance: id}})
+	}
+	for _, c := range []struct {
+		indexed      bool
+		pages, reads int
+	}{{true, 2, 2}, {true, 1000, 2 + parents}, {false, 1000, 1000}} {
+		reads := 0
+		ts := Trees{List: func(_ context.Context, _ history.TaskHub, f history.Filter, cursor string) (p Page, _ error) {
+			reads++
+			for i, in := range children { // the length of a cursor is the number of its page
+				if f.Parent == in.Parent.Instance || f.Parent == "" && i%c.pages == len(cursor) {
+					p.Instances = append(p.Instances, in)
+				}
+			}
+			if f.Parent == "" && len(cursor)+1 < c.pages {
+				p.Cursor = cursor + "."
+			}
+			return p, nil
+		}}
+		found, err := ts.listChildren(t.Context(), "hub", wanted, c.indexed)
+		if err != nil || reads != c.reads {
+			t.Errorf("%+v: %d reads, %v", c, reads, err)
+		}
+		for parent := range wanted {
+			if len(found[parent]) != 1 {
+				t.Errorf("%+v: parent %s has %d children", c, parent, len(found[parent]))
+			}
+		}
+	}
 }

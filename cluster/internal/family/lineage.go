@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -86,12 +87,12 @@ func (l lineage) own(all []child) (own []child) {
 	return own
 }
 
-// maxSingleSearches is for how many parents leaders search one by one. For more, one list of all
+// maxSingleSearches is for how many parents leaders search one by one. For more, a page of all
 // orchestrations is cheaper.
 const maxSingleSearches = 8
 
-// searchChildren returns the children of runs in one task hub. It looks at each orchestration that was
-// created in the period. Errors: those of [Trees].List.
+// searchChildren returns the children of runs in one task hub that were created in the period.
+// Errors: those of [Trees].List.
 func (ts *Trees) searchChildren(ctx context.Context, parents []lineage, created history.Period) (own []child, err error) {
 	hub := parents[0].ref.Hub
 	wanted := make(wantedChildren)
@@ -111,34 +112,45 @@ func (ts *Trees) searchChildren(ctx context.Context, parents []lineage, created 
 
 // findChildren is a [childSearch].
 func (ts *Trees) findChildren(ctx context.Context, hub history.TaskHub, wanted wantedChildren) (map[history.InstanceID][]child, error) {
+	return ts.listChildren(ctx, hub, wanted, ts.Layouts.AtLevel(history.EffectsLevel))
+}
+
+// listChildren reads one list of all orchestrations for many parents. If parents have an index, it gives that up
+// once it has cost as much as a search for each.
+func (ts *Trees) listChildren(ctx context.Context, hub history.TaskHub, wanted wantedChildren, indexed bool) (map[history.InstanceID][]child, error) {
 	found := make(map[history.InstanceID][]child)
-	for parent := range wanted {
-		found[parent] = nil
-	}
 	if len(wanted) > maxSingleSearches {
-		all := make(wantedChildren)
-		for _, created := range wanted {
+		all, pages := make(wantedChildren), math.MaxInt
+		for parent, created := range wanted {
+			found[parent] = nil
 			all.add("", created)
 		}
-		wanted = all
+		if indexed {
+			pages = len(wanted) / maxSingleSearches
+		}
+		if done, err := ts.collectChildren(ctx, hub, history.Filter{Created: all[""]}, pages, found); done || err != nil {
+			return found, err
+		}
 	}
 	for parent, created := range wanted {
-		if err := ts.collectChildren(ctx, hub, history.Filter{Parent: parent, Created: created}, found); err != nil {
+		found[parent] = nil
+		if _, err := ts.collectChildren(ctx, hub, history.Filter{Parent: parent, Created: created}, math.MaxInt, found); err != nil {
 			return nil, err
 		}
 	}
 	return found, nil
 }
 
-// collectChildren adds each orchestration of a list to its parent, if the map has that.
-func (ts *Trees) collectChildren(ctx context.Context, hub history.TaskHub, filter history.Filter, of map[history.InstanceID][]child) error {
-	for cursor := ""; ; {
+// collectChildren adds each orchestration on the first pages of a list to its parent, if the map has that. It reports
+// whether that was the whole list.
+func (ts *Trees) collectChildren(ctx context.Context, hub history.TaskHub, filter history.Filter, pages int, of map[history.InstanceID][]child) (done bool, err error) {
+	for cursor := ""; pages > 0; pages-- {
 		list, err := ts.List(ctx, hub, filter, cursor)
 		if err != nil {
-			return err
+			return false, err
 		}
 		if list.Incomplete {
-			return fmt.Errorf("%w to end: it still looks for the orchestrations of the older release; try again in a few minutes", local.ErrNeedsUpgrade)
+			return false, fmt.Errorf("%w to end: it still looks for the orchestrations of the older release; try again in a few minutes", local.ErrNeedsUpgrade)
 		}
 		for _, in := range list.Instances {
 			if in.Parent == nil {
@@ -149,7 +161,8 @@ func (ts *Trees) collectChildren(ctx context.Context, hub history.TaskHub, filte
 			}
 		}
 		if cursor = list.Cursor; cursor == "" {
-			return nil
+			return true, nil
 		}
 	}
+	return false, nil
 }
