@@ -3,6 +3,7 @@
 package httpapi_test
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
@@ -109,6 +110,12 @@ func testListsAndPurges(a api) {
 		a.want("POST /instances/"+string(id)+"/terminate?taskHub=lists", 202, "")
 	}
 	a.want("GET /search?taskHub=lists&where=total%3E9", 200, `…"tags":{"total":"10"}}]`)
+	for _, noCondition := range []string{"", "dashboard"} { // not with want, which takes only described parameters
+		got := must(http.Get(a.base() + "/instances?where=" + noCondition))
+		if got.Body.Close(); got.StatusCode != http.StatusOK {
+			a.t.Errorf("a list with where=%s: %s", noCondition, got.Status)
+		}
+	}
 	a.want("GET /search?where=total", 400, "…no condition…")
 	a.want(purge+"&where=total=9", 200, `{"instancesDeleted":1}`)
 }

@@ -94,9 +94,11 @@ func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view)
 }
 
 func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
-	if len(c.query.list("where")) > 0 {
+	// People try a purge with this list, so it must not ignore what a purge heeds. Any other where is an unknown parameter.
+	if where, err := history.ParseTagConditions(c.query.list("where")...); err == nil && len(where) > 0 {
 		return answer{}, invalid("this route has no parameter where; use GET /search")
 	}
+	c.query.values.Del("where")
 	return h.listPage(ctx, c, false)
 }
 
