@@ -3,9 +3,11 @@
 package nodetest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // An idle cluster builds the index after its upgrade. A list goes on through that and a crash, and a job keeps its conditions.
@@ -86,5 +89,61 @@ func TestTagsThroughAnUpgrade(t *testing.T) {
 		pass(time.Minute)
 		page("19 3 1")
 		indexHas(2*13 + 1) // the job has a tag
+	})
+}
+
+// Code changes its tags in each execution, and operators run it again in every way.
+func TestIndexFollowsEveryNewRun(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var repaired atomic.Bool
+		staged, step := reprise.NewOrchestrator[int, int]("staged"), reprise.NewActivity[int, int]("staged-step")
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, step, func(context.Context, int) (int, error) {
+				if !repaired.Load() {
+					return 0, errors.New("broken")
+				}
+				return 0, nil
+			})
+			reprise.Bind(r, staged, func(o *reprise.Orchestration, n int) (int, error) {
+				if err := o.SetTag("round", fmt.Sprint(n)); err != nil {
+					return 0, err
+				}
+				if n < 2 {
+					return 0, staged.ContinueAsNew(o, n+1)
+				}
+				_, err := step.Call(o, n)
+				return 0, errors.Join(err, o.SetTag("failed", fmt.Sprint(err != nil)))
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		a, ctx := w.nodes["a"], w.within(24*time.Hour)
+		finds := func(err error, want map[string]int64) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			pass(time.Minute)
+			var rows int64
+			for tag, n := range want {
+				key, value, _ := strings.Cut(tag, "=")
+				got, err := a.CountInstances(ctx, cluster.CountQuery{Hub: "default", Filter: history.Filter{Tags: map[string]string{key: value}}})
+				if rows += n; err != nil || got.Groups[""] != n {
+					t.Errorf("%s: %v, %v; want %d", tag, got.Groups, err, n)
+				}
+			}
+			if _, _, tables := w.backUp(a); int64(tables[partition.TableIndex]) != rows {
+				t.Errorf("the index has %d rows, want %d", tables[partition.TableIndex], rows)
+			}
+		}
+		ref := w.launch(a, startOf(staged.Name(), "first", 0))
+		finds(nil, map[string]int64{"round=2": 1, "failed=true": 1})
+		_, err := a.Fork(ctx, cluster.ForkRequest{Instance: ref, Event: 3, As: "fork", Execution: "0f"})
+		finds(err, map[string]int64{"round=2": 2, "failed=true": 2})
+		repaired.Store(true)
+		finds(a.Rewind(ctx, leader.RewindRequest{Instance: ref}), map[string]int64{"round=2": 2, "failed=true": 1, "failed=false": 1})
+		ref.ID = "fork"
+		_, err = a.Restart(ctx, cluster.RestartRequest{Instance: ref, As: ref.ID, Execution: "1f", Identity: requestNow("restart")})
+		finds(err, map[string]int64{"round=2": 2, "failed=false": 2})
 	})
 }

@@ -145,7 +145,7 @@ func TestTerminateTree(t *testing.T) {
 			others: 2, left: "old",
 		},
 	} {
-		for _, level := range []int{layout.RolloutLevel - 1, layout.RolloutLevel} {
+		for _, level := range []int{layout.RolloutLevel - 1, layout.RolloutLevel, layout.EffectsLevel} {
 			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
 				bubble(t, func(t *testing.T, w *testCluster) {
 					w.bind, w.configure = bindAncestor, func(c *cluster.Config) { c.FormatLevel, c.UpgradeAfter = level, -1 }
