@@ -159,7 +159,7 @@ func ParseTagConditions(texts ...string) (all []TagCondition, err error) {
 		words := append([]string{m[1]}, oneValue.FindAllString(m[3], -1)...)
 		for i, word := range words {
 			if word[0] != '"' {
-				if m[2] == "" && len(strings.Fields(word)) > 1 { // as in "a in 1,2 and b in 3"
+				if !strings.ContainsAny(m[2], "<>") && len(strings.Fields(word)) > 1 { // as in "a=1 or 2"; only a time has spaces
 					return nil, fmt.Errorf("%.100q has a space in a value; put that value in double quotes, or give each condition by itself", text)
 				}
 				continue

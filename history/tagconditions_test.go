@@ -11,7 +11,7 @@ func TestTagConditions(t *testing.T) {
 	for _, c := range []struct{ text, fit, misfit string }{
 		{"k in eu, us", "eu|us", "|EU|eu, us"},
 		{`"k" IN "a,b",""`, "a,b|", "a"},
-		{"k = Ann O'Hara", "Ann O'Hara", "Ann"},
+		{"k = O'Hara", "O'Hara", "O"},
 		{"k^=AB-", "AB-|AB-1", "AB|ab-1"},
 		{"k>=9", "9|9.0|10|010|+9|1e3", "8.99|-10||x|NaN|Inf|0x10|99/1|1_000|1e9999|10.0.1|2027-01-31"},
 		{"k>9007199254740992", "9007199254740993", "9007199254740992"},
@@ -41,6 +41,7 @@ func TestTagConditions(t *testing.T) {
 func TestBadTagConditions(t *testing.T) {
 	for _, text := range []string{
 		"", "k", "k=", "k in ", "k in a,", "k in (a,b)", "k in 'a'", "k==a", "k!=a", "k=>5", "k<>5", "k=a,b", "k<1,000", "k>7d", "k>x", "1<k<5",
+		"k=a or b", "k=a and l in b", "k^=a or b",
 		"k not in a", "k>1 and l>2", "k in a,b and l in c", `k^=""`, `""=a`, `k="\q"`, `k="\xff"`, "k=\xff",
 		"k in " + strings.Repeat("a,", maxConditionValues) + "a", "k=" + strings.Repeat("a", maxConditionBytes),
 	} {
@@ -57,7 +58,7 @@ func TestBadTagConditions(t *testing.T) {
 }
 
 func FuzzTagCondition(f *testing.F) {
-	for _, text := range []string{`"a b" in x,"y,\"z\"\n",""`, "in in in", "k<2027-01-31 08:00", "größe^=ü x", "k=a\\b"} {
+	for _, text := range []string{`"a b" in x,"y,\"z\"\n",""`, "in in in", "k<2027-01-31 08:00", "größe^=ü", "k=a\\b"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
