@@ -58,14 +58,15 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 	if settings != nil {
 		req.Settings = wire.FromHubSettings(*settings)
 	}
-	if len(fields) == 0 && settings != nil && (settings.EncryptTo != "" || settings.ParkNondeterministic) {
+	newer := settings != nil && (settings.ParkNondeterministic || settings.Retain.Entities != 0) // than release 0.4
+	if len(fields) == 0 && settings != nil && (settings.EncryptTo != "" || newer) {
 		// An older node would drop these settings without notice. It refuses the names of their fields.
 		fields = []history.HubField{
 			history.HubRetainCompleted, history.HubRetainFailed, history.HubRetainCanceled, history.HubRetainTerminated, history.HubArchive,
 			history.HubEncryptTo, history.HubStartsPerSecond, history.HubOpenInstances, history.HubStoredBytes, history.HubConcurrentActivities,
 		}
-		err := c.SetTaskHub(ctx, name, settings, append(fields, history.HubParkNondeterministic)...)
-		if settings.ParkNondeterministic || !errors.Is(err, ErrInvalid) { // or it may be of release 0.4, and know the others
+		err := c.SetTaskHub(ctx, name, settings, append(fields, history.HubParkNondeterministic, history.HubRetainEntities)...)
+		if newer || !errors.Is(err, ErrInvalid) { // or it may be of release 0.4, and know the others
 			return err
 		}
 	}

@@ -114,6 +114,11 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 				return err
 			}
 		}
+		if settings.Retain.Entities != 0 {
+			if err := n.layouts.NeedsLevel(layout.EffectsLevel, "the expiry of idle entities"); err != nil {
+				return err
+			}
+		}
 		if _, err := settings.With(*settings, fields...); err != nil { // so each field exists
 			return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 		}

@@ -114,6 +114,8 @@ func makePlan(ctx context.Context, v *visit) (*plan, error) {
 		return planFreeze(ctx, v), nil
 	case v.Get("action") == "thaw":
 		return planThaw(ctx, v), nil
+	case v.Get("action") == "expiry":
+		return planExpiry(ctx, v)
 	case v.query.Has("schedule"):
 		return planSchedule(ctx, v)
 	case v.query.Has("queue"):

@@ -82,3 +82,14 @@ func TestActionsUnderOverload(t *testing.T) {
 		s.expect(s.ask("entity?id=@board@1", nil), http.StatusServiceUnavailable, "do not repeat it")
 	})
 }
+
+func TestExpiryDialog(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.expect(s.ask("act?hub=shop&action=expiry", nil), http.StatusOK, "or forever")
+		for _, bad := range []string{"0s", "-1h", "1ms", "soon"} {
+			s.expect(s.ask("act?hub=shop&action=expiry&stay="+bad, nil), http.StatusBadRequest, "such as 36h")
+		}
+		s.confirm(s.dialog("action=expiry&stay=30d", "also those that exist now"), "are deleted after 30")
+		s.confirm(s.dialog("action=expiry&stay=forever", "until somebody deletes"), "stay forever")
+	})
+}

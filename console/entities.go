@@ -2,23 +2,59 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/parse"
 )
 
 type entities struct {
 	Entities []client.Entity
 	Cursor   string
+	Stay     time.Duration // of idle ones; 0: forever
 }
 
 func loadEntities(ctx context.Context, v *visit) (_ any, err error) {
 	var l entities
 	prefix := history.InstanceID("@" + strings.TrimPrefix(v.Get("prefix"), "@"))
 	l.Entities, l.Cursor, err = v.client.EntitiesPage(ctx, prefix, v.Get("cursor"), pageRows)
+	if err != nil {
+		return l, err
+	}
+	hub, err := v.client.TaskHub(ctx)
+	if l.Stay = hub.Settings.Retain.Entities; errors.Is(err, client.ErrRefused) { // the cluster is too old for settings
+		return l, nil
+	}
 	return l, err
+}
+
+// planExpiry sets for how long idle entities stay.
+func planExpiry(ctx context.Context, v *visit) (*plan, error) {
+	p := &plan{Verb: "Set the expiry", Subject: "of idle entities", Back: v.To("entities"), ofCluster: true}
+	text := strings.TrimSpace(v.Get("stay"))
+	if p.Asks = text == ""; p.Asks {
+		p.Fields = []field{{"stay", "For how long they stay, or forever", "30d"}}
+		return p, nil
+	}
+	var s history.HubSettings
+	p.Consequences = []string{"Entities stay until somebody deletes them."}
+	if _, err := parse.Word(text, "forever"); err != nil {
+		if s.Retain.Entities, err = parse.Duration(text); err != nil || s.Retain.Entities == 0 || s.Check() != nil {
+			return nil, badInput("expiry %.40q: want a time such as 36h or 30d, or forever", text)
+		}
+		p.Danger, p.Consequences = true, []string{
+			fmt.Sprintf("Deletes each entity of the task hub %q that has been idle for %s, also those that exist now.", v.Hub(), duration(s.Retain.Entities)),
+			"Schedules stay, and so does an entity that is locked or has waiting or scheduled operations.",
+		}
+	}
+	p.do = func() (string, error) {
+		return p.Back, v.client.SetTaskHub(ctx, v.Hub(), &s, history.HubRetainEntities)
+	}
+	return p, nil
 }
 
 // entity answers: what is its state, and who holds it?

@@ -54,6 +54,13 @@ var newForms = []struct {
 		}
 		return nil
 	}},
+	{"the expiry of entities", 6, func(ctx context.Context, api *client.Client) error {
+		err := api.SetTaskHub(ctx, "sessions", &history.HubSettings{Retain: history.Retention{Entities: time.Hour}})
+		if errors.Is(err, client.ErrInvalid) { // an older node does not know the field
+			return client.ErrRefused
+		}
+		return err
+	}},
 	{"a start with an event", 6, func(ctx context.Context, api *client.Client) error {
 		id, _, err := api.StartAndRaise(ctx, "nobody-binds-this", nil, "event", nil)
 		if err != nil {

@@ -30,6 +30,9 @@ type Retention struct {
 	Failed     time.Duration `json:"failed,omitempty"`
 	Canceled   time.Duration `json:"canceled,omitempty"`
 	Terminated time.Duration `json:"terminated,omitempty"`
+	// Entities is for how long an entity stays after its last operation or lock. Then it is deleted with its state, and
+	// not archived. Schedules stay, and so does an entity that is locked or has waiting or scheduled operations.
+	Entities time.Duration `json:"entities,omitempty"`
 }
 
 // HubLimits limit what a task hub uses of the whole cluster. 0: no limit.
@@ -56,6 +59,7 @@ const (
 	HubRetainFailed         HubField = "retain_failed"
 	HubRetainCanceled       HubField = "retain_canceled"
 	HubRetainTerminated     HubField = "retain_terminated"
+	HubRetainEntities       HubField = "retain_entities"
 	HubArchive              HubField = "archive"
 	HubEncryptTo            HubField = "encrypt_to"
 	HubStartsPerSecond      HubField = "starts_per_second"
@@ -77,6 +81,8 @@ func (s HubSettings) With(others HubSettings, fields ...HubField) (HubSettings, 
 			s.Retain.Canceled = others.Retain.Canceled
 		case HubRetainTerminated:
 			s.Retain.Terminated = others.Retain.Terminated
+		case HubRetainEntities:
+			s.Retain.Entities = others.Retain.Entities
 		case HubArchive:
 			s.Archive = others.Archive
 		case HubEncryptTo:
@@ -139,7 +145,9 @@ func (s HubSettings) Check() error {
 			return fmt.Errorf("retention of %v for %s instances; want %v to %v", d, status, MinRetention, MaxRetention)
 		}
 	}
-	switch {
+	switch d := s.Retain.Entities; {
+	case d != 0 && (d < MinRetention || d > MaxRetention):
+		return fmt.Errorf("retention of %v for idle entities; want %v to %v", d, MinRetention, MaxRetention)
 	case s.Limits.StartsPerSecond < 0 || s.Limits.OpenInstances < 0 || s.Limits.StoredBytes < 0 || s.Limits.ConcurrentActivities < 0:
 		return errors.New("a limit is negative; 0 is no limit")
 	case len(s.Archive) > maxArchiveBytes:

@@ -59,7 +59,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	if err := deletePending(s, a, r); err != nil {
 		return err
 	}
-	if err := deleteHistory(s, a, r.StoredAs()); err != nil {
+	if err := deleteHistory(s, a, r); err != nil {
 		return err
 	}
 	fx.Returned = nil // nothing waits for them

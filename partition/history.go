@@ -153,8 +153,43 @@ func cutHistory(s Store, a Address, r *Record, from int64) error {
 	return deleteAll(s, a.payloadKey(e, firstPayload(from)), a.payloadKey(e, firstPayload(r.Episodes)))
 }
 
-// deleteHistory deletes the history of an execution.
-func deleteHistory(s Store, a Address, e history.ExecutionID) error {
+// deleteHistory deletes the history of an instance. It reads no large payloads: their episodes name their keys.
+func deleteHistory(s Store, a Address, r *Record) error {
+	e := r.StoredAs()
 	from := a.historyPrefix(e)
-	return deleteAll(s, from, prefixEnd(from))
+	most := singleDeletes(s, from)
+	type row struct {
+		key    []byte
+		length int
+	}
+	var episodes, payloads []row
+	var read, stored int
+	for episode := range r.Episodes {
+		key := a.historyKey(e, episode)
+		data, err := readRow(s, key)
+		if err != nil {
+			return err
+		}
+		refs, _, err := cutRefs(data)
+		if err != nil { // a damaged history can be purged, too
+			return deleteAll(s, from, prefixEnd(from))
+		}
+		episodes, read = append(episodes, row{key, len(data)}), read+len(data)
+		for _, ref := range refs {
+			if ref.stored > 0 {
+				payloads, stored = append(payloads, row{a.payloadKey(e, ref.id), ref.stored}), stored+ref.stored
+			}
+		}
+		if int(r.Episodes)+len(payloads)+stored/pieceBytes > most || read > rangeBytes {
+			s.DeleteRange(from, prefixEnd(from))
+			return nil
+		}
+	}
+	if int64(read+stored) != r.Bytes { // older releases did not count, so nothing proves that these are all rows
+		return deleteAll(s, from, prefixEnd(from))
+	}
+	for _, row := range append(episodes, payloads...) {
+		deleteRow(s, row.key, piecesOf(row.length))
+	}
+	return nil
 }

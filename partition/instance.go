@@ -72,7 +72,7 @@ func DeleteInstance(s Store, a Address, r *Record) error {
 	if r.Episodes == 0 {
 		return nil
 	}
-	return deleteHistory(s, a, r.StoredAs())
+	return deleteHistory(s, a, r)
 }
 
 // deletePending deletes the pending activities and timers of an execution, and its inbox.

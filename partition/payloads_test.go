@@ -289,6 +289,13 @@ func (c *countingReader) Get(key []byte) ([]byte, error) {
 	return value, err
 }
 
+func (c *countingReader) Scan(from, to []byte, fn func(key, value []byte) bool) error {
+	return c.Reader.Scan(from, to, func(key, value []byte) bool {
+		c.rows, c.bytes = c.rows+1, c.bytes+len(value)
+		return fn(key, value)
+	})
+}
+
 // A conversation stores a small multiple of what is new, and a dispatch reads a small multiple of its input.
 func TestConversationsCostWhatIsNew(t *testing.T) {
 	dose.FullOnly(t, "stores many megabytes")

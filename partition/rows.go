@@ -70,6 +70,9 @@ func setRowWithin(s Store, row, data []byte, inline int) int {
 	return pieces
 }
 
+// piecesOf returns what [setRow] returns for a row of this length.
+func piecesOf(length int) int { return 1 + (length-InlineBytes(length)+pieceBytes-1)/pieceBytes }
+
 // deleteRow deletes a row. pieces is the number that [setRow] returned.
 func deleteRow(s Store, row []byte, pieces int) {
 	for n := range pieces {

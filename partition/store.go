@@ -87,21 +87,34 @@ func Scan(r Reader, from, to []byte, fn func(key, value []byte) (bool, error)) e
 	return failed
 }
 
-// rangeLimit is how many rows deleteAll deletes one by one. More rows are deleted as a range.
-// Range tombstones make later reads slow, so they must be rare.
-const rangeLimit = 64
+// Range tombstones make later reads slow, so they must be rare. Rows are deleted as a range only if they are more than
+// rangeLimit, or have more than rangeBytes. A plan has time to read more: until its keys have plannedBytes.
+const (
+	rangeLimit   = 64
+	rangeBytes   = 1 << 20
+	plannedBytes = 128 << 10
+)
+
+// singleDeletes returns how many rows with a prefix are deleted one by one.
+func singleDeletes(s Store, prefix []byte) int {
+	if p, ok := s.(*planner); ok {
+		return max((plannedBytes-p.plan.bytes)/(len(prefix)+16), rangeLimit)
+	}
+	return rangeLimit
+}
 
 // deleteAll deletes the rows from ≤ key < to.
 func deleteAll(s Store, from, to []byte) error {
 	var keys [][]byte
+	most := singleDeletes(s, from)
 	err := s.Scan(from, to, func(key, _ []byte) bool {
 		keys = append(keys, append([]byte(nil), key...))
-		return len(keys) <= rangeLimit
+		return len(keys) <= most
 	})
 	if err != nil {
 		return err
 	}
-	if len(keys) > rangeLimit {
+	if len(keys) > most {
 		s.DeleteRange(from, to)
 		return nil
 	}

@@ -188,7 +188,9 @@ func deleteStreams(s Store, a Address, r *Record) error {
 	}
 	for _, t := range [...]Table{TableStreams, TableStreamItems, TableStreamWriters} {
 		from := a.key(t, 0)
-		if err := deleteAll(s, from, prefixEnd(from)); err != nil {
+		if t == TableStreamItems && r.Streams.Bytes > rangeBytes {
+			s.DeleteRange(from, prefixEnd(from))
+		} else if err := deleteAll(s, from, prefixEnd(from)); err != nil {
 			return err
 		}
 	}

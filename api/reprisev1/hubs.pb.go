@@ -140,8 +140,10 @@ type TaskHubSettings struct {
 	// park_nondeterministic parks an orchestration that one of Microsoft's SDKs wants to fail because its code does not
 	// fit the history.
 	ParkNondeterministic bool `protobuf:"varint,31,opt,name=park_nondeterministic,json=parkNondeterministic,proto3" json:"park_nondeterministic,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// retain_entities is for how long an idle entity stays. Not set: until somebody deletes it.
+	RetainEntities *durationpb.Duration `protobuf:"bytes,32,opt,name=retain_entities,json=retainEntities,proto3" json:"retain_entities,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TaskHubSettings) Reset() {
@@ -249,6 +251,13 @@ func (x *TaskHubSettings) GetParkNondeterministic() bool {
 		return x.ParkNondeterministic
 	}
 	return false
+}
+
+func (x *TaskHubSettings) GetRetainEntities() *durationpb.Duration {
+	if x != nil {
+		return x.RetainEntities
+	}
+	return nil
 }
 
 type GetTaskHubRequest struct {
@@ -603,7 +612,7 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x04open\x18\x04 \x01(\x03R\x04open\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\x03R\x05ended\x12\x18\n" +
 	"\adeleted\x18\x06 \x01(\bR\adeleted\x12\x14\n" +
-	"\x05bytes\x18\a \x01(\x03R\x05bytes\"\xbc\x04\n" +
+	"\x05bytes\x18\a \x01(\x03R\x05bytes\"\x80\x05\n" +
 	"\x0fTaskHubSettings\x12D\n" +
 	"\x10retain_completed\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0fretainCompleted\x12>\n" +
 	"\rretain_failed\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fretainFailed\x12B\n" +
@@ -616,7 +625,8 @@ const file_reprise_v1_hubs_proto_rawDesc = "" +
 	"\x15concurrent_activities\x18\t \x01(\x03R\x14concurrentActivities\x12\x1d\n" +
 	"\n" +
 	"encrypt_to\x18\x1e \x01(\tR\tencryptTo\x123\n" +
-	"\x15park_nondeterministic\x18\x1f \x01(\bR\x14parkNondeterministic\"\x13\n" +
+	"\x15park_nondeterministic\x18\x1f \x01(\bR\x14parkNondeterministic\x12B\n" +
+	"\x0fretain_entities\x18  \x01(\v2\x19.google.protobuf.DurationR\x0eretainEntities\"\x13\n" +
 	"\x11GetTaskHubRequest\";\n" +
 	"\x12GetTaskHubResponse\x12%\n" +
 	"\x03hub\x18\x01 \x01(\v2\x13.reprise.v1.TaskHubR\x03hub\"\x15\n" +
@@ -673,23 +683,24 @@ var file_reprise_v1_hubs_proto_depIdxs = []int32{
 	10, // 2: reprise.v1.TaskHubSettings.retain_failed:type_name -> google.protobuf.Duration
 	10, // 3: reprise.v1.TaskHubSettings.retain_canceled:type_name -> google.protobuf.Duration
 	10, // 4: reprise.v1.TaskHubSettings.retain_terminated:type_name -> google.protobuf.Duration
-	0,  // 5: reprise.v1.GetTaskHubResponse.hub:type_name -> reprise.v1.TaskHub
-	0,  // 6: reprise.v1.ListTaskHubsResponse.hubs:type_name -> reprise.v1.TaskHub
-	1,  // 7: reprise.v1.SetTaskHubRequest.settings:type_name -> reprise.v1.TaskHubSettings
-	11, // 8: reprise.v1.SetTaskHubRequest.update_mask:type_name -> google.protobuf.FieldMask
-	2,  // 9: reprise.v1.TaskHubService.GetTaskHub:input_type -> reprise.v1.GetTaskHubRequest
-	4,  // 10: reprise.v1.TaskHubService.ListTaskHubs:input_type -> reprise.v1.ListTaskHubsRequest
-	6,  // 11: reprise.v1.TaskHubService.SetTaskHub:input_type -> reprise.v1.SetTaskHubRequest
-	8,  // 12: reprise.v1.TaskHubService.DeleteTaskHub:input_type -> reprise.v1.DeleteTaskHubRequest
-	3,  // 13: reprise.v1.TaskHubService.GetTaskHub:output_type -> reprise.v1.GetTaskHubResponse
-	5,  // 14: reprise.v1.TaskHubService.ListTaskHubs:output_type -> reprise.v1.ListTaskHubsResponse
-	7,  // 15: reprise.v1.TaskHubService.SetTaskHub:output_type -> reprise.v1.SetTaskHubResponse
-	9,  // 16: reprise.v1.TaskHubService.DeleteTaskHub:output_type -> reprise.v1.DeleteTaskHubResponse
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 5: reprise.v1.TaskHubSettings.retain_entities:type_name -> google.protobuf.Duration
+	0,  // 6: reprise.v1.GetTaskHubResponse.hub:type_name -> reprise.v1.TaskHub
+	0,  // 7: reprise.v1.ListTaskHubsResponse.hubs:type_name -> reprise.v1.TaskHub
+	1,  // 8: reprise.v1.SetTaskHubRequest.settings:type_name -> reprise.v1.TaskHubSettings
+	11, // 9: reprise.v1.SetTaskHubRequest.update_mask:type_name -> google.protobuf.FieldMask
+	2,  // 10: reprise.v1.TaskHubService.GetTaskHub:input_type -> reprise.v1.GetTaskHubRequest
+	4,  // 11: reprise.v1.TaskHubService.ListTaskHubs:input_type -> reprise.v1.ListTaskHubsRequest
+	6,  // 12: reprise.v1.TaskHubService.SetTaskHub:input_type -> reprise.v1.SetTaskHubRequest
+	8,  // 13: reprise.v1.TaskHubService.DeleteTaskHub:input_type -> reprise.v1.DeleteTaskHubRequest
+	3,  // 14: reprise.v1.TaskHubService.GetTaskHub:output_type -> reprise.v1.GetTaskHubResponse
+	5,  // 15: reprise.v1.TaskHubService.ListTaskHubs:output_type -> reprise.v1.ListTaskHubsResponse
+	7,  // 16: reprise.v1.TaskHubService.SetTaskHub:output_type -> reprise.v1.SetTaskHubResponse
+	9,  // 17: reprise.v1.TaskHubService.DeleteTaskHub:output_type -> reprise.v1.DeleteTaskHubResponse
+	14, // [14:18] is the sub-list for method output_type
+	10, // [10:14] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_hubs_proto_init() }

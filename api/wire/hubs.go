@@ -15,6 +15,7 @@ func HubSettings(m *reprisev1.TaskHubSettings) history.HubSettings {
 		Retain: history.Retention{
 			Completed: m.GetRetainCompleted().AsDuration(), Failed: m.GetRetainFailed().AsDuration(),
 			Canceled: m.GetRetainCanceled().AsDuration(), Terminated: m.GetRetainTerminated().AsDuration(),
+			Entities: m.GetRetainEntities().AsDuration(),
 		},
 		Archive: m.GetArchive(), EncryptTo: m.GetEncryptTo(), ParkNondeterministic: m.GetParkNondeterministic(),
 		Limits: history.HubLimits{
@@ -31,7 +32,7 @@ func FromHubSettings(s history.HubSettings) *reprisev1.TaskHubSettings {
 		RetainCanceled: retention(s.Retain.Canceled), RetainTerminated: retention(s.Retain.Terminated), Archive: s.Archive,
 		StartsPerSecond: int64(s.Limits.StartsPerSecond), OpenInstances: int64(s.Limits.OpenInstances),
 		StoredBytes: s.Limits.StoredBytes, ConcurrentActivities: int64(s.Limits.ConcurrentActivities), EncryptTo: s.EncryptTo,
-		ParkNondeterministic: s.ParkNondeterministic,
+		ParkNondeterministic: s.ParkNondeterministic, RetainEntities: retention(s.Retain.Entities),
 	}
 }
 

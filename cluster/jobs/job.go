@@ -176,7 +176,8 @@ func lookAt(ctx context.Context, c Cluster, in lookInput) (page found, err error
 	for _, id := range page.IDs {
 		bytes += len(id)
 	}
-	if page.Next == "" || in.Job.Matched <= manyInstances || bytes >= shortPageBytes || hasPayloads(in.Job.Change.Action) {
+	urgent := in.Job.Change.Action != history.Purge // a large page delays all other work
+	if page.Next == "" || !urgent || in.Job.Matched <= manyInstances || bytes >= shortPageBytes || hasPayloads(in.Job.Change.Action) {
 		return page, nil
 	}
 	more, next, err := c.Page(ctx, in.Job, page.Next, extraPageSize)

@@ -98,6 +98,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} cannot write to the archive of a task hub, and purges nothing there."}
+      - alert: RepriseRetentionLags
+        expr: max without (partition) (reprise_retention_lag_seconds) > 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "Retention on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."}
 
   # The ranges keep these alerts going while all nodes restart.
   - name: reprise-backups

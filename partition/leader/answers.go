@@ -205,9 +205,9 @@ func (an *answers) forgetUpdates() error {
 // rememberedSince returns when the requests to an instance were first sent of which something may be
 // remembered. A purge need not look further back. It would have to look into each minute in which any
 // instance got an update that still has no reply.
-func (an *answers) rememberedSince(r *partition.Record) time.Time {
-	if r.Status.Ended() && r.Completed.Before(an.updates.ended.began) {
-		return an.updates.ended.before
+func (ended look) rememberedSince(r *partition.Record) time.Time {
+	if r.Status.Ended() && r.Completed.Before(ended.began) {
+		return ended.before
 	}
 	return time.Time{}
 }

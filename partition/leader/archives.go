@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/partition"
@@ -26,6 +27,8 @@ type archive struct {
 }
 
 const (
+	// archivedPerFile is how many instances go into one file. The files of a page are written in parallel.
+	archivedPerFile = 256
 	// archivePatience is how long retention waits for an archive before it goes on with other task hubs.
 	archivePatience = time.Minute
 	// archiveRetry is the pause after an archive could not be written.
@@ -42,7 +45,8 @@ func (ar *archives) write(dir string, due []partition.Ended) {
 		refs[i] = InstanceRef{e.Hub, e.ID}
 	}
 	go func() {
-		w.err = ar.cfg.Archive(ar.ctx, dir, refs)
+		files := slices.Collect(slices.Chunk(refs, archivedPerFile))
+		w.err = inParallel(len(files), func(i int) error { return ar.cfg.Archive(ar.ctx, dir, files[i]) })
 		_ = ar.inputs.push(w, internalInputs) // or the leadership is over
 	}()
 }

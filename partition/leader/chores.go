@@ -89,6 +89,8 @@ func (l *loop) allChores() []chore {
 		{always, l.lister.due, l.lister.step},
 		{whileThawed, l.retention.due, l.retention.step},
 		{whileThawed, l.hubDeletion.due, l.hubDeletion.step},
+		{whileThawed, l.expiry.due, l.expiry.step},
+		{always, l.purger.due, l.purger.step}, // each purge checks the state itself, because requests need an answer
 		{whileThawed, l.failedSignals.due, l.failedSignals.step},
 		{unlessPaused, l.limiters.due, l.limiters.serveDue},
 		{unlessPaused, l.limiters.sweepDue, l.limiters.sweepPage},

@@ -87,6 +87,8 @@ type Config struct {
 	// DeletedHubs returns the task hubs of which everything is to be deleted. The loop calls it, so it must
 	// not block. Nil: none.
 	DeletedHubs func() []history.TaskHub
+	// ShortestEntityStay returns the shortest time after which idle entities expire in any task hub. 0 or nil: none do.
+	ShortestEntityStay func() time.Duration
 	// Archive writes ended instances to a directory before they are purged. They must be on the disk when
 	// it returns nil. It runs outside of the loop. It may be nil if no task hub has an archive.
 	Archive func(ctx context.Context, dir string, instances []InstanceRef) error

@@ -59,6 +59,7 @@
 //   - Streams: streampublish.go, streamwrites.go, streamreads.go, streamtails.go
 //   - Overload: admission.go, overload.go, strain.go, backpressure.go, fullentities.go, hublimits.go,
 //     space.go
-//   - Deletion: purge.go, retention.go, archives.go, emptyhub.go, hubdeletion.go
+//   - Deletion: purge.go, purger.go, sweeper.go, retention.go, archives.go, expiry.go, emptyhub.go,
+//     hubdeletion.go
 //   - Backup and restore: cuts.go, freeze.go, pause.go
 package leader

@@ -22,6 +22,7 @@ type entities struct {
 	waits        *entityWaits
 
 	failedSignals *failedSignals
+	expiry        *expiry
 
 	created int32 // how many executions of entities began in this leadership
 }
@@ -68,6 +69,7 @@ func (es *entities) createIfMissing(in *loadedInstance) {
 		return
 	}
 	es.created++
+	es.expiry.earn(2 * sweepsPerStay)
 	execution := history.ChildExecution(history.ExecutionID(fmt.Sprintf("%d/%d/%s", es.cfg.Partition, es.epoch, in.addr)), es.created)
 	in.record = partition.NewEntityRecord(in.addr, execution, in.entity.previous, es.now)
 	in.fresh, in.inboxLoaded = true, true

@@ -16,6 +16,8 @@ type hubDeletion struct {
 	episodes  *episodes
 	retention *retention
 	limiters  *limiters
+	purger    *purger // nil: a step purges by itself
+	pending   int     // in the purger
 
 	hubs   []history.TaskHub // that are left in this round
 	lookAt time.Duration     // when the next step may begin, by the loop's uptime
@@ -28,8 +30,11 @@ type hubDeletion struct {
 // deletionPause is the pause before the next round. Messages of other partitions may have arrived then.
 const deletionPause = time.Second
 
+// purgeRest is the shortest pause after a step that has read and deleted rows in the loop.
+const purgeRest = 50 * time.Millisecond
+
 func (d *hubDeletion) due() time.Duration {
-	if !d.known {
+	if !d.known || d.pending > 0 {
 		return never
 	}
 	return d.lookAt
@@ -63,9 +68,10 @@ func (d *hubDeletion) step() error {
 	return nil
 }
 
-// deleteSome ends or deletes some instances, and returns how many.
+// deleteSome ends or deletes some instances, and returns how many. What it ends stays until the next call, so that
+// readers can see the end.
 func (d *hubDeletion) deleteSome(hub history.TaskHub) (done int, err error) {
-	for _, some := range []func(history.TaskHub) (int, error){d.endSome, d.purgeSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues} {
+	for _, some := range []func(history.TaskHub) (int, error){d.purgeSome, d.endSome, d.deleteEntities, d.deleteFailedSignals, d.deleteDropped, d.limiters.deleteSome, d.deleteQueues} {
 		n, err := some(hub)
 		if err != nil {
 			return done, err
@@ -116,6 +122,16 @@ func (d *hubDeletion) purgeSome(hub history.TaskHub) (purged int, err error) {
 	for _, e := range page {
 		if err != nil || d.logBusy() {
 			break
+		}
+		if d.purger != nil {
+			purged, d.after, d.pending = purged+1, e, d.pending+1
+			d.purger.add(e.Address, func() (err error) {
+				if d.pending--; !d.holdsAttempts() {
+					_, err = d.retention.purge(e)
+				}
+				return err
+			})
+			continue
 		}
 		var gone bool
 		if gone, err = d.retention.purge(e); gone {

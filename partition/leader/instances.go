@@ -36,7 +36,8 @@ type instances struct {
 
 	bytes, reported int64 // the memory of all loaded instances, and what the pool knows of it
 
-	lastLoaded InstanceRef // for the report of a panic
+	prepared   *pendingPurge // while the purger has the loop decide on it, if what it has read still holds
+	lastLoaded InstanceRef   // for the report of a panic
 }
 
 // waitingInstance is an instance that waits until some time has passed.
@@ -159,12 +160,13 @@ func (is *instances) load(ref InstanceRef) (*loadedInstance, error) {
 	if ref.ID.IsEntity() {
 		in.entity = &entityInbox{}
 	}
-	record, err := partition.ReadRecord(&is.state, in.addr)
-	if err != nil {
+	var err error
+	if p := is.prepared; p != nil && p.addr == in.addr {
+		in.record = p.record
+	} else if in.record, err = partition.ReadRecord(&is.state, in.addr); err != nil {
 		return nil, err
 	}
-	in.record = record
-	in.inboxLoaded = record == nil || record.Stored == 0
+	in.inboxLoaded = in.record == nil || in.record.Stored == 0
 	is.loaded[ref] = in
 	is.checkIdle(in)
 	return in, nil

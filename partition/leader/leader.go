@@ -130,10 +130,13 @@ type Stats struct {
 	LateEpisodes   uint64 // episodes that came back after the instance had gone on without them
 	Parked         uint64 // how often an instance was parked
 	Purged         uint64 // instances whose time of retention was over
+	Expired        uint64 // entities that were idle for too long
 	FailedSignals  uint64 // signals whose operations have failed
 	Permits        uint64 // granted by the limiters that the partition owns
 	LimiterHolds   uint64 // asked of these by activities
 	HubsBlocked    int    // task hubs in which nothing is purged, because of their archives
+	// RetentionLag is for how long an orchestration or entity has been due that is not deleted yet.
+	RetentionLag time.Duration
 	// Busy is how long the loop has worked, or has waited for a processor or for a read in the middle of its work.
 	Busy time.Duration
 	// StreamItems and StreamRetractions count what was committed to streams. StreamReaders is how many calls of

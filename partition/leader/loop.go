@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
 )
@@ -38,7 +39,9 @@ type loop struct {
 	cuts         cuts
 	lister       lister
 	indexer      indexer
+	purger       purger
 	retention    retention
+	expiry       expiry
 	hubDeletion  hubDeletion
 
 	failedSignals failedSignals
@@ -65,6 +68,7 @@ func newLoop(cfg Config) *loop {
 	l.entities = entities{
 		base: b, instances: &l.instances, episodes: &l.episodes, parking: &l.parking, timers: &l.timers, lanes: &l.lanes,
 		delivery: &l.delivery, backpressure: &l.backpressure, tracer: &l.tracer, waits: &l.entityWaits, failedSignals: &l.failedSignals,
+		expiry: &l.expiry,
 	}
 	l.entityWaits = entityWaits{base: b, instances: &l.instances, parking: &l.parking, trials: &l.trials, mixed: make(map[string]bool)}
 	l.episodes = episodes{
@@ -101,8 +105,10 @@ func newLoop(cfg Config) *loop {
 	l.cuts = cuts{base: b}
 	l.indexer = indexer{base: b}
 	l.lister = lister{base: b, instances: &l.instances}
-	l.retention = retention{base: b, instances: &l.instances, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
-	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, limiters: &l.limiters, known: true}
+	l.purger = purger{base: b, instances: &l.instances, reader: &l.readers.state}
+	l.expiry = expiry{sweeper: sweeper{base: b, purger: &l.purger}, sweptAt: make(map[history.TaskHub]time.Duration)}
+	l.retention = retention{sweeper: sweeper{base: b, purger: &l.purger}, archives: archives{base: b, known: make(map[string]archive)}, done: make(map[endedKey]partition.Ended)}
+	l.hubDeletion = hubDeletion{base: b, instances: &l.instances, entities: &l.entities, episodes: &l.episodes, retention: &l.retention, purger: &l.purger, limiters: &l.limiters, known: true}
 	b.beforeProposal, b.beforeSizeCheck = l.lanes.finishEntry, l.lanes.closeLargeGaps
 	l.chooseChores()
 	return l
@@ -307,6 +313,7 @@ func (l *loop) handleFlags() error {
 		l.stillPaused()
 		l.followNodeFreeze()
 		l.retention.settingsChanged()
+		l.expiry.settingsChanged()
 		l.hubDeletion.settingsChanged()
 	}
 	if bindings {
@@ -338,6 +345,7 @@ func (l *loop) publishStats() {
 	s.Episodes = l.episodes.running
 	s.Attempts = l.activities.running
 	s.QueuedAttempts = l.activities.waiting.queued()
+	s.RetentionLag = max(l.retention.lag(), l.expiry.lagSince(l.expiry.behind))
 	s.Timers = len(l.timers.heap)
 	s.Counted, s.Counts = len(l.state.Counts.Left) == 0, l.state.Counts.Counts
 	for _, lane := range l.lanes.outLanes {

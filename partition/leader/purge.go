@@ -81,13 +81,17 @@ func (r *PurgeRequest) do(l *loop, q *request, in *loadedInstance) error {
 
 // purge deletes an orchestration that has ended, or an entity that is not in use, with everything that is
 // remembered of it.
-func (is *instances) purge(in *loadedInstance) error {
-	purge := partition.Purge
-	if in.entity != nil {
-		purge = partition.PurgeEntity
-	}
+func (is *instances) purge(in *loadedInstance) (err error) {
 	is.cfg.Executor.Forget(is.key(in))
-	newest, err := purge(&is.state, in.addr, in.record, is.answers.rememberedSince(in.record))
+	var newest time.Time
+	switch p, since := is.prepared, is.answers.updates.ended.rememberedSince(in.record); {
+	case p != nil && p.addr == in.addr && p.plan != nil:
+		newest = p.plan.Apply(&is.state, in.record)
+	case in.entity != nil:
+		newest, err = partition.PurgeEntity(&is.state, in.addr, in.record, since)
+	default:
+		newest, err = partition.Purge(&is.state, in.addr, in.record, since)
+	}
 	if err != nil {
 		return err
 	}

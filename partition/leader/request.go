@@ -92,7 +92,11 @@ func (l *Leader) await(ctx context.Context, q *request) (outcome, error) {
 	}
 	defer l.loop.cfg.Memory.Replays.Give(taken)
 	q.done = make(chan outcome, 1)
-	if err := l.loop.inputs.push(q, requestInputs); err != nil {
+	var in input = q
+	if _, ok := q.command.(*PurgeRequest); ok && q.identity.ByActivity { // as those of jobs are
+		in = bulkPurge{q}
+	}
+	if err := l.loop.inputs.push(in, requestInputs); err != nil {
 		return outcome{}, err
 	}
 	o, err := receive(ctx, q.done, l.loop.readers.ended)
@@ -111,6 +115,9 @@ func (q *request) handle(l *loop) error {
 	in, err := l.instances.load(q.instance)
 	if err != nil {
 		return err
+	}
+	if len(l.state.untouched) > 0 { // the answer may be a new row of the instance
+		l.state.touch(in.addr.RecordKey())
 	}
 	if in.fresh && in.entity == nil || q.identity.ID != "" && l.answers.pending[q.key()] {
 		// The answer depends on a message that is only in memory: the start of the instance, or an

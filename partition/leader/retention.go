@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -12,20 +14,19 @@ import (
 // retention, and remembers how far it is. So instances that stay are read once in a leadership, however
 // many stand in front of one that is due.
 type retention struct {
-	*base
-	instances *instances
+	sweeper
+	archives archives
+	done     map[endedKey]partition.Ended
 
-	lookAt time.Duration // the next look begins or continues no earlier, by the loop's uptime
-	next   time.Time     // by the partition's clock: the first instance that stays may be due; zero: none stays
-	looks  bool          // a look is under way
-	hub    history.TaskHub
-	left   []history.Status // of hub
-	// The wall clock has been steady since steadySince, by the loop's uptime: it began at the time clock.
-	steadySince time.Duration
-	clock       time.Time
-	archives    archives
-	blocked     int // task hubs that this look has left out, because of their archives
-	done        map[endedKey]partition.Ended
+	looks   bool      // a look is under way
+	next    time.Time // by the partition's clock: the first instance that stays may be due; zero: none stays
+	blocked int       // task hubs that this look has left out, because of their archives
+	// Since when the oldest instance is due that this look, or the last one, has left behind.
+	missed, missedBefore time.Time
+
+	hub     history.TaskHub
+	left    []history.Status // of hub; the walk is for the first one
+	skipped partition.Ended  // where the walk is, if it has left an instance behind; done stays before that
 }
 
 // endedKey names the ended instances of a task hub with the same status.
@@ -34,25 +35,14 @@ type endedKey struct {
 	status history.Status
 }
 
-const (
-	// retentionPause is the shortest pause between two looks.
-	retentionPause = 5 * time.Second
-	// purgedAtOnce is how many instances a step purges. The loop then rests from this work for at least
-	// purgeRest, and for ten times as long as the step took.
-	purgedAtOnce = 64
-	purgeRest    = 50 * time.Millisecond
-	// maxRemembered is for how many task hubs and statuses it is remembered how far retention is.
-	maxRemembered = 100_000
-	// clockTrust is how long the wall clock must have been steady before anything is purged. A clock that
-	// is ahead would purge for good what is to stay. Within this time, the node finds out if it is the only
-	// one with this time, and then purges nothing.
-	clockTrust = time.Minute
-	maxJump    = 10 * time.Second
-)
+// maxRemembered is for how many task hubs and statuses it is remembered how far retention is.
+const maxRemembered = 100_000
 
 func (r *retention) due() time.Duration {
 	switch {
 	case !r.listed: // old instances would appear behind the place that is remembered
+		return never
+	case r.busy:
 		return never
 	case r.archives.writing != nil:
 		return r.archives.giveUpAt
@@ -80,12 +70,14 @@ func (r *retention) step() error {
 	if !r.looks {
 		r.looks, r.state.Ended = true, false
 		r.hub, r.left, r.next, r.blocked = "", nil, time.Time{}, 0
+		r.missed, r.credit = time.Time{}, 0
 		if len(r.done) >= maxRemembered {
 			clear(r.done)
 		}
 	}
 	if len(r.left) > 0 {
-		return r.purgePage()
+		r.walk()
+		return nil
 	}
 	hub, err := partition.NextEndedHub(&r.state, r.cfg.Partition, r.hub)
 	if err != nil {
@@ -93,6 +85,7 @@ func (r *retention) step() error {
 	}
 	if r.hub = hub; hub == "" {
 		r.looks, r.lookAt, r.stats.HubsBlocked = false, r.uptime+retentionPause, r.blocked
+		r.missedBefore = r.missed
 		return nil
 	}
 	for _, status := range []history.Status{history.Completed, history.Failed, history.Canceled, history.Terminated} {
@@ -103,107 +96,99 @@ func (r *retention) step() error {
 	return nil
 }
 
-// trustedAt returns from when on the wall clock can be trusted, by the loop's uptime.
-func (r *retention) trustedAt() time.Duration {
-	if began := r.cfg.Clock().Add(-r.uptime); r.clock.IsZero() || began.Sub(r.clock) > maxJump {
-		r.steadySince, r.clock = r.uptime, began
-	}
-	return r.steadySince + clockTrust
+// endedPage is a part of a walk.
+type endedPage struct {
+	due   []partition.Ended
+	last  partition.Ended // that was read
+	stays time.Time       // when the first instance has ended that is not due; zero: the walk goes on
 }
 
-// purgePage purges the next instances of the task hub with the first status in r.left.
-func (r *retention) purgePage() error {
-	began := r.elapsed()
-	key := endedKey{r.hub, r.left[0]}
-	settings := r.cfg.Hub(r.hub)
+// walk reads the next page of the task hub.
+func (r *retention) walk() {
+	key, settings := endedKey{r.hub, r.left[0]}, r.cfg.Hub(r.hub)
 	stay := settings.Retain.Of(key.status)
 	if stay == 0 { // the settings have changed
-		r.left = r.left[1:]
-		return nil
+		r.endWalk(time.Time{})
+		return
 	}
-	archive := r.archives.known[settings.Archive]
-	if archive.retryAt > r.uptime { // other task hubs need not wait for it
-		r.left, r.blocked = nil, r.blocked+1
-		if again := r.now.Add(archiveRetry); r.next.IsZero() || again.Before(r.next) {
-			r.next = again
-		}
-		return nil
+	until, restored, trusted, most := r.safeNow().Add(-stay), r.restored.At, r.trustedAt(), max(r.credit, purgedAtOnce)
+	if settings.Archive != "" {
+		most = max(most, archivedPerFile, len(r.archives.known[settings.Archive].has))
 	}
-	// The clock of the partition may be ahead, because that of an earlier leader was wrong.
-	until := r.now.Add(-stay)
-	if wall := r.cfg.Clock(); wall.Before(r.now) {
-		until = wall.Add(-stay)
-	}
-	at, rows, finished := r.done[key], 0, true
-	next := r.now.Add(stay) // whatever ends from now on is not due earlier
-	most := purgedAtOnce
-	if settings.Archive != "" && len(archive.has) == 0 {
-		most = rowsPerPage // they go into one file
-	}
-	last := at
-	var due []partition.Ended
-	err := partition.ReadEnded(&r.state, r.cfg.Partition, r.hub, time.Time{}, time.Time{}, at, func(e partition.Ended) (bool, error) {
+	page := endedPage{last: cmp.Or(r.skipped, r.done[key]), stays: r.now} // whatever ends from now on is not due earlier
+	rows := 0
+	add := func(e partition.Ended) (bool, error) {
 		// A restore begins the time again. Otherwise an old backup would be purged before anybody sees it.
-		if ended := later(e.Completed, r.restored.At); ended.After(until) {
-			next = ended.Add(stay)
+		if ended := later(e.Completed, restored); ended.After(until) {
+			page.stays = ended
 			return false, nil
 		}
-		last = e
-		if e.Status == key.status {
-			due = append(due, e)
+		if rows++; len(page.due) == most || rows > 4*maxPurgeBatch {
+			page.stays = time.Time{}
+			return false, nil
 		}
-		rows++
-		finished = rows < rowsPerPage && len(due) < most
-		return finished, nil
+		if page.last = e; e.Status == key.status {
+			page.due = append(page.due, e)
+		}
+		return true, nil
+	}
+	r.readPage(func() error {
+		return r.purger.reader.read(func(s partition.Reader) error {
+			return partition.ReadEnded(s, r.cfg.Partition, key.hub, time.Time{}, time.Time{}, page.last, add)
+		})
+	}, func() {
+		if len(page.due) > 0 {
+			r.behind = later(page.due[0].Completed, restored).Add(stay)
+			if r.lookAt = trusted; trusted > r.began || settings.Archive != "" && !r.keepArchived(&page, settings.Archive) {
+				return
+			}
+		}
+		r.credit = max(r.credit-len(page.due), 0)
+		r.purgePage(page.due, settings, r.purge, func(all bool) {
+			if all && r.skipped.ID == "" {
+				r.done[key] = page.last
+			} else { // the next look comes back
+				r.skipped, r.missed, r.next = page.last, earliest(r.missed, r.behind), r.now
+			}
+			if !page.stays.IsZero() {
+				r.endWalk(page.stays.Add(stay))
+			}
+		})
 	})
-	if err != nil {
-		return err
+}
+
+// keepArchived cuts a page off where the archive ends. If that would leave nothing, it has the page archived, and
+// returns false. The page is read again afterwards.
+func (r *retention) keepArchived(page *endedPage, dir string) bool {
+	archive := r.archives.known[dir]
+	switch n := slices.IndexFunc(page.due, func(e partition.Ended) bool { return !archive.has[e] }); {
+	case archive.retryAt > r.uptime: // other task hubs need not wait for it
+		r.left, r.blocked, r.missed = r.left[:1], r.blocked+1, earliest(r.missed, r.behind)
+		r.endWalk(r.now.Add(archiveRetry))
+		return false
+	case n == 0:
+		r.archives.write(dir, page.due)
+		return false
+	case n > 0:
+		*page = endedPage{due: page.due[:n], last: page.due[n-1]}
 	}
-	if trusted := r.trustedAt(); len(due) > 0 && trusted > r.uptime {
-		r.lookAt = trusted
-		return nil
-	}
-	if settings.Archive != "" && len(due) > 0 && !archive.has[due[0]] {
-		r.archives.write(settings.Archive, due)
-		return nil
-	}
-	for _, e := range due {
-		if settings.Archive != "" && !archive.has[e] {
-			last, finished = at, false
-			break
-		}
-		if r.logBusy() {
-			last, finished = at, false
-			break
-		}
-		purged, err := r.purge(e)
-		if err != nil {
-			return err
-		}
-		if !purged { // the next look comes back to it
-			last, finished, next = at, true, r.now
-			break
-		}
-		delete(archive.has, e)
-		at = e
-	}
-	r.done[key] = last
-	if finished {
-		r.left = r.left[1:]
-		if r.next.IsZero() || next.Before(r.next) {
-			r.next = next
-		}
-	}
-	r.lookAt = r.uptime + 10*(r.elapsed()-began)
-	if len(due) > 0 {
-		r.lookAt += purgeRest
-	}
-	return nil
+	delete(r.archives.known, dir)
+	return true
+}
+
+// endWalk goes on to the next status. next is when this one may have something due.
+func (r *retention) endWalk(next time.Time) {
+	r.left, r.skipped, r.behind, r.next = r.left[1:], partition.Ended{}, time.Time{}, earliest(r.next, next)
+}
+
+// lag returns for how long the oldest instance has been due that retention knows of.
+func (r *retention) lag() time.Duration {
+	return r.lagSince(earliest(r.behind, r.missed, r.missedBefore))
 }
 
 // purge deletes an ended instance. It returns false if something still needs the instance.
 func (r *retention) purge(e partition.Ended) (bool, error) {
-	in, err := r.instances.load(InstanceRef{e.Hub, e.ID})
+	in, err := r.purger.instances.load(InstanceRef{e.Hub, e.ID})
 	if err != nil {
 		return false, err
 	}
@@ -213,7 +198,7 @@ func (r *retention) purge(e partition.Ended) (bool, error) {
 	if in.job != nil || in.queued || in.unapplied > 0 || len(in.queries) > 0 {
 		return false, nil
 	}
-	if err := r.instances.purge(in); err != nil {
+	if err := r.purger.instances.purge(in); err != nil {
 		return false, err
 	}
 	r.stats.Purged++

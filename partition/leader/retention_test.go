@@ -17,7 +17,7 @@ func (s *story) retain(c storyCommand) {
 		return 0
 	}
 	s.hub.Store(&history.HubSettings{Archive: c.opt("archive"), Deleted: c.HasArg("deleted"), Retain: history.Retention{
-		Completed: stay("completed"), Failed: stay("failed"), Canceled: stay("canceled"), Terminated: stay("terminated"),
+		Completed: stay("completed"), Failed: stay("failed"), Canceled: stay("canceled"), Terminated: stay("terminated"), Entities: stay("entities"),
 	}})
 	if s.leader != nil {
 		s.leader.HubsChanged()

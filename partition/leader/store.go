@@ -22,6 +22,8 @@ type view struct {
 	activityDeleted func(key []byte)
 	unbound         unboundCounts
 	indexing        bool // see [partition.Meta]
+	// untouched has the record keys of the [purger]'s batch. A write of the record or a request takes one out.
+	untouched map[string]bool
 }
 
 var _ partition.Store = (*view)(nil)
@@ -31,6 +33,7 @@ func (v *view) Set(key, value []byte) {
 	if v.drops(key) {
 		return
 	}
+	v.touch(key)
 	v.unbound.wrote(key, 1)
 	v.SetIn(&v.open.Writes, key, value)
 }
@@ -40,6 +43,7 @@ func (v *view) Delete(key []byte) {
 	if v.drops(key) {
 		return
 	}
+	v.touch(key)
 	v.unbound.wrote(key, -1)
 	v.DeleteIn(&v.open.Writes, key)
 	if v.activityDeleted != nil && partition.TableOf(key) == partition.TableActivities {
@@ -50,6 +54,12 @@ func (v *view) Delete(key []byte) {
 // drops reports whether a key is of the index, while that must stay empty.
 func (v *view) drops(key []byte) bool {
 	return !v.indexing && partition.TableOf(key) == partition.TableIndex
+}
+
+func (v *view) touch(key []byte) {
+	if partition.TableOf(key) == partition.TableInstances && v.untouched[string(key)] {
+		delete(v.untouched, string(key))
+	}
 }
 
 // DeleteRange implements partition.Store.

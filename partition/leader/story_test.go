@@ -227,9 +227,9 @@ func (s *story) lead() {
 			return 7
 		},
 		Clock: func() time.Time { return time.Now().Add(time.Duration(s.skew.Load())) }, Limits: s.limits,
-		Space: func() Space { return Space(s.space.Load()) },
-		Hub:   s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive,
+		Space:       func() Space { return Space(s.space.Load()) },
 		FormatLevel: func() int { return history.EffectsLevel - int(s.levelsBack.Load()) },
+		Hub:         s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive, ShortestEntityStay: func() time.Duration { return s.hub.Load().Retain.Entities },
 		FlowControl: func() bool { return !s.oldLevel.Load() },
 		Hold:        s.holdState, Spans: s.span, MaxEntryBytes: s.maxEntry, Oversized: s.oversized, StreamBytes: s.streamMax,
 	})

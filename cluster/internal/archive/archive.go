@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -76,7 +77,8 @@ func (a Writer) Write(ctx context.Context, dir string, settings history.HubSetti
 	if err := os.MkdirAll(day, 0o750); err != nil {
 		return err
 	}
-	name := filepath.Join(day, fmt.Sprintf("%s-partition-%d-%d.jsonl.gz", now.Format("150405.000000"), a.Partition, a.Epoch))
+	// A leader writes several files at the same time.
+	name := filepath.Join(day, fmt.Sprintf("%s-partition-%d-%d-%08x.jsonl.gz", now.Format("150405.000000"), a.Partition, a.Epoch, rand.Uint32()))
 	if len(keys.Names) > 0 {
 		name += ".age"
 	}

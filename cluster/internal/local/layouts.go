@@ -3,6 +3,7 @@ package local
 import (
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/layout"
@@ -99,6 +100,19 @@ func (ls *Layouts) Hub(name history.TaskHub) history.HubSettings {
 		return l.Hub(name)
 	}
 	return history.HubSettings{}
+}
+
+// ShortestEntityStay returns the shortest time after which idle entities expire in any task hub. 0: none do.
+func (ls *Layouts) ShortestEntityStay() (shortest time.Duration) {
+	if l := ls.Current(); l != nil {
+		shortest = l.OtherHubs.Retain.Entities
+		for _, s := range l.Hubs {
+			if stay := s.Retain.Entities; stay > 0 && (shortest == 0 || stay < shortest) {
+				shortest = stay
+			}
+		}
+	}
+	return shortest
 }
 
 // DeletedHubs returns the task hubs of which everything is to be deleted.

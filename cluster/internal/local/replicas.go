@@ -292,6 +292,7 @@ func added(sum, s leader.Stats) leader.Stats {
 	sum.LateEpisodes += s.LateEpisodes
 	sum.Parked += s.Parked
 	sum.Purged += s.Purged
+	sum.Expired += s.Expired
 	sum.FailedSignals += s.FailedSignals
 	sum.Permits += s.Permits
 	sum.LimiterHolds += s.LimiterHolds

@@ -71,6 +71,7 @@ var partitionMetrics = []Metric[leader.Stats]{
 	Counter("reprise_letters_delivered_total", "Messages from other instances that were delivered.", func(s leader.Stats) float64 { return float64(s.Delivered) }, ofPartition),
 	Counter("reprise_stale_results_total", "Results of activities that were refused as stale.", func(s leader.Stats) float64 { return float64(s.StaleResults) }, ofPartition),
 	Counter("reprise_purged_total", "Orchestrations that were deleted because of the settings of their task hub.", func(s leader.Stats) float64 { return float64(s.Purged) }, ofPartition),
+	Counter("reprise_entities_expired_total", "Idle entities that were deleted because of the settings of their task hub.", func(s leader.Stats) float64 { return float64(s.Expired) }, ofPartition),
 	Counter("reprise_failed_signals_total", "Signals to entities whose operations have failed.", func(s leader.Stats) float64 { return float64(s.FailedSignals) }, ofPartition),
 	Counter("reprise_permits_total", "Permits that limiters have granted.", func(s leader.Stats) float64 { return float64(s.Permits) }, ofPartition),
 	Counter("reprise_limiter_holds_total", "Holds that activities have asked of limiters.", func(s leader.Stats) float64 { return float64(s.LimiterHolds) }, ofPartition),
@@ -96,6 +97,7 @@ var ledMetrics = []Metric[leader.Stats]{
 	Gauge("reprise_watchers", "Callers that watch an instance.", func(s leader.Stats) float64 { return float64(s.Watchers) }, ofPartition),
 	Gauge("reprise_stream_readers", "Readers that wait for the next item of a stream.", func(s leader.Stats) float64 { return float64(s.StreamReaders) }, ofPartition),
 	Gauge("reprise_purges_blocked", "Task hubs in which nothing is purged, because their archive cannot be written.", func(s leader.Stats) float64 { return float64(s.HubsBlocked) }, ofPartition),
+	Gauge("reprise_retention_lag_seconds", "For how long an orchestration or entity has been due that retention has not deleted yet.", func(s leader.Stats) float64 { return s.RetentionLag.Seconds() }, ofPartition),
 	Gauge("reprise_outbox_letters", "Messages to other partitions that these have not recorded yet.", func(s leader.Stats) float64 { return float64(s.Outbox) }, ofPartition),
 }
 

@@ -68,6 +68,8 @@ var alertCases = []struct {
 	{"RepriseClusterStaysPaused", "through a restart, until it is resumed", promSeries{"reprise_cluster_paused": "1x29 stale _x4 1x34 0x9"}, 0, 79, 10},
 	{"RepriseClusterStaysFrozen", "through a restart, until it is thawed", promSeries{"reprise_cluster_frozen": "1x29 stale _x4 1x34 0x9"}, 0, 79, 10},
 	{"RepriseClockIsWrong", "behind, then ahead", promSeries{"reprise_clock_ahead_seconds": "0.1x9 -2x5 0 2x5"}, 0, 22, 2},
+	{"RepriseRetentionLags", "a shorter retention is soon done", promSeries{"reprise_retention_lag_seconds": "90000x30 5x60"}, 0, 90, 0},
+	{"RepriseRetentionLags", "it falls behind", promSeries{"reprise_retention_lag_seconds": "4000+30x69"}, 0, 69, 10},
 
 	{"RepriseBackupIsOld", "one of two clusters misses a day", promSeries{backupOf("a1"): "60x1600", backupOf("a2"): "0x1600", backupOf("b1"): "60x1440 86460x160", backupOf("c1"): "0x1600"}, 0, 1571, 10},
 	{"RepriseBackupIsOld", "a restart, then a backup", promSeries{backupOf("a1"): "60x1565 stale _x3 60x1 94320x20"}, 0, 1590, 10},

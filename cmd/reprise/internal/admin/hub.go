@@ -91,13 +91,14 @@ wait. What runs goes on.`,
 	t.Flags(cmd)
 	cmd.Flags().BoolVar(&others, "others", false, "change the settings of all task hubs that have none of their own")
 	cmd.Flags().BoolVar(&inherit, "inherit", false, "drop the settings of the task hub: from now on, it has those of all others")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before a shorter retention purges orchestrations")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before a shorter retention purges orchestrations or entities")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what the retention would purge")
 	f := pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	f.Var((*retentionTime)(&s.Retain.Completed), "retain-completed", "for how long completed orchestrations stay")
 	f.Var((*retentionTime)(&s.Retain.Failed), "retain-failed", "for how long failed orchestrations stay")
 	f.Var((*retentionTime)(&s.Retain.Canceled), "retain-canceled", "for how long canceled orchestrations stay")
 	f.Var((*retentionTime)(&s.Retain.Terminated), "retain-terminated", "for how long terminated orchestrations stay")
+	f.Var((*retentionTime)(&s.Retain.Entities), "retain-entities", "for how long idle entities stay; then they are deleted with their states, and not archived")
 	f.StringVar(&s.Archive, "archive", "", "`directory` to which orchestrations are written before retention purges them; \"\": none")
 	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt the archive for this public `key` of age, or for the keys in this file; can be repeated; none: do not encrypt")
 	f.IntVar(&s.Limits.StartsPerSecond, "starts-per-second", 0, "how many orchestrations clients may start a second; 0: no limit")
@@ -249,6 +250,7 @@ type hubJSON struct {
 	RetainFailed         string   `json:"retainFailed"`
 	RetainCanceled       string   `json:"retainCanceled"`
 	RetainTerminated     string   `json:"retainTerminated"`
+	RetainEntities       string   `json:"retainEntities"`
 	Archive              string   `json:"archive"`
 	EncryptTo            []string `json:"encryptTo,omitempty"`
 	StartsPerSecond      int      `json:"startsPerSecond"`
@@ -263,7 +265,7 @@ func newHubJSON(h client.TaskHub) hubJSON {
 	return hubJSON{
 		Name: string(h.Name), Own: h.Own, Deleted: h.Settings.Deleted, Open: h.Open, Ended: h.Ended, Bytes: h.Bytes,
 		RetainCompleted: stays(keep.Completed), RetainFailed: stays(keep.Failed),
-		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated),
+		RetainCanceled: stays(keep.Canceled), RetainTerminated: stays(keep.Terminated), RetainEntities: stays(keep.Entities),
 		Archive: h.Settings.Archive, EncryptTo: strings.Fields(h.Settings.EncryptTo), StartsPerSecond: limits.StartsPerSecond, OpenInstances: limits.OpenInstances,
 		StoredBytes: limits.StoredBytes, ConcurrentActivities: limits.ConcurrentActivities, ParkNondeterministic: h.Settings.ParkNondeterministic,
 	}
@@ -289,6 +291,9 @@ func printHubs(p *cli.Program, output string, hubs []client.TaskHub) error {
 		}
 		if h.Settings.ParkNondeterministic {
 			name += " (parks nondeterministic)"
+		}
+		if stay := h.Settings.Retain.Entities; stay > 0 {
+			name += " (idle entities stay " + stays(stay) + ")"
 		}
 		keep, archive := h.Settings.Retain, cmp.Or(h.Settings.Archive, "-")
 		if h.Settings.EncryptTo != "" {

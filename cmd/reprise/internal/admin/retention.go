@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ type hubChange struct {
 // confirmRetention says for how long orchestrations will stay, and how many that purges. If ask is set, a
 // person must agree to that. Otherwise nothing here keeps the change from being made.
 func confirmRetention(ctx context.Context, p *cli.Program, c *client.Client, change hubChange, ask bool) error {
-	retains := change.settings == nil
+	retains := change.settings == nil || slices.Contains(change.fields, history.HubRetainEntities)
 	for _, r := range retained {
 		for _, field := range change.fields {
 			if field == r.field {
@@ -73,6 +74,7 @@ func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hu
 			noteStay(p, r.status, hubs[0].Settings.Retain)
 		}
 	}
+	purges = noteExpiry(p, hubs, change)
 	for _, hub := range hubs[1:] {
 		if hub.Ended == 0 || hub.Name != change.name && (change.name != "" || hub.Own) {
 			continue
@@ -100,6 +102,20 @@ func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hu
 		}
 	}
 	return purges, nil
+}
+
+// noteExpiry says if idle entities will stay for a shorter time, and reports that.
+func noteExpiry(p *cli.Program, hubs []client.TaskHub, change hubChange) bool {
+	own := max(slices.IndexFunc(hubs, func(h client.TaskHub) bool { return h.Name == change.name }), 0)
+	before, stay := hubs[own].Settings.Retain.Entities, hubs[0].Settings.Retain.Entities
+	if change.settings != nil {
+		stay = change.settings.Retain.Entities
+	}
+	if stay == 0 || before != 0 && before <= stay {
+		return false
+	}
+	p.Note("this deletes each entity that has been idle %s, also those that exist now; %s", stayInWords(stay), fateOfPurged(""))
+	return true
 }
 
 // countDue counts the orchestrations whose time is over, and those whose time ends within an hour.

@@ -1,0 +1,170 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-run/reprise/partition"
+)
+
+// purger does the reads of many purges outside the loop, one batch at a time:
+//
+//  1. It notes the instances in [view.untouched], and waits until all earlier writes are applied.
+//  2. Goroutines read the records, and make a [partition.PurgePlan] for each.
+//  3. The loop decides on each instance. If nothing has touched it since step 1, it uses the record and the plan.
+//     Otherwise it reads them itself, as for a single purge.
+type purger struct {
+	*base
+	instances *instances
+	reader    *stateReader
+
+	queue   []*pendingPurge
+	reading bool
+}
+
+// pendingPurge is an instance that is probably to be purged.
+type pendingPurge struct {
+	addr partition.Address
+	// decide runs on the loop, in any state of the leader. It may call [instances.purge].
+	decide func() error
+
+	read   bool
+	record *partition.Record
+	plan   *partition.PurgePlan
+}
+
+const (
+	// purgedAtOnce is how many instances a step of the loop purges.
+	purgedAtOnce = 64
+	// A batch ends after maxPurgeBatch instances, or when its plans have maxPlannedBytes.
+	maxPurgeBatch   = 2048
+	maxPlannedBytes = 4 << 20
+	// purgeReaders is how many goroutines read for a batch.
+	purgeReaders = 16
+)
+
+func (p *purger) add(a partition.Address, decide func() error) {
+	p.queue = append(p.queue, &pendingPurge{addr: a, decide: decide})
+}
+
+func (p *purger) due() time.Duration { return dueIf(len(p.queue) > 0 && !p.reading) }
+
+// step decides on some instances that are read, or begins the next batch.
+func (p *purger) step() error {
+	if !p.queue[0].read {
+		p.beginBatch()
+		return nil
+	}
+	for n := 0; n < purgedAtOnce && len(p.queue) > 0 && p.queue[0].read && !p.logBusy(); n++ {
+		next := p.queue[0]
+		p.queue[0], p.queue = nil, p.queue[1:]
+		if key := string(next.addr.RecordKey()); p.state.untouched[key] && p.atRest(next.addr) {
+			delete(p.state.untouched, key)
+			p.instances.prepared = next
+		}
+		err := next.decide()
+		p.instances.prepared = nil
+		if err != nil {
+			return err
+		}
+		if err := p.proposeIfFull(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// atRest reports whether the loop has nothing of an instance that is not written.
+func (p *purger) atRest(a partition.Address) bool {
+	in := p.instances.loaded[InstanceRef{a.Hub, a.ID}]
+	return in == nil || in.idle != nil
+}
+
+func (p *purger) beginBatch() {
+	batch, forgotten := slices.Clone(p.queue[:min(len(p.queue), maxPurgeBatch)]), p.instances.answers.updates.ended
+	p.reading, p.state.untouched = true, make(map[string]bool)
+	for _, next := range batch {
+		next.read, next.plan = false, nil // the last batch may have read beyond its end
+		if p.atRest(next.addr) {
+			p.state.untouched[string(next.addr.RecordKey())] = true
+		}
+	}
+	var bytes atomic.Int64
+	plan := func(s partition.Reader, i int) (err error) {
+		if i > 0 && bytes.Load() >= maxPlannedBytes {
+			return nil
+		}
+		next := batch[i]
+		next.read = true
+		if next.record, err = partition.ReadRecord(s, next.addr); next.record == nil {
+			return err
+		}
+		bytes.Add(int64(len(next.record.Encode())))
+		if next.plan, err = partition.PlanPurge(s, next.addr, next.record, forgotten.rememberedSince(next.record)); next.plan != nil {
+			bytes.Add(int64(next.plan.Bytes()))
+		}
+		return err
+	}
+	p.whenCommitted(func() {
+		p.outside(func() error { return p.reader.readEach(len(batch), plan) }, func() { p.reading = false })
+	})
+}
+
+// outside calls read on a goroutine, and afterwards then on the loop. read must use a [stateReader], for which the end
+// of the leadership waits. Its error ends the leadership.
+func (b *base) outside(read func() error, then func()) {
+	go func() { _ = b.inputs.push(readDone{read(), then}, internalInputs) }() // or the leadership is over
+}
+
+type readDone struct {
+	err  error
+	then func()
+}
+
+func (r readDone) handle(*loop) error {
+	if r.err == nil {
+		r.then()
+	}
+	return r.err
+}
+
+func (readDone) fail() {}
+
+// readEach calls fn for 0 ≤ i < n in parallel, each time with a snapshot.
+func (r *stateReader) readEach(n int, fn func(s partition.Reader, i int) error) error {
+	var next atomic.Int64
+	return inParallel(min((n+3)/4, purgeReaders), func(int) error {
+		for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
+			if err := r.readSnapshot(func(s partition.Reader) error { return fn(s, i-1) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// inParallel calls fn on n goroutines, waits for them, and returns the first error.
+func inParallel(n int, fn func(i int) error) error {
+	var all sync.WaitGroup
+	errs := make([]error, n)
+	for i := range n {
+		all.Go(func() { errs[i] = fn(i) })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
+}
+
+// bulkPurge is the request for one of many purges, on its way to the purger.
+type bulkPurge struct{ *request }
+
+func (q bulkPurge) handle(l *loop) error {
+	if len(l.purger.queue) >= 4*maxPurgeBatch {
+		q.done <- outcome{err: ErrOverloaded}
+		return nil
+	}
+	l.purger.add(partition.NewAddress(l.cfg.Partition, q.instance.Hub, q.instance.ID), func() error { return q.request.handle(l) })
+	return nil
+}

@@ -1,0 +1,234 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// purgeRig is a leader on a state whose reads can be slow.
+type purgeRig struct {
+	*Leader
+	pebble.Reader
+	t        *testing.T
+	settings atomic.Pointer[history.HubSettings]
+	delay    atomic.Int64
+	// The snapshot that takes countdown to 0 is used only after meanwhile has run.
+	countdown atomic.Int64
+	meanwhile func()
+}
+
+func (r *purgeRig) Get(key []byte) ([]byte, io.Closer, error) {
+	time.Sleep(time.Duration(r.delay.Load())) // the disk
+	return r.Reader.Get(key)
+}
+
+func (r *purgeRig) NewIter(o *pebble.IterOptions) (*pebble.Iterator, error) {
+	it, err := r.Reader.NewIter(o)
+	time.Sleep(4 * time.Duration(r.delay.Load())) // an iterator reads several blocks
+	if o == nil && r.countdown.Add(-1) == 0 {
+		r.meanwhile()
+	}
+	return it, err
+}
+
+// brokenNodes fail every activity.
+type brokenNodes struct{ instantNodes }
+
+func (n *brokenNodes) Dispatch(task ActivityTask) bool {
+	n.leader.Complete(ActivityResult{Attempt: task.Attempt, Failure: &history.Failure{Message: "broken"}}, func(error) {})
+	return true
+}
+
+func withPurgeRig(t *testing.T, test func(*purgeRig)) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openState(t)
+		r := &purgeRig{Reader: db, t: t}
+		r.settings.Store(&history.HubSettings{})
+		nodes := &brokenNodes{}
+		r.Leader = New(Config{
+			Partition: 7, Log: stateLog{newFakeLog(db, 1), r}, Executor: newFakeExecutor(), Entities: newFakeEntities(), Dispatcher: nodes,
+			Hub:                func(history.TaskHub) history.HubSettings { return *r.settings.Load() },
+			ShortestEntityStay: func() time.Duration { return r.settings.Load().Retain.Entities },
+			Archive: func(_ context.Context, _ string, all []InstanceRef) error {
+				time.Sleep(time.Duration(len(all)) * 5 * time.Millisecond) // it reads them one by one
+				return nil
+			},
+		})
+		nodes.leader = r.Leader
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- r.Run(ctx) }()
+		test(r)
+		r.delay.Store(0)
+		r.pass(time.Second)
+		cancel()
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+		if bad, err := partition.Check(r.loop.state.Applied, 7); err != nil || len(bad) > 0 {
+			t.Error(bad, err)
+		}
+		r.ok(db.Close())
+	})
+}
+
+func (r *purgeRig) ok(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Error(err)
+	}
+}
+
+func (r *purgeRig) pass(d time.Duration) {
+	time.Sleep(d) // virtual time
+	synctest.Wait()
+}
+
+func (r *purgeRig) retain(keep history.Retention, archive string) {
+	r.settings.Store(&history.HubSettings{Retain: keep, Archive: archive})
+	r.HubsChanged()
+}
+
+func (r *purgeRig) start(id, name string, execution history.ExecutionID) {
+	_, err := r.Start(r.t.Context(), StartRequest{Instance: ref(id), Name: name, Execution: execution, Tags: map[string]string{"run": string(execution)}})
+	r.ok(err)
+}
+
+func (r *purgeRig) complete(prefix string, n int) {
+	r.ok(inParallel(n, func(i int) error { r.start(fmt.Sprint(prefix, i), "echo", "x"); return nil }))
+}
+
+func (r *purgeRig) rows(table partition.Table) (n int) {
+	from, to := partition.TableRange(7, table)
+	r.ok(r.loop.state.Applied.Scan(from, to, func(_, _ []byte) bool { n++; return true }))
+	return n
+}
+
+func TestPurgesReadOutsideTheLoop(t *testing.T) {
+	const instances, read = 300, 500 * time.Microsecond
+	for _, by := range []string{"retention", "job"} {
+		withPurgeRig(t, func(r *purgeRig) {
+			r.retain(history.Retention{Completed: time.Hour}, "")
+			r.complete("o", instances)
+			r.pass(2 * time.Minute)
+			r.delay.Store(int64(read))
+			var jobs sync.WaitGroup
+			if by == "retention" {
+				r.retain(history.Retention{Completed: time.Second}, "")
+			}
+			for i := 0; i < instances && by == "job"; i++ {
+				jobs.Go(func() {
+					id := fmt.Sprint("o", i)
+					_, err := r.Purge(r.t.Context(), PurgeRequest{Instance: ref(id), Identity: RequestIdentity{ID: id, Sent: time.Now(), ByActivity: true}})
+					r.ok(err)
+				})
+			}
+			r.pass(instances * time.Millisecond)
+			if left, busy := r.rows(partition.TableInstances), r.Stats().Busy; left > 0 || busy > instances*read/3 {
+				t.Errorf("%s: %d instances are left, and the loop has waited for %v", by, left, busy)
+			}
+			jobs.Wait()
+		})
+	}
+}
+
+// One file at a time would take 200 instances a second.
+func TestRetentionOutrunsTheWork(t *testing.T) {
+	withPurgeRig(t, func(r *purgeRig) {
+		r.retain(history.Retention{Completed: time.Hour}, "shelf")
+		r.complete("old", 1000)
+		r.pass(2 * time.Minute)
+		r.retain(history.Retention{Completed: time.Second}, "shelf")
+		r.pass(time.Second)
+		if lag := r.Stats().RetentionLag; lag < 119*time.Second {
+			t.Errorf("the lag is %v before the first purge", lag)
+		}
+		for i := range 20 {
+			r.complete(fmt.Sprint(i, "-"), 150)
+			r.pass(time.Second / 2)
+		}
+		if s := r.Stats(); s.Purged < 2400 || s.RetentionLag > retentionPause {
+			t.Errorf("purged %d, with a lag of %v", s.Purged, s.RetentionLag)
+		}
+		r.pass(time.Minute)
+		if s := r.Stats(); s.Purged != 4000 || s.RetentionLag != 0 {
+			t.Errorf("in the end, purged %d, with a lag of %v", s.Purged, s.RetentionLag)
+		}
+	})
+}
+
+func TestChangeBetweenPlanAndPurge(t *testing.T) {
+	ctx := context.Background()
+	signal := func(r *purgeRig, at time.Time) {
+		r.ok(r.Signal(ctx, SignalRequest{Entity: ref("@counter@a"), Operation: "add:1", ScheduledTime: at}))
+	}
+	for name, c := range map[string]struct {
+		change func(*purgeRig)
+		entity bool
+		left   int
+	}{
+		"replaced": {left: 1, change: func(r *purgeRig) { r.start("a", "echo", "y") }},
+		"rewound":  {left: 1, change: func(r *purgeRig) { r.ok(r.Rewind(ctx, RewindRequest{Instance: ref("a")})) }},
+		"retained": {left: 1, change: func(r *purgeRig) { r.retain(history.Retention{}, "") }},
+		"purged": {change: func(r *purgeRig) {
+			_, err := r.Purge(ctx, PurgeRequest{Instance: ref("a")})
+			r.ok(err)
+		}},
+		"answered": {change: func(r *purgeRig) {
+			err := r.Suspend(ctx, SuspendRequest{Instance: ref("a"), Identity: RequestIdentity{ID: "r", Sent: time.Now()}})
+			if r.rows(partition.TableAnswers) != 1 {
+				r.t.Errorf("the answer is not remembered: %v", err)
+			}
+		}},
+		"idle":      {entity: true, change: func(*purgeRig) {}},
+		"signaled":  {entity: true, left: 1, change: func(r *purgeRig) { signal(r, time.Time{}) }},
+		"scheduled": {entity: true, left: 1, change: func(r *purgeRig) { signal(r, time.Now().Add(time.Hour)) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPurgeRig(t, func(r *purgeRig) {
+				snapshots := int64(1)
+				if c.entity {
+					snapshots++ // one finds it
+					signal(r, time.Time{})
+				} else {
+					r.start("a", "seq:1", "x")
+				}
+				const stay = 3 * clockTrust
+				r.pass(stay)
+				r.meanwhile = func() { c.change(r) }
+				r.countdown.Store(snapshots)
+				r.retain(history.Retention{Completed: stay, Failed: stay, Entities: stay}, "")
+				r.pass(2 * clockTrust)
+				if left, answers := r.rows(partition.TableInstances), r.rows(partition.TableAnswers); left != c.left || answers > 0 || r.countdown.Load() > 0 {
+					t.Errorf("%d instances and %d answers are left; snapshots until the change: %d", left, answers, r.countdown.Load())
+				}
+			})
+		})
+	}
+}
+
+func TestManyEntitiesExpire(t *testing.T) {
+	withPurgeRig(t, func(r *purgeRig) {
+		const entities = 2*rowsPerPage + 1
+		r.ok(inParallel(entities, func(i int) error {
+			return r.Signal(r.t.Context(), SignalRequest{Entity: ref(fmt.Sprint("@counter@", i)), Operation: "add:1"})
+		}))
+		r.pass(time.Hour)
+		r.retain(history.Retention{Entities: time.Hour}, "")
+		if r.pass(clockTrust + time.Second); r.Stats().Expired != entities {
+			t.Errorf("%d have expired in one sweep", r.Stats().Expired)
+		}
+	})
+}

@@ -1,0 +1,107 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// sweeper is what [retention] and [expiry] share. Both read a page of instances outside the loop, give those that are
+// due to the [purger], and rest.
+//
+// New work earns credit, which makes the next pages larger. So a sweep outruns the work at any load, and takes little
+// more than that from it. Rests get shorter as the lag grows, and end when pages can grow no more.
+type sweeper struct {
+	*base
+	purger *purger
+
+	busy   bool          // with a page
+	began  time.Duration // the page, by the loop's uptime
+	lookAt time.Duration // the next step begins no earlier, likewise
+	credit int
+	behind time.Time // since when the page is due; zero: nothing is
+	// The wall clock has been steady since steadySince, by the loop's uptime: it began at the time clock.
+	steadySince time.Duration
+	clock       time.Time
+}
+
+const (
+	// retentionPause is the shortest pause between two looks.
+	retentionPause = 5 * time.Second
+	// A rest is sweepRests times as long as the page took, less one for each minute of lag.
+	sweepRests  = 4
+	longestRest = time.Second
+	// clockTrust is how long the wall clock must have been steady before anything is purged. A clock that
+	// is ahead would purge for good what is to stay. Within this time, the node finds out if it is the only
+	// one with this time, and then purges nothing.
+	clockTrust = time.Minute
+	maxJump    = 10 * time.Second
+)
+
+func (s *sweeper) earn(instances int) { s.credit = min(s.credit+instances, maxPurgeBatch) }
+
+// readPage is [base.outside] for the read that begins a page.
+func (s *sweeper) readPage(read func() error, then func()) {
+	s.busy, s.began = true, s.uptime
+	s.outside(read, func() {
+		s.busy = false
+		then()
+	})
+}
+
+// purgePage has purge decide on each instance. Then it calls done, with whether all have gone, and rests.
+// If the task hub no longer has the settings under which they were found, they stay.
+func (s *sweeper) purgePage(page []partition.Ended, under history.HubSettings, purge func(partition.Ended) (bool, error), done func(all bool)) {
+	all := true
+	end := func() {
+		s.busy, s.lookAt = false, s.uptime
+		if s.credit < maxPurgeBatch {
+			s.lookAt += min((s.uptime-s.began)*max(sweepRests-s.lagSince(s.behind)/time.Minute, 1), longestRest)
+		}
+		done(all)
+	}
+	if s.busy = len(page) > 0; !s.busy {
+		end()
+	}
+	for i, e := range page {
+		s.purger.add(e.Address, func() (err error) {
+			gone := false
+			if s.cfg.Hub(e.Hub) == under && !s.holdsAttempts() {
+				gone, err = purge(e)
+			}
+			if all = all && gone; i == len(page)-1 {
+				end()
+			}
+			return err
+		})
+	}
+}
+
+// safeNow returns the earlier of the two clocks. That of the partition is ahead if an earlier leader's was wrong.
+func (s *sweeper) safeNow() time.Time { return earliest(s.now, s.cfg.Clock()) }
+
+// trustedAt returns from when on the wall clock can be trusted, by the loop's uptime.
+func (s *sweeper) trustedAt() time.Duration {
+	if began := s.cfg.Clock().Add(-s.uptime); s.clock.IsZero() || began.Sub(s.clock) > maxJump {
+		s.steadySince, s.clock = s.uptime, began
+	}
+	return s.steadySince + clockTrust
+}
+
+func (s *sweeper) lagSince(due time.Time) time.Duration {
+	if due.IsZero() {
+		return 0
+	}
+	return max(s.safeNow().Sub(due), 0)
+}
+
+// earliest returns the earliest time that is not zero.
+func earliest(times ...time.Time) (first time.Time) {
+	for _, t := range times {
+		if first.IsZero() || !t.IsZero() && t.Before(first) {
+			first = t
+		}
+	}
+	return first
+}

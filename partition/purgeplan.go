@@ -1,0 +1,78 @@
+package partition
+
+import "time"
+
+// PurgePlan has the writes that purge an instance. Making it takes all the reads, so that applying it takes none.
+// It holds only while nothing of the instance changes.
+type PurgePlan struct {
+	deleted [][2][]byte // a key and nil, or a range
+	sizes   []sizeChange
+	bytes   int
+	after   Record
+	newest  time.Time
+}
+
+type sizeChange struct {
+	key   []byte
+	bytes int64
+}
+
+// PlanPurge notes what [Purge] or [PurgeEntity] would write. It returns nil if the instance cannot be purged, or if
+// that changes rows which it shares with others: the counts of kept replies or of failed signals.
+func PlanPurge(from Reader, a Address, r *Record, since time.Time) (_ *PurgePlan, err error) {
+	p := &PurgePlan{after: *r}
+	s := &planner{Reader: from, plan: p}
+	switch {
+	case r.Entity != nil && !r.InUse():
+		p.after.Entity = new(*r.Entity)
+		p.newest, err = PurgeEntity(s, a, &p.after, since)
+	case r.Status.Ended():
+		p.newest, err = Purge(s, a, &p.after, since)
+	default:
+		return nil, nil
+	}
+	if err != nil || s.shared {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Bytes returns the size of the plan's keys.
+func (p *PurgePlan) Bytes() int { return p.bytes }
+
+// Apply has the effect and the result of [Purge] or [PurgeEntity].
+func (p *PurgePlan) Apply(s Store, r *Record) (newest time.Time) {
+	for _, d := range p.deleted {
+		if d[1] == nil {
+			s.Delete(d[0])
+		} else {
+			s.DeleteRange(d[0], d[1])
+		}
+	}
+	for _, c := range p.sizes {
+		s.AddSize(c.key, c.bytes)
+	}
+	*r = p.after
+	return p.newest
+}
+
+// planner is a [Store] that writes to a plan. Its reads do not see its writes: a purge reads no row that it has deleted.
+type planner struct {
+	Reader
+	plan   *PurgePlan
+	shared bool
+}
+
+func (s *planner) Set(_, _ []byte)        { s.shared = true }
+func (s *planner) WriteAhead(_, _ []byte) { s.shared = true }
+func (s *planner) Delete(key []byte)      { s.DeleteRange(key, nil) }
+
+func (s *planner) DeleteRange(from, to []byte) {
+	s.shared = s.shared || TableOf(from) == TableFailedSignals
+	s.plan.deleted = append(s.plan.deleted, [2][]byte{from, to})
+	s.plan.bytes += len(from) + len(to)
+}
+
+func (s *planner) AddSize(key []byte, bytes int64) {
+	s.plan.sizes = append(s.plan.sizes, sizeChange{key, bytes})
+}

@@ -1,0 +1,41 @@
+package partition
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+func TestPlanReadsNoPayloads(t *testing.T) {
+	for _, c := range []struct{ steps, bytes, ranges int }{{5, 20_000, 0}, {2, rowBytes + 1, 0}, {100, 3000, 0}, {1500, 2100, 1}} {
+		random := rand.NewChaCha8([32]byte{})
+		next := func() history.Payload {
+			p := make([]byte, c.bytes)
+			_, _ = random.Read(p) // never fails
+			return p
+		}
+		g := newAgent(t, new(PayloadCache), next(), call(next()))
+		for range c.steps {
+			g.step(next(), next())
+		}
+		g.turn(nil, &history.ExecutionCompleted{Status: history.Completed, Result: next()})
+		reader := &countingReader{Reader: g.s}
+		plan, err := PlanPurge(reader, anAddress, g.r, time.Time{})
+		must(t, err)
+		ranges := 0
+		for _, d := range plan.deleted {
+			if d[1] != nil {
+				ranges++
+			}
+		}
+		if reader.bytes > 400*(c.steps+2) || ranges != c.ranges || plan.Bytes() > plannedBytes {
+			t.Errorf("%+v: read %d bytes; the plan has %d bytes and %d ranges", c, reader.bytes, plan.Bytes(), ranges)
+		}
+		plan.Apply(g.s, g.r)
+		for key := range g.s.rows {
+			t.Errorf("%+v: left over: %s", c, Describe([]byte(key), nil))
+		}
+	}
+}
