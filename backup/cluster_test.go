@@ -246,3 +246,30 @@ func TestNoIncrementsBelowTheirLevel(t *testing.T) {
 		}
 	})
 }
+
+// Two stores have chains of their own. Those end with a compaction, which is how personal data is erased.
+func TestTwoStoresAndACompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, stores := openShop(t, 0, threeDisks()), []*memory{{}, {}}
+		s.sell(200, orderPlan{1, 100})
+		expect := func(increments int) {
+			t.Helper()
+			for _, store := range stores {
+				if r := s.backUp(store); r.Increments != increments {
+					t.Errorf("want %d increments: %+v", increments, r)
+				}
+				s.sell(1, orderPlan{1, 100})
+			}
+		}
+		expect(0)
+		_, err := s.Purge(t.Context(), orderID(123))
+		s.must(err)
+		expect(1)
+		for name := range s.disks {
+			_, err := s.CompactNode(t.Context(), name)
+			s.must(err)
+		}
+		expect(0)
+		expect(1)
+	})
+}

@@ -136,9 +136,8 @@ type run struct {
 	cluster, id string
 	encoder     *zstd.Encoder
 	copiers     []*copier
-	base        *manifest        // the last backup; empty if there is none
-	usable      map[string]int64 // the sizes of the packs to which this backup may refer
-	loadKnown   func() error     // fills known once; increments do not need it
+	base        *manifest             // the last backup; empty if there is none
+	usable      map[manifestPack]bool // the packs to which this backup may refer
 
 	mu    sync.Mutex // protects known
 	known map[uint64]place

@@ -70,7 +70,11 @@ func (d *draft) carry(from *manifest, layers []layer) (own []layer) {
 // complete returns the manifest. All packs must be stored.
 func (d *draft) complete() *manifest {
 	for i, p := range d.packs {
-		d.Packs[i] = manifestPack{Name: p.name, Sum: hex.EncodeToString(p.sum[:]), Pages: len(p.pages), Size: p.size()}
+		d.Packs[i] = p.describe()
 	}
 	return &d.manifest
+}
+
+func (p *pack) describe() manifestPack {
+	return manifestPack{Name: p.name, Sum: hex.EncodeToString(p.sum[:]), Pages: len(p.pages), Size: p.size()}
 }

@@ -46,9 +46,6 @@ func (c *copier) copyPartition(ctx context.Context, d *draft, cut client.Cut, p 
 		}
 		p.Since, to.Deleted = nil, 0
 	}
-	if err := c.loadKnown(); err != nil {
-		return to, err
-	}
 	pages, err := c.copyPages(ctx, cut, p, func(client.BackupPage) error { return nil })
 	to.layer = d.layerOf(pages)
 	return to, err
@@ -63,7 +60,7 @@ func (r *run) continuable(p client.CutPartition) (old manifestPartition, ok bool
 	old = r.base.Partitions[i]
 	for _, l := range old.layers() {
 		for _, s := range l.Pages {
-			if pack := r.base.Packs[s.pack()]; r.usable[pack.Name] != pack.Size {
+			if !r.usable[r.base.Packs[s.pack()]] {
 				return old, false
 			}
 		}

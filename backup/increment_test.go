@@ -208,6 +208,42 @@ func TestIncrementsEnd(t *testing.T) {
 	}
 }
 
+// A file that has lost its content but not its size must not spoil the later backups.
+func TestNoIncrementOnADamagedBase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for damaged := range 2 { // the whole copy, then an increment
+			n, s := newJournaling(450), &memory{}
+			first := mustCreate(t, n, s, Options{})
+			n.stir("")
+			ids := []string{first.ID, mustCreate(t, n, s, Options{}).ID}
+			clear(s.objects[packFolder(first.Cluster)+packName(ids[damaged], 0)].data)
+			mustHave(t, s, mustCreate(t, n, s, Options{Keep: 1}).ID, n.live)
+		}
+	})
+}
+
+// Purged data also leaves a store whose owner deletes the old backups without a rule.
+func TestIncrementsEndAfterDelete(t *testing.T) {
+	const secretKey, secret = "\x00\x00\x00\x01\x02secret", "purged payload"
+	synctest.Test(t, func(t *testing.T) {
+		n, s := newJournaling(450), &memory{}
+		n.live[secretKey] = secret
+		last := mustCreate(t, n, s, Options{})
+		delete(n.live, secretKey)
+		for range 7 {
+			time.Sleep(24 * time.Hour) // simulated
+			next := mustCreate(t, n, s, Options{})
+			if _, err := Delete(t.Context(), s, last.ID); err != nil {
+				t.Fatal(err)
+			}
+			last = next
+		}
+		if mustHave(t, s, last.ID, n.live); reveals(t, s, secret) {
+			t.Errorf("the deleted row is still stored: %+v", last)
+		}
+	})
+}
+
 var addIncrements = flag.Bool("write-increments", false, "make the backup in testdata/increments")
 
 // Increments stay readable. Release 0.4 knows versions up to 2, so it refuses them and deletes no pack.

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -15,11 +15,9 @@ import (
 const maxPackAge = 7 * 24 * time.Hour
 
 // findBase finds the newest backup that is encrypted for the same keys, or is as plain, and the packs to
-// which this one may refer.
+// which this one may refer: those of that base, and of backups that were interrupted since.
 func (r *run) findBase(ctx context.Context) error {
-	r.base, r.usable, r.known = &manifest{}, map[string]int64{}, map[uint64]place{}
-	complete := map[string]bool{}
-	r.loadKnown = sync.OnceValue(func() error { return r.findKnown(ctx, complete) })
+	r.base, r.usable, r.known = &manifest{}, map[manifestPack]bool{}, map[uint64]place{}
 	if r.options.Full {
 		return nil
 	}
@@ -32,6 +30,7 @@ func (r *run) findBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	complete := map[string]bool{}
 	for _, e := range backups {
 		complete[e.id] = true
 	}
@@ -49,45 +48,38 @@ func (r *run) findBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	inBase, wanted := map[string]bool{}, map[string]bool{}
+	for i, worth := range r.base.worthReferring() {
+		inBase[r.base.Packs[i].Name], wanted[r.base.Packs[i].Name] = true, worth
+	}
+	sizes := map[string]int64{}
 	for _, o := range objects {
 		name := o.Name[len(packFolder(r.cluster)):]
-		if old := r.options.deletes() && timeOf(r.id).Sub(timeOf(name)) > maxPackAge; !old && !unwanted[name] {
-			r.usable[name] = o.Size
+		orphan := !complete[path.Dir(name)] // its backup was interrupted, or somebody has deleted it
+		wanted[name] = wanted[name] || orphan && path.Dir(name) > r.base.ID
+		old := (r.options.deletes() || orphan) && timeOf(r.id).Sub(timeOf(name)) > maxPackAge
+		if (inBase[name] || wanted[name]) && !old && !unwanted[name] {
+			sizes[name] = o.Size
 		}
 	}
-	r.change(func(now *Progress) { now.Expected = r.base.summary().Bytes })
-	return nil
-}
-
-// findKnown finds the pages that need not be copied if they have not changed: those of the base, and those of
-// backups that were interrupted since. complete has the IDs of the others.
-func (r *run) findKnown(ctx context.Context, complete map[string]bool) error {
-	wanted := map[string]bool{}
-	for i, worth := range r.base.worthReferring() {
-		wanted[r.base.Packs[i].Name] = worth
-	}
-	var names []string
-	for name := range r.usable {
-		if wanted[name] || !complete[path.Dir(name)] && path.Dir(name) > r.base.ID {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
 	// A damaged pack is not used, so this backup copies its pages again.
-	packs, err := r.loadPacks(ctx, r.cluster, names, func(string, error) error { return nil })
+	packs, err := r.loadPacks(ctx, r.cluster, slices.Sorted(maps.Keys(sizes)), func(string, error) error { return nil })
 	if err != nil {
 		return err
 	}
 	own := audienceOf(r.recipients.Names)
-	r.know(r.base, slices.DeleteFunc(packs, func(p *pack) bool { return p == nil || p.size() != r.usable[p.name] || p.audience != own }))
+	packs = slices.DeleteFunc(packs, func(p *pack) bool { return p == nil || p.size() != sizes[p.name] || p.audience != own })
+	for _, p := range packs {
+		r.usable[p.describe()] = true
+	}
+	r.know(r.base, slices.DeleteFunc(packs, func(p *pack) bool { return !wanted[p.name] }))
+	r.change(func(now *Progress) { now.Expected = r.base.summary().Bytes })
 	return nil
 }
 
 // know remembers the pages of some packs. If there are several that begin at the same place, it
 // prefers the newest one.
 func (r *run) know(base *manifest, packs []*pack) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	byName := map[string]*pack{}
 	for _, p := range packs {
 		byName[p.name] = p

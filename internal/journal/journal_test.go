@@ -161,3 +161,22 @@ fffffffc02000000070000000000000003000000000000006c 10000000000000000200000000000
 		t.Errorf("the rows are\n%s", got)
 	}
 }
+
+// A day's journal and little memory must not lead to hundreds of passes.
+func TestTooManyChangesToSort(t *testing.T) {
+	r := newReplica(t)
+	r.w.limit = maxBytes
+	since := r.apply()
+	for i := range smallBytes>>16 + 1 {
+		r.apply(fmt.Sprint(i, strings.Repeat("k", 1<<16)))
+	}
+	for memory, want := range map[int]error{1 << 20: ErrGap, 2 << 20: nil} {
+		it, err := r.db.NewIter(nil)
+		r.must(err)
+		reader := Reader{State: it, Group: 7, Since: since, Now: Position(r.index, r.index), Memory: memory}
+		if err := reader.Each(nil, func(_, _, _ []byte) bool { return false }); !errors.Is(err, want) {
+			t.Errorf("with %d bytes: %v, want %v", memory, err, want)
+		}
+		r.must(it.Close())
+	}
+}

@@ -11,12 +11,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// ErrGap: the journal cannot prove that it has all changes between two positions.
+// ErrGap: the journal cannot prove that it has all changes between two positions, or they are too many to sort.
 var ErrGap = errors.New("the journal does not reach back to the last backup")
 
 var errMalformed = errors.New("malformed row of the journal")
 
 const hashBytes = 8
+
+// maxOversize bounds the bytes of a journal that is read more than once, as a multiple of the memory. The work
+// grows with their square, so beyond that it is cheaper to read all rows.
+const maxOversize = 16
 
 // Position names a state of a group, in the same way on all replicas: by the applied index and the rolling hash.
 func Position(index, hash uint64) []byte {
@@ -90,7 +94,11 @@ func (r *Reader) scan(w *window) (err error) {
 		return err
 	}
 	defer func() { err = cmp.Or(it.Close(), err) }()
+	left := max(maxOversize*r.Memory, smallBytes)
 	for ok := it.First(); ok; ok = it.Next() {
+		if left -= len(it.Value()); left < 0 && w.to != "" {
+			return ErrGap
+		}
 		hashes, keys, ok := cutField(it.Value())
 		if !ok || len(hashes)%hashBytes != 0 {
 			return errMalformed
