@@ -4,7 +4,9 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,6 +30,8 @@ const restoredLife = 15 * time.Second
 // backup is the state of a cluster at a moment, and what clients knew just before.
 type backup struct {
 	cluster.RestoreSource
+	pages, changes map[uint32][][]byte // by partition
+
 	acked  []*acked
 	banked []banking
 	chats  []startedChat // without readers
@@ -51,6 +55,7 @@ func (c *client) backUp(ctx context.Context) *backup {
 		err := b.read(attempt, n)
 		cancel()
 		if err == nil {
+			c.checkIncrements(ctx, b)
 			return b
 		}
 		c.world.logger.Info("could not take a backup", "error", err)
@@ -75,22 +80,24 @@ func (l *workload) known() *backup {
 	return b
 }
 
-// read reads the state from the cluster.
-func (b *backup) read(ctx context.Context, n *cluster.Node) error {
+// read reads the state from the cluster, and the changes since base.
+func (b *backup) read(ctx context.Context, n *cluster.Node, base ...cluster.CutPartition) error {
 	cut, err := n.BeginBackup(ctx)
 	if err != nil {
 		return err
 	}
 	pages := map[uint32][][]byte{}
+	b.pages, b.changes = pages, map[uint32][][]byte{}
 	for _, p := range cut.Partitions {
-		next := cluster.BackupRead{Cut: cut.Number, Partition: p.ID, Node: p.Node}
-		for more := true; more; {
-			page, err := n.ReadBackup(ctx, next)
-			if err != nil {
+		read := cluster.BackupRead{Cut: cut.Number, Partition: p.ID, Node: p.Node}
+		if pages[p.ID], err = readPages(ctx, n, read); err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(base, func(old cluster.CutPartition) bool { return old.ID == p.ID }); i >= 0 && len(base[i].Position) > 0 {
+			read.Since = base[i].Position
+			if b.changes[p.ID], err = readPages(ctx, n, read); err != nil {
 				return err
 			}
-			pages[p.ID] = append(pages[p.ID], page.Rows)
-			next.After, more = page.Last, page.More
 		}
 	}
 	b.FormatLevel, b.Settings, b.Partitions = cut.FormatLevel, cut.Settings, cut.Partitions
@@ -104,6 +111,60 @@ func (b *backup) read(ctx context.Context, n *cluster.Node) error {
 	}
 	n.EndBackup(ctx, cut.Number)
 	return nil
+}
+
+// readPages returns the pages of a partition; nil if changes are wanted, and the node does not know them.
+func readPages(ctx context.Context, n *cluster.Node, next cluster.BackupRead) (pages [][]byte, err error) {
+	for more := true; more; {
+		page, err := n.ReadBackup(ctx, next)
+		if err != nil || next.Since != nil && !page.Changes {
+			return nil, err
+		}
+		pages, next.After, more = append(pages, page.Rows), page.Last, page.More
+	}
+	return pages, nil
+}
+
+// checkIncrements takes further backups, ever more rarely, until ctx ends. The changes of each must turn the
+// rows of the one before into its own.
+func (c *client) checkIncrements(ctx context.Context, last *backup) {
+	for i := 0; pause(ctx, 3*time.Second<<i); i++ {
+		n, next := c.world.running(i%len(c.world.nodes)), &backup{}
+		if n == nil || next.read(ctx, n, last.Partitions...) != nil {
+			continue // nodes die
+		}
+		for p, changes := range next.changes {
+			if changes == nil {
+				continue
+			}
+			got, errGot := rowsOf(last.pages[p], changes)
+			want, errWant := rowsOf(next.pages[p], nil)
+			if err := errors.Join(errGot, errWant); err != nil || !maps.Equal(got, want) {
+				c.complain("G16: the %d rows of partition %d after an increment differ from the %d of its cut (error: %v)", len(got), p, len(want), err)
+			}
+			c.world.logger.Info("checked an increment", "partition", p)
+		}
+		last = next
+	}
+}
+
+// rowsOf returns the rows of some pages after the changes of an increment.
+func rowsOf(pages, changes [][]byte) (map[string]string, error) {
+	rows := map[string]string{}
+	err := rowpage.Each(slices.Concat(pages...), func(key, value []byte) error {
+		rows[string(key)] = string(value)
+		return nil
+	})
+	return rows, errors.Join(err, rowpage.Each(slices.Concat(changes...), func(key, value []byte) error {
+		c, err := rowpage.ChangeOf(key, value)
+		if len(c.End) > 0 {
+			maps.DeleteFunc(rows, func(k, _ string) bool { return k >= string(key) && k < string(c.End) })
+		}
+		if delete(rows, string(key)); c.Value != nil {
+			rows[string(key)] = string(c.Value)
+		}
+		return err
+	}))
 }
 
 // checkRestored restores the backup as a new cluster and returns its problems (G16). Everything that
