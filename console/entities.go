@@ -48,7 +48,7 @@ func planExpiry(ctx context.Context, v *visit) (*plan, error) {
 		}
 		p.Danger, p.Consequences = true, []string{
 			fmt.Sprintf("Deletes each entity of the task hub %q that has been idle for %s, also those that exist now.", v.Hub(), duration(s.Retain.Entities)),
-			"Schedules stay, and so does an entity that is locked or has waiting or scheduled operations.",
+			"Schedules stay, and so does an entity that is locked, or has failed signals or operations to run.",
 		}
 	}
 	p.do = func() (string, error) {

@@ -138,6 +138,13 @@ func NextHubWithFailedSignals(r Reader, partition uint32, after history.TaskHub)
 	return nextHub(r, partition, TableFailedSignals, after)
 }
 
+// HasFailedSignals reports whether signals of an entity are kept.
+func HasFailedSignals(r Reader, a Address) (bool, error) {
+	log := &failedLog{prefix: failedPrefix(a.Partition, a.Hub)}
+	of, err := log.readEntity(r, a.ID)
+	return err == nil && len(of.kept) > 0, err
+}
+
 // ReadFailedSignals returns the kept signals of an entity, the newest first. count includes those that were
 // deleted because of a bound. r must be a snapshot.
 func ReadFailedSignals(r Reader, a Address) (kept []history.FailedSignal, count int64, err error) {

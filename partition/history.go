@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -166,7 +167,11 @@ func deleteHistory(s Store, a Address, r *Record) error {
 	var read, stored int
 	for episode := range r.Episodes {
 		key := a.historyKey(e, episode)
-		data, err := readRow(s, key)
+		data, err := readRowUpTo(s, key, rangeBytes) // older releases kept all payloads in it
+		if errors.Is(err, errLongRow) {
+			s.DeleteRange(from, prefixEnd(from))
+			return nil
+		}
 		if err != nil {
 			return err
 		}

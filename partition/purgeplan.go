@@ -37,8 +37,8 @@ func PlanPurge(from Reader, a Address, r *Record, since time.Time) (_ *PurgePlan
 	return p, nil
 }
 
-// Bytes returns the size of the plan's keys.
-func (p *PurgePlan) Bytes() int { return p.bytes }
+// Bytes returns the memory of the plan's keys, each with the headers of two slices.
+func (p *PurgePlan) Bytes() int { return p.bytes + 48*cap(p.deleted) }
 
 // Apply has the effect and the result of [Purge] or [PurgeEntity].
 func (p *PurgePlan) Apply(s Store, r *Record) (newest time.Time) {

@@ -30,12 +30,24 @@ func TestPlanReadsNoPayloads(t *testing.T) {
 				ranges++
 			}
 		}
-		if reader.bytes > 400*(c.steps+2) || ranges != c.ranges || plan.Bytes() > plannedBytes {
-			t.Errorf("%+v: read %d bytes; the plan has %d bytes and %d ranges", c, reader.bytes, plan.Bytes(), ranges)
+		if reader.bytes > 400*(c.steps+2) || ranges != c.ranges || plan.bytes > plannedBytes {
+			t.Errorf("%+v: read %d bytes; the plan has %d bytes and %d ranges", c, reader.bytes, plan.bytes, ranges)
 		}
 		plan.Apply(g.s, g.r)
 		for key := range g.s.rows {
 			t.Errorf("%+v: left over: %s", c, Describe([]byte(key), nil))
 		}
+	}
+}
+
+func TestPlanSkipsLongEpisode(t *testing.T) {
+	g := newAgent(t, new(PayloadCache), nil, call(nil))
+	g.turn(nil, &history.ExecutionCompleted{Status: history.Completed})
+	setRow(g.s, anAddress.historyKey(g.r.StoredAs(), 0), make([]byte, 2*rangeBytes))
+	reader := &countingReader{Reader: g.s}
+	plan, err := PlanPurge(reader, anAddress, g.r, time.Time{})
+	must(t, err)
+	if plan.Apply(g.s, g.r); reader.bytes > rowBytes || len(g.s.rows) > 0 {
+		t.Errorf("read %d bytes, and left %d rows", reader.bytes, len(g.s.rows))
 	}
 }

@@ -2,7 +2,9 @@ package partition
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"math"
 
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -120,13 +122,21 @@ func (r *rowReader) add(key, value []byte) (row, data []byte, pieces int, err er
 
 // readRow returns the data of a row, or nil if there is no such row. It gets the pieces one by one,
 // because a scan would need an iterator, which is slower.
-func readRow(r Reader, row []byte) ([]byte, error) {
+func readRow(r Reader, row []byte) ([]byte, error) { return readRowUpTo(r, row, math.MaxInt) }
+
+var errLongRow = errors.New("the row is too long")
+
+// readRowUpTo is like [readRow], but returns errLongRow if the first piece shows that the row has more than limit bytes.
+func readRowUpTo(r Reader, row []byte, limit int) ([]byte, error) {
 	var rows rowReader
 	for n := 0; ; n++ {
 		key := pieceKey(row, n)
 		value, err := r.Get(key)
 		if err != nil || value == nil && n == 0 {
 			return nil, err
+		}
+		if len(value) >= rowHeader && int(binary.BigEndian.Uint16(value[2:]))-1 > limit/pieceBytes {
+			return nil, errLongRow
 		}
 		whole, data, _, err := rows.add(key, value)
 		if err != nil || whole != nil {

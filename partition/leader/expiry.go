@@ -86,7 +86,11 @@ func (x *expiry) sweepPage() {
 		}
 		return x.purger.reader.readEach(len(page), func(s partition.Reader, i int) error {
 			r, err := partition.ReadRecord(s, page[i].Address)
-			if r != nil && !r.InUse() && !r.Updated.After(until) && !strings.HasPrefix(r.Name, "@reprise.") {
+			if r == nil || r.InUse() || r.Updated.After(until) || strings.HasPrefix(r.Name, "@reprise.") {
+				return err
+			}
+			failed, err := partition.HasFailedSignals(s, page[i].Address) // somebody may have to send them again
+			if !failed {
 				page[i].Completed = r.Updated
 			}
 			return err

@@ -61,7 +61,10 @@ func withPurgeRig(t *testing.T, test func(*purgeRig)) {
 			Partition: 7, Log: stateLog{newFakeLog(db, 1), r}, Executor: newFakeExecutor(), Entities: newFakeEntities(), Dispatcher: nodes,
 			Hub:                func(history.TaskHub) history.HubSettings { return *r.settings.Load() },
 			ShortestEntityStay: func() time.Duration { return r.settings.Load().Retain.Entities },
-			Archive: func(_ context.Context, _ string, all []InstanceRef) error {
+			Archive: func(_ context.Context, dir string, all []InstanceRef) error {
+				if dir == "far" {
+					time.Sleep(time.Second) // its fsyncs
+				}
 				time.Sleep(time.Duration(len(all)) * 5 * time.Millisecond) // it reads them one by one
 				return nil
 			},
@@ -155,15 +158,15 @@ func TestRetentionOutrunsTheWork(t *testing.T) {
 		if lag := r.Stats().RetentionLag; lag < 119*time.Second {
 			t.Errorf("the lag is %v before the first purge", lag)
 		}
-		for i := range 20 {
+		for i := range 40 {
 			r.complete(fmt.Sprint(i, "-"), 150)
 			r.pass(time.Second / 2)
 		}
-		if s := r.Stats(); s.Purged < 2400 || s.RetentionLag > retentionPause {
+		if s := r.Stats(); s.Purged < 4800 || s.RetentionLag > 2*retentionPause {
 			t.Errorf("purged %d, with a lag of %v", s.Purged, s.RetentionLag)
 		}
 		r.pass(time.Minute)
-		if s := r.Stats(); s.Purged != 4000 || s.RetentionLag != 0 {
+		if s := r.Stats(); s.Purged != 7000 || s.RetentionLag != 0 {
 			t.Errorf("in the end, purged %d, with a lag of %v", s.Purged, s.RetentionLag)
 		}
 	})
@@ -229,6 +232,60 @@ func TestManyEntitiesExpire(t *testing.T) {
 		r.retain(history.Retention{Entities: time.Hour}, "")
 		if r.pass(clockTrust + time.Second); r.Stats().Expired != entities {
 			t.Errorf("%d have expired in one sweep", r.Stats().Expired)
+		}
+	})
+}
+
+// More becomes due while each file is written.
+func TestBusyArchiveLeavesRoomForOtherHubs(t *testing.T) {
+	withPurgeRig(t, func(r *purgeRig) {
+		r.retain(history.Retention{Completed: time.Second}, "far")
+		r.complete("first", 1)
+		r.pass(2 * clockTrust)
+		other := InstanceRef{"other", "a"}
+		for i := range 60 {
+			if r.complete(fmt.Sprint(i, "-"), 1); i == 20 {
+				_, err := r.Start(r.t.Context(), StartRequest{Instance: other, Name: "echo", Execution: "x"})
+				r.ok(err)
+			}
+			r.pass(time.Second / 2)
+		}
+		if _, err := r.Status(r.t.Context(), StatusRequest{Instance: other}); !errors.Is(err, ErrNotFound) {
+			t.Errorf("the other task hub was not purged: %v", err)
+		}
+		r.pass(time.Minute)
+	})
+}
+
+func TestEntityStaysWithItsFailedSignals(t *testing.T) {
+	withPurgeRig(t, func(r *purgeRig) {
+		a := ref("@counter@a")
+		r.retain(history.Retention{Entities: time.Hour}, "")
+		r.ok(r.Signal(r.t.Context(), SignalRequest{Entity: a, Operation: "add:1"}))
+		r.ok(r.Signal(r.t.Context(), SignalRequest{Entity: a, Operation: "add:x"}))
+		if r.pass(2 * time.Hour); r.rows(partition.TableFailedSignals) == 0 || r.Stats().Expired > 0 {
+			t.Error("the entity or its failed signal is gone")
+		}
+		r.ok(r.DismissFailedSignals(r.t.Context(), DismissRequest{Entity: a, Until: time.Now()}))
+		if r.pass(time.Hour); r.Stats().Expired != 1 {
+			t.Error("it stays after the signal was dismissed")
+		}
+	})
+}
+
+func TestEndWaitsForSlowRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r stateReader
+		read := func(partition.Reader) error {
+			time.Sleep(time.Second) // the disk
+			return nil
+		}
+		began := time.Now()
+		go r.read(read)
+		synctest.Wait()
+		r.end()
+		if err, waited := r.read(read), time.Since(began); !errors.Is(err, ErrNotLeading) || waited != time.Second {
+			t.Errorf("waited for %v; the next read: %v", waited, err)
 		}
 	})
 }

@@ -88,18 +88,22 @@ func (rd *readers) confirm(ctx context.Context) error {
 // closed.
 type stateReader struct {
 	applied state.Applied
-	gate    sync.RWMutex // held for reading while the state is read
-	ended   bool         // protected by gate
+	reads   sync.WaitGroup // unlike a lock, it lets virtual time pass while the end waits for a slow disk
+	gate    sync.RWMutex   // held for reading while a read is added
+	ended   bool           // protected by gate
 }
 
 // read calls fn with the applied state, or returns [ErrNotLeading]. Entries may be applied
 // while fn runs, so whatever needs more than one row uses [stateReader.readSnapshot].
 func (r *stateReader) read(fn func(partition.Reader) error) error {
 	r.gate.RLock()
-	defer r.gate.RUnlock()
 	if r.ended {
+		r.gate.RUnlock()
 		return ErrNotLeading
 	}
+	r.reads.Add(1)
+	r.gate.RUnlock()
+	defer r.reads.Done()
 	return surviving(func() error { return fn(r.applied) }, func() string { return "a read of the state" })
 }
 
@@ -115,8 +119,9 @@ func (r *stateReader) readSnapshot(fn func(partition.Reader) error) error {
 // end waits for the reads in progress and refuses new ones.
 func (r *stateReader) end() {
 	r.gate.Lock()
-	defer r.gate.Unlock()
 	r.ended = true
+	r.gate.Unlock()
+	r.reads.Wait()
 }
 
 // receive waits for a value from the loop. A value that was sent before the leadership ended

@@ -74,7 +74,7 @@ func (l *loop) release(e *entry) error {
 	for _, n := range e.notices {
 		if n.state.Status.Ended() {
 			l.readers.replies.end(n.instance, n.started)
-			l.retention.earn(2)
+			l.retention.ended(n.state.Completed)
 		}
 	}
 	for _, s := range e.spans {

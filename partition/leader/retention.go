@@ -23,6 +23,10 @@ type retention struct {
 	blocked int       // task hubs that this look has left out, because of their archives
 	// Since when the oldest instance is due that this look, or the last one, has left behind.
 	missed, missedBefore time.Time
+	// A look takes only what was due when it began. Otherwise it might never leave a busy task hub.
+	asOf     time.Time
+	nextLook time.Duration // at the earliest, by the loop's uptime
+	late     time.Time     // the earliest end that may have appeared before a place in done; zero: none
 
 	hub     history.TaskHub
 	left    []history.Status // of hub; the walk is for the first one
@@ -62,18 +66,40 @@ func (r *retention) settingsChanged() {
 	}
 }
 
+// ended notes that the end of an instance is applied. It has the time at which its turn began, which may be long ago.
+func (r *retention) ended(at time.Time) {
+	r.earn(2)
+	if r.now.Sub(at) >= history.MinRetention {
+		r.late, r.state.Ended = earliest(r.late, at), true
+	}
+}
+
+func (r *retention) beginLook() {
+	r.looks, r.state.Ended = true, false
+	r.hub, r.left, r.next, r.blocked = "", nil, time.Time{}, 0
+	r.missed, r.credit, r.asOf, r.nextLook = time.Time{}, 0, r.safeNow(), r.uptime+retentionPause
+	if len(r.done) >= maxRemembered {
+		clear(r.done)
+	}
+	if r.late.IsZero() {
+		return
+	}
+	for key, place := range r.done {
+		if !place.Completed.Before(r.late) {
+			place.Completed = r.late.Add(-1)
+			r.done[key] = place
+		}
+	}
+	r.late = time.Time{}
+}
+
 // step purges some instances, or finds the next task hub.
 func (r *retention) step() error {
 	if r.archives.writing != nil {
 		r.archives.giveUp()
 	}
 	if !r.looks {
-		r.looks, r.state.Ended = true, false
-		r.hub, r.left, r.next, r.blocked = "", nil, time.Time{}, 0
-		r.missed, r.credit = time.Time{}, 0
-		if len(r.done) >= maxRemembered {
-			clear(r.done)
-		}
+		r.beginLook()
 	}
 	if len(r.left) > 0 {
 		r.walk()
@@ -84,7 +110,7 @@ func (r *retention) step() error {
 		return err
 	}
 	if r.hub = hub; hub == "" {
-		r.looks, r.lookAt, r.stats.HubsBlocked = false, r.uptime+retentionPause, r.blocked
+		r.looks, r.lookAt, r.stats.HubsBlocked = false, r.nextLook, r.blocked
 		r.missedBefore = r.missed
 		return nil
 	}
@@ -111,9 +137,11 @@ func (r *retention) walk() {
 		r.endWalk(time.Time{})
 		return
 	}
-	until, restored, trusted, most := r.safeNow().Add(-stay), r.restored.At, r.trustedAt(), max(r.credit, purgedAtOnce)
-	if settings.Archive != "" {
-		most = max(most, archivedPerFile, len(r.archives.known[settings.Archive].has))
+	until, restored, trusted, most := earliest(r.asOf, r.safeNow()).Add(-stay), r.restored.At, r.trustedAt(), max(r.credit, purgedAtOnce)
+	if archive := r.archives.known[settings.Archive]; archive.retryAt > 0 {
+		most = archivedPerFile // or each try would write the other files of the page again
+	} else if settings.Archive != "" {
+		most = max(most, archivedPerFile, len(archive.has))
 	}
 	page := endedPage{last: cmp.Or(r.skipped, r.done[key]), stays: r.now} // whatever ends from now on is not due earlier
 	rows := 0

@@ -27,7 +27,7 @@ type sweeper struct {
 }
 
 const (
-	// retentionPause is the shortest pause between two looks.
+	// retentionPause is the shortest time from one look to the next.
 	retentionPause = 5 * time.Second
 	// A rest is sweepRests times as long as the page took, less one for each minute of lag.
 	sweepRests  = 4

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -77,12 +76,11 @@ func (a Writer) Write(ctx context.Context, dir string, settings history.HubSetti
 	if err := os.MkdirAll(day, 0o750); err != nil {
 		return err
 	}
-	// A leader writes several files at the same time.
-	name := filepath.Join(day, fmt.Sprintf("%s-partition-%d-%d-%08x.jsonl.gz", now.Format("150405.000000"), a.Partition, a.Epoch, rand.Uint32()))
+	suffix := fmt.Sprintf("-partition-%d-%d.jsonl.gz", a.Partition, a.Epoch)
 	if len(keys.Names) > 0 {
-		name += ".age"
+		suffix += ".age"
 	}
-	f, err := os.OpenFile(name+".part", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	f, name, err := createPart(day, now, suffix)
 	if err != nil {
 		return err
 	}
@@ -98,6 +96,24 @@ func (a Writer) Write(ctx context.Context, dir string, settings history.HubSetti
 		}
 	}
 	return nil
+}
+
+// createPart finds a free name, and creates the file name+".part". A leader writes several files at the same time.
+func createPart(dir string, now time.Time, suffix string) (f *os.File, name string, err error) {
+	for ; ; now = now.Add(time.Microsecond) {
+		name = filepath.Join(dir, now.Format("150405.000000")+suffix)
+		if f, err = os.OpenFile(name+".part", os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640); errors.Is(err, os.ErrExist) {
+			continue
+		} else if err != nil {
+			return nil, "", err
+		}
+		if _, err = os.Lstat(name); errors.Is(err, os.ErrNotExist) {
+			return f, name, nil
+		}
+		if err = errors.Join(err, f.Close(), os.Remove(f.Name())); err != nil {
+			return nil, "", err
+		}
+	}
 }
 
 // writeFile writes the content of a file.
