@@ -53,8 +53,9 @@ type catching struct {
 	doneBytes int64
 	forecast  flow.Forecast
 	failure   error // of the last snapshot
-	broken    int   // snapshots that failed after the follower had accepted them
-	outgrown  bool  // entries that it needed did not fit into the budget
+	failed    time.Time
+	broken    int  // snapshots that failed after the follower had accepted them
+	outgrown  bool // entries that it needed did not fit into the budget
 }
 
 func (c *catching) enter(stage string) {
@@ -72,7 +73,7 @@ func (m match) describe() CatchUp {
 	case m.outgrown:
 		c.Code, c.Reason = "log-budget", "the log that it needed outgrew the leader's disk budget, so it had to start again; "+
 			"free space on the leader, or raise --catch-up-disk or --snapshot-rate"
-	case m.failure != nil && (silent || m.broken > 1):
+	case m.failure != nil && (silent && time.Since(m.failed) < stuckAfter || m.broken > 1): // else it waits for its turn
 		c.Code, c.Reason = "snapshot-fails", m.failure.Error()
 	case m.stage == stageLog && m.forecast.Losing():
 		c.Code, c.Reason = "too-slow", "the log grows faster than the replica copies it; give it a faster link or disk, or lower the load"
@@ -192,7 +193,7 @@ func (g *Group) noteBacklogs() {
 func (h *Host) catchUpBudget(kept int64) (int64, error) {
 	disk, err := h.fs.GetDiskUsage(h.cfg.Dir)
 	if err == nil {
-		room := int64(disk.AvailBytes) + kept - int64(min(diskMargin, disk.TotalBytes/4))
+		room := int64(disk.AvailBytes) + kept - int64(marginOf(disk))
 		return min(cmp.Or(h.cfg.CatchUpBytes, room/2), room), nil
 	}
 	if errors.Is(err, vfs.ErrUnsupported) {
@@ -200,6 +201,8 @@ func (h *Host) catchUpBudget(kept int64) (int64, error) {
 	}
 	return cmp.Or(h.cfg.CatchUpBytes, unknownDiskBudget), err
 }
+
+func marginOf(disk vfs.DiskUsage) uint64 { return min(diskMargin, disk.TotalBytes/4) }
 
 // stateBytes returns about how much disk space the rows between two keys take.
 func (h *Host) stateBytes(from, to []byte) int64 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
 
 	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -248,6 +249,20 @@ func TestSnapshotGoesOnAfterBrokenConnections(t *testing.T) {
 	}
 }
 
+func TestCopyOverLinkThatRepeatsAndReorders(t *testing.T) {
+	dose.FullOnly(t, "copies 10 MB under load")
+	withCopying(t, func(cfg *Config) { cfg.TransitBytes = 8 << 20 }, func(t *testing.T, c *copying) {
+		c.fill(10)
+		c.net.SetUsual(peer.Fault{Drop: 0.02, Duplicate: 0.2, Reorder: 0.2, MaxDelay: 60 * time.Millisecond, BytesPerSecond: 2e6})
+		stop := c.load(100_000)
+		c.join()
+		c.eventually("b has caught up", func() bool { return c.a.group[1].CaughtUp(c.id) })
+		c.link(0)
+		c.pass(15 * time.Second) // longer than Raft's pause after failures
+		c.ends(stop, 1)
+	})
+}
+
 func TestReplicaSaysWhyItCannotCatchUp(t *testing.T) {
 	for code, budget := range map[string]int64{"log-budget": 300_000, "too-slow": 0, "snapshot-fails": 0} {
 		withCopying(t, func(cfg *Config) { cfg.CatchUpBytes, cfg.TransitBytes = budget, 8<<20 }, func(t *testing.T, c *copying) {
@@ -265,6 +280,57 @@ func TestReplicaSaysWhyItCannotCatchUp(t *testing.T) {
 			c.ends(stop, 1)
 		})
 	}
+}
+
+func TestWaitAfterOneFailureIsNoTrouble(t *testing.T) {
+	withCopying(t, nil, func(t *testing.T, c *copying) {
+		c.fill(1)
+		c.link(100_000)
+		c.join()
+		c.eventually("the snapshot begins", func() bool { return c.blockBytes.Load() > 0 })
+		c.refuseBlocks.Store(true)
+		for range snapshotSenders { // the snapshots of other groups
+			c.a.host.senders <- struct{}{}
+		}
+		c.refuseBlocks.Store(false)
+		c.pass(2 * stuckAfter)
+		if s := c.status(); s.Stage != stageWaiting || s.Code != "" {
+			t.Errorf("%+v", s)
+		}
+		<-c.a.host.senders
+		c.ends(func() {}, 1)
+	})
+}
+
+func TestSnapshotDoesNotFillTheDisk(t *testing.T) {
+	withCopying(t, func(cfg *Config) {
+		if cfg.Self == "b" {
+			cfg.FS = sizedDisk{cfg.FS, 100 << 20}
+		}
+	}, func(t *testing.T, c *copying) {
+		c.fill(5)
+		c.join()
+		c.eventually("it says why", func() bool { return strings.Contains(c.status().Reason, errNoRoom.Error()) })
+	})
+}
+
+// Each group has such a request while it waits for the link.
+func TestWaitingBacklogHoldsNoLargeEntry(t *testing.T) {
+	withCopying(t, func(cfg *Config) { cfg.TransitBytes, cfg.SnapshotLogBytes = 64<<10, 0 }, func(t *testing.T, c *copying) {
+		c.join()
+		before := c.a.group[1].Stats()
+		c.write("large", noise(100_000))
+		for range 1000 { // until the cache has forgotten it
+			c.write("k", noise(100))
+		}
+		args := &raft.AppendEntriesRequest{Term: before.Term, PrevLogEntry: before.LastIndex}
+		if err := c.a.group[1].running().transport.fill(raft.ServerID(c.id), args, before.LastIndex+1); err != nil {
+			t.Fatal(err)
+		}
+		if e := args.Entries[0]; len(e.Data) > 0 || dataBytes(e) < 100_000 {
+			t.Errorf("the request holds %d of %d bytes", len(e.Data), dataBytes(e))
+		}
+	})
 }
 
 func TestLogIsKeptForFollowerThatIsAway(t *testing.T) {

@@ -14,6 +14,11 @@ import (
 // incomingIdle is how long a stream may pause before the receiver gives it up.
 const incomingIdle = resumePatience + blockTimeout
 
+// blocksPerDiskCheck is how often a receiver looks at its free space. A small snapshot is never refused.
+const blocksPerDiskCheck = 16
+
+var errNoRoom = errors.New("the replica's disk has no room for the snapshot")
+
 // incoming is a snapshot that is being received. One goroutine writes it to files while Raft
 // keeps running, and installs it at the end.
 type incoming struct {
@@ -239,6 +244,12 @@ func (in *incoming) take(p streamPart) (ended bool, err error) {
 
 // write writes the rows of a block to a file. Rows arrive in the order of their keys.
 func (in *incoming) write(p streamPart) (err error) {
+	if h := in.group.host; (in.blocks+1)%blocksPerDiskCheck == 0 {
+		// A full disk would end the node with all its replicas. The node reports a disk that it cannot measure.
+		if disk, err := h.fs.GetDiskUsage(h.cfg.Dir); err == nil && disk.AvailBytes < marginOf(disk)/4 {
+			return errNoRoom
+		}
+	}
 	d := p.rows
 	if p.s2 {
 		if in.plain, err = decompress(in.plain, d.b); err != nil {

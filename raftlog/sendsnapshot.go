@@ -71,6 +71,7 @@ func (t *transport) sendSnapshot(id raft.ServerID, args *raft.InstallSnapshotReq
 			return
 		}
 		m.enter(stageWaiting)
+		m.failed = time.Now()
 		if s.blocks > 0 {
 			m.broken++
 		}

@@ -98,7 +98,7 @@ func (f *Fitness) Run(ctx context.Context) {
 
 // reason says why this node should not lead a group; "" if it should.
 func (f *Fitness) reason(g uint32) string {
-	if text := f.disk.Problem(); text != "" {
+	if text := f.disk.Problem(); text != "" && !f.finishesCopy(g) {
 		return text
 	}
 	if g != layout.SystemGroup && f.clocks.State().Wrong {
@@ -118,6 +118,14 @@ func (f *Fitness) reason(g uint32) string {
 		return last.text(g)
 	}
 	return ""
+}
+
+// finishesCopy reports whether a slow disk is borne until a follower has caught up. Reading a snapshot may be what
+// makes it slow. The next leader would begin again, and become as slow.
+func (f *Fitness) finishesCopy(g uint32) bool {
+	fsync, known := f.disk.median(time.Time{})
+	r := f.replicas.Get(g)
+	return known && fsync <= urgentFsync && r != nil && r.Group.Copies()
 }
 
 func noConnection(node peer.NodeID) string { return "it cannot connect to " + string(node) }
