@@ -123,7 +123,7 @@ func (f *Fitness) reason(g uint32) string {
 // finishesCopy reports whether a slow disk is borne until a follower has caught up. Reading a snapshot may be what
 // makes it slow. The next leader would begin again, and become as slow.
 func (f *Fitness) finishesCopy(g uint32) bool {
-	fsync, known := f.disk.median(time.Time{})
+	fsync, known := f.disk.quartile(ownQuartile, time.Time{})
 	r := f.replicas.Get(g)
 	return known && fsync <= urgentFsync && r != nil && r.Group.Copies()
 }
