@@ -197,7 +197,7 @@ func TestGolden(t *testing.T) {
 func TestDamagedFormsAreRefused(t *testing.T) {
 	for name, f := range forms() {
 		switch name {
-		case "entry-key", "entry-value", "open", "write", "recover", "barrier", "record", "snapshot-row":
+		case "entry-key", "entry-value", "open", "write", "recover", "barrier", "backup-barrier", "record", "snapshot-row":
 			continue // Pebble has checksums for these
 		}
 		for bit := range 8 * len(f.encoded) {
