@@ -155,6 +155,9 @@ func (r *reclaimer) collectGarbage() error {
 	if used, err := h.diskUseOf("log"); err != nil || used <= tolerated {
 		return err
 	}
+	if slices.ContainsFunc(h.running(), func(g *Group) bool { return g.progress.keptBytes.Load() > h.cfg.SnapshotLogBytes }) {
+		return nil // writing such a log again could keep the flusher from snapshots for minutes
+	}
 	m := h.log.db.Metrics() // first, so that a flush in between does not look like garbage
 	live, err := h.log.liveBytes()
 	if err != nil {
