@@ -45,6 +45,23 @@ type Options struct {
 	EncryptedOnly bool
 }
 
+// Check returns an error if a number or an age is out of range. [Create] calls it.
+func (o Options) Check() error {
+	switch age := min(o.KeepAllFor, o.KeepHourlyFor, o.KeepDailyFor); {
+	case o.Keep < 0:
+		return fmt.Errorf("cannot keep %d backups", o.Keep)
+	case age < 0:
+		return fmt.Errorf("cannot keep backups for %v: the age is negative", age)
+	case o.KeepHourlyFor > 0 && o.KeepHourlyFor < time.Hour:
+		return fmt.Errorf("cannot keep hourly backups for %v, which is less than an hour; m means minutes", o.KeepHourlyFor)
+	case o.KeepDailyFor > 0 && o.KeepDailyFor < 24*time.Hour:
+		return fmt.Errorf("cannot keep daily backups for %v, which is less than a day; m means minutes", o.KeepDailyFor)
+	case o.Parallel < 0 || o.Parallel > MaxParallel:
+		return fmt.Errorf("cannot copy %d partitions at a time; 1 to %d are possible", o.Parallel, MaxParallel)
+	}
+	return nil
+}
+
 // MaxParallel is the largest [Options].Parallel.
 const MaxParallel = 16
 
@@ -80,13 +97,8 @@ func Create(ctx context.Context, from Source, to Store, o Options) (Report, erro
 
 func create(ctx context.Context, from Source, to Store, o Options, packBytes int) (Report, error) {
 	s := storage{to}
-	switch age := min(o.KeepAllFor, o.KeepHourlyFor, o.KeepDailyFor); {
-	case o.Keep < 0:
-		return Report{}, fmt.Errorf("cannot keep %d backups", o.Keep)
-	case age < 0:
-		return Report{}, fmt.Errorf("cannot keep backups for %v", age)
-	case o.Parallel < 0 || o.Parallel > MaxParallel:
-		return Report{}, fmt.Errorf("cannot copy %d partitions at a time; 1 to %d are possible", o.Parallel, MaxParallel)
+	if err := o.Check(); err != nil {
+		return Report{}, err
 	}
 	recipients, err := agekeys.ParseRecipients(o.EncryptTo)
 	if err != nil {

@@ -69,6 +69,8 @@ func TestEncryptionFlags(t *testing.T) {
 		{"backup --to DIR/b", 0, "is not encrypted, but earlier ones"},
 		{"backup --to DIR/b --encrypted-only", 2, "needs --encrypt-to"},
 		{"backup --to DIR/b --encrypted-only --encrypt-to QUANTUM --keep-daily-for 30d", 0, "Deleted because"},
+		{"backup --to DIR/b --keep-daily-for 6m", 2, "less than a day; m means minutes"},
+		{"backup --to DIR/b --keep-hourly-for 1m", 2, "less than an hour"},
 		{"backup --to DIR/b", 5, "only encrypted backups"},
 		{"backup verify DIR/b --identity DIR/quantum", 0, "is intact"},
 		{"hub set orders --encrypt-to=", 2, "the value is empty"},

@@ -70,13 +70,13 @@ AWS_S3_ADDRESSING_STYLE=virtual.`,
 	f.BoolVar(&o.Full, "full", false, "copy everything again, for example after \"backup verify\" found damage")
 	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt for this public `key` of age, or for the keys in this file; can be repeated")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, _ []string) error {
-		switch age := min(o.KeepAllFor, o.KeepHourlyFor, o.KeepDailyFor); {
+		switch err := o.Check(); {
 		case o.Keep < 0:
 			return cli.Usage("--keep %d is negative", o.Keep)
-		case age < 0:
-			return cli.Usage("cannot keep backups for %v: the age is negative", age)
 		case o.Parallel < 0 || o.Parallel > backup.MaxParallel:
 			return cli.Usage("--parallel is %d; want 1 to %d", o.Parallel, backup.MaxParallel)
+		case err != nil:
+			return cli.Usage("%v", err)
 		case o.EncryptedOnly && len(encryptTo) == 0:
 			return cli.Usage("--encrypted-only needs --encrypt-to")
 		}
