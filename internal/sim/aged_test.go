@@ -51,6 +51,7 @@ func TestAgedCluster(t *testing.T) {
 			t.Errorf("%d orders are stored, of %d that completed", stored, a.orders.Load())
 		}
 
+		pause(t.Context(), 2*time.Minute) // the leader may change, and a new one purges nothing for a minute
 		const rate, retention = 200, 2 * time.Second
 		a.must(a.running(0).SetTaskHub(t.Context(), history.DefaultTaskHub, &history.HubSettings{Retain: history.Retention{Completed: retention}}))
 		a.underLoad(rate, 500, func() {
