@@ -106,21 +106,26 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// damage changes one byte of what a backup has stored while it calls do.
+// damage changes bytes all over what a backup has stored while it calls do. A single one could be in a page
+// of a cut that the backup has given up.
 func damage(t *testing.T, place, id string, do func()) {
 	t.Helper()
 	packs, err := filepath.Glob(filepath.Join(place, "data", "*", id, "*"))
 	if err != nil || len(packs) == 0 {
 		t.Fatalf("backup %s has stored nothing: %v", id, err)
 	}
-	data, err := os.ReadFile(packs[0])
-	if err != nil {
-		t.Fatal(err)
-	}
 	write := func() {
-		data[len(data)/2] ^= 1
-		if err := os.WriteFile(packs[0], data, 0o600); err != nil {
-			t.Fatal(err)
+		for _, pack := range packs {
+			data, err := os.ReadFile(pack)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i := 0; i < len(data); i += 16 {
+				data[i] ^= 1
+			}
+			if err := os.WriteFile(pack, data, 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	write()
