@@ -162,7 +162,7 @@ func TestIncrementsEnd(t *testing.T) {
 	const secretKey, secret = "\x00\x00\x00\x01\x02secret", "purged payload"
 	for name, cause := range map[string]func(*testing.T, journaling, *memory){
 		"a week": func(*testing.T, journaling, *memory) {
-			time.Sleep(maxPackAge) // simulated
+			time.Sleep(maxPackAge) // simulated, until the packs are too old to refer to
 		},
 		"a large purge": func(_ *testing.T, n journaling, _ *memory) {
 			maps.DeleteFunc(n.live, func(k, _ string) bool { return k[len(k)-1] > '2' })
