@@ -231,7 +231,7 @@ func TestIncrementsEndAfterDelete(t *testing.T) {
 		last := mustCreate(t, n, s, Options{})
 		delete(n.live, secretKey)
 		for range 7 {
-			time.Sleep(24 * time.Hour) // simulated
+			time.Sleep(24 * time.Hour) // simulated: one backup a day
 			next := mustCreate(t, n, s, Options{})
 			if _, err := Delete(t.Context(), s, last.ID); err != nil {
 				t.Fatal(err)
