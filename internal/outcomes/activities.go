@@ -51,14 +51,17 @@ func (f frame) activity(o *reprise.Orchestration, s Step) (receipt, error) {
 	if s.has(Dated) {
 		in.Time = o.Now().UnixMicro()
 	}
+	if s.has(Bulky) {
+		return f.bulkyActivity(o, s, in)
+	}
 	if s.has(Protobuf) {
-		m, err := callActivity(o, f.saga, s, actProtobuf, in)
+		m, err := callActivity(o, f.saga, s, actProtobuf, refund, in)
 		return receipt(m.GetFileByFilename()), err
 	}
-	return callActivity(o, f.saga, s, act, in)
+	return callActivity(o, f.saga, s, act, refund, in)
 }
 
-func callActivity[Out any](o *reprise.Orchestration, g *saga, s Step, a reprise.Activity[call, Out], in call) (Out, error) {
+func callActivity[In, Out any](o *reprise.Orchestration, g *saga, s Step, a reprise.Activity[In, Out], back reprise.Activity[In, none], in In) (Out, error) {
 	var opts []reprise.ActivityOption
 	for _, f := range s.With {
 		if opt := activityOption(s, f); opt != nil {
@@ -68,9 +71,9 @@ func callActivity[Out any](o *reprise.Orchestration, g *saga, s Step, a reprise.
 	if s.has(NoUndo, Check) {
 		return a.Call(o, in, opts...)
 	}
-	undo := refund.With()
+	undo := back.With()
 	if s.has(LocalUndo) {
-		undo = refund.With(reprise.Local())
+		undo = back.With(reprise.Local())
 	}
 	return reprise.Step(o, g.with(s), a.With(opts...), undo, in).Await(o)
 }
@@ -106,6 +109,8 @@ func (c code) bindActivities(r *reprise.Registry) {
 		return &message{MessageRequest: &reflection.ServerReflectionRequest_FileByFilename{FileByFilename: string(r)}}, err
 	})
 	reprise.Bind(r, refund, reprise.NoOutput(c.refund))
+	reprise.Bind(r, actBulky, withDocument(c.act))
+	reprise.Bind(r, refundBulky, withDocument(reprise.NoOutput(c.refund)))
 	reprise.Bind(r, recall, reprise.NoOutput(func(ctx context.Context, j job) error { return c.refund(ctx, call{Path: j.Path}) }))
 }
 

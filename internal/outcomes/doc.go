@@ -6,13 +6,13 @@
 //
 //	features.go     all that a seed can choose, in one table
 //	generate.go     from a seed to a case
-//	interpret.go    the orchestrator, which uses only the public API; also activities.go and account.go
+//	interpret.go    the orchestrator, which uses only the public API; also activities.go, document.go and account.go
 //	ledger.go       the outside world; also database.go
 //	world.go        nodes and Go workers
 //	order.go        what callers and operators do with one program
 //	fates.go        faults, aimed at moments of a step
 //	judge.go        the rules, which read only evidence.go
-//	scenes.go       programs about what callers send; chat.go, line.go, rates.go and feed.go have code and rules
+//	scenes.go       programs about what callers send; chat.go, line.go, rates.go, feed.go and session.go have code and rules
 //	shrink.go       from a failure to a small case
 //	newest.go       the only uses of API that the previous release lacks
 //

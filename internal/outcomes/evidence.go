@@ -191,7 +191,7 @@ func (o *order) readHistory(e *evidence) error {
 			case *history.LocalTaskRun:
 				name = body.Name
 			}
-			if name == refund.Name() || name == recall.Name() {
+			if name == refund.Name() || name == refundBulky.Name() || name == recall.Name() {
 				e.undosShown++
 			}
 		}

@@ -49,6 +49,7 @@ const (
 	Dated           Feature = "Dated"    // the input has the time
 	Protobuf        Feature = "Protobuf" // the result is a protobuf message
 	Large           Feature = "Large"    // the state of the entity needs several rows
+	Bulky           Feature = "Bulky"    // the input has a large document; parallel steps with it fill a turn
 	Twice           Feature = "Twice"    // the activity calls its helper for two accounts
 	Panics          Feature = "Panics"   // the first attempt panics after its effect
 	Yields          Feature = "Yields"   // the activity gives its attempt back if its process stops
@@ -78,6 +79,8 @@ const (
 	Line  Feature = "Line"  // starts with one key of a queue
 	Rates Feature = "Rates" // releases that lower the rates of a limiter
 	Feed  Feature = "Feed"  // activities that write one stream
+	// Session uses an entity that expires. All entities of the task hub do, so a case with sessions has no other programs.
+	Session Feature = "Session"
 )
 
 // Kinds of steps in scenes.
@@ -94,8 +97,8 @@ const (
 	ByParent Feature = "ByParent"
 	ByEntity Feature = "ByEntity"
 	ByOutbox Feature = "ByOutbox"
-	AtEnd    Feature = "AtEnd"    // it is sent during the last turn
-	AfterEnd Feature = "AfterEnd" // it is sent when the earlier runs have ended
+	AtEnd    Feature = "AtEnd"    // it is sent during the last turn; in a session, about when the entity expires
+	AfterEnd Feature = "AfterEnd" // it is sent when the earlier runs have ended, or the entity has expired
 	Repeated Feature = "Repeated" // it has a message ID, and is sent again at once and after the end
 	TakenID  Feature = "TakenID"  // the start fails, because its ID is taken
 	Aside    Feature = "Aside"    // the run waits in WithoutPlace
@@ -166,6 +169,7 @@ const (
 	asSetting
 	asScene
 	inScene
+	inFullTurn
 )
 
 type features = []Feature
@@ -224,6 +228,10 @@ var catalog = []struct {
 	{role: inScene, percent: 50, all: features{ByParent, ByEntity, ByOutbox, Repeated, TakenID, Aside, Polls, CancelAside, RefuseWhenFull}},
 	{role: inScene, percent: 50, all: features{Timed, Blank, Queried, Purged, TwoPlaces}},
 	{role: inScene, percent: 25, all: features{RelayDies}},
+
+	// These take much processor time.
+	{role: asScene, percent: 5, all: features{Session}},
+	{role: inFullTurn, percent: 8, all: features{Bulky}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -233,6 +241,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
 	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
 		features{CancelOldest, RefuseWhenFull, TwoPlaces, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
-	Rates: {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
-	Feed:  {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
+	Rates:   {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
+	Session: {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
+	Feed:    {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

@@ -11,7 +11,8 @@ import (
 
 const (
 	programsPerCase = 40
-	sceneEvery      = 4 // programs
+	sceneEvery      = 4  // programs
+	fullTurnEvery   = 20 // programs
 	maxDepth        = 2
 )
 
@@ -38,6 +39,10 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 		}
 	}
 	g.only = slices.DeleteFunc(slices.Clone(with), func(f Feature) bool { return !slices.Contains(g.on[asScene], f) })
+	if slices.Contains(g.only, Session) || len(with) == 0 && slices.Contains(g.on[asScene], Session) {
+		g.only = features{Session}
+	}
+	g.on[asScene] = slices.DeleteFunc(g.on[asScene], func(f Feature) bool { return f == Session })
 	return g
 }
 
@@ -57,15 +62,28 @@ func (g Generator) program(number int) *rapid.Generator[Program] {
 	if len(g.only) > 0 {
 		return g.scene(number, g.only[number%len(g.only)])
 	}
-	if on := g.on[asScene]; on != nil && number%sceneEvery == 0 {
+	if on := g.on[asScene]; len(on) > 0 && number%sceneEvery == 0 {
 		return g.scene(number, on[number/sceneEvery%len(on)])
 	}
 	return rapid.Custom(func(t *rapid.T) Program {
 		p := Program{Number: number, Steps: rapid.SliceOfN(g.step(nil), 1, 6).Draw(t, "steps")}
 		p.Then = repairs(t, g.on[asRepair])
 		p.Queued = rapid.Bool().Draw(t, "queued") && slices.Contains(g.on[asOption], Queued)
+		if g.on[inFullTurn] != nil && number == 1 { // one is costly enough
+			p.Steps = slices.Insert(p.Steps, rapid.IntRange(0, 1).Draw(t, "place"), g.fullTurn(t))
+		}
 		return p
 	})
+}
+
+// fullTurn draws the steps on both sides of the end of a full turn.
+func (g Generator) fullTurn(t *rapid.T) Step {
+	next := Step{Do: Charge}
+	// A local step hands no input over, and a rewind finds times only in JSON.
+	next.With = slices.DeleteFunc(g.options(t, Charge), func(f Feature) bool { return f == Local || f == Dated || f == Protobuf })
+	next.Fates = g.fates(t, next)
+	beside := rapid.SliceOfN(g.step(features{Parallel}), 0, 2)
+	return fullTurn(beside.Draw(t, "before"), next, beside.Draw(t, "after")...)
 }
 
 // step returns the generator of a step inside the given blocks.
@@ -79,7 +97,7 @@ func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
 	}
 	return rapid.Custom(func(t *rapid.T) Step {
 		s := Step{Do: rapid.SampledFrom(kinds).Draw(t, "kind")}
-		s.With = fitting(s.Do, some(t, g.on[asOption], 6, func(_ *rapid.T, f Feature) Feature { return f }))
+		s.With = g.options(t, s.Do)
 		s.Fates = g.fates(t, s)
 		if slices.Contains(g.on[asBlock], s.Do) {
 			s.Steps = rapid.SliceOfN(g.step(append(slices.Clone(inside), s.Do)), 1, 4).Draw(t, "steps")
@@ -110,6 +128,10 @@ func (g Generator) scene(number int, scene Feature) *rapid.Generator[Program] {
 		return Program{Number: number, Scene: scene, With: options(t, parts.whole),
 			Steps: rapid.SliceOfN(step, 2, 6).Draw(t, "steps"), Then: repairs(t, on(parts.repairs))}
 	})
+}
+
+func (g Generator) options(t *rapid.T, kind Feature) features {
+	return fitting(kind, some(t, g.on[asOption], 6, func(_ *rapid.T, f Feature) Feature { return f }))
 }
 
 func (g Generator) fates(t *rapid.T, s Step) []Fate {

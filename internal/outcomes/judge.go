@@ -35,7 +35,7 @@ const (
 	undoIsNeeded     Rule = "no undo runs for a step that cannot have acted"
 )
 
-// Messages, order and streams, which the scenes check.
+// Messages, order, expiry and streams, which the scenes check.
 const (
 	messageCountsOnce Rule = "an acknowledged message is received once, or shown as untaken"
 	repeatIsAnswered  Rule = "a repeated message gets the first answer"
@@ -43,6 +43,7 @@ const (
 	laterIsLater      Rule = "what was sent later counts as later"
 	newestWins        Rule = "only a newer run displaces a run"
 	placeIsExclusive  Rule = "a place has one run, until its activities have ended"
+	idleExpires       Rule = "an idle entity expires"
 	streamFitsResult  Rule = "readers keep the items of the results that the code saw"
 )
 

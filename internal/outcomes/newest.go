@@ -53,6 +53,10 @@ var (
 	cancelAside        = reprise.CancelWithoutPlace
 )
 
+func expireEntities(ctx context.Context, c *client.Client) error {
+	return c.SetTaskHub(ctx, c.TaskHubName(), &history.HubSettings{Retain: history.Retention{Entities: entityStay}})
+}
+
 func tryReceive(o *reprise.Orchestration) (string, bool, error) { return said.TryReceive(o) }
 
 func clientFor(c *client.Client, s Step) *client.Client {

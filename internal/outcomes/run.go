@@ -102,6 +102,9 @@ func (r *trial) prepare(c Case) {
 		}
 		time.Sleep(raftPace / 2)
 	}
+	if c.has(Session) {
+		must(expireEntities(r.ctx, r.client))
+	}
 	if c.has(Queued) {
 		for _, q := range queues {
 			must(r.client.Queues().Declare(r.ctx, q.Name(), q.Limits()))

@@ -59,6 +59,7 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, limited, reprise.NoOutput(c.limited))
 	reprise.Bind(r, feed, reprise.NoOutput(c.feed))
 	reprise.Bind(r, write, c.write)
+	reprise.Bind(r, holder, hold)
 	reprise.Bind(r, courier, func(o *reprise.Orchestration, paths []string) (none, error) {
 		children, err := c.forward(o, paths)
 		for _, child := range children {
@@ -80,7 +81,7 @@ func (o *order) play(e *evidence) {
 	}
 	ctx, cancel := context.WithTimeout(o.ctx, patience)
 	defer cancel()
-	scenes := map[Feature]func(context.Context, *evidence) error{Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed}
+	scenes := map[Feature]func(context.Context, *evidence) error{Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)
 	}
