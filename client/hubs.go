@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -66,7 +68,7 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 			history.HubEncryptTo, history.HubStartsPerSecond, history.HubOpenInstances, history.HubStoredBytes, history.HubConcurrentActivities,
 		}
 		err := c.SetTaskHub(ctx, name, settings, append(fields, history.HubParkNondeterministic, history.HubRetainEntities)...)
-		if newer || !errors.Is(err, ErrInvalid) { // or it may be of release 0.4, and know the others
+		if newer || !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNotSupported) { // or it may be of release 0.4, and know the others
 			return err
 		}
 	}
@@ -77,6 +79,13 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 		}
 	}
 	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.SetTaskHub, req)
+	namesNewer := slices.Contains(fields, history.HubParkNondeterministic) || slices.Contains(fields, history.HubRetainEntities)
+	if namesNewer && errors.Is(err, ErrInvalid) && settings != nil && settings.Check() == nil {
+		// A node of release 0.4 only says that there is no such setting. If the level is unknown, that must do.
+		if old := c.needsLevel(ctx, history.EffectsLevel, "a setting of release 0.5"); errors.Is(old, ErrNotSupported) {
+			return fmt.Errorf("%w (%v)", old, err)
+		}
+	}
 	return err
 }
 

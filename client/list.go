@@ -154,6 +154,11 @@ func (c *Client) checkFilter(ctx context.Context, f Filter) error {
 	case f.TopLevel:
 		level, what = topLevelFormat, "a filter for top-level orchestrations"
 	}
+	return c.needsLevel(ctx, level, what)
+}
+
+// needsLevel returns [ErrNotSupported] if the cluster has a lower format level.
+func (c *Client) needsLevel(ctx context.Context, level int, what string) error {
 	if c.nodes.filterLevel.Load() >= int64(level) {
 		return nil
 	}

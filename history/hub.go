@@ -31,7 +31,8 @@ type Retention struct {
 	Canceled   time.Duration `json:"canceled,omitempty"`
 	Terminated time.Duration `json:"terminated,omitempty"`
 	// Entities is for how long an entity stays after its last operation or lock. Then it is deleted with its state, and
-	// not archived. Schedules stay, and so does an entity that is locked or has waiting or scheduled operations.
+	// not archived. Schedules stay, and so does an entity that is locked, or has waiting or scheduled operations,
+	// or failed signals.
 	Entities time.Duration `json:"entities,omitempty"`
 }
 

@@ -3,11 +3,16 @@
 package main
 
 import (
+	"context"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/embedded"
 )
 
 // The commands run in order on a real node. Retention purges nothing in the first minute of a leader.
@@ -52,5 +57,35 @@ func TestShorterRetentionAsks(t *testing.T) {
 	}
 	for due := false; !due; time.Sleep(100 * time.Millisecond) { // until it has ended a second ago
 		due = strings.Contains(exits(t, cli.ExitOK, "hub set patio --retain-terminated 1s --dry-run"), "purges 1 terminated orchestrations now, and 0 more")
+	}
+}
+
+func TestDryRunCountsIdleEntities(t *testing.T) {
+	r := reprise.NewRegistry()
+	reprise.Bind(r, reprise.NewOperation[int, int](reprise.NewEntity[int]("cart"), "add"), func(_ *reprise.EntityContext, items *int, _ int) (int, error) {
+		*items++
+		return *items, nil
+	})
+	n, err := embedded.Start(t.Context(), cluster.Config{Name: "n", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Partitions: 2, Logger: slog.New(slog.DiscardHandler)}, r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.Stop(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Setenv("REPRISE_ADDRESS", n.APIAddr())
+	exits(t, cli.ExitOK, "call @cart@a add --task-hub shop")
+	exits(t, cli.ExitOK, "call @cart@b add --task-hub shop")
+	time.Sleep(1500 * time.Millisecond) // until both have been idle for the shortest time
+	for args, want := range map[string]string{
+		"shop --retain-entities 30d":     "0 entities now, and 0 more",
+		"--others --retain-entities 30m": "0 entities now, and 2 more",
+		"shop --retain-entities 1s":      "2 entities now, and 0 more",
+	} {
+		if got := exits(t, cli.ExitOK, "hub set --dry-run "+args); !strings.Contains(got, `"shop", this deletes up to `+want) {
+			t.Errorf("%s: got %q, want %q", args, got, want)
+		}
 	}
 }

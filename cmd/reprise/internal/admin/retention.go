@@ -31,6 +31,10 @@ type hubChange struct {
 	fields   []history.HubField
 }
 
+func (c hubChange) affects(hub client.TaskHub) bool {
+	return hub.Name == c.name || c.name == "" && !hub.Own
+}
+
 // confirmRetention says for how long orchestrations will stay, and how many that purges. If ask is set, a
 // person must agree to that. Otherwise nothing here keeps the change from being made.
 func confirmRetention(ctx context.Context, p *cli.Program, c *client.Client, change hubChange, ask bool) error {
@@ -74,9 +78,9 @@ func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hu
 			noteStay(p, r.status, hubs[0].Settings.Retain)
 		}
 	}
-	purges = noteExpiry(p, hubs, change)
+	purges = noteExpiry(ctx, p, c, hubs, change)
 	for _, hub := range hubs[1:] {
-		if hub.Ended == 0 || hub.Name != change.name && (change.name != "" || hub.Own) {
+		if hub.Ended == 0 || !change.affects(hub) {
 			continue
 		}
 		next := hubs[0].Settings
@@ -105,7 +109,7 @@ func notePurges(ctx context.Context, p *cli.Program, c *client.Client, change hu
 }
 
 // noteExpiry says if idle entities will stay for a shorter time, and reports that.
-func noteExpiry(p *cli.Program, hubs []client.TaskHub, change hubChange) bool {
+func noteExpiry(ctx context.Context, p *cli.Program, c *client.Client, hubs []client.TaskHub, change hubChange) bool {
 	own := max(slices.IndexFunc(hubs, func(h client.TaskHub) bool { return h.Name == change.name }), 0)
 	before, stay := hubs[own].Settings.Retain.Entities, hubs[0].Settings.Retain.Entities
 	if change.settings != nil {
@@ -115,7 +119,50 @@ func noteExpiry(p *cli.Program, hubs []client.TaskHub, change hubChange) bool {
 		return false
 	}
 	p.Note("this deletes each entity that has been idle %s, also those that exist now; %s", stayInWords(stay), fateOfPurged(""))
+	// No index has entities by time, so a count reads them all. It must leave time for the change.
+	patience := 10 * time.Second
+	if end, ok := ctx.Deadline(); ok {
+		patience = time.Until(end) / 3
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if cluster, err := c.Cluster(ctx); err == nil && cluster.FormatLevel < history.EffectsLevel { // only a hint: the change checks it
+		p.Note("--retain-entities needs release 0.5 on all nodes, and then \"reprise cluster upgrade\"")
+	}
+	for _, hub := range hubs[1:] {
+		if !change.affects(hub) {
+			continue
+		}
+		due, soon, err := countIdle(ctx, c.InTaskHub(hub.Name), stay)
+		if err != nil {
+			p.Note("the count of idle entities stopped at %d in task hub %q, so there may be more; try a longer --timeout: %v", due, hub.Name, err)
+			break
+		}
+		p.Note("in task hub %q, this deletes up to %d entities now, and %d more within an hour", hub.Name, due, soon)
+	}
 	return true
+}
+
+// countIdle is [countDue] for entities. It also counts those that stay for a failed signal or a scheduled
+// operation, because a list does not show that. With an error, it returns what it has counted so far.
+func countIdle(ctx context.Context, c *client.Client, stay time.Duration) (due, soon int64, err error) {
+	edge := time.Now().Add(-stay)
+	for cursor := ""; ; {
+		var page []client.Entity
+		page, cursor, err = c.EntitiesPage(ctx, "", cursor, 1000)
+		for _, e := range page {
+			switch {
+			case e.LockedBy != "", e.Backlog > 0, strings.HasPrefix(string(e.ID), "@reprise."):
+			case !e.Modified.After(edge):
+				due++
+			case e.Modified.Before(edge.Add(time.Hour)):
+				soon++
+			}
+		}
+		if err != nil || cursor == "" {
+			return due, soon, err
+		}
+	}
 }
 
 // countDue counts the orchestrations whose time is over, and those whose time ends within an hour.
