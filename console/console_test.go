@@ -276,3 +276,18 @@ func TestConditionsOnTags(t *testing.T) {
 		}
 	})
 }
+
+func TestLinkOfATagWithEqualsInItsKey(t *testing.T) {
+	withSite(t, func(s *site) {
+		for id, tags := range map[history.InstanceID]map[string]string{"meant": {"a=b": "c"}, "other": {"a": "b=c"}} {
+			_, err := s.client.Start(s.t.Context(), order.Name(), []byte(`"fail"`), client.WithID(id), client.WithTags(tags))
+			s.must(err)
+		}
+		const where = "where=%22a%3Db%22+in+c"
+		for _, page := range []string{"instance?hub=shop&id=meant", "instances?hub=shop&show-tags=on"} {
+			s.expect(s.ask(page, nil), http.StatusOK, where)
+		}
+		s.expect(s.ask("instances?hub=shop&"+where, nil), http.StatusOK, "id=meant")
+		s.dialog("action=purge&"+where, "Changes 1 instance")
+	})
+}

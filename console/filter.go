@@ -105,12 +105,20 @@ func filterQuery(f client.Filter) url.Values {
 		query.Set("top-level", "only")
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Tags)) {
-		query.Add("tag", key+"="+f.Tags[key])
+		query.Add(tagParameter(key, f.Tags[key]))
 	}
 	for _, c := range f.Where {
 		query.Add("where", c.String())
 	}
 	return query
+}
+
+// tagParameter returns the parameter that selects a tag. In "tag", the first = ends the key.
+func tagParameter(key, value string) (name, text string) {
+	if strings.Contains(key, "=") {
+		return "where", client.TagIn(key, value).String()
+	}
+	return "tag", key + "=" + value
 }
 
 // describeFilter returns a filter for people.

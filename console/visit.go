@@ -112,6 +112,11 @@ func (v *visit) Select(page string, f client.Filter, parameters ...any) string {
 	return v.url(page, filterQuery(f), parameters...)
 }
 
+// Tagged returns the URL of the list of the instances that have a tag.
+func (v *visit) Tagged(key, value string, parameters ...any) string {
+	return v.Select("instances", client.Filter{Tags: map[string]string{key: value}}, parameters...)
+}
+
 // Of returns the URL of an orchestration, an entity or a schedule.
 func (v *visit) Of(id history.InstanceID) string {
 	if name, ok := strings.CutPrefix(string(id), string(schedule.EntityID(""))); ok {

@@ -141,7 +141,11 @@ func filterText(f client.Filter) string {
 	add("version", f.Version)
 	add("id-prefix", string(f.IDPrefix))
 	for _, key := range slices.Sorted(maps.Keys(f.Tags)) {
-		add("tag", key+"="+f.Tags[key])
+		if strings.Contains(key, "=") { // --tag would end the key there
+			add("where", client.TagIn(key, f.Tags[key]).String())
+		} else {
+			add("tag", key+"="+f.Tags[key])
+		}
 	}
 	for _, c := range f.Where {
 		add("where", c.String())
