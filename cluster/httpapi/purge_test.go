@@ -26,12 +26,9 @@ func TestPurgeRefusesUnknownParameters(t *testing.T) {
 	}
 }
 
-// A list must not ignore a condition, because people try a purge with it.
-func TestListsRefuseStrayConditions(t *testing.T) {
+// A search must not ignore a condition, because people try a purge with it.
+func TestSearchRefusesStrayConditions(t *testing.T) {
 	var h Handler
-	if _, err := h.listInstances(t.Context(), &call{query: &query{values: url.Values{"where": {"k=v"}}}}); err == nil {
-		t.Error("a plain list ignores where")
-	}
 	if _, err := h.search(t.Context(), &call{request: &http.Request{}, query: &query{values: url.Values{"tag": {"k=v"}}}}); err == nil {
 		t.Error("a search ignores an unknown parameter")
 	}

@@ -110,10 +110,10 @@ func testListsAndPurges(a api) {
 		a.want("POST /instances/"+string(id)+"/terminate?taskHub=lists", 202, "")
 	}
 	a.want("GET /search?taskHub=lists&where=total%3E9", 200, `…"tags":{"total":"10"}}]`)
-	for _, noCondition := range []string{"", "dashboard"} { // not with want, which takes only described parameters
-		got := must(http.Get(a.base() + "/instances?where=" + noCondition))
+	for _, ignored := range []string{"", "dashboard", "k=v"} { // not with want, which takes only described parameters
+		got := must(http.Get(a.base() + "/instances?where=" + ignored))
 		if got.Body.Close(); got.StatusCode != http.StatusOK {
-			a.t.Errorf("a list with where=%s: %s", noCondition, got.Status)
+			a.t.Errorf("a list with where=%s: %s", ignored, got.Status)
 		}
 	}
 	a.want("GET /search?where=total", 400, "…no condition…")

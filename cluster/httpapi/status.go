@@ -94,10 +94,7 @@ func (h *Handler) show(ctx context.Context, c *call, in leader.Instance, v view)
 }
 
 func (h *Handler) listInstances(ctx context.Context, c *call) (answer, error) {
-	// People try a purge with this list, so it must not ignore what a purge heeds. Any other where is an unknown parameter.
-	if where, err := history.ParseTagConditions(c.query.list("where")...); err == nil && len(where) > 0 {
-		return answer{}, invalid("this route has no parameter where; use GET /search")
-	}
+	// Release 0.4 promises to ignore it. So this list shows at least what a purge with the same parameters deletes.
 	c.query.values.Del("where")
 	return h.listPage(ctx, c, false)
 }
