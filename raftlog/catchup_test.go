@@ -408,3 +408,103 @@ func TestCatchUpBudget(t *testing.T) {
 		}
 	}
 }
+
+// stallingSpool stalls when a receiver looks at its free space. By then, the sender's window has grown.
+type stallingSpool struct {
+	vfs.FS
+	stall func()
+}
+
+func (d stallingSpool) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
+	d.stall()
+	return d.FS.GetDiskUsage(dir)
+}
+
+func TestReceiverBoundsItsBlocks(t *testing.T) {
+	const transit = 2 << 20
+	var stalls atomic.Bool
+	withCopying(t, func(cfg *Config) {
+		if cfg.Self == "b" {
+			cfg.TransitBytes, cfg.FS = transit, stallingSpool{cfg.FS, func() {
+				if stalls.Swap(false) {
+					time.Sleep(5 * time.Second) // simulated
+				}
+			}}
+		}
+	}, func(t *testing.T, c *copying) {
+		c.fill(10)
+		c.link(125e6)
+		stalls.Store(true)
+		c.join()
+		c.pass(4 * time.Second)
+		if held := c.b.host.incomingBytes(); held == 0 || held > transit {
+			t.Fatalf("the receiver holds %d bytes", held)
+		}
+		installs := &c.b.group[1].installs
+		installs.mu.Lock()
+		first := installs.incoming
+		installs.mu.Unlock()
+		c.takes(0, 5*time.Second)
+		c.ends(func() {}, 1)
+		if sent := c.blockBytes.Load(); sent > 20e6 || first.blocks.Load() < 30 {
+			t.Errorf("%d bytes were sent for 10 MB, and the first stream ended after %d blocks", sent, first.blocks.Load())
+		}
+	})
+}
+
+func TestKeptLogPostponesCompactionWhileTheDiskHasRoom(t *testing.T) {
+	for free, postpones := range map[uint64]bool{1 << 30: true, 2 << 20: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newTestCluster(t, func(cfg *Config) {
+				cfg.FS, cfg.MemTableBytes, cfg.CompactAtOnce = sizedDisk{vfs.NewMem(), free}, 256<<10, true
+			}, "a")
+			c.bootstrap(1)
+			c.bootstrap(2)
+			for range 40 {
+				c.put(2, "k", noise(100_000))
+			}
+			h := c.nodes["a"].host
+			if err := h.Remove(2); err != nil {
+				t.Fatal(err)
+			}
+			stays := func(kept int64) bool {
+				synctest.Wait() // for the flusher, which sets keptBytes too
+				h.group(1).progress.keptBytes.Store(kept)
+				if err := (&reclaimer{host: h}).collectGarbage(); err != nil {
+					t.Fatal(err)
+				}
+				return h.log.db.Metrics().Table.Local.LiveSize > 1e6
+			}
+			if during, after := stays(h.cfg.SnapshotLogBytes+1), stays(0); during != postpones || after {
+				t.Errorf("with %d free bytes, garbage stays beside a kept log: %v, and after it: %v", free, during, after)
+			}
+		})
+	}
+}
+
+type tinyDisk struct{ vfs.FS }
+
+func (tinyDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: 400_000, TotalBytes: 400_000}, nil
+}
+
+func TestJournalsShareAPartOfTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, func(cfg *Config) { cfg.FS = tinyDisk{vfs.NewMem()} }, "a")
+		c.bootstrap(1)
+		c.bootstrap(2)
+		time.Sleep((garbageRounds + 1) * snapshotCheckInterval) // one measurement
+		h := c.nodes["a"].host
+		h.AnnounceBackup(1)
+		for _, fits := range []bool{true, false} { // into 10,000 bytes
+			c.put(1, strings.Repeat("k", 6000), "v")
+			it, err := h.groupIter(journalGroup)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if has, err := it.First(), it.Close(); has != fits || err != nil {
+				t.Errorf("there is a journal: %v, want %v: %v", has, fits, err)
+			}
+		}
+	})
+}

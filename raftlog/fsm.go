@@ -236,6 +236,7 @@ func (m *machine) commit(a *applying) error {
 	if err := m.merger.flush(a.batch); err != nil {
 		return err
 	}
+	m.journal.Limit(m.group.host.journalBytes.Load())
 	if err := m.journal.Note(a.batch, a.rec.applied); err != nil {
 		return err
 	}

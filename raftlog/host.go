@@ -39,6 +39,8 @@ type Host struct {
 	mute       atomic.Bool // set when the host has failed
 	skipped    atomic.Uint64
 
+	journalBytes atomic.Uint64 // what the journal of each replica may take; 0: not known
+
 	// making holds a lock per group (several groups share one) for the time in which its
 	// replica is created, bootstrapped or started. Many replicas can be created at once, and
 	// their writes share fsyncs.

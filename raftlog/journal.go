@@ -1,15 +1,31 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/internal/journal"
 )
 
 // journalGroup begins the keys of the replicas' journals in the state store.
 const journalGroup = GroupID(journal.Group)
+
+// All journals together take at most 1/journalDiskShare of the disk.
+const journalDiskShare = 20
+
+// limitJournals divides the space for journals among the replicas.
+func (h *Host) limitJournals() error {
+	switch disk, err := h.fs.GetDiskUsage(h.cfg.Dir); {
+	case err == nil:
+		h.journalBytes.Store(disk.TotalBytes / journalDiskShare / uint64(max(len(h.running()), 1)))
+	case !errors.Is(err, vfs.ErrUnsupported):
+		return fmt.Errorf("measure the disk for journals: %w", err)
+	}
+	return nil
+}
 
 // AnnounceBackup makes the replicas of a group that this node leads note which keys change, for the backup after
 // this one. It does not wait for its entry: if that is lost, a backup only copies more.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/s2"
@@ -17,6 +18,9 @@ const incomingIdle = resumePatience + blockTimeout
 // blocksPerDiskCheck is how often a receiver looks at its free space. A small snapshot is never refused.
 const blocksPerDiskCheck = 16
 
+// sendAgain is the answer to a compressed block for which there is no memory now. An error would end the stream.
+const sendAgain = "\x01"
+
 var errNoRoom = errors.New("the replica's disk has no room for the snapshot")
 
 // incoming is a snapshot that is being received. One goroutine writes it to files while Raft
@@ -28,9 +32,10 @@ type incoming struct {
 	cancel context.CancelFunc
 	done   chan struct{}   // closed when the goroutine has ended
 	parts  chan streamPart // a sender has at most so many unanswered
+	blocks atomic.Uint32   // received and written, in order
+	held   atomic.Int64    // bytes of unanswered parts
 
 	// Only the goroutine uses the fields below.
-	blocks uint32                // received and written, in order
 	early  map[uint32]streamPart // blocks that arrived before an earlier one
 	spool  spool
 	record record
@@ -151,12 +156,35 @@ func (h *Host) handlePart(from peer.NodeID, body []byte, answer reply, decode fu
 		answer(nil, fmt.Errorf("group %d: no such stream: %w", f.group, errFrameRefused))
 		return
 	}
-	p.answer = answer
+	// Many nodes may send at once, and their windows fill while the disk stalls. Senders of compressed blocks repeat
+	// a refused one; the others have small windows. The next block is always taken, so that each stream moves.
+	size := int64(len(body))
+	if p.s2 && p.number != in.blocks.Load() && h.incomingBytes()+size > h.cfg.TransitBytes/2 {
+		answer([]byte(sendAgain), nil)
+		return
+	}
+	in.held.Add(size)
+	p.answer = func(body []byte, err error) {
+		in.held.Add(-size)
+		answer(body, err)
+	}
 	select {
 	case in.parts <- p:
 	default:
-		answer(nil, peer.ErrBusy)
+		p.answer(nil, peer.ErrBusy)
 	}
+}
+
+// incomingBytes returns how much memory the blocks of all streams take that are not written yet.
+func (h *Host) incomingBytes() (sum int64) {
+	for _, g := range h.running() {
+		g.installs.mu.Lock()
+		if in := g.installs.incoming; in != nil {
+			sum += in.held.Load()
+		}
+		g.installs.mu.Unlock()
+	}
+	return sum
 }
 
 // run receives the stream until it ends or fails.
@@ -207,7 +235,7 @@ func (in *incoming) loop() error {
 // take handles a part, and the parts after it that have already arrived. It keeps a part
 // that arrived too early.
 func (in *incoming) take(p streamPart) (ended bool, err error) {
-	if p.number < in.blocks {
+	if p.number < in.blocks.Load() {
 		p.answer(nil, nil) // a duplicate
 		return false, nil
 	}
@@ -219,11 +247,11 @@ func (in *incoming) take(p streamPart) (ended bool, err error) {
 		return true, errors.New("too many blocks arrived before an earlier one")
 	}
 	for {
-		p, ok := in.early[in.blocks]
+		p, ok := in.early[in.blocks.Load()]
 		if !ok {
 			return false, nil
 		}
-		delete(in.early, in.blocks)
+		delete(in.early, p.number)
 		if p.end {
 			v, err := in.finish(p.count)
 			if err != nil {
@@ -237,14 +265,14 @@ func (in *incoming) take(p streamPart) (ended bool, err error) {
 			p.answer(nil, err)
 			return true, err
 		}
-		in.blocks++
+		in.blocks.Add(1)
 		p.answer(nil, nil)
 	}
 }
 
 // write writes the rows of a block to a file. Rows arrive in the order of their keys.
 func (in *incoming) write(p streamPart) (err error) {
-	if h := in.group.host; (in.blocks+1)%blocksPerDiskCheck == 0 {
+	if h := in.group.host; (p.number+1)%blocksPerDiskCheck == 0 {
 		// A full disk would end the node with all its replicas. The node reports a disk that it cannot measure.
 		if disk, err := h.fs.GetDiskUsage(h.cfg.Dir); err == nil && disk.AvailBytes < marginOf(disk)/4 {
 			return errNoRoom

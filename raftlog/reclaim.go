@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -123,7 +124,7 @@ func (r *reclaimer) round() {
 	}
 	err := h.log.finishDiscards(excisePatience)
 	if r.rounds++; err == nil && r.rounds%garbageRounds == 0 {
-		err = errors.Join(r.truncateLongLogs(), r.collectGarbage())
+		err = errors.Join(h.limitJournals(), r.truncateLongLogs(), r.collectGarbage())
 	}
 	if err != nil && !h.ended() {
 		h.cfg.Logger.Warn("could not free the disk space of old log entries", "error", err)
@@ -152,11 +153,21 @@ func (r *reclaimer) truncateLongLogs() (err error) {
 func (r *reclaimer) collectGarbage() error {
 	h := r.host
 	tolerated := 2 * h.cfg.logMemTableBytes()
-	if used, err := h.diskUseOf("log"); err != nil || used <= tolerated {
+	used, err := h.diskUseOf("log")
+	if err != nil || used <= tolerated {
 		return err
 	}
-	if slices.ContainsFunc(h.running(), func(g *Group) bool { return g.progress.keptBytes.Load() > h.cfg.SnapshotLogBytes }) {
-		return nil // writing such a log again could keep the flusher from snapshots for minutes
+	disk, err := h.fs.GetDiskUsage(h.cfg.Dir)
+	if errors.Is(err, vfs.ErrUnsupported) {
+		disk.AvailBytes = math.MaxUint64
+	} else if err != nil {
+		return fmt.Errorf("measure the free space: %w", err)
+	}
+	// Writing a long kept log again could keep the flusher from snapshots for minutes. But a copy can take hours,
+	// and garbage must not take the space that its log needs.
+	keeps := slices.ContainsFunc(h.running(), func(g *Group) bool { return g.progress.keptBytes.Load() > h.cfg.SnapshotLogBytes })
+	if keeps && uint64(used) < disk.AvailBytes {
+		return nil
 	}
 	m := h.log.db.Metrics() // first, so that a flush in between does not look like garbage
 	live, err := h.log.liveBytes()
@@ -173,11 +184,7 @@ func (r *reclaimer) collectGarbage() error {
 	if garbage <= tolerated {
 		return nil
 	}
-	switch disk, err := h.fs.GetDiskUsage(h.cfg.Dir); {
-	case errors.Is(err, vfs.ErrUnsupported):
-	case err != nil:
-		return fmt.Errorf("measure the free space: %w", err)
-	case disk.AvailBytes < 2*uint64(live): // a failed write would end the node
+	if disk.AvailBytes < 2*uint64(live) { // a failed write would end the node
 		return fmt.Errorf("a compaction of the logs needs %d free bytes, and the disk has %d", 2*live, disk.AvailBytes)
 	}
 	return compactStore(context.Background(), h.log.db)

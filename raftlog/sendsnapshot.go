@@ -260,8 +260,11 @@ func (s *snapshotSender) sendBlock(ctx context.Context, rows []byte) error {
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, blockTimeout)
-		s.network.Request(ctx, ServerID(s.target).Node(), method, peer.Bulk, body, func(_ []byte, err error) {
+		s.network.Request(ctx, ServerID(s.target).Node(), method, peer.Bulk, body, func(answer []byte, err error) {
 			cancel()
+			if err == nil && string(answer) == sendAgain {
+				err = peer.ErrBusy
+			}
 			if err == nil {
 				s.moved()
 			}

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -95,6 +96,9 @@ func NewWriter(db pebble.Reader, group uint32) (*Writer, error) {
 	}
 	return w, it.Close()
 }
+
+// Limit lowers the most bytes that the journal may have, from the next batch on. 0 takes that back.
+func (w *Writer) Limit(bytes uint64) { w.limit = min(cmp.Or(bytes, maxBytes), maxBytes) }
 
 // Entry notes the rolling hashes around an entry of the next batch. marks says that a backup is about to begin.
 func (w *Writer) Entry(before, after uint64, marks bool) {
