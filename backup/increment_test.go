@@ -335,3 +335,22 @@ func TestPlainBesideEncrypted(t *testing.T) {
 		}
 	})
 }
+
+// Options that are out of range write and delete nothing.
+func TestCheckOfOptions(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, o := range []Options{{}, {Keep: 1, KeepAllFor: time.Minute, KeepHourlyFor: time.Hour, KeepDailyFor: day, Parallel: MaxParallel}} {
+		if err := o.Check(); err != nil {
+			t.Errorf("%+v: %v", o, err)
+		}
+	}
+	for _, o := range []Options{
+		{Keep: -1}, {KeepAllFor: -1}, {KeepHourlyFor: -1}, {KeepDailyFor: -1, KeepAllFor: day},
+		{KeepHourlyFor: time.Hour - 1}, {KeepDailyFor: day - 1}, {Parallel: -1}, {Parallel: MaxParallel + 1},
+	} {
+		s := &memory{}
+		if _, err := Create(t.Context(), newNodes(3), s, o); o.Check() == nil || err == nil || len(s.objects) > 0 {
+			t.Errorf("%+v: %v, and %d objects", o, err, len(s.objects))
+		}
+	}
+}
