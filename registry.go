@@ -22,13 +22,15 @@ import (
 // node. [Registry.Err] returns all errors of the bindings, and a node with such errors
 // does not start. It is safe for concurrent use.
 type Registry struct {
-	codec     Codec
-	logger    *slog.Logger
-	matching  Matching
-	parks     bool // see [ParkOnPanic]
-	undated   bool // see [RewindIgnoresTimestamps]
-	defaults  activityDefaults
-	inherited []string // see [InheritTags]
+	codec    Codec
+	logger   *slog.Logger
+	matching Matching
+	parks    bool // see [ParkOnPanic]
+	undated  bool // see [RewindIgnoresTimestamps]
+	// recommended is for the parts of [Recommended] that have no option of their own.
+	recommended bool
+	defaults    activityDefaults
+	inherited   []string // see [InheritTags]
 	// Interceptors, the outermost first.
 	aroundOrchestrators []OrchestratorInterceptor
 	aroundActivities    []ActivityInterceptor
@@ -94,7 +96,7 @@ func (r *Registry) With(more *Registry) *Registry {
 	both := NewRegistry(WithCodec(r.codec), WithLogger(r.logger), WithMatching(r.matching))
 	both.errs, both.schedules = slices.Concat(r.errs, more.errs), slices.Concat(r.schedules, more.schedules)
 	both.queues, both.parks, both.undated = slices.Concat(r.queues, more.queues), r.parks, r.undated
-	both.defaults, both.inherited = r.defaults, r.inherited
+	both.defaults, both.inherited, both.recommended = r.defaults, r.inherited, r.recommended
 	for _, from := range []*Registry{r, more} {
 		both.errs = append(both.errs, takenTwice("orchestration", both.orchestrators, from.orchestrators)...)
 		both.errs = append(both.errs, takenTwice("activity", both.activities, from.activities)...)

@@ -1,0 +1,21 @@
+package reprise
+
+// Recommended switches on each safe behaviour that is an option only because older programs must keep working. Use it
+// in every new program:
+//
+//	registry := reprise.NewRegistry(reprise.Recommended())
+//
+// With it:
+//
+//   - A panic parks its instance, and fails nothing; see [ParkOnPanic].
+//   - A rewind does not repeat a step because time has passed; see [RewindIgnoresTimestamps].
+//   - In package outbox, a step name that one attempt uses twice is an error, and skips no change unnoticed.
+//
+// You can add it while instances are open. Later releases will not change what it means.
+func Recommended() RegistryOption {
+	return func(r *Registry) {
+		r.parks = true
+		r.undated = true
+		r.recommended = true
+	}
+}
