@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/attemptmarks"
 	"github.com/reprise-run/reprise/internal/codecs"
 )
 
@@ -115,6 +116,9 @@ func (a Activity[In, Out]) bind(r *Registry, fn func(context.Context, In) (Out, 
 	r.activities[a.name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
 		var output history.Payload
 		var err error
+		if r.recommended {
+			ctx = attemptmarks.WithStrict(ctx)
+		}
 		engine.CallUser(func() { output, err = run(ctx, input) })
 		if err = searchable(err); errors.Is(err, ErrPending) {
 			return nil, &history.Failure{Type: history.FailurePending, Message: err.Error()}

@@ -75,6 +75,10 @@ type Config struct {
 	// Partitions is how many partitions a new cluster gets; 0 is [DefaultPartitions]. The
 	// number of an existing cluster never changes.
 	Partitions int
+	// Recommended gives the task hubs of a new cluster each safe setting that is off only because older programs must
+	// keep working: [history.HubSettings].ParkNondeterministic. It changes no existing cluster. Dev includes it. Code in
+	// Go has its own option, [reprise.Recommended].
+	Recommended bool
 
 	// TLSCert, TLSKey and TLSCA are PEM files for TLS. The certificate must have the URI
 	// reprise://node/NAME, with the name of the node. The node reads the files again when they
@@ -367,7 +371,7 @@ func (c *Config) fillForDev() error {
 		}
 	}
 	c.Name, c.BootstrapExpect, c.Partitions = cmp.Or(c.Name, "dev"), 1, cmp.Or(c.Partitions, 1)
-	c.PeerAddr, c.GossipAddr = "", ""
+	c.PeerAddr, c.GossipAddr, c.Recommended = "", "", true
 	if c.Network == nil {
 		c.Network, c.Members = peer.NewMemory(0).Node(peer.NodeID(c.Name)), new(local.Alone)
 	}

@@ -359,7 +359,7 @@ func (n *Node) connect() {
 	}
 	n.router = route.NewRouter(n.ctx, n.self, n.rpc, n.layouts, n.members, n.replicas, &n.changed)
 	n.control = control.New(control.Config{
-		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions,
+		Self: n.self, Log: n.log, FormatLevel: n.cfg.FormatLevel, BootstrapExpect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Recommended: n.cfg.Recommended,
 		UpgradeAfter: n.cfg.UpgradeAfter, Clock: n.cfg.Clock, Data: n.data, Host: n.host, Disk: n.disk, Members: n.members,
 		Layouts: n.layouts, Replicas: n.replicas, Changed: &n.changed, Router: n.router, RPC: n.rpc, Relay: n.relay, Tasks: &n.tasks,
 		Describe: n.describe, Announce: n.announce, Unanswered: n.unanswered, PartlyAnswered: n.partlyAnswered, NeededBy: n.neededBy,

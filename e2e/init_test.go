@@ -51,6 +51,11 @@ func TestInit(t *testing.T) {
 	eventually(t, "all nodes vote and lead", func() bool { return ask[description](t, admin, "cluster").settled(3) })
 	admin.run(t, "start", "hello", "--id", "a", "--input", `["Oslo"]`, "--wait").want(t, 0, `["Hello, Oslo!"]`+"\n")
 	admin.run(t, "status", "a", "--token-file=").want(t, 5, "")
+	for _, hub := range ask[[]struct{ ParkNondeterministic bool }](t, admin, "hub", "list") {
+		if !hub.ParkNondeterministic {
+			t.Error("a task hub lacks the recommended settings")
+		}
+	}
 
 	port, err := freeaddr.Ports(4)
 	if err != nil {

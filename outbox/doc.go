@@ -1,7 +1,7 @@
 // Package outbox starts orchestrations, raises events and signals entities inside a transaction of your own
 // database. A request takes effect once if the transaction commits, and never if it does not.
 //
-//	box, err := outbox.New(db, outbox.PostgreSQL, c, outbox.WithStrictSteps())
+//	box, err := outbox.New(db, outbox.PostgreSQL, c)
 //	err = box.CreateTables(ctx)
 //	go box.Relay(ctx) // on every copy of the service
 //

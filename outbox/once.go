@@ -143,7 +143,8 @@ func (b *Outbox) isRefusal(err error) bool {
 var ErrStepRepeated = reprise.NewError("reprise.step_repeated", "this attempt has used the name already, so a change was skipped; give each call a name of its own")
 
 // WithStrictSteps makes [Once] return [ErrStepRepeated] for a step that has succeeded in the same attempt. The error
-// is not retried. It also wraps [reprise.ErrOutcomeUnknown], because the first change stays.
+// is not retried. It also wraps [reprise.ErrOutcomeUnknown], because the first change stays. Activities of a
+// registry with [reprise.Recommended] need not ask for it.
 func WithStrictSteps() Option { return func(b *Outbox) { b.strictSteps = true } }
 
 // repeatedSteps belongs to the process, because activities often make an outbox for each attempt.
@@ -162,7 +163,7 @@ func (b *Outbox) noteStep(ctx context.Context, step string) error {
 		return nil
 	}
 	count := repeatedSteps.Add(1)
-	if b.strictSteps {
+	if b.strictSteps || attemptmarks.IsStrict(ctx) {
 		return reprise.NonRetryable(ErrStepRepeated)
 	}
 	a := reprise.Attempt(ctx)

@@ -41,6 +41,28 @@ func TestOnceWithARepeatedStep(t *testing.T) {
 	})
 }
 
+func TestARecommendedRegistryHasStrictSteps(t *testing.T) {
+	r := newRig(t, SQLite)
+	debit := reprise.NewActivity[string, int]("debit")
+	for _, opts := range [][]reprise.RegistryOption{nil, {reprise.Recommended()}} {
+		var second error
+		registry := reprise.NewRegistry(opts...)
+		reprise.Bind(registry, debit, func(ctx context.Context, _ string) (int, error) {
+			change := func(*sql.Tx) (int, error) { return 1, nil }
+			n, err := Once(ctx, r.box, "debit", change)
+			_, second = Once(ctx, r.box, "debit", change)
+			return n, err
+		})
+		run, _ := registry.Activity("debit")
+		if _, failure := run(reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{Key: "k"}), []byte(`""`)); failure != nil {
+			t.Fatal(failure)
+		}
+		if errors.Is(second, ErrStepRepeated) != (opts != nil) {
+			t.Errorf("with %d options, the second call returns %v", len(opts), second)
+		}
+	}
+}
+
 func TestOnceWithOptions(t *testing.T) {
 	r, ctx := newRig(t, PostgreSQL), reprise.ContextWithAttempt(t.Context(), reprise.AttemptInfo{Key: "k"})
 	isolation := func(tx *sql.Tx) (level string, err error) {

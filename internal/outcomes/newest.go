@@ -9,16 +9,11 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/outbox"
 )
 
 // Only this file uses API that release 0.4 lacks. Replace it to run the package on that release.
 
-func registryOptions() []reprise.RegistryOption {
-	return []reprise.RegistryOption{reprise.ParkOnPanic(), reprise.RewindIgnoresTimestamps()}
-}
-
-func outboxOptions() []outbox.Option { return []outbox.Option{outbox.WithStrictSteps()} }
+func registryOptions() []reprise.RegistryOption { return []reprise.RegistryOption{reprise.Recommended()} }
 
 func transient(err error) error { return reprise.Transient(err) }
 

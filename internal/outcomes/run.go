@@ -120,7 +120,7 @@ func (r *trial) prepare(c Case) {
 		r.db, err = openDatabase()
 		must(err)
 		r.t.Cleanup(func() { must(r.db.Close()) })
-		r.box, err = outbox.New(r.db, outbox.SQLite, r.client.UsingCodec(r.codec), append(outboxOptions(), outbox.WithLogger(r.log))...)
+		r.box, err = outbox.New(r.db, outbox.SQLite, r.client.UsingCodec(r.codec), outbox.WithLogger(r.log))
 		must(err)
 		must(r.box.CreateTables(r.ctx))
 	}

@@ -42,6 +42,7 @@ func (s *Node) Flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&s.node.Join, "join", nil, "gossip `addresses` of other nodes, comma-separated")
 	f.IntVar(&s.node.BootstrapExpect, "bootstrap-expect", 0, "create a new cluster when this many nodes have met; 0: only join, or wait for \"reprise cluster create\"")
 	f.IntVar(&s.node.Partitions, "partitions", 0, "number of partitions of a new cluster, which only a restore can change; 0: at least 6, and more with more nodes and cores")
+	f.BoolVar(&s.node.Recommended, "recommended", false, "give the task hubs of a new cluster the safe settings: park-nondeterministic. \"reprise init\" and --dev set it")
 	f.IntVar(&s.node.Activities, "activities", 0, "how many activities run here at the same time; 0: 64 for each processor")
 	f.Var((*ByteSize)(&s.node.Memory), "memory", "memory for the whole process, such as 512MiB; 0: GOMEMLIMIT, else the limit of the cgroup, else half of the machine")
 	f.Var((*ByteSize)(&s.node.CatchUpDisk), "catch-up-disk", "disk space for the log that this node keeps for replicas that catch up, such as 50GB; at least 1MB, or 0: half of the free space")

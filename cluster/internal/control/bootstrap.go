@@ -41,17 +41,18 @@ const (
 
 // Bootstrap creates a new cluster together with other nodes.
 type Bootstrap struct {
-	self       peer.NodeID
-	log        *slog.Logger
-	known      int // the newest format level that this program knows
-	expect     int // how many nodes create the cluster; 0: this node only joins
-	partitions int
-	data       *local.DataDir
-	rpc        *rpc.Endpoint
-	host       *raftlog.Host
-	members    *local.Members
-	layouts    *local.Layouts
-	replicas   *local.Replicas
+	self        peer.NodeID
+	log         *slog.Logger
+	known       int // the newest format level that this program knows
+	expect      int // how many nodes create the cluster; 0: this node only joins
+	partitions  int
+	recommended bool
+	data        *local.DataDir
+	rpc         *rpc.Endpoint
+	host        *raftlog.Host
+	members     *local.Members
+	layouts     *local.Layouts
+	replicas    *local.Replicas
 	// These are [Config].Unanswered and [Config].PartlyAnswered.
 	unanswered, partlyAnswered func() []string
 	// announce tells the others that this node belongs to a cluster now.
@@ -149,6 +150,7 @@ func (b *Bootstrap) storeProposal(nodes []layout.Node) (bool, error) {
 	first = withZones(first, b.members)
 	if level >= layout.ManagementLevel { // a cluster that is upgraded to it keeps everything
 		first.OtherHubs = history.DefaultHubSettings()
+		first.OtherHubs.ParkNondeterministic = b.recommended && level >= layout.EffectsLevel
 	}
 	p := &local.Proposal{Proposer: b.self, Layout: first}
 	return true, b.data.Update(func(r *local.Record) { r.Bootstrap = p })

@@ -178,7 +178,9 @@ func TestADevNodeIsNeverPartOfACluster(t *testing.T) {
 	}
 	for _, dev := range []bool{true, false} {
 		bubble(t, func(t *testing.T, w *testCluster) {
-			w.startAlone(dev)
+			if hub, err := w.startAlone(dev).TaskHub(t.Context(), "orders"); err != nil || hub.Settings.ParkNondeterministic != dev {
+				t.Errorf("with dev=%v, a task hub has %+v, %v", dev, hub.Settings, err)
+			}
 			w.crash("n1")
 			w.configure = func(c *cluster.Config) { c.Dev, c.APIAddr, c.Name = !dev, "", "other" }
 			if _, err := w.tryStart("n1", 1); !errors.Is(err, cluster.ErrConfig) || !strings.Contains(err.Error(), "has the data of") {
