@@ -47,9 +47,9 @@ func (r *run) parallel(cut client.Cut) int {
 	if _, ours := r.from.(*client.Client); !ours {
 		usual = 1 // it may not be safe for concurrent use
 	} else if (cluster.Cut{Settings: cut.Settings}).Frozen() {
-		usual = MaxParallel
+		usual = 16
 	}
-	return min(cmp.Or(r.options.Parallel, usual), int(memoryBudget()/partitionBytes), len(cut.Partitions))
+	return min(cmp.Or(r.options.parallel, usual), int(memoryBudget()/partitionBytes), len(cut.Partitions))
 }
 
 // copyAll stores all partitions of a cut, and adds them to the draft.

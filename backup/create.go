@@ -31,9 +31,6 @@ type Options struct {
 	// These keep backups up to an age: all, the last one of each hour, and the last one of each day in UTC.
 	// A backup stays if Keep or any of them keeps it.
 	KeepAllFor, KeepHourlyFor, KeepDailyFor time.Duration
-	// Parallel is how many partitions are copied at the same time if the memory allows it, up to [MaxParallel].
-	// 0 means 3, or the most for a frozen cluster, or 1 for a [Source] that is not a client.
-	Parallel int
 	// Full copies everything, also what older backups have. Use it after [Verify] found damage.
 	Full bool
 	// Progress is called after each page, one call at a time.
@@ -43,6 +40,8 @@ type Options struct {
 	EncryptTo []string
 	// EncryptedOnly marks the store, so that this backup and all later ones fail with [ErrPlain] without EncryptTo.
 	EncryptedOnly bool
+
+	parallel int // replaces the usual number of partitions at a time, for tests with a source of their own
 }
 
 // Check returns an error if a number or an age is out of range. [Create] calls it.
@@ -56,14 +55,9 @@ func (o Options) Check() error {
 		return fmt.Errorf("cannot keep hourly backups for %v, which is less than an hour; m means minutes", o.KeepHourlyFor)
 	case o.KeepDailyFor > 0 && o.KeepDailyFor < 24*time.Hour:
 		return fmt.Errorf("cannot keep daily backups for %v, which is less than a day; m means minutes", o.KeepDailyFor)
-	case o.Parallel < 0 || o.Parallel > MaxParallel:
-		return fmt.Errorf("cannot copy %d partitions at a time; 1 to %d are possible", o.Parallel, MaxParallel)
 	}
 	return nil
 }
-
-// MaxParallel is the largest [Options].Parallel.
-const MaxParallel = 16
 
 // Report says what [Create] has done.
 type Report struct {

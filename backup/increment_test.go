@@ -113,7 +113,7 @@ func TestRandomIncrements(t *testing.T) {
 			if n.stir(strings.Repeat("v", round%3)); round%35 == 34 {
 				clear(n.past)
 			}
-			r, err := create(t.Context(), n, through{process, s}, Options{Keep: 1, Parallel: 3, EncryptTo: []string{key.public}}, smallPack)
+			r, err := create(t.Context(), n, through{process, s}, Options{Keep: 1, parallel: 3, EncryptTo: []string{key.public}}, smallPack)
 			if errors.Is(err, errBroken) {
 				continue
 			} else if err != nil {
@@ -276,7 +276,7 @@ func TestParallel(t *testing.T) {
 		expect := func(parallel int, want time.Duration) {
 			t.Helper()
 			s, began := &memory{}, time.Now()
-			mustHave(t, s, mustCreate(t, n, s, Options{Parallel: parallel}).ID, n.live)
+			mustHave(t, s, mustCreate(t, n, s, Options{parallel: parallel}).ID, n.live)
 			if took := time.Since(began); took != want {
 				t.Errorf("%d at a time took %v, want %v", parallel, took, want)
 			}
@@ -339,14 +339,14 @@ func TestPlainBesideEncrypted(t *testing.T) {
 // Options that are out of range write and delete nothing.
 func TestCheckOfOptions(t *testing.T) {
 	const day = 24 * time.Hour
-	for _, o := range []Options{{}, {Keep: 1, KeepAllFor: time.Minute, KeepHourlyFor: time.Hour, KeepDailyFor: day, Parallel: MaxParallel}} {
+	for _, o := range []Options{{}, {Keep: 1, KeepAllFor: time.Minute, KeepHourlyFor: time.Hour, KeepDailyFor: day}} {
 		if err := o.Check(); err != nil {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
 	for _, o := range []Options{
 		{Keep: -1}, {KeepAllFor: -1}, {KeepHourlyFor: -1}, {KeepDailyFor: -1, KeepAllFor: day},
-		{KeepHourlyFor: time.Hour - 1}, {KeepDailyFor: day - 1}, {Parallel: -1}, {Parallel: MaxParallel + 1},
+		{KeepHourlyFor: time.Hour - 1}, {KeepDailyFor: day - 1},
 	} {
 		s := &memory{}
 		if _, err := Create(t.Context(), newNodes(3), s, o); o.Check() == nil || err == nil || len(s.objects) > 0 {

@@ -153,7 +153,6 @@ func TestBackupErrors(t *testing.T) {
 		{"backup --to " + photos + "/holiday.jpg/x", 7, "cannot use the storage"},
 		{"backup --to " + place + " --keep -1", 2, "negative"},
 		{"backup --to " + place + " --keep-all-for -1h", 2, "negative"},
-		{"backup --to " + place + " --parallel 17", 2, "want 1 to 16"},
 		{"backup " + place, 2, "unknown command"},
 		{"backup verify", 2, "accepts between 1 and 2"},
 		{"backup verify " + place + " -o xml", 2, "json or table"},

@@ -60,7 +60,6 @@ a managed identity, a workload identity or "az login".`,
 	f.DurationVar(&o.KeepAllFor, "keep-all-for", 0, "keep all backups up to this `age`, such as 2h, and delete others")
 	f.DurationVar(&o.KeepHourlyFor, "keep-hourly-for", 0, "keep the last backup of each hour up to this `age`, such as 2d, and delete others")
 	f.DurationVar(&o.KeepDailyFor, "keep-daily-for", 0, "keep the last backup of each day (UTC) up to this `age`, such as 30d, and delete others")
-	f.IntVar(&o.Parallel, "parallel", 0, "`number` of partitions to copy at a time (default 3, or 16 if the cluster is frozen)")
 	f.BoolVar(&o.EncryptedOnly, "encrypted-only", false, "mark the place, so that later backups without --encrypt-to are refused")
 	f.BoolVar(&o.Full, "full", false, "copy everything again, for example after \"backup verify\" found damage")
 	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt for this public `key` of age, or for the keys in this file; can be repeated")
@@ -68,8 +67,6 @@ a managed identity, a workload identity or "az login".`,
 		switch err := o.Check(); {
 		case o.Keep < 0:
 			return cli.Usage("--keep %d is negative", o.Keep)
-		case o.Parallel < 0 || o.Parallel > backup.MaxParallel:
-			return cli.Usage("--parallel is %d; want 1 to %d", o.Parallel, backup.MaxParallel)
 		case err != nil:
 			return cli.Usage("%v", err)
 		case o.EncryptedOnly && len(encryptTo) == 0:
