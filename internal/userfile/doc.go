@@ -4,4 +4,6 @@
 // Other encodings cannot be told apart, so they are refused with a line and a column.
 //
 // Everything is read once, from the beginning to the end, so pipes work as files do. Line ends stay as they are.
+//
+// [Replace] writes the few files that Reprise keeps for people, such as keys and sign-ins.
 package userfile

@@ -142,17 +142,9 @@ func change(ctx context.Context, edit func([]Session) []Session) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), "logins") // only its owner can read it
+	data, err := json.Marshal(edit(all))
 	if err == nil {
-		defer os.Remove(f.Name()) // unless it is renamed
-		var data []byte
-		if data, err = json.Marshal(edit(all)); err == nil {
-			_, err = f.Write(append(data, '\n'))
-		}
-		err = errors.Join(err, f.Sync(), f.Close())
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), name)
+		err = userfile.Replace(name, append(data, '\n'), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("store the sign-in: %w", err)
