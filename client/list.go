@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
 // Filter selects orchestrations. An orchestration must fit every field that is set; the zero value
@@ -147,7 +148,7 @@ func (c *Client) checkFilter(ctx context.Context, f Filter) error {
 	level, what := 0, ""
 	switch {
 	case len(f.Where) > 0:
-		if _, err := history.TagMatcher(f.Where); err != nil {
+		if _, err := tagfilter.Matcher(f.Where); err != nil {
 			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 		level, what = history.EffectsLevel, "a condition on a tag"

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/wire"
@@ -49,35 +48,4 @@ func (c *Client) checkRedo(ctx context.Context, id history.InstanceID, choice hi
 // Rewind lets the instance run on from before its failure; see [Client.Rewind].
 func (h Handle[Out]) Rewind(ctx context.Context, reason string) error {
 	return h.client.Rewind(ctx, h.id, reason)
-}
-
-// UndoneCount is the answer of [Client.CountUndone].
-type UndoneCount struct {
-	Checked int64 `json:"checked"`
-	// Undone counts the orchestrations with undone steps, and Refused those of them whose rewind would be refused.
-	Undone  int64 `json:"undone"`
-	Refused int64 `json:"refused"`
-}
-
-// CountUndone previews the rewind of each orchestration that fits a filter, the newest first, and counts those in which
-// a saga has undone steps. It stops after limit orchestrations; 0: no limit.
-func (c *Client) CountUndone(ctx context.Context, f Filter, choice history.Undone, limit int64) (n UndoneCount, err error) {
-	for in, err := range c.List(ctx, f) {
-		if err != nil {
-			return n, err
-		}
-		p, err := c.Preview(ctx, in.ID, Change{Action: history.Rewind, Undone: choice})
-		if err != nil && !errors.Is(err, ErrNotFound) { // otherwise it was purged meanwhile
-			return n, err
-		}
-		if len(p.Undone) > 0 {
-			if n.Undone++; len(p.Consequences) == 0 { // a caller who only lacks the role gets them
-				n.Refused++
-			}
-		}
-		if n.Checked++; n.Checked == limit {
-			break
-		}
-	}
-	return n, nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -34,10 +33,7 @@ func (n *Node) LetFail(ctx context.Context, req leader.LetFailRequest) error {
 }
 
 func (n *Node) canLetFail(ctx context.Context) error {
-	if err := n.router.AwaitLayout(ctx); err != nil {
-		return err
-	}
-	return n.layouts.NeedsLevel(layout.EffectsLevel, "letting a parked orchestration fail")
+	return n.awaitEffectsLevel(ctx, "letting a parked orchestration fail")
 }
 
 // RestartRequest starts an instance again, with its old input.

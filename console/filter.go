@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
 // The parameters of a filter have the names of the flags of "reprise list".
@@ -64,7 +65,7 @@ func parseFilter(query url.Values) (f client.Filter, err error) {
 		}
 	}
 	typed := slices.DeleteFunc(slices.Clone(query["where"]), func(text string) bool { return text == "" }) // the form has an empty field
-	if f.Where, err = history.ParseTagConditions(typed...); err != nil {
+	if f.Where, err = tagfilter.Parse(typed...); err != nil {
 		return f, inputError{err}
 	}
 	return f, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 // undoneChoices are the texts for the choices of a rewind.
@@ -47,7 +48,7 @@ const maxCheckedRewinds = 1000
 
 // countUndone says how many of the instances of a bulk rewind have undone steps.
 func (p *plan) countUndone(ctx context.Context, v *visit, f history.Filter, chosen history.Undone, total int64) error {
-	n, err := v.client.CountUndone(ctx, f, chosen, maxCheckedRewinds)
+	n, err := bulkrewind.Count(ctx, v.client, f, chosen, maxCheckedRewinds)
 	if err != nil || n.Undone == 0 && total <= maxCheckedRewinds {
 		return err
 	}

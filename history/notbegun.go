@@ -6,23 +6,23 @@ import "slices"
 const (
 	// FailureNotBegun: the attempt or the child never began, and no earlier attempt may have acted.
 	FailureNotBegun = "not-begun"
-	// FailureRunsOn: a function of a local activity may still run, although its attempt has ended.
-	FailureRunsOn = "runs-on"
+	// failureRunsOn: a function of a local activity may still run, although its attempt has ended.
+	failureRunsOn = "runs-on"
 )
 
 // AsNotBegun returns a copy of f with the mark [FailureNotBegun].
 func (f *Failure) AsNotBegun() *Failure { return f.marked(FailureNotBegun, "it never began") }
 
-// AsRunningOn returns a copy of f with the mark [FailureRunsOn].
+// AsRunningOn returns a copy of f with the mark that its function may still run.
 func (f *Failure) AsRunningOn() *Failure {
-	return f.marked(FailureRunsOn, "its function may still run")
+	return f.marked(failureRunsOn, "its function may still run")
 }
 
 // NotBegun reports whether f itself has the mark [FailureNotBegun]. It returns false for nil.
 func (f *Failure) NotBegun() bool { return f.hasMark(FailureNotBegun) }
 
-// RunsOn reports whether f itself has the mark [FailureRunsOn]. It returns false for nil.
-func (f *Failure) RunsOn() bool { return f.hasMark(FailureRunsOn) }
+// RunsOn reports whether f itself has the mark of [Failure.AsRunningOn]. It returns false for nil.
+func (f *Failure) RunsOn() bool { return f.hasMark(failureRunsOn) }
 
 // MayRunOn reports whether a function may still run after an activity that is not local has failed with f.
 func (f *Failure) MayRunOn() bool {

@@ -13,16 +13,16 @@ const ReceiptAge = 7 * 24 * time.Hour
 // FailureReplyGone is the type of the failure for a repeated update whose first reply is not stored any more.
 const FailureReplyGone = "reply-gone"
 
-// MaxMessageIDBytes limits the ID that a caller gives an event, an update or a signal.
-const MaxMessageIDBytes = 1024
+// maxMessageIDBytes limits the ID that a caller gives an event, an update or a signal.
+const maxMessageIDBytes = 1024
 
 // ValidateMessageID reports what is wrong with the ID that a caller gives an event, an update or a signal.
 func ValidateMessageID(id string) error {
 	switch {
 	case id == "":
 		return errors.New("the message ID is empty")
-	case len(id) > MaxMessageIDBytes:
-		return fmt.Errorf("the message ID has %d bytes; at most %d are allowed", len(id), MaxMessageIDBytes)
+	case len(id) > maxMessageIDBytes:
+		return fmt.Errorf("the message ID has %d bytes; at most %d are allowed", len(id), maxMessageIDBytes)
 	case !utf8.ValidString(id):
 		return errors.New("the message ID is not UTF-8")
 	}

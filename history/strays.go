@@ -11,8 +11,8 @@ import (
 // Strays are the functions that may outlive a sub-orchestration, because it or a descendant has gone on without
 // them. Its parent gets them in the [Note] of the outcome, and can wait for them. They need [EffectsLevel].
 type Strays struct {
-	// AsOf is the time from which their ages count. Only the ages mean something in another partition.
-	AsOf time.Time
+	// asOf is the time from which their ages count. Only the ages mean something in another partition.
+	asOf time.Time
 	All  []Stray // the youngest first
 }
 
@@ -32,14 +32,14 @@ func (s *Strays) With(now time.Time, more ...Stray) *Strays {
 	all := slices.Clone(more)
 	if s != nil {
 		for _, old := range s.All {
-			all = append(all, Stray{old.Instance, old.Age + now.Sub(s.AsOf)})
+			all = append(all, Stray{old.Instance, old.Age + now.Sub(s.asOf)})
 		}
 	}
 	if len(all) == 0 {
 		return nil
 	}
 	slices.SortStableFunc(all, func(a, b Stray) int { return cmp.Compare(a.Age, b.Age) })
-	next := &Strays{AsOf: now}
+	next := &Strays{asOf: now}
 	for _, one := range all {
 		if len(next.All) == maxNamedStrays && !next.has(one.Instance) {
 			one.Instance = ""
@@ -60,7 +60,7 @@ func (s *Strays) has(id InstanceID) bool {
 
 func (s *Strays) fields(c *pack.Codec) {
 	c.Array(2)
-	c.Time(&s.AsOf)
+	c.Time(&s.asOf)
 	list(c, &s.All)
 }
 

@@ -15,7 +15,7 @@ func TestStraysAgeAndStayFew(t *testing.T) {
 		t.Errorf("got %v, want %v", s.All, want)
 	}
 	for i := range 20 {
-		s = s.With(s.AsOf.Add(time.Second), Stray{Instance: InstanceID(fmt.Sprint(i))})
+		s = s.With(s.asOf.Add(time.Second), Stray{Instance: InstanceID(fmt.Sprint(i))})
 	}
 	if len(s.All) != maxNamedStrays+1 || s.All[maxNamedStrays] != (Stray{Age: maxNamedStrays * time.Second}) {
 		t.Errorf("got %v, want the older ones as one without a name", s.All)

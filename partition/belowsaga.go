@@ -12,12 +12,12 @@ import (
 // maxToldBytes keeps the messages within the room that a turn leaves in its entry. Each takes toldBytes and its names.
 const maxToldBytes, toldBytes = 512 << 10, 96
 
-// noteSaga sets [Record].HasSaga if a turn is the first to show a saga. Call it before the turn's children start.
+// noteSaga sets [Record].hasSaga if a turn is the first to show a saga. Call it before the turn's children start.
 func noteSaga(s Reader, a Address, r *Record, t Turn) ([]OutboxMessage, error) {
-	if r.HasSaga || r.BelowSaga || !slices.ContainsFunc(t.Episode.Decided, showsSaga) {
+	if r.hasSaga || r.BelowSaga || !slices.ContainsFunc(t.Episode.Decided, showsSaga) {
 		return nil, nil
 	}
-	r.HasSaga = true
+	r.hasSaga = true
 	return tellChildrenOfSaga(s, a, r, history.SagaAbove{})
 }
 
@@ -31,7 +31,7 @@ func showsSaga(e history.Event) bool {
 
 // PutBelowSaga records a [history.SagaAbove], and returns the messages that pass it on.
 func PutBelowSaga(s Store, a Address, r *Record) (sent []OutboxMessage, err error) {
-	if !r.HasSaga && !r.BelowSaga {
+	if !r.hasSaga && !r.BelowSaga {
 		if sent, err = tellChildrenOfSaga(s, a, r, history.SagaAbove{}); err != nil {
 			return nil, err
 		}

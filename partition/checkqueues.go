@@ -29,7 +29,7 @@ func (c *checker) checkQueues(r Reader) error {
 	if c.queueGraces != 0 {
 		c.bad("queues have %d timers more than their tickets count", c.queueGraces)
 	}
-	for _, t := range []Table{TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueBookings} {
+	for _, t := range []Table{TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueBookings} {
 		found := int64(0)
 		from, to := TableRange(c.partition, t)
 		if err := r.Scan(from, to, func(_, _ []byte) bool { found++; return true }); err != nil {
@@ -47,7 +47,7 @@ func rowsOfQueue(q *queueRow) map[Table]int64 {
 	runs := q.holding + q.waiting + q.aside
 	return map[Table]int64{
 		TableQueueKeys: q.keys, TableTickets: runs, TableQueueOrder: runs, TableQueueTurns: q.turns[standsReturning].count + q.turns[standsNew].count,
-		TableQueueBookings: q.booked,
+		tableQueueBookings: q.booked,
 	}
 }
 

@@ -128,7 +128,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		}
 	}
 	var start history.Body = started
-	note := history.Note{InSaga: !started.Detached() && (r.HasSaga || r.BelowSaga), QueueAge: age}
+	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: age}
 	if r.Entity == nil {
 		note.Caller = r.Writer
 	}
@@ -291,8 +291,8 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	}
 	m := a.messageTo(r, p.Instance, p.Execution, body)
 	m.FromExecution = r.StartedAs()
-	if r.Strays != nil && p.Operation == "" {
-		note.Strays = r.Strays.All
+	if r.strays != nil && p.Operation == "" {
+		note.Strays = r.strays.All
 	}
 	if note.Strays != nil || note.QueueAge != 0 {
 		m.Event.Extra = note.Extra()

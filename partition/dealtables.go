@@ -27,7 +27,7 @@ func dealingOf(t Table) dealing {
 	case TableHistory, TableInbox, TableActivities, TableProgress, TableKept, TableTimersOf, TableCustomStatus,
 		TableChildren, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
-		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors, TableQueueBookings, // under the slot of the queue's name
+		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueFloors, tableQueueBookings, // under the slot of the queue's name
 		TableLimiters, TableLimiterKeys, TablePurged:
 		return dealing{slot: slotAtFront}
 	case TableTimers:
@@ -49,11 +49,11 @@ func dealingOf(t Table) dealing {
 		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(joinMeta)}
 	case TableAnswers:
 		return dealing{slot: slotOfRequest, deal: (*Dealer).dealAnswer, gather: joinWith(keepFirst)}
-	case TableReplies:
+	case tableReplies:
 		return dealing{slot: slotOfReceipt, deal: (*Dealer).dealReply, gather: joinWith(joinReplyCounts)}
 	case TableUnfinished:
 		return dealing{deal: (*Dealer).dealMarker}
-	case TableDropped:
+	case tableDropped:
 		return dealing{slot: slotOfEntity}
 	case TableFailedSignals:
 		return dealing{deal: (*Dealer).dealFailed, gather: gatherFailed}

@@ -35,7 +35,7 @@ func describe(key, value []byte) (string, error) {
 		return describeParked(key, value)
 	case TableAnswers:
 		return describeAnswer(key, value)
-	case TableReplies:
+	case tableReplies:
 		return describeKeptReply(key, value)
 	case TableReceipts:
 		return describeReceipt(key, value)
@@ -60,11 +60,11 @@ func describe(key, value []byte) (string, error) {
 		return describeTally(key, value)
 	case TablePurged:
 		return describePurged(key, value)
-	case TableDropped:
+	case tableDropped:
 		return describeDropped(key, value)
 	case TableFailedSignals:
 		return describeFailed(key, value)
-	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors, TableQueueBookings:
+	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueFloors, tableQueueBookings:
 		return describeQueueRow(t, key, value)
 	case TableStreams, TableStreamItems, TableStreamWriters:
 		return describeStreamRow(t, key, value)

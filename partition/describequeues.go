@@ -35,7 +35,7 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 		}
 		n.stands, n.number, rest = queueStanding(rest[0]), binary.BigEndian.Uint64(rest[len(rest)-8:]), rest[1:len(rest)-8]
 	}
-	if t == TableQueueFloors {
+	if t == tableQueueFloors {
 		if len(rest) < 8 {
 			return n, errShortKey
 		}
@@ -44,13 +44,13 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 	if t != TableQueues && t != TableQueueTurns {
 		n.key, rest, err = cutText(rest)
 	}
-	if t == TableQueueBookings && err == nil {
+	if t == tableQueueBookings && err == nil {
 		if len(rest) < 8 {
 			return n, errShortKey
 		}
 		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
-	if (t == TableTickets || t == TableQueueBookings) && err == nil {
+	if (t == TableTickets || t == tableQueueBookings) && err == nil {
 		var instance string
 		instance, rest, err = cutText(rest)
 		n.ticket, rest = ticketName{history.InstanceID(instance), history.ExecutionID(rest)}, nil
@@ -80,9 +80,9 @@ func describeQueueRow(t Table, key, value []byte) (string, error) {
 		text, row = fmt.Sprintf("%s %q %s", text, n.key, n.ticket.describe()), &ticketRow{}
 	case TableQueueOrder:
 		text, row = fmt.Sprintf("%s %q %s #%d", text, n.key, n.stands, n.number), &ticketName{}
-	case TableQueueFloors:
+	case tableQueueFloors:
 		text, row = fmt.Sprintf("%s %q period=%d", text, n.key, n.number), &floorRow{}
-	case TableQueueBookings:
+	case tableQueueBookings:
 		text, row = fmt.Sprintf("%s %q age=%d %s", text, n.key, n.number, n.ticket.describe()), &bookingRow{}
 	default:
 		text, row = fmt.Sprintf("%s %s #%d", text, n.stands, n.number), &turnRow{}

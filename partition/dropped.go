@@ -29,7 +29,7 @@ func (d *dropped) fields(c *pack.Codec) {
 }
 
 func droppedPrefix(partition uint32, hub history.TaskHub, id history.InstanceID) []byte {
-	return append(tableKey(partition, TableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
+	return append(tableKey(partition, tableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
 }
 
 func (a Address) droppedKey() []byte { return append(droppedPrefix(a.Partition, a.Hub, a.ID), 0) }
@@ -73,7 +73,7 @@ func (f *finder) findDropped() error {
 }
 
 func (c *checker) checkDropped(r Reader) error {
-	return scanDropped(r, tableKey(c.partition, TableDropped, 0), func(a Address, d dropped) {
+	return scanDropped(r, tableKey(c.partition, tableDropped, 0), func(a Address, d dropped) {
 		if !a.ID.IsEntity() || d.count < 1 {
 			c.bad("%s has %d states with dropped fields", a, d.count)
 		}

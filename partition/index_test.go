@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
 // indexedStore has a complete index. It keeps the lengths of lists, and counts the records that are read.
@@ -78,7 +79,7 @@ func TestSearchCostsWhatItFinds(t *testing.T) {
 		}
 		s.add(i, status, history.InstanceID(fmt.Sprint("p", i%50)), tags{"all": "", "customer": fmt.Sprint(i % 100), "shop": fmt.Sprint(i % 5)})
 	}
-	where, err := history.ParseTagConditions("customer in 1,2,2,77,none", "customer>=2")
+	where, err := tagfilter.Parse("customer in 1,2,2,77,none", "customer>=2")
 	s.must(err)
 	for _, c := range []struct {
 		filter      history.Filter

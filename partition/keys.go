@@ -60,10 +60,10 @@ const (
 	TableStreams       Table = 44
 	TableStreamItems   Table = 45
 	TableStreamWriters Table = 46
-	TableDropped       Table = 47
-	TableReplies       Table = 48
-	TableQueueFloors   Table = 50
-	TableQueueBookings Table = 52
+	tableDropped       Table = 47
+	tableReplies       Table = 48
+	tableQueueFloors   Table = 50
+	tableQueueBookings Table = 52
 	TableRestored      Table = 255 // the last one, so that a restore can write its row at the end
 )
 
@@ -77,9 +77,9 @@ var tableNames = map[Table]string{
 	TableListed: "listed", TableWaits: "waits", TableEnded: "ended", TableTallies: "tallies", TableIndex: "index",
 	TableProgress: "progress", TablePurged: "purged", TableKept: "kept", TableFailedSignals: "failed", TableRestored: "restored",
 	TableQueues: "queues", TableQueueKeys: "queue-keys", TableTickets: "tickets", TableQueueOrder: "queue-order", TableQueueTurns: "queue-turns",
-	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", TableReplies: "replies",
-	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", TableDropped: "dropped",
-	TableQueueFloors: "queue-floors", TableQueueBookings: "queue-bookings",
+	TableLimiters: "limiters", TableLimiterKeys: "limiter-keys", TableReceipts: "receipts", tableReplies: "replies",
+	TableStreams: "streams", TableStreamItems: "stream-items", TableStreamWriters: "stream-writers", tableDropped: "dropped",
+	tableQueueFloors: "queue-floors", tableQueueBookings: "queue-bookings",
 }
 
 // String returns the table's name.

@@ -85,23 +85,6 @@ func (b *payloadBase) follow(last payloadBase, at int64, sent bool) {
 	}
 }
 
-func basesField(c *pack.Codec, v *[]payloadBase) {
-	switch {
-	case !c.Next():
-	case c.W != nil:
-		c.W.Array(len(*v))
-		for _, b := range *v {
-			b.fields(&pack.Codec{W: c.W})
-		}
-	default:
-		for n := c.R.Array(); n > 0 && c.R.Err() == nil; n-- {
-			var b payloadBase
-			b.fields(&pack.Codec{R: c.R})
-			*v = append(*v, b)
-		}
-	}
-}
-
 func (b *payloadBase) fields(c *pack.Codec) {
 	id, sketch := uint64(b.id&^payloadBit), make([]byte, 0, 2*len(b.sketch))
 	for _, n := range b.sketch {

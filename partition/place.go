@@ -57,15 +57,15 @@ type Place struct {
 	// The other fields need [history.EffectsLevel].
 
 	Age history.QueueAge
-	// Away is set while the code has given its place up, or the run has booked one. The owner may have the ticket.
-	Away bool
+	// away is set while the code has given its place up, or the run has booked one. The owner may have the ticket.
+	away bool
 	// Displaced is set if the queue has canceled the run.
 	Displaced bool
 }
 
 func placeFields(c *pack.Codec, v **Place) {
 	n := 11
-	if p := *v; p != nil && (p.Age != 0 || p.Away || p.Displaced) {
+	if p := *v; p != nil && (p.Age != 0 || p.away || p.Displaced) {
 		n = 14
 	}
 	nested(c, *v != nil, n, func() {
@@ -85,7 +85,7 @@ func placeFields(c *pack.Codec, v **Place) {
 		c.Bool(&p.Rewound)
 		pack.Text(c, &p.Reason)
 		pack.Number(c, &p.Age)
-		c.Bool(&p.Away)
+		c.Bool(&p.away)
 		c.Bool(&p.Displaced)
 	}, 11, 14)
 }
@@ -101,7 +101,7 @@ func (p *Place) Waits() bool { return p != nil && (p.State == PlaceAsked || p.St
 
 // Has reports whether the run holds a place under a ticket, waits for one, or is away.
 func (p *Place) Has(t history.Ticket) bool {
-	return p != nil && (p.State != PlaceNone || p.Away) && p.Ticket == t
+	return p != nil && (p.State != PlaceNone || p.away) && p.Ticket == t
 }
 
 // Queue returns the queue and the key without the limits, or nil. The limits of a start are out of date later, and
@@ -214,7 +214,7 @@ func (p *Place) timer(a Address) Timer { return Timer{Due: p.Until, Address: a, 
 func ask(a Address, r *Record, state PlaceState, now time.Time, fx *Effects) *history.QueueMessage {
 	p := r.Place
 	p.Ticket.Number++
-	p.State, p.Since, p.Away = state, now, false
+	p.State, p.Since, p.away = state, now, false
 	m := &history.QueueMessage{Op: history.QueueAsk, Entry: p.Entry, Ticket: p.Ticket, OldLimits: true, Age: p.Age}
 	fx.Sent = append(fx.Sent, MessageToQueue(a, m, now))
 	return m
@@ -258,14 +258,14 @@ func releasePlace(s Store, a Address, r *Record, t Turn, end *history.ExecutionC
 		return nil
 	}
 	m := &history.QueueMessage{Op: history.QueueRelease, Entry: *p.Queue(), Ticket: p.Ticket, Away: end == nil && !t.Ended.IsZero()}
-	if p.Away {
+	if p.away {
 		m.Age = r.scheduledAge()
 	}
 	if end != nil && p.State != PlaceAsked {
 		m.Strays, err = straysInPlace(s, a, r, t, end)
 	}
 	p.stopWaiting(s, a, PlaceNone)
-	p.Away = m.Away
+	p.away = m.Away
 	fx.Sent = append(fx.Sent, MessageToQueue(a, m, r.Updated))
 	return err
 }

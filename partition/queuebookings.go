@@ -27,7 +27,7 @@ func BookPlace(a Address, r *Record, now time.Time) []OutboxMessage {
 		return nil
 	}
 	p.Ticket.Number++
-	p.Away = true
+	p.away = true
 	return []OutboxMessage{MessageToQueue(a, &history.QueueMessage{Op: history.QueueBook, Entry: *p.Queue(), Ticket: p.Ticket, Age: r.scheduledAge()}, now)}
 }
 
@@ -64,7 +64,7 @@ func (b *bookingRow) fields(c *pack.Codec) {
 }
 
 func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []byte {
-	row := appendText(k.owner.key(TableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
+	row := appendText(k.owner.key(tableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
 	return append(appendText(binary.BigEndian.AppendUint64(row, uint64(at)), t.instance), t.run...)
 }
 

@@ -84,7 +84,7 @@ func changeQueueSettings(s *history.QueueSettings, c history.QueueChange) {
 	}
 }
 
-var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, TableQueueFloors, TableQueueBookings}
+var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueFloors, tableQueueBookings}
 
 // DeleteIdleQueues deletes some queues of a task hub that have no runs, and returns how many.
 func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, error) {

@@ -58,7 +58,7 @@ func TestGoldenOrderedQueues(t *testing.T) {
 		t.Error(bad, err)
 	}
 	rows := q.store.rows
-	rows[string(anAddress.RecordKey())] = (&Record{Place: &Place{Age: 9, Away: true, Displaced: true}}).Encode()
+	rows[string(anAddress.RecordKey())] = (&Record{Place: &Place{Age: 9, away: true, Displaced: true}}).Encode()
 	keys, name := q.addr.keys(), ticketName{"late", "ff"}
 	rows[string(keys.keyKey("b"))] = encodeQueueRecord(&queueKeyRow{starters: starterBit(1) | starterBit(63)})
 	rows[string(keys.bookingKey("b", 9, name))] = encodeQueueRecord(&bookingRow{number: 3, again: true, age: 7})

@@ -119,10 +119,10 @@ type Record struct {
 	Undone history.Undone
 	// UntriedIn is the epoch of a leader that knew that the local attempt behind the pause had not begun; 0: none.
 	UntriedIn uint64
-	// Strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
-	Strays *history.Strays
-	// HasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
-	HasSaga, BelowSaga bool
+	// strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
+	strays *history.Strays
+	// hasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
+	hasSaga, BelowSaga bool
 	// Look is the [history.Episode.Look] of the last turn. Looked are the earlier ones since the code has last waited.
 	Look   string
 	Looked []string
@@ -132,8 +132,8 @@ type Record struct {
 	// After a rewind or a fork, they come from recallUntaken.
 	Unread       int
 	OldestUnread []history.Untaken
-	// UnlistedUpdates is how many of the Buffered are updates, if Untaken is full of events. It needs format level 6.
-	UnlistedUpdates int
+	// unlistedUpdates is how many of the Buffered are updates, if Untaken is full of events. It needs format level 6.
+	unlistedUpdates int
 	// Caller is the Writer of the orchestration that has started this one, at that time.
 	Caller uint64
 	// Earlier are the executions before this one whose histories are kept, oldest first. They need format level 6.
@@ -155,8 +155,8 @@ func (r *Record) Encode() []byte {
 		pack.Count(31, canceled, canceled, r.Limited > 0, r.Trace.State != "", waiting, waiting, r.Prepended > 0, r.EndingChildren, r.HeldChildren > 0,
 			r.Listing != NotListed, r.Bytes > 0, suspended, suspended, r.HistoryOf != "", len(r.Untaken) > 0, r.Kept > 0, !r.LockedSince.IsZero(), r.Worker != nil,
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
-			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.Strays != nil, r.HasSaga, r.BelowSaga,
-			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.UnlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
+			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
+			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
 			r.AdoptedInFirst))
 	r.fields(c)
 	return c.W.Bytes()
@@ -242,21 +242,21 @@ func (r *Record) fields(c *pack.Codec) {
 	placeFields(c, &r.Place)
 	pack.Number(c, &r.Saved)
 	pack.Number(c, &r.SavedSent)
-	basesField(c, &r.bases)
+	items(c, &r.bases, (*payloadBase).fields)
 	r.Streams.fields(c)
 	pack.Number(c, &r.Writer)
 	pack.Text(c, &r.Undone)
 	c.Bool(&r.LetFail)
 	pack.Number(c, &r.UntriedIn)
-	shared(c, &r.Strays)
-	c.Bool(&r.HasSaga)
+	shared(c, &r.strays)
+	c.Bool(&r.hasSaga)
 	c.Bool(&r.BelowSaga)
 	pack.Text(c, &r.Look)
 	pack.Texts(c, &r.Looked)
 	values(c, &r.Restarts)
 	pack.Number(c, &r.Unread)
 	values(c, &r.OldestUnread)
-	pack.Number(c, &r.UnlistedUpdates)
+	pack.Number(c, &r.unlistedUpdates)
 	pack.Number(c, &r.Caller)
 	items(c, &r.Earlier, (*Earlier).fields)
 	c.Bool(&r.AdoptedInFirst)
@@ -330,7 +330,7 @@ func (r *Record) String() string {
 	l.number("before", r.Prepended)
 	l.number("buffered", r.Buffered)
 	l.number("unread", int64(r.Unread))
-	l.number("unlisted-updates", int64(r.UnlistedUpdates))
+	l.number("unlisted-updates", int64(r.unlistedUpdates))
 	if len(r.Awaits) > 0 {
 		l.add("awaits=%q", r.Awaits)
 	}

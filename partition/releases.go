@@ -15,8 +15,8 @@ func noteRelease(r *Record, t Turn) {
 	}
 }
 
-// Release returns the release that has run the orchestration last, or else the one that has started it; 0: none is known.
-func (r *Record) Release() uint64 {
+// release returns the release that has run the orchestration last, or else the one that has started it; 0: none is known.
+func (r *Record) release() uint64 {
 	if r.Writer != 0 {
 		return r.Writer
 	}
@@ -31,7 +31,7 @@ type ReleaseRuns struct {
 	Recent  []RecentRun
 }
 
-// OpenRuns counts the open runs with one name and [Record.Release], apart from those that no code has touched.
+// OpenRuns counts the open runs with one name and release, apart from those that no code has touched.
 type OpenRuns struct {
 	Name    string
 	Release uint64
@@ -81,7 +81,7 @@ func (s Sample) ReleaseRuns(r Reader, open int, since time.Time) (runs ReleaseRu
 	filter := history.Filter{Status: []history.Status{history.Pending, history.Running, history.Suspended}}
 	next, err := Search{Partition: s.Partition, Hub: s.Hub, Filter: filter, MaxRows: open}.Find(r, func(_ Address, rec *Record) (bool, error) {
 		if rec.Worker == nil && (rec.Episodes > 0 || rec.Caller != 0) {
-			counts[OpenRuns{Name: rec.Name, Release: rec.Release()}]++
+			counts[OpenRuns{Name: rec.Name, Release: rec.release()}]++
 		}
 		return true, nil
 	})
@@ -145,7 +145,7 @@ func (s Sample) readRecent(r Reader, l countedList, most int, since time.Time, r
 
 func recentRun(id history.InstanceID, rec *Record) RecentRun {
 	parked := rec.IsParked() && rec.Parked.Cause != Unbound && rec.Parked.Cause != NoRoom && !rec.Parked.LacksMemory()
-	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Release: rec.Release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
+	run := RecentRun{ID: id, Name: rec.Name, Version: rec.Version, Created: rec.Created, Release: rec.release(), Unbegun: rec.Episodes == 0, Steps: rec.LastID}
 	if run.Failed = parked || rec.Status == history.Failed; !rec.Status.Ended() {
 		rests := len(rec.Awaits) > 0 && rec.Activities+rec.Children+rec.Calls+rec.Stored == 0 && len(rec.Retries) == 0 && !rec.IsParked()
 		run.Underway, run.Steps = !parked && !rests, rec.LastID+1

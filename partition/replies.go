@@ -38,7 +38,7 @@ func MessageRequest(kind history.Kind, name, id string) string {
 // IsMessageRequest reports whether [MessageRequest] has made a request ID.
 func IsMessageRequest(request string) bool { return strings.HasPrefix(request, messageMark) }
 
-// keptReply is a row of [TableReplies].
+// keptReply is a row of [tableReplies].
 type keptReply struct {
 	event   []byte // empty: there is no reply yet
 	refused bool
@@ -82,7 +82,7 @@ func readKeptReply(r Reader, key []byte) (k keptReply, found bool, err error) {
 }
 
 func repliesOfDay(partition, day uint32) []byte {
-	return binary.BigEndian.AppendUint32(tableKey(partition, TableReplies, dayBytes), day)
+	return binary.BigEndian.AppendUint32(tableKey(partition, tableReplies, dayBytes), day)
 }
 
 func (a Address) repliesKey(day uint32) []byte {
@@ -308,7 +308,7 @@ func withdrawReceipt(s Store, a Address, u *history.UpdateRequested, until time.
 
 // PurgeReplies deletes the kept replies of an instance. It looks once into each day that has any.
 func PurgeReplies(s Store, a Address) error {
-	from, end := TableRange(a.Partition, TableReplies)
+	from, end := TableRange(a.Partition, tableReplies)
 	for {
 		var first []byte
 		err := s.Scan(from, end, func(key, _ []byte) bool {
@@ -331,7 +331,7 @@ func PurgeReplies(s Store, a Address) error {
 }
 
 func (c *checker) checkReplies(r Reader) error {
-	from, to := TableRange(c.partition, TableReplies)
+	from, to := TableRange(c.partition, tableReplies)
 	return Scan(r, from, to, func(key, value []byte) (bool, error) {
 		_, err := describeKeptReply(key, value)
 		return true, err

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
 // Search looks for orchestrations of a task hub, newest first. It merges only the lists that can have
@@ -152,7 +153,7 @@ func (q Search) add(r Reader, all *sources, s *source) error {
 
 // merge calls fn with what fits in all sources.
 func (q Search) merge(r *meter, all sources, wait history.Wait, fn func(Address, *Record) (bool, error)) (next Position, err error) {
-	where, err := history.TagMatcher(q.Filter.Where)
+	where, err := tagfilter.Matcher(q.Filter.Where)
 	if err != nil {
 		return next, err
 	}

@@ -19,7 +19,7 @@ func noteStrays(a Address, r *Record, t Turn) error {
 		return nil
 	}
 	if len(t.Strays) > 0 {
-		r.Strays = r.Strays.With(t.Ended, t.Strays...)
+		r.strays = r.strays.With(t.Ended, t.Strays...)
 	}
 	events := slices.Clone(t.Episode.Decided)
 	for _, m := range t.Messages {
@@ -38,7 +38,7 @@ func noteStrays(a Address, r *Record, t Turn) error {
 			return err
 		}
 		if len(more) > 0 {
-			r.Strays = r.Strays.With(t.Ended, more...)
+			r.strays = r.strays.With(t.Ended, more...)
 		}
 	}
 	return nil
@@ -76,11 +76,11 @@ func notePendingStrays(a Address, r *Record, t Turn) {
 	switch {
 	case !collectsStrays(r, t):
 	case r.Children > 0: // nobody knows what runs below them
-		r.Strays = r.Strays.With(t.Ended, history.Stray{})
+		r.strays = r.strays.With(t.Ended, history.Stray{})
 	case r.Activities > 0:
-		r.Strays = r.Strays.With(t.Ended, history.Stray{Instance: a.ID})
+		r.strays = r.strays.With(t.Ended, history.Stray{Instance: a.ID})
 	default:
-		r.Strays = r.Strays.With(t.Ended)
+		r.strays = r.strays.With(t.Ended)
 	}
 }
 
@@ -103,5 +103,5 @@ func straysInPlace(s Reader, a Address, r *Record, t Turn, end *history.Executio
 			return len(pending) < queuePage
 		})
 	}
-	return r.Strays.With(t.Ended, pending...), err
+	return r.strays.With(t.Ended, pending...), err
 }

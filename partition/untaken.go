@@ -35,9 +35,9 @@ func (r *Record) noteUntaken(t Turn) {
 		if t.endsWithoutCode() {
 			return
 		}
-		r.Unread, r.OldestUnread, r.UnlistedUpdates = ep.Unread, ep.OldestUnread, 0
+		r.Unread, r.OldestUnread, r.unlistedUpdates = ep.Unread, ep.OldestUnread, 0
 		if ep.Left != nil && ep.Left.Count-ep.Unread >= history.MaxUntaken {
-			r.UnlistedUpdates = ep.Buffered + ep.Unread - ep.Left.Count
+			r.unlistedUpdates = ep.Buffered + ep.Unread - ep.Left.Count
 		}
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken, r.Skipped = int64(ep.Buffered), ep.BufferedBytes, ep.Untaken, ep.Skipped
@@ -92,7 +92,7 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 		r.Untaken = nil
 		return nil
 	}
-	r.Buffered, r.UnlistedUpdates = r.Buffered-int64(r.UnlistedUpdates), 0
+	r.Buffered, r.unlistedUpdates = r.Buffered-int64(r.unlistedUpdates), 0
 	if i := slices.IndexFunc(r.Untaken, func(u history.Untaken) bool { return u.Update }); i >= 0 { // events come first
 		r.Untaken, r.Buffered = r.Untaken[:i], int64(i)
 	}

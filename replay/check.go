@@ -125,7 +125,7 @@ func (c *check) checkInstance(ctx context.Context, in Instance) error {
 	if err != nil {
 		c.report.add(m)
 	} else if cause.State == history.CodePanicked {
-		c.report.Panicked++
+		c.report.panicked++
 	}
 	if errors.Is(err, ErrStuck) {
 		return err

@@ -21,9 +21,9 @@ type Report struct {
 	WouldPark int
 	// Skipped is how many more were not replayed, because they are parked with code that did not return.
 	Skipped int
-	// Panicked is how many of those that fit are parked for a panic. It came after the end of their history, so a
+	// panicked is how many of those that fit are parked for a panic. It came after the end of their history, so a
 	// replay cannot show whether the program repairs it.
-	Panicked int
+	panicked int
 	// Mismatches has each difference once. Those of parked instances come last.
 	Mismatches []Mismatch
 }
@@ -104,8 +104,8 @@ func (r Report) String() string {
 	default:
 		text.WriteString("This program fits all of them.")
 	}
-	if r.Panicked > 0 {
-		fmt.Fprintf(&text, "\nParked for a panic: %s. A replay cannot show whether this program repairs that.", openInstances(r.Panicked))
+	if r.panicked > 0 {
+		fmt.Fprintf(&text, "\nParked for a panic: %s. A replay cannot show whether this program repairs that.", openInstances(r.panicked))
 	}
 	if r.Skipped > 0 {
 		fmt.Fprintf(&text, "\nNot checked: %s, parked because the code did not return.", openInstances(r.Skipped))

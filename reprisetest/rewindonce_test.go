@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 func TestRewindSendsNoCallTwice(t *testing.T) {
@@ -72,7 +73,7 @@ func TestChildAloneDoesNotShipWhatWasRefunded(t *testing.T) {
 		}
 		w.fails(kioskOrder, "pay")
 		w.breaks()
-		if n, err := w.Client().CountUndone(t.Context(), client.Filter{}, "", 0); err != nil || n != (client.UndoneCount{Checked: 3, Undone: 2, Refused: 2}) {
+		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, "", 0); err != nil || n != (bulkrewind.Result{Checked: 3, Undone: 2, Refused: 2}) {
 			t.Errorf("dry run: %+v, %v", n, err)
 		}
 		w.ends("back", rewind("back", ""), history.Completed, "-pay")

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/timeline"
 )
 
@@ -339,7 +340,7 @@ func TestRemovedStepsStayVisible(t *testing.T) {
 			t.Errorf("why: %+v, %v", answer, err)
 		}
 		for choice, refused := range map[history.Undone]int64{"": 1, history.RedoUndone: 0} {
-			if n, err := c.CountUndone(ctx, client.Filter{}, choice, 0); err != nil || n != (client.UndoneCount{Checked: 1, Undone: 1, Refused: refused}) {
+			if n, err := bulkrewind.Count(ctx, c, client.Filter{}, choice, 0); err != nil || n != (bulkrewind.Result{Checked: 1, Undone: 1, Refused: refused}) {
 				t.Errorf("dry run with %q: %+v, %v", choice, n, err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/oidc"
 	values "github.com/reprise-run/reprise/internal/parse"
 
@@ -204,23 +205,14 @@ func (c *Control) adopt(r *rules) {
 	c.Recheck()
 }
 
-// Issuer says how a terminal signs in with an OpenID Connect provider. All of it is public.
-type Issuer struct {
-	Name, URL string
-	ClientID  string
-	// ClientSecret is for providers that want one even from programs on people's machines.
-	ClientSecret string
-	Scopes       []string
-}
-
-// Issuers returns those at which people can sign in.
-func (c *Control) Issuers() (all []Issuer) {
+// Issuers says how a terminal signs in with each provider at which people can do so. All of it is public.
+func (c *Control) Issuers() (all []*reprisev1.Issuer) {
 	if c == nil {
 		return nil
 	}
 	for _, i := range c.rules.Load().allIssuers() {
 		if id := cmp.Or(i.terminalID, i.console.ID); id != "" {
-			all = append(all, Issuer{i.name, i.source.URL, id, i.terminalSecret, slices.Clone(i.console.Scopes)})
+			all = append(all, &reprisev1.Issuer{Name: i.name, Url: i.source.URL, ClientId: id, ClientSecret: i.terminalSecret, Scopes: slices.Clone(i.console.Scopes)})
 		}
 	}
 	return all

@@ -17,6 +17,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/oidc"
 	"github.com/reprise-run/reprise/internal/oidc/oidctest"
 )
@@ -129,7 +132,8 @@ func TestClaimsGiveRoles(t *testing.T) {
 		if got := c.Stats().WrongTokens - before; got != uint64(len(says)) {
 			t.Errorf("%d wrong tokens were counted", got)
 		}
-		if got, want := fmt.Sprint(c.Issuers()), "[{corp "+idp.URL+" console  [email openid profile]}]"; got != want {
+		want := &reprisev1.Issuer{Name: "corp", Url: idp.URL, ClientId: "console", Scopes: []string{"email", "openid", "profile"}}
+		if got := c.Issuers(); len(got) != 1 || !proto.Equal(got[0], want) {
 			t.Errorf("terminals learn %s", got)
 		}
 	})

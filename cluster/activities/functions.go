@@ -19,7 +19,7 @@ const methodFunctions = peer.Method("activity/functions")
 
 const functionsPatience = 2 * time.Second
 
-// FindFunctions is a [leader.FindFunctions].
+// FindFunctions is for [leader.Config].FindFunctions.
 func (d *Dispatcher) FindFunctions(ids []leader.AttemptID, done func(runs []bool)) {
 	d.cfg.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(d.cfg.Ctx, functionsPatience)

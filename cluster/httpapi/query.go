@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/parse"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
 // query has the query parameters of a request. The case of their names does not matter, and an empty
@@ -146,7 +147,7 @@ func statusNamed(word string) (history.Status, bool) {
 
 // filter returns which instances a list or a purge is about.
 func (q *query) filter() history.Filter {
-	where, err := history.ParseTagConditions(q.list("where")...)
+	where, err := tagfilter.Parse(q.list("where")...)
 	if err != nil {
 		q.err = cmp.Or(q.err, invalid("where: %v", err))
 	}

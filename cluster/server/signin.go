@@ -14,9 +14,5 @@ type signInService struct {
 }
 
 func (s *signInService) ListIssuers(context.Context, *reprisev1.ListIssuersRequest) (*reprisev1.ListIssuersResponse, error) {
-	answer := &reprisev1.ListIssuersResponse{}
-	for _, i := range s.access.Issuers() {
-		answer.Issuers = append(answer.Issuers, &reprisev1.Issuer{Name: i.Name, Url: i.URL, ClientId: i.ClientID, ClientSecret: i.ClientSecret, Scopes: i.Scopes})
-	}
-	return answer, nil
+	return &reprisev1.ListIssuersResponse{Issuers: s.access.Issuers()}, nil
 }

@@ -18,7 +18,7 @@ type layer struct {
 // layers go from the bottom to the top. A new package gets the layer of its folder, so this table seldom changes.
 var layers = []layer{
 	{name: "data", packages: `history schedule timeline why internal/codecs internal/cron internal/decision internal/envelope internal/fakes
-		internal/freeze internal/goroutine internal/guard internal/pack internal/parse internal/reason`},
+		internal/freeze internal/goroutine internal/guard internal/pack internal/parse internal/reason internal/tagfilter`},
 	{name: "engine", on: "data", packages: "engine/..."},
 	{name: "partition", on: "data", packages: "partition/..."},
 
@@ -29,7 +29,7 @@ var layers = []layer{
 	{name: "wire", on: "utilities", packages: "api/... internal/tether internal/wiretext internal/workerwire"},
 	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption replay"},
 	{name: "runtime", on: "authoring wire", packages: "internal/declared internal/executor internal/goworker internal/streambuf"},
-	{name: "client", on: "authoring wire", packages: "client/... console/... otelreprise outbox/... preflight sse"},
+	{name: "client", on: "authoring wire", packages: "client/... console/... internal/bulkrewind otelreprise outbox/... preflight sse"},
 	{name: "worker", on: "client runtime", packages: "worker/..."},
 	{name: "node", on: "leader log runtime", packages: "cluster/..."},
 	{name: "service", on: "node worker", packages: "backup/... embedded/... reprisetest/... internal/roster internal/settings"},

@@ -24,8 +24,12 @@ type Config struct {
 	Dispatcher Dispatcher
 	// LateSurvey may be nil if there never are Go workers.
 	LateSurvey LateSurvey
-	// FindFunctions may be nil. Then each grace takes its full time.
-	FindFunctions FindFunctions
+	// FindFunctions asks all nodes for which of the activities a function runs, or is about to. Of an ID, only the task
+	// hub, the instance and the task count; [history.NoID] stands for all tasks. It does not block, and calls done once,
+	// from any goroutine, with an element for each ID. A node that is alive and does not answer may run all of them.
+	// So may the processes of which only a node that has just gone knew.
+	// It may be nil. Then each grace takes its full time.
+	FindFunctions func(activities []AttemptID, done func(runs []bool))
 	// NeedsCaller reports whether the dispatcher needs [history.TaskOptions].Caller for an activity. It does not block, and may be nil.
 	NeedsCaller func(hub history.TaskHub, activity string) bool
 	// RunsInGo reports whether a node or a Go worker runs an attempt. It does not block, and may be nil.
@@ -110,7 +114,7 @@ type Config struct {
 	// Meter gets what [Stats] cannot say. It may be nil.
 	Meter Meter
 	// HubMeter may be nil, too.
-	HubMeter HubMeter
+	HubMeter hubMeter
 	// Logger may be nil.
 	Logger *slog.Logger
 	Limits Limits
@@ -142,8 +146,8 @@ type Meter interface {
 	Ended(e Ended)
 }
 
-// HubMeter measures committed events by task hub. The loop calls it, so it must not block.
-type HubMeter interface {
+// hubMeter measures committed events by task hub. The loop calls it, so it must not block.
+type hubMeter interface {
 	// Began and Ended are like those of [Meter].
 	Began(hub history.TaskHub, name string)
 	Ended(hub history.TaskHub, e Ended)

@@ -11,12 +11,6 @@ import (
 // A grace is a timer that fires early when no function of its step runs any more. The leader has forgotten the
 // attempts of that step, so it asks the nodes. If it cannot, the timer fires when it is due.
 
-// FindFunctions asks all nodes for which of the activities a function runs, or is about to. Of an ID, only the task
-// hub, the instance and the task count; [history.NoID] stands for all tasks. It does not block, and calls done once,
-// from any goroutine, with an element for each ID. A node that is alive and does not answer may run all of them.
-// So may the processes of which only a node that has just gone knew.
-type FindFunctions func(activities []AttemptID, done func(runs []bool))
-
 const (
 	// maxGraceBytes bounds the graces that a leader watches. The others take their full time.
 	maxGraceBytes = 4 << 20

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -191,7 +192,7 @@ func validateFilter(hub history.TaskHub, f history.Filter) error {
 	if f.Failure != "" && len(f.Status) > 0 && !slices.Contains(f.Status, history.Failed) {
 		return fmt.Errorf("%w: the filter wants a failure, and only failed orchestrations have one; select no other status", ErrInvalid)
 	}
-	if _, err := history.TagMatcher(f.Where); err != nil {
+	if _, err := tagfilter.Matcher(f.Where); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if f.WaitsFor == "" {

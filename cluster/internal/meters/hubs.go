@@ -12,7 +12,7 @@ import (
 
 const ofHub = "taskhub"
 
-// Hubs counts by task hub. It implements [leader.HubMeter], and is safe for concurrent use.
+// Hubs counts by task hub. It is the HubMeter of [leader.Config], and is safe for concurrent use.
 type Hubs struct {
 	all                       []prometheus.Collector
 	orchestrators, activities *hubTable[runSeries]
@@ -96,12 +96,12 @@ func (h *Hubs) Expect(hub history.TaskHub, kind history.WorkKind, names []string
 	}
 }
 
-// Began implements [leader.HubMeter].
+// Began is for [leader.Config].HubMeter.
 func (h *Hubs) Began(hub history.TaskHub, name string) {
 	h.orchestrators.get(hub, name, used).started.Inc()
 }
 
-// Ended implements [leader.HubMeter].
+// Ended is for [leader.Config].HubMeter.
 func (h *Hubs) Ended(hub history.TaskHub, e leader.Ended) {
 	c := unproven
 	if e.Ran {
@@ -115,17 +115,17 @@ func (h *Hubs) AttemptEnded(hub history.TaskHub, name string, r leader.ActivityR
 	h.activities.get(hub, name, used).end(outcomeOf(r), r.Ran)
 }
 
-// Granted implements [leader.HubMeter].
+// Granted is for [leader.Config].HubMeter.
 func (h *Hubs) Granted(hub history.TaskHub, limiter string, permits int) {
 	h.limiters.get(hub, limiter, used).permits.Add(float64(permits))
 }
 
-// Held implements [leader.HubMeter].
+// Held is for [leader.Config].HubMeter.
 func (h *Hubs) Held(hub history.TaskHub, limiter string) {
 	h.limiters.get(hub, limiter, used).holds.Inc()
 }
 
-// Streamed implements [leader.HubMeter].
+// Streamed is for [leader.Config].HubMeter.
 func (h *Hubs) Streamed(hub history.TaskHub, stream string, items int) {
 	s := h.streams.get(hub, stream, used)
 	if s.items.Add(float64(items)); items == 0 {

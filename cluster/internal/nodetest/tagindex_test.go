@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -51,7 +52,7 @@ func TestTagsThroughAnUpgrade(t *testing.T) {
 				t.Fatalf("the page has %v, %v; want %s", got, err, want)
 			}
 		}
-		where, err := history.ParseTagConditions("customer in 1,5", "total>=5", "total<19")
+		where, err := tagfilter.Parse("customer in 1,5", "total>=5", "total<19")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/settings"
 	"github.com/reprise-run/reprise/internal/shell"
+	"github.com/reprise-run/reprise/internal/tagfilter"
 )
 
 // filterFlags are the flags of all commands that select orchestrations.
@@ -90,7 +91,7 @@ func (f *filterFlags) filter(now time.Time) (client.Filter, error) {
 		out.Tags[key] = value
 	}
 	var err error
-	if out.Where, err = history.ParseTagConditions(f.where...); err != nil {
+	if out.Where, err = tagfilter.Parse(f.where...); err != nil {
 		return out, cli.Usage("--where: %w", err)
 	}
 	for _, one := range []struct {

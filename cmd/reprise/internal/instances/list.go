@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -27,7 +28,7 @@ type listJSON struct {
 	// Incomplete is set after an upgrade, until all orchestrations are in the lists.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Sagas is set for the dry run of a rewind.
-	Sagas *client.UndoneCount `json:"sagas,omitempty"`
+	Sagas *bulkrewind.Result `json:"sagas,omitempty"`
 }
 
 // watchPause is how often list --watch asks.

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 // many are the flags of commands that change one orchestration, or all that fit a filter.
@@ -162,7 +163,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	}
 	list := listJSONOf(page)
 	if action == history.Rewind {
-		n, err := c.CountUndone(ctx, f, change.Undone, 0)
+		n, err := bulkrewind.Count(ctx, c, f, change.Undone, 0)
 		if err != nil {
 			return err
 		}

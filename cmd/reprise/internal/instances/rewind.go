@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
 
 // RewindCommand returns "reprise rewind".
@@ -58,7 +59,7 @@ func undoneFlag(cmd *cobra.Command, choice *history.Undone) {
 }
 
 // noteUndone says how many orchestrations of a bulk rewind have undone steps.
-func noteUndone(p *cli.Program, n *client.UndoneCount, choice history.Undone) {
+func noteUndone(p *cli.Program, n *bulkrewind.Result, choice history.Undone) {
 	switch choice = choice.Choice(); {
 	case n == nil || n.Undone == 0:
 	case choice == "":

@@ -1,10 +1,12 @@
-package history
+package tagfilter
 
 import (
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise/history"
 )
 
 func TestTagConditions(t *testing.T) {
@@ -19,11 +21,11 @@ func TestTagConditions(t *testing.T) {
 		{"k<2027-01-31", "2027-01-30|2027-01-31T00:30:00+01:00|2027-01-30 23:59", "2027-01-31|2027-01-30T23:30:00-01:00|5|"},
 		{"k>2027-01-31 08:00", "2027-01-31T08:00:00.001", "2027-01-31T08:00:00Z"},
 	} {
-		where, err := ParseTagConditions(c.text)
+		where, err := Parse(c.text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		fits, err := TagMatcher(where)
+		fits, err := Matcher(where)
 		if err != nil || fits(nil) {
 			t.Fatalf("%s fits without the tag, or fails: %v", c.text, err)
 		}
@@ -45,13 +47,13 @@ func TestBadTagConditions(t *testing.T) {
 		"k not in a", "k>1 and l>2", "k in a,b and l in c", `k^=""`, `""=a`, `k="\q"`, `k="\xff"`, "k=\xff",
 		"k in " + strings.Repeat("a,", maxConditionValues) + "a", "k=" + strings.Repeat("a", maxConditionBytes),
 	} {
-		if got, err := ParseTagConditions(text); err == nil {
+		if got, err := Parse(text); err == nil {
 			t.Errorf("%.40q is read as %.40s", text, got)
 		}
 	}
 	one := []string{"1"}
-	for _, where := range [][]TagCondition{{{}}, {{"k", TagIn, nil}}, {{"k", "~", one}}, slices.Repeat([]TagCondition{{"k", TagIn, one}}, maxConditions+1)} {
-		if _, err := TagMatcher(where); err == nil {
+	for _, where := range [][]history.TagCondition{{{}}, {{Key: "k", Operator: history.TagIn}}, {{Key: "k", Operator: "~", Values: one}}, slices.Repeat([]history.TagCondition{{Key: "k", Operator: history.TagIn, Values: one}}, maxConditions+1)} {
+		if _, err := Matcher(where); err == nil {
 			t.Errorf("%v is valid", where)
 		}
 	}
@@ -62,11 +64,11 @@ func FuzzTagCondition(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		want, err := ParseTagConditions(text)
+		want, err := Parse(text)
 		if err != nil {
 			return
 		}
-		if got, err := ParseTagConditions(want[0].String()); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := Parse(want[0].String()); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%#v reads back as %#v, %v", want, got, err)
 		}
 	})

@@ -1,0 +1,2 @@
+// Package bulkrewind tells the command and the console what the rewind of many orchestrations would meet.
+package bulkrewind

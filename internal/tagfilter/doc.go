@@ -1,0 +1,2 @@
+// Package tagfilter reads the conditions on tags that people type, and tests tags against them.
+package tagfilter
