@@ -50,6 +50,9 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		if r.undated {
 			h.IgnoreTimestamps()
 		}
+		if r.recommended {
+			h.NoteClockReads()
+		}
 		o := newOrchestration(h, r)
 		var output history.Payload
 		var err error

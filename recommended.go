@@ -8,7 +8,8 @@ package reprise
 // With it:
 //
 //   - A panic parks its instance, and fails nothing; see [ParkOnPanic].
-//   - A rewind does not repeat a step because time has passed; see [RewindIgnoresTimestamps].
+//   - A rewind is refused if a step might act twice because [Orchestration.Now] returns a later time. If the operator
+//     allows repeats, [RewindIgnoresTimestamps] still applies.
 //   - In package outbox, a step name that one attempt uses twice is an error, and skips no change unnoticed.
 //
 // You can add it while instances are open. Later releases will not change what it means.

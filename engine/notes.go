@@ -28,8 +28,11 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	inSaga       bool             // a saga has begun a step
-	queueAge     history.QueueAge // of the child that is being started
+	// unnotedRead is the [history.Note].ClockRead that no decision has got yet, if notesClock is set.
+	unnotedRead int64
+	notesClock  bool
+	inSaga      bool             // a saga has begun a step
+	queueAge    history.QueueAge // of the child that is being started
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -38,11 +41,18 @@ type notes struct {
 // maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
 const maxMissingBytes = 2 << 20
 
+// NoteClockReads makes the history say where the code has read the clock. A rewind is then refused if a later time
+// might make a step act twice.
+func (h *Handle) NoteClockReads() { h.x.notes.notesClock = true }
+
 // ReadClock is [Handle.Now] for the user's code, which may put the time into an input.
 func (h *Handle) ReadClock() time.Time {
 	if n := &h.x.notes; len(n.clockReads) == n.earlierReads { // the first one of an episode is enough
 		n.clockReads = append(n.clockReads, h.x.nextID)
 		h.x.kept.times.add(h.x.now)
+	}
+	if h.x.notes.notesClock && !h.x.readOnly {
+		h.x.notes.unnotedRead = int64(h.x.historyEvents) + 1
 	}
 	return h.x.now
 }
@@ -112,7 +122,11 @@ func (x *Execution) annotate(e *history.Event) {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && (!writes || x.notes.queueAge == 0) {
+	clockRead := x.notes.unnotedRead
+	if x.notes.unnotedRead = 0; !writes {
+		clockRead = 0
+	}
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && clockRead == 0 && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -122,7 +136,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead}, maxMissingBytes
 	if local {
 		note.Local = x.endLocal(e.ID, run)
 	}

@@ -39,6 +39,9 @@ type Note struct {
 	Timer string
 	// Caller is set on the message with the start of a child: the [Episode].Release that has started it.
 	Caller uint64
+	// ClockRead is set on the first step or message after the code has read the clock. It is the position in the
+	// history, from 1, of the episode that has done so last.
+	ClockRead int64
 
 	// The other fields are for [ExecutionRewound].
 
@@ -166,7 +169,7 @@ func (e Event) Note() (n Note, err error) {
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
-		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0))
+		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -190,6 +193,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pointer(c, &n.Left)
 	pack.Text(c, &n.Timer)
 	pack.Number(c, &n.Caller)
+	pack.Number(c, &n.ClockRead)
 }
 
 // bodyField stores a body that may be nil.

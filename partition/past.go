@@ -47,6 +47,7 @@ type pastDecision struct {
 	undo      *undo               // to which it belongs
 	void      bool                // nothing is kept of it; see voidUndone
 	settled   bool                // the code gets its failure again; see keepSettled
+	clockRead int64               // see [history.Note]
 }
 
 // maxPastEvents and maxPastBytes bound what is read for a rewind, because the partition waits meanwhile.
@@ -192,6 +193,7 @@ func (p *past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := p.noteOf(e)
+	d.clockRead = note.ClockRead
 	if note.Undo != nil {
 		p.addUndo(d, note.Undo)
 	}

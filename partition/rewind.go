@@ -169,7 +169,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		w.extra = note.Extra()
 	}
 	if o.Form >= WithNotes && !o.Undone.AllowsRepeats() {
-		if err := cmp.Or(w.refuseDated(), w.refuseChained(), w.refuseUnanswered()); err != nil {
+		if err := cmp.Or(w.refuseDated(), w.refuseChained(), w.refuseUnanswered(), w.refuseLaterTime(left)); err != nil {
 			return w, err
 		}
 	}

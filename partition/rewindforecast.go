@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"errors"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // RewindForecast is what [Rewind] would do to one instance.
 type RewindForecast struct {
@@ -19,6 +23,8 @@ type RewindForecast struct {
 	LacksNotes bool `msgpack:",omitempty"`
 	// NeedsNotes is set if the rewind is not safe without them.
 	NeedsNotes bool `msgpack:",omitempty"`
+	// Dated is set if the rewind is refused because the code would read a later time.
+	Dated bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 }
@@ -55,6 +61,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 		}
 	}
 	if err != nil {
+		f.Dated = errors.Is(err, errLaterTime)
 		return f, err
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}

@@ -3,7 +3,9 @@ package partition
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,7 +14,7 @@ import (
 )
 
 // A step that gets another input after a rewind is another step, and acts a second time. So the engine learns which
-// times to overlook, and a redo is refused if it would change the input of a step that is in force.
+// times to overlook, and a rewind is refused if it might change the input of a step that is in force.
 
 // staysDone reports whether a decision must not act again under a new key, and has an input that might change.
 func (w *rewinding) staysDone(d *pastDecision) bool {
@@ -42,12 +44,45 @@ func (w *rewinding) times() ([]history.EpisodeTime, error) {
 	return all[:min(len(all), history.MaxRewoundTimes)], nil
 }
 
+var errLaterTime = errors.New("the code has read the clock before it, so a later time might make it act twice")
+
+// refuseLaterTime refuses a rewind if the code will read the clock again before a step that has acted. Nobody can tell
+// what it computes from the time: an input, or the ID of a receiver. left are the steps that earlier rewinds have kept.
+func (w *rewinding) refuseLaterTime(left []history.KeptDecision) error {
+	refuse := func(step string) error {
+		return fmt.Errorf("%w: %q may have had its effect, and %w; add --allow-repeats if its input has no value computed from o.Now(), or if a repeat does no harm",
+			ErrNotRewindable, step, errLaterTime)
+	}
+	staying, dated := int64(0), int32(math.MaxInt32)
+	for _, events := range w.past.rows[:w.cut] {
+		staying += int64(len(events))
+	}
+	for _, d := range w.inDecidedOrder() {
+		if d.clockRead > staying {
+			dated = min(dated, d.ID)
+		}
+		firstTry := d.ID
+		if task, ok := d.Body.(*history.TaskScheduled); ok {
+			firstTry -= task.SinceFirst
+		}
+		intent, _ := history.IntentOf(d.Body)
+		if firstTry >= dated && (w.staysDone(d) || intent.Target != "" && !d.void && d.mayHaveActed()) {
+			return refuse(d.name())
+		}
+	}
+	if i := slices.IndexFunc(left, func(d history.KeptDecision) bool { return d.Done || d.Unclear }); i >= 0 && dated < math.MaxInt32 {
+		return refuse(left[i].Intent.Name)
+	}
+	return nil
+}
+
 // refuseChained refuses a redo if a step that was not undone has an ID in its input that a redone step has made.
 func (w *rewinding) refuseChained() error {
 	if w.cut == w.failedIn {
 		return nil
 	}
 	madeBy := make(map[string]*pastDecision) // nil: an input had it first
+	var anyMaker, hiddenMaker *pastDecision  // redone steps that may have made an ID, and one that nobody can read
 	for _, d := range w.inDecidedOrder() {
 		if row := w.past.rowOf(d.ID); row < w.cut || row >= w.failedIn {
 			continue
@@ -57,6 +92,14 @@ func (w *rewinding) refuseChained() error {
 			input, output = d.local.input, input
 		} else if d.hasResult() {
 			output = history.PayloadOf(d.outcome.Body)
+		}
+		unchecked := hiddenMaker
+		if hidesIDs(input) || d.local != nil && d.local.digest != "" {
+			unchecked = anyMaker
+		}
+		if unchecked != nil && w.staysDone(d) {
+			return fmt.Errorf("%w: %q was not undone, and nobody can check whether its input has an output of %q, so a redo might run it twice; %s",
+				ErrNotRewindable, d.name(), unchecked.name(), repeatOrKeep)
 		}
 		for _, id := range idsIn(input) {
 			if maker := madeBy[id]; maker == nil {
@@ -69,9 +112,12 @@ func (w *rewinding) refuseChained() error {
 		if !d.void {
 			continue
 		}
+		if hidesIDs(output) {
+			anyMaker, hiddenMaker = d, d
+		}
 		for _, id := range idsIn(output) {
 			if _, known := madeBy[id]; !known {
-				madeBy[id] = d
+				madeBy[id], anyMaker = d, d
 			}
 		}
 	}
@@ -89,6 +135,8 @@ var fieldName = regexp.MustCompile(`"[^"]*":`)
 
 // maxSearchedBytes bounds what idsIn reads of a payload, because the partition waits meanwhile.
 const maxSearchedBytes = 4 << 10
+
+func hidesIDs(p history.Payload) bool { return p.Encrypted() || len(p) > maxSearchedBytes }
 
 // idsIn returns the words in the values of a payload that look like an ID: they have three bytes, and a digit.
 func idsIn(p history.Payload) (ids []string) {

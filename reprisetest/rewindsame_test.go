@@ -174,6 +174,19 @@ func TestRedoRepeatsNoStepWithARedoneOutput(t *testing.T) {
 	}
 }
 
+func TestRedoRefusesAnInputThatItCannotSearch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			receipt, pay := reprise.Step(o, s, kioskNumber, kioskUndo, "pay").Await(o)
+			_, told := kioskDo.Call(o, strings.Repeat(" ", 5<<10)+"mail "+receipt)
+			_, ship := kioskDo.Call(o, "ship")
+			return errors.Join(pay, told, ship)
+		}, "ship")
+		w.fails(kioskOrder, "mail receipt-1 -pay")
+		w.refused(w.rewind(history.RedoUndone), "nobody can check")
+	})
+}
+
 func TestRedoRefusesOwnKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {

@@ -1,0 +1,103 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// The shipment fails, and the code pays all the same. A rewind runs that part of the code again, at a later time.
+func TestRewindIsRefusedIfALaterTimeMightRepeatAStep(t *testing.T) {
+	var (
+		outer  = reprise.NewOrchestrator[reprise.None, reprise.None]("outer")
+		order  = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
+		report = reprise.NewOrchestrator[reprise.None, string]("report")
+		ship   = reprise.NewActivity[string, string]("ship")
+		pay    = reprise.NewActivity[string, string]("pay")
+	)
+	due := func(now time.Time) string { return now.Add(24 * time.Hour).Format(time.RFC3339Nano) }
+	for name, c := range map[string]struct {
+		pays    func(o *reprise.Orchestration, began time.Time) (string, error)
+		refused bool
+		allowed int // payments in the end
+	}{
+		"computed": {func(o *reprise.Orchestration, _ time.Time) (string, error) { return pay.Call(o, due(o.Now())) }, true, 2},
+		"unchanged": {func(o *reprise.Orchestration, _ time.Time) (string, error) {
+			return pay.Call(o, o.Now().Format(time.RFC3339Nano))
+		}, true, 1},
+		"large and local": {func(o *reprise.Orchestration, _ time.Time) (string, error) {
+			return pay.Call(o, fmt.Sprint(o.Now().Unix(), strings.Repeat(" ", 4<<10)), reprise.Local())
+		}, true, 2},
+		"ID of a child": {func(o *reprise.Orchestration, _ time.Time) (string, error) {
+			return report.Call(o, reprise.None{}, reprise.ChildID(history.InstanceID(due(o.Now()))))
+		}, true, 2},
+		"read before a wait": {func(o *reprise.Orchestration, _ time.Time) (string, error) {
+			now, slept := o.Now(), o.Sleep(time.Second)
+			_, err := pay.Call(o, due(now))
+			return "", errors.Join(slept, err)
+		}, true, 2},
+		"read before the failure": {func(o *reprise.Orchestration, began time.Time) (string, error) { return pay.Call(o, due(began)) }, false, 1},
+		"read after the payment": {func(o *reprise.Orchestration, _ time.Time) (string, error) {
+			_, err := pay.Call(o, "5")
+			_, again := ship.Call(o, due(o.Now())) // it clearly fails
+			return "", errors.Join(err, again)
+		}, false, 1},
+	} {
+		for _, root := range []reprise.Orchestrator[reprise.None, reprise.None]{order, outer} {
+			t.Run(name+"/"+root.Name(), func(t *testing.T) {
+				bothWays(t, func(t *testing.T, start starter) {
+					var payments atomic.Int32
+					var mended atomic.Bool
+					r := reprise.NewRegistry(reprise.Recommended())
+					reprise.Bind(r, pay, func(context.Context, string) (string, error) { payments.Add(1); return "", nil })
+					reprise.Bind(r, ship, func(context.Context, string) (string, error) {
+						if !mended.Load() {
+							return "", errors.New("no truck")
+						}
+						return "", nil
+					})
+					reprise.Bind(r, report, func(o *reprise.Orchestration, _ reprise.None) (string, error) { return pay.Call(o, "5") })
+					reprise.Bind(r, outer, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) { return order.Call(o, in) })
+					reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+						began := o.Now()
+						_, shipped := ship.Call(o, "")
+						_, paid := c.pays(o, began)
+						return in, errors.Join(shipped, paid)
+					})
+					node, ctx := start(t, r).Client(), t.Context()
+					h, err := client.Run(ctx, node, root, reprise.None{}, client.WithID("order"))
+					if err != nil {
+						t.Fatal(err)
+					}
+					if _, err := h.Result(ctx); err == nil {
+						t.Fatal("the order has not failed")
+					}
+					time.Sleep(time.Minute) // of simulated time, so that the clock differs
+					mended.Store(true)
+					if err = h.Rewind(ctx, ""); c.refused {
+						if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "has read the clock") {
+							t.Fatalf("got %v, want a refusal", err)
+						}
+						err = node.RewindWith(ctx, "order", client.RewindOptions{Undone: history.Undone("").AllowRepeats()})
+					}
+					if err != nil {
+						t.Fatal(err)
+					}
+					if in, err := node.Wait(ctx, "order"); in.Status != history.Completed || int(payments.Load()) != c.allowed {
+						t.Errorf("%v with %d payments, want %d; %v", in.Status, payments.Load(), c.allowed, err)
+					}
+				})
+			})
+		}
+	}
+}
