@@ -43,7 +43,8 @@ type AttemptInfo struct {
 // heartbeats. It has letters, digits, - and _, and at most [history.MaxTokenBytes]. It is
 // not a secret: any client of the cluster may complete the attempt.
 //
-// If the attempt has written to a [Stream], Token waits until those items are stored, so that no completion overtakes them.
+// If the attempt has written to a [Stream], Token waits until those items are stored, and each later write waits for
+// its own item. So no completion overtakes them.
 func (a AttemptInfo) Token() string {
 	if a.flush != nil {
 		a.flush()

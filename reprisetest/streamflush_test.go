@@ -36,6 +36,35 @@ func TestItemsOutliveACompletionByToken(t *testing.T) {
 	})
 }
 
+func TestItemsAfterTheTokenOutliveItsCompletion(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		const items = 100
+		tokens := make(chan string, 1)
+		c := start(t, speaker(func(ctx context.Context) error {
+			token, began := reprise.Attempt(ctx).Token(), time.Now()
+			for range items {
+				if err := spoken.Write(ctx, "a"); err != nil {
+					return err
+				}
+			}
+			if took := time.Since(began); took > items*25*time.Millisecond { // of simulated time
+				t.Errorf("the writes took %v, so they have waited for the rounds of other attempts", took)
+			}
+			tokens <- token
+			<-ctx.Done()
+			return reprise.ErrPending
+		})).Client()
+		completed := make(chan error, 1)
+		go func() { completed <- c.CompleteActivity(t.Context(), <-tokens, nil) }()
+		if _, left, err := listen(t, c); len(left) != items+len("()") || err != nil {
+			t.Errorf("%q is left, want %d items; %v", left, items, err)
+		}
+		if err := <-completed; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestALocalActivityNeedNotWaitForItsItems(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		s := start(t, speaker(func(ctx context.Context) error {

@@ -169,7 +169,7 @@ func TestTheResultCountsConfirmedItems(t *testing.T) {
 	if err := b.Write(t.Context(), "s", []byte("a"), false); err != nil {
 		t.Fatal(err)
 	}
-	table.due(time.Now())[0][0].Settle(contract.WriteStored)
+	table.due(time.Now(), false)[0][0].Settle(contract.WriteStored)
 	if rest := b.End().Streams; len(rest) != 1 || rest[0].First != 1 || len(rest[0].Items) != 0 {
 		t.Errorf("got %+v", rest)
 	}

@@ -38,6 +38,7 @@ type Table struct {
 	allow   func()
 	allowed chan struct{} // closed by allow
 	wake    chan struct{} // capacity 1: unsent has a buffer
+	hurry   chan struct{} // capacity 1: unsent has one whose writes wait for each item
 
 	mu     sync.Mutex // guards the fields below, and the buffers
 	bytes  int
@@ -47,7 +48,7 @@ type Table struct {
 
 // New returns a table. Writes wait until [Table.Allow] is called, and call ask meanwhile, which must not block.
 func New(ask func()) *Table {
-	t := &Table{ask: ask, allowed: make(chan struct{}), wake: make(chan struct{}, 1), unsent: make(map[*Buffer]struct{})}
+	t := &Table{ask: ask, allowed: make(chan struct{}), wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), unsent: make(map[*Buffer]struct{})}
 	t.allow = sync.OnceFunc(func() { close(t.allowed) })
 	return t
 }
@@ -110,20 +111,29 @@ func (t *Table) Run(ctx context.Context, send func([]Batch)) {
 			return
 		}
 		pause.Reset(sendEvery)
-		for _, all := range t.due(time.Now()) {
-			for len(all) > 0 {
-				n := 0
-				for bytes := 0; n < len(all) && bytes < messageBytes; n++ {
-					bytes += all[n].Written.Bytes() + len(all[n].Attempt.Instance) + batchOverhead
-				}
-				send(all[:n:n])
-				all = all[n:]
+		sendAll(t.due(time.Now(), false), send)
+		for paused := true; paused; {
+			select {
+			case <-pause.C:
+				paused = false
+			case <-t.hurry:
+				sendAll(t.due(time.Now(), true), send)
+			case <-ctx.Done():
+				return
 			}
 		}
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return
+	}
+}
+
+func sendAll(due map[uint32][]Batch, send func([]Batch)) {
+	for _, all := range due {
+		for len(all) > 0 {
+			n := 0
+			for bytes := 0; n < len(all) && bytes < messageBytes; n++ {
+				bytes += all[n].Written.Bytes() + len(all[n].Attempt.Instance) + batchOverhead
+			}
+			send(all[:n:n])
+			all = all[n:]
 		}
 	}
 }
@@ -132,16 +142,19 @@ func (t *Table) Run(ctx context.Context, send func([]Batch)) {
 const batchOverhead = 256
 
 // due takes the batches that are due, by partition.
-func (t *Table) due(now time.Time) map[uint32][]Batch {
+func (t *Table) due(now time.Time, onlyFlushed bool) map[uint32][]Batch {
 	due := make(map[uint32][]Batch)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for b := range t.unsent {
+		if onlyFlushed && !b.flushed {
+			continue
+		}
 		if batch, ok := b.take(now); ok {
 			due[b.attempt.Partition] = append(due[b.attempt.Partition], batch)
 			delete(t.unsent, b)
 		} else {
-			t.mark(b)
+			signal(t.wake) // a hurry would spin until it is due
 		}
 	}
 	return due
@@ -153,8 +166,15 @@ func (t *Table) mark(b *Buffer) {
 		return
 	}
 	t.unsent[b] = struct{}{}
+	signal(t.wake)
+	if b.flushed {
+		signal(t.hurry)
+	}
+}
+
+func signal(c chan<- struct{}) {
 	select {
-	case t.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
