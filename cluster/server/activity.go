@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/tasktags"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -29,7 +30,7 @@ func (s *activityService) FailActivity(ctx context.Context, m *reprisev1.FailAct
 	if f == nil {
 		return nil, fmt.Errorf("%w: fail an activity: there is no failure", leader.ErrInvalid)
 	}
-	return &reprisev1.FailActivityResponse{}, s.complete(ctx, m.GetToken(), leader.CompleteRequest{Failure: f})
+	return &reprisev1.FailActivityResponse{}, s.complete(ctx, m.GetToken(), leader.CompleteRequest{Failure: tasktags.Marked(f)})
 }
 
 func (s *activityService) complete(ctx context.Context, token string, req leader.CompleteRequest) (err error) {

@@ -51,6 +51,10 @@ func TestActivitiesByToken(t *testing.T) {
 	if want := (&history.Failure{Type: "error", Message: "no", NonRetriable: true}); got.Result != nil || !reflect.DeepEqual(got.Failure, want) {
 		t.Errorf("failed with %+v", got.Failure)
 	}
+	failure = &durabletask.TaskFailureDetails{ErrorType: "shop.RepriseDoNotRetry"}
+	if _, err := c.FailActivity(ctx, &reprisev1.FailActivityRequest{Token: token.String(), Failure: failure}); err != nil || !got.Failure.NonRetriable {
+		t.Errorf("a reserved type has failed with %+v, %v", got.Failure, err)
+	}
 	var trailer metadata.MD
 	_, err := c.HeartbeatActivity(t.Context(), &reprisev1.HeartbeatActivityRequest{Token: token.String(), Progress: wrapperspb.Bytes([]byte("3"))}, grpc.Trailer(&trailer))
 	if beat.Token != token || string(beat.Progress) != "3" || status.Code(err) != codes.FailedPrecondition || !reflect.DeepEqual(trailer.Get("reprise-error"), []string{"stale"}) {
