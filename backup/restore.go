@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -70,10 +71,27 @@ func (s storage) adviseOn(ctx context.Context, err error, cluster string, older 
 // Restore makes the data directory of the first node of a new cluster from a backup; see
 // [cluster.Restore]. An empty id means the newest backup. It refuses a damaged backup, and then says
 // which older one is intact. progress may be nil. An encrypted backup needs [WithIdentities].
+// If a later backup shows that a frozen cluster has gone on, it restores as with to.Thawed.
 func Restore(ctx context.Context, from Store, id string, to cluster.RestoreConfig, progress func(Progress)) (Backup, cluster.Restored, error) {
+	if id != "" && !to.Thawed { // nothing follows the newest backup
+		var err error
+		if to.Thawed, err = showsThaw(ctx, from, id); err != nil {
+			return Backup{}, cluster.Restored{}, err
+		}
+	}
 	return restore(ctx, from, id, progress, func(source cluster.RestoreSource) (cluster.Restored, error) {
 		return cluster.Restore(ctx, to, source)
 	})
+}
+
+// showsThaw reports whether a backup is of a frozen cluster, and a later one shows that cluster at work.
+func showsThaw(ctx context.Context, in Store, id string) (bool, error) {
+	all, err := List(ctx, in)
+	i := slices.IndexFunc(all, func(b Backup) bool { return b.ID == id })
+	if i < 0 || !all[i].Frozen {
+		return false, err
+	}
+	return slices.ContainsFunc(all[:i], func(b Backup) bool { return b.Cluster == all[i].Cluster && b.Problem == "" && !b.Frozen }), nil
 }
 
 func restore(ctx context.Context, from Store, id string, progress func(Progress), build func(cluster.RestoreSource) (cluster.Restored, error)) (Backup, cluster.Restored, error) {

@@ -3,9 +3,11 @@
 package main
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
+	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 )
 
@@ -33,6 +35,19 @@ func TestFreezeAndThaw(t *testing.T) {
 	} {
 		if got := try(t, "", strings.Fields(c.line)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {
 			t.Errorf("%s: %+v", c.line, got)
+		}
+	}
+
+	var frozen []backup.Backup
+	if err := json.Unmarshal([]byte(try(t, "", "backup", "list", place, "-o", "json").stdout), &frozen); err != nil || len(frozen) != 1 {
+		t.Fatalf("listed %+v, %v", frozen, err)
+	}
+	for _, want := range []string{"continues exactly there", "a later backup shows"} {
+		if got := try(t, "", "restore", "--name", "n1", "--from", place, "--backup", frozen[0].ID, "--data-dir", t.TempDir()); got.code != cli.ExitOK || !strings.Contains(got.stderr, want) {
+			t.Errorf("want %q: %+v", want, got)
+		}
+		if got := try(t, "", strings.Fields("backup --to "+place+at)...); got.code != cli.ExitOK {
+			t.Fatalf("%+v", got)
 		}
 	}
 }

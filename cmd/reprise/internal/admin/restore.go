@@ -98,6 +98,9 @@ func restore(ctx context.Context, p *cli.Program, store backup.Store, id string,
 	if made.Seamless {
 		p.Note("the backup is of a frozen cluster, so the new one continues exactly there; if any cluster has done its work since, restore again with --thawed, or AtMostOnce activities may run twice")
 	}
+	if b.Frozen && !made.Seamless && !to.Thawed {
+		p.Note("a later backup shows that the frozen cluster was thawed, so this restore is like one with --thawed")
+	}
 	if !b.Frozen && made.Partitions != b.Partitions {
 		p.Note("the cluster was not frozen for this backup, so what it did after %s is lost or runs again; if it still works, freeze it and back it up first", writtenAt(b.Time))
 	}
