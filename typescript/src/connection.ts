@@ -13,7 +13,7 @@ export interface ConnectionOptions {
   taskHub?: string;
   /** A bearer token. A function is asked for each request, so it can renew the token. */
   token?: string | (() => string | Promise<string>);
-  /** How long an HTTP request is repeated while no node serves it. The default is "1m". */
+  /** How long an HTTP request, or the answer of a worker, is repeated while no node serves it. The default is "1m". */
   patience?: Duration;
   /** Replaces the global fetch, for example to present a client certificate. */
   fetch?: typeof fetch;
@@ -42,7 +42,7 @@ const problemsOnly: Logger = { error: console.error, warn: console.warn, info: (
 export class Connection {
   readonly #options: ConnectionOptions & TaskHubGrpcClientOptions;
   readonly #bases: string[];
-  readonly #patienceMs: number;
+  readonly patienceMs: number;
   #current: number;
 
   constructor(options: ConnectionOptions & TaskHubGrpcClientOptions) {
@@ -54,14 +54,14 @@ export class Connection {
       if (!/^https?:\/\//.test(url) || !URL.canParse(url)) throw new TypeError(`httpUrls: "${url}" is not like "http://host:4004"`);
       return url.replace(/\/+$/, "") + "/runtime/webhooks/durabletask/";
     });
-    this.#patienceMs = milliseconds(options.patience ?? "1m");
+    this.patienceMs = milliseconds(options.patience ?? "1m");
     this.#current = Math.floor(Math.random() * this.#bases.length);
   }
 
   /** Returns the SDK's options, with the task hub and the token as metadata. */
   forSdk<T extends TaskHubGrpcClientOptions>(options: T): T {
     const { hostAddress = "127.0.0.1:4001", logger = problemsOnly } = options;
-    return { ...options, hostAddress, logger, metadataGenerator: () => this.#metadata() };
+    return { ...options, hostAddress, logger, metadataGenerator: () => this.metadata() };
   }
 
   /** Returns when a node has accepted the request. */
@@ -72,9 +72,9 @@ export class Connection {
   /** Repeats a request through all nodes until one accepts it, and returns what take makes of that answer. */
   async open<T>(request: Request, take: (response: Response) => T | Promise<T>): Promise<T> {
     const { body, signal } = request;
-    const deadline = performance.now() + this.#patienceMs;
+    const deadline = performance.now() + this.patienceMs;
     for (let pauseMs = 25; ; pauseMs = Math.min(2 * pauseMs, 1000)) {
-      const { taskhub, authorization } = (await this.#metadata()).getMap();
+      const { taskhub, authorization } = (await this.metadata()).getMap();
       const target = targetOf(request, taskhub?.toString());
       const headers = new Headers({ "content-type": "application/json", ...request.headers });
       if (authorization) headers.set("authorization", authorization.toString());
@@ -110,7 +110,7 @@ export class Connection {
   }
 
   /** Both protocols take the task hub and the token from here, so they agree if the user's generator sets these. */
-  async #metadata(): Promise<Metadata> {
+  async metadata(): Promise<Metadata> {
     const { metadataGenerator, taskHub, token } = this.#options;
     const metadata = (await metadataGenerator?.())?.clone() ?? new Metadata();
     if (taskHub) metadata.set("taskhub", /^[ -~]*$/.test(taskHub) ? taskHub : "?" + encodeURIComponent(taskHub));

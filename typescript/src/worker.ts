@@ -1,5 +1,6 @@
 import { TaskHubGrpcWorker, type TaskHubGrpcWorkerOptions } from "@microsoft/durabletask-js";
 import type { Activity } from "./activity.ts";
+import { Answers } from "./answers.ts";
 import { type Attempt, isEnvelope, Runner } from "./attempt.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import { AttemptCanceled, RepriseDoNotRetry } from "./errors.ts";
@@ -10,12 +11,14 @@ import { Publish } from "./stream.ts";
 export class Worker extends TaskHubGrpcWorker {
   readonly #connection: Connection;
   readonly #runners = new Set<Runner>();
+  #answers: Answers;
   #stopped = false;
 
   constructor(options: ConnectionOptions & TaskHubGrpcWorkerOptions = {}) {
     const connection = new Connection(options);
     super(connection.forSdk<TaskHubGrpcWorkerOptions>({ workItemFilters: "auto", ...options }));
     this.#connection = connection;
+    this.#answers = new Answers(connection);
     this.bind(Publish, (attempt, { stream, item }) => attempt.write(stream, item).then(() => undefined));
   }
 
@@ -45,13 +48,19 @@ export class Worker extends TaskHubGrpcWorker {
   override async stop(): Promise<void> {
     this.#stopped = true;
     await super.stop();
+    this.#answers.close();
+    this.#answers = new Answers(this.#connection); // for the next start
     // These have outlasted shutdownTimeoutMs. The connection is closed, so their results cannot arrive.
     for (const runner of this.#runners) runner.abort(new AttemptCanceled("the worker has stopped"));
   }
 
   /** The SDK would give up if its first connection fails, and connect again if it is stopped between two tries. */
   override async internalRunWorker(client: Parameters<TaskHubGrpcWorker["internalRunWorker"]>[0]): Promise<void> {
-    if (this.#stopped) client.stub.close();
-    else await super.internalRunWorker(client, true);
+    if (this.#stopped) {
+      client.stub.close();
+      return;
+    }
+    this.#answers.adopt(client.stub);
+    await super.internalRunWorker(client, true);
   }
 }

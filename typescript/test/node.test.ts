@@ -1,8 +1,9 @@
 // These tests run against a real node. DevOptions.binary says how they find the program.
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { after, test } from "node:test";
-import { type OrchestrationContext, whenAll } from "@microsoft/durabletask-js";
+import { EntityInstanceId, type OrchestrationContext, TaskEntity, whenAll } from "@microsoft/durabletask-js";
 import { Activity, Client, inQueue, RepriseDoNotRetry, RepriseHoldLimiter, RepriseRetryAfter, type Steps, Stream, Worker } from "../src/index.ts";
 import { DevNode } from "../src/testing.ts";
 
@@ -116,6 +117,40 @@ test("the signal is aborted when the worker stops waiting for the attempt", asyn
   const [signal] = (await began) as [AbortSignal];
   await worker.stop();
   assert.throws(() => signal.throwIfAborted(), { name: "AttemptCanceled" });
+});
+
+test("the answer to an entity operation arrives although its connection has broken", async () => {
+  // The node waits for the lost worker, so nothing but that answer can end the call.
+  const patient = await DevNode.start({ flags: ["--worker-activity-grace", "1h"] });
+  after(() => patient.stop());
+  const sockets: Socket[] = [];
+  const proxy = createServer((near) => {
+    const far = connect(Number(patient.connection.hostAddress.split(":")[1]), "127.0.0.1");
+    for (const socket of [near, far]) sockets.push(socket.on("error", () => undefined));
+    near.pipe(far).pipe(near);
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  after(() => proxy.close());
+  let runs = 0;
+  class Till extends TaskEntity<number> {
+    async pay(): Promise<number> {
+      if (++runs === 1) {
+        for (const socket of sockets) socket.destroy();
+        await once(proxy, "connection"); // the SDK has closed its old client by then
+      }
+      return runs;
+    }
+  }
+  await patient.startWorker(
+    (worker) => {
+      worker.addNamedEntity("till", () => new Till());
+      worker.addNamedOrchestrator("pays", async function* (o): Steps<unknown> {
+        return yield o.entities.callEntity(new EntityInstanceId("till", "a"), "pay");
+      });
+    },
+    { hostAddress: `127.0.0.1:${(proxy.address() as AddressInfo).port}` },
+  );
+  assert.equal(await outputOf(await patient.client.scheduleNewOrchestration("pays"), patient.client), 1);
 });
 
 test("start-and-raise works in a task hub and a queue, once for each message", async () => {
