@@ -120,12 +120,10 @@ test("the signal is aborted when the worker stops waiting for the attempt", asyn
 });
 
 test("the answer to an entity operation arrives although its connection has broken", async () => {
-  // The node waits for the lost worker, so nothing but that answer can end the call.
-  const patient = await DevNode.start({ flags: ["--worker-activity-grace", "1h"] });
-  after(() => patient.stop());
+  const workItemFilters = { orchestrations: [{ name: "pays" }], entities: [{ name: "till" }] };
   const sockets: Socket[] = [];
   const proxy = createServer((near) => {
-    const far = connect(Number(patient.connection.hostAddress.split(":")[1]), "127.0.0.1");
+    const far = connect(Number(node.connection.hostAddress.split(":")[1]), "127.0.0.1");
     for (const socket of [near, far]) sockets.push(socket.on("error", () => undefined));
     near.pipe(far).pipe(near);
   }).listen(0, "127.0.0.1");
@@ -135,22 +133,23 @@ test("the answer to an entity operation arrives although its connection has brok
   class Till extends TaskEntity<number> {
     async pay(): Promise<number> {
       if (++runs === 1) {
+        workItemFilters.entities = []; // nobody runs the operation again, so only its answer can end the call
         for (const socket of sockets) socket.destroy();
         await once(proxy, "connection"); // the SDK has closed its old client by then
       }
       return runs;
     }
   }
-  await patient.startWorker(
+  await node.startWorker(
     (worker) => {
       worker.addNamedEntity("till", () => new Till());
       worker.addNamedOrchestrator("pays", async function* (o): Steps<unknown> {
         return yield o.entities.callEntity(new EntityInstanceId("till", "a"), "pay");
       });
     },
-    { hostAddress: `127.0.0.1:${(proxy.address() as AddressInfo).port}` },
+    { workItemFilters, hostAddress: `127.0.0.1:${(proxy.address() as AddressInfo).port}` },
   );
-  assert.equal(await outputOf(await patient.client.scheduleNewOrchestration("pays"), patient.client), 1);
+  assert.equal(await outputOf(await node.client.scheduleNewOrchestration("pays")), 1);
 });
 
 test("start-and-raise works in a task hub and a queue, once for each message", async () => {
