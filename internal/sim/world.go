@@ -368,6 +368,9 @@ func (w *World) close() {
 	}
 	for i, n := range w.nodes {
 		if p := w.running(i); p != nil {
+			w.mu.Lock()
+			n.process = nil // or a late dial would open its port again
+			w.mu.Unlock()
 			w.network.Crash(n.name)
 			w.closePort(n)
 			w.putAway(p)
