@@ -77,15 +77,17 @@ func (n *Node) collectMemory(to chan<- prometheus.Metric) {
 	log, state := n.host.StoreMetrics()
 	meters.Collect(to, budgetMetrics, b, string(b.Limit.Source))
 	for name, s := range map[string]share{
-		"stores":     {b.BlockCache + b.MemTables, state.BlockCache.Size + int64(log.MemTable.Size+state.MemTable.Size)},
-		"executions": {b.Executions, n.code.Kept().Bytes},
-		"replays":    {b.Replays.Size() + b.LightReplays.Size(), b.Replays.Used() + b.LightReplays.Used()},
-		"instances":  of(b.Instances),
-		"attempts":   of(b.Attempts),
-		"calls":      of(b.Calls),
-		"requests":   of(b.Requests),
-		"waits":      of(b.Waits),
-		"answers":    of(b.Answers),
+		"stores":       {b.BlockCache + b.MemTables, state.BlockCache.Size + int64(log.MemTable.Size+state.MemTable.Size)},
+		"executions":   {b.Executions, n.code.Kept().Bytes},
+		"replays":      {b.Replays.Size() + b.LightReplays.Size(), b.Replays.Used() + b.LightReplays.Used()},
+		"instances":    of(b.Instances),
+		"attempts":     of(b.Attempts),
+		"calls":        of(b.Calls),
+		"requests":     of(b.Requests),
+		"waits":        of(b.Waits),
+		"answers":      of(b.Answers),
+		"to-workers":   of(b.ToWorkers),
+		"from-workers": of(b.FromWorkers),
 	} {
 		meters.Collect(to, shareMetrics, s, name)
 	}

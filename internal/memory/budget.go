@@ -7,6 +7,8 @@ const (
 	Unlimited = 1 << 53
 	// maxGuessedStores bounds the stores of an embedded node for which nobody has set a limit.
 	maxGuessedStores = 256 << 20
+	// minFromWorkers has room for two of the largest payloads, so that one slow worker holds up no other.
+	minFromWorkers = 33 << 20
 )
 
 // Budget is the memory of one node, divided into shares. Copies of it have the same pools. In the zero
@@ -44,6 +46,9 @@ type Budget struct {
 	Calls, Requests, Waits *Pool
 	// Reads counts the largest payload for each read that may find one. Answers counts large answers until they are sent.
 	Reads, Answers *Pool
+	// ToWorkers counts what waits to be sent to Go workers. FromWorkers counts their large messages while they are read,
+	// and large results until they are recorded. Attempts has those, too, but cannot make a worker wait.
+	ToWorkers, FromWorkers *Pool
 }
 
 // Budget returns the budget within a limit.
@@ -75,6 +80,8 @@ func Divide(total int64) Budget {
 		Waits:        NewPool(2 * part),
 		Reads:        NewPool(4 * part),
 		Answers:      NewPool(part),
+		ToWorkers:    NewPool(part),
+		FromWorkers:  NewPool(max(3*part, minFromWorkers)),
 	}
 	b.Heap = newHeap(b)
 	return b

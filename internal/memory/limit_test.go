@@ -37,7 +37,7 @@ func TestLimit(t *testing.T) {
 func TestSharesLeaveRoom(t *testing.T) {
 	for _, total := range []int64{Minimum, 256 * mib, 64 << 30} {
 		b := Divide(total)
-		sum := b.BlockCache + b.MemTables + b.Transit + b.Executions + b.Replays.Size() + b.LightReplays.Size() + b.Instances.Size() + b.Attempts.Size() + b.Calls.Size() + b.Waits.Size() + b.Answers.Size()
+		sum := b.BlockCache + b.MemTables + b.Transit + b.Executions + b.Replays.Size() + b.LightReplays.Size() + b.Instances.Size() + b.Attempts.Size() + b.Calls.Size() + b.Waits.Size() + b.Answers.Size() + b.ToWorkers.Size()
 		if sum > total*7/8 {
 			t.Errorf("the shares of %d bytes have %d", total, sum)
 		}

@@ -30,6 +30,8 @@ var ErrSilent = errors.New("the other side has been silent for some seconds")
 type silence struct {
 	intervals atomic.Int64
 	allowed   atomic.Bool
+	deaf      atomic.Bool // this side does not read now
+	announced int64       // the size of the next message, if it is large; only the receiver uses it
 }
 
 // AllowSilence keeps the connection however long the other side is silent: it may stand at a breakpoint.
@@ -41,7 +43,8 @@ func (s *silence) heard() { s.intervals.Store(0) }
 // pinged allows for the message that a ping announces.
 func (s *silence) pinged(body []byte) {
 	bytes, _ := binary.Uvarint(body) // 0 if there is none
-	s.intervals.Store(-int64(min(bytes, MaxBodyBytes) / bytesPerInterval))
+	s.announced = int64(min(bytes, MaxBodyBytes))
+	s.intervals.Store(-s.announced / bytesPerInterval)
 }
 
 // ping sends pings until the connection ends, and ends it if the other side is silent.
@@ -54,11 +57,14 @@ func (c *Conn) ping() {
 			return
 		case <-ticker.C:
 		}
-		if c.silence.intervals.Add(1) > silentIntervals && !c.silence.allowed.Load() {
+		if !c.silence.deaf.Load() && c.silence.intervals.Add(1) > silentIntervals && !c.silence.allowed.Load() {
 			c.end(ErrSilent)
 			return
 		}
 		c.mu.Lock()
+		if c.stalls() && !c.silence.allowed.Load() {
+			c.end(errNotReading)
+		}
 		if len(c.queue) == 0 { // any other frame does as well
 			c.push(&reprisev1.WorkFrame{Method: string(notePing)})
 		}
@@ -69,10 +75,18 @@ func (c *Conn) ping() {
 // sendMessage sends frames, and announces them first if they are large.
 func (c *Conn) sendMessage(frames []*reprisev1.WorkFrame) error {
 	if size := len(frames[0].GetBody()); size > bytesPerInterval { // such a frame is alone
-		ping := &reprisev1.WorkFrame{Method: string(notePing), Body: binary.AppendUvarint(nil, uint64(size))}
-		if err := c.stream.Send(&reprisev1.WorkFrames{Frames: []*reprisev1.WorkFrame{ping}}); err != nil {
+		if err := c.sendPing(binary.AppendUvarint(nil, uint64(size))); err != nil {
 			return err
 		}
 	}
-	return c.stream.Send(&reprisev1.WorkFrames{Frames: frames})
+	err := c.stream.Send(&reprisev1.WorkFrames{Frames: frames})
+	if err != nil || c.room == nil || c.leaving <= ownBytes { // only this goroutine changes leaving
+		return err
+	}
+	// gRPC takes a message of any size at once, but the next one only when less than 64 KiB are left to send.
+	return c.sendPing(nil)
+}
+
+func (c *Conn) sendPing(body []byte) error {
+	return c.stream.Send(&reprisev1.WorkFrames{Frames: []*reprisev1.WorkFrame{{Method: string(notePing), Body: body}}})
 }

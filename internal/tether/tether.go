@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/batch"
@@ -61,6 +63,7 @@ type Conn struct {
 	lastCall    uint64
 	waiting     map[uint64]chan<- *reprisev1.WorkFrame // calls of this side
 	serving     map[uint64]context.CancelFunc          // calls of the other side
+	share
 }
 
 // New returns a connection that lasts until ctx is done, at most. It sends and receives only during [Conn.Run].
@@ -80,6 +83,7 @@ func (c *Conn) Run(h Handlers) error {
 	go func() { c.end(c.send()) }()
 	go func() { c.end(c.receive(h, &handling)) }()
 	c.ping()
+	c.withdraw(func(*reprisev1.WorkFrame) bool { return c.room != nil })
 	handling.Lock()
 	defer handling.Unlock()
 	return context.Cause(c.ctx)
@@ -98,14 +102,14 @@ func (c *Conn) Note(method Method, body []byte) error {
 // Call calls the other side and waits for the answer. Do not change body afterwards.
 func (c *Conn) Call(ctx context.Context, method Method, body []byte) ([]byte, error) {
 	answered := make(chan *reprisev1.WorkFrame, 1)
-	c.mu.Lock()
-	c.lastCall++
-	call := c.lastCall
-	err := c.offer(&reprisev1.WorkFrame{Kind: reprisev1.WorkFrame_CALL, Call: call, Method: string(method), Body: body})
-	if err == nil {
-		c.waiting[call] = answered
+	call := &reprisev1.WorkFrame{Kind: reprisev1.WorkFrame_CALL, Method: string(method), Body: body}
+	err := c.offerCall(call, answered)
+	for n := roomTimeout / roomPoll; n > 0 && errors.Is(err, ErrBusy) && ctx.Err() == nil; n-- {
+		time.Sleep(roomPoll)
+		if err = c.offerCall(call, answered); errors.Is(err, ErrLost) {
+			return nil, ErrBusy // the other side has not got it
+		}
 	}
-	c.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
@@ -118,12 +122,45 @@ func (c *Conn) Call(ctx context.Context, method Method, body []byte) ([]byte, er
 	case <-c.ctx.Done():
 		return nil, ErrLost
 	case <-ctx.Done():
+		unsent := c.withdraw(func(f *reprisev1.WorkFrame) bool { return f == call })
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		delete(c.waiting, call)
-		c.push(&reprisev1.WorkFrame{Kind: reprisev1.WorkFrame_CANCEL, Call: call})
+		if delete(c.waiting, call.GetCall()); !unsent {
+			c.push(&reprisev1.WorkFrame{Kind: reprisev1.WorkFrame_CANCEL, Call: call.GetCall()})
+		}
 		return nil, ctx.Err()
 	}
+}
+
+// offerCall numbers and queues a call. A tiny one is no work: it may be the question whether the worker is alive.
+func (c *Conn) offerCall(f *reprisev1.WorkFrame, answered chan<- *reprisev1.WorkFrame) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastCall++
+	if f.Call = c.lastCall; len(f.GetBody()) <= frameBytes {
+		err = c.offer(f)
+	} else {
+		err = c.offerWork(f)
+	}
+	if err == nil {
+		c.waiting[f.GetCall()] = answered
+	}
+	return err
+}
+
+// withdraw takes frames out of the queue, and reports whether there were any.
+func (c *Conn) withdraw(match func(*reprisev1.WorkFrame) bool) (found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue = slices.DeleteFunc(c.queue, func(f *reprisev1.WorkFrame) bool {
+		if !match(f) {
+			return false
+		}
+		c.queuedBytes, found = c.queuedBytes-sizeOf(f), true
+		c.room.give(f)
+		return true
+	})
+	return found
 }
 
 // offer queues a call or a note if there is room. Call with mu held.
@@ -133,7 +170,7 @@ func (c *Conn) offer(f *reprisev1.WorkFrame) error {
 		return tooLong(f.GetBody())
 	case c.ctx.Err() != nil:
 		return ErrLost
-	case c.queuedBytes+sizeOf(f) > maxQueuedBytes:
+	case c.queuedBytes+sizeOf(f) > maxQueuedBytes || c.overdrawn():
 		return ErrBusy
 	}
 	c.push(f)
@@ -146,6 +183,12 @@ func tooLong(body []byte) error {
 
 // push queues a frame. Answers and cancellations need no room, because each call has at most one. Call with mu held.
 func (c *Conn) push(f *reprisev1.WorkFrame) {
+	if c.room != nil {
+		if c.ctx.Err() != nil { // nothing would give its memory back
+			return
+		}
+		c.room.Sending.Add(int64(sizeOf(f)))
+	}
 	c.queue, c.queuedBytes = append(c.queue, f), c.queuedBytes+sizeOf(f)
 	select {
 	case c.wake <- struct{}{}:
@@ -160,7 +203,8 @@ func (c *Conn) send() error {
 	for {
 		frames := c.nextMessage()
 		if len(frames) > 0 {
-			if c.sendMessage(frames) == nil {
+			err := c.sendMessage(frames)
+			if c.left(frames); err == nil {
 				continue
 			}
 			<-c.ctx.Done() // gRPC ends a stream that cannot send, and tells the reason only to Recv
@@ -184,13 +228,17 @@ func (c *Conn) nextMessage() []*reprisev1.WorkFrame {
 	}
 	frames := append([]*reprisev1.WorkFrame(nil), c.queue[:n]...)
 	clear(c.queue[:n]) // or their bodies would stay in memory
-	c.queue, c.queuedBytes = c.queue[n:], c.queuedBytes-bytes
+	c.queue, c.queuedBytes, c.leaving = c.queue[n:], c.queuedBytes-bytes, bytes
 	return frames
 }
 
 func (c *Conn) receive(h Handlers, handling *sync.Mutex) error {
 	handlers := batch.NewPool(c.ctx)
 	for {
+		taken, err := c.awaitMessage()
+		if err != nil {
+			return err
+		}
 		m, err := c.stream.Recv()
 		c.silence.heard()
 		handling.Lock()
@@ -200,6 +248,9 @@ func (c *Conn) receive(h Handlers, handling *sync.Mutex) error {
 			}
 		}
 		handling.Unlock()
+		if taken > 0 {
+			c.room.Receiving.Give(taken)
+		}
 		if err != nil || c.ctx.Err() != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
@@ -24,6 +25,8 @@ type Config struct {
 	Self peer.NodeID
 	RPC  *rpc.Endpoint
 	Log  *slog.Logger
+	// Memory is the budget of the node. The zero value has no limits.
+	Memory memory.Budget
 	// Dev lets workers stand still for any time.
 	Dev bool
 	// Own are the names that only nodes may bind.
@@ -49,6 +52,7 @@ type Config struct {
 type Gateway struct {
 	cfg       Config
 	bounds    bounds
+	memory    tether.Room
 	admitting sync.Mutex // held from the first offer of a link until it is listed; it comes before the runner's mutex
 
 	mu      sync.Mutex       // guards links, and what changes in them
@@ -75,7 +79,10 @@ var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one",
 
 // New returns a gateway without workers.
 func New(cfg Config) *Gateway {
-	return &Gateway{cfg: cfg, links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc), lost: make(map[history.Slot]time.Time)}
+	return &Gateway{
+		cfg: cfg, memory: tether.Room{Sending: cfg.Memory.ToWorkers, Receiving: cfg.Memory.FromWorkers},
+		links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc), lost: make(map[history.Slot]time.Time),
+	}
 }
 
 // Connect serves a worker of a task hub until ctx is done or the stream ends, and returns the reason.
@@ -89,6 +96,7 @@ func (g *Gateway) Connect(ctx context.Context, hub history.TaskHub, agent string
 		conn:   tether.New(ctx, stream),
 		worker: history.Worker{ID: rand.Text()[:12], Agent: shown(agent), Node: string(g.cfg.Self), Hub: hub, Connected: time.Now()},
 	}
+	l.conn.Share(&g.memory, func() { g.tellRoomAt(l) })
 	if g.cfg.Dev {
 		l.conn.AllowSilence()
 	}
@@ -147,6 +155,9 @@ func (g *Gateway) remove(l *link, reason error) {
 	w := l.worker
 	delete(g.links, w.ID)
 	g.closeRoom(l)
+	for _, le := range l.leases { // the worker sends them again, and must not wait for itself
+		le.countResult(0)
+	}
 	g.mu.Unlock()
 	if w.Go != nil {
 		g.cfg.Changed()

@@ -26,6 +26,7 @@ type Lease struct {
 	slot     slots.Slot
 	// input counts until the function returns, and result until it is forgotten.
 	input, result int
+	received      int64 // what the result counts in the node's memory
 
 	ended, forgotten bool
 	returned         chan struct{} // not nil while its function runs on
@@ -56,6 +57,16 @@ func (le *Lease) hold(input, result int) {
 	le.input, le.result = input, result
 }
 
+// countResult makes a large result keep further large messages of workers out. Call with mu held.
+func (le *Lease) countResult(bytes int) {
+	pool := le.gateway.memory.Receiving
+	pool.Give(le.received)
+	if le.received = 0; bytes > smallBytes {
+		le.received = int64(bytes)
+		pool.Add(le.received)
+	}
+}
+
 // Cancel tells the worker that the result is not wanted, and why. The attempt ends when the worker answers.
 func (le *Lease) Cancel(reason string) {
 	le.gateway.mu.Lock()
@@ -80,6 +91,7 @@ func (g *Gateway) Forget(leases []*Lease) {
 	for _, le := range leases {
 		byLink[le.link] = append(byLink[le.link], le.id)
 		le.forgotten = true
+		le.countResult(0)
 		if le.hold(le.input, 0); le.returned == nil {
 			delete(le.link.leases, le.id)
 		}
@@ -134,6 +146,9 @@ func (g *Gateway) takeResult(l *link, note workerwire.Ended) error {
 	result.Ran = max(min(said.Ran, result.Ran), 0)
 	l.tellIfDone()
 	le.hold(le.input, len(said.Result)+said.Failure.Bytes()+said.Written.Bytes())
+	if !le.forgotten {
+		le.countResult(le.result)
+	}
 	returned, room := le.returned, g.roomAt(l)
 	g.mu.Unlock()
 	le.hooks.Ended(result, returned)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -142,7 +143,7 @@ func (g *Gateway) Take(task *leader.ActivityTask, hooks Hooks, from peer.NodeID,
 		g.await(hub, from, &waiter{need: n, tell: tell}, wait)
 		return nil, refusal
 	}
-	if workerwire.Send(l.conn, workerwire.NoteRun, task) != nil { // the connection is busy, or ends
+	if body, err := quickpack.Marshal(task); err != nil || l.conn.Work(workerwire.NoteRun, body) != nil { // the connection is busy, or ends
 		g.await(hub, from, &waiter{need: n, tell: tell}, 0)
 		return nil, Full
 	}
@@ -194,6 +195,9 @@ func (l *link) refuses(n need, now time.Time) (_ Refusal, wait time.Duration) {
 		if wait := spent.Sub(now) - (limit.Per - limit.Per/time.Duration(limit.Count)); wait > 0 {
 			return Limited, wait
 		}
+	}
+	if !l.conn.HasRoom(n.bytes) {
+		return Full, 0
 	}
 	return 0, 0
 }
@@ -275,6 +279,17 @@ func (g *Gateway) roomAt(l *link) (tell []func()) {
 		}
 	}
 	return tell
+}
+
+// tellRoomAt tells the waiters whose attempts a worker has room for now.
+func (g *Gateway) tellRoomAt(l *link) {
+	var waiters []func()
+	g.mu.Lock()
+	if g.links[l.worker.ID] == l {
+		waiters = g.roomAt(l)
+	}
+	g.mu.Unlock()
+	callAll(waiters)
 }
 
 // countOverdue counts a function that runs on, if its activity has limits. Call with mu held.
