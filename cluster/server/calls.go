@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -61,6 +62,11 @@ func (c *callService) StreamCalls(stream reprisev1.CallService_StreamCallsServer
 		if err := stream.Send(&reprisev1.StreamCallsResponse{Answers: answers}); err != nil {
 			fail() // gRPC has ended the stream with the error
 		}
+		size := 0
+		for _, a := range answers {
+			size += len(a.Body)
+		}
+		c.server.memory.Calls.Give(int64(size))
 	})
 	c.server.readers.Go(func() { // only the return of this method can interrupt Recv
 		defer shut()
@@ -160,24 +166,35 @@ func (s *callStream) reply(ctx context.Context, a *reprisev1.StreamedAnswer) {
 	if size := int64(len(a.Body)); size > intake.LargeBytes {
 		s.server.memory.Answers.Add(size)
 		defer s.server.memory.Answers.Give(size)
+	} else if size > wire.MaxStreamedBytes {
+		s.server.memory.Calls.Add(size)
+		defer s.server.memory.Calls.Give(size)
 	}
 	for len(a.Body) > wire.MaxStreamedBytes {
 		if err := context.Cause(ctx); errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 			a = &reprisev1.StreamedAnswer{Id: a.Id, Code: uint32(status.FromContextError(err).Code())}
 			break
 		}
-		s.out.Send(&reprisev1.StreamedAnswer{Id: a.Id, Body: a.Body[:wire.MaxStreamedBytes], More: true})
-		a.Body = a.Body[wire.MaxStreamedBytes:]
+		s.out.Send(s.counted(&reprisev1.StreamedAnswer{Id: a.Id, Body: a.Body[:wire.MaxStreamedBytes], More: true}))
+		if a.Body = a.Body[wire.MaxStreamedBytes:]; len(a.Body) <= wire.MaxStreamedBytes {
+			a.Body = bytes.Clone(a.Body) // or the last piece would keep all of it in the queue
+		}
 	}
 	s.mu.Lock()
 	delete(s.cancels, a.Id)
 	alone := len(s.cancels) == 0
 	s.mu.Unlock()
 	if !alone {
-		s.out.Queue(a)
+		s.out.Queue(s.counted(a))
 		return
 	}
-	s.out.Send(a)
+	s.out.Send(s.counted(a))
+}
+
+// counted makes an answer count as a part of its call until it is sent.
+func (s *callStream) counted(a *reprisev1.StreamedAnswer) *reprisev1.StreamedAnswer {
+	s.server.memory.Calls.Add(int64(len(a.Body)))
+	return a
 }
 
 // invoke does a call with the checks, records and metrics of a unary call.

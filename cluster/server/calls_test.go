@@ -310,7 +310,7 @@ func TestStopEndsStreamedWaits(t *testing.T) {
 
 func TestStopDoesNotCutALargeAnswer(t *testing.T) {
 	var got []byte
-	s := &callStream{out: wire.NewBatcher(func(answers []*reprisev1.StreamedAnswer) {
+	s := &callStream{callService: &callService{server: &Server{}}, out: wire.NewBatcher(func(answers []*reprisev1.StreamedAnswer) {
 		for _, a := range answers {
 			got = append(got, a.Body...)
 		}

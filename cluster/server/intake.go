@@ -1,16 +1,19 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -80,13 +83,21 @@ func (s *Server) within(ctx context.Context, method string, req any, handler grp
 	}
 	defer s.memory.Calls.Give(taken)
 	answer, err := handler(ctx, req)
-	// Leaders wait for room before they read a payload. But those on other nodes do not see how much this one
-	// has yet to send.
-	if a := s.memory.Answers; err == nil && a.Used() > a.Size()+2*history.MaxPayloadBytes &&
-		permissions[method].Role == access.Read && sizeOf(answer) > intake.LargeBytes {
-		return nil, s.refused(ctx, intake.Refusal("more large answers"))
+	if err == nil && permissions[method].Role == access.Read {
+		if err := s.maySend(ctx, answer); err != nil {
+			return nil, err
+		}
 	}
 	return answer, err
+}
+
+// maySend refuses a large answer if too many wait to be sent. Leaders wait for room before they read a payload. But
+// those on other nodes do not see how much this one has yet to send.
+func (s *Server) maySend(ctx context.Context, answer any) error {
+	if a := s.memory.Answers; a.Used() > a.Size()+2*history.MaxPayloadBytes && sizeOf(answer) > intake.LargeBytes {
+		return s.refused(ctx, intake.Refusal("more large answers"))
+	}
+	return nil
 }
 
 // refusalCounter is a backend that shows refusals under load.
@@ -140,7 +151,7 @@ type requestReader struct {
 
 func (r *requestReader) read(request any) error {
 	raw, ok := grpc.ServerTransportStreamFromContext(r.ctx).(rawStream)
-	if !ok || raw.RecvCompress() != "" && raw.RecvCompress() != "identity" {
+	if !ok {
 		if err := r.fallback(request); err != nil {
 			return err
 		}
@@ -152,6 +163,8 @@ func (r *requestReader) read(request any) error {
 	}
 	size := binary.BigEndian.Uint32(header[1:])
 	switch {
+	case header[0] == 1 && encoding.GetCompressor(raw.RecvCompress()) != nil:
+		return r.readCompressed(encoding.GetCompressor(raw.RecvCompress()), io.LimitReader(rawReader{raw}, int64(size)), request)
 	case header[0] != 0:
 		return status.Error(codes.Internal, "the request is compressed, but the call names no compression")
 	case size > maxAnswerBytes && isAnswer(request):
@@ -165,17 +178,60 @@ func (r *requestReader) read(request any) error {
 			return unreadable(err)
 		}
 		defer data.Free()
-		err = r.codec.Unmarshal(data, request)
-		if n, ok := errors.AsType[tooManyPartsError](err); ok && isAnswer(request) {
-			whole := data.Reader()
-			defer whole.Close()
-			return failAnswer(request, whole, size, fmt.Sprintf("%d nested messages and list elements; at most %d are allowed", int(n), maxParts))
-		}
-		if err != nil {
-			return undecodable(err)
-		}
-		return nil
+		return r.decode(data, request)
 	})
+}
+
+// readCompressed reads a request of a kind of compression that the node's program has registered. Its size is only
+// known when it is in memory, so the node reads one large one at a time.
+func (r *requestReader) readCompressed(c encoding.Compressor, packed io.Reader, request any) error {
+	message, err := c.Decompress(packed)
+	if err != nil {
+		return unreadable(err)
+	}
+	if closer, ok := message.(io.Closer); ok {
+		defer closer.Close()
+	}
+	most := MaxMessageBytes
+	if isAnswer(request) {
+		most = maxAnswerBytes
+	}
+	data, err := io.ReadAll(io.LimitReader(message, intake.LargeBytes+1))
+	if len(data) > intake.LargeBytes {
+		select {
+		case r.inflating <- struct{}{}:
+			defer func() { <-r.inflating }()
+		case <-r.ctx.Done():
+			return status.FromContextError(r.ctx.Err()).Err()
+		}
+		data, err = io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(data), message), int64(most)+1))
+	}
+	switch {
+	case err != nil:
+		return unreadable(err)
+	case len(data) <= most:
+		return r.admit(len(data), func() error { return r.decode(mem.BufferSlice{mem.SliceBuffer(data)}, request) })
+	case !isAnswer(request):
+		return status.Errorf(codes.ResourceExhausted, "grpc: received message after decompression larger than max %d", most)
+	}
+	fields := skim(io.MultiReader(bytes.NewReader(data), message))
+	if _, err := io.ReadFull(message, data[:1]); err != io.EOF { // the token may be in the rest
+		return undecodable(io.ErrUnexpectedEOF)
+	}
+	return failAnswer(request, bytes.NewReader(fields), uint32(len(fields)), fmt.Sprintf("more than the %d bytes that are allowed", most))
+}
+
+func (r *requestReader) decode(data mem.BufferSlice, request any) error {
+	err := r.codec.Unmarshal(data, request)
+	if n, ok := errors.AsType[tooManyPartsError](err); ok && isAnswer(request) {
+		whole := data.Reader()
+		defer whole.Close()
+		return failAnswer(request, whole, uint32(data.Len()), fmt.Sprintf("%d nested messages and list elements; at most %d are allowed", int(n), maxParts))
+	}
+	if err != nil {
+		return undecodable(err)
+	}
+	return nil
 }
 
 // admit calls read when there is room for a request of this size.

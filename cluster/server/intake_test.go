@@ -4,7 +4,9 @@ package server
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -125,6 +129,36 @@ func TestLargeAnswersCountUntilTheyAreSent(t *testing.T) {
 		time.Sleep(time.Second) // simulated; gRPC frees the answer
 		if err != nil || budget.Answers.Used() != 0 {
 			t.Errorf("after they were sent: %v, and %d bytes are taken", err, budget.Answers.Used())
+		}
+	})
+}
+
+func TestWatchersGetNoLargeStateWhileTooMuchWaitsToBeSent(t *testing.T) {
+	b := smallBackend{&fake{Asked: &asked{watch: func(context.Context, leader.WatchRequest) (leader.WatchAnswer, error) {
+		return leader.WatchAnswer{Instance: leader.Instance{CustomStatus: make([]byte, 1<<20)}}, nil
+	}}}, memory.Divide(memory.Minimum)}
+	b.budget.Answers.Add(40 << 20)
+	_, conn := dialWith(t, b, Config{Logger: slog.New(slog.DiscardHandler)})
+	if _, err := watching(t, conn, &reprisev1.WatchInstanceRequest{InstanceId: "i"}).Recv(); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
+func TestAnswersOnAStreamOfCallsCountUntilTheyAreSent(t *testing.T) {
+	budget := memory.Divide(memory.Minimum)
+	s := &callStream{callService: &callService{server: &Server{memory: budget}}, cancels: map[uint64]func(){2: nil}}
+	s.out = wire.NewBatcher(func([]*reprisev1.StreamedAnswer) {})
+	if s.reply(t.Context(), &reprisev1.StreamedAnswer{Id: 1, Body: make([]byte, 15_000)}); budget.Calls.Used() != 15_000 {
+		t.Errorf("while it waits in the queue, %d bytes count", budget.Calls.Used())
+	}
+
+	withStream(t, func(t *testing.T, s streaming) {
+		s.server.memory.Calls = memory.NewPool(1 << 30)
+		call, done := s.execute(t.Context(), nil, true)
+		call.answer <- errors.New(strings.Repeat("x", 40_000))
+		<-done
+		if synctest.Wait(); s.server.memory.Calls.Used() != 0 {
+			t.Errorf("after it was sent, %d bytes count", s.server.memory.Calls.Used())
 		}
 	})
 }

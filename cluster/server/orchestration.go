@@ -25,6 +25,7 @@ type Asked interface {
 // orchestrationService has the calls about orchestrations that the Durable Task protocol lacks.
 type orchestrationService struct {
 	reprisev1.UnimplementedOrchestrationServiceServer
+	server  *Server
 	backend Asked
 	starts  Started
 	watches atomic.Int64 // streams to watchers that are open

@@ -65,16 +65,17 @@ type Config struct {
 
 // Server serves the gRPC services of a node. It is safe for concurrent use.
 type Server struct {
-	grpc    *grpc.Server
-	metrics *metrics
-	access  *access.Control
-	shedder shedder
-	memory  memory.Budget
-	codec   codec
-	beyond  atomic.Bool            // programs on other machines can reach the port
-	public  chan struct{}          // has an item while a request is read that needs no identity
-	methods map[string]unaryMethod // by full name; fixed after New
-	readers sync.WaitGroup         // of streams of calls, and of reflection
+	grpc      *grpc.Server
+	metrics   *metrics
+	access    *access.Control
+	shedder   shedder
+	memory    memory.Budget
+	codec     codec
+	beyond    atomic.Bool            // programs on other machines can reach the port
+	public    chan struct{}          // has an item while a request is read that needs no identity
+	inflating chan struct{}          // has an item while a large compressed request is read
+	methods   map[string]unaryMethod // by full name; fixed after New
+	readers   sync.WaitGroup         // of streams of calls, and of reflection
 	// refusals is nil if the backend counts none.
 	refusals refusalCounter
 	// awaiter is nil if the backend awaits no workers.
@@ -94,7 +95,7 @@ func New(b Backend, c Config) *Server {
 		c.Access = node.Access() // so that nobody opens a port to everybody by mistake
 	}
 	s := &Server{metrics: newMetrics(), access: c.Access, shedder: shedder{backend: b}, public: make(chan struct{}, 1)}
-	s.memory, s.codec = budgetOf(b), newCodec()
+	s.memory, s.codec, s.inflating = budgetOf(b), newCodec(), make(chan struct{}, 1)
 	s.refusals, _ = b.(refusalCounter)
 	s.awaiter, _ = b.(answerAwaiter)
 	s.codec.answers = s.memory.Answers
@@ -154,7 +155,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterResumeServiceServer(services, &resumeService{backend: b})
 	reprisev1.RegisterFreezeServiceServer(services, newFreezeService(b))
 	reprisev1.RegisterTaskHubServiceServer(services, &hubService{backend: b})
-	reprisev1.RegisterOrchestrationServiceServer(services, &orchestrationService{backend: b, starts: b})
+	reprisev1.RegisterOrchestrationServiceServer(services, &orchestrationService{server: s, backend: b, starts: b})
 	reprisev1.RegisterQueuedStartServiceServer(services, &queuedStartService{backend: b})
 	healthgrpc.RegisterHealthServer(services, &healthService{server: s, ready: c.Ready})
 	reprisev1.RegisterActivityServiceServer(services, &activityService{backend: b})

@@ -42,7 +42,11 @@ func (s *orchestrationService) WatchInstance(m *reprisev1.WatchInstanceRequest, 
 		if err != nil {
 			return fmt.Errorf("watch %q: %w", ref.ID, err)
 		}
-		if err := out.Send(&reprisev1.WatchInstanceResponse{Instance: detailToWire(a.Instance, true), Seen: formatSeen(a.Seen)}); err != nil {
+		change := &reprisev1.WatchInstanceResponse{Instance: detailToWire(a.Instance, true), Seen: formatSeen(a.Seen)}
+		if err := s.server.maySend(ctx, change); err != nil {
+			return err
+		}
+		if err := out.Send(change); err != nil {
 			return err
 		}
 		if a.Instance.Status.Ended() {

@@ -86,7 +86,7 @@ func TestWatch(t *testing.T) {
 // reader causes no queue, and gets the newest state.
 func TestWatchOfASlowReader(t *testing.T) {
 	state, asks := uint64(0), 0
-	s := &orchestrationService{backend: &asked{watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
+	s := &orchestrationService{server: &Server{}, backend: &asked{watch: func(_ context.Context, r leader.WatchRequest) (leader.WatchAnswer, error) {
 		asks++
 		in := leader.Instance{Ref: r.Instance, Status: history.Running, HistoryEvents: int64(state)}
 		if state == 30 {
@@ -109,7 +109,7 @@ func TestWatchOfASlowReader(t *testing.T) {
 
 // When the server stops, watchers must try another node. Too many watchers are refused.
 func TestWatchersAreBounded(t *testing.T) {
-	s := &orchestrationService{backend: &asked{}}
+	s := &orchestrationService{server: &Server{}, backend: &asked{}}
 	s.watches.Store(MaxWatches)
 	out := &fakeStream{ctx: metadata.NewIncomingContext(t.Context(), nil)}
 	if err := s.WatchInstance(&reprisev1.WatchInstanceRequest{InstanceId: "i"}, out); !errors.Is(err, leader.ErrOverloaded) || s.watches.Load() != MaxWatches {

@@ -17,8 +17,8 @@ type chunks struct {
 	count, bytes int
 }
 
-// maxChunkBytes bounds the incomplete answers of one worker.
-const maxChunkBytes = maxItemBytes
+// maxChunkBytes bounds the incomplete answers of one worker, and maxChunkBytesOfNode those of all.
+const maxChunkBytes, maxChunkBytesOfNode = maxItemBytes, 2 * maxItemBytes
 
 // errPartial says that the answer is not complete yet.
 var errPartial = errors.New("more chunks follow")
@@ -54,6 +54,10 @@ func (p *Pool) join(le *lease, m *durabletask.OrchestratorResponse) (*durabletas
 	if le.link.chunkBytes+size > maxChunkBytes { // it may fit when the others are complete
 		return nil, fmt.Errorf("the worker's incomplete answers have more than %d bytes together", maxChunkBytes)
 	}
+	if p.chunkBytes+size > maxChunkBytesOfNode {
+		return nil, fmt.Errorf("the incomplete answers of the node's workers have more than %d bytes together", maxChunkBytesOfNode)
+	}
+	p.chunkBytes += size
 	c.count, c.bytes, le.link.chunkBytes = c.count+1, c.bytes+size, le.link.chunkBytes+size
 	proto.Merge(c.joined, m)
 	if c.joined.IsPartial = m.GetIsPartial(); m.GetIsPartial() {

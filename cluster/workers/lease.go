@@ -152,7 +152,7 @@ func (p *Pool) release(le *lease) {
 	if l.backlog.remove(le); l.lost == le {
 		l.lost = nil
 	}
-	l.chunkBytes -= le.chunks.bytes
+	l.chunkBytes, p.chunkBytes = l.chunkBytes-le.chunks.bytes, p.chunkBytes-le.chunks.bytes
 	delete(p.byToken, le.token)
 	if others := without(p.byKey[le.key], le); len(others) > 0 {
 		p.byKey[le.key] = others

@@ -32,6 +32,7 @@ type Pool struct {
 	draining     bool // workers get no more activities
 	closing      bool // nor operations
 	answers      keptAnswers
+	chunkBytes   int       // of all links
 	slowRuns     []slowRun // replaced, never changed
 	watchesRuns  bool
 	sentAway     []history.TaskHub // whose workers this node has sent away since it was drained
