@@ -143,6 +143,7 @@ func (x *Execution) decide(body history.Body) (int32, bool) {
 	} else {
 		x.annotate(&e)
 		x.decided = append(x.decided, e)
+		x.growth.add(len(history.PayloadOf(body)) + len(e.Extra))
 	}
 	x.nextID++
 	x.handed.add(body, len(e.Extra))

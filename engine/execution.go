@@ -95,6 +95,7 @@ type Execution struct {
 	locals LocalRunner
 	pause  pause
 	handed handed
+	growth growth
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
 	// place is what it knows of its place in a queue.
@@ -259,7 +260,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	case len(arrived) == 0 || !isOrchestratorStarted(arrived[0]):
 		return history.Episode{}, fmt.Errorf("%w: the new events do not begin with OrchestratorStarted", ErrMalformed)
 	}
-	x.decided, x.jitter, x.kept.repeats = nil, nil, nil
+	x.decided, x.jitter, x.kept.repeats, x.growth.bytes = nil, nil, nil, 0
 	x.runEpisode(arrived)
 	upToLocal := x.pause.upToLocal
 	x.refusal, x.pause.upToLocal, x.pause.noteBytes = "", nil, 0

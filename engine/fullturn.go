@@ -47,6 +47,24 @@ func (s handed) overfills(status history.Payload) bool {
 		s.before > 0 && s.now > furtherTurnBytes
 }
 
+// growth counts all that an episode has decided and published.
+type growth struct {
+	bytes int
+	tell  func(bytes int)
+}
+
+// smallTurnBytes is the size up to which nobody is told. The number of turns that run bounds these.
+const smallTurnBytes = 512 << 10
+
+// OnGrowth sets a function that later episodes call with their size, each time that a large one grows. It may block.
+func (x *Execution) OnGrowth(tell func(bytes int)) { x.growth.tell = tell }
+
+func (g *growth) add(bytes int) {
+	if g.bytes += bytes; bytes > 0 && g.bytes > smallTurnBytes && g.tell != nil {
+		g.tell(g.bytes)
+	}
+}
+
 // makeRoom pauses if the turn has no room for a decision. Call it before you derive something from the decision's ID.
 func (h *Handle) makeRoom(body history.Body) {
 	h.checkUse("start something")

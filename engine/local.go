@@ -104,7 +104,7 @@ func (x *Execution) nextBeginsLocal(activity string) bool {
 func (h *Handle) tryLocal(task LocalTask, run *history.LocalTaskRun) bool {
 	x := h.x
 	task.Uncommitted = !task.Announced && x.level >= history.EffectsLevel
-	if task.Uncommitted && (task.commitsFirst || x.pause.noteBytes > maxNoteBytes) {
+	if task.Uncommitted && (task.commitsFirst || max(x.pause.noteBytes, x.publishedBytes) > maxNoteBytes) {
 		return false
 	}
 	h.StopIfCodecFailed() // it may have failed to compare the input with one from before a rewind

@@ -24,7 +24,8 @@ type pause struct {
 	fetched map[string]bool
 }
 
-// Above maxNoteBytes, the next local activity pauses, too. Recorded inputs must not make an episode too large.
+// Above maxNoteBytes, the next local activity pauses, too. Recorded inputs must not make an episode too large,
+// and items of streams must not stay in memory while it waits.
 const maxNoteBytes = 1 << 20
 
 // CommitBeforeLocal makes each attempt of the next local activity wait until all that led to it is committed.

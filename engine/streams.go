@@ -17,6 +17,7 @@ func (x *Execution) publish(item history.Published) {
 		x.published = append(x.published, item)
 		x.publishedBytes += len(item.Value) + history.StreamItemOverhead
 		x.handed.now, x.handed.spare = x.handed.now+len(item.Value)+history.StreamItemOverhead, spareBytes
+		x.growth.add(len(item.Value) + history.StreamItemOverhead)
 	}
 }
 

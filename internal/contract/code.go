@@ -100,6 +100,9 @@ type EpisodeRequest struct {
 	Origin Origin
 	// Updates are those that the code handled after its last episode. Likewise.
 	Updates []string
+	// Reserve waits until the node has memory for an episode that has decided and published so many bytes so far.
+	// It is nil in other processes.
+	Reserve func(bytes int)
 }
 
 // DefaultVersionPatch tells the episode that gives a default version from one in which the user's code chooses a version.

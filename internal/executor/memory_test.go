@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"weak"
 
@@ -133,5 +134,33 @@ func TestKeptExecutionHoldsNoPayloads(t *testing.T) {
 	runtime.GC()
 	if result, input := payloads[0].Value() != nil, payloads[1].Value() != nil; result || input || e.Kept().Executions != 1 {
 		t.Errorf("%d executions are kept; with the result: %t, with the input: %t", e.Kept().Executions, result, input)
+	}
+}
+
+func TestALargeTurnReservesMemoryAsItGrows(t *testing.T) {
+	const item = 200_000
+	items, local := reprise.NewStream[reprise.Raw]("items"), reprise.NewActivity[int, int]("local", reprise.Local())
+	r, ran := reprise.NewRegistry(), false
+	reprise.Bind(r, local, func(context.Context, int) (int, error) { ran = true; return 0, nil })
+	reprise.Bind(r, hoards, func(o *reprise.Orchestration, _ int) (int, error) {
+		fetch.Start(o, make(reprise.Raw, 3*item))
+		for range 6 {
+			if err := items.Publish(o, make(reprise.Raw, item)); err != nil {
+				return 0, err
+			}
+		}
+		return local.Call(o, 0)
+	})
+	e := NewOrchestrators(r, quiet(Options{}))
+	defer e.Close(t.Context())
+	var reserved []int
+	req := newInstance("a", "hoards").request(&history.ExecutionStarted{Name: "hoards", ExecutionID: "e", Input: history.Payload("3")})
+	req.FormatLevel, req.Reserve = history.EffectsLevel, func(bytes int) { reserved = append(reserved, bytes/item) }
+	episode, err := e.Episode(t.Context(), req)
+	if want := []int{3, 4, 5, 6, 7, 8, 9}; err != nil || !slices.Equal(slices.Compact(reserved), want) {
+		t.Errorf("it reserved %v items, want %v (%v)", reserved, want, err)
+	}
+	if ran || !episode.Paused() || len(episode.Published) != 6 {
+		t.Errorf("the local activity ran (%v) before the %d items were committed", ran, len(episode.Published))
 	}
 }

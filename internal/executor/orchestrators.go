@@ -225,7 +225,15 @@ func (e *Orchestrators) run(ctx context.Context, t *turn, kept *keptExecution, r
 	kept.code.LetFail(req.LetFail)
 	kept.code.RefuseStart(req.TooLarge)
 	kept.code.SetLocalRunner(e.locals(ctx, t, kept, req))
+	if reserve := req.Reserve; reserve != nil {
+		kept.code.OnGrowth(func(bytes int) {
+			t.reserves.Store(true)
+			defer t.reserves.Store(false)
+			reserve(bytes)
+		})
+	}
 	episode, err := kept.code.Run(req.Arrived)
+	kept.code.OnGrowth(nil)
 	kept.code.SetLocalRunner(nil) // it holds the request with its payloads
 	if err != nil {
 		return history.Episode{}, err

@@ -25,7 +25,8 @@ type turn struct {
 	unloading bool
 	mark      uint64 // of the execution afterwards
 
-	local atomic.Pointer[localCall] // the one that it waits for
+	local    atomic.Pointer[localCall] // the one that it waits for
+	reserves atomic.Bool               // it waits for memory
 
 	// Guarded by watch.mu.
 	reported  bool // it was logged as stuck

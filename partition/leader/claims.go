@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"time"
@@ -70,6 +71,32 @@ func (c *claim) grow(n need, patience time.Duration) bool {
 	}
 	c.extendLocked(patience)
 	return true
+}
+
+// await makes the claim as large as n while its code runs. If there is no room, it waits for at least large, so that
+// a few such jobs finish instead of all growing side by side. That expires soon, because the code may hang.
+func (c *claim) await(ctx context.Context, n, large need, patience time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.held.covers(n):
+		return
+	case c.held.pool == n.pool && c.held.bytes >= large.bytes:
+		n.pool.Add(n.bytes - c.held.bytes)
+		c.held = n
+		c.extendLocked(slowEpisode)
+		return
+	}
+	if c.giveLocked(); !n.pool.TryTake(n.bytes) { // a job that waits holds nothing, so none waits for another
+		n, patience = need{large.pool, max(n.bytes, large.bytes)}, slowEpisode
+		c.mu.Unlock()
+		err := n.pool.Take(ctx, n.bytes)
+		if c.mu.Lock(); err != nil {
+			return // the leadership has ended
+		}
+	}
+	c.held = n
+	c.extendLocked(patience)
 }
 
 // extend lets a claim last for patience from now on.

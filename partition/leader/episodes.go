@@ -174,7 +174,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
-		Origin: originOf(in.record), Updates: in.record.Updates,
+		Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 	}
 	in.tooLarge, in.justPaused = "", false
 	ep.offerHistory(in, j)

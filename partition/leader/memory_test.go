@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -292,4 +293,38 @@ func TestRunnableInstancesLeaveAFullPool(t *testing.T) {
 		n.settle()
 	}
 	n.expect("turns", n.loop.stats.Turns, uint64(2*instances))
+}
+
+func TestTurnsThatSuddenlyGrowWaitForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSmallNode(t, "first")
+		n.must(n.raise("first", "end", 0)) // the leader now expects small turns
+		var requests []*job
+		n.loop.episodes.spawn = func(j *job) { requests = append(requests, j) }
+		for i := range 8 {
+			n.settle(n.start(fmt.Sprint(i), "collect"))
+		}
+		n.expect("turns that run", len(requests), 8)
+		grown := make(chan *job, len(requests))
+		for _, j := range requests {
+			go func() {
+				for bytes := 1 << 20; bytes <= 16<<20; bytes += 1 << 20 {
+					j.request.Reserve(bytes)
+				}
+				grown <- j
+			}()
+		}
+		for left := len(requests); left > 0; left-- {
+			synctest.Wait()
+			n.expect("turns that have grown", len(grown), 1)
+			first := <-grown
+			for _, j := range requests {
+				if j.time.reserves.Load() {
+					n.expect("the time of a turn that waits", n.loop.episodes.timeLeft(j, time.Minute), time.Minute)
+				}
+			}
+			first.release()
+		}
+		n.expect("memory in use", n.budget.Replays.Used()+n.budget.LightReplays.Used(), int64(0))
+	})
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// outputs estimates how much payload the next job of a [turnQueue] decides. That is only known when the job has
-// run, and then it is too late to wait for memory.
+// outputs estimates how much payload the next job of a [turnQueue] decides. A job that decides more waits for
+// memory in the middle of its code, and holds what it has decided meanwhile.
 type outputs struct {
 	known bool
 	bytes int64 // the most of the last jobs; it fades
@@ -28,6 +28,14 @@ func (o *outputs) note(j *job) {
 		bytes += len(p.Value) + history.StreamItemOverhead
 	}
 	o.known, o.bytes = true, max(int64(bytes), o.bytes-o.bytes/8)
+}
+
+// reserve is [EpisodeRequest].Reserve. Any goroutine may call it.
+func (ep *episodes) reserve(j *job, bytes int) {
+	j.time.reserves.Store(true)
+	defer j.time.reserves.Store(false)
+	budget := &ep.cfg.Memory
+	j.claim.await(ep.ctx, needOf(budget, messageCopies*int64(bytes)), needOf(budget, messageCopies*guessedOutput), ep.cfg.Limits.Stuck)
 }
 
 // needFor returns the memory for a job of an instance, and for how long the job may keep it. A guess is only made

@@ -39,13 +39,17 @@ type jobTime struct {
 	hangsAt  time.Duration // at the earliest, by the loop's uptime; set when the job becomes slow
 	endless  bool          // it never hangs; see [Config].Dev
 	returned atomic.Bool   // the job has ended, and waits for the loop
+	reserves atomic.Bool   // its code waits for memory
 }
+
+// waits reports whether the job waits for the node, so that its code is not to blame.
+func (t *jobTime) waits() bool { return t.returned.Load() || t.reserves.Load() }
 
 // timeLeft returns the shortest time after which a job may have had a processor for as long as limit.
 func (ep *episodes) timeLeft(j *job, limit time.Duration) time.Duration {
 	age := ep.uptime - j.since
 	switch {
-	case j.time.returned.Load():
+	case j.time.waits():
 		return limit
 	case ep.jobClock.fair == nil:
 		return max(limit-age, 0)
@@ -191,7 +195,7 @@ func (ep *episodes) handleSlow() error {
 			continue
 		}
 		left := ep.timeLeft(j, ep.cfg.Limits.Stuck)
-		if left > 0 && (j.time.returned.Load() || !fairclock.Overdue(ep.uptime-j.since, ep.cfg.Limits.Stuck)) {
+		if left > 0 && (j.time.waits() || !fairclock.Overdue(ep.uptime-j.since, ep.cfg.Limits.Stuck)) {
 			j.time.hangsAt = ep.uptime + left
 			continue
 		}
@@ -238,7 +242,7 @@ func (ep *episodes) noteSlow(j *job) {
 		ep.slowNames[name] = &slowJobs{}
 	}
 	ep.slowNames[name].running++
-	if !ep.cfg.Dev {
+	if !ep.cfg.Dev && !j.time.reserves.Load() {
 		ep.logger.Warn(text, "instance", j.instance.addr.String(), "name", j.request.Name)
 	}
 }
