@@ -17,8 +17,8 @@ func (c *Client) RetryHeld(ctx context.Context, id history.InstanceID) error {
 	return err
 }
 
-// FailHeldOperation lets the next operation of a held entity fail without running it, so that the ones behind it
-// can run. The state stays as it is. The error is [ErrStale] if the entity is not held.
+// FailHeldOperation lets the next operation of an entity fail without running it, so that the ones behind it
+// can run. The state stays as it is. The error is [ErrStale] unless the entity is held, or no code runs that operation.
 func (c *Client) FailHeldOperation(ctx context.Context, entity history.InstanceID, failure error) error {
 	return ResolveFailed(ctx, c, entity, history.NoID, failure)
 }

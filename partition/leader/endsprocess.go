@@ -69,13 +69,14 @@ func (pk *parking) scanHeld() {
 	pk.scans = append(pk.scans, parkedScan{from: from, to: to, held: true})
 }
 
-// resolveOperation gives the next operation of a held entity an outcome without running it. The state stays.
+// resolveOperation gives the next operation of an entity an outcome without running it, if the entity is held or no
+// code runs that operation. The state stays.
 func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
 	}
-	if !in.record.Parked.MayEndProcess() {
+	if p := in.record.Parked; !p.MayEndProcess() && p.Cause != partition.Unbound && p.Cause != partition.OperationUnbound {
 		l.answers.conclude(q, StartAnswer{}, notHeld)
 		return nil
 	}
@@ -112,4 +113,4 @@ func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstanc
 	return l.entities.recordRun(in, j)
 }
 
-var notHeld = &busyActivity{"the entity is not quarantined, so it has no operation to resolve"}
+var notHeld = &busyActivity{"the entity is not quarantined and does not wait for code, so it has no operation to resolve"}

@@ -74,7 +74,8 @@ A failure is final: there is no other attempt. The call is refused (exit code 5)
 activity has ended.
 
 With the ID of an entity and no TASK, it does the same with the next operation of an
-entity that is quarantined because its code may end the process. The state stays as it is.`,
+entity that is quarantined because its code may end the process, or that waits because
+no code runs the operation, as after a typo. The state stays as it is.`,
 		Example: `  reprise resolve order-42 3 --result '{"Text":"paid by transfer"}'
   reprise resolve order-42 3 --failure "the bank has closed the account"`,
 		Args: taskOrHeld(history.InstanceID.IsEntity),
