@@ -52,7 +52,7 @@ var (
 	// ErrEnded: the orchestration has ended. An update may have had an effect, unless the
 	// error is also ErrNotTaken.
 	ErrEnded = fmt.Errorf("%w: the orchestration has ended", ErrRefused)
-	// ErrNotTaken: the orchestration ended before it got the event or began the update, which
+	// ErrNotTaken: the orchestration ended before the event or the update was stored, so that
 	// had no effect.
 	ErrNotTaken = fmt.Errorf("%w: nothing was done", ErrEnded)
 	// ErrNotEnded: the orchestration has not ended, or the entity is in use. Nothing was done.
