@@ -3,6 +3,7 @@ package reprise
 import (
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -98,7 +99,7 @@ var ErrTooLarge = NewError("reprise.too_large", "payload is too large")
 
 // overPayloads turns a typed function into one that takes and returns payloads. what names
 // the function in errors. A payload error is not retried, because it would occur again.
-func overPayloads[By, In, Out any](c Codec, what string, fn func(By, In) (Out, error)) func(By, history.Payload) (history.Payload, error) {
+func overPayloads[By, In, Out any](c Codec, what string, fields *fieldCheck, fn func(By, In) (Out, error)) func(By, history.Payload) (history.Payload, error) {
 	inputName, outputName := "input of "+what, "output of "+what
 	return func(by By, input history.Payload) (history.Payload, error) {
 		c := c
@@ -106,6 +107,11 @@ func overPayloads[By, In, Out any](c Codec, what string, fn func(By, In) (Out, e
 			c = from.payloads()
 		}
 		in, err := DecodePayload[In](c, inputName, input)
+		if err == nil && fields != nil {
+			if _, err = fields.loss(input, in, false); err != nil {
+				codecs.Of(c).Park("read the input", errors.Unwrap(err))
+			}
+		}
 		if err != nil {
 			return nil, NonRetryable(err)
 		}

@@ -37,13 +37,43 @@ func isCustom(c Codec) bool {
 	return plain != JSON
 }
 
+// markingOutages returns a codec that marks the network errors of a custom one with [Transient].
+func markingOutages(c Codec) Codec {
+	if !isCustom(c) {
+		return c
+	}
+	if encrypting, ok := c.(*envelope.Codec); ok {
+		marked := *encrypting
+		marked.Plain = outageMarker{encrypting.Plain}
+		return &marked
+	}
+	return outageMarker{c}
+}
+
+type outageMarker struct{ own Codec }
+
+func (m outageMarker) Encode(v any) ([]byte, error) {
+	data, err := m.own.Encode(v)
+	return data, markOutage(err)
+}
+
+func (m outageMarker) Decode(data []byte, v any) error { return markOutage(m.own.Decode(data, v)) }
+
+func markOutage(err error) error {
+	if err != nil && codecs.IsOfNetwork(err) && !codecs.IsTransient(err) {
+		return Transient(err)
+	}
+	return err
+}
+
 // An activity gives unmarked errors of a custom codec more time. Both limits let bad data fail soon.
 const (
 	inputAttempts = 5 // as far as its retry policy allows
 	outputPauses  = 4 // 750 ms in all
 )
 
-// unreadInput is the error of an attempt whose function was not called, because the codec is not available.
+// unreadInput is the error of an attempt whose function was not called, because the codec is not available, or the
+// function would not get all of the input.
 type unreadInput struct{ error }
 
 func (e unreadInput) Unwrap() error { return e.error }
@@ -62,11 +92,15 @@ func activityOverPayloads[In, Out any](r *Registry, what string, fn func(context
 	if custom {
 		patient.Unmarked = outputPauses
 	}
+	fields := newFieldCheck[In](r, inputName)
 	return func(ctx context.Context, input history.Payload) (history.Payload, error) {
 		in, err := DecodePayload[In](r.codec, inputName, input)
+		if err == nil && fields != nil {
+			_, err = fields.loss(input, in, false)
+		}
 		switch {
 		case err == nil:
-		case codecs.IsTransient(err):
+		case codecs.IsTransient(err), dropsField(err):
 			return nil, unreadInput{err}
 		case custom && AttemptWithoutKey(ctx).Number < inputAttempts:
 			return nil, err

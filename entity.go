@@ -222,7 +222,7 @@ func (p Operation[State, In, Out]) bind(r *Registry, fn func(*EntityContext, *St
 		return fmt.Errorf("bind %s: %w", what, err)
 	}
 	r.entities[key] = code
-	code.operations[strings.ToLower(p.name)] = overPayloads(r.codec, what,
+	code.operations[strings.ToLower(p.name)] = overPayloads(r.codec, what, newFieldCheck[In](r, "input of "+what),
 		func(e *EntityContext, in In) (Out, error) {
 			e.unfit = 0
 			return fn(e, e.value.(*State), in)

@@ -36,6 +36,7 @@ type EntityCode struct {
 	around []EntityInterceptor // outermost first
 	state  reflect.Type
 	shape  codecs.Shape
+	fields *fieldCheck
 	// decode and encode convert the state between a payload and a pointer to its type.
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)
@@ -46,7 +47,7 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 	what := fmt.Sprintf("state of entity %q", name)
 	return &EntityCode{
 		name: name, codec: r.codec, logger: r.logger, around: r.aroundEntities, state: reflect.TypeFor[State](), operations: map[string]OperationHandler{},
-		shape: codecs.ShapeOf(reflect.TypeFor[State]()),
+		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck[State](r, what),
 		decode: func(p history.Payload) (any, error) {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err
@@ -193,8 +194,8 @@ func (r *EntityRun) call(e *EntityContext, input history.Payload) (result histor
 	if result, err = fn(e, input); err == nil {
 		err = NonRetryable(r.keepState(e))
 	}
-	if e.unfit != 0 && envelope.MissingKey(r.code.codec, input) != nil {
-		e.unfit = history.UnfitCodec // it waits only for a time: the key may be foreign, and others wait behind it
+	if e.unfit == history.UnfitInput && dropsField(err) || e.unfit != 0 && envelope.MissingKey(r.code.codec, input) != nil {
+		e.unfit = history.UnfitCodec // it waits only for a time: the sender may be wrong, and others wait behind it
 		return result, err
 	}
 	if err == nil || r.info.Fit == history.FitAny || r.code.codec == JSON {
@@ -276,7 +277,7 @@ type EntityContext struct {
 	deleted bool
 	encoded bool  // by this operation
 	rewrite bool  // see [EntityContext.Rewrite]
-	loss    error // says what the encoding would lose, in an older release
+	loss    error // says what the encoding would lose, in an older release or with [Recommended]
 	over    bool
 	rand    *rand.Rand
 	// sent has what the operation sends. The IDs continue those of the run.

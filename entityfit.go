@@ -3,6 +3,7 @@ package reprise
 import (
 	"errors"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -22,10 +23,13 @@ func (r *Registry) EntityShapes() map[string]uint64 {
 	return shapes
 }
 
-// CheckState returns why the code cannot decode a stored state, or nil. It calls the user's code, which
-// may panic.
+// CheckState returns why the code cannot decode a stored state, or nil. With [Recommended], it must also know each field.
+// It calls the user's code, which may panic.
 func (c *EntityCode) CheckState(state history.Payload) error {
-	_, err := c.decode(state)
+	value, err := c.decode(state)
+	if err == nil {
+		_, err = c.fields.loss(state, reflect.ValueOf(value).Elem().Interface(), false)
+	}
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -23,13 +24,21 @@ func (r *EntityRun) takeState(e *EntityContext) (err error) {
 		return err
 	}
 	best, older := r.info.Fit == history.FitBest, r.info.Older && r.info.Fit != history.FitAny
-	if e.state == nil || r.rewritten || !best && !older {
+	if e.state == nil || r.rewritten || !best && !older && r.code.fields == nil {
 		return nil
 	}
 	e.unfit = history.UnfitSecondChoice
 	var renamed bool
-	if renamed, e.loss = r.code.lossOf(e.state, e.value, older); best || renamed || errors.Is(e.loss, ErrTransient) {
-		return e.loss // after a renaming, even an operation that only reads would see a wrong value
+	if r.code.fields != nil {
+		renamed, e.loss = r.code.fields.loss(e.state, reflect.ValueOf(e.value).Elem().Interface(), older)
+	} else {
+		renamed, e.loss = r.code.lossOf(e.state, e.value, older)
+	}
+	if best {
+		return e.loss
+	}
+	if renamed || errors.Is(e.loss, ErrTransient) {
+		return e.refuseLoss() // after a renaming, even an operation that only reads would see a wrong value
 	}
 	return nil
 }
@@ -37,6 +46,9 @@ func (r *EntityRun) takeState(e *EntityContext) (err error) {
 // keepState encodes the state after an operation, and decodes it for the next one. So an operation
 // fails if it leaves a state that would park the entity.
 func (r *EntityRun) keepState(e *EntityContext) error {
+	if e.deleted && dropsField(e.loss) && strings.EqualFold(e.operation, DeleteOperation) {
+		return nil // it is meant to lose all fields
+	}
 	if e.deleted {
 		return e.refuseLoss()
 	}
@@ -55,7 +67,7 @@ func (r *EntityRun) keepState(e *EntityContext) error {
 			return err
 		}
 		if e.unfit = 0; reflect.DeepEqual(before, r.value) || reflect.DeepEqual(before, e.value) {
-			if r.value = nil; !r.info.Older {
+			if r.value = nil; !r.info.Older && e.loss == nil {
 				if e.state, err = r.code.renewed(e.state, state); err != nil {
 					return err
 				}
@@ -68,9 +80,13 @@ func (r *EntityRun) keepState(e *EntityContext) error {
 	return e.refuseLoss()
 }
 
-// refuseLoss is called when an operation replaces the state.
+// refuseLoss leaves the operation to other code if this one does not know all of the state. Leaders may overrule a second
+// choice after a time, but never an unfit state.
 func (e *EntityContext) refuseLoss() error {
-	if e.loss != nil {
+	switch {
+	case dropsField(e.loss):
+		e.unfit = history.UnfitState
+	case e.loss != nil:
 		e.unfit = history.UnfitSecondChoice
 	}
 	return e.loss
@@ -105,7 +121,7 @@ func (c *EntityCode) renewed(stored, again history.Payload) (history.Payload, er
 		if !mayHaveKeys {
 			return
 		}
-		if _, lost := missingField(after, before, func(v any) bool { return v != nil }); !lost {
+		if _, lost := missingField(after, before, func(v any) bool { return v != nil }, nil); !lost {
 			result = again
 		}
 		// A codec may treat raw JSON in another way than the state's type, for example leave it unencrypted.
@@ -203,23 +219,31 @@ func (c *EntityCode) lossOf(state history.Payload, value any, wary bool) (rename
 		return false, nil
 	}
 	// Even a zero may differ from a missing field: other code may have a pointer there, or a default.
-	field, lost := missingField(after, before, func(v any) bool { return wary && v != nil || !isEmpty(v) })
+	field, lost := missingField(after, before, func(v any) bool { return wary && v != nil || !isEmpty(v) }, nil)
 	if !lost {
 		return false, nil
 	}
-	_, renamed = missingField(before, after, func(any) bool { return true })
+	_, renamed = missingField(before, after, func(any) bool { return true }, nil)
 	return renamed, fmt.Errorf("the code does not know field %q of the state", field)
 }
 
 // missingField looks for a field at any depth of whole that part lacks, and whose value counts. Both are decoded
 // without a type. It returns the first by name, and no path, because the keys of maps may be secret.
-func missingField(part, whole any, counts func(any) bool) (first string, found bool) {
+// With d, it overlooks what the type ignores, spells in another case, omits, or has decoded into another form.
+func missingField(part, whole any, counts func(any) bool, d *declared) (first string, found bool) {
+	if d != nil && part != nil && reflect.TypeOf(part) != reflect.TypeOf(whole) {
+		return "", false
+	}
 	kept := fieldsOf(part)
 	for name, value := range fieldsOf(whole) {
+		below, ignored := d.field(name)
 		inner, ok := kept[name]
-		missing := !ok && (kept == nil || counts(value)) // an unknown case of a oneof becomes null
+		if !ok {
+			inner, ok = below.keptIn(kept, name)
+		}
+		missing := !ok && !ignored && (kept == nil || counts(value)) // an unknown case of a oneof becomes null
 		if ok {
-			name, missing = missingField(inner, value, counts)
+			name, missing = missingField(inner, value, counts, below)
 		}
 		if missing && (!found || name < first) {
 			first, found = name, true

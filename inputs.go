@@ -12,7 +12,7 @@ import (
 func (r *Registry) Inputs() history.Inputs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return history.Inputs{Activities: inputs.Bounded(r.inputs.Activities), Orchestrators: inputs.Bounded(r.inputs.Orchestrators)}
+	return history.Inputs{Activities: inputs.Bounded(r.inputs.Activities), Orchestrators: inputs.Bounded(r.inputs.Orchestrators), Checked: r.recommended}
 }
 
 func describeInput[In any](r *Registry) string {

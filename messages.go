@@ -199,7 +199,7 @@ func (q Query[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
 
 // payloadHandler returns a handler of queries or updates that takes and returns payloads.
 func payloadHandler[In, Out any](c Codec, what string, fn func(In) (Out, error)) func(history.Payload) (history.Payload, *history.Failure) {
-	answer := overPayloads(c, what, func(_ struct{}, in In) (Out, error) { return fn(in) })
+	answer := overPayloads(c, what, nil, func(_ struct{}, in In) (Out, error) { return fn(in) })
 	return func(input history.Payload) (history.Payload, *history.Failure) {
 		output, err := answer(struct{}{}, input)
 		return output, FailureOf(c, err)

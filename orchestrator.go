@@ -35,7 +35,8 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 	if err := checkVersion(d.version); err != nil {
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
-	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, fmt.Sprintf("orchestration %q", d.name),
+	what := fmt.Sprintf("orchestration %q", d.name)
+	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck[In](r, "input of "+what),
 		func(c *OrchestrationCall, in In) (Out, error) {
 			return toEnd(c.Orchestration, func() (Out, error) {
 				out, err := fn(c.Orchestration, in)

@@ -83,6 +83,9 @@ func NewRegistry(opts ...RegistryOption) *Registry {
 	for _, opt := range opts {
 		opt(r)
 	}
+	if r.recommended {
+		r.codec = markingOutages(r.codec)
+	}
 	return r
 }
 

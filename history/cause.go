@@ -135,7 +135,7 @@ func (c Cause) WithCode() Cause {
 	case c.Kind == WaitsForCode:
 		r = reason.Read(reason.Code(cmp.Or(c.State, CodeUnbound)), c.Reason)
 	case c.State == ActivityBacksOff && strings.HasPrefix(c.LastFailure, FailureNoKey): // it begins with the type
-		if found := reason.Read(reason.CodecFails, c.LastFailure); found.Code == reason.NoKey {
+		if found := reason.Read(reason.CodecFails, c.LastFailure); found.Code != reason.CodecFails {
 			r = found
 		}
 	case c.State == ActivityUnbound:

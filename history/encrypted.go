@@ -16,8 +16,9 @@ const EncryptedText = "encrypted"
 // Encrypted reports whether package encryption has encrypted the payload.
 func (p Payload) Encrypted() bool { return bytes.HasPrefix(p, []byte(EncryptedPrefix)) }
 
-// FailureNoKey is not a failure: the node lacks the key for the input of an activity, or its codec has a transient
-// error. It has not called the function. The attempt does not count, and is repeated whatever the retry policy says.
+// FailureNoKey is not a failure: the node lacks the key for the input of an activity, its codec has a transient error,
+// or its code would drop a field. It has not called the function. The attempt does not count, and is repeated whatever
+// the retry policy says.
 const FailureNoKey = "reprise.no-key"
 
 // NoKeyReason is in the reason of all work that waits for the key of a payload.

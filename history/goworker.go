@@ -39,6 +39,8 @@ type Inputs struct {
 	Activities map[string]string `msgpack:",omitempty" json:",omitempty"`
 	// Orchestrators has a version under "name@version".
 	Orchestrators map[string]string `msgpack:",omitempty" json:",omitempty"`
+	// Checked is set if the code refuses an input of which it would drop a field.
+	Checked bool `msgpack:",omitempty" json:",omitempty"`
 }
 
 // BindsInGo reports whether the worker is a Go worker that has code of this kind and name.

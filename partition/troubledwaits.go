@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -165,10 +166,12 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 		case held != nil:
 			t.Kind, t.Name, t.Title = history.TroubleHeld, held.Limiter, fmt.Sprintf("limiter %q is held, and activity %q waits", held.Limiter, x.Name)
 			t.Detail = detail(fmt.Sprintf(`The %v. "reprise limiter open" ends the hold.`, held))
-		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt):
+		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt), strings.HasPrefix(x.LastFailure, history.FailureNoKey): // which counts as no attempt
 			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(x.LastFailure)
 			c := history.Cause{Kind: history.WaitsForActivity, State: history.ActivityBacksOff, LastFailure: x.LastFailure}.WithCode()
-			t.Code, t.Subject = c.Code, c.Subject
+			if t.Code, t.Subject = c.Code, c.Subject; c.Code == string(reason.UnknownField) {
+				t.Title = reason.UnknownField.Title(fmt.Sprintf("activity %q", x.Name))
+			}
 		default:
 			if err = f.longWithoutRoom(a, id, x); err == nil {
 				return left > 0

@@ -126,8 +126,11 @@ func (f *finder) findParked() error {
 			t.Count, t.Example, t.Oldest, t.Detail = 1, a.ID, rec.Updated, detail(rec.Parked.Reason)
 			p := rec.Parked.WithCode()
 			t.Code, t.Subject, t.Recorded, t.Decided, t.Site = string(p.Why.Code), detail(p.Why.Subject), p.Recorded, p.Decided, p.Site
-			if p.Why.Code == reason.NoKey {
-				t.Title = fmt.Sprintf("%q waits for a payload key", strings.TrimPrefix(g.Name, "@"))
+			switch name := fmt.Sprintf("%q", strings.TrimPrefix(g.Name, "@")); p.Why.Code {
+			case reason.NoKey:
+				t.Title = name + " waits for a payload key"
+			case reason.UnknownField:
+				t.Title = reason.UnknownField.Title(name)
 			}
 			unread.Title = t.Title // they most likely wait for the same
 			f.found.note(t)

@@ -58,6 +58,9 @@ func (a advisor) on(c history.Cause) []Advice {
 	if c.LacksKey() {
 		return a.onReason(reason.NoKey, c)
 	}
+	if c = c.WithCode(); c.Code == string(reason.UnknownField) {
+		return a.onUnknownField(c)
+	}
 	if c.State == history.CodeBacksOff {
 		return []Advice{{Text: "Repair what makes it fail. The code of the orchestrator tries again at " + moment(c.Until)}}
 	}
@@ -191,7 +194,7 @@ func codeOf(c history.Cause) reason.Code { return reason.Code(c.WithCode().Code)
 
 // onReason returns the advice that the table of reasons has for a code.
 func (a advisor) onReason(code reason.Code, c history.Cause) (all []Advice) {
-	words := strings.NewReplacer("{host}", host(c), "{work}", history.WorkOf("", c.Name, c.Version).String(), "{recipe}", history.BadReleaseRecipe)
+	words := strings.NewReplacer("{host}", host(c), "{work}", history.WorkOf("", c.Name, c.Version).String(), "{recipe}", history.BadReleaseRecipe, "{subject}", c.Subject)
 	for _, one := range code.Advice() {
 		switch text := words.Replace(one.Text); one.Command {
 		case "":
@@ -203,6 +206,17 @@ func (a advisor) onReason(code reason.Code, c history.Cause) (all []Advice) {
 		}
 	}
 	return all
+}
+
+func (a advisor) onUnknownField(c history.Cause) []Advice {
+	all := a.onReason(reason.UnknownField, c)
+	switch {
+	case c.State == history.CodeStateMismatch:
+		return append(all, Advice{"Or delete the state, if nobody needs it", a.about("purge")})
+	case a.id.IsEntity():
+		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.command("resolve", []string{string(a.id)}, "--failure", "TEXT")})
+	}
+	return append(all, Advice{"Or end the run without running its code", a.about("terminate")})
 }
 
 func (a advisor) onEndsProcess(c history.Cause) []Advice {

@@ -226,7 +226,9 @@ func details(c history.Cause, f Facts) (all []string) {
 	case history.WaitsForEvent, history.WaitsForUpdate: // perhaps the sender has the wrong name
 		all = aboutUntaken(f.Untaken)
 	case history.WaitsForActivity:
-		if c.LastFailure != "" {
+		if strings.HasPrefix(c.LastFailure, history.FailureNoKey) { // it begins with the type
+			all = append(all, "Its function was not called: "+c.LastFailure+".")
+		} else if c.LastFailure != "" {
 			all = append(all, fmt.Sprintf("Attempt %d failed: %q.", c.Attempt-1, c.LastFailure))
 		}
 		switch {

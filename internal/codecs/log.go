@@ -211,7 +211,7 @@ func (l *Log) judge(s *Scope, at site, key callKey, err error, panicked bool) er
 		return err
 	}
 	failure, note := NewError(s.Codec, at.doing(), err), noteOf(s.Codec, key.String(), err, panicked)
-	unreachable := isOfNetwork(err)
+	unreachable := IsOfNetwork(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if unreachable {

@@ -103,6 +103,14 @@ func (s *Scope) decode(at site, data []byte, v any) error {
 	})
 }
 
+// Park lets an orchestrator wait for other code, or for its codec, and does not return then. It does nothing for other callers.
+func (s Scope) Park(doing string, err error) {
+	if s.Execution != nil {
+		s.Execution.CodecLog().fail(NewError(s.Codec, doing, err))
+		s.Execution.StopIfCodecFailed()
+	}
+}
+
 // site says what a call is for.
 type site struct {
 	verb, what string
@@ -141,10 +149,14 @@ type Error struct {
 
 // NewError returns the error for a codec that cannot do something.
 func NewError(c envelope.AnyCodec, doing string, err error) *Error {
-	return &Error{Reason: "the codec cannot " + doing + ": " + publicText(c, err), Transient: IsTransient(err), Why: ReasonOf(err)}
+	why := ReasonOf(err)
+	if why.Code == reason.UnknownField { // the codec works, and the name of a field is no secret
+		return &Error{Reason: "it does not " + doing + ", because " + why.Text(), Why: why}
+	}
+	return &Error{Reason: "the codec cannot " + doing + ": " + publicText(c, err), Transient: IsTransient(err), Why: why}
 }
 
-// ReasonOf returns [reason.NoKey] if the error of a codec says that, and otherwise the zero value.
+// ReasonOf returns [reason.NoKey] or [reason.UnknownField] if an error says that, and otherwise the zero value.
 func ReasonOf(err error) reason.Reason {
 	if err == nil || guard.Endless(err) {
 		return reason.Reason{}

@@ -78,14 +78,14 @@ func (e *seenError) As(target any) bool {
 	case !now:
 		e.log.fail(&Error{Reason: fmt.Sprintf("errors.As has found a %s in the codec's error %q, and the codec does not return that again; "+
 			"use errors.Is there, or errors.As with *reprise.PayloadError", wanted, e.text)})
-	case isOfNetwork(e.original):
+	case IsOfNetwork(e.original):
 		e.log.fail(&Error{Reason: "the codec cannot reach its service: " + e.text, Transient: true})
 	}
 	return errors.As(e.original, target)
 }
 
-// isOfNetwork reports whether the codec has got no answer from its service. That says nothing about the data.
-func isOfNetwork(err error) bool {
+// IsOfNetwork reports whether the codec has got no answer from its service. That says nothing about the data.
+func IsOfNetwork(err error) bool {
 	if guard.Endless(err) {
 		return false
 	}

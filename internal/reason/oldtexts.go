@@ -19,6 +19,9 @@ func Read(known Code, text string) Reason {
 		if m := missingKey.FindStringSubmatch(text); m != nil {
 			return NoKey.With(m[1])
 		}
+		if field, ok := match(UnknownField.row().texts[0], text); ok {
+			return UnknownField.With(field)
+		}
 	}
 	_, quotesWorker := match(WorkerRefused.row().texts[0], text)
 	for _, r := range table {

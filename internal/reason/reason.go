@@ -19,7 +19,7 @@ type Reason struct {
 }
 
 // Advice is one thing that a person can do. In Text, {host} stands for "node" or "worker", {work} for the missing code,
-// and {recipe} for the page on bad releases. Command is one of reprise, or empty.
+// {subject} for that of the reason, and {recipe} for the page on bad releases. Command is one of reprise, or empty.
 type Advice struct{ Text, Command string }
 
 func (c Code) row() row {
@@ -64,7 +64,7 @@ func (c Code) EndsWithWorker() bool { return c.row().passes }
 
 // Is reports whether a code is known, or refines it.
 func (c Code) Is(known Code) bool {
-	return c == known || known != "" && c.row().within == known || c == NoKey && known.row().decodes
+	return c == known || known != "" && c.row().within == known || (c == NoKey || c == UnknownField) && known.row().decodes
 }
 
 // Or returns the reason if it refines known, and otherwise known.

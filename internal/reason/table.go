@@ -16,6 +16,7 @@ const (
 	MemoryTooSmall Code = "memory-too-small"
 	EndsProcess    Code = "ends-process"
 	NoKey          Code = "no-key"
+	UnknownField   Code = "unknown-field"
 )
 
 // Why nobody runs the code of an instance.
@@ -67,7 +68,7 @@ type row struct {
 	begins  string // or what its sentence has instead of the fixed beginning of that
 	title   string // of a group in the overview
 	label   string // in metrics; empty: that of the code which it refines
-	decodes bool   // [NoKey] refines it
+	decodes bool   // [NoKey] and [UnknownField] refine it
 	workers bool
 	person  bool
 	passes  bool // see [Code.EndsWithWorker]
@@ -98,7 +99,7 @@ var table = []row{
 	{code: LacksLocal, decodes: true, label: "incomplete", person: true,
 		advice: []Advice{{Text: "Deploy a program that binds the local activity together with the orchestrator"}}},
 	{code: LacksOperation, decodes: true, label: "incomplete", person: true,
-		advice: []Advice{{"Deploy a {host} that can run the operation. If the sender has made a mistake, wait until the operation fails. See what waits behind it", "entity"}}},
+		advice: []Advice{{"Deploy a {host} that can run the operation. If the sender has made a mistake, wait until the operation fails, or use \"reprise resolve\". See what waits behind it", "entity"}}},
 	{code: AwaitsRelease, label: "incomplete", person: true, advice: []Advice{
 		{Text: "Run the newer release on at least one {host}. If it binds the operation, the entity continues there at once"},
 		{"After a rollback, deploy a new build: with the fields to keep them, or without them and with a renamed type to drop them. See the state", "entity"},
@@ -117,6 +118,10 @@ var table = []row{
 	{code: EndsProcess, within: Stuck, texts: []string{"held, because it may end the process*"}, begins: "quarantined, because it may end the process", label: "ends-process", person: true},
 	{code: NoKey, texts: []string{"the payload key is missing"}, person: true,
 		advice: []Advice{{Text: "Add the key with this ID to the key file of all {host}s, and restart them. The work then continues by itself"}}},
+	{code: UnknownField, texts: []string{`*the code would drop the field "%s"`}, title: "%s waits for code that knows a field", person: true, advice: []Advice{
+		{Text: "Run a release that knows the field on at least one {host}. The work then continues by itself"},
+		{Text: "If the field may be dropped, add this line to its struct, and deploy: _ struct{} `reprise:\"ignore={subject}\"`"},
+	}},
 
 	{code: Withheld, within: Unbound, texts: []string{"*with code that has passed preflight"}, person: true},
 	{code: UnknownVersion, within: Unbound, passes: true, texts: []string{"no node binds the name: version *"}, begins: "version ", person: true},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -108,6 +109,10 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 	case history.UnfitOperation:
 		text = fmt.Sprintf("no node binds operation %q", operationName(j.messages[0].Event.Body))
 	case history.UnfitCodec:
+		if unfit.Why.Code == reason.UnknownField {
+			text = "no node takes the " + text
+			break
+		}
 		text = "the codec fails on every node for the " + text
 		if !in.record.IsParked() || ew.nextRetry == never { // an outage has begun, and may be short
 			ew.nextRetry, ew.retryPause = min(ew.nextRetry, ew.uptime+minRetryPause), minRetryPause

@@ -197,10 +197,10 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 		return
 	}
 	level, message := slog.LevelWarn, ParkedMessage
-	switch p.Cause {
-	case partition.Unbound:
+	switch {
+	case p.Cause == partition.Unbound:
 		level = UnboundLevel
-	case partition.CodecFailed: // that may pass, so it fails no test
+	case p.Cause == partition.CodecFailed && p.Why.Code != reason.UnknownField: // that may pass, so it fails no test
 		message = "parked instance until its codec works"
 	}
 	pk.logger.Log(pk.ctx, level, message, "instance", in.addr.String(), "name", in.record.Name, "version", in.record.Version, "reason", parkedText(in.record))

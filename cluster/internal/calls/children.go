@@ -31,7 +31,7 @@ func (r *Router) Binding(work history.Work, release uint64) (input string, until
 // CheckChild notes if a release that has just taken over a child drops a field of its input. Under load it checks a sample.
 func (r *Router) CheckChild(run rollout.Run, release uint64, input history.Payload) {
 	got := r.index.Load().byID[release]
-	if got == nil {
+	if got == nil || got.Inputs.Checked {
 		return
 	}
 	own := rollout.InputOf(got.Inputs.Orchestrators, run.Work)

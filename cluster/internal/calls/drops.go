@@ -42,6 +42,9 @@ func (d *drop) work() history.Work { return history.Work{Hub: d.Hub, Kind: d.Kin
 
 // checkDrop notes if the code that has got an attempt drops a field of its input. Under load it checks a sample.
 func (r *Router) checkDrop(c *call, got binder, task *leader.ActivityTask) {
+	if got.Inputs.Checked {
+		return
+	}
 	ofCaller := ""
 	if c.caller != nil {
 		ofCaller = c.caller.Inputs.Activities[task.Name]

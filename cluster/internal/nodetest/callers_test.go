@@ -41,6 +41,7 @@ type cashier struct {
 	codec  reprise.Codec
 	option reprise.ActivityOption
 	broken string // the release whose charges fail
+	more   []reprise.RegistryOption
 	orders []leader.InstanceRef
 
 	mu     sync.Mutex     // guards ledger
@@ -97,7 +98,7 @@ func (s *cashier) bindCheckout(r *reprise.Registry, release string) {
 // deploy starts a worker of a release with so many slots. Without a part, it binds all.
 func (s *cashier) deploy(release, node string, slots int, parts ...func(*reprise.Registry, string)) *testGoWorker {
 	s.t.Helper()
-	r := reprise.NewRegistry(reprise.WithCodec(s.codec), reprise.WithLogger(slog.New(slog.DiscardHandler)))
+	r := reprise.NewRegistry(append(s.more, reprise.WithCodec(s.codec), reprise.WithLogger(slog.New(slog.DiscardHandler)))...)
 	if parts == nil {
 		parts = append(parts, s.bindCharge, s.bindCheckout)
 	}
