@@ -157,16 +157,17 @@ func (h *Host) tendFollowers() (err error) {
 	groups, kept := h.running(), int64(0)
 	for _, g := range groups {
 		g.noteBacklogs()
+		err = errors.Join(err, g.dropDamaged())
 		if g.progress.keptBytes.Load() > 0 {
 			err = errors.Join(err, g.truncate())
 			kept += g.progress.keptBytes.Load()
 		}
 	}
-	if kept == 0 || err != nil {
+	if kept == 0 {
 		return err
 	}
-	budget, err := h.catchUpBudget(kept)
-	if kept <= budget {
+	budget, budgetErr := h.catchUpBudget(kept)
+	if err = errors.Join(err, budgetErr); kept <= budget {
 		return err
 	}
 	most := slices.MaxFunc(groups, func(a, b *Group) int { return cmp.Compare(a.progress.keptBytes.Load(), b.progress.keptBytes.Load()) })

@@ -169,3 +169,41 @@ func (h *Host) dropForeignState() error {
 	}
 	return nil
 }
+
+// noteDamaged handles an entry that a follower needs, and whose data is damaged. If the state lacks it too, the node
+// ends, and its next start finds the replica damaged.
+func (g *Group) noteDamaged(index uint64, err error) {
+	if index > g.machine.record().applied {
+		g.host.fatal(err)
+	} else if known := g.damagedAt.Load(); index > known && g.damagedAt.CompareAndSwap(known, index) {
+		g.host.cfg.Logger.Error("found a damaged log entry; followers that lack it get a snapshot; check the disk", "group", g.id, "index", index, "error", err)
+	}
+}
+
+// dropDamaged works towards a log that begins after its damaged entry, so that Raft sends a snapshot instead.
+// The flusher calls it in each round.
+func (g *Group) dropDamaged() error {
+	index, run := g.damagedAt.Load(), g.running()
+	g.log.mu.RLock()
+	first, last, snapshot := g.log.first, g.log.last, g.log.snapshotIndex()
+	g.log.mu.RUnlock()
+	switch {
+	case run == nil || first == 0 || index < first:
+		return nil
+	case index == last: // a log keeps its last entry
+		run.apply(encodeBarrier()) // if it is refused, this replica does not lead, and sends nothing
+		return nil
+	case index > snapshot:
+		return g.snapshot()
+	}
+	select {
+	case g.lifecycle <- struct{}{}:
+		defer func() { <-g.lifecycle }()
+	default:
+		return nil // other groups must not wait for an install
+	}
+	if g.running() != run {
+		return nil
+	}
+	return g.log.truncate(index)
+}

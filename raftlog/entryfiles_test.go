@@ -136,17 +136,59 @@ func TestTornWriteEndsTheLog(t *testing.T) {
 	}
 }
 
-func TestDamagedFileIsFatal(t *testing.T) {
+func TestDamagedAppliedEntryKeepsTheLaterOnes(t *testing.T) {
 	h, l, fs := openFiledLog(t)
-	storeValues(t, l, 1, filed("a"))
-	storeValues(t, l, 2, filed("b"))
-	damageFiled(t, fs, filed("a"))
-	var fatal error
-	h.log.fatal = func(err error) { fatal = err }
-	err := h.log.withEntry(1, 1, 1, func([]byte) error { return nil })
-	if !errors.Is(err, entryfiles.ErrLost) || fatal != err {
-		t.Errorf("read: %v; fatal: %v", err, fatal)
+	storeValues(t, l, 1, filed("a"), filed("b"), filed("c"))
+	storeValues(t, l, 4, "small")
+	damageFiled(t, fs, filed("b"))
+	for applied, last := range []uint64{1, 1, 4, 4, 4} {
+		if l, err := openGroupLog(h.log, 1, uint64(applied), 0, h.failed); err != nil || l.last != last {
+			t.Errorf("with %d applied entries, the log is %+v, %v; want it to end at %d", applied, l, err, last)
+		}
 	}
+}
+
+func TestFollowerGetsASnapshotForADamagedEntry(t *testing.T) {
+	for name, later := range map[string]int{"last entry": 0, "earlier entry": 3} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newTestCluster(t, func(cfg *Config) { withEntryFiles(cfg); cfg.TransitBytes = 2 * largeBytes }, "a", "b", "c")
+				c.bootstrap(1)
+				leads, behind := c.put(1, "key", "first"), c.nodes["a"]
+				if behind == leads {
+					behind = c.nodes["b"]
+				}
+				behind.stop()
+				time.Sleep(time.Second)                                // of simulated time, until the leader has stopped sending
+				large := strings.Repeat(filed("a"), 2*largeBytes/1000) // too large for the cache
+				c.put(1, "large", large)
+				for i := range later {
+					c.put(1, "key", fmt.Sprint(i))
+				}
+				damageFiled(t, leads.disk, large)
+				behind.open()
+				behind.start(1)
+				c.eventually("the follower has the entry", func() bool { return behind.read(1, "large") == large })
+				if installs := behind.group[1].installs.count.Load(); installs != 1 || leads.host.failed() {
+					t.Errorf("the follower has installed %d snapshots; the leader has ended: %t", installs, leads.host.failed())
+				}
+				c.put(1, "key", "last")
+				c.eventually("it follows the log again", func() bool { return behind.read(1, "key") == "last" })
+			})
+		})
+	}
+}
+
+func TestDamagedEntryThatTheStateLacksIsFatal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, withEntryFiles, "a")
+		c.bootstrap(1)
+		n := c.put(1, "key", "value")
+		n.group[1].noteDamaged(n.group[1].log.newest()+1, entryfiles.ErrLost)
+		if err := <-n.fatal; !errors.Is(err, entryfiles.ErrLost) {
+			t.Errorf("the node ended with %v", err)
+		}
+	})
 }
 
 func TestLostAcknowledgedWriteIsDamage(t *testing.T) {
@@ -200,27 +242,67 @@ func TestGroupRepairsLostData(t *testing.T) {
 
 // After a power cut, torn rows may name a file whose number is above that of the next one.
 func TestSweepSparesTheWriteAfterATornOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h, l, _ := openFiledLog(t)
-		storeValues(t, l, 1, filed("a")) // leaves a file, so that the sweep looks at this log
-		torn := filedEntryValue(raft.Log{Term: 1}, entryfiles.Place{File: 9, Size: 1000})
-		if err := h.log.db.Set(entryKey(1, 1), torn, nil); err != nil {
-			t.Fatal(err)
-		}
-		l, _ = storedValues(t, h)
-		started := make(chan error, 1)
-		err := h.log.sweep(func(group uint32, before entryfiles.Place) error {
-			go func() {
-				started <- errors.Join(l.dropTorn(), l.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte(filed("b"))}))
-			}()
-			synctest.Wait()
-			return h.log.files.DropBefore(group, before)
+	for name, deleteRows := range map[string]func(*groupLog) error{
+		"start":         (*groupLog).dropTorn,
+		"empty replica": func(l *groupLog) error { return l.store.create(1, l.server) },
+		"new ID":        func(l *groupLog) error { l.first = 2; return l.changeID(record{}, l.server) }, // a log that does not join
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { // time stands still, so the flusher does not sweep
+				h, l, _ := openFiledLog(t)
+				storeValues(t, l, 1, filed("a"))
+				torn := filedEntryValue(raft.Log{Term: 1}, entryfiles.Place{File: 9, Size: 1000})
+				if err := h.log.db.Set(entryKey(1, 1), torn, nil); err != nil {
+					t.Fatal(err)
+				}
+				l, _ = storedValues(t, h)
+				before, err := h.log.firstPlace(1) // a sweep begins
+				if err := errors.Join(err, deleteRows(l)); err != nil {
+					t.Fatal(err)
+				}
+				storeValues(t, l, 1, filed("b"))
+				if err := h.log.files.DropBefore(1, before); err != nil {
+					t.Fatal(err)
+				}
+				if _, got := storedValues(t, h); !slices.Equal(got, []string{filed("b")}) {
+					t.Errorf("log: %.5q", got)
+				}
+			})
 		})
-		if err := errors.Join(err, <-started); err != nil {
-			t.Fatal(err)
+	}
+}
+
+// stickyDisk cannot delete the first file of entries, and knows its size.
+type stickyDisk struct{ vfs.FS }
+
+func (d stickyDisk) Remove(path string) error {
+	if strings.HasSuffix(path, "/1-1.entries") {
+		return errorfs.ErrInjected
+	}
+	return d.FS.Remove(path)
+}
+
+func (stickyDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}, nil
+}
+
+func TestUndeletableFileHoldsUpNothingElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{Dir: "data", FS: stickyDisk{vfs.NewMem()}}
+		withEntryFiles(&cfg)
+		h, logs := openLogs(t, cfg, 2)
+		for _, l := range logs {
+			storeValues(t, l, 1, filed("a"))
+			h.log.files.ContinueAfter(uint32(l.group), entryfiles.Place{})
+			storeValues(t, l, 2, filed("b"))
+			storeValues(t, l, 3, "small")
+			if err := l.truncate(2); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if _, got := storedValues(t, h); !slices.Equal(got, []string{filed("b")}) {
-			t.Errorf("log: %.5q", got)
+		time.Sleep((garbageRounds + 1) * snapshotCheckInterval) // of simulated time, until the flusher has swept
+		if files := readEntryFiles(t, cfg.FS); len(files) != 1 || h.journalBytes.Load() != 1<<40/journalDiskShare {
+			t.Errorf("%d files are left, and a journal may take %d bytes", len(files), h.journalBytes.Load())
 		}
 	})
 }

@@ -31,6 +31,7 @@ type Group struct {
 	installs    installs
 	elections   atomic.Uint64 // that this replica started
 	leaderships atomic.Uint64 // that this replica had
+	damagedAt   atomic.Uint64 // the last applied entry whose data was found damaged; see [Group.dropDamaged]
 
 	// lifecycle (capacity 1) is held while Raft is stopped or started, and while the log is truncated.
 	lifecycle chan struct{}

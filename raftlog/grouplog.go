@@ -188,9 +188,6 @@ func (l *groupLog) dropTorn() error {
 	if !l.torn {
 		return nil
 	}
-	// These rows may name a lost file, and the next one may get a lower number. A sweep that saw them would delete it.
-	defer l.store.truncated.hold()()
-	delete(l.store.truncated.oldest, l.group)
 	b := l.store.db.NewBatch()
 	defer b.Close()
 	if err := b.DeleteRange(entryKey(l.group, l.last+1), rowKey(l.group, rowEntry+1), nil); err != nil {

@@ -288,6 +288,8 @@ func (s *logStore) putInFiles(b *pebble.Batch, g GroupID, logs []*raft.Log) (wai
 //
 // The file and the rows of a write are synced at the same time, so a power cut may keep only the rows of the last
 // write, which was not acknowledged then. If the disk has lost more, the marks show that the log is too short.
+//
+// Damage to an applied entry does not end the log, because the entries behind it may be intact; see [Group.dropDamaged].
 func (s *logStore) firstTorn(g GroupID, applied uint64) (torn uint64, err error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: rowKey(g, rowEntry), UpperBound: rowKey(g, rowEntry+1)})
 	if err != nil {
@@ -304,9 +306,14 @@ func (s *logStore) firstTorn(g GroupID, applied uint64) (torn uint64, err error)
 			err = s.files.Read(uint32(g), p, func([]byte) {})
 		}
 		index := indexIn(it.Key())
-		if errors.Is(err, entryfiles.ErrLost) {
+		switch lost := errors.Is(err, entryfiles.ErrLost); {
+		case lost && !s.files.Has(uint32(g), p):
+			// A sweep that sees this row deletes all files before it, so no new one may get a lower number.
+			s.files.ContinueAfter(uint32(g), p)
 			torn = index
-		} else if err != nil {
+		case lost && index > applied:
+			torn = index
+		case !lost && err != nil:
 			return 0, err
 		}
 		if p.Earlier == 0 && index-1 <= applied {

@@ -123,7 +123,7 @@ func (s *logStore) excise() error {
 }
 
 // sweep calls drop for each group that has files of entries, with the place before which no row refers to them.
-func (s *logStore) sweep(drop func(group uint32, before entryfiles.Place) error) error {
+func (s *logStore) sweep(drop func(group uint32, before entryfiles.Place) error) (failed error) {
 	defer s.truncated.hold()()
 	for _, group := range s.files.Groups() {
 		before, err := s.firstPlace(GroupID(group))
@@ -131,10 +131,10 @@ func (s *logStore) sweep(drop func(group uint32, before entryfiles.Place) error)
 			err = drop(group, before)
 		}
 		if err != nil {
-			return fmt.Errorf("delete old entries of group %d: %w", group, err)
+			failed = errors.Join(failed, fmt.Errorf("delete old entries of group %d: %w", group, err))
 		}
 	}
-	return nil
+	return failed
 }
 
 // firstPlace returns the first place that a log uses, now or after a crash. Call it with the lock of truncations held.
@@ -184,8 +184,8 @@ func (r *reclaimer) round() {
 	if r.rounds++; err == nil && (h.log.truncated.excised.Swap(false) || r.rounds%garbageRounds == 0) {
 		err = h.log.sweep(h.log.files.DropBefore)
 	}
-	if err == nil && r.rounds%garbageRounds == 0 {
-		err = errors.Join(h.limitJournals(), r.truncateLongLogs(), r.collectGarbage())
+	if r.rounds%garbageRounds == 0 && !h.failed() {
+		err = errors.Join(err, h.limitJournals(), r.truncateLongLogs(), r.collectGarbage())
 	}
 	if err != nil && !h.ended() {
 		h.cfg.Logger.Warn("could not free the disk space of old log entries", "error", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/internal/batchbuf"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/raftlog/internal/entryfiles"
 )
 
 // hashicorp/raft bounds its queues by the number of entries: it reads 16 for each message, and up to 2,048 wait to be
@@ -109,7 +110,8 @@ func (l stubbingLog) GetLog(index uint64, e *raft.Log) error {
 }
 
 // withData calls use with the data of an entry, which may be a stub. The data is only valid during the call.
-// It returns raft.ErrLogNotFound if the entry was deleted or replaced after the stub was made.
+// It returns raft.ErrLogNotFound if the entry was deleted or replaced after the stub was made, and
+// [entryfiles.ErrLost] if its file is damaged. Other errors of a read are fatal.
 func (l *groupLog) withData(e *raft.Log, use func(data []byte) error) error {
 	if !isStub(e) {
 		return use(e.Data)
@@ -154,7 +156,9 @@ func (s *logStore) withEntry(g GroupID, index, term uint64, use func(data []byte
 		return raft.ErrLogNotFound // deleted meanwhile, with its file
 	}
 	err = fmt.Errorf("read entry %d of group %d: %w", index, g, readErr)
-	s.fatal(err)
+	if !errors.Is(err, entryfiles.ErrLost) {
+		s.fatal(err)
+	}
 	return err
 }
 
@@ -179,6 +183,9 @@ func (t *transport) encodeEntries(ctx context.Context, to raft.ServerID, a *raft
 			body = encodeEntry(body, e, data)
 			return nil
 		})
+		if errors.Is(err, entryfiles.ErrLost) {
+			g.noteDamaged(e.Index, err)
+		}
 		if err != nil {
 			sends.Give(bytes)
 			return nil, nil, err

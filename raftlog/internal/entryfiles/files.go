@@ -170,6 +170,19 @@ func (f *Files) Read(group uint32, p Place, use func(data []byte)) error {
 	return nil
 }
 
+// Has reports whether a group has the file of a place.
+func (f *Files) Has(group uint32, p Place) bool { return slices.Contains(f.numbers(group), p.File) }
+
+// ContinueAfter makes a group that does not write now use only files after that of a place.
+func (f *Files) ContinueAfter(group uint32, p Place) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.next = max(f.next, p.File+1)
+	if s := f.groups[group]; s != nil {
+		s.end = Place{File: f.next}
+	}
+}
+
 // Groups returns the groups that have files.
 func (f *Files) Groups() []uint32 {
 	f.mu.Lock()
@@ -200,8 +213,8 @@ func (f *Files) End(group uint32) Place {
 	return Place{}
 }
 
-// DropBefore deletes the files of a group that end before a place, or at it.
-func (f *Files) DropBefore(group uint32, p Place) error {
+// DropBefore deletes the files of a group that end before a place, or at it. A file that stays keeps no other.
+func (f *Files) DropBefore(group uint32, p Place) (failed error) {
 	f.mu.Lock()
 	if s := f.groups[group]; s != nil && !s.writing && s.end == p && p.Offset > 0 {
 		p = Place{File: p.File + 1}
@@ -213,21 +226,22 @@ func (f *Files) DropBefore(group uint32, p Place) error {
 			break
 		}
 		if err := f.fs.Remove(f.path(group, number)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
+			failed = err
+			continue
 		}
 		f.mu.Lock()
 		s := f.groups[group]
-		if s.numbers = s.numbers[1:]; len(s.numbers) == 0 {
+		if s.numbers = slices.DeleteFunc(s.numbers, func(n uint64) bool { return n == number }); len(s.numbers) == 0 {
 			delete(f.groups, group)
 		}
 		f.mu.Unlock()
 	}
-	return nil
+	return failed
 }
 
 // EraseBefore is like [Files.DropBefore], and overwrites what the file of the place has before it.
 func (f *Files) EraseBefore(group uint32, p Place) error {
-	if err := f.DropBefore(group, p); err != nil || p.Offset == 0 || !slices.Contains(f.numbers(group), p.File) {
+	if err := f.DropBefore(group, p); err != nil || p.Offset == 0 || !f.Has(group, p) {
 		return err
 	}
 	file, err := f.fs.OpenReadWrite(f.path(group, p.File), category)
@@ -244,11 +258,7 @@ func (f *Files) EraseBefore(group uint32, p Place) error {
 // Link gives another directory the files of a group that does not write now. Its later writes go to new files,
 // and [Files.End] is after these, so that they are deleted and not overwritten.
 func (f *Files) Link(group uint32, dir string) error {
-	f.mu.Lock()
-	if s := f.groups[group]; s != nil {
-		s.end = Place{File: f.next}
-	}
-	f.mu.Unlock()
+	f.ContinueAfter(group, Place{})
 	for _, number := range f.numbers(group) {
 		path := f.path(group, number)
 		if err := vfs.LinkOrCopy(f.fs, path, f.fs.PathJoin(dir, f.fs.PathBase(path))); err != nil {
