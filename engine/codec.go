@@ -44,10 +44,10 @@ func (x *Execution) beginCodecLog() {
 // endCodecLog records the notes of the episode, or skips the recorded ones. It can be called again.
 func (x *Execution) endCodecLog() {
 	for _, note := range x.codec.End() {
-		x.decide(&history.PatchApplied{Patch: note})
+		x.decideNote(&history.PatchApplied{Patch: note})
 	}
 	for r := &x.replay; x.err == nil && r.cursor < len(r.recorded) && isCodecNote(r.recorded[r.cursor]); {
-		x.decide(r.recorded[r.cursor].Body)
+		x.decideNote(r.recorded[r.cursor].Body)
 	}
 	if _, parks := x.err.(*ParkedPanic); parks && x.codec.Outage() != nil {
 		x.err = x.codec.Outage() // the same program may not panic when the codec is back
@@ -55,6 +55,11 @@ func (x *Execution) endCodecLog() {
 	if err := x.codec.Failed(); err != nil {
 		x.err = err // any other error may follow from this one
 	}
+}
+
+func (x *Execution) decideNote(note history.Body) {
+	x.decide(note)
+	x.shiftKeys(note)
 }
 
 func isCodecNote(e history.Event) bool {

@@ -289,6 +289,7 @@ func (h *Handle) decide(body history.Body) int32 {
 	if !ok {
 		h.x.blockForever()
 	}
+	h.x.shiftKeys(body)
 	return id
 }
 

@@ -41,6 +41,8 @@ type keptDecisions struct {
 	repeats []history.Repeat
 	times   clockTimes
 	undated bool // see [Handle.IgnoreTimestamps]
+	// keyShift is by how much the key of a local activity is below its ID; see [Execution.shiftKeys].
+	keyShift int32
 }
 
 // keptGroup has the kept decisions that may be the same as a new one, oldest first.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // A local activity runs before the leader hears of it. So the execution itself gives it what a rewind has kept: its
@@ -32,10 +33,26 @@ func (x *Execution) nameLocal(task *LocalTask) {
 		return
 	}
 	execution := cmp.Or(x.childIDs.rewound, x.started.ExecutionID)
-	task.Key = history.TaskKey(execution, task.ID)
-	task.call = localCall{name: task.Key}
+	task.call = localCall{name: history.TaskKey(execution, task.ID)}
+	task.Key = task.call.name
 	if !x.replay.active && execution != x.identity.Execution { // the event of the rewind has not arrived yet
-		task.Key = history.TaskKey(x.identity.Execution, task.ID)
+		task.Key = history.TaskKey(x.identity.Execution, task.ID-x.kept.keyShift)
+	} else if x.kept.keyShift > 0 {
+		task.Key = history.TaskKey(execution, task.ID-x.kept.keyShift)
+	}
+}
+
+// shiftKeys is called for a decision. A lost episode may have run below [history.EffectsLevel], or on a worker of
+// release 0.4, without the pauses and notes that its repetition records. Its local activities must get the same keys
+// again, so keys do not count these. The count begins again at each activity, whose key is its ID.
+func (x *Execution) shiftKeys(decided history.Body) {
+	switch b := decided.(type) {
+	case *history.TaskScheduled:
+		x.kept.keyShift = 0
+	case *history.PatchApplied:
+		if _, pauses := history.BeginsLocal(b); pauses || codecs.IsNote(b.Patch) {
+			x.kept.keyShift++
+		}
 	}
 }
 
