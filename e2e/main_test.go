@@ -35,6 +35,7 @@ func TestMain(m *testing.M) {
 		"plain node": func() { testcluster.RunNode(func(*reprise.Registry) {}) },
 		"go worker":  runGoWorker,
 		lifeRole:     runLifeNode,
+		openRunsRole: runOpenRunsNode,
 		"memory":     func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
 	})
 	code := heavy.Run(m)
