@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long hunt compat race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long hunt compat old-examples race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -28,6 +28,9 @@ hunt: ## look for bugs with new seeds, large doses and the race detector; failur
 
 compat: ## compare API, commands, routes, metrics and forms with each release from 0.3 on
 	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/compat ./cmd/reprise
+
+old-examples: ## run the examples of each release from 0.3 on, with their own tests, against this code
+	$(GO) test -count=1 -v -timeout 60m -tags=long -run TestExamplesOfEveryRelease ./e2e/olddata -examples
 
 race: ## test concurrent packages with the race detector
 	bash .ci/run race
