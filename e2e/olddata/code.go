@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,8 @@ type Shop struct {
 	Name     string
 	Declines atomic.Bool
 	Packed   chan struct{}
+	// Keys has the idempotency key of each instance's local activity.
+	Keys sync.Map
 }
 
 // Registry returns the code for a node.
@@ -64,6 +67,7 @@ func (s *Shop) Registry() *reprise.Registry {
 		return *balance, nil
 	})
 	s.bindFlow(r)
+	s.bindEffects(r)
 	return r
 }
 

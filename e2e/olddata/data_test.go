@@ -52,6 +52,14 @@ var outputs = []struct {
 	{flowLevel, "held", "ship:new"},
 	{flowLevel, "tracked", "reserve:old pack:new ship:new"},
 	{flowLevel, "copied", Catalog},
+	{layout.EffectsLevel, "redone", "reserve:old charge:old approval:new"},
+	{layout.EffectsLevel, "undone", "reserve:new charge:new approval:new"}, // the test rewinds it
+	{layout.EffectsLevel, "basket", "3 items, note:old of acme, ship:new for initech"},
+	{layout.EffectsLevel, "cooling", "ship:new"},
+	{layout.EffectsLevel, "panicked", "reserve:old ship:new"},
+	{layout.EffectsLevel, "versioned", "2.0 approval:new"},
+	{layout.EffectsLevel, "newest", "reserve:new ship:new"},
+	{layout.EffectsLevel, "large", "reserve:old approval:new ship:new"},
 }
 
 // TestDataOfEveryRelease opens the directories of each release, and finishes their work. Time is simulated
@@ -113,6 +121,9 @@ func (c *oldCluster) checkStores(archive string) {
 	if len(killed) == 0 || len(killed) != len(stopped) {
 		c.t.Fatalf("the nodes have the replicas %+v and %+v", killed, stopped)
 	}
+	if c.level >= layout.EffectsLevel {
+		c.checkEntryFiles(disk)
+	}
 	for i, r := range killed {
 		if r.Snapshot == 0 || r.Applied >= r.LastIndex || stopped[i].LastIndex >= r.LastIndex {
 			c.t.Errorf("want a snapshot, a log beyond the state, and a stopped node that is behind; got %+v and %+v", r, stopped[i])
@@ -137,6 +148,9 @@ func (c *oldCluster) checkUnchanged() {
 		c.checkAccount(batch+"-free", "3", "", 0)
 		if c.level >= flowLevel {
 			c.checkFlow(batch)
+		}
+		if c.level >= layout.EffectsLevel {
+			c.checkEffects(batch)
 		}
 		if c.level < layout.ManagementLevel {
 			continue
@@ -211,6 +225,10 @@ func (c *oldCluster) finishBatch(batch string) {
 	if c.level >= flowLevel {
 		waiting = append(waiting, "holder", "copied")
 		c.finishFlow(batch)
+	}
+	if c.level >= layout.EffectsLevel {
+		waiting = append(waiting, "redone", "undone", "basket", "versioned", "large")
+		c.finishEffects(batch)
 	}
 	for _, name := range waiting {
 		check(c.t, client.Raise(ctx, c.Client, id(batch, name), Approval, "approval:new"))

@@ -30,6 +30,8 @@ type Facts struct {
 	Jobs map[string]string `json:",omitempty"`
 	// Delivered is the time in the receipts of requests.
 	Delivered time.Time `json:",omitzero"`
+	// Keys has the idempotency key of the local activity that an instance was running.
+	Keys map[history.InstanceID]string `json:",omitempty"`
 }
 
 // Instance is what all releases say about an orchestration, in a form that does not depend on the release.

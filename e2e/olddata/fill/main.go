@@ -85,6 +85,7 @@ func (f *filler) addBatch(batch string) {
 	f.addManaged(batch)
 	f.addScheduleAndWorker(batch)
 	f.addFlow(batch)
+	f.addEffects(batch)
 }
 
 // forceSnapshots writes so much to each partition that its replicas flush their state and cut their logs.
