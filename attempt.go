@@ -43,8 +43,8 @@ type AttemptInfo struct {
 // heartbeats. It has letters, digits, - and _, and at most [history.MaxTokenBytes]. It is
 // not a secret: any client of the cluster may complete the attempt.
 //
-// If the attempt has written to a [Stream], Token waits until those items are stored, and each later write waits for
-// its own item. So no completion overtakes them.
+// If the attempt has written to a [Stream], Token waits until those items are stored, so that no completion
+// overtakes them. With [Recommended], each later write waits for its own item. Without it, call [FlushStreams] after these.
 func (a AttemptInfo) Token() string {
 	if a.flush != nil {
 		a.flush()
@@ -73,7 +73,10 @@ func Attempt(ctx context.Context) AttemptInfo {
 func attemptOf(ctx context.Context) AttemptInfo {
 	a, _ := ctx.Value(attemptKey{}).(AttemptInfo)
 	if p, _ := ctx.Value(pulseKey{}).(Pulse); p.Flush != nil {
-		a.flush = func() { _ = FlushStreams(ctx) } // the context or the attempt's outcome reports the same error
+		a.flush = func() {
+			attemptmarks.NoteToken(ctx)
+			_ = FlushStreams(ctx) // the context or the attempt's outcome reports the same error
+		}
 	}
 	return a
 }

@@ -13,6 +13,7 @@ package reprise
 //   - Work waits if its code would drop a field of its input, or of an entity's state, as after a rollback. To drop
 //     fields on purpose, give their struct the field: _ struct{} `reprise:"ignore=Discount,Note"`
 //   - A network error of your codec counts as [Transient], even if the codec does not mark it.
+//   - After [AttemptInfo.Token], each write to a [Stream] waits for its commit, so that no completion drops its item.
 //   - In package outbox, a step name that one attempt uses twice is an error, and skips no change unnoticed.
 //
 // You can add it while instances are open; preflight finds those that have unknown fields. Later releases will not

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/attemptmarks"
 )
 
 // Stream declares output that callers read while it is made, such as the tokens of a model's answer. Each
@@ -44,10 +45,10 @@ func (s Stream[T]) KeepAtHeartbeats() Stream[T] {
 // Write adds an item from an activity. Readers get it while the attempt runs. It becomes final when the attempt's
 // success is recorded; otherwise it is retracted. The items of a [Local] activity appear when it has succeeded.
 //
-// Write does not wait until the item is stored, unless too many items are on their way, or the attempt has called
-// [AttemptInfo.Token] or [FlushStreams]. It is safe for concurrent use. If it returns an error, the item may be missing,
-// and the function should return that error: the attempt is not needed any more, ctx is not the context of an activity,
-// the stream is full ([ErrStreamFull]), or the item is invalid (*[PayloadError]).
+// Write does not wait until the item is stored, unless too many items are on their way, or the registry has
+// [Recommended] and the attempt has called [AttemptInfo.Token]. It is safe for concurrent use. If it returns an error,
+// the item may be missing, and the function should return that error: the attempt is not needed any more, ctx is not
+// the context of an activity, the stream is full ([ErrStreamFull]), or the item is invalid (*[PayloadError]).
 func (s Stream[T]) Write(ctx context.Context, item T) error {
 	p, _ := ctx.Value(pulseKey{}).(Pulse)
 	if p.Write == nil {
@@ -63,12 +64,15 @@ func (s Stream[T]) Write(ctx context.Context, item T) error {
 	if err := p.Write(ctx, s.name, payload, s.keeps); err != nil {
 		return fmt.Errorf("write to stream %q: %w", s.name, finalIfFull(err))
 	}
+	if attemptmarks.TokenIsOut(ctx) { // a completion by it would drop what is on its way
+		return FlushStreams(ctx)
+	}
 	return nil
 }
 
-// FlushStreams waits until the items that the attempt has written so far are stored. They stay open. Each later
-// write waits for its own item. [AttemptInfo.Token] does the same, so you need not call both.
-// The errors are those of [Stream.Write].
+// FlushStreams waits until the items that the attempt has written so far are stored. They stay open. [AttemptInfo.Token]
+// does the same. Without [Recommended], call it if you write between that and handing the token out, because a
+// completion by token drops the items that are on their way. The errors are those of [Stream.Write].
 func FlushStreams(ctx context.Context) error {
 	p, ok := ctx.Value(pulseKey{}).(Pulse)
 	if !ok {

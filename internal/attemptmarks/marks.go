@@ -49,14 +49,6 @@ func Set(ctx context.Context, mark any) (before bool) {
 	return before
 }
 
-type strictKey struct{}
-
-// WithStrict returns a context in which a library must take a repeated mark for an error.
-func WithStrict(ctx context.Context) context.Context { return context.WithValue(ctx, strictKey{}, true) }
-
-// IsStrict reports whether the context comes from [WithStrict].
-func IsStrict(ctx context.Context) bool { return ctx.Value(strictKey{}) != nil }
-
 // Savepoint returns a function that removes the marks which this goroutine sets from now on.
 func Savepoint(ctx context.Context) (rollback func()) {
 	m, ok := ctx.Value(marksKey{}).(*marks)

@@ -25,12 +25,11 @@ type pulse struct {
 	// codecWaits is that of the [Activities].
 	codecWaits *sync.Map
 
-	mu      sync.Mutex // guards the fields below
-	newest  history.Payload
-	spent   *int64            // see [reprise.Spent]; it stays as it is after the end
-	buffer  *streambuf.Buffer // nil until the first write
-	flushed bool              // for a buffer that is opened later
-	ended   bool
+	mu     sync.Mutex // guards the fields below
+	newest history.Payload
+	spent  *int64            // see [reprise.Spent]; it stays as it is after the end
+	buffer *streambuf.Buffer // nil until the first write
+	ended  bool
 }
 
 // feel returns the context with which the function of an attempt sends heartbeats. The
@@ -64,9 +63,7 @@ func (p *pulse) write(ctx context.Context, stream string, item history.Payload, 
 	switch {
 	case p.buffer != nil || p.ended:
 	case p.buffers != nil:
-		if p.buffer = p.buffers.Open(*p.attempt); p.flushed {
-			_ = p.buffer.Flush(ctx) // an empty buffer neither waits nor fails
-		}
+		p.buffer = p.buffers.Open(*p.attempt)
 	default:
 		p.buffer = streambuf.NewHeld()
 	}
@@ -82,7 +79,6 @@ func (p *pulse) write(ctx context.Context, stream string, item history.Payload, 
 func (p *pulse) flush(ctx context.Context) error {
 	p.mu.Lock()
 	buffer := p.buffer
-	p.flushed = true
 	p.mu.Unlock()
 	if buffer == nil {
 		return nil

@@ -26,7 +26,7 @@ type Buffer struct {
 	nextBatch, nextCheckpoint time.Time // the earliest times to send them
 	sending                   bool
 	waits                     bool  // the leader has to hear that a write waits for the format level
-	flushed                   bool  // see [Buffer.Flush]
+	flushes                   int   // calls of [Buffer.Flush] that wait
 	refusal                   error // why it takes and sends nothing more
 }
 
@@ -51,8 +51,7 @@ var (
 	errHeldFull = fmt.Errorf("%w: a local activity may write %d MiB; remove the option Local", reprise.ErrStreamFull, heldBytes>>20)
 )
 
-// Write adds an item. It waits while there is no room, or the cluster cannot store streams yet. After a
-// [Buffer.Flush], it also waits until the item is stored.
+// Write adds an item. It waits while there is no room, or the cluster cannot store streams yet.
 func (b *Buffer) Write(ctx context.Context, name string, item history.Payload, keeps bool) error {
 	t, size := b.table, len(item)+history.StreamItemOverhead
 	if err := t.awaitAllowed(ctx, b.tellWait); err != nil {
@@ -82,9 +81,6 @@ func (b *Buffer) Write(ctx context.Context, name string, item history.Payload, k
 	s.items, s.keeps = append(s.items, item), s.keeps || keeps
 	b.bytes, t.bytes = b.bytes+size, t.bytes+size
 	t.mark(b)
-	if b.flushed {
-		return b.awaitStored(ctx)
-	}
 	return nil
 }
 

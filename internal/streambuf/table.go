@@ -38,7 +38,7 @@ type Table struct {
 	allow   func()
 	allowed chan struct{} // closed by allow
 	wake    chan struct{} // capacity 1: unsent has a buffer
-	hurry   chan struct{} // capacity 1: unsent has one whose writes wait for each item
+	hurry   chan struct{} // capacity 1: unsent has one that is being flushed
 
 	mu     sync.Mutex // guards the fields below, and the buffers
 	bytes  int
@@ -147,7 +147,7 @@ func (t *Table) due(now time.Time, onlyFlushed bool) map[uint32][]Batch {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for b := range t.unsent {
-		if onlyFlushed && !b.flushed {
+		if onlyFlushed && b.flushes == 0 {
 			continue
 		}
 		if batch, ok := b.take(now); ok {
@@ -167,7 +167,7 @@ func (t *Table) mark(b *Buffer) {
 	}
 	t.unsent[b] = struct{}{}
 	signal(t.wake)
-	if b.flushed {
+	if b.flushes > 0 {
 		signal(t.hurry)
 	}
 }
