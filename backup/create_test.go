@@ -206,3 +206,21 @@ func TestSettings(t *testing.T) {
 		}
 	})
 }
+
+// An old backup may be in storage that takes hours to read.
+func TestRestoreNeedsNoOtherBackup(t *testing.T) {
+	store, source := &memory{}, newNodes(10)
+	ids := []string{mustCreate(t, source, store, Options{}).ID, mustCreate(t, source, store, Options{}).ID}
+	errArchived := errors.New("archived")
+	for i, id := range ids {
+		store.before = func(what, name string) error {
+			if what == "get" && strings.Contains(name, ids[1-i]) {
+				return errArchived
+			}
+			return nil
+		}
+		if thawed, err := (storage{store}).showsThaw(t.Context(), id); thawed || err != nil {
+			t.Errorf("backup %d: %v, %v", i, thawed, err)
+		}
+	}
+}

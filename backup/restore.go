@@ -75,7 +75,7 @@ func (s storage) adviseOn(ctx context.Context, err error, cluster string, older 
 func Restore(ctx context.Context, from Store, id string, to cluster.RestoreConfig, progress func(Progress)) (Backup, cluster.Restored, error) {
 	if id != "" && !to.Thawed { // nothing follows the newest backup
 		var err error
-		if to.Thawed, err = showsThaw(ctx, from, id); err != nil {
+		if to.Thawed, err = (storage{from}).showsThaw(ctx, id); err != nil {
 			return Backup{}, cluster.Restored{}, err
 		}
 	}
@@ -84,14 +84,24 @@ func Restore(ctx context.Context, from Store, id string, to cluster.RestoreConfi
 	})
 }
 
-// showsThaw reports whether a backup is of a frozen cluster, and a later one shows that cluster at work.
-func showsThaw(ctx context.Context, in Store, id string) (bool, error) {
-	all, err := List(ctx, in)
-	i := slices.IndexFunc(all, func(b Backup) bool { return b.ID == id })
-	if i < 0 || !all[i].Frozen {
-		return false, err
+// showsThaw reports whether a backup is of a frozen cluster, and a later one shows that cluster at work. It reads no
+// other descriptions, because one that is out of reach must not prevent a restore.
+func (s storage) showsThaw(ctx context.Context, id string) (bool, error) {
+	all, err := s.entries(ctx, "")
+	at := slices.IndexFunc(all, func(e entry) bool { return e.id == id })
+	for i := at; i >= 0; i-- {
+		if all[i].cluster != all[at].cluster {
+			continue
+		}
+		switch m, err := s.load(ctx, all[i]); {
+		case unusable(err) || errors.Is(err, ErrNoBackup): // it shows nothing
+		case err != nil:
+			return false, err
+		case !m.summary().Frozen:
+			return i != at, nil
+		}
 	}
-	return slices.ContainsFunc(all[:i], func(b Backup) bool { return b.Cluster == all[i].Cluster && b.Problem == "" && !b.Frozen }), nil
+	return false, err
 }
 
 func restore(ctx context.Context, from Store, id string, progress func(Progress), build func(cluster.RestoreSource) (cluster.Restored, error)) (Backup, cluster.Restored, error) {
