@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/quietclock"
 )
 
 // These names are in histories, so they must not change.
@@ -51,7 +52,7 @@ func Call(o *reprise.Orchestration, r Request) (Response, error) {
 	if err != nil {
 		return Response{}, fmt.Errorf("durable HTTP: %w", err)
 	}
-	c := &call{o: o, request: r, url: u, deadline: o.Now().Add(r.Total)}
+	c := &call{o: o, request: r, url: u, deadline: quietclock.Now(o).Add(r.Total)}
 	resp, err := c.run()
 	if err != nil {
 		return resp, fmt.Errorf("%s %s: %w", r.Method, shown(u), err)
@@ -129,7 +130,7 @@ func (c *call) run() (Response, error) {
 // explains what happened. If no node begins the attempt, the activity times out a moment
 // later.
 func (c *call) start(x exchange, poll bool) reprise.Future[Response] {
-	left := max(c.deadline.Sub(c.o.Now()), time.Nanosecond)
+	left := max(c.deadline.Sub(quietclock.Now(c.o)), time.Nanosecond)
 	x.Timeout = min(c.request.Timeout, left)
 	options := []reprise.ActivityOption{reprise.ScheduleToClose(left + moment)}
 	if limit := c.request.Limit; limit != nil {
@@ -144,19 +145,20 @@ const moment = 5 * time.Second
 func (c *call) exchange(x exchange) (Response, error) {
 	for attempt := 1; ; attempt++ {
 		resp, err := responseOf(c.start(x, false).Await(c.o))
-		wait, again := c.request.Retry.next(attempt, resp, err, c.o.Now())
+		wait, again := c.request.Retry.next(attempt, resp, err, quietclock.Now(c.o))
 		if !again || !c.time(wait) {
 			return resp, err
 		}
-		left := c.deadline.Sub(c.o.Now()) - wait // the attempt keeps half of it
+		left := c.deadline.Sub(quietclock.Now(c.o)) - wait // the attempt keeps half of it
 		if err := c.o.SleepWithJitter(wait, min(history.Jitter(c.request.Retry.Jitter).Most(wait), left/2)); err != nil {
 			return resp, err
 		}
+		c.o.Now() // a rewind must know that the time which is left gets into the input of the next attempt
 	}
 }
 
 // time reports whether there is time left after a wait.
-func (c *call) time(wait time.Duration) bool { return c.o.Now().Add(wait).Before(c.deadline) }
+func (c *call) time(wait time.Duration) bool { return quietclock.Now(c.o).Add(wait).Before(c.deadline) }
 
 func unexpected(r Response) error {
 	return &StatusError{r.Status, r.Body[:min(len(r.Body), maxStatusBody)]}

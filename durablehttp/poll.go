@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/quietclock"
 )
 
 // Polling says how a call waits for an operation whose response is 202 with a Location. It
@@ -86,7 +87,7 @@ func (c *call) poll(resp Response) (Response, error) {
 		if next != nil {
 			at = next
 		}
-		wait := p.wait(resp, c.o.Now())
+		wait := p.wait(resp, quietclock.Now(c.o))
 		if polls == p.MaxPolls || !c.time(wait) {
 			return resp, c.unfinished(at, polls, errors.Join(reprise.ErrTimeout, lost))
 		}

@@ -33,12 +33,20 @@ type run struct {
 	closes   []time.Duration // of its requests: when they end, begun or not
 	holds    []time.Duration // of the limiter
 	tasks    []*history.TaskScheduled
+	level    int    // the format level
+	dated    []bool // of each task: a rewind knows that the clock was read before it
 }
 
 // play runs fn as an orchestrator on a node with the configuration.
 func play(t *testing.T, cfg Config, fn func(o *reprise.Orchestration) error) *run {
 	t.Helper()
 	r := &run{t: t, registry: reprise.NewRegistry(reprise.WithLogger(slog.New(slog.DiscardHandler))), now: began}
+	return r.play(cfg, fn)
+}
+
+func (r *run) play(cfg Config, fn func(o *reprise.Orchestration) error) *run {
+	t := r.t
+	t.Helper()
 	if err := Bind(r.registry, cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +73,7 @@ func (r *run) execute(started *history.ExecutionStarted) *history.ExecutionCompl
 	for {
 		events := []history.Event{{ID: history.NoID, Time: r.now, Body: history.OrchestratorStarted{}}, {ID: history.NoID, Time: r.now, Body: arrived}}
 		x := engine.New(program, engine.Identity{Hub: "default", Instance: "instance"})
+		x.SetFormatLevel(r.level)
 		if err := x.Replay(recorded); err != nil {
 			r.t.Fatal(err)
 		}
@@ -121,7 +130,11 @@ func (r *run) outcome(started *history.ExecutionStarted, e history.Event) histor
 	switch b := e.Body.(type) {
 	case *history.TaskScheduled:
 		r.closes = append(r.closes, b.Options.ScheduleToClose)
-		r.tasks = append(r.tasks, b)
+		note, err := e.Note()
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.tasks, r.dated = append(r.tasks, b), append(r.dated, note.ClockRead != 0)
 		fn, _ := r.registry.Activity(b.Name)
 		result, failure := fn(reprise.ContextWithAttempt(context.Background(), reprise.AttemptInfo{Tags: b.Tags}), b.Input)
 		if d := failure.HoldAll(); d > 0 {
