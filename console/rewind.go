@@ -46,9 +46,16 @@ func (p *plan) offerRepeats(ctx context.Context, v *visit, change history.Change
 // maxCheckedRewinds is for how many instances a dialog looks for undone steps.
 const maxCheckedRewinds = 1000
 
-// countUndone says how many of the instances of a bulk rewind have undone steps.
+// countUndone says how many of the instances of a bulk rewind have undone steps, or steps that might act twice.
 func (p *plan) countUndone(ctx context.Context, v *visit, f history.Filter, chosen history.Undone, total int64) error {
 	n, err := bulkrewind.Count(ctx, v.client, f, chosen, maxCheckedRewinds)
+	if chosen.AllowsRepeats() {
+		p.Danger, p.Consequences = true, append(p.Consequences, "Repeats are allowed, so a step that has had its effect may have it again.")
+	} else if n.NeedRepeats > 0 {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("A step might act twice in %s, so these are left out. The rewind of one names the steps.",
+			count(n.NeedRepeats, "instance")))
+		p.Choices = append(p.Choices, link{"Rewind and allow repeats", v.With("undone", string(chosen.AllowRepeats()))})
+	}
 	if err != nil || n.Undone == 0 && total <= maxCheckedRewinds {
 		return err
 	}

@@ -24,3 +24,11 @@ func TestRewindOffersRepeats(t *testing.T) {
 		s.confirm(s.dialog("id=a&action=rewind&undone=redo%2Brepeats", "Repeats are allowed"), "before the rewind")
 	})
 }
+
+func TestBulkRewindOffersRepeats(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.start("a", `"dated"`)
+		s.dialog("action=rewind&status=failed&undone=redo", "undone=redo%2Brepeats")
+		s.confirm(s.dialog("action=rewind&status=failed&undone=redo%2Brepeats", "Repeats are allowed"), "1 done")
+	})
+}

@@ -14,10 +14,12 @@ type Result struct {
 	// Undone counts the orchestrations with undone steps, and Refused those of them whose rewind would be refused.
 	Undone  int64 `json:"undone"`
 	Refused int64 `json:"refused"`
+	// NeedRepeats counts all whose rewind would be refused only because a step might act twice.
+	NeedRepeats int64 `json:"needRepeats,omitempty"`
 }
 
 // Count previews the rewind of each orchestration that fits a filter, the newest first, and counts those in which
-// a saga has undone steps. It stops after limit orchestrations; 0: no limit.
+// a saga has undone steps, or a step might act twice. It stops after limit orchestrations; 0: no limit.
 func Count(ctx context.Context, c *client.Client, f client.Filter, choice history.Undone, limit int64) (n Result, err error) {
 	for in, err := range c.List(ctx, f) {
 		if err != nil {
@@ -30,6 +32,15 @@ func Count(ctx context.Context, c *client.Client, f client.Filter, choice histor
 		if len(p.Undone) > 0 {
 			if n.Undone++; len(p.Consequences) == 0 { // a caller who only lacks the role gets them
 				n.Refused++
+			}
+		}
+		if err == nil && len(p.Consequences) == 0 && !choice.AllowsRepeats() {
+			p, err = c.Preview(ctx, in.ID, client.Change{Action: history.Rewind, Undone: choice.AllowRepeats()})
+			if err != nil && !errors.Is(err, client.ErrNotFound) {
+				return n, err
+			}
+			if len(p.Consequences) > 0 {
+				n.NeedRepeats++
 			}
 		}
 		if n.Checked++; n.Checked == limit {

@@ -180,6 +180,9 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	}
 	p.Note("would %s %d orchestrations; nothing was changed", action, total)
 	noteUndone(p, list.Sagas, change.Undone)
+	if n := list.Sagas; n != nil && n.NeedRepeats > 0 {
+		p.Note("%d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
+	}
 	if n := len(page.Instances); int64(n) < total {
 		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))
 	}
