@@ -75,6 +75,15 @@ func TestStopWaitsForCanceledFunctions(t *testing.T) {
 	}
 }
 
+// The rewind of a payment with the time is refused at first. The rules can judge it only if the operator goes on.
+func TestOperatorRewindsADatedStep(t *testing.T) {
+	steps := []Step{{Do: Parallel, Steps: []Step{step(Charge, Down, NoUndo), {Do: Sequence, Steps: []Step{step(Sleep), step(Charge, Dated, NoUndo)}}}}}
+	got := runCase(t, Case{Programs: []Program{{Steps: steps, Then: []Repair{{Do: Rewind}}}}})
+	if len(got.Problems) > 0 || !slices.Contains(got.Met[0], Rewind) {
+		t.Errorf("it has met %v, with the problems %v", got.Met, got.Problems)
+	}
+}
+
 // TestRareScenes runs combinations that the fixed seeds seldom have.
 func TestRareScenes(t *testing.T) {
 	check(t, Case{Programs: []Program{

@@ -13,7 +13,9 @@ import (
 
 // Only this file uses API that release 0.4 lacks. Replace it to run the package on that release.
 
-func registryOptions() []reprise.RegistryOption { return []reprise.RegistryOption{reprise.Recommended()} }
+func registryOptions() []reprise.RegistryOption {
+	return []reprise.RegistryOption{reprise.Recommended()}
+}
 
 func transient(err error) error { return reprise.Transient(err) }
 
@@ -32,6 +34,10 @@ var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindK
 
 func rewind(ctx context.Context, c *client.Client, id reprise.InstanceID, how Feature) error {
 	return c.RewindWith(ctx, id, client.RewindOptions{Reason: "repaired", Undone: choices[how]})
+}
+
+func rewindWithRepeats(ctx context.Context, c *client.Client, id reprise.InstanceID, how Feature) error {
+	return c.RewindWith(ctx, id, client.RewindOptions{Reason: "repaired", Undone: choices[how].AllowRepeats()})
 }
 
 func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, how Feature) error {

@@ -194,6 +194,11 @@ func (o *order) repair(r Repair, e *evidence) bool {
 	switch r.Do {
 	case Rewind, RewindRedo, RewindKeep:
 		err = rewind(o.ctx, o.client, old, r.Do)
+		// The operator knows that inputs have only unchanged times. A redo or a lost answer of an entity would repeat more.
+		if errors.Is(err, client.ErrRefused) && r.Do != RewindRedo && !o.usesAccount() {
+			o.note("%s: %v; so repeats are allowed", r.Do, err)
+			err = rewindWithRepeats(o.ctx, o.client, old, r.Do)
+		}
 	case Restart:
 		_, err = o.client.Restart(o.ctx, old)
 	case Fork, ForkRedo:
