@@ -106,7 +106,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes := !x.replay.active && x.level >= history.EffectsLevel
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{}.Extra()
+			e.Extra = history.Note{ClockRead: x.notes.unnotedRead}.Extra()
 		}
 		return
 	}

@@ -13,7 +13,7 @@ import (
 // Note is what an event says for sagas, rewinds and forks. The code never sees it. It stands in [Event].Extra, which
 // older programs pass on, so they can still run the execution. It needs [EffectsLevel].
 //
-// An empty note on [ExecutionCompleted] says that no decision before it lacks its note.
+// A note on [ExecutionCompleted] says that no decision before it lacks its note.
 type Note struct {
 	// Undo is set on a decision with which a saga undoes a step.
 	Undo *UndoNote
@@ -39,7 +39,7 @@ type Note struct {
 	Timer string
 	// Caller is set on the message with the start of a child: the [Episode].Release that has started it.
 	Caller uint64
-	// ClockRead is set on the first step or message after the code has read the clock. It is the position in the
+	// ClockRead is set on the first step, message or end after the code has read the clock. It is the position in the
 	// history, from 1, of the episode that has done so last.
 	ClockRead int64
 

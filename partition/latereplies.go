@@ -74,15 +74,15 @@ func keepCanceledReply(s Store, a Address, r *Record, taskID int32, t Turn, fx *
 	return nil
 }
 
-// refuseUnanswered refuses to send a call again whose reply is missing.
-func (w *rewinding) refuseUnanswered() error {
+// whyUnanswered objects to sending a call again whose reply is missing.
+func (w *rewinding) whyUnanswered() string {
 	const advice = "try again when the entity has answered; if it has, the answer was not kept: take the operation back, and add --allow-repeats"
 	for _, d := range w.inDecidedOrder() {
 		if b, ok := d.Body.(*history.EntityOperationCalled); ok && d.outcome == nil && !d.void && w.runsAgain(d) {
-			return fmt.Errorf("%w: its call %q of %q has no answer, and would be carried out twice; %s", ErrNotRewindable, b.Operation, b.Target, advice)
+			return fmt.Sprintf("its call %q of %q has no answer, and would be carried out twice; %s", b.Operation, b.Target, advice)
 		}
 	}
-	return nil
+	return ""
 }
 
 // forgetLate deletes the late outcomes. Replies to calls that stay canceled are left for a rewind that goes further back.

@@ -1,13 +1,13 @@
 package partition
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // An instance is rewound in three steps. Its history loses the end, from the episode on in which the
@@ -168,8 +168,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		}
 		w.extra = note.Extra()
 	}
+	w.afterClock = w.stepsAfterClock(left)
 	if o.Form >= WithNotes && !o.Undone.AllowsRepeats() {
-		if err := cmp.Or(w.refuseDated(), w.refuseChained(), w.refuseUnanswered(), w.refuseLaterTime(left)); err != nil {
+		if err := w.refuseRepeats(); err != nil {
 			return w, err
 		}
 	}
@@ -213,6 +214,7 @@ type rewinding struct {
 	untakenRows int
 	dated       bool // it may write [Activity].Declared
 	movable     []movableUpdate
+	afterClock  stepnames.List // see [RewindForecast].Dated
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

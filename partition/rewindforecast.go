@@ -1,10 +1,6 @@
 package partition
 
-import (
-	"errors"
-
-	"github.com/reprise-run/reprise/history"
-)
+import "github.com/reprise-run/reprise/history"
 
 // RewindForecast is what [Rewind] would do to one instance.
 type RewindForecast struct {
@@ -23,8 +19,8 @@ type RewindForecast struct {
 	LacksNotes bool `msgpack:",omitempty"`
 	// NeedsNotes is set if the rewind is not safe without them.
 	NeedsNotes bool `msgpack:",omitempty"`
-	// Dated is set if the rewind is refused because the code would read a later time.
-	Dated bool `msgpack:",omitempty"`
+	// Dated names the first steps that a later time might make act twice. They are set even if the rewind is refused.
+	Dated []string `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
 }
@@ -54,14 +50,13 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	o.Form, o.forecast = max(o.Form, WholeInputs), true
 	w, err := planRewind(s, a, r, o)
 	if w != nil {
-		f.Undone, f.LacksNotes = undoneSteps(a.ID, w.undone), r.Worker == nil && w.past.mayLackNotes()
+		f.Undone, f.Dated, f.LacksNotes = undoneSteps(a.ID, w.undone), w.afterClock, r.Worker == nil && w.past.mayLackNotes()
 		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
 		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 			f.QueueAge = r.QueueAge()
 		}
 	}
 	if err != nil {
-		f.Dated = errors.Is(err, errLaterTime)
 		return f, err
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}

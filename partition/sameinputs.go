@@ -3,7 +3,6 @@ package partition
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // A step that gets another input after a rewind is another step, and acts a second time. So the engine learns which
@@ -44,15 +44,27 @@ func (w *rewinding) times() ([]history.EpisodeTime, error) {
 	return all[:min(len(all), history.MaxRewoundTimes)], nil
 }
 
-var errLaterTime = errors.New("the code has read the clock before it, so a later time might make it act twice")
-
-// refuseLaterTime refuses a rewind if the code will read the clock again before a step that has acted. Nobody can tell
-// what it computes from the time: an input, or the ID of a receiver. left are the steps that earlier rewinds have kept.
-func (w *rewinding) refuseLaterTime(left []history.KeptDecision) error {
-	refuse := func(step string) error {
-		return fmt.Errorf("%w: %q may have had its effect, and %w; add --allow-repeats if its input has no value computed from o.Now(), or if a repeat does no harm",
-			ErrNotRewindable, step, errLaterTime)
+// refuseRepeats names each reason for which a step might act twice, because one option overrules them all.
+func (w *rewinding) refuseRepeats() error {
+	reasons := []string{w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
+	if reasons = slices.DeleteFunc(reasons, func(r string) bool { return r == "" }); len(reasons) == 0 {
+		return nil
 	}
+	return fmt.Errorf("%w: %s", ErrNotRewindable, strings.Join(reasons, "; besides, "))
+}
+
+func (w *rewinding) whyLaterTime() string {
+	if len(w.afterClock) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the code has read the clock before %s, which may have acted, and might do so again with a later time; "+
+		"add --allow-repeats if no input there depends on o.Now(), or if repeats do no harm; with --dry-run, that also names such steps of sub-orchestrations",
+		w.afterClock)
+}
+
+// stepsAfterClock returns the steps that have acted, and before which the code will read the clock again. Nobody can tell
+// what it computes from the time: an input, or the ID of a receiver. left are the steps that earlier rewinds have kept.
+func (w *rewinding) stepsAfterClock(left []history.KeptDecision) (names stepnames.List) {
 	staying, dated := int64(0), int32(math.MaxInt32)
 	for _, events := range w.past.rows[:w.cut] {
 		staying += int64(len(events))
@@ -67,24 +79,26 @@ func (w *rewinding) refuseLaterTime(left []history.KeptDecision) error {
 		}
 		intent, _ := history.IntentOf(d.Body)
 		if firstTry >= dated && (w.staysDone(d) || intent.Target != "" && !d.void && d.mayHaveActed()) {
-			return refuse(d.name())
+			names = names.With(d.name())
 		}
 	}
-	if i := slices.IndexFunc(left, func(d history.KeptDecision) bool { return d.Done || d.Unclear }); i >= 0 && dated < math.MaxInt32 {
-		return refuse(left[i].Intent.Name)
+	for _, d := range left {
+		if (d.Done || d.Unclear) && dated < math.MaxInt32 {
+			names = names.With(d.Intent.Name)
+		}
 	}
-	return nil
+	return names
 }
 
-// refuseChained refuses a redo if a step that was not undone has an ID in its input that a redone step has made.
-func (w *rewinding) refuseChained() error {
-	if w.cut == w.failedIn {
-		return nil
+// whyChained objects to a redo if a step that was not undone has an ID in its input that a redone step has made.
+func (w *rewinding) whyChained() string {
+	if len(w.undone) == 0 {
+		return ""
 	}
 	madeBy := make(map[string]*pastDecision) // nil: an input had it first
 	var anyMaker, hiddenMaker *pastDecision  // redone steps that may have made an ID, and one that nobody can read
 	for _, d := range w.inDecidedOrder() {
-		if row := w.past.rowOf(d.ID); row < w.cut || row >= w.failedIn {
+		if w.past.rowOf(d.ID) < w.cut || d.void && d.undo != nil {
 			continue
 		}
 		input, output := history.PayloadOf(d.Body), history.Payload(nil)
@@ -98,15 +112,15 @@ func (w *rewinding) refuseChained() error {
 			unchecked = anyMaker
 		}
 		if unchecked != nil && w.staysDone(d) {
-			return fmt.Errorf("%w: %q was not undone, and nobody can check whether its input has an output of %q, so a redo might run it twice; %s",
-				ErrNotRewindable, d.name(), unchecked.name(), repeatOrKeep)
+			return fmt.Sprintf("%q was not undone, and nobody can check whether its input has an output of %q, so a redo might run it twice; %s",
+				d.name(), unchecked.name(), repeatOrKeep)
 		}
 		for _, id := range idsIn(input) {
 			if maker := madeBy[id]; maker == nil {
 				madeBy[id] = nil
 			} else if w.staysDone(d) {
-				return fmt.Errorf("%w: %q was not undone, and its input has an output of %q, so a redo would run it twice; %s",
-					ErrNotRewindable, d.name(), maker.name(), repeatOrKeep)
+				return fmt.Sprintf("%q was not undone, and its input has an output of %q, so a redo would run it twice; %s",
+					d.name(), maker.name(), repeatOrKeep)
 			}
 		}
 		if !d.void {
@@ -121,7 +135,7 @@ func (w *rewinding) refuseChained() error {
 			}
 		}
 	}
-	return nil
+	return ""
 }
 
 const repeatOrKeep = "add --allow-repeats if that does no harm, or " + keepOrRestart

@@ -195,20 +195,19 @@ func (w *rewinding) voidUndone(choice history.Undone) {
 	}
 }
 
-// refuseDated refuses a redo if the code reads the clock again before a step that must not run again. With the time in
+// whyDated objects to a redo if the code reads the clock again before a step that must not run again. With the time in
 // its input, that would be another step. The engine recognizes only a time that is passed on unchanged.
-func (w *rewinding) refuseDated() error {
+func (w *rewinding) whyDated() string {
 	dated := int32(math.MaxInt32)
 	for _, u := range w.undone {
 		dated = min(dated, u.DatedFrom)
 	}
 	for _, d := range w.inDecidedOrder() {
 		if d.ID >= dated && w.past.rowOf(d.ID) < w.failedIn && w.staysDone(d) {
-			return fmt.Errorf("%w: %q was not undone, and the code has read the clock before it, so a redo might run it twice; %s",
-				ErrNotRewindable, d.name(), repeatOrKeep)
+			return fmt.Sprintf("%q was not undone, and the code has read the clock before it, so a redo might run it twice; %s", d.name(), repeatOrKeep)
 		}
 	}
-	return nil
+	return ""
 }
 
 func (d *pastDecision) hasInput() bool {

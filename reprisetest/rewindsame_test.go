@@ -174,6 +174,21 @@ func TestRedoRepeatsNoStepWithARedoneOutput(t *testing.T) {
 	}
 }
 
+func TestRedoRepeatsNoStepThatFollowedTheFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {
+			_, ship := kioskDo.Call(o, "ship")
+			receipt, booked := reprise.Step(o, s, kioskNumber, kioskUndo, "book").Await(o)
+			_, paid := kioskDo.Call(o, "pay "+receipt)
+			return errors.Join(ship, booked, paid)
+		}, "ship")
+		w.fails(kioskOrder, "pay receipt-1 -book")
+		w.breaks()
+		w.refused(w.rewind(history.RedoUndone), "has an output of")
+		w.ends("order", w.rewind(history.KeepUndone), history.Completed, "ship")
+	})
+}
+
 func TestRedoRefusesAnInputThatItCannotSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {

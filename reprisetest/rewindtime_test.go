@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -100,4 +101,48 @@ func TestRewindIsRefusedIfALaterTimeMightRepeatAStep(t *testing.T) {
 			})
 		}
 	}
+}
+
+// An operator who has checked one step and allows repeats would repeat the others, too.
+func TestRefusalNamesAllThatMightRepeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, ship := kioskDo.Call(o, "ship")
+			due := o.Now().Add(time.Hour).String()
+			_, mail := kioskDo.Call(o, "mail")
+			_, pay := kioskNumber.Call(o, due)
+			kioskAdd.Start(o, kioskBook.Key("a"), "slow")
+			return errors.Join(ship, mail, pay)
+		}, "ship")
+		w.fails(kioskOuter, "mail")
+		for _, text := range []string{kioskDo.Name(), kioskNumber.Name(), "has no answer"} {
+			w.refused(w.rewind(""), text)
+		}
+		plan, err := w.Client().Preview(t.Context(), "order", client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()})
+		if err != nil || !strings.Contains(fmt.Sprint(plan.Consequences), kioskNumber.Name()) {
+			t.Errorf("the dry run of the parent says %q, %v", plan.Consequences, err)
+		}
+		time.Sleep(2 * time.Second) // of simulated time, until the entity has answered
+	})
+}
+
+// The first rewind takes the payment out of the history, and the second one goes back to before the code has read the clock.
+func TestSecondRewindKnowsOfTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, check := kioskDo.Call(o, "check")
+			shipping := kioskDo.Start(o, "ship")
+			due := o.Now().Add(time.Hour).String()
+			_, ship := shipping.Await(o)
+			if ship == nil && check != nil {
+				return check
+			}
+			_, pay := kioskNumber.Call(o, due)
+			return errors.Join(ship, pay)
+		}, "check", "ship")
+		w.fails(kioskOrder, "")
+		w.breaks()
+		w.ends("order", w.rewind(""), history.Failed, "ship")
+		w.refused(w.rewind(""), kioskNumber.Name())
+	})
 }

@@ -50,7 +50,11 @@ type kiosk struct {
 type kioskCode func(o *reprise.Orchestration, s *reprise.Saga) error
 
 func newKiosk(t *testing.T, start starter, code kioskCode, broken ...string) *kiosk {
-	w, r := &kiosk{t: t, calls: map[string]string{}, done: map[string]bool{}}, reprise.NewRegistry()
+	return newKioskIn(reprise.NewRegistry(), t, start, code, broken...)
+}
+
+func newKioskIn(r *reprise.Registry, t *testing.T, start starter, code kioskCode, broken ...string) *kiosk {
+	w := &kiosk{t: t, calls: map[string]string{}, done: map[string]bool{}}
 	w.breaks(broken...)
 	reprise.Bind(r, kioskDo, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, in) })
 	reprise.Bind(r, kioskUndo, func(ctx context.Context, in string) (string, error) { return w.act(reprise.Attempt(ctx).Key, "-"+in) })

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -126,7 +127,7 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 // does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
 	whole := f
-	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && !whole.Rewind.Dated {
+	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && len(whole.Rewind.Dated) == 0 {
 		return "", err
 	}
 	if whole.Obstacle != "" {
@@ -184,6 +185,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	sum.Unclear += one.Unclear
 	sum.Calls += one.Calls
 	sum.Results += one.Results
+	sum.Dated = stepnames.List(sum.Dated).With(one.Dated...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
 		r.Conditional = r.Conditional || conditional
 		sum.Reruns = append(sum.Reruns, r)
@@ -211,6 +213,9 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	}
 	if t.choice.AllowsRepeats() {
 		s.add("Repeats are allowed, so a step that has had its effect may have it again.")
+	}
+	if len(sum.Dated) > 0 {
+		s.add("These steps may act twice if their input depends on o.Now(): %s.", stepnames.List(sum.Dated))
 	}
 	if t.unchecked {
 		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
