@@ -44,6 +44,9 @@ func Seal(serve Call) Call {
 	}
 }
 
+// Alive returns the sealed answer to a ping.
+func Alive() []byte { return []byte{noError} }
+
 // Open undoes [Seal] at the leader.
 func Open(call Call) Call {
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {

@@ -30,8 +30,7 @@ var ErrSilent = errors.New("the other side has been silent for some seconds")
 type silence struct {
 	intervals atomic.Int64
 	allowed   atomic.Bool
-	deaf      atomic.Bool // this side does not read now
-	announced int64       // the size of the next message, if it is large; only the receiver uses it
+	announced int64 // the size of the next message, if it is large; only the receiver uses it
 }
 
 // AllowSilence keeps the connection however long the other side is silent: it may stand at a breakpoint.
@@ -57,7 +56,7 @@ func (c *Conn) ping() {
 			return
 		case <-ticker.C:
 		}
-		if !c.silence.deaf.Load() && c.silence.intervals.Add(1) > silentIntervals && !c.silence.allowed.Load() {
+		if hearing, _ := c.Hearing(); hearing.Err() == nil && c.silence.intervals.Add(1) > silentIntervals && !c.silence.allowed.Load() {
 			c.end(ErrSilent)
 			return
 		}

@@ -1,6 +1,7 @@
 package tether
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -42,10 +43,15 @@ type share struct {
 	// leaving is the size of the message that is being sent, and ticks how many intervals have ended since it began.
 	leaving, ticks int
 	slowFor        int // intervals
+
+	boundsReading bool // only the receiver uses it
+	hearing       context.Context
+	deafen        context.CancelFunc // ends hearing
+	deafSince     time.Time
 }
 
 // Share makes the connection use a room. onRoom is called when work may fit that did not. Call it before [Conn.Run].
-func (c *Conn) Share(r *Room, onRoom func()) { c.share = share{room: r, onRoom: onRoom} }
+func (c *Conn) Share(r *Room, onRoom func()) { c.room, c.onRoom = r, onRoom }
 
 // HasRoom reports whether [Conn.Work] would take so many bytes now.
 func (c *Conn) HasRoom(bytes int) bool {
@@ -149,17 +155,40 @@ func (c *Conn) stalls() bool {
 	return c.ticks > patientIntervals+c.leaving/bytesPerInterval
 }
 
+// BoundReading makes later large messages wait for room. The first ones of a worker must not: its attempts are given up
+// unless it claims them soon. Call it before [Conn.Run], or from the handler of a note.
+func (c *Conn) BoundReading() { c.boundsReading = true }
+
+// Hearing returns a context that ends when this side stops reading for lack of room, and for how long it has stopped.
+// Meanwhile the silence of the other side means nothing.
+func (c *Conn) Hearing() (_ context.Context, deafFor time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hearing.Err() != nil {
+		deafFor = time.Since(c.deafSince)
+	}
+	return c.hearing, deafFor
+}
+
 // awaitMessage waits for the memory of a message that was announced, and returns how much it has taken. Meanwhile
-// nothing is read, so the message stays with its sender, and its silence means nothing.
+// nothing is read, so the message stays with its sender.
 func (c *Conn) awaitMessage() (int64, error) {
 	bytes := c.silence.announced
-	if c.silence.announced = 0; c.room == nil || bytes == 0 {
+	if c.silence.announced = 0; !c.boundsReading || bytes == 0 {
 		return 0, nil
 	}
-	c.silence.deaf.Store(true)
-	defer c.silence.deaf.Store(false)
+	if c.room.Receiving.TryTake(bytes) {
+		return bytes, nil
+	}
+	c.mu.Lock()
+	c.deafen()
+	c.deafSince = time.Now()
+	c.mu.Unlock()
 	if err := c.room.Receiving.Take(c.ctx, bytes); err != nil {
 		return 0, err
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hearing, c.deafen = context.WithCancel(context.Background())
 	return bytes, nil
 }

@@ -53,6 +53,7 @@ func joinRoom(t *testing.T, r *Room, reads bool) *roomWorker {
 	w.worker = New(ctx, heldStream{b, ctx, w.mayRead})
 	w.worker.AllowSilence()
 	w.node.Share(r, func() {})
+	w.node.BoundReading()
 	count := map[Method]func([]byte) error{"n": func([]byte) error { w.got++; return nil }}
 	go w.node.Run(Handlers{Notes: count})
 	go w.worker.Run(Handlers{Notes: count, Calls: calls{"c": func(context.Context, []byte) ([]byte, error) { w.calls++; return nil, nil }}})
@@ -158,6 +159,17 @@ func TestAWorkerThatOnlyPingsIsDisconnected(t *testing.T) {
 		}
 		if time.Sleep(patientIntervals * pingInterval); !errors.Is(w.node.Reason(), errNotReading) { // simulated
 			t.Errorf("got %v, want %v", w.node.Reason(), errNotReading)
+		}
+	})
+}
+
+func TestAWorkerAtABreakpointNeedNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := joinRoom(t, smallRoom(), false)
+		w.node.AllowSilence()
+		w.fill(make([]byte, 100_000))
+		if time.Sleep(3 * patientIntervals * pingInterval); w.node.Reason() != nil { // simulated
+			t.Error(w.node.Reason())
 		}
 	})
 }

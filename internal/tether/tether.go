@@ -73,6 +73,7 @@ func New(ctx context.Context, stream Stream) *Conn {
 		waiting: make(map[uint64]chan<- *reprisev1.WorkFrame), serving: make(map[uint64]context.CancelFunc),
 	}
 	c.ctx, c.end = context.WithCancelCause(ctx)
+	c.hearing, c.deafen = context.WithCancel(context.Background())
 	return c
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -14,6 +15,11 @@ import (
 )
 
 const methodCall = peer.Method("go-workers/call")
+
+// deafPatience is for how long a worker gets further steps while the node does not read its answers.
+const deafPatience = time.Second
+
+var errNotRead = fmt.Errorf("%w: the node has no memory for a large message of the worker; see the share from-workers", leader.ErrOverloaded)
 
 // passedCall asks a node to call one of its workers.
 type passedCall struct {
@@ -58,7 +64,7 @@ func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error)
 	}
 	defer g.endCall(l)
 	defer g.endStep(l, &call)
-	answer, err := l.conn.Call(ctx, call.Method, call.Body)
+	answer, err := l.call(ctx, call.Method, call.Body)
 	switch {
 	case errors.Is(err, tether.ErrLost) && g.died(l):
 		return nil, diedError{}
@@ -68,4 +74,25 @@ func (g *Gateway) callHere(ctx context.Context, call passedCall) ([]byte, error)
 		return nil, fmt.Errorf("%w: %w", leader.ErrOverloaded, err)
 	}
 	return answer, err
+}
+
+// call calls the worker. While the node does not read it, the node answers pings in its place. Otherwise leaders would
+// give up the steps that it has done, and repeat their local activities elsewhere.
+func (l *link) call(ctx context.Context, method tether.Method, body []byte) ([]byte, error) {
+	hearing, deafFor := l.conn.Hearing()
+	if deafFor > deafPatience && steps.IsStep(string(method)) {
+		return nil, errNotRead
+	}
+	if method != steps.MethodPing {
+		return l.conn.Call(ctx, method, body)
+	}
+	if hearing.Err() == nil {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(hearing, cancel)()
+		if answer, err := l.conn.Call(ctx, method, body); hearing.Err() == nil {
+			return answer, err
+		}
+	}
+	return steps.Alive(), nil
 }

@@ -129,6 +129,7 @@ func (g *Gateway) takeOffer(l *link, o workerwire.Offer) error {
 			return err
 		}
 		defer g.limitVisit(l)
+		l.conn.BoundReading()
 	}
 	g.mu.Lock()
 	var err error

@@ -1,14 +1,20 @@
 package gateway
 
 import (
+	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/quickpack"
+	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -98,5 +104,63 @@ func TestResultsCountUntilTheyAreRecordedOrTheirLinkEnds(t *testing.T) {
 		expect("after the end of the link", 0)
 		g.Forget(leases[1:])
 		expect("after a late record", 0)
+	})
+}
+
+func TestAWorkerThatIsNotReadIsNotTakenForSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, budget := smallGateway(t)
+		stream := connectDeafWorker(t, g, "w") // so it answers no ping itself
+		worker, answers := &g.Workers()[0], make(chan error, 2)
+		call := steps.Open(func(ctx context.Context, method string, body []byte) ([]byte, error) {
+			return g.Call(ctx, worker, tether.Method(method), body)
+		})
+		ping := func() { answers <- steps.Ping(t.Context(), call) }
+		go ping()
+		if synctest.Wait(); len(answers) != 0 {
+			t.Fatalf("the node has answered for a worker that it reads: %v", <-answers)
+		}
+
+		budget.FromWorkers.Add(budget.FromWorkers.Size())
+		announce := &reprisev1.WorkFrame{Method: "ping", Body: binary.AppendUvarint(nil, 1<<20)}
+		if err := stream.Send(&reprisev1.WorkFrames{Frames: []*reprisev1.WorkFrame{announce}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second) // simulated
+		go ping()
+		if synctest.Wait(); len(answers) != 2 || errors.Join(<-answers, <-answers) != nil {
+			t.Fatal("a ping from before the wait, or from during it, has no answer")
+		}
+		if _, err := call(t.Context(), steps.MethodEpisode, nil); !errors.Is(err, leader.ErrOverloaded) {
+			t.Errorf("a further turn must go elsewhere: %v", err)
+		}
+
+		budget.FromWorkers.Give(budget.FromWorkers.Size())
+		synctest.Wait()
+		go ping()
+		if synctest.Wait(); len(answers) != 0 {
+			t.Errorf("the node has answered for a worker that it reads again: %v", <-answers)
+		}
+	})
+}
+
+// Its attempts would be given up meanwhile.
+func TestAWorkerComesBackWithoutWaitingForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, budget := smallGateway(t)
+		budget.FromWorkers.Add(budget.FromWorkers.Size())
+		here, there := tether.Pipe(t.Context())
+		go g.Connect(t.Context(), "h", "", there)
+		w := &leaseWorker{t: t, conn: tether.New(t.Context(), here)}
+		ignore := func([]byte) error { return nil }
+		go w.conn.Run(tether.Handlers{Notes: map[tether.Method]func([]byte) error{workerwire.NoteWelcome: ignore, workerwire.NoteCancel: ignore}})
+		claims := make([]workerwire.Claim, 3000)
+		for i := range claims {
+			claims[i].Attempt = leader.AttemptID{Hub: "h", Instance: history.InstanceID(strings.Repeat("i", 100)), TaskID: int32(i)}
+		}
+		w.say(workerwire.NoteClaim, claims)
+		if w.say(workerwire.NoteOffer, workerwire.Offer{About: history.GoWorker{Process: "p", Code: "1"}}); len(g.Workers()) != 1 {
+			t.Errorf("its claims were not read: %v", w.conn.Reason())
+		}
 	})
 }
