@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 	"weak"
 
 	"github.com/reprise-run/reprise"
@@ -163,4 +167,23 @@ func TestALargeTurnReservesMemoryAsItGrows(t *testing.T) {
 	if ran || !episode.Paused() || len(episode.Published) != 6 {
 		t.Errorf("the local activity ran (%v) before the %d items were committed", ran, len(episode.Published))
 	}
+}
+
+func TestAWaitForMemoryIsNotBlamedOnTheCodeAfterwards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry()
+		reprise.Bind(r, hoards, func(o *reprise.Orchestration, _ int) (int, error) {
+			fetch.Start(o, make(reprise.Raw, 1<<20))
+			time.Sleep(time.Second) // simulated work
+			return 0, nil
+		})
+		var logged strings.Builder
+		e := NewOrchestrators(r, Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		defer e.Close(t.Context())
+		req := newInstance("a", "hoards").request(&history.ExecutionStarted{Name: "hoards", ExecutionID: "e", Input: history.Payload("3")})
+		req.Reserve = func(int) { time.Sleep(time.Minute) } // simulated
+		if _, err := e.Episode(t.Context(), req); err != nil || logged.Len() > 0 {
+			t.Errorf("error %v, log: %.200s", err, logged.String())
+		}
+	})
 }

@@ -75,9 +75,9 @@ func (w *watch) interval() time.Duration { return min(w.limit, fairclock.Interva
 // left returns how long code may still run before it is stuck. Call with mu held.
 func (w *watch) left(t *turn) time.Duration {
 	if t.reserves.Load() {
-		return w.limit
+		t.waited = time.Now()
 	}
-	age := time.Since(t.since)
+	age := min(time.Since(t.since), time.Since(t.waited))
 	if fairclock.Overdue(age, w.limit) && !w.dev.Load() {
 		return 0
 	}

@@ -29,7 +29,8 @@ type turn struct {
 	reserves atomic.Bool               // it waits for memory
 
 	// Guarded by watch.mu.
-	reported  bool // it was logged as stuck
+	reported  bool      // it was logged as stuck
+	waited    time.Time // when it was last seen waiting for memory
 	stopwatch fairclock.Stopwatch
 
 	// Guarded by the executor's mutex.

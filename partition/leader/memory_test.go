@@ -318,6 +318,8 @@ func TestTurnsThatSuddenlyGrowWaitForEachOther(t *testing.T) {
 			synctest.Wait()
 			n.expect("turns that have grown", len(grown), 1)
 			first := <-grown
+			n.expect("the time of a turn that has waited", n.loop.episodes.timeLeft(first, time.Minute) > time.Minute/2, true)
+			n.loop.episodes.uptime += time.Minute
 			for _, j := range requests {
 				if j.time.reserves.Load() {
 					n.expect("the time of a turn that waits", n.loop.episodes.timeLeft(j, time.Minute), time.Minute)

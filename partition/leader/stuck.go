@@ -37,6 +37,7 @@ func (c *jobClock) begin() { c.fair = new(fairclock.Clock) }
 type jobTime struct {
 	watch    fairclock.Stopwatch
 	hangsAt  time.Duration // at the earliest, by the loop's uptime; set when the job becomes slow
+	waited   time.Duration // when it was last seen waiting, by the loop's uptime
 	endless  bool          // it never hangs; see [Config].Dev
 	returned atomic.Bool   // the job has ended, and waits for the loop
 	reserves atomic.Bool   // its code waits for memory
@@ -45,11 +46,15 @@ type jobTime struct {
 // waits reports whether the job waits for the node, so that its code is not to blame.
 func (t *jobTime) waits() bool { return t.returned.Load() || t.reserves.Load() }
 
+// age returns for how long a job has run since it began, or since it last waited for the node.
+func (ep *episodes) age(j *job) time.Duration { return ep.uptime - max(j.since, j.time.waited) }
+
 // timeLeft returns the shortest time after which a job may have had a processor for as long as limit.
 func (ep *episodes) timeLeft(j *job, limit time.Duration) time.Duration {
-	age := ep.uptime - j.since
+	age := ep.age(j)
 	switch {
 	case j.time.waits():
+		j.time.waited = ep.uptime
 		return limit
 	case ep.jobClock.fair == nil:
 		return max(limit-age, 0)
@@ -195,7 +200,7 @@ func (ep *episodes) handleSlow() error {
 			continue
 		}
 		left := ep.timeLeft(j, ep.cfg.Limits.Stuck)
-		if left > 0 && (j.time.waits() || !fairclock.Overdue(ep.uptime-j.since, ep.cfg.Limits.Stuck)) {
+		if left > 0 && !fairclock.Overdue(ep.age(j), ep.cfg.Limits.Stuck) {
 			j.time.hangsAt = ep.uptime + left
 			continue
 		}
