@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/binary"
@@ -164,7 +165,8 @@ func (r *requestReader) read(request any) error {
 	size := binary.BigEndian.Uint32(header[1:])
 	switch {
 	case header[0] == 1 && encoding.GetCompressor(raw.RecvCompress()) != nil:
-		return r.readCompressed(encoding.GetCompressor(raw.RecvCompress()), io.LimitReader(rawReader{raw}, int64(size)), request)
+		packed := bufio.NewReaderSize(io.LimitReader(timedReader{raw}, int64(size)), int(min(size, intake.LargeBytes)))
+		return r.readCompressed(encoding.GetCompressor(raw.RecvCompress()), packed, request)
 	case header[0] != 0:
 		return status.Error(codes.Internal, "the request is compressed, but the call names no compression")
 	case size > maxAnswerBytes && isAnswer(request):
@@ -265,25 +267,33 @@ func readMessage(raw rawStream, size int) (mem.BufferSlice, error) {
 	}
 	whole := make([]byte, size)
 	for rest := whole; len(rest) > 0; {
-		piece := rest[:min(len(rest), pieceBytes)]
-		rest = rest[len(piece):]
-		done := make(chan error, 1)
-		go func() { // ends with the call at the latest
-			data, err := raw.Read(len(piece))
-			data.CopyTo(piece)
-			data.Free()
-			done <- err
-		}()
-		select {
-		case err := <-done:
-			if err != nil {
-				return nil, err
-			}
-		case <-time.After(pieceTimeout):
-			return nil, status.Errorf(codes.DeadlineExceeded, "the request came slower than %d bytes in %v", pieceBytes, pieceTimeout)
+		n, err := timedReader{raw}.Read(rest[:min(len(rest), pieceBytes)])
+		if err != nil {
+			return nil, err
 		}
+		rest = rest[n:]
 	}
 	return mem.BufferSlice{mem.SliceBuffer(whole)}, nil
+}
+
+// timedReader is a [rawReader] with a time limit for each piece.
+type timedReader struct{ rawStream }
+
+func (r timedReader) Read(piece []byte) (int, error) {
+	var data mem.BufferSlice
+	done := make(chan error, 1)
+	go func() { // ends with the call at the latest
+		var err error
+		data, err = r.rawStream.Read(len(piece))
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		defer data.Free()
+		return data.CopyTo(piece), err
+	case <-time.After(pieceTimeout):
+		return 0, status.Errorf(codes.DeadlineExceeded, "the request came slower than %d bytes in %v", len(piece), pieceTimeout)
+	}
 }
 
 func unreadable(err error) error {
