@@ -229,15 +229,20 @@ func (c *EntityCode) lossOf(state history.Payload, value any, wary bool) (rename
 
 // missingField looks for a field at any depth of whole that part lacks, and whose value counts. Both are decoded
 // without a type. It returns the first by name, and no path, because the keys of maps may be secret.
-// With d, it overlooks what the type ignores, spells in another case, omits, or has decoded into another form.
+// With d, it overlooks what the type ignores, spells in another way, omits, moves within a list, or has decoded into another form.
 func missingField(part, whole any, counts func(any) bool, d *declared) (first string, found bool) {
 	if d != nil && part != nil && reflect.TypeOf(part) != reflect.TypeOf(whole) {
 		return "", false
 	}
 	kept := fieldsOf(part)
+	list, isList := part.([]any)
+	hasItem := itemsOf(list)
 	for name, value := range fieldsOf(whole) {
-		below, ignored := d.field(name)
 		inner, ok := kept[name]
+		if k := reflect.ValueOf(value).Kind(); ok && k != reflect.Map && k != reflect.Slice {
+			continue // it has no fields
+		}
+		below, ignored := d.field(name)
 		if !ok {
 			inner, ok = below.keptIn(kept, name)
 		}
@@ -245,7 +250,7 @@ func missingField(part, whole any, counts func(any) bool, d *declared) (first st
 		if ok {
 			name, missing = missingField(inner, value, counts, below)
 		}
-		if missing && (!found || name < first) {
+		if missing && (!found || name < first) && (d == nil || !isList || !hasItem(value)) {
 			first, found = name, true
 		}
 	}

@@ -3,7 +3,9 @@ package reprise
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,7 +30,7 @@ type fieldCheck struct {
 
 func newFieldCheck[T any](r *Registry, what string) *fieldCheck {
 	t := reflect.TypeFor[T]()
-	if !r.recommended || !hasFields(t, make(map[reflect.Type]bool)) {
+	if !r.recommended || t == reflect.TypeFor[Outcome]() || !hasFields(t, make(map[reflect.Type]bool)) { // leaders write an Outcome
 		return nil
 	}
 	return &fieldCheck{r.codec, t, what}
@@ -56,12 +58,15 @@ func (c *fieldCheck) loss(stored history.Payload, value any, wary bool) (renamed
 	before, after, shorter, err := c.untyped(stored, value)
 	var field string
 	var lost bool
-	switch whole := (&declared{t: c.t}); {
+	_, named := before.(map[string]any)
+	switch whole := (&declared{t: c.t, custom: isCustom(c.codec)}); {
 	case codecs.IsTransient(err):
 		return false, err
 	case err != nil: // all that a codec tells if it needs a type, as gob does
 		_, ignored := whole.field("*")
 		field, lost = "*", wary && shorter && !ignored
+	case c.t == reflect.TypeFor[None]() && !named:
+		field, lost = "*", !isBlank(before)
 	case after != nil || !isBlank(before):
 		field, lost = missingField(after, before, func(v any) bool { return wary && v != nil || !isBlank(v) }, whole)
 	}
@@ -98,7 +103,33 @@ func (c *fieldCheck) untyped(stored history.Payload, value any) (before, after a
 // maxFieldBytes bounds the name of a field in an error.
 const maxFieldBytes = 64
 
-func isBlank(v any) bool { return isEmpty(v) || v == any(time.Time{}.Format(time.RFC3339)) }
+// isBlank is like [isEmpty], but includes the zero time, and excludes a set: its members have empty objects as values.
+func isBlank(v any) bool {
+	fields, ok := v.(map[string]any)
+	if !ok {
+		return isEmpty(v) || v == any(time.Time{}.Format(time.RFC3339))
+	}
+	for _, value := range fields {
+		if inner, ok := value.(map[string]any); ok && len(inner) == 0 || !isBlank(value) {
+			return false
+		}
+	}
+	return true
+}
+
+// itemsOf returns a function that reports whether a list has an item at any position.
+func itemsOf(list []any) func(any) bool {
+	var items map[string]bool
+	return func(item any) bool {
+		if items == nil {
+			items = make(map[string]bool, len(list))
+			for _, one := range list {
+				items[fmt.Sprintf("%#v", one)] = true
+			}
+		}
+		return items[fmt.Sprintf("%#v", item)]
+	}
+}
 
 // dropsField reports whether an error is from [fieldCheck.loss], and not transient.
 func dropsField(err error) bool { return codecs.ReasonOf(err).Code == reason.UnknownField }
@@ -107,7 +138,9 @@ func dropsField(err error) bool { return codecs.ReasonOf(err).Code == reason.Unk
 type declared struct {
 	t       reflect.Type // nil: it is not known
 	ignored []string     // by the structs around it
-	decoded bool         // it is a field that JSON sets
+	decoded bool         // it is a field that the codec sets
+	entry   bool         // it is in a map, which takes all keys, but may spell them anew
+	custom  bool         // the codec is the user's, and may read both names of a field of protobuf
 }
 
 // field returns the part with a name. ignored is set if a tag of this struct, or of one around it, lets the code drop that.
@@ -115,11 +148,11 @@ func (d *declared) field(name string) (part *declared, ignored bool) {
 	if d == nil {
 		return nil, false
 	}
-	part = &declared{ignored: slices.Clip(d.ignored)}
+	part = &declared{ignored: slices.Clip(d.ignored), custom: d.custom}
 	switch t := pointee(d.t); {
 	case t == nil:
 	case hasElem(t):
-		part.t = t.Elem()
+		part.t, part.entry = t.Elem(), t.Kind() == reflect.Map && !reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]())
 	case t.Kind() == reflect.Struct:
 		part.find(t, name, make(map[reflect.Type]bool))
 	}
@@ -138,6 +171,8 @@ func (d *declared) find(t reflect.Type, name string, seen map[reflect.Type]bool)
 			d.find(inner, name, seen)
 		} else if f.IsExported() && inJSON != "-" && strings.EqualFold(cmp.Or(inJSON, f.Name), name) {
 			d.t, d.decoded = f.Type, true
+		} else if d.custom && strings.Contains(f.Tag.Get("protobuf")+",", ",json="+name+",") {
+			d.t, d.decoded = f.Type, true
 		} else if d.t == nil && strings.EqualFold(f.Name, name) { // as another codec may name it
 			d.t = f.Type
 		}
@@ -151,14 +186,18 @@ func pointee(t reflect.Type) reflect.Type {
 	return t
 }
 
-// keptIn returns what an encoding has of this part if it lacks its exact name. It may spell that in another case, or omit
+// keptIn returns what an encoding has of this part if it lacks its exact name. It may spell that in another way, or omit
 // a field that the type knows.
 func (d *declared) keptIn(fields map[string]any, name string) (value any, found bool) {
 	if d == nil {
 		return nil, false
 	}
+	if d.entry {
+		return map[string]any{}, true
+	}
+	joined := func(name string) string { return strings.ReplaceAll(name, "_", "") }
 	for other, value := range fields {
-		if strings.EqualFold(other, name) {
+		if strings.EqualFold(other, name) || d.custom && strings.EqualFold(joined(other), joined(name)) && !isBlank(value) {
 			return value, true
 		}
 	}

@@ -1,10 +1,13 @@
 package reprise_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -199,6 +202,65 @@ func TestANetworkErrorOfTheCodecIsTransient(t *testing.T) {
 			if _, f := attemptWith[int](history.Payload("1"), reprise.WithCodec(c)); f.Type == history.FailureNoKey {
 				t.Errorf("%q of a %T gives %+v without the option", cause, c, f)
 			}
+		}
+	}
+}
+
+type (
+	// tagSet is a list in JSON, sorted and without doubles.
+	tagSet struct{ has map[tag]bool }
+	tag    struct {
+		Name  string
+		Value string `json:",omitempty"`
+	}
+	roster struct {
+		Tags   tagSet
+		ByTime map[time.Time]taxRate
+	}
+)
+
+func (s tagSet) MarshalJSON() ([]byte, error) {
+	return json.Marshal(slices.SortedFunc(maps.Keys(s.has), func(a, b tag) int { return strings.Compare(a.Name, b.Name) }))
+}
+
+func (s *tagSet) UnmarshalJSON(data []byte) error {
+	var all []tag
+	err := json.Unmarshal(data, &all)
+	s.has = make(map[tag]bool)
+	for _, one := range all {
+		s.has[one] = true
+	}
+	return err
+}
+
+// refusedField returns the field for which an activity that takes an In waits, or "".
+func refusedField[In any](input string) string {
+	_, f := attemptWith[In](history.Payload(input), reprise.Recommended())
+	if f == nil {
+		return ""
+	}
+	_, field, _ := strings.Cut(f.Message, "would drop the field ")
+	return cmp.Or(strings.Trim(field, `"`), f.Message)
+}
+
+func TestWhatCountsAsADroppedField(t *testing.T) {
+	for _, c := range []struct {
+		refused     func(string) string
+		input, want string
+	}{
+		{refusedField[taxRate], `{"Exempt":{"alice":{}}}`, "Exempt"}, // a set
+		{refusedField[taxRate], `{"Exempt":{},"Valid":{"From":"0001-01-01T00:00:00Z"}}`, ""},
+		{refusedField[reprise.None], `"tenant-7"`, "*"},
+		{refusedField[reprise.None], `[7]`, "*"},
+		{refusedField[reprise.None], `""`, ""},
+		{refusedField[reprise.Outcome], `{"instance":"a","status":"Completed","newer":1}`, ""},
+		{refusedField[roster], `{"ByTime":{"2026-01-01T00:00:00+00:00":{"Percent":1}}}`, ""},
+		{refusedField[roster], `{"ByTime":{"2026-01-01T00:00:00+00:00":{"Zone":"eu"}}}`, "Zone"},
+		{refusedField[roster], `{"Tags":[{"Name":"b","Value":"x"},{"Name":"a"},{"Name":"a"}]}`, ""},
+		{refusedField[roster], `{"Tags":[{"Name":"a","Zone":"eu"}]}`, "Zone"},
+	} {
+		if got := c.refused(c.input); got != c.want {
+			t.Errorf("%s: waits for %q, want %q", c.input, got, c.want)
 		}
 	}
 }
