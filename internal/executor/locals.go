@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // locals returns the function that runs the local activities of an episode.
@@ -36,7 +37,8 @@ func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution
 			return nil, nil, ctx.Err() // the episode is discarded
 		}
 		if f := result.Failure; f != nil && f.Type == history.FailureNoKey {
-			return nil, nil, contract.Because(contract.ErrCodec, fmt.Sprintf("local activity %q: %s", task.Name, f.Message))
+			why := reason.Read(reason.CodecFails, f.Message) // a failure has no other place for it
+			return nil, nil, why.Mark(contract.Because(contract.ErrCodec, fmt.Sprintf("local activity %q: %s", task.Name, f.Message)))
 		}
 		// Only the leader, or the copy of the execution that has paused, can know that nothing has run since.
 		mayRepeat := task.Announced && !kept.paused && !req.Untried

@@ -184,7 +184,7 @@ func (e *Orchestrators) episodeOf(ctx context.Context, req contract.EpisodeReque
 		})
 	}
 	e.end(ctx, t, kept, err)
-	return episode, e.reportPanic(&req, asCodecError(err))
+	return episode, e.reportPanic(&req, parkedForField(&req, asCodecError(err)))
 }
 
 // giveVersion gives a new instance a version by continuing as new. So its record has the version, and lists, counts

@@ -104,7 +104,7 @@ func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstanc
 	l.tracer.traceOperations(j.entity.Operations)
 	if r.Failure != nil {
 		f := *r.Failure.Bounded()
-		f.NonRetriable, f.MayHaveActed = true, true
+		f.NonRetriable = true // and it has not acted, so no saga undoes it
 		l.entities.failFirst(in, j, &f)
 	} else {
 		j.batch = history.Batch{State: state, Results: []history.OperationResult{{Result: r.Result}}}

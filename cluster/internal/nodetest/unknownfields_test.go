@@ -3,6 +3,7 @@
 package nodetest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goworker"
@@ -76,6 +78,31 @@ func TestRecommendedCallsOutlastARollback(t *testing.T) {
 				s.deploy("3", "a", 4, callee)
 				s.wantLedger("1>1", "2>3")
 			})
+		})
+	}
+}
+
+func TestAnUnknownFieldParksAtEachLevel(t *testing.T) {
+	for _, level := range []int{layout.EffectsLevel - 1, layout.EffectsLevel} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			w.options, w.configure = []reprise.RegistryOption{reprise.Recommended()}, func(c *cluster.Config) { c.FormatLevel = level }
+			w.bind = func(r *reprise.Registry, _ string) {
+				reprise.Bind(r, reprise.NewActivity[bill, reprise.None]("note"), reprise.NoOutput(func(context.Context, bill) error { return nil }))
+				reprise.Bind(r, reprise.NewOrchestrator[bill, reprise.None]("pay"), func(o *reprise.Orchestration, _ bill) (reprise.None, error) {
+					return reprise.NewActivity[discountedBill, reprise.None]("note").Call(o, discountedBill{"2", 10}, reprise.Local())
+				})
+			}
+			w.start("a", 1)
+			w.ready()
+			for id, input := range map[string]string{"own": `{"Discount":10}`, "local": `{}`} {
+				req := startOf("pay", id, nil)
+				req.Input = history.Payload(input)
+				if _, err := w.nodes["a"].StartInstance(w.within(time.Minute), req); err != nil {
+					t.Fatal(err)
+				}
+				pass(time.Second)
+				w.namesField(req.Instance, "Discount", "terminate")
+			}
 		})
 	}
 }
@@ -166,5 +193,39 @@ func TestAnOperationThatNoCodeRunsCanBeWithdrawn(t *testing.T) {
 			slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return t.Kind == history.TroubleUnbound }) {
 			t.Errorf("troubles: %+v, %v", o.Troubles, err)
 		}
+	})
+}
+
+func TestASagaDoesNotUndoAWithdrawnOperation(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		d, id, diary := newDiaries(w, "", "", ""), history.EntityID("diary", "a"), reprise.NewEntity[diaryV1]("diary")
+		d.level = layout.EffectsLevel
+		w.bind = func(r *reprise.Registry, _ string) {
+			bindDiary(r, "refund", func(s *diaryV1, _ int) { s.Lines = append(s.Lines, "refund") })
+			operation := func(name string) reprise.Operation[diaryV1, int, reprise.None] {
+				return reprise.NewOperation[int, reprise.None](diary, name)
+			}
+			reprise.Bind(r, checkout, func(o *reprise.Orchestration, _ reprise.None) (_ reprise.None, err error) {
+				var saga reprise.Saga
+				defer saga.Compensate(o, &err)
+				return reprise.Step(o, &saga, operation("charge").On(diary.Key("a")), operation("refund").On(diary.Key("a")), 1).Await(o)
+			})
+		}
+		w.start("a", 1)
+		w.ready()
+		s := newCashier(w)
+		s.order(1, "checkout")
+		pass(time.Second)
+		d.has(id, 1)
+		if err := w.nodes["a"].Resolve(w.within(time.Minute), leader.ResolveRequest{
+			Activity: leader.PendingActivity{Instance: entityRef(id), TaskID: history.NoID},
+			Failure:  &history.Failure{Message: "no code"}, Identity: requestNow("withdraw"),
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := w.nodes["a"].Wait(w.within(time.Minute), leader.WaitRequest{Instance: s.orders[0], Ended: true}); err != nil {
+			t.Fatal(err)
+		}
+		d.has(id, 0)
 	})
 }
