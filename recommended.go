@@ -10,14 +10,15 @@ package reprise
 //   - A panic parks its instance, and fails nothing; see [ParkOnPanic].
 //   - A rewind is refused if a step might act twice because [Orchestration.Now] returns a later time. If the operator
 //     allows repeats, [RewindIgnoresTimestamps] still applies.
-//   - Work waits if its code would drop a field of its input, or of an entity's state, as after a rollback. To drop
-//     fields on purpose, give their struct the field: _ struct{} `reprise:"ignore=Discount,Note"`
+//   - Work waits if its code would drop a field of its input, or of an entity's state, as after a rollback. An operation
+//     with such an input fails after ten minutes. To drop fields on purpose, give their struct the field:
+//     _ struct{} `reprise:"ignore=Discount,Note"`
 //   - A network error of your codec counts as [Transient], even if the codec does not mark it.
 //   - After [AttemptInfo.Token], each write to a [Stream] waits for its commit, so that no completion drops its item.
 //   - In package outbox, a step name that one attempt uses twice is an error, and skips no change unnoticed.
 //
-// You can add it while instances are open; preflight finds those that have unknown fields. Later releases will not
-// change what it means.
+// You can add it while instances are open. Run preflight first: it finds those that would be parked for an unknown field.
+// Later releases will not change what it means.
 func Recommended() RegistryOption {
 	return func(r *Registry) {
 		r.parks = true

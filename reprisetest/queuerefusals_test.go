@@ -76,6 +76,10 @@ func TestChildIsRefusedInTheQueueOfItsParent(t *testing.T) {
 			if _, err := h.Result(q.Context()); !errors.Is(err, reprise.ErrOwnPlace) {
 				q.Errorf("key %s, %s: %v", key, how, err)
 			}
+			q.must(q.c.Rewind(q.Context(), h.ID(), ""))
+			if _, err := h.Result(q.Context()); !errors.Is(err, reprise.ErrOwnPlace) {
+				q.Errorf("key %s, %s, after a rewind: %v", key, how, err)
+			}
 		}
 	}, bindCrossing)
 }
