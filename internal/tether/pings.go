@@ -28,7 +28,8 @@ var ErrSilent = errors.New("the other side has been silent for some seconds")
 // silence counts the intervals in which nothing has arrived. It reads no clock, so that a process which was frozen
 // itself does not blame the other side.
 type silence struct {
-	intervals atomic.Int64
+	intervals atomic.Int64 // begins at minus extra
+	extra     atomic.Int64 // the intervals for a large message
 	allowed   atomic.Bool
 	announced int64 // the size of the next message, if it is large; only the receiver uses it
 }
@@ -36,14 +37,20 @@ type silence struct {
 // AllowSilence keeps the connection however long the other side is silent: it may stand at a breakpoint.
 func (c *Conn) AllowSilence() { c.silence.allowed.Store(true) }
 
-// heard notes that a message has arrived.
-func (s *silence) heard() { s.intervals.Store(0) }
+// heard notes that a message has arrived, and reports whether that ends a doubt.
+func (s *silence) heard() bool { return s.extra.Swap(0)+s.intervals.Swap(0) > silentIntervals }
+
+// inDoubt reports whether only a large message excuses the silence. The other side may be slow, or frozen.
+func (s *silence) inDoubt() bool {
+	return s.extra.Load()+s.intervals.Load() > silentIntervals && !s.allowed.Load()
+}
 
 // pinged allows for the message that a ping announces.
 func (s *silence) pinged(body []byte) {
 	bytes, _ := binary.Uvarint(body) // 0 if there is none
 	s.announced = int64(min(bytes, MaxBodyBytes))
 	s.intervals.Store(-s.announced / bytesPerInterval)
+	s.extra.Store(s.announced / bytesPerInterval)
 }
 
 // ping sends pings until the connection ends, and ends it if the other side is silent.

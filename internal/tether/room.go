@@ -53,7 +53,7 @@ type share struct {
 // Share makes the connection use a room. onRoom is called when work may fit that did not. Call it before [Conn.Run].
 func (c *Conn) Share(r *Room, onRoom func()) { c.room, c.onRoom = r, onRoom }
 
-// HasRoom reports whether [Conn.Work] would take so many bytes now.
+// HasRoom reports whether [Conn.Work] would take so many bytes now. It reports false while the other side may be frozen.
 func (c *Conn) HasRoom(bytes int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,7 +63,7 @@ func (c *Conn) HasRoom(bytes int) bool {
 	c.room.mu.Lock()
 	defer c.room.mu.Unlock()
 	fits, _ := c.fits(frameBytes + bytes)
-	return fits
+	return fits && !c.silence.inDoubt()
 }
 
 // Work is [Conn.Note] for what can wait elsewhere, or go to another worker. So it gets [ErrBusy] much sooner.

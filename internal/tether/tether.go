@@ -241,7 +241,9 @@ func (c *Conn) receive(h Handlers, handling *sync.Mutex) error {
 			return err
 		}
 		m, err := c.stream.Recv()
-		c.silence.heard()
+		if c.silence.heard() && err == nil && c.room != nil {
+			c.onRoom()
+		}
 		handling.Lock()
 		for _, f := range m.GetFrames() {
 			if err == nil && c.ctx.Err() == nil {
