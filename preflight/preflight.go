@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/replay"
 )
 
@@ -31,21 +32,30 @@ func Run(ctx context.Context, c *client.Client, registry *reprise.Registry) (rep
 	if err != nil {
 		return report, err
 	}
-	orchestrations := report.WouldPark
 	if err := report.CheckStates(ctx, source{c}, registry, registry.Entities()...); err != nil {
 		return replay.Report{}, err
 	}
-	var hints string
-	if orchestrations > 0 {
-		hints += "\nput the change behind a patch marker (o.Patched), or give the new code a version and keep the old one"
+	var hints []string
+	for _, m := range report.Mismatches {
+		if hint := hintFor(m); !m.Parked && !slices.Contains(hints, hint) {
+			hints = append(hints, hint)
+		}
 	}
-	if report.WouldPark > orchestrations {
-		hints += "\nlet the entity's state type decode the old form too, for example with a method UnmarshalJSON"
-	}
-	if hints != "" {
-		return report, fmt.Errorf("%w%s", ErrMismatch, hints)
+	if report.WouldPark > 0 {
+		return report, fmt.Errorf("%w\n%s", ErrMismatch, strings.Join(hints, "\n"))
 	}
 	return report, nil
+}
+
+// hintFor says how a program can be made to fit.
+func hintFor(m replay.Mismatch) string {
+	switch why := reason.Of(m.Err); {
+	case why.Code == reason.UnknownField:
+		return fmt.Sprintf("keep the field %q, or, if it may be dropped, add this line to its struct: _ struct{} `reprise:%q`", why.Subject, "ignore="+why.Subject)
+	case m.Example.IsEntity():
+		return "let the entity's state type decode the old form too, for example with a method UnmarshalJSON"
+	}
+	return "put the change behind a patch marker (o.Patched), or give the new code a version and keep the old one"
 }
 
 // Command does [Run] for the cluster at the comma-separated addresses, and prints the report. It also names

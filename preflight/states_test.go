@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/preflight"
 	"github.com/reprise-run/reprise/reprisetest"
@@ -49,5 +50,43 @@ func TestStatesOfEntities(t *testing.T) {
 		if report, err = preflight.Run(t.Context(), c, accounts[panicking]()); !errors.Is(err, preflight.ErrMismatch) || report.WouldPark != 3 {
 			t.Errorf("a type that panics: %v\n%v", err, report)
 		}
+	})
+}
+
+// noted returns a recommended release whose orders and accounts have this type.
+func noted[T any]() *reprise.Registry {
+	r := reprise.NewRegistry(reprise.Recommended())
+	reprise.Bind(r, reprise.NewOperation[T, reprise.None](reprise.NewEntity[T]("account"), "set"),
+		func(_ *reprise.EntityContext, s *T, to T) (reprise.None, error) {
+			*s = to
+			return reprise.None{}, nil
+		})
+	reprise.Bind(r, reprise.NewOrchestrator[T, int]("order"), func(o *reprise.Orchestration, _ T) (int, error) { return next.Await(o) })
+	return r
+}
+
+func TestADroppedFieldNeedsTheTag(t *testing.T) {
+	type (
+		before struct{ Cents, Last, Note int }
+		after  struct{ Cents int }
+		tagged struct {
+			_     struct{} `reprise:"ignore=Last,Note"`
+			Cents int
+		}
+	)
+	synctest.Test(t, func(t *testing.T) {
+		c := reprisetest.Start(t, noted[before]()).Client()
+		must(t, c.SignalEntity(t.Context(), history.EntityID("account", "a"), "set", history.Payload(`{"Last":1}`)))
+		_, err := client.Run(t.Context(), c, reprise.NewOrchestrator[before, int]("order"), before{Note: 1})
+		must(t, err)
+		synctest.Wait()
+
+		_, err = preflight.Run(t.Context(), c, noted[after]())
+		if !errors.Is(err, preflight.ErrMismatch) || strings.Count(err.Error(), "\n") != 2 ||
+			!strings.Contains(err.Error(), "`reprise:\"ignore=Last\"`") || !strings.Contains(err.Error(), "`reprise:\"ignore=Note\"`") {
+			t.Errorf("without the fields: %v", err)
+		}
+		_, err = preflight.Run(t.Context(), c, noted[tagged]())
+		must(t, err)
 	})
 }

@@ -59,8 +59,9 @@ func (p *Player) Replay(ctx context.Context, episodes []history.Event) error {
 		return reprise.Transient(err)
 	case failed.Differs != nil:
 		return failed.Differs
+	default:
+		return failed.Why.Mark(fmt.Errorf("%w: %w", ErrUnbound, err))
 	}
-	return fmt.Errorf("%w: %w", ErrUnbound, err)
 }
 
 // CheckEnd is for after the last episode. Its error is a *[history.NondeterminismError] if the code has panicked

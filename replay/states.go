@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/reason"
 )
 
 // StateSource reads the entities of a cluster.
@@ -63,7 +64,7 @@ func (r *Report) checkEntity(ctx context.Context, source StateSource, registry *
 		}
 		stuck := errors.Is(unfit, ErrStuck)
 		parked := slices.ContainsFunc(causes, func(c history.Cause) bool { return c.State == history.CodeStateMismatch })
-		r.add(Mismatch{Name: "@" + name, Err: unfit, Instances: 1, TaskHub: state.Hub, Example: state.Entity, Parked: parked && !stuck, key: fmt.Sprint(stuck)})
+		r.add(Mismatch{Name: "@" + name, Err: unfit, Instances: 1, TaskHub: state.Hub, Example: state.Entity, Parked: parked && !stuck, key: fmt.Sprint(stuck, reason.Of(unfit))})
 		if stuck { // each further state might leak a goroutine
 			break
 		}
@@ -85,7 +86,7 @@ func decode(code *reprise.EntityCode, state history.Payload) error {
 		if codecs.IsTransient(unfit) {
 			unfit = reprise.Transient(errors.New(unfit.Error()))
 		} else if unfit != nil {
-			unfit = errors.New(unfit.Error()) // only here may the user's methods be called
+			unfit = codecs.ReasonOf(unfit).Mark(errors.New(unfit.Error())) // only here may the user's methods be called
 		}
 		err = unfit
 	}()
