@@ -65,8 +65,8 @@ func (c *Client) resolve(ctx context.Context, id history.InstanceID, req *repris
 	return err
 }
 
-// LetFail lets an orchestration fail that is parked because of [reprise.ParkOnPanic], or because of
-// [history.HubSettings].ParkNondeterministic. Its code runs again as without that option, so its sagas undo their
+// LetFail lets an orchestration fail that is parked for a panic ([reprise.Recommended] or [reprise.ParkOnPanic]), or
+// because of [history.HubSettings].ParkNondeterministic. Its code runs again and is not parked, so its sagas undo their
 // steps. If an update handler has panicked, only that update fails.
 //
 // LetFail returns when the request is committed. The error is [ErrStale] if the orchestration is not parked for one

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
+	"github.com/reprise-run/reprise/why"
 )
 
 // Rewind lets an instance that has failed run on from before its failure. It returns when that is
@@ -155,17 +156,15 @@ func (n *Node) missingNotes(ctx context.Context, ref leader.InstanceRef) (notes 
 	return notes, true, nil
 }
 
-// rewindObstacles returns the steps for which a rewind needs a choice, and whether the queue refuses it. If that cannot
-// be found out soon, there are no obstacles: the rewind checks for itself.
-func (n *Node) rewindObstacles(ctx context.Context, ref leader.InstanceRef) (undone []history.UndoneStep, displaced bool) {
+// noteRewindObstacles adds to the facts of a failed instance why a plain rewind would be refused. If that cannot be
+// found out soon, there are no obstacles: the rewind checks for itself.
+func (n *Node) noteRewindObstacles(ctx context.Context, ref leader.InstanceRef, f *why.Facts) {
 	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		return nil, false
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
-	plan, err := n.planRewind(ctx, ref, history.KeepUndone)
-	if err != nil {
-		return nil, false
+	if plan, err := n.planRewind(ctx, ref, history.KeepUndone); err == nil {
+		f.Undone, f.Displaced, f.Dated = plan.Undone, plan.Displaced, plan.Dated
 	}
-	return plan.Undone, plan.Displaced
 }

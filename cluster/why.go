@@ -35,7 +35,7 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 			return n.codecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
 		if id == ref.ID && facts.Status == history.Failed {
-			facts.Undone, facts.Displaced = n.rewindObstacles(ctx, ref)
+			n.noteRewindObstacles(ctx, ref, &facts)
 		}
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return n.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)

@@ -320,7 +320,9 @@ func (c Cause) activity() string {
 	if c.Overdue > 0 {
 		fmt.Fprintf(&text, "; the functions of %d attempts have not returned although these are over, and count towards its limits", c.Overdue)
 	}
-	if c.LastFailure != "" {
+	if why, unread := strings.CutPrefix(c.LastFailure, FailureNoKey+": "); unread && c.WithCode().Code == string(reason.UnknownField) {
+		text.WriteString(": " + why)
+	} else if c.LastFailure != "" {
 		text.WriteString(", after " + c.LastFailure)
 	}
 	return text.String()

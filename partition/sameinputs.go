@@ -58,6 +58,7 @@ func (w *rewinding) whyLaterTime() string {
 		return ""
 	}
 	return fmt.Sprintf("the code has read the clock before %s, which may have acted, and might do so again with a later time; "+
+		"to repeat nothing, do the remaining work by hand, or deploy code that gives these steps their recorded input before you allow repeats; "+
 		"add --allow-repeats if no input there depends on o.Now(), or if repeats do no harm; with --dry-run, that also names such steps of sub-orchestrations",
 		w.afterClock)
 }

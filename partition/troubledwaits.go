@@ -167,7 +167,7 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 			t.Kind, t.Name, t.Title = history.TroubleHeld, held.Limiter, fmt.Sprintf("limiter %q is held, and activity %q waits", held.Limiter, x.Name)
 			t.Detail = detail(fmt.Sprintf(`The %v. "reprise limiter open" ends the hold.`, held))
 		case f.keepsFailing(x.Attempt, x.First, x.NextAttempt), strings.HasPrefix(x.LastFailure, history.FailureNoKey): // which counts as no attempt
-			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(x.LastFailure)
+			t.Title, t.Detail = fmt.Sprintf("activity %q is failing", x.Name), detail(strings.TrimPrefix(x.LastFailure, history.FailureNoKey+": "))
 			c := history.Cause{Kind: history.WaitsForActivity, State: history.ActivityBacksOff, LastFailure: x.LastFailure}.WithCode()
 			if t.Code, t.Subject = c.Code, c.Subject; c.Code == string(reason.UnknownField) {
 				t.Title = reason.UnknownField.Title(fmt.Sprintf("activity %q", x.Name))
@@ -176,8 +176,12 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 			if err = f.longWithoutRoom(a, id, x); err == nil {
 				return left > 0
 			}
-			t.Kind, t.Title, t.Detail = history.TroubleCapacity, fmt.Sprintf("no room to run activity %q", x.Name), detail(err.Error())
-			t.Code = string(reason.Queued)
+			why := reason.Of(err).Or(reason.Queued)
+			if t.Code, t.Subject, t.Detail = string(why.Code), detail(why.Subject), detail(err.Error()); why.Code == reason.ActivityReleaseAway {
+				t.Title = why.Code.Title(fmt.Sprintf("activity %q", x.Name))
+			} else {
+				t.Kind, t.Title = history.TroubleCapacity, fmt.Sprintf("no room to run activity %q", x.Name)
+			}
 		}
 		t.Oldest = x.First
 		f.found.note(t)

@@ -146,3 +146,33 @@ func TestSecondRewindKnowsOfTheClock(t *testing.T) {
 		w.refused(w.rewind(""), kioskNumber.Name())
 	})
 }
+
+func TestTheAdviceForALaterTimePaysOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var recorded atomic.Pointer[string] // stands for the repaired code
+		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, startInNode, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, ship := kioskDo.Call(o, "ship")
+			due := o.Now().Add(time.Hour).Format("15:04")
+			if input := recorded.Load(); input != nil {
+				due = *input
+			}
+			_, pay := kioskDo.Call(o, due)
+			return errors.Join(ship, pay)
+		}, "ship")
+		due := time.Now().UTC().Add(time.Hour).Format("15:04")
+		w.fails(kioskOrder, due)
+		time.Sleep(time.Hour) // of simulated time, so that the clock differs
+		w.breaks()
+		w.refused(w.rewind(""), "their recorded input")
+		a, err := w.Client().Why(t.Context(), "order")
+		if advice := fmt.Sprint(a.Advice); err != nil || !strings.Contains(a.String(), "rewind is refused") ||
+			!strings.Contains(advice, "its recorded input") || strings.Contains(advice, "reprise rewind order]") {
+			t.Errorf("why: %s %s, %v", a.String(), advice, err)
+		}
+		if err := w.Client().Resolve(t.Context(), "order", 0, nil); err == nil {
+			t.Error("a failed instance can be resolved, so the advice should name that")
+		}
+		recorded.Store(&due)
+		w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "ship")
+	})
+}

@@ -21,6 +21,10 @@ func advise(hub history.TaskHub, t trail, facts Facts) []Advice {
 			return a.orMisspelt(last.Cause, facts, all)
 		}
 		all := append(onDeadlock(hub, t), a.orMisspelt(last.Cause, facts, a.on(last.Cause))...)
+		if !a.id.IsEntity() && facts.Status == history.Pending && codeOf(last.Cause) == reason.UnknownField { // so nothing runs twice
+			again := a.command("start", []string{"NAME"}, "--id", string(a.id), "--replace", history.Pending.String(), "--input", "JSON")
+			all = slices.Insert(all, 0, Advice{"If a client has misspelt the field, start it again with the right input", again})
+		}
 		if facts.Canceling && last.Cause.Kind == history.WaitsForQueue {
 			all = append(all, Advice{"Or end it without its cleanup", a.about("terminate")})
 		}
@@ -116,7 +120,7 @@ func (a advisor) orMisspelt(c history.Cause, f Facts, others []Advice) []Advice 
 	case meant == "":
 		return others
 	case a.id.IsEntity():
-		first.Text = fmt.Sprintf("If you meant %q, correct the name in the sender", meant)
+		first = Advice{fmt.Sprintf("If you meant %q, correct the name in the sender. Let each waiting operation fail with this command, and send it again", meant), a.failOperation()}
 	case c.Kind == history.WaitsForActivity:
 		first = Advice{fmt.Sprintf("If you meant %q, correct the name in the orchestrator, for new instances. This one keeps the wrong name; end it if you can start it again", meant), a.about("cancel")}
 	default:
@@ -150,7 +154,10 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case history.ActivityHubLimited:
 		first = Advice{"Wait until other activities return, or raise the limit of the task hub", a.command("hub set", nil, "--concurrent-activities", "N")}
 	}
+	byHand := Advice{"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}
 	switch inGo, differs := a.onGoActivity(c); {
+	case codeOf(c) == reason.ActivityReleaseAway:
+		return append(a.onReason(reason.ActivityReleaseAway, c), byHand)
 	case differs:
 		first = inGo
 	case c.OnWorker && codeOf(c) == reason.NoLabels:
@@ -160,7 +167,7 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	case c.OnWorker && c.State == history.ActivityQueued:
 		first = a.seeWorkers("Wait until other activities return, or start more workers, or let each one run more")
 	}
-	return []Advice{first, {"Or, if you know its outcome, give the activity its result by hand", a.command("resolve", task, "--result", "JSON")}}
+	return []Advice{first, byHand}
 }
 
 func (a advisor) onHeldActivity(c history.Cause, task []string) []Advice {
@@ -214,7 +221,7 @@ func (a advisor) onUnknownField(c history.Cause) []Advice {
 	case c.State == history.CodeStateMismatch:
 		return append(all, Advice{"Or delete the state, if nobody needs it", a.about("purge")})
 	case a.id.IsEntity():
-		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.command("resolve", []string{string(a.id)}, "--failure", "TEXT")})
+		return append(all, Advice{"Or let the operation fail now, so that the others can run", a.failOperation()})
 	}
 	return append(all, Advice{"Or end the run without running its code", a.about("terminate")})
 }
@@ -226,9 +233,14 @@ func (a advisor) onEndsProcess(c history.Cause) []Advice {
 	}
 	giveUp := Advice{"Or end it without running its code", a.about("terminate")}
 	if a.id.IsEntity() {
-		giveUp = Advice{"Or let its next operation fail, so that the others can run", a.command("resolve", []string{string(a.id)}, "--failure", "TEXT")}
+		giveUp = Advice{"Or let its next operation fail, so that the others can run", a.failOperation()}
 	}
 	return []Advice{{Text: repair}, {"If the cause is gone, wait for its next try, or have that now", a.about("retry")}, giveUp}
+}
+
+// failOperation returns the command that lets the next operation of an entity fail.
+func (a advisor) failOperation() []string {
+	return a.command("resolve", []string{string(a.id)}, "--failure", "TEXT")
 }
 
 func showCluster() []string { return []string{"reprise", "cluster"} }

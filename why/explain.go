@@ -15,6 +15,8 @@ type Facts struct {
 	Failure *history.Failure
 	// Undone are the steps of a failed orchestration for which a rewind needs a choice.
 	Undone []history.UndoneStep
+	// Dated names the steps of a failed orchestration that a rewind might repeat, because the code has read the clock.
+	Dated []string
 	// Displaced is set if it has failed, and its queue refuses a rewind because of a newer run.
 	Displaced bool
 	// Canceling is set if its cancellation was requested.

@@ -188,3 +188,24 @@ func TestEndedInstanceCountsUntakenEvents(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceForTypos(t *testing.T) {
+	field := []history.Cause{{Kind: history.WaitsForCode, State: history.CodeCodecFails, Code: "unknown-field", Subject: "Cnts"}}
+	w := world{
+		"new":   {Status: history.Pending, Causes: field},
+		"begun": {Status: history.Running, Causes: field},
+		"@acount@max": {
+			Causes: []history.Cause{{Kind: history.WaitsForCode, State: history.CodeUnbound, Code: "unknown-name", Name: "@acount"}},
+			Meant:  func(history.Cause) string { return "account" },
+		},
+	}
+	for id, want := range map[history.InstanceID]string{
+		"new":         "reprise start NAME --id new --replace Pending --input JSON",
+		"begun":       "", // a new start would repeat its steps
+		"@acount@max": "reprise resolve @acount@max --failure TEXT",
+	} {
+		if a, err := Explain("default", id, w.look); err != nil || strings.Join(a.Advice[0].Command, " ") != want {
+			t.Errorf("%s: %v, %v, want %q first", id, a.Advice, err, want)
+		}
+	}
+}

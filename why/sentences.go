@@ -40,6 +40,9 @@ func atRest(a advisor, f Facts) Answer {
 		if len(f.Undone) > 0 {
 			return a.onUndone(f, examine, repair)
 		}
+		if len(f.Dated) > 0 {
+			return a.onDated(f, examine, repair)
+		}
 		return Answer{
 			Sentences: failed(a.id, f.Failure),
 			Advice: []Advice{
@@ -227,7 +230,7 @@ func details(c history.Cause, f Facts) (all []string) {
 		all = aboutUntaken(f.Untaken)
 	case history.WaitsForActivity:
 		if strings.HasPrefix(c.LastFailure, history.FailureNoKey) { // it begins with the type
-			all = append(all, "Its function was not called: "+c.LastFailure+".")
+			all = append(all, "Its function was not called: "+strings.TrimPrefix(c.LastFailure, history.FailureNoKey+": ")+".")
 		} else if c.LastFailure != "" {
 			all = append(all, fmt.Sprintf("Attempt %d failed: %q.", c.Attempt-1, c.LastFailure))
 		}

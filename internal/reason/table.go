@@ -51,9 +51,10 @@ const (
 
 // Why an activity or a turn is in a queue.
 const (
-	Queued      Code = "queued"
-	WorkerGrace Code = "worker-grace"
-	WorkersFull Code = "workers-full"
+	Queued              Code = "queued"
+	WorkerGrace         Code = "worker-grace"
+	WorkersFull         Code = "workers-full"
+	ActivityReleaseAway Code = "activity-release-away"
 )
 
 // WorkerCutOff is why an activity or a turn that has begun does not end.
@@ -160,5 +161,11 @@ var table = []row{
 
 	{code: Queued},
 	{code: WorkerGrace, within: Queued, texts: []string{"a worker that has lost its node may still run it; it begins when all such workers are back, or their grace is over"}, workers: true},
+	{code: ActivityReleaseAway, within: Queued, title: "%s waits for a release that knows its input",
+		texts: []string{"it waits for release %s, which knows its input but has left; other releases do not get it yet"}, advice: []Advice{
+			{"Start that release again on at least one {host}. The activity then begins at once", "workers"},
+			{Text: "Or wait: other releases of the same program get it five minutes after the last process of that release has ended. " +
+				"With reprise.Recommended(), they must know or ignore each field of the input; without it, they drop unknown fields"},
+		}},
 	{code: WorkersFull, within: Queued, texts: []string{"%s in the queue for the workers of its task hub"}, workers: true, advice: awaitWorkers},
 }

@@ -247,6 +247,6 @@ func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a 
 	case history.ActivityUnbound:
 		setCode(c, reason.Of(err).Or(reason.ActivityUnbound))
 	case history.ActivityQueued:
-		setCode(c, reason.Queued.With())
+		setCode(c, reason.Of(err).Or(reason.Queued))
 	}
 }

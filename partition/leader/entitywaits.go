@@ -122,7 +122,11 @@ func (ew *entityWaits) wait(in *loadedInstance, j *job, unfit *history.UnfitErro
 			ew.nextRetry = ew.uptime + ew.retryPause
 		}
 		in.entity.putBack(in.record, j.messages)
-		return true, ew.parking.parkAs(in, parkedFor(in, partition.StateMismatch, unfit.Why, "no node can decode the "+text), nil)
+		fault := "no node can decode the "
+		if unfit.Why.Code == reason.UnknownField {
+			fault = "no running code knows the whole "
+		}
+		return true, ew.parking.parkAs(in, parkedFor(in, partition.StateMismatch, unfit.Why, fault+text), nil)
 	}
 	since, err := ew.waitsSince(in, j.messages[0])
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -208,12 +209,11 @@ func (r *Router) hasRoomIn(ch choice, work history.Work, options *history.TaskOp
 	})
 }
 
-var errAwaited = errors.New("its release has left and may come back; other releases do not get it yet")
-
 // Obstacle implements [leader.Dispatcher].
 func (r *Router) Obstacle(work history.Work, options *history.TaskOptions) error {
 	ch := choice{all: true}
-	if c, choose := r.callOf(work, options); choose {
+	c, choose := r.callOf(work, options)
+	if choose {
 		ch, options = c.guess(), c.options
 	}
 	if ch.isFree() {
@@ -238,5 +238,30 @@ func (r *Router) Obstacle(work history.Work, options *history.TaskOptions) error
 		why := reason.OnlyCanary.With(ch.barred)
 		return why.Mark(fmt.Errorf("%w: %s", leader.ErrNoNode, why.Text()))
 	}
-	return errAwaited
+	return c.whyAwaited()
 }
+
+// whyAwaited names the releases that have left, and suit a call best. A node that has just started may know none.
+func (c *call) whyAwaited() error {
+	best, releases := canary, []string(nil)
+	for i, b := range c.binders {
+		r := c.rankOf(i)
+		if b.left.IsZero() || b.Release == "" || !b.hasLabels(c.options) || r > best {
+			continue
+		}
+		if r < best {
+			best, releases = r, nil
+		}
+		releases = append(releases, b.Release)
+	}
+	if slices.Sort(releases); len(releases) == 0 {
+		return reason.ActivityReleaseAway.With().Mark(errAwaited)
+	}
+	why := reason.ActivityReleaseAway.With(history.Shorten(strings.Join(slices.Compact(releases), " or "), maxReleasesBytes))
+	return why.Mark(errors.New(why.Text()))
+}
+
+// maxReleasesBytes bounds the names of releases in a reason.
+const maxReleasesBytes = 200
+
+var errAwaited = errors.New("it waits for the release that has called it, which may come back; other releases do not get it yet")

@@ -137,6 +137,9 @@ func TestRecommendedEntitiesKeepTheirFields(t *testing.T) {
 		pass(2 * releaseWait)
 		d.hasStars(id, 1, 1, false, "star 1")
 		w.namesField(entityRef(id), "Stars", "purge")
+		if a, err := w.nodes["a"].Why(w.within(time.Minute), entityRef(id)); err != nil || strings.Contains(a.String(), "decode") {
+			t.Errorf("why blames the decoding: %s, %v", a.String(), err)
+		}
 		running.stop()
 
 		type hotfix struct{ Lines []string } // it counts as the newest

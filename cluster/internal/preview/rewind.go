@@ -42,6 +42,8 @@ type RewindPlan struct {
 	Found *leader.RewindFindings
 	// Displaced is set if the refusal is that of the queue.
 	Displaced bool
+	// Dated is set with the refusal of an instance that has such steps; see [partition.RewindForecast].
+	Dated []string
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches.
@@ -73,7 +75,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		t.unchecked = t.unchecked || clause != ""
 	}
 	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
-		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found}, nil
+		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found, Dated: root.Rewind.Dated}, nil
 	}
 	t.addRewound(root, false)
 	next := 0
@@ -85,7 +87,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 			found.Refusal, err = t.checkChild(ctx, from, req, f)
 		}
 		if found.Refusal != "" {
-			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found}, nil
+			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Dated: f.Rewind.Dated}, nil
 		}
 		if age := f.Rewind.QueueAge; err == nil && age != 0 && f.Obstacle == "" {
 			f.Obstacle, err = from.Displacement(ctx, f.Instance, age)
