@@ -67,12 +67,12 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 	}
 	var first, last *engine.Promise
 	var progress history.Payload
-	tags := o.inherit(nil)
+	tags, recorded := o.inherit(nil), o.firstInput(a.name, all.next != nil || options.local)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task := &history.TaskScheduled{
 			Name: a.name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
 		}
-		if first == nil {
+		if o.h.Recall(task, recorded); first == nil {
 			compareInput[In](o, task)
 			first = o.h.Schedule(task, settled)
 			last = first
@@ -91,7 +91,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 	}
 	if options.local {
 		all.localTimeout = options.timeout
-		beginLocal[In](o, all, a.name, input, options)
+		beginLocal[In](o, all, a.name, input, recorded, options)
 	}
 	all.start()
 	return Future[Out]{f}
@@ -300,8 +300,8 @@ func Local() ActivityOption {
 }
 
 // beginLocal makes the attempts of an activity run inside the episode.
-func beginLocal[In any](o *Orchestration, all *attempts, name string, input history.Payload, options activityOptions) {
-	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, Tags: o.inherit(nil), Timeout: options.timeout, Compare: inputsOf[In]{codecs.Unseen(o.codec)}}
+func beginLocal[In any](o *Orchestration, all *attempts, name string, input history.Payload, first *engine.FirstInput, options activityOptions) {
+	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, First: first, Tags: o.inherit(nil), Timeout: options.timeout, Compare: inputsOf[In]{codecs.Unseen(o.codec)}}
 	all.next = options.retries.inCode(o)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++

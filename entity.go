@@ -164,12 +164,14 @@ func (p Operation[State, In, Out]) start(o *Orchestration, s *Section, e EntityR
 	}
 	a := &attempts{o: o, future: f, next: s.whileOpen(options.retries.inCode(o))}
 	a.about = history.CodeRetry{Kind: history.WaitsForEntity, Name: p.name, Entity: e.id}
+	recorded := o.firstInput(p.name, a.next != nil)
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		if s != nil && s.left {
 			f.settle(nil, fmt.Errorf("retry %s: the critical section has ended", f.what))
 			return nil
 		}
 		call := &history.EntityOperationCalled{Target: e.id, Operation: p.name, Input: input, Section: s.id()}
+		o.h.Recall(call, recorded)
 		compareInput[In](o, call)
 		return o.h.CallEntity(call, settled)
 	}

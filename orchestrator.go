@@ -120,8 +120,10 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 		return Future[Out]{f}
 	}
 	a := &attempts{o: o, future: f, next: options.retries.inCode(o), about: history.CodeRetry{Kind: history.WaitsForChild, Name: d.name}}
+	recorded := o.firstInput(d.name, a.next != nil)
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		child := options.created(d.name, input)
+		o.h.Recall(child, recorded)
 		compareInput[In](o, child)
 		if a.count > 1 && a.queueAge == 0 && (child.Queue != nil || history.QueueOfTags(child.Tags) != nil) {
 			a.queueAge = history.QueueAge(a.about.First.UnixNano()) // the queue has refused it, or gave no ages yet

@@ -13,6 +13,8 @@ package reprise
 //   - Work waits if its code would drop a field of its input, or of an entity's state, as after a rollback. An operation
 //     with such an input fails after ten minutes. To drop fields on purpose, give their struct the field:
 //     _ struct{} `reprise:"ignore=Discount,Note"`
+//   - A retry and the undo of a [Step] get the input with which the step ran, even if a later release computes another.
+//     They wait if the code would drop a field of that, or of the output for [StepWithOutput].
 //   - A network error of your codec counts as [Transient], even if the codec does not mark it.
 //   - After [AttemptInfo.Token], each write to a [Stream] waits for its commit, so that no completion drops its item.
 //   - In package outbox, a step name that one attempt uses twice is an error, and skips no change unnoticed.

@@ -79,8 +79,9 @@ type Undo[In, Out any] struct {
 	Done   bool
 }
 
-// Step starts a step and registers how to undo it. undo gets the same input as the step.
-// So if in has pointers, slices or maps, do not change what is behind them.
+// Step starts a step and registers how to undo it. undo gets in, so if that has pointers, slices or
+// maps, do not change what is behind them. If a later release computes another in, undo gets the one
+// with which the step ran only with [Recommended].
 //
 // undo must accept that there may be nothing to undo. A step that failed with an ordinary
 // error is not undone. A step with an unknown outcome is: it timed out, was canceled or
@@ -90,8 +91,10 @@ type Undo[In, Out any] struct {
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
 	o.h.CommitBeforeLocal()
 	f := startStep(o, do, in)
-	in = unshared(in)
-	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error { return undo.undo(o, in) }})
+	input := keepInput(f.f, in)
+	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error {
+		return input.undo(o, nil, func(in In) error { return undo.undo(o, in) })
+	}})
 	return f
 }
 
@@ -99,10 +102,14 @@ func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[
 func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[Undo[In, Out]], in In) Future[Out] {
 	o.h.CommitBeforeLocal()
 	f := startStep(o, do, in)
-	in = unshared(in)
+	input := keepInput(f.f, in)
 	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error {
 		out, err := f.outcome()
-		return undo.undo(o, Undo[In, Out]{in, out, err == nil})
+		var dropped error
+		if err == nil {
+			_, dropped = newFieldCheck[Out](o.registry, "output of "+f.f.what).loss(f.f.result, out, false)
+		}
+		return input.undo(o, dropped, func(in In) error { return undo.undo(o, Undo[In, Out]{in, out, err == nil}) })
 	}})
 	return f
 }

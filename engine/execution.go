@@ -75,6 +75,8 @@ type Execution struct {
 	kept keptDecisions
 	// notes is for the notes of decisions.
 	notes notes
+	// recall gives a step its recorded input.
+	recall recall
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// retries has the decisions that try a step again, oldest first. Some may have their outcome.

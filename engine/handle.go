@@ -282,9 +282,11 @@ func (h *Handle) decide(body history.Body) int32 {
 	h.x.notePanicDecides(body)
 	h.checkRoom(body)
 	h.x.prepare(body)
+	var kept *keptDecision
 	if h.MayRepeat() {
-		h.noteRepeat(body)
+		kept = h.noteRepeat(body)
 	}
+	h.recallInput(body, kept)
 	id, ok := h.x.decide(body)
 	if !ok {
 		h.x.blockForever()

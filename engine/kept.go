@@ -92,17 +92,19 @@ func (h *Handle) CompareInput(decision history.Body, inputs Inputs) {
 	h.x.kept.next, h.x.kept.inputs = decision, inputs
 }
 
-// noteRepeat notes the kept decision that a new one repeats, if there is one.
-func (h *Handle) noteRepeat(body history.Body) {
+// noteRepeat notes and returns the kept decision that a new one repeats, if there is one.
+func (h *Handle) noteRepeat(body history.Body) *keptDecision {
 	intent, ok := history.IntentOf(body)
 	if task, is := body.(*history.TaskScheduled); !ok || is && task.SinceFirst > 0 {
-		return // a further try belongs to the first one
+		return nil // a further try belongs to the first one
 	}
 	x := h.x
-	if d := h.findKept(body, func(target history.InstanceID) bool { return target == intent.Target }); d != nil {
+	d := h.findKept(body, func(target history.InstanceID) bool { return target == intent.Target })
+	if d != nil {
 		d.repeated = true
 		x.kept.repeats = append(x.kept.repeats, history.Repeat{ID: x.nextID, Ref: d.Ref})
 	}
+	return d
 }
 
 // findKept returns the kept decision that is the same as a new one, or nil. fits says which targets count. If nobody

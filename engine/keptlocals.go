@@ -64,6 +64,9 @@ func (h *Handle) keptLocal(task *LocalTask, run *history.LocalTaskRun) bool {
 	}
 	if d := call.found; d != nil {
 		task.Key, call.settled = d.Key, nil
+		if task.First != nil && d.Intent == history.LocalIntent(task.Name, "") { // it may have an earlier time in it
+			task.First.takeLocal(task, &history.LocalNote{Input: d.Input})
+		}
 		if !d.Done {
 			return false
 		}

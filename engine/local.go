@@ -30,6 +30,8 @@ type LocalTask struct {
 	Key string
 	// Compare recognizes Input after a rewind. Nil: only equal bytes are the same input.
 	Compare LocalInput
+	// First lets all attempts have the recorded input. It may be nil.
+	First *FirstInput
 
 	call         localCall
 	commitsFirst bool // each attempt waits for a commit
@@ -72,10 +74,12 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	run := task.LocalTaskRun
 	task.Announced = false
 	for !h.localEnds(task, &run) {
+		x.recallBegin(task)
 		h.pauseBefore(task.Name)
 		task.commitsFirst, task.Announced = true, x.pause.committed
 	}
 	h.decide(&run)
+	x.recallRun(task)
 	if x.replay.active {
 		run = *x.replay.recorded[x.replay.cursor-1].Body.(*history.LocalTaskRun)
 	} else {
@@ -91,6 +95,7 @@ func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	if h.x.replay.active {
 		return !h.x.nextBeginsLocal(task.Name)
 	}
+	h.checkNewStep(task.First)
 	return h.keptLocal(task, run) || h.tryLocal(*task, run)
 }
 

@@ -9,6 +9,9 @@ import (
 
 // SagaStep collects the decisions of a step, so that those that undo it can name them.
 type SagaStep struct {
+	// Input is set by [Handle.FirstInputOf].
+	Input *FirstInput
+
 	tries        []int32
 	earlierReads int // as in notes, when it began
 }
@@ -113,6 +116,11 @@ func (x *Execution) annotate(e *history.Event) {
 	if writes && x.notes.timer != "" && e.Body.Kind() == history.KindTimerCreated {
 		e.Extra = history.Note{Timer: x.notes.timer}.Extra()
 	}
+	if writes && x.recall.begins != nil {
+		e.Extra = history.Note{Begins: x.recall.begins}.Extra()
+	}
+	recalled := writes && x.recall.large
+	x.recall.begins, x.recall.large = nil, false
 	run, local := e.Body.(*history.LocalTaskRun)
 	if _, acts := history.IntentOf(e.Body); !acts && !local {
 		return
@@ -126,7 +134,7 @@ func (x *Execution) annotate(e *history.Event) {
 	if x.notes.unnotedRead = 0; !writes {
 		clockRead = 0
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && clockRead == 0 && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && clockRead == 0 && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -136,7 +144,7 @@ func (x *Execution) annotate(e *history.Event) {
 			return
 		}
 	}
-	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead}, maxMissingBytes
+	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
 	if local {
 		note.Local = x.endLocal(e.ID, run)
 	}

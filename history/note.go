@@ -42,6 +42,10 @@ type Note struct {
 	// ClockRead is set on the first step, message or end after the code has read the clock. It is the position in the
 	// history, from 1, of the episode that has done so last.
 	ClockRead int64
+	// Recalled is set on a decision whose large input a replay needs, for a retry or an undo.
+	Recalled bool
+	// Begins is set on the pause before a local activity. It has only the input.
+	Begins *LocalNote
 
 	// The other fields are for [ExecutionRewound].
 
@@ -169,7 +173,8 @@ func (e Event) Note() (n Note, err error) {
 // Extra returns the note as [Event].Extra.
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
-		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0))
+		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
+		n.Recalled, n.Begins != nil))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -194,6 +199,8 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Text(c, &n.Timer)
 	pack.Number(c, &n.Caller)
 	pack.Number(c, &n.ClockRead)
+	c.Bool(&n.Recalled)
+	pointer(c, &n.Begins)
 }
 
 // bodyField stores a body that may be nil.

@@ -55,7 +55,7 @@ func (e Event) WithoutPayload() Event {
 }
 
 // IsSent reports whether the code has made the payload of the event, if there is one. A replay makes it again and
-// does not compare it, so it needs only the size.
+// does not compare it, so it needs only the size, unless its [Note] says Recalled.
 func (e Event) IsSent() bool { return e.ID != NoID && e.Body.Kind() != KindLocalTaskRun }
 
 func payloadField(body Body) *Payload {

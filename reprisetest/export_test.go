@@ -10,6 +10,9 @@ import (
 // Plain makes a node that binds no code.
 func Plain() Option { return func(o *options) { o.plain = true } }
 
+// MayPark lets the test go on if an instance is parked.
+func MayPark() Option { return func(o *options) { o.mayPark = true } }
+
 // Dial connects to the current process of the node.
 func (n *Node) Dial(ctx context.Context) (net.Conn, error) { return n.dial(ctx, n.hosts[0].address) }
 

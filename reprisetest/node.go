@@ -88,6 +88,8 @@ type options struct {
 	fakes    []fake
 	// plain leaves the code of the registry to others. Only the tests of this package set it, to run a Go worker.
 	plain bool
+	// mayPark lets a parked instance fail no test. Only those tests set it, too.
+	mayPark bool
 }
 
 // Patience limits how long a call of the client may take. After that, the test fails and

@@ -245,7 +245,7 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 		}
 		return nil
 	}
-	if r.Message == cluster.ParkedMessage {
+	if r.Message == cluster.ParkedMessage && !h.n.options.mayPark {
 		h.n.watchdog.fail(fmt.Errorf("instance %q of %q is parked: %s", values["instance"], values["name"], values["reason"]))
 		return nil
 	}

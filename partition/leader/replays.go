@@ -66,7 +66,13 @@ func (r *pastReader) whole(ctx context.Context) (all []history.Event, err error)
 
 // pages is [EpisodeRequest].Pages.
 func (r *pastReader) pages(ctx context.Context, fn func([]history.Event) error) error {
-	return r.read(ctx, replayCopies*r.replayBytes, history.Event.IsSent, fn)
+	return r.read(ctx, replayCopies*r.replayBytes, needsOnlySize, fn)
+}
+
+// needsOnlySize reports whether a replay can do without the payload of an event. The engine reports a damaged note.
+func needsOnlySize(e history.Event) bool {
+	note, err := e.Note()
+	return e.IsSent() && err == nil && !note.Recalled
 }
 
 // read takes the memory for the copies of the history, and calls fn with its pages. It does not hold the state

@@ -1,0 +1,73 @@
+package reprise
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/guard"
+)
+
+// With [Recommended], a retry and an undo get the input with which their step ran. Older programs may rely on the
+// opposite: that a new release repairs the input of a call that is open.
+
+// firstInput is called before a call begins. repeats says whether the code may make further attempts.
+func (o *Orchestration) firstInput(name string, repeats bool) *engine.FirstInput {
+	if !o.registry.recommended {
+		return nil
+	}
+	keys, plain := envelope.Split(o.registry.codec)
+	return o.h.FirstInputOf(name, repeats, keys, plain == JSON)
+}
+
+// stepInput keeps the input of a step for its undo.
+type stepInput[In any] struct {
+	computed In // zero if the step has run with another one
+	step     *future
+}
+
+func keepInput[In any](step *future, in In) stepInput[In] {
+	if first := step.step.Input; first != nil && first.Differs {
+		return stepInput[In]{step: step}
+	}
+	return stepInput[In]{unshared(in), step}
+}
+
+// undo calls fn with the input of the step. If that is not complete, or if there is a problem with the output, the
+// orchestration waits before fn starts anything. An undo that is recorded needs neither, and replays.
+func (s stepInput[In]) undo(o *Orchestration, problem error, fn func(In) error) error {
+	in, first := s.computed, s.step.step.Input
+	if first != nil && first.Differs {
+		problem = cmp.Or(recovered(func() (err error) {
+			what := "input of " + s.step.what
+			if in, err = DecodePayload[In](o.registry.codec, what, first.Payload); err == nil {
+				_, err = newFieldCheck[In](o.registry, what).loss(first.Payload, in, false)
+			}
+			return err
+		}), problem)
+	}
+	switch {
+	case first != nil && first.Lost:
+		o.h.StopAtNewStep(func() { o.h.StopForLostInput(first) })
+	case problem != nil:
+		o.h.StopAtNewStep(func() {
+			codecs.Of(o.codec).Park("read what it needs to undo "+s.step.what, cmp.Or(errors.Unwrap(problem), problem))
+		})
+	default:
+		return fn(in)
+	}
+	defer o.h.StopAtNewStep(nil)
+	return fn(in)
+}
+
+// recovered returns the error of a call of the codec, also if that panics.
+func recovered(call func() error) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = errors.New("panic: " + guard.Text(v))
+		}
+	}()
+	return call()
+}
