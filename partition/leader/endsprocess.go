@@ -70,13 +70,14 @@ func (pk *parking) scanHeld() {
 }
 
 // resolveOperation gives the next operation of an entity an outcome without running it, if the entity is held or no
-// code runs that operation. The state stays.
+// code runs that operation. The state stays. Only a held one has begun, so only that may have acted outside.
 func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstance) error {
 	if in.record == nil {
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
 	}
-	if p := in.record.Parked; !p.MayEndProcess() && p.Cause != partition.Unbound && p.Cause != partition.OperationUnbound {
+	hasBegun := in.record.Parked.MayEndProcess()
+	if p := in.record.Parked; !hasBegun && p.Cause != partition.Unbound && p.Cause != partition.OperationUnbound {
 		l.answers.conclude(q, StartAnswer{}, notHeld)
 		return nil
 	}
@@ -104,7 +105,7 @@ func (r *ResolveRequest) resolveOperation(l *loop, q *request, in *loadedInstanc
 	l.tracer.traceOperations(j.entity.Operations)
 	if r.Failure != nil {
 		f := *r.Failure.Bounded()
-		f.NonRetriable = true // and it has not acted, so no saga undoes it
+		f.NonRetriable, f.MayHaveActed = true, f.MayHaveActed || hasBegun
 		l.entities.failFirst(in, j, &f)
 	} else {
 		j.batch = history.Batch{State: state, Results: []history.OperationResult{{Result: r.Result}}}

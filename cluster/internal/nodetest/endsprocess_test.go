@@ -205,6 +205,8 @@ func TestOperationThatEndsTheProcess(t *testing.T) {
 		m.settled(m.nodes["a"], ref.ID, func(e leader.Entity) bool { return string(e.State) == "7" && e.Backlog == 0 })
 		if failed := m.failedSignals(m.nodes["a"]); len(failed) != 1 || string(failed[0].Input) != lethalInput {
 			t.Errorf("the failed signals are %.300s", fmt.Sprintf("%+v", failed))
+		} else if !failed[0].Failure.MayHaveActed {
+			t.Error("the operation has begun, but its failure says that it has not acted")
 		}
 		resolve.Identity = requestNow("again")
 		if err := m.nodes["b"].Resolve(m.within(time.Minute), resolve); !errors.Is(err, leader.ErrStale) {
