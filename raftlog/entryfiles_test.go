@@ -169,11 +169,11 @@ func TestFollowerGetsASnapshotForADamagedEntry(t *testing.T) {
 				behind.open()
 				behind.start(1)
 				c.eventually("the follower has the entry", func() bool { return behind.read(1, "large") == large })
+				c.put(1, "key", "last")
+				c.eventually("it follows the log again", func() bool { return behind.read(1, "key") == "last" })
 				if installs := behind.group[1].installs.count.Load(); installs != 1 || leads.host.failed() {
 					t.Errorf("the follower has installed %d snapshots; the leader has ended: %t", installs, leads.host.failed())
 				}
-				c.put(1, "key", "last")
-				c.eventually("it follows the log again", func() bool { return behind.read(1, "key") == "last" })
 			})
 		})
 	}
