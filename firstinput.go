@@ -41,9 +41,9 @@ func (s stepInput[In]) undo(o *Orchestration, problem error, fn func(In) error) 
 	in, first := s.computed, s.step.step.Input
 	if first != nil && first.Differs {
 		problem = cmp.Or(recovered(func() (err error) {
-			what := "input of " + s.step.what
-			if in, err = DecodePayload[In](o.registry.codec, what, first.Payload); err == nil {
-				_, err = newFieldCheck[In](o.registry, what).loss(first.Payload, in, false)
+			what, recorded := "input of "+s.step.what, first.Payload()
+			if in, err = DecodePayload[In](o.registry.codec, what, recorded); err == nil {
+				_, err = newFieldCheck[In](o.registry, what).loss(recorded, in, false)
 			}
 			return err
 		}), problem)

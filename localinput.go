@@ -20,9 +20,9 @@ const (
 )
 
 // Digest implements engine.LocalInput.
-func (c inputsOf[In]) Digest(p history.Payload) (history.Payload, engine.Inputs) {
+func (c inputsOf[In]) Digest(p history.Payload, anySize bool) (history.Payload, engine.Inputs) {
 	keys, plain := envelope.Split(c.codec)
-	if len(p) <= maxLocalJSON || (plain != JSON || keys != nil) && len(p) <= maxLocalInput {
+	if !anySize && (len(p) <= maxLocalJSON || (plain != JSON || keys != nil) && len(p) <= maxLocalInput) {
 		return nil, nil
 	}
 	if keys != nil && p.Encrypted() {

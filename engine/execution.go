@@ -77,6 +77,7 @@ type Execution struct {
 	notes notes
 	// recall gives a step its recorded input.
 	recall recall
+	held   heldInputs
 	// pending has the promises of decisions whose outcome has not arrived, by decision ID.
 	pending map[int32]*Promise
 	// retries has the decisions that try a step again, oldest first. Some may have their outcome.

@@ -14,13 +14,14 @@ import (
 
 // FirstInput is what the history says about the input of a call. A nil one says nothing.
 type FirstInput struct {
-	// Differs is set if the call has run with Payload, and not with what the code has computed. Only then is Payload
-	// kept, so that no input is in memory twice.
+	// Differs is set if the call has run with [FirstInput.Payload], and not with what the code has computed. Only then
+	// is that kept, so that no input is in memory twice.
 	Differs bool
-	Payload history.Payload
 	// Lost is set if the call has run with another input, and the replay does not have that.
 	Lost bool
 
+	x      *Execution
+	held   *heldInput
 	name   string
 	keys   *envelope.Keys
 	steady bool // the codec encodes equal values alike, so a digest or a size can show a change
@@ -51,7 +52,7 @@ func (h *Handle) FirstInputOf(name string, repeats bool, keys *envelope.Keys, st
 	if step == nil && !repeats {
 		return nil
 	}
-	in := &FirstInput{name: name, keys: keys, steady: steady, inSaga: step != nil}
+	in := &FirstInput{x: h.x, name: name, keys: keys, steady: steady, inSaga: step != nil}
 	if step != nil {
 		step.Input = in
 	}
@@ -162,16 +163,30 @@ func (x *Execution) noteAt(cursor int) history.Note {
 
 func (in *FirstInput) take(recorded, computed history.Payload) {
 	if !bytes.Equal(recorded, computed) && !bytes.Equal(in.keys.OpenIfPossible(recorded), in.keys.OpenIfPossible(computed)) {
-		in.Differs, in.Payload = true, bytes.Clone(recorded) // it may be a part of a page of the history
+		var saga *heldInputs // other calls free their input when they end
+		if in.inSaga {
+			saga = &in.x.held
+		}
+		in.Differs, in.held = true, saga.hold(in.name, recorded)
 	}
+}
+
+// Payload returns the input with which the call has run. Call it only if Differs is set.
+func (in *FirstInput) Payload() history.Payload {
+	p, err := in.held.whole()
+	if err != nil {
+		in.x.fail(fmt.Errorf("recall the input of %q: %w", in.name, err))
+		in.x.blockForever()
+	}
+	return p
 }
 
 func (in *FirstInput) takeLocal(task *LocalTask, note *history.LocalNote) {
 	if note.Digest == "" {
 		if in.take(note.Input, task.Input); in.Differs {
-			task.Input = in.Payload
+			task.Input = in.Payload()
 		}
-	} else if digest, sum, sums := task.recordedInput(); digest != note.Digest {
+	} else if digest, sum, sums := task.digestedInput(true); digest != note.Digest { // new keys raise the size for a digest
 		in.Lost = true
 	} else {
 		same, err := sums.Equal(note.Input, sum)
@@ -181,7 +196,7 @@ func (in *FirstInput) takeLocal(task *LocalTask, note *history.LocalNote) {
 
 func (in *FirstInput) giveTo(decision history.Body) {
 	if in.Differs {
-		*inputField(decision) = in.Payload
+		*inputField(decision) = in.Payload()
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 type LocalInput interface {
 	Inputs
 	// Digest returns what stands for an input that is too large to be recorded, and how to compare that. It returns
-	// nil for other inputs.
-	Digest(history.Payload) (history.Payload, Inputs)
+	// nil for other inputs, unless anySize is set.
+	Digest(input history.Payload, anySize bool) (history.Payload, Inputs)
 }
 
 // localCall is what the attempts of a local activity share.
@@ -98,8 +98,12 @@ func (h *Handle) findLocal(task *LocalTask) *keptDecision {
 const digestName = "sha256"
 
 func (t *LocalTask) recordedInput() (digest string, input history.Payload, _ Inputs) {
+	return t.digestedInput(false)
+}
+
+func (t *LocalTask) digestedInput(anySize bool) (digest string, input history.Payload, _ Inputs) {
 	if t.Compare != nil {
-		if sum, inputs := t.Compare.Digest(t.Input); sum != nil {
+		if sum, inputs := t.Compare.Digest(t.Input, anySize); sum != nil {
 			return digestName, sum, inputs
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/delta"
 	"github.com/reprise-run/reprise/internal/pack"
-	"github.com/reprise-run/reprise/partition/internal/delta"
 )
 
 // The record of an instance lists a few of its payloads as bases for the next ones, each with a sketch. So a payload

@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/delta"
 	"github.com/reprise-run/reprise/internal/pack"
-	"github.com/reprise-run/reprise/partition/internal/delta"
 )
 
 // PayloadCache has a few whole payloads of one instance. It only saves reads, so its owner may drop it at any time.

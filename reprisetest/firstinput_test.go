@@ -14,8 +14,10 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/encryption"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 
@@ -323,6 +325,50 @@ func TestUndoWaitsIfAnOmittedInputHasAnotherSize(t *testing.T) {
 		}
 		if _, err := x.Run(arrive(&history.TaskCompleted{})); errors.As(err, new(*history.NondeterminismError)) != waits {
 			t.Errorf("%d bytes: %v", bytes, err)
+		}
+	}
+}
+
+// With keys, a local activity records an input whole of which it had only a digest before.
+func TestEncryptionDoesNotChangeTheInputOfALocalActivity(t *testing.T) {
+	encrypted, err := encryption.FromText("encrypt " + envelope.NewKey())
+	if err != nil {
+		t.Fatal(err)
+	}
+	load := func(codec reprise.Codec, release int) *engine.Execution {
+		c := priceCase{bytes: 4000, codec: codec}
+		program, err := newPriceShop(func(o *reprise.Orchestration, _ int) error {
+			_, err := priceCharge.Call(o, c.price(100, release), reprise.Local())
+			return err
+		}, c.options()...).OrchestratorOf("order", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		x := engine.New(program, engine.Identity{})
+		t.Cleanup(func() { go x.Close() }) // Close ends its goroutine
+		x.SetFormatLevel(history.EffectsLevel)
+		x.SetLocalRunner(func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
+			if task.Uncommitted {
+				return nil, nil, engine.ErrCommitFirst
+			}
+			return nil, nil, nil
+		})
+		return x
+	}
+	turn := history.Event{ID: history.NoID, Body: history.OrchestratorStarted{}}
+	past := []history.Event{turn, {ID: history.NoID, Body: &history.ExecutionStarted{Name: "order"}}}
+	first, err := load(nil, 0).Run(past)
+	if err != nil {
+		t.Fatal(err)
+	}
+	past = append(past, first.Decided...)
+	for release, waits := range []bool{false, true} {
+		x := load(encrypted, release)
+		if err := x.Replay(past); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := x.Run([]history.Event{turn}); (err != nil) != waits {
+			t.Errorf("release %d: %v", release, err)
 		}
 	}
 }

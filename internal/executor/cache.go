@@ -17,7 +17,7 @@ type keptExecution struct {
 	episodes int64  // number of episodes that it has run or replayed
 	mark     uint64 // see [contract.Marks]
 
-	received, largestSent int64 // bytes of payload; see [keptExecution.mayHold]
+	received, largestSent, held int64 // bytes of payload; see [keptExecution.mayHold]
 
 	paused bool       // it has run its last episode itself, and that was [history.Episode.Paused]
 	local  *localCall // waits for its key; nil: none does

@@ -1,10 +1,12 @@
 package executor
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
@@ -28,7 +30,10 @@ var (
 
 // smallExecutor has the smallest budget: 12 MiB for kept executions, and 24 MiB for one.
 func smallExecutor(t *testing.T) *Orchestrators {
-	r := reprise.NewRegistry()
+	return smallExecutorOf(t, reprise.NewRegistry())
+}
+
+func smallExecutorOf(t *testing.T, r *reprise.Registry) *Orchestrators {
 	reprise.Bind(r, hoards, func(o *reprise.Orchestration, _ int) (int, error) {
 		var all []reprise.Raw
 		for {
@@ -118,6 +123,52 @@ func TestReplayOfAHistoryLargerThanTheNode(t *testing.T) {
 			episode, err := e.Episode(t.Context(), req)
 			if !errors.Is(err, want) || err == nil && episode.Decided[0].ID != steps+1 {
 				t.Errorf("decided %v with error %v, want %v", episode.Decided, err, want)
+			}
+		})
+	}
+}
+
+// An earlier release has given each step of a saga another input. Together they are larger than the node.
+func TestRecordedInputsOfASagaHaveABound(t *testing.T) {
+	const steps = 200
+	for name, c := range map[string]struct {
+		newBytes int // in each input
+		want     error
+	}{"conversation": {100, nil}, "unrelated": {len(mib), contract.ErrNoMemory}} {
+		t.Run(name, func(t *testing.T) {
+			r := reprise.NewRegistry(reprise.Recommended())
+			reprise.Bind(r, reprise.NewOrchestrator[int, int]("saga"), func(o *reprise.Orchestration, _ int) (_ int, err error) {
+				var saga reprise.Saga
+				defer saga.Compensate(o, &err)
+				for i := 0; i < steps && err == nil; i++ {
+					_, err = reprise.Step(o, &saga, fetch, fetch, nil).Await(o)
+				}
+				return 0, errors.Join(err, errors.New("no stock"))
+			})
+			e, in := smallExecutorOf(t, r), newInstance("a", "saga")
+			input, random := slices.Clone(mib), rand.NewChaCha8([32]byte{})
+			req := in.request(&history.TaskCompleted{TaskID: steps - 1})
+			req.Episodes = steps
+			req.Pages = func(_ context.Context, fn func([]history.Event) error) error {
+				var arrived history.Body = &history.ExecutionStarted{Name: "saga", ExecutionID: "e"}
+				for step := range int32(steps) {
+					input = append(input[c.newBytes:], make([]byte, c.newBytes)...)
+					if _, err := random.Read(input[len(input)-c.newBytes:]); err != nil {
+						return err
+					}
+					if err := fn(append(in.request(arrived).Arrived, history.Event{ID: step, Body: &history.TaskScheduled{Name: "fetch", Input: input}})); err != nil {
+						return err
+					}
+					arrived = &history.TaskCompleted{TaskID: step}
+				}
+				return nil
+			}
+			episode, err := e.Episode(t.Context(), req)
+			if !errors.Is(err, c.want) {
+				t.Fatalf("got %v, want %v", err, c.want)
+			}
+			if err == nil && !bytes.Equal(history.PayloadOf(episode.Decided[0].Body), input) {
+				t.Error("the first undo does not get the input of the last step")
 			}
 		})
 	}

@@ -70,9 +70,11 @@ func (k *keptExecution) note(events []history.Event) int64 {
 			k.largestSent = max(k.largestSent, n)
 		}
 	}
+	k.held = k.code.HeldBytes()
 	return k.mayHold() - before
 }
 
 // mayHold returns how much payload the code may have in its variables: all that it got, and what it has made for a
 // decision. The sum of its decisions would say too much, because code often sends the same data again and again.
-func (k *keptExecution) mayHold() int64 { return k.received + k.largestSent }
+// Its sagas may also hold recorded inputs.
+func (k *keptExecution) mayHold() int64 { return k.received + k.largestSent + k.held }
