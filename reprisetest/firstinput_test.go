@@ -105,6 +105,7 @@ func (s *priceShop) deploy(n *site, release int32) {
 	s.release.Store(release)
 	n.killCode()
 	time.Sleep(6 * time.Minute)
+	synctest.Wait() // a sleep alone does not order what the code wrote before what the test reads
 }
 
 // stepThenFail is a saga that fails four minutes after its step.
