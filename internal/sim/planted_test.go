@@ -4,6 +4,7 @@ package sim
 
 import (
 	"flag"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,11 +21,12 @@ var (
 )
 
 // TestPlantedBugs tests the simulation. It plants one bug after the other. The same simulation that
-// TestSimulation runs must detect each of them.
+// TestSimulation runs must detect each of them, with a seed that passes without the bug.
 func TestPlantedBugs(t *testing.T) {
 	if !*planted {
 		t.Skip("takes minutes; make planted, or -sim.planted")
 	}
+	var controls sync.Map // of a seed and a placement: a function that returns the problems without a bug
 	for _, c := range []struct {
 		name string
 		bug  func() Bug
@@ -68,14 +70,24 @@ func TestPlantedBugs(t *testing.T) {
 				if o.Bug.GoWorker != nil {
 					o.Placement = []Placement{InBoth, InGoWorkers}[o.Seed%2]
 				}
-				var r Report
-				synctest.Test(t, func(*testing.T) { r = Run(o) })
-				if len(r.Problems) > 0 {
-					t.Logf("caught with seed %d: %s", o.Seed, r.Problems[0])
-					return
+				problems := problemsOf(t, o)
+				if len(problems) == 0 {
+					continue
 				}
+				t.Logf("caught with seed %d: %.500s", o.Seed, problems[0])
+				o.Bug = Bug{}
+				control, _ := controls.LoadOrStore([2]any{o.Seed, o.Placement}, sync.OnceValue(func() []string { return problemsOf(t, o) }))
+				if problems := control.(func() []string)(); len(problems) > 0 {
+					t.Errorf("the seed also fails without the bug: %s", problems[0])
+				}
+				return
 			}
 			t.Errorf("the simulation did not detect the bug with %d seeds", *plantedSeeds)
 		})
 	}
+}
+
+func problemsOf(t *testing.T, o Options) (problems []string) {
+	synctest.Test(t, func(*testing.T) { problems = Run(o).Problems })
+	return problems
 }
