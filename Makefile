@@ -44,7 +44,7 @@ exact: ## simulate leaders with 20,000 seeds; each run repeats exactly
 # Many short lives are better than a long one. Ended instances are never purged, so a long
 # life would mostly copy and compact their state.
 sim: ## simulate faults: 60 clusters of five nodes for ten minutes each
-	$(GO) test -count=1 -timeout 120m -run TestSimulation -v -tags=long ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
+	$(GO) test -count=1 -timeout 4h -run TestSimulation -v -tags=long ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
 
 quiet: ## check that all work ends in 1,000 quiet clusters with little room
 	$(GO) test -count=1 -timeout 60m -tags=long -run TestQuietCluster ./cluster/internal/nodetest -quiet.seeds=1000

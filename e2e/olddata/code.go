@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,8 +52,6 @@ type Shop struct {
 	Name     string
 	Declines atomic.Bool
 	Packed   chan struct{}
-	// Keys has the idempotency key of each instance's local activity.
-	Keys sync.Map
 }
 
 // Registry returns the code for a node.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -54,13 +55,16 @@ var KeptSettings = history.HubSettings{Retain: history.Retention{Entities: 90 * 
 // LargeText returns a text that makes its log entry go to a file.
 func LargeText(batch string) string { return batch + strings.Repeat("y", 100<<10) }
 
+// LocalKeys has the idempotency key of each instance's local activity.
+var LocalKeys sync.Map
+
 func (s *Shop) bindEffects(r *reprise.Registry) {
 	reprise.ParkOnPanic()(r)
 	reprise.InheritTags(Tenant)(r)
 	reprise.Bind(r, Keyed, func(o *reprise.Orchestration, _ string) (string, error) { return keyOf.Call(o, "pack") })
 	reprise.Bind(r, keyOf, func(ctx context.Context, name string) (string, error) {
 		attempt := reprise.Attempt(ctx)
-		s.Keys.Store(attempt.Instance, attempt.Key)
+		LocalKeys.Store(attempt.Instance, attempt.Key)
 		_, err := s.step(ctx, name)
 		return attempt.Key, err
 	})

@@ -52,7 +52,7 @@ func (f *filler) addLocalKey(batch string) {
 		f.facts.Keys = map[history.InstanceID]string{}
 	}
 	must(olddata.Until(f.ctx, func() (bool, error) {
-		key, ok := f.shop.Keys.Load(id)
+		key, ok := olddata.LocalKeys.Load(id)
 		if ok {
 			f.facts.Keys[id] = key.(string)
 		}
