@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -218,6 +219,46 @@ func TestSuspectNamesItsLimit(t *testing.T) {
 		in := w.status(w.nodes["a"], refOf("it"))
 		if !slices.ContainsFunc(in.Causes, func(c history.Cause) bool { return c.State == history.ActivityLimited }) {
 			t.Errorf("the status says %q, want the limit", in.Waiting)
+		}
+	})
+}
+
+// A trial does not stay with the youngest node if the limit of its activity is reached there.
+func TestSuspectsFindTheNodesWithRoom(t *testing.T) {
+	bubble(t, func(t *testing.T, w *testCluster) {
+		var running atomic.Int64
+		w.bind = func(r *reprise.Registry, _ string) {
+			reprise.Bind(r, narrow, func(ctx context.Context, _ reprise.None) (reprise.None, error) {
+				running.Add(1)
+				defer running.Add(-1)
+				<-ctx.Done()
+				return reprise.None{}, ctx.Err()
+			})
+			reprise.LimitActivity(r, narrow, reprise.ActivityLimits{AtOnce: 1})
+			reprise.Bind(r, standing, func(o *reprise.Orchestration, _ string) (reprise.None, error) {
+				_, err := reprise.All(o, narrow.Start(o, reprise.None{}), narrow.Start(o, reprise.None{}), narrow.Start(o, reprise.None{}))
+				return reprise.None{}, err
+			})
+		}
+		names := []string{"a", "b", "c"}
+		startAll := func() {
+			for _, name := range names {
+				w.start(name, 3)
+			}
+			w.ready()
+		}
+		startAll()
+		w.launch(w.nodes["a"], startOf(standing.Name(), "it", "it"))
+		for range 2 {
+			time.Sleep(20 * time.Second) // until all run
+			for _, name := range names {
+				w.crash(name)
+			}
+			startAll()
+		}
+		time.Sleep(3 * time.Minute) // one trial after the other
+		if n := running.Load(); n != 3 {
+			t.Errorf("%d attempts run on three nodes: %q", n, w.status(w.nodes["a"], refOf("it")).Waiting)
 		}
 	})
 }

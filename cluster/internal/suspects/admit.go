@@ -75,7 +75,11 @@ func (w *Warden) Admit(a suspicion.Attempt) (node, program string, ok bool) {
 		w.claimRoom(id, a.Work)
 		return "", "", false
 	}
-	key, now := askKey{a.Partition, a.Work, a.Level, id}, time.Now()
+	key, now, s := askKey{a.Partition, a.Work, a.Level, id}, time.Now(), w.scopeOf(a.Work)
+	limited := w.isLimited(id, a)
+	if limited {
+		w.claimRoom(id, a.Work)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.asks, func(k askKey, old *ask) bool {
@@ -85,12 +89,20 @@ func (w *Warden) Admit(a suspicion.Attempt) (node, program string, ok bool) {
 	case old != nil && !old.until.IsZero():
 		delete(w.asks, key)
 		return string(id), n.program, true
+	case limited && now.Before(w.node(id).closed[s]):
+		// Each request keeps the node closed, and so keeps the trial from a node that has room.
 	case old == nil && len(w.asks) < maxAsks:
 		w.asks[key] = &ask{process: n.process}
 		req := placeRequest{Name: w.nameOf(a.Work), Partition: a.Partition, Level: a.Level, Own: a.Own, Ran: a.Ran, AtMostOnce: atMostOnce(a.Options)}
 		w.cfg.Tasks.Go(func() { w.askForPlace(key, req) })
 	}
 	return "", "", false
+}
+
+// isLimited reports whether a node has refused an activity for its limits, and has not offered room since.
+func (w *Warden) isLimited(id peer.NodeID, a suspicion.Attempt) bool {
+	err := w.Dispatcher.Obstacle(a.Work, onlyOn(id, a.Options))
+	return errors.Is(err, leader.ErrLimited) || errors.Is(err, leader.ErrHubLimited)
 }
 
 func (w *Warden) mustPause(a suspicion.Attempt, program string) bool {
@@ -155,7 +167,7 @@ func (w *Warden) trialNode(a suspicion.Attempt) (_ peer.NodeID, _ node, found bo
 		return "", node{}, false
 	}
 	for i, c := range all {
-		if c.rank == 0 && w.Dispatcher.HasRoom(a.Work, onlyOn(c.id, a.Options), 1) {
+		if c.rank == 0 && w.Dispatcher.HasRoom(a.Work, onlyOn(c.id, a.Options), 1) && !w.isLimited(c.id, a) {
 			all[i].rank = 1
 		}
 		if c.gone { // or only the connection to it was lost
