@@ -225,6 +225,7 @@ func TestAWaitForMemoryIsNotBlamedOnTheCodeAfterwards(t *testing.T) {
 		r := reprise.NewRegistry()
 		reprise.Bind(r, hoards, func(o *reprise.Orchestration, _ int) (int, error) {
 			fetch.Start(o, make(reprise.Raw, 1<<20))
+			//reprisevet:ignore the test needs a turn that takes time
 			time.Sleep(time.Second) // simulated work
 			return 0, nil
 		})

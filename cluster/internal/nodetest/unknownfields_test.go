@@ -38,10 +38,12 @@ func TestRecommendedCallsOutlastARollback(t *testing.T) {
 	asChild := func(s *cashier) func(*reprise.Registry, string) {
 		return func(r *reprise.Registry, release string) {
 			if release == "1" {
+				//reprisevet:ignore the child stands in for an activity, and only notes its input
 				reprise.Bind(r, reprise.NewOrchestrator[bill, reprise.None]("pay"),
 					reprise.NoOutput(func(_ *reprise.Orchestration, b bill) error { return s.charge(release, discountedBill{By: b.By}) }))
 				return
 			}
+			//reprisevet:ignore the child stands in for an activity, and only notes its input
 			reprise.Bind(r, reprise.NewOrchestrator[discountedBill, reprise.None]("pay"),
 				reprise.NoOutput(func(_ *reprise.Orchestration, b discountedBill) error { return s.charge(release, b) }))
 		}
