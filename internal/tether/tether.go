@@ -106,7 +106,7 @@ func (c *Conn) Call(ctx context.Context, method Method, body []byte) ([]byte, er
 	call := &reprisev1.WorkFrame{Kind: reprisev1.WorkFrame_CALL, Method: string(method), Body: body}
 	err := c.offerCall(call, answered)
 	for n := roomTimeout / roomPoll; n > 0 && errors.Is(err, ErrBusy) && ctx.Err() == nil; n-- {
-		time.Sleep(roomPoll)
+		time.Sleep(roomPoll) // until a write has made room
 		if err = c.offerCall(call, answered); errors.Is(err, ErrLost) {
 			return nil, ErrBusy // the other side has not got it
 		}

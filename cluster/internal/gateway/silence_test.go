@@ -32,7 +32,7 @@ func TestAWorkerThatIsSilentInALargeMessageGetsNoAttempts(t *testing.T) {
 		if time.Sleep(4 * time.Second); !take() { // all times are simulated
 			t.Error("a short silence keeps an attempt away")
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // now the silence is too long for new work
 		healthy := connectLeaseWorker(t, g, "h", "healthy")
 		taken := 0
 		for take() {
