@@ -33,7 +33,7 @@ func (e *Executor) nodesAmong(nodes []peer.NodeID, only releases) []peer.NodeID 
 
 func runOf(req *leader.EpisodeRequest) rollout.Run {
 	work := history.Work{Hub: req.Key.Hub, Kind: history.OrchestratorWork, Name: req.Name, Version: req.Version}
-	return rollout.Run{Work: work, Instance: req.Key.Instance, Begun: req.Episodes > 0, Origin: req.Origin}
+	return rollout.Run{Work: work, Instance: req.Key.Instance, Begun: req.Episodes > 0 || req.Origin.Rewound, Origin: req.Origin}
 }
 
 // inputOfChild returns where the start of a child will be, once a host has got it: as news, or for a replay. It returns

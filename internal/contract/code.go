@@ -123,6 +123,8 @@ type Origin struct {
 	Last, Caller uint64
 	// Created is zero before the first episode of an instance that has continued as new.
 	Created time.Time
+	// Rewound says that it has begun, also if the rewind has left no episode.
+	Rewound bool
 }
 
 // Marks tell apart the states in which a process may keep an execution for a leader in another one. The number of

@@ -183,8 +183,8 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 }
 
 func originOf(r *partition.Record) contract.Origin {
-	o := contract.Origin{Last: r.Writer, Caller: r.Caller}
-	if r.Episodes > 0 || r.FirstExecution == "" {
+	o := contract.Origin{Last: r.Writer, Caller: r.Caller, Rewound: r.HistoryOf != ""}
+	if r.Episodes > 0 || o.Rewound || r.FirstExecution == "" {
 		o.Created = r.Created
 	}
 	return o

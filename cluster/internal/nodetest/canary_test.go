@@ -293,6 +293,40 @@ func TestACanaryTakesAnEarlierStartThatNoOtherReleaseCan(t *testing.T) {
 	})
 }
 
+// A rewind to the start leaves no episode. That does not make a new run.
+func TestARewoundRunStaysWithItsRelease(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		var repaired atomic.Bool
+		s.release("v1", "n1", func(history.InstanceID) error {
+			if repaired.Load() {
+				return nil
+			}
+			return errors.New("broken")
+		})
+		failing := func(prefix string) leader.InstanceRef {
+			ref := s.sales(prefix, "quick", 1)[0]
+			if got := s.outcome(ref); !strings.HasPrefix(got, history.Failed.String()) {
+				t.Fatalf("%s is %s", ref.ID, got)
+			}
+			return ref
+		}
+		before := failing("before the canary")
+		time.Sleep(time.Second)
+		s.canary("v2", 100, false)
+		during := failing("before its workers")
+		s.release("v2", "n2", nil)
+		settleWork()
+		repaired.Store(true)
+		for _, ref := range []leader.InstanceRef{before, during} {
+			if err := s.liveNode().Rewind(s.within(time.Minute), leader.RewindRequest{Instance: ref}); err != nil {
+				t.Fatal(err)
+			}
+			s.wantOutcome("v1 v1", ref)
+		}
+		s.wantOutcome("v2 v1", s.sales("new", "quick", 1)...)
+	})
+}
+
 func TestANewUpdateFindsTheNewRelease(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop) {
 		s.release("v1", "n1", nil)
