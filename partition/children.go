@@ -22,6 +22,26 @@ type Child struct {
 	HeldIn int64
 	// Reason is that of the request to end, while that is held back with the start.
 	Reason string
+	// Unclear is set if the child may have acted before its parent was rewound. It needs [history.EffectsLevel].
+	Unclear bool
+}
+
+// EndForParent returns the end of the child as its parent gets it. A refusal to run the child again says nothing
+// about what it has done before.
+func (ch *Child) EndForParent(end history.Body) history.Body {
+	failed, ok := end.(*history.SubOrchestrationInstanceFailed)
+	if !ok || !ch.Unclear {
+		return end
+	}
+	for f := range failed.Failure.All() {
+		switch f.Type {
+		case history.FailureNotBegun, history.FailureExists, history.FailureQueueFull, history.FailureNoQueue:
+			unclear := *failed.Failure.AsBegun()
+			unclear.MayHaveActed = true
+			return &history.SubOrchestrationInstanceFailed{TaskID: failed.TaskID, Failure: &unclear}
+		}
+	}
+	return end
 }
 
 // maxHeldReasonBytes bounds [Child].Reason.
@@ -29,7 +49,7 @@ const maxHeldReasonBytes = 1 << 10
 
 // Encode returns the stored form.
 func (ch Child) Encode() []byte {
-	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0, ch.Reason != ""))
+	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0, ch.Reason != "", ch.Unclear))
 	ch.fields(c)
 	return c.W.Bytes()
 }
@@ -52,6 +72,7 @@ func (ch *Child) fields(c *pack.Codec) {
 	c.Bool(&ch.Ending)
 	pack.Number(c, &ch.HeldIn)
 	pack.Text(c, &ch.Reason)
+	c.Bool(&ch.Unclear)
 }
 
 func (a Address) childKey(taskID int32) []byte { return a.numberedKey(TableChildren, taskID) }
@@ -81,6 +102,7 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 		sendStart(a, r, taskID, child, b, 0, fx)
 		return nil
 	}
+	child.Unclear = fx.again != nil && fx.again.Unclear
 	ending, err := fx.endingChildren(s, a, r)
 	if err != nil {
 		return err
@@ -262,13 +284,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	if p == nil {
 		return
 	}
-	failure := end.Failure
-	switch end.Status {
-	case history.Canceled:
-		failure = canceledFailure(a, end.Failure)
-	case history.Terminated:
-		failure = terminatedFailure(a, end.Result)
-	}
+	failure := failureForParent(a, end)
 	var body history.Body
 	var note history.Note
 	switch {
@@ -307,6 +323,17 @@ func outcomeSignal(p *history.ParentInstance, o history.Outcome, t history.Trace
 		panic(fmt.Sprintf("encode the outcome of %s: %v", o.Instance, err)) // it has only texts and numbers
 	}
 	return &history.EntityOperationSignaled{Operation: p.Operation, Input: input, Trace: t}
+}
+
+// failureForParent returns what a parent gets for the end of its child; nil if that has completed.
+func failureForParent(a Address, end *history.ExecutionCompleted) *history.Failure {
+	switch end.Status {
+	case history.Canceled:
+		return canceledFailure(a, end.Failure)
+	case history.Terminated:
+		return terminatedFailure(a, end.Result)
+	}
+	return end.Failure
 }
 
 // canceledFailure is what a parent gets if its child was canceled.

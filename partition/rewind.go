@@ -340,7 +340,8 @@ func (d *pastDecision) taskKey() string {
 
 // mayHaveActed returns [kept].Unclear for a decision that runs again.
 func (w *rewinding) mayHaveActed(d *pastDecision) bool {
-	return w.extra != nil && d.tries != nil && d.tries.unclear
+	isChild := d.Body.Kind() == history.KindSubOrchestrationInstanceCreated
+	return w.extra != nil && (d.tries != nil && d.tries.unclear || isChild && d.isUnclear())
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.
@@ -509,7 +510,11 @@ func TellParentAgain(r Reader, a Address, rec *Record, problem error) ([]OutboxM
 		return nil, fmt.Errorf("read the end of %s: the last event is %s", a, history.Describe(last[len(last)-1]))
 	}
 	if problem != nil {
-		end = &history.ExecutionCompleted{Status: history.Failed, Failure: &history.Failure{Message: fmt.Sprintf("orchestration %q: %v", a.ID, problem)}}
+		refusal := &history.Failure{Message: fmt.Sprintf("orchestration %q: %v", a.ID, problem)}
+		if own := failureForParent(a, end); own != nil { // the parent decides by it, for example whether to undo
+			refusal.Inner, refusal.NonRetriable = []*history.Failure{own}, own.NonRetriable
+		}
+		end = &history.ExecutionCompleted{Status: history.Failed, Failure: refusal}
 	}
 	var fx Effects
 	tellParent(a, rec, end, &fx)

@@ -155,6 +155,7 @@ func (dl *delivery) deliverEnd(in *loadedInstance, sent *partition.OutboxMessage
 			return err
 		}
 		if child != nil && child.Execution == sent.FromExecution {
+			m.Event.Body = child.EndForParent(m.Event.Body)
 			return dl.instances.post(in, m)
 		}
 	}
