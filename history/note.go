@@ -46,6 +46,9 @@ type Note struct {
 	Recalled bool
 	// Begins is set on the pause before a local activity. It has only the input.
 	Begins *LocalNote
+	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
+	// had for this step, if that may have acted.
+	Unclear ExecutionID
 
 	// The other fields are for [ExecutionRewound].
 
@@ -174,7 +177,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil))
+		n.Recalled, n.Begins != nil, n.Unclear != ""))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -201,6 +204,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Number(c, &n.ClockRead)
 	c.Bool(&n.Recalled)
 	pointer(c, &n.Begins)
+	pack.Text(c, &n.Unclear)
 }
 
 // bodyField stores a body that may be nil.

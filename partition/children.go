@@ -22,26 +22,8 @@ type Child struct {
 	HeldIn int64
 	// Reason is that of the request to end, while that is held back with the start.
 	Reason string
-	// Unclear is set if the child may have acted before its parent was rewound. It needs [history.EffectsLevel].
-	Unclear bool
-}
-
-// EndForParent returns the end of the child as its parent gets it. A refusal to run the child again says nothing
-// about what it has done before.
-func (ch *Child) EndForParent(end history.Body) history.Body {
-	failed, ok := end.(*history.SubOrchestrationInstanceFailed)
-	if !ok || !ch.Unclear {
-		return end
-	}
-	for f := range failed.Failure.All() {
-		switch f.Type {
-		case history.FailureNotBegun, history.FailureExists, history.FailureQueueFull, history.FailureNoQueue:
-			unclear := *failed.Failure.AsBegun()
-			unclear.MayHaveActed = true
-			return &history.SubOrchestrationInstanceFailed{TaskID: failed.TaskID, Failure: &unclear}
-		}
-	}
-	return end
+	// Unclear is the [history.Note].Unclear for its start.
+	Unclear history.ExecutionID
 }
 
 // maxHeldReasonBytes bounds [Child].Reason.
@@ -49,7 +31,7 @@ const maxHeldReasonBytes = 1 << 10
 
 // Encode returns the stored form.
 func (ch Child) Encode() []byte {
-	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0, ch.Reason != "", ch.Unclear))
+	c := pack.NewRecord(64+len(ch.Instance)+len(ch.Name), pack.Count(3, ch.Ending, ch.HeldIn != 0, ch.Reason != "", ch.Unclear != ""))
 	ch.fields(c)
 	return c.W.Bytes()
 }
@@ -72,7 +54,7 @@ func (ch *Child) fields(c *pack.Codec) {
 	c.Bool(&ch.Ending)
 	pack.Number(c, &ch.HeldIn)
 	pack.Text(c, &ch.Reason)
-	c.Bool(&ch.Unclear)
+	pack.Text(c, &ch.Unclear)
 }
 
 func (a Address) childKey(taskID int32) []byte { return a.numberedKey(TableChildren, taskID) }
@@ -102,7 +84,9 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 		sendStart(a, r, taskID, child, b, 0, fx)
 		return nil
 	}
-	child.Unclear = fx.again != nil && fx.again.Unclear
+	if fx.again != nil {
+		child.Unclear = fx.again.UnclearChild
+	}
 	ending, err := fx.endingChildren(s, a, r)
 	if err != nil {
 		return err
@@ -150,7 +134,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		}
 	}
 	var start history.Body = started
-	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: age}
+	note := history.Note{InSaga: !started.Detached() && (r.hasSaga || r.BelowSaga), QueueAge: age, Unclear: child.Unclear}
 	if r.Entity == nil {
 		note.Caller = r.Writer
 	}
@@ -159,7 +143,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	m := a.messageTo(r, child.Instance, child.Execution, start)
 	m.again = fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID })
-	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 {
+	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)
@@ -296,7 +280,10 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 	case end.Status == history.Completed:
 		body = &history.SubOrchestrationInstanceCompleted{TaskID: p.TaskID, Result: end.Result}
 	default:
-		if failure = failure.AsBegun(); fx.onlyQueued {
+		if failure = failure.AsBegun(); r.FollowsUnclear && failure != nil {
+			failure = new(*failure)
+			failure.MayHaveActed = true
+		} else if fx.onlyQueued {
 			failure = failure.AsNotBegun()
 		}
 		if place := r.Place; place != nil && failure != nil {

@@ -26,6 +26,8 @@ type kept struct {
 	Input  history.Payload
 	// Unclear says that an activity may have acted under TaskKey. It needs [WithNotes].
 	Unclear bool
+	// UnclearChild is the [history.Note].Unclear of a child. It needs [WithNotes].
+	UnclearChild history.ExecutionID
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
@@ -42,9 +44,12 @@ func onlySends(i history.Intent) bool {
 
 func (k *kept) encode() []byte {
 	fields := 2
-	if k.Unclear {
+	switch {
+	case k.UnclearChild != "":
+		fields = 9
+	case k.Unclear:
 		fields = 8
-	} else if k.hasInput() {
+	case k.hasInput():
 		fields = 7
 	}
 	c := pack.NewRecord(32+len(k.Outcome)+len(k.TaskKey)+len(k.Intent.Target)+len(k.Intent.Name)+len(k.Input), fields)
@@ -69,6 +74,7 @@ func (k *kept) fields(c *pack.Codec) {
 	c.Bool(&k.Intent.Detached)
 	pack.Binary(c, &k.Input)
 	c.Bool(&k.Unclear)
+	pack.Text(c, &k.UnclearChild)
 }
 
 // keep writes a row, which may exist.

@@ -17,7 +17,8 @@ type past struct {
 	omits     bool              // some payloads were not read
 	decisions map[int32]*pastDecision
 	end       *history.ExecutionCompleted
-	forkedIn  int64 // the episode with which a fork began; 0: it is no fork
+	execution history.ExecutionID // the last one
+	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
 
 	notes   history.Notes // those that the rows lack
 	locals  []*localCall
@@ -33,6 +34,8 @@ type pastDecision struct {
 	// outcome arrived in the episode outcomeRow. Nil: it did not arrive.
 	outcome    *history.Event
 	outcomeRow int64
+	// endedUnder is the execution that has got the outcome, or has stopped waiting for it. Empty: none has.
+	endedUnder history.ExecutionID
 	// canceledRow is the episode in which the code stopped waiting for the outcome, and askedRow the
 	// one in which it asked a child to end. -1: it did not.
 	canceledRow int64
@@ -86,7 +89,7 @@ func (p *past) isResent(id int32, cut int64) bool {
 
 // readPastWith reads the history without the large payloads that omit selects.
 func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit func(row int64, e history.Event) bool) (*past, error) {
-	p, size, total := &past{decisions: make(map[int32]*pastDecision), sizes: make([]historySize, 1), notes: notes}, 0, historySize{}
+	p, size, total := &past{decisions: make(map[int32]*pastDecision), sizes: make([]historySize, 1), notes: notes, execution: rec.Execution}, 0, historySize{}
 	execution := rec.StoredAs()
 	h := HistoryReader{Address: a, Execution: execution, Omit: func(e history.Event) bool { return omit(int64(len(p.rows)), e) }}
 	err := scanEpisodes(r, a, rec.StoredAs(), 0, rec.Episodes, func(_ int64, data []byte) (bool, error) {
@@ -157,7 +160,7 @@ func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 	}
 	if of, ok := history.OutcomeOf(e.Body); ok && p.decisions[of] != nil {
 		if k := e.Body.Kind(); k != history.KindEntityLockGranted && k != history.KindPlaceGranted { // grants are not given again
-			p.decisions[of].outcome, p.decisions[of].outcomeRow = &e, row
+			p.decisions[of].outcome, p.decisions[of].outcomeRow, p.decisions[of].endedUnder = &e, row, execution
 		}
 		p.noteGrace(p.decisions[of].Body, e.Body)
 		return
@@ -182,7 +185,7 @@ func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 		of = b.TaskID
 	}
 	if d := p.decisions[of]; d != nil {
-		d.canceledRow = row
+		d.canceledRow, d.endedUnder = row, execution
 	}
 }
 
@@ -373,7 +376,11 @@ func (p *past) failedAtOnce() bool {
 		if d := p.decisions[e.ID]; d != nil && d.local != nil && (d.undo != nil || p.isNamed(d.local)) {
 			return false
 		}
-		rewound = rewound || e.Body.Kind() == history.KindExecutionRewound
+		kind := e.Body.Kind()
+		if kind == history.KindExecutionTerminated || kind == history.KindExecutionCompleted && e.ID == history.NoID {
+			return false // the server has ended it, so the code has not tried
+		}
+		rewound = rewound || kind == history.KindExecutionRewound
 	}
 	return rewound
 }

@@ -140,6 +140,9 @@ type Record struct {
 	Earlier []Earlier
 	// AdoptedInFirst keeps [Record.InFirstExecution] true after [Adopt] has replaced FirstExecution. It needs format level 6.
 	AdoptedInFirst bool
+	// WasUnclear is set if its parent has wanted it again with a [history.Note].Unclear. FollowsUnclear is set if that
+	// named another run: this one cannot learn what that has done, so its parent gets no clear failure.
+	WasUnclear, FollowsUnclear bool
 
 	bases []payloadBase // see payloadbases.go
 
@@ -157,7 +160,7 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -260,6 +263,8 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Number(c, &r.Caller)
 	items(c, &r.Earlier, (*Earlier).fields)
 	c.Bool(&r.AdoptedInFirst)
+	c.Bool(&r.WasUnclear)
+	c.Bool(&r.FollowsUnclear)
 }
 
 // RecordKey is the key of the instance's record.
@@ -357,6 +362,8 @@ func (r *Record) String() string {
 	l.flag("on-worker", r.Worker != nil)
 	l.flag("let-fail", r.LetFail)
 	l.flag("adopted-in-first", r.AdoptedInFirst)
+	l.flag("was-unclear", r.WasUnclear)
+	l.flag("follows-unclear", r.FollowsUnclear)
 	l.flag("ready", r.Ready)
 	if r.StartArmed {
 		l.time("starts", r.ScheduledStart)

@@ -80,7 +80,7 @@ func (s Sample) ReleaseRuns(r Reader, open int, since time.Time) (runs ReleaseRu
 	counts := make(map[OpenRuns]int64)
 	filter := history.Filter{Status: []history.Status{history.Pending, history.Running, history.Suspended}}
 	next, err := Search{Partition: s.Partition, Hub: s.Hub, Filter: filter, MaxRows: open}.Find(r, func(_ Address, rec *Record) (bool, error) {
-		if rec.Worker == nil && (rec.Episodes > 0 || rec.release() != 0) {
+		if rec.Worker == nil && (rec.Episodes > 0 || rec.Caller != 0 || rec.HistoryOf != "") {
 			counts[OpenRuns{Name: rec.Name, Release: rec.release()}]++
 		}
 		return true, nil

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -312,7 +313,7 @@ func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
 	case kind == history.KindTimerCreated, kind == history.KindEntityOperationCalled:
 		return nil, k // it begins again
 	default:
-		k.TaskKey, k.Unclear = d.taskKey(), w.mayHaveActed(d)
+		k.TaskKey, k.Unclear, k.UnclearChild = d.taskKey(), w.mayHaveActed(d), w.unclearChild(d)
 	}
 	if t := d.tries; t != nil && t.first != d {
 		// Only older programs need a row for a further try. They need none if an earlier try gets the result.
@@ -340,8 +341,15 @@ func (d *pastDecision) taskKey() string {
 
 // mayHaveActed returns [kept].Unclear for a decision that runs again.
 func (w *rewinding) mayHaveActed(d *pastDecision) bool {
-	isChild := d.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	return w.extra != nil && (d.tries != nil && d.tries.unclear || isChild && d.isUnclear())
+	return w.extra != nil && d.tries != nil && d.tries.unclear
+}
+
+// unclearChild returns [kept].UnclearChild for a decision that runs again. Each rewind gives an open child another ID.
+func (w *rewinding) unclearChild(d *pastDecision) history.ExecutionID {
+	if w.extra == nil || d.Body.Kind() != history.KindSubOrchestrationInstanceCreated || !d.isUnclear() {
+		return ""
+	}
+	return history.ChildExecution(cmp.Or(d.endedUnder, w.past.execution), d.ID)
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.
@@ -456,7 +464,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			continue
 		}
 		if !w.forked {
-			fx.again = &kept{TaskKey: d.taskKey(), Unclear: w.mayHaveActed(d), Reason: w.reason}
+			fx.again = &kept{TaskKey: d.taskKey(), Unclear: w.mayHaveActed(d), UnclearChild: w.unclearChild(d), Reason: w.reason}
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:

@@ -3,9 +3,11 @@
 package reprisetest_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,65 +15,193 @@ import (
 	"github.com/reprise-run/reprise/client"
 )
 
-// A parent that takes an unknown outcome for a clear failure pays in another way, and so pays twice.
-func TestChildThatCannotRunAgainKeepsItsOutcome(t *testing.T) {
-	type payment struct{ Locks, Unknown bool }
-	var (
-		buyer = reprise.NewOrchestrator[payment, reprise.None]("buyer")
-		payer = reprise.NewOrchestrator[payment, reprise.None]("payer")
-		purse = reprise.NewEntity[int]("purse")
-		spend = reprise.NewOperation[reprise.None, reprise.None](purse, "spend")
-	)
-	bind := func(r *reprise.Registry) {
-		reprise.Bind(r, spend, func(_ *reprise.EntityContext, _ *int, none reprise.None) (reprise.None, error) { return none, nil })
-		reprise.Bind(r, payer, func(o *reprise.Orchestration, p payment) (none reprise.None, _ error) {
-			result := errors.New("declined")
-			if p.Unknown {
-				result = reprise.ErrOutcomeUnknown
-			}
-			if !p.Locks {
-				return none, result
-			}
-			return none, reprise.Critical(o, reprise.Lock(purse.Key("x")), func(s *reprise.Section) error {
-				_, err := reprise.Do(s, purse.Key("x"), spend, none)
-				return errors.Join(err, result)
-			})
-		})
-		reprise.Bind(r, buyer, func(o *reprise.Orchestration, p payment) (reprise.None, error) {
-			none, err := payer.Call(o, p, reprise.InQueue(newestOnly, "acme"), reprise.ChildID("child"))
-			return none, fmt.Errorf("unknown=%v: %w", errors.Is(err, reprise.ErrOutcomeUnknown), err)
-		})
+// buying has a parent that says in its error whether the outcome of its child was unknown. A parent that takes an
+// unknown outcome for a clear failure pays in another way, and so pays twice.
+type buying struct {
+	pay     func(*reprise.Orchestration) error // the code of the child
+	options []reprise.ChildOption
+}
+
+var (
+	buyingParent = reprise.NewOrchestrator[reprise.None, reprise.None]("buying")
+	buyingChild  = reprise.NewOrchestrator[reprise.None, reprise.None]("buying.pay")
+	buyingPurse  = reprise.NewEntity[int]("buying.purse")
+	buyingSpend  = reprise.NewOperation[reprise.None, reprise.None](buyingPurse, "spend")
+)
+
+func (c buying) bind(r *reprise.Registry) {
+	reprise.Bind(r, buyingSpend, func(_ *reprise.EntityContext, _ *int, none reprise.None) (reprise.None, error) { return none, nil })
+	reprise.Bind(r, buyingChild, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) { return none, c.pay(o) })
+	reprise.Bind(r, buyingParent, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+		_, err := buyingChild.Call(o, none, append([]reprise.ChildOption{reprise.ChildID("child")}, c.options...)...)
+		return none, fmt.Errorf("unknown=%v: %w", errors.Is(err, reprise.ErrOutcomeUnknown), err)
+	})
+}
+
+func (q queueTest) startBuying() {
+	q.Helper()
+	_, err := client.Run(q.Context(), q.c, buyingParent, reprise.None{}, client.WithID("parent"))
+	q.must(err)
+}
+
+func (q queueTest) wantBuying(unknown bool, cause string) {
+	q.Helper()
+	_, err := client.Attach(q.c, buyingParent, "parent").Result(q.Context())
+	if text := fmt.Sprint(err); !strings.Contains(text, fmt.Sprint("unknown=", unknown)) || !strings.Contains(text, cause) {
+		q.Fatalf("the parent ends with %v; want unknown=%v and %q", err, unknown, cause)
 	}
-	for refusal, prepare := range map[string]func(queueTest){
+}
+
+func (q queueTest) purgeChild() {
+	q.Helper()
+	_, err := q.c.Purge(q.Context(), "child")
+	q.must(err)
+}
+
+func TestChildThatDoesNotGoOnKeepsItsOutcome(t *testing.T) {
+	for cause, prepare := range map[string]func(queueTest){
 		"critical section": func(queueTest) {},
 		"newer":            func(q queueTest) { q.start(newestOnly, "new") },
+		"declined":         queueTest.purgeChild,
 		"that ID exists": func(q queueTest) {
-			_, err := q.c.Purge(q.Context(), "child")
-			q.must(err)
+			q.purgeChild()
 			q.start(onePerKey, "child")
 		},
 	} {
 		for _, unknown := range []bool{false, true} {
-			t.Run(fmt.Sprint(refusal, ", unknown=", unknown), func(t *testing.T) {
+			var rewound atomic.Bool
+			pay := func(o *reprise.Orchestration) error {
+				result := errors.New("declined")
+				//reprisevet:ignore it stands for a release that is deployed before the rewind
+				if unknown && !rewound.Load() {
+					result = reprise.ErrOutcomeUnknown
+				}
+				if cause != "critical section" {
+					return result
+				}
+				return reprise.Critical(o, reprise.Lock(buyingPurse.Key("x")), func(s *reprise.Section) error {
+					_, err := reprise.Do(s, buyingPurse.Key("x"), buyingSpend, reprise.None{})
+					return errors.Join(err, result)
+				})
+			}
+			t.Run(fmt.Sprint(cause, ", unknown=", unknown), func(t *testing.T) {
 				withQueues(t, func(q queueTest) {
-					wantFailure := func(cause string) {
-						q.Helper()
-						time.Sleep(time.Minute) // simulated; until the parent has ended
-						_, err := client.Attach(q.c, buyer, "parent").Result(q.Context())
-						if text := fmt.Sprint(err); !strings.Contains(text, fmt.Sprint("unknown=", unknown)) || !strings.Contains(text, cause) {
-							q.Fatalf("the parent ends with %v; want unknown=%v and %q", err, unknown, cause)
-						}
-					}
-					_, err := client.Run(q.Context(), q.c, buyer, payment{refusal == "critical section", unknown}, client.WithID("parent"))
-					q.must(err)
-					wantFailure("")
+					rewound.Store(false)
+					q.startBuying()
+					q.wantBuying(unknown, "")
 					prepare(q)
+					rewound.Store(true)
 					for range 2 {
 						q.must(q.c.Rewind(q.Context(), "parent", ""))
-						wantFailure(refusal)
+						q.wantBuying(unknown, cause)
 					}
-				}, bind)
+				}, buying{pay, []reprise.ChildOption{reprise.InQueue(newestOnly, "acme")}}.bind)
 			})
 		}
 	}
+}
+
+// An undo of this child would be a false refund. The refusal of its own child is not one of itself.
+func TestRewoundChildClearsUpItsOutcome(t *testing.T) {
+	var rewound atomic.Bool
+	withQueues(t, func(q queueTest) {
+		rewound.Store(false)
+		q.start(onePerKey, "taken")
+		q.startBuying()
+		for range 2 {
+			q.wantBuying(true, "")
+			q.must(q.c.Rewind(q.Context(), "parent", ""))
+		}
+		q.wantBuying(true, "")
+		rewound.Store(true)
+		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.wantBuying(false, "that ID exists")
+	}, buying{pay: func(o *reprise.Orchestration) error {
+		//reprisevet:ignore it stands for a release that is deployed before the rewind
+		if !rewound.Load() {
+			return reprise.ErrOutcomeUnknown
+		}
+		_, err := obedient.Call(o, reprise.None{}, reprise.ChildID("taken"))
+		return err
+	}}.bind)
+}
+
+// The second try has replaced the first one, and so is what the first gets back.
+func TestRewoundRetryKeepsTheOutcomeOfAReplacedChild(t *testing.T) {
+	charge := reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
+	var charges atomic.Int32
+	withQueues(t, func(q queueTest) {
+		charges.Store(0)
+		q.startBuying()
+		q.wantBuying(true, "declined")
+		for range 2 {
+			q.must(q.c.Rewind(q.Context(), "parent", ""))
+			q.wantBuying(true, "declined")
+		}
+	}, func(r *reprise.Registry) {
+		reprise.Bind(r, charge, func(_ context.Context, none reprise.None) (reprise.None, error) {
+			if charges.Add(1) == 1 {
+				return none, reprise.ErrOutcomeUnknown
+			}
+			return none, errors.New("declined")
+		})
+		reprise.Bind(r, buyingChild, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) { return charge.Call(o, none) })
+		reprise.Bind(r, buyingParent, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+			obedient.Start(o, none) // while it runs, no failure is settled
+			once := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Second, c.Attempt < 2 })
+			_, err := buyingChild.Call(o, none, reprise.ChildID("child"), once)
+			return none, fmt.Errorf("unknown=%v: %w", errors.Is(err, reprise.ErrOutcomeUnknown), err)
+		})
+	})
+}
+
+// Only the event of the first rewind says which ID the receipt has had.
+func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
+	var (
+		charge   = reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
+		receipt  = reprise.NewOrchestrator[reprise.None, reprise.None]("buying.receipt")
+		mail     = reprise.NewActivity[reprise.None, reprise.None]("buying.mail")
+		repaired atomic.Bool
+		mails    atomic.Int32
+	)
+	pay := func(o *reprise.Orchestration) error {
+		_, err := charge.Call(o, reprise.None{})
+		if err != nil {
+			err = errors.Join(err, o.Sleep(time.Second))
+		}
+		_, mailed := receipt.Call(o, reprise.None{})
+		return errors.Join(err, mailed, errors.New("the end"))
+	}
+	withQueues(t, func(q queueTest) {
+		repaired.Store(false)
+		mails.Store(0)
+		q.startBuying()
+		q.wantBuying(false, "declined")
+		repaired.Store(true)
+		q.start(onePerKey, "other")
+		q.want("other=working")
+		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.want("child=queued")
+		q.must(q.c.Terminate(q.Context(), "child", nil))
+		q.wantBuying(false, "terminated")
+		q.tell("other", "end")
+		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.wantBuying(false, "unknown=false: the end")
+		if n := mails.Load(); n != 1 {
+			q.Errorf("%d mails were sent", n)
+		}
+	}, func(r *reprise.Registry) {
+		buying{pay, []reprise.ChildOption{reprise.InQueue(onePerKey, "acme")}}.bind(r)
+		reprise.Bind(r, charge, func(_ context.Context, none reprise.None) (reprise.None, error) {
+			if !repaired.Load() {
+				return none, errors.New("declined")
+			}
+			return none, nil
+		})
+		reprise.Bind(r, receipt, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) { return mail.Call(o, none) })
+		reprise.Bind(r, mail, func(_ context.Context, none reprise.None) (reprise.None, error) {
+			mails.Add(1)
+			return none, nil
+		})
+	})
 }

@@ -85,6 +85,10 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		dl.discard(m) // the same start, sent again
 		return nil
 	}
+	note, err := m.Event.Note()
+	if err != nil {
+		return err
+	}
 	if in.record != nil && !partition.MayReplace(in.record, started) {
 		if in.fresh {
 			// The refusal depends on a start that is not written yet.
@@ -93,6 +97,9 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 			}
 		}
 		if refusal := partition.RefuseStart(in.addr, in.record, started); refusal != nil {
+			if failed, ok := refusal.Event.Body.(*history.SubOrchestrationInstanceFailed); ok {
+				failed.Failure.MayHaveActed = note.Unclear != ""
+			}
 			if err := dl.lanes.send([]partition.OutboxMessage{*refusal}); err != nil {
 				return err
 			}
@@ -100,11 +107,8 @@ func (dl *delivery) deliverStart(in *loadedInstance, started *history.ExecutionS
 		dl.discardRecorded(m)
 		return nil
 	}
-	note, err := m.Event.Note()
-	if err != nil {
-		return err
-	}
 	dl.instances.create(in, started)
+	in.record.FollowsUnclear = note.Unclear != ""
 	in.record.BelowSaga, in.record.Caller, m.Event.Extra = note.InSaga, note.Caller, nil
 	if note.Asked { // the answer of the owner follows on this lane
 		return dl.episodes.enqueue(in, m, &history.QueueMessage{Ticket: history.Ticket{Run: started.ExecutionID}, Age: note.QueueAge}, true)
@@ -155,7 +159,6 @@ func (dl *delivery) deliverEnd(in *loadedInstance, sent *partition.OutboxMessage
 			return err
 		}
 		if child != nil && child.Execution == sent.FromExecution {
-			m.Event.Body = child.EndForParent(m.Event.Body)
 			return dl.instances.post(in, m)
 		}
 	}

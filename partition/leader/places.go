@@ -110,7 +110,7 @@ func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
 func (ep *episodes) endDisplaced(in *loadedInstance, refusal *history.QueueMessage) error {
 	p, end := in.record.Place, &history.ExecutionCompleted{Status: history.Canceled, Failure: new(*refusal.Failure)}
 	if p.Rewound {
-		end.Status, end.Failure.Type = history.Failed, history.FailureQueueFull
+		end.Status, end.Failure.Type, end.Failure.MayHaveActed = history.Failed, history.FailureQueueFull, in.record.WasUnclear
 	}
 	p.Age, p.Displaced = refusal.Age, true
 	return ep.endByServer(in, end, nil)

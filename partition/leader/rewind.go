@@ -183,16 +183,22 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 			return err
 		}
 	}
+	note, err := m.Event.Note()
+	if err != nil {
+		return err
+	}
+	in.record.WasUnclear = note.Unclear != ""
+	if in.record.WasUnclear && note.Unclear != in.record.StartedAs() { // a retry has replaced that run
+		in.record.FollowsUnclear = true
+	}
 	in.record.AdoptedInFirst = in.record.Version == "" && in.record.InFirstExecution() && dl.cfg.atLevel(history.EffectsLevel)
 	if err := partition.Adopt(&dl.state, in.addr, in.record, rewound.Start); err != nil {
 		return err
 	}
-	note, err := m.Event.Note()
-	if err == nil && note.InSaga && !in.record.BelowSaga {
-		err = dl.tellOfSaga(partition.PutBelowSaga(&dl.state, in.addr, in.record))
-	}
-	if err != nil {
-		return err
+	if note.InSaga && !in.record.BelowSaga {
+		if err := dl.tellOfSaga(partition.PutBelowSaga(&dl.state, in.addr, in.record)); err != nil {
+			return err
+		}
 	}
 	if !in.record.Status.Ended() {
 		dl.discardRecorded(m)

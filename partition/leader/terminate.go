@@ -87,6 +87,15 @@ func (ep *episodes) endByServer(in *loadedInstance, end *history.ExecutionComple
 		in.messages = append(in.messages[:i:i], in.messages[i+1:]...)
 	}
 	begun := taken == nil
+	if ep.cfg.atLevel(history.EffectsLevel) { // the next rewind needs what these have kept
+		isRewind := func(m *message) bool { return m.Event.Body.Kind() == history.KindExecutionRewound }
+		for _, m := range in.messages {
+			if isRewind(m) {
+				taken = append(taken, m)
+			}
+		}
+		in.messages = slices.DeleteFunc(slices.Clone(in.messages), isRewind)
+	}
 	if end.Status != history.Failed && ep.cfg.atLevel(history.EffectsLevel) { // a rewind brings back those of a failed run
 		taken = append(taken, in.takeLastEvents()...)
 	}
