@@ -257,6 +257,9 @@ func (d *pastDecision) failed() bool {
 // else ran, and the error with which it ended does not contain the failure. For example, the code has
 // paid in another way. If the instance went back to before that, the customer would pay twice.
 func (p *past) cut() int64 {
+	if p.wasInterrupted() {
+		return int64(len(p.rows) - 1) // the last rewind has chosen the point, from a history that had more
+	}
 	last := p.gaveUpIn()
 	failures, canceled := p.failures()
 	settled := p.settled(last)
@@ -376,13 +379,25 @@ func (p *past) failedAtOnce() bool {
 		if d := p.decisions[e.ID]; d != nil && d.local != nil && (d.undo != nil || p.isNamed(d.local)) {
 			return false
 		}
-		kind := e.Body.Kind()
-		if kind == history.KindExecutionTerminated || kind == history.KindExecutionCompleted && e.ID == history.NoID {
-			return false // the server has ended it, so the code has not tried
-		}
-		rewound = rewound || kind == history.KindExecutionRewound
+		rewound = rewound || e.Body.Kind() == history.KindExecutionRewound
 	}
-	return rewound
+	return rewound && !p.wasInterrupted()
+}
+
+// wasInterrupted reports whether the server has ended the instance after a rewind, before the code had a turn.
+func (p *past) wasInterrupted() bool {
+	rewound, byServer := false, false
+	for _, e := range p.rows[len(p.rows)-1] {
+		switch b := e.Body.(type) {
+		case *history.ExecutionRewound:
+			rewound = rewound || b.Fork == ""
+		case *history.ExecutionCompleted:
+			f := b.Failure // with these two, the end stands for a turn that has taken its messages
+			replacesTurn := f != nil && (f.Type == history.FailureTooLarge || f.Type == history.FailureStreamFull)
+			byServer = e.ID == history.NoID && !replacesTurn || b.Status == history.Terminated
+		}
+	}
+	return rewound && byServer
 }
 
 // keptChildren returns the children with generated IDs whose starts the history lacks after a cut. First come

@@ -140,8 +140,9 @@ type Record struct {
 	Earlier []Earlier
 	// AdoptedInFirst keeps [Record.InFirstExecution] true after [Adopt] has replaced FirstExecution. It needs format level 6.
 	AdoptedInFirst bool
-	// WasUnclear is set if its parent has wanted it again with a [history.Note].Unclear. FollowsUnclear is set if that
-	// named another run: this one cannot learn what that has done, so its parent gets no clear failure.
+	// WasUnclear is set for a child whose outcome was unknown before its last rewind. FollowsUnclear is set if a
+	// [history.Note].Unclear has named another run: this one cannot learn what that has done, so its parent gets no
+	// clear failure.
 	WasUnclear, FollowsUnclear bool
 
 	bases []payloadBase // see payloadbases.go

@@ -82,6 +82,9 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
 	r.Undone, w.asked = o.Undone, o.Asked
+	if f := failureForParent(a, w.past.end); o.Form >= WithNotes && r.Parent != nil && f != nil && f.OutcomeUnclear() && w.past.actedSince(0) {
+		r.WasUnclear = true // its parent may want it for an earlier try, which has failed clearly
+	}
 	if err := w.forgetLate(); err != nil {
 		return fx, err
 	}

@@ -44,9 +44,19 @@ func (w *rewinding) times() ([]history.EpisodeTime, error) {
 	return all[:min(len(all), history.MaxRewoundTimes)], nil
 }
 
+// whyInterrupted objects to a rewind if the server has ended the last one before its first turn. That end has dropped
+// the updates and failures that were returned to the inbox, and the steps that waited for a place.
+func (w *rewinding) whyInterrupted() string {
+	if !w.past.wasInterrupted() {
+		return ""
+	}
+	return "it was ended after its last rewind, before its code went on, so a step may act twice, and an update may be missing; " +
+		"check that, and add --allow-repeats"
+}
+
 // refuseRepeats names each reason for which a step might act twice, because one option overrules them all.
 func (w *rewinding) refuseRepeats() error {
-	reasons := []string{w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
+	reasons := []string{w.whyInterrupted(), w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
 	if reasons = slices.DeleteFunc(reasons, func(r string) bool { return r == "" }); len(reasons) == 0 {
 		return nil
 	}

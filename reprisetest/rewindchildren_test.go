@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 // buying has a parent that says in its error whether the outcome of its child was unknown. A parent that takes an
@@ -50,6 +51,11 @@ func (q queueTest) wantBuying(unknown bool, cause string) {
 	if text := fmt.Sprint(err); !strings.Contains(text, fmt.Sprint("unknown=", unknown)) || !strings.Contains(text, cause) {
 		q.Fatalf("the parent ends with %v; want unknown=%v and %q", err, unknown, cause)
 	}
+}
+
+func (q queueTest) rewindAnyway() {
+	q.Helper()
+	q.must(q.c.RewindWith(q.Context(), "parent", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
 }
 
 func (q queueTest) purgeChild() {
@@ -92,7 +98,7 @@ func TestChildThatDoesNotGoOnKeepsItsOutcome(t *testing.T) {
 					prepare(q)
 					rewound.Store(true)
 					for range 2 {
-						q.must(q.c.Rewind(q.Context(), "parent", ""))
+						q.rewindAnyway()
 						q.wantBuying(unknown, cause)
 					}
 				}, buying{pay, []reprise.ChildOption{reprise.InQueue(newestOnly, "acme")}}.bind)
@@ -126,9 +132,29 @@ func TestRewoundChildClearsUpItsOutcome(t *testing.T) {
 	}}.bind)
 }
 
+// bindTwoTries binds a parent that tries its child twice under one ID. One charge has an unknown outcome; the others
+// are declined.
+func bindTwoTries(charges *atomic.Int32, unknown int32) func(*reprise.Registry) {
+	charge := reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
+	return func(r *reprise.Registry) {
+		reprise.Bind(r, charge, func(_ context.Context, none reprise.None) (reprise.None, error) {
+			if charges.Add(1) == unknown {
+				return none, reprise.ErrOutcomeUnknown
+			}
+			return none, errors.New("declined")
+		})
+		reprise.Bind(r, buyingChild, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) { return charge.Call(o, none) })
+		reprise.Bind(r, buyingParent, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
+			obedient.Start(o, none) // while it runs, no failure is settled
+			again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Second, c.Attempt < 2 })
+			_, err := buyingChild.Call(o, none, reprise.ChildID("child"), reprise.InQueue(newestOnly, "acme"), again)
+			return none, fmt.Errorf("unknown=%v: %w", errors.Is(err, reprise.ErrOutcomeUnknown), err)
+		})
+	}
+}
+
 // The second try has replaced the first one, and so is what the first gets back.
 func TestRewoundRetryKeepsTheOutcomeOfAReplacedChild(t *testing.T) {
-	charge := reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
 	var charges atomic.Int32
 	withQueues(t, func(q queueTest) {
 		charges.Store(0)
@@ -138,24 +164,24 @@ func TestRewoundRetryKeepsTheOutcomeOfAReplacedChild(t *testing.T) {
 			q.must(q.c.Rewind(q.Context(), "parent", ""))
 			q.wantBuying(true, "declined")
 		}
-	}, func(r *reprise.Registry) {
-		reprise.Bind(r, charge, func(_ context.Context, none reprise.None) (reprise.None, error) {
-			if charges.Add(1) == 1 {
-				return none, reprise.ErrOutcomeUnknown
-			}
-			return none, errors.New("declined")
-		})
-		reprise.Bind(r, buyingChild, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) { return charge.Call(o, none) })
-		reprise.Bind(r, buyingParent, func(o *reprise.Orchestration, none reprise.None) (reprise.None, error) {
-			obedient.Start(o, none) // while it runs, no failure is settled
-			once := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Second, c.Attempt < 2 })
-			_, err := buyingChild.Call(o, none, reprise.ChildID("child"), once)
-			return none, fmt.Errorf("unknown=%v: %w", errors.Is(err, reprise.ErrOutcomeUnknown), err)
-		})
-	})
+	}, bindTwoTries(&charges, 1))
 }
 
-// Only the event of the first rewind says which ID the receipt has had.
+// The parent wants the child for its first try, which has failed clearly.
+func TestDisplacedRetryKeepsTheOutcomeOfItsLastTry(t *testing.T) {
+	var charges atomic.Int32
+	withQueues(t, func(q queueTest) {
+		charges.Store(0)
+		q.startBuying()
+		q.wantBuying(true, "")
+		q.start(newestOnly, "new")
+		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		q.wantBuying(true, "newer")
+	}, bindTwoTries(&charges, 2))
+}
+
+// The termination drops a part of what the first rewind has prepared. Its event must stay: only that says which ID
+// the receipt has had.
 func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 	var (
 		charge   = reprise.NewActivity[reprise.None, reprise.None]("buying.charge")
@@ -185,7 +211,10 @@ func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 		q.must(q.c.Terminate(q.Context(), "child", nil))
 		q.wantBuying(false, "terminated")
 		q.tell("other", "end")
-		q.must(q.c.Rewind(q.Context(), "parent", ""))
+		if err := q.c.Rewind(q.Context(), "parent", ""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "before its code went on") {
+			q.Fatalf("the second rewind: %v", err)
+		}
+		q.rewindAnyway()
 		q.wantBuying(false, "unknown=false: the end")
 		if n := mails.Load(); n != 1 {
 			q.Errorf("%d mails were sent", n)

@@ -125,11 +125,11 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 	return req.Found, nil
 }
 
-// checkChild says why the undone or dated steps of a child forbid the rewind of the whole tree. The message of its parent
+// checkChild says why steps of a child that may act twice forbid the rewind of the whole tree. The message of its parent
 // does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
 	whole := f
-	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && len(whole.Rewind.Dated) == 0 {
+	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && len(whole.Rewind.Dated) == 0 && !whole.Rewind.Interrupted {
 		return "", err
 	}
 	if whole.Obstacle != "" {
