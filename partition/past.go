@@ -19,6 +19,8 @@ type past struct {
 	end       *history.ExecutionCompleted
 	execution history.ExecutionID // the last one
 	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
+	// lacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
+	lacksRewind bool
 
 	notes   history.Notes // those that the rows lack
 	locals  []*localCall
@@ -131,6 +133,7 @@ func readPastWith(r Reader, a Address, rec *Record, notes history.Notes, omit fu
 		}
 		return true, nil
 	})
+	p.lacksRewind = rec.HistoryOf != "" && execution != "" && execution != rec.Execution
 	if err == nil && (int64(len(p.rows)) != rec.Episodes || p.end == nil) {
 		err = fmt.Errorf("found %d episodes, want %d with an end", len(p.rows), rec.Episodes)
 	}
@@ -386,7 +389,7 @@ func (p *past) failedAtOnce() bool {
 
 // wasInterrupted reports whether the server has ended the instance after a rewind, before the code had a turn.
 func (p *past) wasInterrupted() bool {
-	rewound, byServer := false, false
+	rewound, byServer := p.lacksRewind, false
 	for _, e := range p.rows[len(p.rows)-1] {
 		switch b := e.Body.(type) {
 		case *history.ExecutionRewound:

@@ -523,6 +523,7 @@ func TellParentAgain(r Reader, a Address, rec *Record, problem error) ([]OutboxM
 	if problem != nil {
 		refusal := &history.Failure{Message: fmt.Sprintf("orchestration %q: %v", a.ID, problem)}
 		if own := failureForParent(a, end); own != nil { // the parent decides by it, for example whether to undo
+			refusal.Message += "; it had ended with: " + history.Shorten(own.Text(), 1000)
 			refusal.Inner, refusal.NonRetriable = []*history.Failure{own}, own.NonRetriable
 		}
 		end = &history.ExecutionCompleted{Status: history.Failed, Failure: refusal}

@@ -83,3 +83,34 @@ func TestLongHistoryIsNotRewound(t *testing.T) {
 		t.Errorf("%v, and %d rows were written", err, len(s.rows))
 	}
 }
+
+// Below level 6, an end by the server does not record the rewind that still waits in the inbox.
+func TestInterruptedRewindWithoutItsEvent(t *testing.T) {
+	s := newMapStore()
+	started := &history.ExecutionStarted{Name: "order", ExecutionID: "x1"}
+	r := NewRecord(started, at(0))
+	r.Listing = ToBeListed
+	failure := &history.Failure{Message: "broken"}
+	apply(t, s, r, Turn{Began: at(0), Messages: []*InboxMessage{{Event: event(started)}}, Episode: history.Episode{Decided: []history.Event{
+		{ID: 0, Body: &history.TaskScheduled{Name: "a"}},
+	}}})
+	apply(t, s, r, Turn{Began: at(1), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{TaskID: 0, Failure: failure})}}, Episode: history.Episode{Decided: []history.Event{
+		{ID: 1, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
+	}}})
+	if _, err := RewindAs(WholeInputs, s, anAddress, r, "", at(2)); err != nil {
+		t.Fatal(err)
+	}
+	waiting, err := ReadInbox(s, anAddress)
+	if err != nil {
+		t.Fatal(err)
+	}
+	terminated := &history.ExecutionCompleted{Status: history.Terminated}
+	apply(t, s, r, Turn{Began: at(3), ByServer: true, Waiting: waiting, Episode: history.Episode{Decided: []history.Event{{ID: 1, Body: terminated}}}})
+
+	if f, err := ForecastRewindWith(RewindOptions{Form: WithNotes}, s, anAddress, r); !errors.Is(err, ErrNotRewindable) || !f.Interrupted {
+		t.Errorf("the forecast is %+v, %v", f, err)
+	}
+	if _, err := RewindWith(RewindOptions{Form: WithNotes, Undone: history.Undone("").AllowRepeats()}, s, anAddress, r, at(4)); err != nil {
+		t.Errorf("with repeats: %v", err)
+	}
+}

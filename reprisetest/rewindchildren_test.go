@@ -53,11 +53,6 @@ func (q queueTest) wantBuying(unknown bool, cause string) {
 	}
 }
 
-func (q queueTest) rewindAnyway() {
-	q.Helper()
-	q.must(q.c.RewindWith(q.Context(), "parent", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
-}
-
 func (q queueTest) purgeChild() {
 	q.Helper()
 	_, err := q.c.Purge(q.Context(), "child")
@@ -98,7 +93,7 @@ func TestChildThatDoesNotGoOnKeepsItsOutcome(t *testing.T) {
 					prepare(q)
 					rewound.Store(true)
 					for range 2 {
-						q.rewindAnyway()
+						q.must(q.c.Rewind(q.Context(), "parent", ""))
 						q.wantBuying(unknown, cause)
 					}
 				}, buying{pay, []reprise.ChildOption{reprise.InQueue(newestOnly, "acme")}}.bind)
@@ -214,7 +209,7 @@ func TestRewindThatNeverRanKeepsItsChildren(t *testing.T) {
 		if err := q.c.Rewind(q.Context(), "parent", ""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "before its code went on") {
 			q.Fatalf("the second rewind: %v", err)
 		}
-		q.rewindAnyway()
+		q.must(q.c.RewindWith(q.Context(), "parent", client.RewindOptions{Undone: history.Undone("").AllowRepeats()}))
 		q.wantBuying(false, "unknown=false: the end")
 		if n := mails.Load(); n != 1 {
 			q.Errorf("%d mails were sent", n)

@@ -83,15 +83,20 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		child := t.sum.Children[next]
 		req.Instance.ID, req.Child = child.ID, &child
 		f, err := from.Forecast(ctx, req)
+		displaced := ""
+		if age := f.Rewind.QueueAge; err == nil && age != 0 {
+			displaced, err = from.Displacement(ctx, f.Instance, age)
+		}
+		if displaced != "" && f.Rewind.Interrupted { // it cannot run, so it need not hold up the others
+			f.Rewind.Interrupted, f.Obstacle = false, displaced
+		}
 		if err == nil {
 			found.Refusal, err = t.checkChild(ctx, from, req, f)
 		}
 		if found.Refusal != "" {
 			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Dated: f.Rewind.Dated}, nil
 		}
-		if age := f.Rewind.QueueAge; err == nil && age != 0 && f.Obstacle == "" {
-			f.Obstacle, err = from.Displacement(ctx, f.Instance, age)
-		}
+		f.Obstacle = cmp.Or(f.Obstacle, displaced)
 		if err := t.addChild(child, f, err); err != nil {
 			return RewindPlan{}, fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
 		}
@@ -129,7 +134,7 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 // does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
 	whole := f
-	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && len(whole.Rewind.Dated) == 0 && !whole.Rewind.Interrupted {
+	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && len(whole.Rewind.Dated) == 0 && !f.Rewind.Interrupted {
 		return "", err
 	}
 	if whole.Obstacle != "" {
