@@ -106,7 +106,27 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	if o.writeTicket(k, t); !o.limits().WhenFull.Cancels() {
 		return nil
 	}
+	if err := o.raiseFloor(k.name, k.nextFloor); err != nil {
+		return err
+	}
 	return o.makeRoom(k)
+}
+
+// noteFull is called before a run leaves. Its release can overtake the confirmation of a start that has filled the key.
+func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
+	if k.unconfirmed == 0 || leaving.unconfirmed || leaving.evicted || !o.limits().WhenFull.Cancels() {
+		return nil
+	}
+	confirmed := *k
+	confirmed.unconfirmed = 0
+	beyond, oldest, err := o.surplus(&confirmed, comparedRuns)
+	if len(beyond) > 0 {
+		oldest = beyond[0]
+	}
+	if oldest != nil {
+		k.nextFloor = max(k.nextFloor, oldest.age)
+	}
+	return err
 }
 
 // comparedRuns bounds the search for the oldest run of a line. That can be its last one, if it has come back.
@@ -160,11 +180,18 @@ func (o *queueOwner) makeRoom(k *queueKeyRow) error {
 			o.evict(k, t)
 		}
 	}
-	if err != nil || oldest == nil || oldest.age == 0 {
+	if err != nil || oldest == nil {
 		return err
 	}
-	floor, err := o.readFloor(k.name)
-	o.store.Set(o.floorKey(o.lastAge, k.name), encodeQueueRecord(&floorRow{max(floor, oldest.age)}))
+	return o.raiseFloor(k.name, oldest.age)
+}
+
+func (o *queueOwner) raiseFloor(key string, age history.QueueAge) error {
+	if age == 0 {
+		return nil
+	}
+	floor, err := o.readFloor(key)
+	o.store.Set(o.floorKey(o.lastAge, key), encodeQueueRecord(&floorRow{max(floor, age)}))
 	return err
 }
 

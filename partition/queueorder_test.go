@@ -52,6 +52,25 @@ func TestOnlyConfirmedStartsDisplace(t *testing.T) {
 	send("a", again, "grant a")
 }
 
+// The two messages come from different partitions, so the release of one run can overtake the confirmation of another.
+func TestKeyWasFullBeforeAConfirmation(t *testing.T) {
+	for want, outcome := range map[string]history.QueueMessage{"refuse old": confirmation, "grant old": plainRelease} {
+		send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})
+		again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+		send("old", confirmation, "")
+		send("old", plainRelease, "")
+		send("a", tentativeAsk, "grant a")
+		send("a", confirmation, "")
+		send("b", tentativeAsk, "grant b")
+		send("a", plainRelease, "")
+		send("b", outcome, "")
+		send("b", plainRelease, "")
+		send("c", tentativeAsk, "grant c")
+		send("c", confirmation, "")
+		send("old", again, want)
+	}
+}
+
 func TestRefusalWaitsForReleases(t *testing.T) {
 	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullRefuses})
 	echo := func(round history.QueueAge) history.QueueMessage {

@@ -110,6 +110,9 @@ func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a Queue
 
 // serveKey writes a key whose runs have changed, and grants the places that follow from that.
 func (o *queueOwner) serveKey(k *queueKeyRow) error {
+	if k.unconfirmed == 0 {
+		k.nextFloor = 0
+	}
 	if k.undecided() > 0 { // a run that is about to get a place must not count as waiting
 		o.writeKey(k)
 		err := o.serveTurns(turnsPerMessage)
@@ -305,6 +308,9 @@ func (o *queueOwner) release(k *queueKeyRow, t *ticketRow, m *history.QueueMessa
 		o.leaveLine(k, t)
 		o.enterLine(k, t, standsAway)
 		return nil
+	}
+	if err := o.noteFull(k, t); err != nil {
+		return err
 	}
 	switch o.forget(k, t); {
 	case m.Strays == nil:

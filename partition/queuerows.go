@@ -271,11 +271,14 @@ type queueKeyRow struct {
 	covered uint64
 	// starters has a [starterBit] for each partition through which one of its runs has been told.
 	starters uint64
+	// nextFloor becomes the floor if one of the unconfirmed starts succeeds; see noteFull.
+	nextFloor history.QueueAge
 }
 
 func (k *queueKeyRow) fieldCount() int {
 	probes := k.undecided() > 0
-	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes, k.starters != 0)
+	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes, k.starters != 0,
+		k.nextFloor != 0)
 }
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
@@ -298,6 +301,7 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	pack.Number(c, &k.echoes)
 	pack.Number(c, &k.covered)
 	pack.Number(c, &k.starters)
+	pack.Number(c, &k.nextFloor)
 	if c.R != nil && k.turnIn >= standsHolding {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
