@@ -106,15 +106,21 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	if o.writeTicket(k, t); !o.limits().WhenFull.Cancels() {
 		return nil
 	}
-	if err := o.raiseFloor(k.name, k.nextFloor); err != nil {
-		return err
+	if k.unconfirmed == 0 {
+		if err := o.raiseFloor(k.name, k.nextFloor); err != nil {
+			return err
+		}
 	}
 	return o.makeRoom(k)
 }
 
 // noteFull is called before a run leaves. Its release can overtake the confirmation of a start that has filled the key.
 func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
-	if k.unconfirmed == 0 || leaving.unconfirmed || leaving.evicted || !o.limits().WhenFull.Cancels() {
+	if leaving.unconfirmed { // its start has failed, so the key may never have been full
+		k.nextFloor = 0
+		return nil
+	}
+	if k.unconfirmed == 0 || leaving.evicted || !o.limits().WhenFull.Cancels() {
 		return nil
 	}
 	confirmed := *k

@@ -63,9 +63,9 @@ func TestKeyWasFullBeforeAConfirmation(t *testing.T) {
 		send("a", confirmation, "")
 		send("b", tentativeAsk, "grant b")
 		send("a", plainRelease, "")
+		send("c", tentativeAsk, "grant c")
 		send("b", outcome, "")
 		send("b", plainRelease, "")
-		send("c", tentativeAsk, "grant c")
 		send("c", confirmation, "")
 		send("old", again, want)
 	}

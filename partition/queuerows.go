@@ -271,7 +271,7 @@ type queueKeyRow struct {
 	covered uint64
 	// starters has a [starterBit] for each partition through which one of its runs has been told.
 	starters uint64
-	// nextFloor becomes the floor if one of the unconfirmed starts succeeds; see noteFull.
+	// nextFloor becomes the floor if all unconfirmed starts succeed; see noteFull.
 	nextFloor history.QueueAge
 }
 
