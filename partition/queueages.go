@@ -66,6 +66,11 @@ func (o *queueOwner) isDisplaced(k *queueKeyRow, t *ticketRow, returning bool) (
 	return t.age < floor || oldest != nil && t.age < oldest.age, err
 }
 
+func (o *queueOwner) refuseDisplaced(k *queueKeyRow, t *ticketRow) {
+	o.evictions++
+	o.tell(k.name, t, history.QueueRefuse).Failure = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, Message: displacedText(o.addr)}
+}
+
 func displacedText(a QueueAddress) string {
 	return fmt.Sprintf("a newer run has taken its place in queue %q; restart it to make it the newest", a.Name)
 }
@@ -111,7 +116,7 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 			return err
 		}
 	}
-	return o.makeRoom(k)
+	return o.makeRoom(k, t)
 }
 
 // noteFull is called before a run leaves. Its release can overtake the confirmation of a start that has filled the key.
@@ -179,11 +184,18 @@ func (o *queueOwner) surplus(k *queueKeyRow, more int) (beyond []*ticketRow, old
 
 // makeRoom evicts the oldest runs of a key until the others fit its limit. That takes several if they came under other
 // limits. What is beyond [evictionsPerAsk] is left to the next starts.
-func (o *queueOwner) makeRoom(k *queueKeyRow) error {
+//
+// A run that has come back after the start, but before its confirmation, is refused: it would run after the newer one.
+func (o *queueOwner) makeRoom(k *queueKeyRow, start *ticketRow) error {
 	beyond, oldest, err := o.surplus(k, comparedRuns)
 	if k.lines[standsNew].count > 0 { // otherwise only runs wait that have come back since the start got its place
 		for _, t := range beyond {
-			o.evict(k, t)
+			if t.again && t.stands == standsNew && start.age != 0 && t.asked > start.age {
+				o.forget(k, t)
+				o.refuseDisplaced(k, t)
+			} else {
+				o.evict(k, t)
+			}
 		}
 	}
 	if err != nil || oldest == nil {

@@ -71,6 +71,19 @@ func TestKeyWasFullBeforeAConfirmation(t *testing.T) {
 	}
 }
 
+// It would get its place after the newer run, and could take a step before it sees the cancellation.
+func TestOldRunBehindAnUnconfirmedStartIsRefused(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest})
+	again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+	send("old", confirmation, "")
+	send("old", plainRelease, "")
+	send("new", tentativeAsk, "grant new")
+	send("old", again, "")
+	send("new", confirmation, "refuse old")
+	send("old", plainRelease, "")
+	send("new", plainRelease, "")
+}
+
 func TestRefusalWaitsForReleases(t *testing.T) {
 	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullRefuses})
 	echo := func(round history.QueueAge) history.QueueMessage {

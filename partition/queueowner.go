@@ -242,8 +242,7 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 		return err
 	}
 	if displaced && !m.Returning {
-		o.evictions++
-		o.tell(k.name, t, history.QueueRefuse).Failure = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, Message: displacedText(o.addr)}
+		o.refuseDisplaced(k, t)
 		return nil
 	}
 	if t.again && t.age == 0 {
@@ -268,7 +267,7 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 		err = o.overtakeLater(k, t)
 	}
 	if err == nil && cancels && !t.unconfirmed {
-		err = o.makeRoom(k)
+		err = o.makeRoom(k, t)
 	}
 	return err
 }
