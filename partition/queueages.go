@@ -185,12 +185,14 @@ func (o *queueOwner) surplus(k *queueKeyRow, more int) (beyond []*ticketRow, old
 // makeRoom evicts the oldest runs of a key until the others fit its limit. That takes several if they came under other
 // limits. What is beyond [evictionsPerAsk] is left to the next starts.
 //
-// A run that has come back after the start, but before its confirmation, is refused: it would run after the newer one.
+// A run that has come back behind a newer start that was not confirmed yet is refused: it would run after that one.
 func (o *queueOwner) makeRoom(k *queueKeyRow, start *ticketRow) error {
 	beyond, oldest, err := o.surplus(k, comparedRuns)
-	if k.lines[standsNew].count > 0 { // otherwise only runs wait that have come back since the start got its place
+	// Otherwise only runs wait that did not count when the start got its place.
+	if k.lines[standsNew].count > 0 || o.declared.CountsAway() {
 		for _, t := range beyond {
-			if t.again && t.stands == standsNew && start.age != 0 && t.asked > start.age {
+			isAhead := func(newer *ticketRow) bool { return t.age < newer.age && newer.age < t.asked }
+			if t.again && t.stands == standsNew && (isAhead(start) || slices.ContainsFunc(beyond, isAhead)) {
 				o.forget(k, t)
 				o.refuseDisplaced(k, t)
 			} else {

@@ -84,6 +84,28 @@ func TestOldRunBehindAnUnconfirmedStartIsRefused(t *testing.T) {
 	send("new", plainRelease, "")
 }
 
+func TestOldRunBetweenTwoUnconfirmedStartsIsRefused(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest})
+	again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+	send("old", confirmation, "")
+	send("old", plainRelease, "")
+	send("new", tentativeAsk, "grant new")
+	send("old", again, "")
+	send("newest", tentativeAsk, "accept newest")
+	send("newest", confirmation, "refuse old, evict new")
+}
+
+// It was rewound to where it has no place, so the owner first hears of it when it returns.
+func TestOldRunThatReturnsBehindAnUnconfirmedStartIsEvicted(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsWithoutPlace})
+	returns := history.QueueMessage{Op: history.QueueAsk, Returning: true, Age: send("old", tentativeAsk, "grant old")}
+	send("old", confirmation, "")
+	send("old", plainRelease, "")
+	send("new", tentativeAsk, "grant new")
+	send("old", returns, "")
+	send("new", confirmation, "evict old")
+}
+
 func TestRefusalWaitsForReleases(t *testing.T) {
 	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullRefuses})
 	echo := func(round history.QueueAge) history.QueueMessage {
