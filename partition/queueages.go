@@ -119,7 +119,8 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	return o.makeRoom(k, t)
 }
 
-// noteFull is called before a run leaves. Its release can overtake the confirmation of a start that has filled the key.
+// noteFull sets nextFloor if the key that a run leaves is full with its unconfirmed starts. The release can overtake
+// their confirmations, which would then find room.
 func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
 	if leaving.unconfirmed { // its start has failed, so the key may never have been full
 		k.nextFloor = 0
@@ -188,7 +189,8 @@ func (o *queueOwner) surplus(k *queueKeyRow, more int) (beyond []*ticketRow, old
 // A run that has come back behind a newer start that was not confirmed yet is refused: it would run after that one.
 func (o *queueOwner) makeRoom(k *queueKeyRow, start *ticketRow) error {
 	beyond, oldest, err := o.surplus(k, comparedRuns)
-	// Otherwise only runs wait that did not count when the start got its place.
+	// If no new run waits, the surplus has returned from WithoutPlace since the start got its place. Such runs are
+	// evicted only if the queue counts them while they are away.
 	if k.lines[standsNew].count > 0 || o.declared.CountsAway() {
 		for _, t := range beyond {
 			isAhead := func(newer *ticketRow) bool { return t.age < newer.age && newer.age < t.asked }

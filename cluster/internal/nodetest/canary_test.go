@@ -311,7 +311,7 @@ func TestARewoundRunStaysWithItsRelease(t *testing.T) {
 			return ref
 		}
 		before := failing("before the canary")
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // simulated; so that the canary is younger than the run
 		s.canary("v2", 100, false)
 		during := failing("before its workers")
 		s.release("v2", "n2", nil)
