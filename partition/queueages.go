@@ -111,19 +111,16 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	if o.writeTicket(k, t); !o.limits().WhenFull.Cancels() {
 		return nil
 	}
-	if k.unconfirmed == 0 {
-		if err := o.raiseFloor(k.name, k.nextFloor); err != nil {
-			return err
-		}
-	}
 	return o.makeRoom(k, t)
 }
 
 // noteFull sets nextFloor if the key that a run leaves is full with its unconfirmed starts. The release can overtake
 // their confirmations, which would then find room.
 func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
-	if leaving.unconfirmed { // its start has failed, so the key may never have been full
-		k.nextFloor = 0
+	if leaving.unconfirmed { // its start has failed
+		if leaving.age <= k.fullAt { // so the key may never have been full
+			k.nextFloor, k.fullAt = 0, 0
+		}
 		return nil
 	}
 	if k.unconfirmed == 0 || leaving.evicted || !o.limits().WhenFull.Cancels() {
@@ -135,8 +132,8 @@ func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
 	if len(beyond) > 0 {
 		oldest = beyond[0]
 	}
-	if oldest != nil {
-		k.nextFloor = max(k.nextFloor, oldest.age)
+	if oldest != nil && oldest.age > k.nextFloor {
+		k.nextFloor, k.fullAt = oldest.age, o.lastAge
 	}
 	return err
 }

@@ -71,6 +71,26 @@ func TestKeyWasFullBeforeAConfirmation(t *testing.T) {
 	}
 }
 
+func TestLaterStartFailsBeforeAConfirmation(t *testing.T) {
+	for _, failsFirst := range []bool{true, false} {
+		send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})
+		again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+		send("old", confirmation, "")
+		send("old", plainRelease, "")
+		send("a", tentativeAsk, "grant a")
+		send("a", confirmation, "")
+		send("b", tentativeAsk, "grant b")
+		send("a", plainRelease, "")
+		send("fails", tentativeAsk, "grant fails")
+		if failsFirst {
+			send("fails", plainRelease, "")
+		}
+		send("b", confirmation, "")
+		send("fails", plainRelease, "")
+		send("old", again, "refuse old")
+	}
+}
+
 // It would get its place after the newer run, and could take a step before it sees the cancellation.
 func TestOldRunBehindAnUnconfirmedStartIsRefused(t *testing.T) {
 	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest})
