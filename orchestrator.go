@@ -52,7 +52,7 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 			h.IgnoreTimestamps()
 		}
 		if r.recommended {
-			h.NoteClockReads()
+			h.GuardRewinds()
 		}
 		o := newOrchestration(h, r)
 		var output history.Payload

@@ -165,6 +165,6 @@ func (n *Node) noteRewindObstacles(ctx context.Context, ref leader.InstanceRef, 
 	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
 	if plan, err := n.planRewind(ctx, ref, history.KeepUndone); err == nil {
-		f.Undone, f.Displaced, f.Dated = plan.Undone, plan.Displaced, plan.Dated
+		f.Undone, f.Displaced, f.Dated, f.Handled = plan.Undone, plan.Displaced, plan.Dated, plan.Handled
 	}
 }

@@ -31,11 +31,12 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	// unnotedRead is the [history.Note].ClockRead that no decision has got yet, if notesClock is set.
-	unnotedRead int64
-	notesClock  bool
-	inSaga      bool             // a saga has begun a step
-	queueAge    history.QueueAge // of the child that is being started
+	// unnotedRead and unnotedFailure are the [history.Note].ClockRead and AfterFailure that no decision has got yet.
+	unnotedRead    int64
+	unnotedFailure bool
+	guardsRewinds  bool             // without it, neither is noted
+	inSaga         bool             // a saga has begun a step
+	queueAge       history.QueueAge // of the child that is being started
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -44,9 +45,9 @@ type notes struct {
 // maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
 const maxMissingBytes = 2 << 20
 
-// NoteClockReads makes the history say where the code has read the clock. A rewind is then refused if a later time
-// might make a step act twice.
-func (h *Handle) NoteClockReads() { h.x.notes.notesClock = true }
+// GuardRewinds makes the history say where the code has read the clock, and where it has gone on after a failure. A
+// rewind is then refused if a later time, or a step that succeeds now, might double an effect.
+func (h *Handle) GuardRewinds() { h.x.notes.guardsRewinds = true }
 
 // ReadClock is [Handle.Now] for the user's code, which may put the time into an input.
 func (h *Handle) ReadClock() time.Time {
@@ -54,7 +55,7 @@ func (h *Handle) ReadClock() time.Time {
 		n.clockReads = append(n.clockReads, h.x.nextID)
 		h.x.kept.times.add(h.x.now)
 	}
-	if h.x.notes.notesClock && !h.x.readOnly {
+	if h.x.notes.guardsRewinds && !h.x.readOnly {
 		h.x.notes.unnotedRead = int64(h.x.historyEvents) + 1
 	}
 	return h.x.now
@@ -130,11 +131,11 @@ func (x *Execution) annotate(e *history.Event) {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	clockRead := x.notes.unnotedRead
-	if x.notes.unnotedRead = 0; !writes {
-		clockRead = 0
+	clockRead, afterFailure := x.notes.unnotedRead, x.notes.unnotedFailure && x.notes.guardsRewinds
+	if x.notes.unnotedRead, x.notes.unnotedFailure = 0, local && run.Failure != nil; !writes {
+		clockRead, afterFailure = 0, false
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && clockRead == 0 && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && clockRead == 0 && !afterFailure && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -145,7 +146,7 @@ func (x *Execution) annotate(e *history.Event) {
 		}
 	}
 	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
-	if local {
+	if note.AfterFailure = afterFailure; local {
 		note.Local = x.endLocal(e.ID, run)
 	}
 	if p.undoes == nil {

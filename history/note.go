@@ -49,6 +49,8 @@ type Note struct {
 	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
 	// had for this step, if that may have acted.
 	Unclear ExecutionID
+	// AfterFailure is set on the first step or message after a step has failed, if the code wants rewinds to mind that.
+	AfterFailure bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -177,7 +179,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != ""))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.AfterFailure))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -205,6 +207,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Recalled)
 	pointer(c, &n.Begins)
 	pack.Text(c, &n.Unclear)
+	c.Bool(&n.AfterFailure)
 }
 
 // bodyField stores a body that may be nil.

@@ -173,23 +173,25 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		w.extra = note.Extra()
 	}
 	w.afterClock = w.stepsAfterClock(left)
-	if o.Form >= WithNotes && !o.Undone.AllowsRepeats() {
-		if err := w.refuseRepeats(); err != nil {
-			return w, err
-		}
+	var objections []string
+	objects := o.Form >= WithNotes && !o.Undone.AllowsRepeats()
+	if objects {
+		objections = w.objections() // joinTries changes the outcomes
 	}
-	if err := w.checkItems(s, o.Undone.AllowsRepeats()); err != nil {
-		return w, err
-	}
+	itemsErr := w.checkItems(s, o.Undone.AllowsRepeats())
 	if err := w.joinTries(shared); err != nil {
 		return nil, err
 	}
-	if err := w.findProgress(s, o.Undone.AllowsRepeats()); err != nil {
-		return w, err
-	}
+	progressErr := w.findProgress(s, o.Undone.AllowsRepeats())
 	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
+	if w.handled = w.handledFailures(); objects {
+		objections = append(objections, w.whyHandled())
+	}
+	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
+		return w, err
+	}
 	for i, d := range lost {
 		if w.hashed && !d.skipped {
 			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
@@ -219,6 +221,7 @@ type rewinding struct {
 	dated       bool // it may write [Activity].Declared
 	movable     []movableUpdate
 	afterClock  stepnames.List // see [RewindForecast].Dated
+	handled     stepnames.List // see [RewindForecast].Handled
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

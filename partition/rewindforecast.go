@@ -21,6 +21,9 @@ type RewindForecast struct {
 	NeedsNotes bool `msgpack:",omitempty"`
 	// Dated names the first steps that a later time might make act twice. They are set even if the rewind is refused.
 	Dated []string `msgpack:",omitempty"`
+	// Handled names the first failed steps that would run again, although the code may have replaced them with others.
+	// They are set even if the rewind is refused.
+	Handled []string `msgpack:",omitempty"`
 	// Interrupted is set if the server has ended it after its last rewind, before its code went on.
 	Interrupted bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
@@ -53,7 +56,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	w, err := planRewind(s, a, r, o)
 	if w != nil {
 		f.Undone, f.Dated, f.LacksNotes = undoneSteps(a.ID, w.undone), w.afterClock, r.Worker == nil && w.past.mayLackNotes()
-		f.Interrupted = w.past.wasInterrupted()
+		f.Handled, f.Interrupted = w.handled, w.past.wasInterrupted()
 		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
 		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 			f.QueueAge = r.QueueAge()

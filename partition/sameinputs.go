@@ -54,9 +54,13 @@ func (w *rewinding) whyInterrupted() string {
 		"check that, and add --allow-repeats"
 }
 
-// refuseRepeats names each reason for which a step might act twice, because one option overrules them all.
-func (w *rewinding) refuseRepeats() error {
-	reasons := []string{w.whyInterrupted(), w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
+// objections returns the reasons for which a step might act twice, and "" for those that do not apply.
+func (w *rewinding) objections() []string {
+	return []string{w.whyInterrupted(), w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
+}
+
+// refuseRepeats names each reason, because one option overrules them all.
+func refuseRepeats(reasons []string) error {
 	if reasons = slices.DeleteFunc(reasons, func(r string) bool { return r == "" }); len(reasons) == 0 {
 		return nil
 	}

@@ -17,6 +17,8 @@ type Facts struct {
 	Undone []history.UndoneStep
 	// Dated names the steps of a failed orchestration that a rewind might repeat, because the code has read the clock.
 	Dated []string
+	// Handled names its failed steps that a rewind would repeat, although the code may have replaced them.
+	Handled []string
 	// Displaced is set if it has failed, and its queue refuses a rewind because of a newer run.
 	Displaced bool
 	// Canceling is set if its cancellation was requested.

@@ -43,6 +43,9 @@ func atRest(a advisor, f Facts) Answer {
 		if len(f.Dated) > 0 {
 			return a.onDated(f, examine, repair)
 		}
+		if len(f.Handled) > 0 {
+			return a.onHandled(f, examine, repair)
+		}
 		return Answer{
 			Sentences: failed(a.id, f.Failure),
 			Advice: []Advice{

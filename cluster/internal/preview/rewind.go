@@ -42,8 +42,8 @@ type RewindPlan struct {
 	Found *leader.RewindFindings
 	// Displaced is set if the refusal is that of the queue.
 	Displaced bool
-	// Dated is set with the refusal of an instance that has such steps; see [partition.RewindForecast].
-	Dated []string
+	// Dated and Handled are set with the refusal of an instance that has such steps; see [partition.RewindForecast].
+	Dated, Handled []string
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches.
@@ -75,7 +75,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		t.unchecked = t.unchecked || clause != ""
 	}
 	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
-		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found, Dated: root.Rewind.Dated}, nil
+		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found, Dated: root.Rewind.Dated, Handled: root.Rewind.Handled}, nil
 	}
 	t.addRewound(root, false)
 	next := 0
@@ -94,7 +94,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 			found.Refusal, err = t.checkChild(ctx, from, req, f)
 		}
 		if found.Refusal != "" {
-			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Dated: f.Rewind.Dated}, nil
+			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Dated: f.Rewind.Dated, Handled: f.Rewind.Handled}, nil
 		}
 		f.Obstacle = cmp.Or(f.Obstacle, displaced)
 		if err := t.addChild(child, f, err); err != nil {
@@ -134,7 +134,7 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 // does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
 	whole := f
-	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone) == 0 && len(whole.Rewind.Dated) == 0 && !f.Rewind.Interrupted {
+	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone)+len(whole.Rewind.Dated)+len(whole.Rewind.Handled) == 0 && !f.Rewind.Interrupted {
 		return "", err
 	}
 	if whole.Obstacle != "" {
@@ -193,6 +193,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	sum.Calls += one.Calls
 	sum.Results += one.Results
 	sum.Dated = stepnames.List(sum.Dated).With(one.Dated...)
+	sum.Handled = stepnames.List(sum.Handled).With(one.Handled...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
 		r.Conditional = r.Conditional || conditional
 		sum.Reruns = append(sum.Reruns, r)
@@ -223,6 +224,9 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	}
 	if len(sum.Dated) > 0 {
 		s.add("These steps may act twice if their input depends on o.Now(): %s.", stepnames.List(sum.Dated))
+	}
+	if len(sum.Handled) > 0 {
+		s.add("These steps run again, although the code may have done their work in another way: %s.", stepnames.List(sum.Handled))
 	}
 	if t.unchecked {
 		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
