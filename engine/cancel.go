@@ -68,6 +68,7 @@ func (h *Handle) RequestCancel(p *Promise, reason string) bool {
 		return false
 	}
 	h.decide(&history.SubOrchestrationInstanceCanceled{TaskID: p.id, Request: true, Reason: history.BriefReason(reason)})
+	h.x.notes.unnotedFailure = true
 	return true
 }
 

@@ -49,7 +49,7 @@ type Note struct {
 	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
 	// had for this step, if that may have acted.
 	Unclear ExecutionID
-	// AfterFailure is set on the first step or message after a step has failed, if the code wants rewinds to mind that.
+	// AfterFailure is set on the first step or message after a step has failed or was canceled, if rewinds are to mind that.
 	AfterFailure bool
 
 	// The other fields are for [ExecutionRewound].

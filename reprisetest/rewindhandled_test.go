@@ -22,6 +22,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 		outer   = reprise.NewOrchestrator[reprise.None, reprise.None]("outer")
 		order   = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
 		payment = reprise.NewOrchestrator[string, string]("payment")
+		report  = reprise.NewOrchestrator[string, string]("report")
 		ship    = reprise.NewActivity[string, string]("ship")
 		card    = reprise.NewActivity[string, string]("card")
 		invoice = reprise.NewActivity[string, string]("invoice")
@@ -60,6 +61,14 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			_, lost := second.Await(o)
 			return errors.Join(declined, lost)
 		}, ""},
+		"a child is retried": {func(o *reprise.Orchestration) error {
+			first, second := card.Start(o, "5"), report.Start(o, "", reprise.Retry(2, time.Second))
+			_, lost := second.Await(o)
+			if _, declined := first.Await(o); lost == nil {
+				return declined
+			}
+			return lost
+		}, ""},
 		"collected":       {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return err }, ""},
 		"collected child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5", twice); return err }, ""},
 	} {
@@ -77,7 +86,9 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 							}
 							return "", errors.New("the line is down")
 						}
-						payments.Add(1)
+						if in != "check" {
+							payments.Add(1)
+						}
 						return "", nil
 					})
 					reprise.Bind(r, ship, func(context.Context, string) (string, error) {
@@ -87,6 +98,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 						return "", nil
 					})
 					reprise.Bind(r, payment, func(o *reprise.Orchestration, in string) (string, error) { return card.Call(o, in) })
+					reprise.Bind(r, report, func(o *reprise.Orchestration, in string) (string, error) { return card.Call(o, "check") })
 					reprise.Bind(r, outer, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) { return order.Call(o, in) })
 					reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
 						parcel := ship.Start(o, "")
