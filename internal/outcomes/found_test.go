@@ -84,6 +84,11 @@ func TestOperatorRewindsADatedStep(t *testing.T) {
 	}
 }
 
+// No attempt has begun, and a rewind repeats only the last one. The code is rightly told that its answer is lost.
+func TestLastAttemptIsTheFirstRequest(t *testing.T) {
+	check(t, Case{Programs: []Program{{Steps: []Step{step(Charge, RetryWith, ScheduleToStart, Held, AnswerLost)}, Then: []Repair{{Do: Rewind}}}}})
+}
+
 // TestRareScenes runs combinations that the fixed seeds seldom have.
 func TestRareScenes(t *testing.T) {
 	check(t, Case{Programs: []Program{
