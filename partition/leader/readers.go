@@ -78,7 +78,7 @@ func (rd *readers) confirm(ctx context.Context) error {
 	switch {
 	case rd.ctx.Err() != nil:
 		return ErrNotLeading
-	case err != nil && ctx.Err() == nil:
+	case err != nil && !errors.Is(err, ctx.Err()): // ctx may have ended, too: a node that stops ends both
 		return fmt.Errorf("%w: %w", ErrNotLeading, err)
 	}
 	return err
