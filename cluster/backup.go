@@ -242,7 +242,7 @@ func (n *Node) ReadBackup(ctx context.Context, req BackupRead) (BackupPage, erro
 		return BackupPage{}, fmt.Errorf("encode request: %w", err)
 	}
 	b, err := n.rpc.CallBulk(ctx, to, methodReadBackup, body)
-	if errors.Is(err, peer.ErrUnreachable) {
+	if rpc.Retryable(err) {
 		kind := ErrUnavailable
 		if n.members.Gone(to) {
 			kind = ErrCutGone

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -57,6 +58,8 @@ func (n *Node) CompactNode(ctx context.Context, name string) (Compacted, error) 
 	b, err := n.rpc.Call(ctx, to, methodCompact, route.MustJSON(req))
 	if err == nil {
 		err = json.Unmarshal(b, &done)
+	} else if rpc.Retryable(err) {
+		err = fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if err != nil {
 		return done, fmt.Errorf("compact %s: %w", name, err)
@@ -121,7 +124,9 @@ func (n *Node) compactHere(ctx context.Context, req compactRequest) (done Compac
 		return done, err
 	}
 	n.log.Info("compacting the stores", "bytes", done.Before)
-	if err := n.host.Compact(ctx, req.Through); err != nil {
+	if err := n.host.Compact(ctx, req.Through); errors.Is(err, raftlog.ErrClosed) {
+		return done, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	} else if err != nil {
 		return done, err
 	}
 	if done.After, err = n.host.DiskBytes(); err != nil {

@@ -57,7 +57,7 @@ func (n *Node) setDrain(ctx context.Context, name string, undo bool) (version ui
 	}
 	if err := n.control.AskToDrain(ctx, to, d.ClusterID, peer.NodeID(name), undo); err != nil {
 		is := ErrDrainRefused
-		if rpc.Retryable(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		if isNoRefusal(err) {
 			is = ErrUnavailable
 		}
 		return 0, fmt.Errorf("%w: by way of %s: %w", is, to, err)
@@ -199,4 +199,9 @@ func drainWaitsFor(name peer.NodeID, l *layout.Layout, told map[peer.NodeID]*loc
 		return append(all, fmt.Sprintf("%s has work to finish", name))
 	}
 	return append(all, info.Unfinished...)
+}
+
+// isNoRefusal reports whether a request to another node may succeed later, or has ended without an answer.
+func isNoRefusal(err error) bool {
+	return rpc.Retryable(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }

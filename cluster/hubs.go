@@ -154,7 +154,7 @@ func (n *Node) changeHub(ctx context.Context, name history.TaskHub, ask func(to 
 		return fmt.Errorf("set task hub %q: %w", name, err)
 	} else if err != nil {
 		is := ErrHubRefused
-		if rpc.Retryable(err) || ctx.Err() != nil {
+		if isNoRefusal(err) || ctx.Err() != nil {
 			is = ErrUnavailable
 		}
 		return fmt.Errorf("%w: set task hub %q by way of %s: %w", is, name, to, err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -58,7 +57,7 @@ func (n *Node) askToRaise(ctx context.Context, to peer.NodeID, cluster string, l
 	defer cancel()
 	if err := n.control.AskToRaise(ctx, to, cluster, level); err != nil {
 		is := ErrUpgradeRefused
-		if rpc.Retryable(err) || ctx.Err() != nil {
+		if isNoRefusal(err) || ctx.Err() != nil {
 			is = ErrUnavailable
 		}
 		return fmt.Errorf("%w: raise the format level from %d to %d by way of %s: %w", is, level-1, level, to, err)

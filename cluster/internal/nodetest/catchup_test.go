@@ -3,6 +3,7 @@
 package nodetest
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -126,4 +127,13 @@ func TestCopyDoesNotDelayAStop(t *testing.T) {
 func TestCopyDoesNotDelayADrain(t *testing.T) {
 	dose.FullOnly(t, "it simulates minutes of a cluster")
 	duringCopy(t, func(w *theatre, sender, other string, _ *atomic.Int64) { w.drain(other, sender) })
+}
+
+func TestCompactionOfANodeThatIsDownIsUnavailable(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, w *testCluster) {
+		w.crash("n3")
+		if _, err := w.nodes["n1"].CompactNode(w.within(time.Minute), "n3"); !errors.Is(err, cluster.ErrUnavailable) {
+			t.Errorf("got %v, want ErrUnavailable", err)
+		}
+	})
 }
