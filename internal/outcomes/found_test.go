@@ -89,6 +89,14 @@ func TestLastAttemptIsTheFirstRequest(t *testing.T) {
 	check(t, Case{Programs: []Program{{Steps: []Step{step(Charge, RetryWith, ScheduleToStart, Held, AnswerLost)}, Then: []Repair{{Do: Rewind}}}}})
 }
 
+// The next start takes the place of a canceled child, so the queue rightly refuses its retry.
+func TestRetryOfACanceledChildIsRefused(t *testing.T) {
+	first := Step{Do: Start, With: features{Retry}, Fates: []Fate{{Do: Cancel, At: Acted}}}
+	check(t, Case{With: features{FarApart}, Programs: []Program{
+		{Number: 36, Scene: Line, With: features{RefuseWhenFull, ByParent}, Steps: []Step{first, step(Start, Stubborn)}},
+	}})
+}
+
 // TestRareScenes runs combinations that the fixed seeds seldom have.
 func TestRareScenes(t *testing.T) {
 	check(t, Case{Programs: []Program{

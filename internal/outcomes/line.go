@@ -109,8 +109,9 @@ func (j judge) line() {
 	for _, s := range j.sent {
 		r, exists := j.runs[reprise.InstanceID(s.Path)]
 		newer := count(j.sent, func(t sending) bool { return t.index != s.index && t.err == nil && !t.before(s) })
+		again := s.by == ByParent && s.has(Retry) && s.forced() // its retry replaces it, and comes behind later starts
 		rivals := count(j.sent, func(t sending) bool {
-			return t.index != s.index && t.err == nil && !s.before(t) && !(s.has(AfterEnd) && t.index < s.index && t.answered())
+			return t.index != s.index && t.err == nil && (again || !s.before(t)) && !(s.has(AfterEnd) && t.index < s.index && t.answered())
 		})
 		passed := count(j.sent, func(t sending) bool { return t.before(s) && j.outlasts(t, s) })
 		effects := count(j.effects, func(f effect) bool { return f.instance == r.ID })
