@@ -149,8 +149,8 @@ func (j judge) allowed(path string) (all cause) {
 		}
 	}
 	allow(refused, s.has(Fail, Declined, Down, DeclinedLater, Twice))
-	// Attempts that wait too long for a permit or a slot are used up, so the first request may be the last attempt.
-	allow(passing, s.has(Busy, AnswerLost) && (!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToStart, ScheduleToClose) || j.troubles != nil))
+	startsLate := s.has(RetryWith) && s.has(ScheduleToStart) // a handler can use up its attempts before the first request
+	allow(passing, s.has(Busy, AnswerLost) && (!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || startsLate || j.troubles != nil))
 	allow(timedOut|canceled, j.steps.around(path, Within, Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat))
 	allow(canceled, j.steps.around(path, Race) || slices.Contains(j.met, Cancel))
 	allow(panicked, s.has(Panics))

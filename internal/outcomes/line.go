@@ -109,7 +109,8 @@ func (j judge) line() {
 	for _, s := range j.sent {
 		r, exists := j.runs[reprise.InstanceID(s.Path)]
 		newer := count(j.sent, func(t sending) bool { return t.index != s.index && t.err == nil && !t.before(s) })
-		again := s.by == ByParent && s.has(Retry) && s.forced() // its retry replaces it, and comes behind later starts
+		// A retry replaces a run that an operator has ended, and comes behind later starts.
+		again := s.by == ByParent && s.has(Retry) && s.forced() && overlap(j.met, features{Cancel, Terminate})
 		rivals := count(j.sent, func(t sending) bool {
 			return t.index != s.index && t.err == nil && (again || !s.before(t)) && !(s.has(AfterEnd) && t.index < s.index && t.answered())
 		})
