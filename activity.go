@@ -75,12 +75,16 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 		if o.h.Recall(task, recorded); first == nil {
 			compareInput[In](o, task)
 			first = o.h.Schedule(task, settled)
-			last = first
+			last, all.total = first, first.ScheduleToClose
 		} else {
 			if last.Progress != nil {
 				progress = last.Progress
 			}
 			task.Earlier, task.Progress = int32(all.count-1), progress
+			if left, limited := all.timeLeft(); limited {
+				task.Options = cmp.Or(task.Options, &history.TaskOptions{})
+				task.Options.ScheduleToClose = left
+			}
 			last = o.h.ScheduleAgain(first, task, settled)
 		}
 		f.trail.began(history.AwaitedStep{TaskID: last.ID(), Name: a.name})
@@ -225,14 +229,15 @@ func HeartbeatTimeout(d time.Duration) ActivityOption {
 }
 
 // ScheduleToStart limits how long an attempt waits for a node to start it. If it waits
-// longer, the activity fails with [ErrTimeout] and is not retried. See also [ErrNotBegun].
+// longer, the activity fails with [ErrTimeout] and no policy retries it. A handler of
+// [RetryWith] gets that error, and decides. See also [ErrNotBegun].
 func ScheduleToStart(d time.Duration) ActivityOption {
 	return limit("schedule-to-start timeout", d, func(s *activityOptions) { s.task.ScheduleToStart = d })
 }
 
 // ScheduleToClose limits the total time from scheduling to the outcome, including all
 // attempts and the waits between them. An activity that takes longer fails with
-// [ErrTimeout].
+// [ErrTimeout]. If a wait would pass the limit, it fails at once with its last error.
 func ScheduleToClose(d time.Duration) ActivityOption {
 	return limit("schedule-to-close timeout", d, func(s *activityOptions) { s.task.ScheduleToClose = d })
 }

@@ -34,3 +34,28 @@ func TestAtMostOnceOverrulesAHandlerFromLevel6(t *testing.T) {
 		}
 	}
 }
+
+// Release 0.4 gave each attempt the whole time, and its histories must replay.
+func TestAttemptsOfAHandlerShareTheirLimitFromLevel6(t *testing.T) {
+	r, limit := reprise.NewRegistry(), time.Minute
+	reprise.Bind(r, reprise.NewOrchestrator[reprise.None, int]("test"), func(o *reprise.Orchestration, _ reprise.None) (int, error) {
+		always := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return time.Hour, true })
+		return reprise.NewActivity[int, int]("mail").Call(o, 0, reprise.ScheduleToClose(limit), always)
+	})
+	for level, limited := range map[int]bool{history.EffectsLevel - 1: false, history.EffectsLevel: true} {
+		limit = time.Minute
+		past, err := advance(r, level, nil, startOfTest)
+		if limit = 24 * time.Hour; err == nil { // a step that has started keeps its limit
+			past, err = advance(r, level, past, &history.TaskFailed{TaskID: past[len(past)-1].ID, Failure: &history.Failure{Message: "busy"}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if last := past[len(past)-1].Body.Kind(); (last == history.KindTimerCreated) == limited {
+			t.Errorf("level %d: it ends with %v", level, last)
+		}
+		if _, err := advance(r, history.EffectsLevel, past); err != nil {
+			t.Errorf("the history of level %d does not replay: %v", level, err)
+		}
+	}
+}

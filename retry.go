@@ -169,6 +169,8 @@ type attempts struct {
 	about history.CodeRetry
 	// retriedAfter is after how long the leader may replace an attempt that still runs; 0: never.
 	retriedAfter time.Duration
+	// total is the [ScheduleToClose] of an activity's first attempt. If a handler retries, the leader knows only single ones.
+	total time.Duration
 	// localTimeout is that of each attempt of a local activity.
 	localTimeout time.Duration
 	// late is true if the future was canceled, and the outcome of the attempt still arrives.
@@ -225,16 +227,56 @@ func (a *attempts) ended(p *engine.Promise) {
 	a.queueAge = max(a.queueAge, p.QueueAge)
 	err := a.o.errorOf(p.Failure)
 	if a.next != nil && !a.future.ending {
-		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done {
+		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done && a.fits(&wait) {
 			due := a.o.h.Now().Add(max(wait.least, 0))
 			a.waits, a.about.LastFailure = true, p.Failure.Brief()
-			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attempt() })
+			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) })
 			a.o.h.AllowJitter(a.current, wait.jitter)
 			a.report(a.count+1, due)
 			return
 		}
 	}
 	a.future.settle(nil, a.finalError(p.Failure, err))
+}
+
+// limitsAllAttempts is the patch with which the attempts of a handler share their [ScheduleToClose]. Earlier versions gave
+// each one the whole time.
+const limitsAllAttempts = "reprise.schedule-to-close-of-all-attempts"
+
+// timeLeft returns how long the attempts after the first may still take, if that is limited. A rewind or a fork gives
+// them the whole time again.
+func (a *attempts) timeLeft() (left time.Duration, limited bool) {
+	if a.total == 0 || !a.o.h.PatchedFrom(history.EffectsLevel, limitsAllAttempts) {
+		return 0, false
+	}
+	now := a.o.h.Now()
+	return max(a.total-min(now.Sub(a.about.First), now.Sub(a.o.h.RewoundAt())), 0), true
+}
+
+// fits reports whether an attempt can follow a wait, and leaves it at least half of the rest after the jitter.
+func (a *attempts) fits(wait *backOff) bool {
+	left, limited := a.timeLeft()
+	if left -= max(wait.least, 0); limited {
+		wait.jitter = min(wait.jitter, left/2)
+	}
+	return !limited || left > 0
+}
+
+// attemptAgain follows the wait after a failure. That can end too late, as after a suspension. The timeout then names
+// the failure, so that a rewind goes back to it.
+func (a *attempts) attemptAgain(last *history.Failure) {
+	if left, limited := a.timeLeft(); !limited || left > 0 {
+		a.attempt()
+		return
+	}
+	f := &history.Failure{
+		Type:    history.FailureTimeout,
+		Message: fmt.Sprintf("%s took longer than %v with all its attempts; the last one failed: %s", a.future.what, a.total, last.Message),
+	}
+	if a.future.trail.notBegun = true; !a.future.trail.unclear {
+		f = f.AsNotBegun()
+	}
+	a.future.settle(nil, a.o.errorOf(f))
 }
 
 // byHandler lets the user's handler decide about retries.

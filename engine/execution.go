@@ -66,7 +66,8 @@ type Execution struct {
 	ended      bool
 
 	// now is the orchestrator's clock: the time at which the episode began.
-	now time.Time
+	now     time.Time
+	rewound time.Time // see [Handle.RewoundAt]
 	// nextID is the ID of the next decision.
 	nextID int32
 	// childIDs generates the instance IDs of children.

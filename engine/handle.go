@@ -28,6 +28,8 @@ type Promise struct {
 	Strays []history.Stray
 	// QueueAge is that of a child that has failed in a queue.
 	QueueAge history.QueueAge
+	// ScheduleToClose is that of an activity as the history has it. The code may have changed since.
+	ScheduleToClose time.Duration
 
 	id      int32
 	kind    promiseKind
@@ -93,7 +95,14 @@ func (h *Handle) Quiet() bool { return h.x.replay.active || h.x.unwinding }
 func (h *Handle) Schedule(task *history.TaskScheduled, settled func(*Promise)) *Promise {
 	h.keepDenial(task)
 	h.makeRoom(task)
-	return h.start(task, &Promise{settled: settled})
+	p := h.start(task, &Promise{settled: settled})
+	if r := &h.x.replay; r.active && !h.x.unwinding {
+		task = r.recorded[r.cursor-1].Body.(*history.TaskScheduled)
+	}
+	if task.Options != nil {
+		p.ScheduleToClose = task.Options.ScheduleToClose
+	}
+	return p
 }
 
 // ScheduleAgain is like [Handle.Schedule] for a further attempt of an activity. All attempts
@@ -186,6 +195,9 @@ func (h *Handle) Cancel(p *Promise, reason string) {
 	h.x.notes.unnotedFailure = h.x.notes.unnotedFailure || p.kind != timerPromise && p.kind != lockPromise
 	delete(h.x.pending, p.id)
 }
+
+// RewoundAt returns the time of the episode with the last rewind or fork, or the zero time.
+func (h *Handle) RewoundAt() time.Time { return h.x.rewound }
 
 // SetCustomStatus sets the status that the instance shows after the episode.
 func (h *Handle) SetCustomStatus(status history.Payload) {

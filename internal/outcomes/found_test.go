@@ -97,6 +97,12 @@ func TestRetryOfACanceledChildIsRefused(t *testing.T) {
 	}})
 }
 
+// The first attempt outlasts the limit of all, so the handler gets no second one that could hide it.
+func TestHandlerKeepsTheLimitOfAllAttempts(t *testing.T) {
+	wait := step(Check, ScheduleToStart, Held, Caught)
+	check(t, Case{Programs: []Program{{Steps: []Step{wait, wait, wait, step(Sleep), step(Charge, RetryWith, ScheduleToClose, Held, Stubborn, Declined)}}}})
+}
+
 // TestRareScenes runs combinations that the fixed seeds seldom have.
 func TestRareScenes(t *testing.T) {
 	check(t, Case{Programs: []Program{

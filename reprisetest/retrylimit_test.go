@@ -1,0 +1,77 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+)
+
+func TestScheduleToCloseEndsTheRetriesOfAHandler(t *testing.T) {
+	var (
+		order  = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
+		pay    = reprise.NewActivity[reprise.None, reprise.None]("pay", reprise.ScheduleToClose(time.Minute))
+		always = reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 40 * time.Second, true })
+	)
+	errBusy := reprise.NewError("retrylimit.busy", "the bank is busy")
+	for name, c := range map[string]struct {
+		hangs, suspended bool
+		want             error
+		calls            int32
+	}{
+		"a wait is too long":     {want: errBusy, calls: 2},
+		"an attempt is too long": {hangs: true, want: reprise.ErrTimeout, calls: 2},
+		"a wait ends late":       {suspended: true, want: reprise.ErrTimeout, calls: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var calls atomic.Int32
+				var mended atomic.Bool
+				r := reprise.NewRegistry(reprise.Recommended())
+				reprise.Bind(r, pay, func(ctx context.Context, in reprise.None) (reprise.None, error) {
+					if mended.Load() && calls.Add(1) > c.calls+1 { // it needs a retry then, too
+						return in, nil
+					} else if mended.Load() {
+						return in, errBusy
+					}
+					if calls.Add(1) == 2 && c.hangs {
+						<-ctx.Done()
+					}
+					return in, errBusy
+				})
+				reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) { return pay.Call(o, in, always) })
+				node, ctx, began := start(t, r).Client(), t.Context(), time.Now() // simulated time
+				h, err := client.Run(ctx, node, order, reprise.None{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if c.suspended {
+					time.Sleep(time.Second) // of simulated time, until it waits
+					suspended := h.Suspend(ctx, "")
+					time.Sleep(time.Minute) // past the limit
+					if err := errors.Join(suspended, h.Resume(ctx, "")); err != nil {
+						t.Fatal(err)
+					}
+				}
+				_, err = h.Result(ctx)
+				if took := time.Since(began); !errors.Is(err, c.want) || calls.Load() != c.calls || took > 70*time.Second {
+					t.Fatalf("got %v after %v and %d calls, want %v after %d", err, took, calls.Load(), c.want, c.calls)
+				}
+				time.Sleep(time.Hour) // a rewind gives the whole time again
+				mended.Store(true)
+				if err := h.Rewind(ctx, ""); err != nil {
+					t.Fatal(err)
+				}
+				if in, err := node.Wait(ctx, h.ID()); err != nil || in.Failure != nil {
+					t.Errorf("after a rewind: %v, %v", in.Failure, err)
+				}
+			})
+		})
+	}
+}
