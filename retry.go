@@ -253,7 +253,7 @@ func (a *attempts) timeLeft() (left time.Duration, limited bool) {
 	return max(a.total-min(now.Sub(a.about.First), now.Sub(a.o.h.RewoundAt())), 0), true
 }
 
-// fits reports whether an attempt can follow a wait, and leaves it at least half of the rest after the jitter.
+// fits reports whether there is time for an attempt after a wait. It shortens the jitter to half of that time.
 func (a *attempts) fits(wait *backOff) bool {
 	left, limited := a.timeLeft()
 	if left -= max(wait.least, 0); limited {

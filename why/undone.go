@@ -39,12 +39,12 @@ func (a advisor) onDated(f Facts, examine Advice, repair string) Answer {
 
 // onHandled answers for a failed orchestration whose rewind is refused, because its code has gone on after a failure.
 func (a advisor) onHandled(f Facts, examine Advice, repair string) Answer {
-	refused := fmt.Sprintf("A plain rewind is refused: it would repeat %s, but the code has gone on without the result, with other steps.", stepnames.List(f.Handled))
+	refused := fmt.Sprintf("A plain rewind is refused: it would repeat %s, which the code may have replaced with later steps.", stepnames.List(f.Handled))
 	return Answer{
 		Sentences: append(failed(a.id, f.Failure), refused),
 		Advice: []Advice{
 			examine,
-			{"If one of those steps has done the same work in another way, do the remaining work by hand. See the steps", a.about("history")},
+			{"If a later step has done the same work in another way, do the remaining work by hand. See the steps", a.about("history")},
 			{repair + ", but only if none has. See first what would run", a.command("rewind", []string{string(a.id)}, "--allow-repeats", "--dry-run")},
 		},
 	}
