@@ -54,7 +54,8 @@ type Config struct {
 	// counts as stalled, which is fatal.
 	StallTimeout time.Duration
 
-	// SnapshotLogBytes is how much a group's log grows between two snapshots (64 MiB).
+	// SnapshotLogBytes is how much a group's log grows between two snapshots, at most (64 MiB). All logs together grow
+	// by twice as much, or by 128 MiB if that is more.
 	SnapshotLogBytes int64
 	// TrailingLogBytes is how much log before a snapshot is kept, for followers that were
 	// away (32 MiB).

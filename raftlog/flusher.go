@@ -32,6 +32,9 @@ const (
 	// closingShare: when the host closes, 1/closingShare of SnapshotLogBytes is enough log
 	// for a snapshot.
 	closingShare = 64
+	// allLogsBytes is how much all logs together grow between snapshots, unless SnapshotLogBytes is more than half
+	// of it. A start after a crash reads them all.
+	allLogsBytes = 128 << 20
 	// truncateBytes is how much log is worth deleting, even if it has fewer entries than TruncateEntries.
 	truncateBytes = 16 << 20
 )
@@ -88,24 +91,35 @@ func (f *flusher) run(stop <-chan struct{}) {
 	}
 }
 
-// makeDueSnapshots makes the snapshots that are due. They share a flush, so groups that
-// will need a snapshot soon get one too.
-func (f *flusher) makeDueSnapshots() {
-	var due, soon []*Group
-	limit := f.host.cfg.SnapshotLogBytes
-	for _, g := range f.host.running() {
-		switch size := g.log.sinceSnapshot(); {
-		case size >= limit:
-			due = append(due, g)
-		case size >= limit/2:
-			soon = append(soon, g)
-		}
+// snapshotsFrom returns the size from which a log gets a snapshot now, if any does. Snapshots share a flush, so
+// groups that will need one soon get one too.
+func snapshotsFrom(sizes []int64, limit int64) (from int64, due bool) {
+	var all, largest int64
+	for _, size := range sizes {
+		all, largest = all+size, max(largest, size)
 	}
-	if len(due) == 0 {
+	if all >= max(allLogsBytes, 2*limit) {
+		return min(limit, all/int64(len(sizes))) / 2, true // the smaller logs have less than half of all bytes
+	}
+	return limit / 2, largest >= limit
+}
+
+// makeDueSnapshots makes the snapshots that are due.
+func (f *flusher) makeDueSnapshots() {
+	groups := f.host.running()
+	sizes := make([]int64, len(groups))
+	for i, g := range groups {
+		sizes[i] = g.log.sinceSnapshot()
+	}
+	from, due := snapshotsFrom(sizes, f.host.cfg.SnapshotLogBytes)
+	if !due {
 		return
 	}
 	var wg sync.WaitGroup
-	for _, g := range append(due, soon...) {
+	for i, g := range groups {
+		if sizes[i] < from {
+			continue
+		}
 		wg.Go(func() {
 			if err := g.snapshot(); err != nil && !f.host.failed() {
 				f.host.cfg.Logger.Warn("could not make a snapshot", "group", g.id, "error", err)
