@@ -273,7 +273,8 @@ func (a *attempts) attemptAgain(last *history.Failure) {
 		Type:    history.FailureTimeout,
 		Message: fmt.Sprintf("%s took longer than %v with all its attempts; the last one failed: %s", a.future.what, a.total, last.Message),
 	}
-	if a.future.trail.notBegun = true; !a.future.trail.unclear {
+	a.future.trail.notBegun, f.MayHaveActed = true, a.future.trail.unclear
+	if !f.MayHaveActed {
 		f = f.AsNotBegun()
 	}
 	a.future.settle(nil, a.o.errorOf(f))

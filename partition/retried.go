@@ -162,10 +162,14 @@ func (w *rewinding) handledFailures() (names stepnames.List) {
 	if lastAct == nil {
 		return nil
 	}
-	givenUp := w.past.givenUp(retried)
+	givenUp, waits := w.past.givenUp(retried), w.openWaits()
 	for _, d := range all {
 		row, ok := givenUp[d]
-		if ok && lastAct.ID > d.ID && lastAct.row >= row && d.undo == nil && !d.skipped && w.runsAgain(d) {
+		if !ok || lastAct.ID <= d.ID || lastAct.row < row || d.undo != nil || d.skipped {
+			continue
+		}
+		// If the time of all tries has run out during a wait, the rewind gives it back, and another try follows.
+		if w.runsAgain(d) || d.failed() && d.scheduleToClose() > 0 && waits[d.outcomeRow] {
 			names = names.With(d.name())
 		}
 	}
@@ -185,8 +189,8 @@ func (p *past) givenUp(retried map[*pastDecision]bool) map[*pastDecision]int64 {
 	// A short message may be a part of a long one.
 	slices.SortFunc(failures, func(x, y *pastDecision) int { return len(y.failureText()) - len(x.failureText()) })
 	for _, d := range failures {
-		failedIn[d.endedIn()] = true
 		if message := d.failureText(); !retried[d] {
+			failedIn[d.endedIn()] = true
 			lacks[message] = lacks[message] || !strings.Contains(text, message)
 			text = strings.Replace(text, message, "", 1)
 		}

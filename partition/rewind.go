@@ -474,7 +474,7 @@ func (w *rewinding) resume(fx *Effects) error {
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:
-			if err := scheduleFrom(w, w.a, w.r, d.ID, b, d.row, w.now, w.declared(d), 0, fx); err != nil {
+			if err := scheduleFrom(w, w.a, w.r, d.ID, w.past.withWholeTime(d, b), d.row, w.now, w.declared(d), 0, fx); err != nil {
 				return err
 			}
 			if d.Omitted > 0 {

@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // If the code retries an activity, each try is a decision. For a rewind they are one step: it has one idempotency
 // key, and it has succeeded if any try has.
@@ -91,12 +95,7 @@ func (t *tries) inherit(k *kept) error {
 // must have the new execution.
 func (w *rewinding) keepTries() error {
 	all := w.inDecidedOrder()
-	waits := make(map[int64]bool) // the episodes with a timer that may lead to another try
-	for _, d := range all {
-		if d.Body.Kind() == history.KindTimerCreated && d.isOpen(w.cut) {
-			waits[d.row] = true
-		}
-	}
+	waits := w.openWaits()
 	for _, d := range all {
 		t := d.tries
 		if t == nil || t.last != d || d.hasResult() {
@@ -117,6 +116,36 @@ func (w *rewinding) keepTries() error {
 		}
 	}
 	return nil
+}
+
+// openWaits returns the episodes with a timer that is open at the cut, and may lead to another try.
+func (w *rewinding) openWaits() map[int64]bool {
+	waits := make(map[int64]bool)
+	for _, d := range w.past.decisions {
+		if d.Body.Kind() == history.KindTimerCreated && d.isOpen(w.cut) {
+			waits[d.row] = true
+		}
+	}
+	return waits
+}
+
+// scheduleToClose returns that limit of an activity's try, or 0.
+func (d *pastDecision) scheduleToClose() time.Duration {
+	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Options != nil {
+		return b.Options.ScheduleToClose
+	}
+	return 0
+}
+
+// withWholeTime returns a try with the time limit of the first one. A later try has recorded only what was left of it.
+func (p *past) withWholeTime(d *pastDecision, b *history.TaskScheduled) *history.TaskScheduled {
+	first := p.decisions[d.ID-b.SinceFirst]
+	if left := d.scheduleToClose(); first == nil || left == 0 || first.scheduleToClose() <= left {
+		return b
+	}
+	try, options := *b, *b.Options
+	try.Options, options.ScheduleToClose = &options, first.scheduleToClose()
+	return &try
 }
 
 // continueTries returns what a try gets: from its own kept decision, which may be nil, or from the earlier tries

@@ -5,6 +5,7 @@ package reprisetest_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -74,4 +75,88 @@ func TestScheduleToCloseEndsTheRetriesOfAHandler(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The second attempt has a second left, and needs five.
+func TestRewindGivesALaterAttemptTheWholeTime(t *testing.T) {
+	var (
+		order = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
+		pay   = reprise.NewActivity[reprise.None, reprise.None]("pay", reprise.ScheduleToClose(time.Minute))
+		twice = reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return 59 * time.Second, c.Attempt < 2 })
+	)
+	bothWays(t, func(t *testing.T, start starter) {
+		var calls atomic.Int32
+		r := reprise.NewRegistry(reprise.Recommended())
+		reprise.Bind(r, pay, func(_ context.Context, in reprise.None) (reprise.None, error) {
+			if calls.Add(1) == 1 {
+				return in, errors.New("the bank is busy")
+			}
+			time.Sleep(5 * time.Second) // of simulated time
+			return in, nil
+		})
+		reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) { return pay.Call(o, in, twice) })
+		node, ctx := start(t, r).Client(), t.Context()
+		h, err := client.Run(ctx, node, order, reprise.None{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Result(ctx); !errors.Is(err, reprise.ErrTimeout) {
+			t.Fatalf("got %v, want a timeout", err)
+		}
+		time.Sleep(time.Minute) // until the attempt has returned
+		if err := h.Rewind(ctx, ""); err != nil {
+			t.Fatal(err)
+		}
+		if in, err := node.Wait(ctx, h.ID()); err != nil || in.Failure != nil {
+			t.Errorf("after a rewind: %v, %v", in.Failure, err)
+		}
+	})
+}
+
+// The card times out, and the parcel is lost. The wait for the card's next attempt ends too late, so the code sends
+// an invoice. A rewind would give the card its time back.
+func TestWaitThatEndsLateKeepsDoubtsAndGuardsRewinds(t *testing.T) {
+	var (
+		order   = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
+		card    = reprise.NewActivity[reprise.None, reprise.None]("card", reprise.ScheduleToClose(time.Minute), reprise.Timeout(time.Second))
+		invoice = reprise.NewActivity[reprise.None, reprise.None]("invoice")
+		ship    = reprise.NewActivity[reprise.None, reprise.None]("ship")
+		always  = reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 40 * time.Second, true })
+	)
+	bothWays(t, func(t *testing.T, start starter) {
+		var unknown atomic.Bool
+		r := reprise.NewRegistry(reprise.Recommended())
+		reprise.Bind(r, card, func(ctx context.Context, in reprise.None) (reprise.None, error) { <-ctx.Done(); return in, ctx.Err() })
+		reprise.Bind(r, invoice, func(_ context.Context, in reprise.None) (reprise.None, error) { return in, nil })
+		reprise.Bind(r, ship, func(_ context.Context, in reprise.None) (reprise.None, error) {
+			time.Sleep(5 * time.Second) // of simulated time, so that it fails during the wait
+			return in, errors.New("the parcel is lost")
+		})
+		reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
+			parcel := ship.Start(o, in)
+			_, paid := card.Call(o, in, always)
+			if unknown.Store(errors.Is(paid, reprise.ErrOutcomeUnknown)); paid != nil {
+				_, paid = invoice.Call(o, in)
+			}
+			_, shipped := parcel.Await(o)
+			return in, errors.Join(paid, shipped)
+		})
+		node, ctx := start(t, r).Client(), t.Context()
+		h, err := client.Run(ctx, node, order, reprise.None{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second) // of simulated time, until the parcel is lost
+		suspended := h.Suspend(ctx, "")
+		time.Sleep(time.Minute) // past the limit
+		if err := errors.Join(suspended, h.Resume(ctx, "")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Result(ctx); err == nil || !unknown.Load() {
+			t.Fatalf("the order has ended with %v; the card's outcome was unknown: %v", err, unknown.Load())
+		}
+		if err := h.Rewind(ctx, ""); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), `"card" would run again`) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
 }

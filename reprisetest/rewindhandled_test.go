@@ -55,6 +55,15 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			_, err := reprise.WithTimeout(o, time.Second, card.Start(o, "hangs"))
 			return errors.Join(slept, orInvoice(o, err))
 		}, "card"},
+		"timeout beside a failure that is retried": {func(o *reprise.Orchestration) error {
+			slept := o.Sleep(time.Hour)
+			again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Hour, c.Attempt < 2 })
+			second := card.Start(o, "hangs", reprise.Timeout(time.Minute), again)
+			_, err := reprise.WithTimeout(o, time.Minute, card.Start(o, "hangs"))
+			paid := orInvoice(o, err)
+			_, lost := second.Await(o)
+			return errors.Join(slept, paid, lost)
+		}, "card"},
 		"another step is retried": {func(o *reprise.Orchestration) error {
 			first, second := card.Start(o, "5", twice), ship.Start(o, "", reprise.Retry(2, time.Second))
 			_, declined := first.Await(o)
