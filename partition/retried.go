@@ -162,14 +162,20 @@ func (w *rewinding) handledFailures() (names stepnames.List) {
 	if lastAct == nil {
 		return nil
 	}
-	givenUp, waits := w.past.givenUp(retried), w.openWaits()
+	givenUp := w.past.givenUp(retried)
+	waited := make(map[int64]bool) // the episodes with a timer that is open at the cut, and has fired before lastAct
+	for _, d := range all {
+		if d.Body.Kind() == history.KindTimerCreated && d.isOpen(w.cut) && d.outcome != nil && d.outcomeRow <= lastAct.row {
+			waited[d.row] = true
+		}
+	}
 	for _, d := range all {
 		row, ok := givenUp[d]
 		if !ok || lastAct.ID <= d.ID || lastAct.row < row || d.undo != nil || d.skipped {
 			continue
 		}
 		// If the time of all tries has run out during a wait, the rewind gives it back, and another try follows.
-		if w.runsAgain(d) || d.failed() && d.scheduleToClose() > 0 && waits[d.outcomeRow] {
+		if w.runsAgain(d) || waited[d.outcomeRow] && d.mayRetryWithinLimit() {
 			names = names.With(d.name())
 		}
 	}

@@ -95,7 +95,12 @@ func (t *tries) inherit(k *kept) error {
 // must have the new execution.
 func (w *rewinding) keepTries() error {
 	all := w.inDecidedOrder()
-	waits := w.openWaits()
+	waits := make(map[int64]bool) // the episodes with a timer that may lead to another try
+	for _, d := range all {
+		if d.Body.Kind() == history.KindTimerCreated && d.isOpen(w.cut) {
+			waits[d.row] = true
+		}
+	}
 	for _, d := range all {
 		t := d.tries
 		if t == nil || t.last != d || d.hasResult() {
@@ -118,23 +123,18 @@ func (w *rewinding) keepTries() error {
 	return nil
 }
 
-// openWaits returns the episodes with a timer that is open at the cut, and may lead to another try.
-func (w *rewinding) openWaits() map[int64]bool {
-	waits := make(map[int64]bool)
-	for _, d := range w.past.decisions {
-		if d.Body.Kind() == history.KindTimerCreated && d.isOpen(w.cut) {
-			waits[d.row] = true
-		}
-	}
-	return waits
-}
-
 // scheduleToClose returns that limit of an activity's try, or 0.
 func (d *pastDecision) scheduleToClose() time.Duration {
 	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Options != nil {
 		return b.Options.ScheduleToClose
 	}
 	return 0
+}
+
+// mayRetryWithinLimit reports whether a try has failed, and the code may make another one if its time has not run out.
+func (d *pastDecision) mayRetryWithinLimit() bool {
+	f := d.failure()
+	return f != nil && !f.NonRetriable && d.scheduleToClose() > 0 && d.Body.(*history.TaskScheduled).Retry == nil
 }
 
 // withWholeTime returns a try with the time limit of the first one. A later try has recorded only what was left of it.
