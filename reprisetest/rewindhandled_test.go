@@ -58,7 +58,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 		"timeout beside a failure that is retried": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
 			again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Hour, c.Attempt < 2 })
-			second := card.Start(o, "hangs", reprise.Timeout(time.Minute), again)
+			second := card.Start(o, "suspends", again) // so its failure arrives with the timeout
 			_, err := reprise.WithTimeout(o, time.Minute, card.Start(o, "hangs"))
 			paid := orInvoice(o, err)
 			_, lost := second.Await(o)
@@ -86,12 +86,20 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 				bothWays(t, func(t *testing.T, start starter) {
 					var payments atomic.Int32
 					var mended atomic.Bool
+					var node *client.Client
 					r := reprise.NewRegistry(reprise.Recommended())
 					reprise.Bind(r, invoice, func(context.Context, string) (string, error) { payments.Add(1); return "", nil })
 					reprise.Bind(r, card, func(ctx context.Context, in string) (string, error) {
 						if !mended.Load() {
 							if in == "hangs" {
 								<-ctx.Done()
+							} else if id := reprise.Attempt(ctx).Instance; in == "suspends" {
+								time.AfterFunc(2*time.Minute, func() {
+									if err := node.Resume(t.Context(), id, ""); err != nil {
+										t.Error(err)
+									}
+								})
+								return "", errors.Join(errors.New("the card is blocked"), node.Suspend(ctx, id, ""))
 							}
 							return "", errors.New("the line is down")
 						}
@@ -115,7 +123,8 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 						_, shipped := parcel.Await(o)
 						return in, errors.Join(paid, shipped)
 					})
-					node, ctx := start(t, r).Client(), t.Context()
+					node = start(t, r).Client()
+					ctx := t.Context()
 					h, err := client.Run(ctx, node, root, reprise.None{}, client.WithID("order"))
 					if err != nil {
 						t.Fatal(err)
