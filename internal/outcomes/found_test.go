@@ -97,6 +97,14 @@ func TestRetryOfACanceledChildIsRefused(t *testing.T) {
 	}})
 }
 
+// One newer start does not fill two places, so the retry of a canceled child joins the end of the line.
+func TestRetryOfACanceledChildFindsAFreePlace(t *testing.T) {
+	second := Step{Do: Start, With: features{Retry}, Fates: []Fate{{Do: Cancel, At: Acted}}}
+	check(t, Case{With: features{Replays}, Programs: []Program{
+		{Number: 24, Scene: Line, With: features{CancelOldest, TwoPlaces, ByParent}, Steps: []Step{step(Start), second, step(Start)}},
+	}})
+}
+
 // The first attempt outlasts the limit of all, so the handler gets no second one that could hide it.
 func TestHandlerKeepsTheLimitOfAllAttempts(t *testing.T) {
 	wait := step(Check, ScheduleToStart, Held, Caught)

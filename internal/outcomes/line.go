@@ -158,13 +158,28 @@ func (j judge) outlasts(older, newer sending) bool {
 	if began < 0 {
 		return false
 	}
+	mayReturn := !j.program.has(CancelOldest, CancelAside) || !j.filledAfter(older)
 	for _, q := range j.requests[began:] {
 		switch {
 		case q.Path != older.Path:
-		case older.index == 0 && q.life > 0 && j.life() > 0 && !j.program.has(CancelOldest, CancelAside): // an operator wants it
-		case older.by == ByParent && older.has(Retry) && (older.forced() || j.program.has(RefuseWhenFull)) && !j.program.has(CancelOldest, CancelAside): // its parent does
+		case older.index == 0 && q.life > 0 && j.life() > 0 && mayReturn: // an operator wants it
+		case older.by == ByParent && older.has(Retry) && (older.forced() || j.program.has(RefuseWhenFull)) && mayReturn: // its parent does
 		case older.has(Aside) && q.After != "" && !j.program.has(CancelAside):
 		default:
+			return true
+		}
+	}
+	return false
+}
+
+// filledAfter reports whether newer runs than that of s were seen in all places at once.
+func (j judge) filledAfter(s sending) bool {
+	for i := range j.requests {
+		running := count(j.sent, func(t sending) bool {
+			of := func(q request) bool { return q.Path == t.Path }
+			return s.before(t) && slices.ContainsFunc(j.requests[:i+1], of) && slices.ContainsFunc(j.requests[i:], of)
+		})
+		if running >= j.program.places() {
 			return true
 		}
 	}
