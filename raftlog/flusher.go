@@ -99,7 +99,7 @@ func snapshotsFrom(sizes []int64, limit int64) (from int64, due bool) {
 		all, largest = all+size, max(largest, size)
 	}
 	if all >= max(allLogsBytes, 2*limit) {
-		return min(limit, all/int64(len(sizes))) / 2, true // the smaller logs have less than half of all bytes
+		return min(limit, all/int64(len(sizes))) / 2, true // so at least half of all bytes get a snapshot
 	}
 	return limit / 2, largest >= limit
 }

@@ -91,7 +91,7 @@ func TestRewindGivesALaterAttemptTheWholeTime(t *testing.T) {
 			if calls.Add(1) == 1 {
 				return in, errors.New("the bank is busy")
 			}
-			time.Sleep(5 * time.Second) // of simulated time
+			time.Sleep(5 * time.Second) // of simulated time, so that it outlasts the second that is left
 			return in, nil
 		})
 		reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) { return pay.Call(o, in, twice) })
