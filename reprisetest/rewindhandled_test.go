@@ -44,6 +44,10 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			_, err := card.Call(o, "5", reprise.Local())
 			return orInvoice(o, err)
 		}, ""},
+		"local, after the commit for its key": {func(o *reprise.Orchestration) error {
+			_, err := card.Call(o, "with a key", reprise.Local())
+			return orInvoice(o, err)
+		}, "card"},
 		"child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5"); return orInvoice(o, err) }, "payment"},
 		"after the parcel, with the same message": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
@@ -93,7 +97,9 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 						if !mended.Load() {
 							if in == "hangs" {
 								<-ctx.Done()
-							} else if id := reprise.Attempt(ctx).Instance; in == "suspends" {
+							} else if in == "with a key" {
+								reprise.Attempt(ctx)
+							} else if id := reprise.AttemptWithoutKey(ctx).Instance; in == "suspends" {
 								time.AfterFunc(2*time.Minute, func() {
 									if err := node.Resume(t.Context(), id, ""); err != nil {
 										t.Error(err)
