@@ -107,6 +107,9 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	}
 	if t.unconfirmed = false; !t.evicted {
 		k.unconfirmed--
+		if err := o.countForFloors(k, t); err != nil {
+			return err
+		}
 	}
 	if o.writeTicket(k, t); !o.limits().WhenFull.Cancels() {
 		return nil
@@ -114,28 +117,62 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 	return o.makeRoom(k, t)
 }
 
-// noteFull sets nextFloor if the key that a run leaves is full with its unconfirmed starts. The release can overtake
+// pendingFloor remembers that a key was full with its unconfirmed starts when a run left it. The release can overtake
 // their confirmations, which would then find room.
+type pendingFloor struct {
+	age   history.QueueAge // of the oldest run that is known to have been there
+	at    history.QueueAge // no start of that moment is newer
+	lacks int64            // so many of these starts must still succeed
+}
+
+func (p *pendingFloor) fields(c *pack.Codec) {
+	c.Array(3)
+	pack.Number(c, &p.age)
+	pack.Number(c, &p.at)
+	pack.Number(c, &p.lacks)
+}
+
+// maxPendingFloors bounds those of a key. The oldest goes first: any later one that holds is at least as high.
+const maxPendingFloors = 64
+
+// noteFull adds a pending floor if the key that a run leaves is full with its unconfirmed starts.
 func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
-	if leaving.unconfirmed { // its start has failed
-		if leaving.age <= k.fullAt { // so the key may never have been full
-			k.nextFloor, k.fullAt = 0, 0
+	if k.unconfirmed == 0 || leaving.unconfirmed || leaving.evicted || !o.limits().WhenFull.Cancels() {
+		return nil
+	}
+	hoped := *k
+	hoped.unconfirmed = 0
+	runs, last, err := o.surplus(&hoped, comparedRuns)
+	if last != nil {
+		runs = append(runs, last)
+	}
+	if err != nil || len(runs) == 0 {
+		return err
+	}
+	oldest := runs[max(0, slices.IndexFunc(runs, func(t *ticketRow) bool { return !t.unconfirmed }))]
+	lacks := int64(o.limitsOf(k).PerKey) - (k.runs() - k.evicted - k.unconfirmed)
+	if !o.declared.CountsAway() {
+		lacks += k.away()
+	}
+	if lacks <= 0 {
+		return o.raiseFloor(k.name, oldest.age)
+	}
+	k.floors = append(k.floors[max(0, len(k.floors)+1-maxPendingFloors):], pendingFloor{oldest.age, o.lastAge, lacks})
+	return nil
+}
+
+// countForFloors counts a start that has succeeded for the pending floors of its time. Those that lack no more hold.
+func (o *queueOwner) countForFloors(k *queueKeyRow, start *ticketRow) error {
+	var floor history.QueueAge
+	for i := range k.floors {
+		if p := &k.floors[i]; start.age <= p.at {
+			if p.age, p.lacks = min(p.age, start.age), p.lacks-1; p.lacks == 0 {
+				floor = max(floor, p.age)
+			}
 		}
-		return nil
 	}
-	if k.unconfirmed == 0 || leaving.evicted || !o.limits().WhenFull.Cancels() {
-		return nil
-	}
-	confirmed := *k
-	confirmed.unconfirmed = 0
-	beyond, oldest, err := o.surplus(&confirmed, comparedRuns)
-	if len(beyond) > 0 {
-		oldest = beyond[0]
-	}
-	if oldest != nil && oldest.age > k.nextFloor {
-		k.nextFloor, k.fullAt = oldest.age, o.lastAge
-	}
-	return err
+	k.floors = slices.DeleteFunc(k.floors, func(p pendingFloor) bool { return p.age <= floor })
+	return o.raiseFloor(k.name, floor)
 }
 
 // comparedRuns bounds the search for the oldest run of a line. That can be its last one, if it has come back.

@@ -2,6 +2,8 @@ package partition
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,6 +90,68 @@ func TestLaterStartFailsBeforeAConfirmation(t *testing.T) {
 		send("b", confirmation, "")
 		send("fails", plainRelease, "")
 		send("old", again, "refuse old")
+	}
+}
+
+// Runs end while starts are under way, and the outcomes of these arrive in any order. An old run is refused afterwards
+// if, and only if, the key was ever full with newer runs that exist.
+func TestKeyWasFullWithTheStartsThatSucceed(t *testing.T) {
+	type run struct {
+		id                history.InstanceID
+		exists, confirmed bool
+	}
+	refusals := 0
+	const seeds = 2000
+	for seed := range uint64(seeds) {
+		rng, q := rand.New(rand.NewPCG(seed, 3)), newTestQueue(t)
+		limits := &history.QueueLimits{PerKey: 2 + rng.IntN(2), WhenFull: history.FullCancelsOldest}
+		var send func(history.InstanceID, history.QueueMessage) history.QueueMessage
+		send = func(from history.InstanceID, m history.QueueMessage) (answer history.QueueMessage) {
+			m.Ordered, m.Entry = true, history.QueueEntry{Queue: q.addr.Name, Limits: limits}
+			for _, sent := range q.result(ApplyQueueMessage(q.store, q.addr, from, &m, at(1))) {
+				if answer = *sent.Event.Body.(*history.QueueMessage); answer.Op == history.QueueProbe || answer.Op == history.QueueEcho {
+					answer.Op = history.QueueEcho
+					answer = send(sent.To, answer)
+				}
+			}
+			return answer
+		}
+		again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk).Age}
+		send("old", confirmation)
+		send("old", plainRelease)
+		var runs []run
+		want, existing := history.QueueGrant, 0
+		for starts := 6; starts > 0 || len(runs) > 0; {
+			i := rng.IntN(len(runs) + 1)
+			switch {
+			case i == len(runs) && starts > 0:
+				starts--
+				runs = append(runs, run{id: history.InstanceID(fmt.Sprint("r", starts)), exists: rng.IntN(2) == 0})
+				if send(runs[i].id, tentativeAsk); runs[i].exists {
+					existing++
+				}
+			case i == len(runs):
+			case runs[i].exists && !runs[i].confirmed:
+				runs[i].confirmed = true
+				send(runs[i].id, confirmation)
+			default:
+				if send(runs[i].id, plainRelease); runs[i].exists {
+					existing--
+				}
+				runs = slices.Delete(runs, i, i+1)
+			}
+			if existing >= limits.PerKey {
+				want = history.QueueRefuse
+			}
+		}
+		if got := send("old", again).Op; got != want {
+			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
+		} else if got == history.QueueRefuse {
+			refusals++
+		}
+	}
+	if refusals < seeds/4 || refusals > seeds*3/4 {
+		t.Errorf("%d of %d seeds end in a refusal", refusals, seeds)
 	}
 }
 

@@ -111,10 +111,7 @@ func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a Queue
 // serveKey writes a key whose runs have changed, and grants the places that follow from that.
 func (o *queueOwner) serveKey(k *queueKeyRow) error {
 	if k.unconfirmed == 0 {
-		if err := o.raiseFloor(k.name, k.nextFloor); err != nil {
-			return err
-		}
-		k.nextFloor, k.fullAt = 0, 0
+		k.floors = nil
 	}
 	if k.undecided() > 0 { // a run that is about to get a place must not count as waiting
 		o.writeKey(k)

@@ -271,14 +271,13 @@ type queueKeyRow struct {
 	covered uint64
 	// starters has a [starterBit] for each partition through which one of its runs has been told.
 	starters uint64
-	// nextFloor becomes the floor if the starts succeed that were unconfirmed at the age fullAt; see noteFull.
-	nextFloor, fullAt history.QueueAge
+	floors   []pendingFloor // the oldest first
 }
 
 func (k *queueKeyRow) fieldCount() int {
 	probes := k.undecided() > 0
 	return pack.Count(6, k.unconfirmed > 0, k.ending > 0, k.bookedFrom != 0, k.away() > 0, probes, probes, probes, probes, k.starters != 0,
-		k.nextFloor != 0, k.nextFloor != 0)
+		len(k.floors) > 0)
 }
 
 func (k *queueKeyRow) fields(c *pack.Codec) {
@@ -301,8 +300,7 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	pack.Number(c, &k.echoes)
 	pack.Number(c, &k.covered)
 	pack.Number(c, &k.starters)
-	pack.Number(c, &k.nextFloor)
-	pack.Number(c, &k.fullAt)
+	items(c, &k.floors, (*pendingFloor).fields)
 	if c.R != nil && k.turnIn >= standsHolding {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
