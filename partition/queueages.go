@@ -152,7 +152,11 @@ func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
 	oldest := runs[max(0, slices.IndexFunc(runs, func(t *ticketRow) bool { return !t.unconfirmed }))]
 	lacks := int64(o.limitsOf(k).PerKey) - (k.runs() - k.evicted - k.unconfirmed)
 	if !o.declared.CountsAway() {
-		lacks += k.away()
+		away, err := o.ticketsIn(k, standsAway, 0, comparedRuns)
+		if err != nil {
+			return err
+		}
+		lacks += int64(len(slices.DeleteFunc(away, func(t *ticketRow) bool { return t.evicted })))
 	}
 	if lacks <= 0 {
 		return o.raiseFloor(k.name, oldest.age)

@@ -93,6 +93,22 @@ func TestLaterStartFailsBeforeAConfirmation(t *testing.T) {
 	}
 }
 
+func TestUndecidedStartFillsNoKey(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})
+	again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+	send("old", confirmation, "")
+	send("old", plainRelease, "")
+	send("a", tentativeAsk, "grant a")
+	send("a", confirmation, "")
+	send("fails", tentativeAsk, "grant fails")
+	send("b", tentativeAsk, "probe a, probe fails")
+	send("a", plainRelease, "grant b")
+	send("fails", plainRelease, "")
+	send("b", confirmation, "")
+	send("b", plainRelease, "")
+	send("old", again, "grant old")
+}
+
 // Runs end while starts are under way, and the outcomes of these arrive in any order. An old run is refused afterwards
 // if, and only if, the key was ever full with newer runs that exist.
 func TestKeyWasFullWithTheStartsThatSucceed(t *testing.T) {
@@ -196,7 +212,7 @@ func TestRefusalWaitsForReleases(t *testing.T) {
 		return history.QueueMessage{Op: history.QueueEcho, Age: round}
 	}
 	send("a", tentativeAsk, "grant a")
-	first := send("b", tentativeAsk, "probe a")
+	first := send("b", tentativeAsk, "probe a, probe fails")
 	send("c", tentativeAsk, "")
 	second := send("a", echo(first), "refuse b, probe a")
 	send("a", plainRelease, "grant c")
