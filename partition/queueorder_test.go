@@ -212,7 +212,7 @@ func TestRefusalWaitsForReleases(t *testing.T) {
 		return history.QueueMessage{Op: history.QueueEcho, Age: round}
 	}
 	send("a", tentativeAsk, "grant a")
-	first := send("b", tentativeAsk, "probe a, probe fails")
+	first := send("b", tentativeAsk, "probe a")
 	send("c", tentativeAsk, "")
 	second := send("a", echo(first), "refuse b, probe a")
 	send("a", plainRelease, "grant c")
