@@ -121,7 +121,7 @@ func (o *queueOwner) confirm(k *queueKeyRow, t *ticketRow) error {
 // their confirmations, which would then find room.
 type pendingFloor struct {
 	age   history.QueueAge // of the oldest run that is known to have been there
-	at    history.QueueAge // no start of that moment is newer
+	at    history.QueueAge // the starts of that moment were admitted before it
 	lacks int64            // so many of these starts must still succeed
 }
 
@@ -161,6 +161,9 @@ func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
 	if lacks <= 0 {
 		return o.raiseFloor(k.name, oldest.age)
 	}
+	if err := o.advanceAge(); err != nil {
+		return err
+	}
 	k.floors = append(k.floors[max(0, len(k.floors)+1-maxPendingFloors):], pendingFloor{oldest.age, o.lastAge, lacks})
 	return nil
 }
@@ -169,7 +172,7 @@ func (o *queueOwner) noteFull(k *queueKeyRow, leaving *ticketRow) error {
 func (o *queueOwner) countForFloors(k *queueKeyRow, start *ticketRow) error {
 	var floor history.QueueAge
 	for i := range k.floors {
-		if p := &k.floors[i]; start.age <= p.at {
+		if p := &k.floors[i]; start.admitted < p.at {
 			if p.age, p.lacks = min(p.age, start.age), p.lacks-1; p.lacks == 0 {
 				floor = max(floor, p.age)
 			}

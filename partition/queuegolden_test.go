@@ -63,7 +63,7 @@ func TestGoldenOrderedQueues(t *testing.T) {
 	rows[string(keys.keyKey("b"))] = encodeQueueRecord(&queueKeyRow{starters: starterBit(1) | starterBit(63)})
 	rows[string(keys.keyKey("c"))] = encodeQueueRecord(&queueKeyRow{unconfirmed: 1, floors: []pendingFloor{{age: 7, at: 8, lacks: 1}}})
 	rows[string(keys.bookingKey("b", 9, name))] = encodeQueueRecord(&bookingRow{number: 3, again: true, age: 7})
-	rows[string(keys.ticketKey("b", name))] = encodeQueueRecord(&ticketRow{stands: standsNew, since: at(1), age: 7, overtakes: true})
+	rows[string(keys.ticketKey("b", name))] = encodeQueueRecord(&ticketRow{stands: standsNew, since: at(1), age: 7, overtakes: true, admitted: 8})
 	datadriven.RunTest(t, "testdata/orderedqueues.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(rows)) {
 			text += fmt.Sprintf("%x\n%x\n%s\n", key, rows[key], Describe([]byte(key), rows[key]))

@@ -109,6 +109,21 @@ func TestUndecidedStartFillsNoKey(t *testing.T) {
 	send("old", again, "grant old")
 }
 
+func TestLateBookingLeavesAFullKeyFull(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})
+	again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+	send("old", confirmation, "")
+	send("old", plainRelease, "")
+	send("a", tentativeAsk, "grant a")
+	send("a", confirmation, "")
+	send("b", tentativeAsk, "grant b")
+	send("a", plainRelease, "")
+	send("late", history.QueueMessage{Op: history.QueueAsk, Tentative: true, Age: again.Age - 1}, "grant late")
+	send("late", plainRelease, "")
+	send("b", confirmation, "")
+	send("old", again, "refuse old")
+}
+
 // Runs end while starts are under way, and the outcomes of these arrive in any order. An old run is refused afterwards
 // if, and only if, the key was ever full with newer runs that exist.
 func TestKeyWasFullWithTheStartsThatSucceed(t *testing.T) {

@@ -257,8 +257,8 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 	cancels := first && o.limits().WhenFull.Cancels()
 	if t.unconfirmed = cancels && m.Ordered && m.Tentative; t.unconfirmed {
 		k.unconfirmed++
-		for i := range k.floors { // it may have asked before their time, but it was not in line then
-			k.floors[i].at = min(k.floors[i].at, t.age-1)
+		if len(k.floors) > 0 {
+			t.admitted = o.lastAge
 		}
 	}
 	o.enterLine(k, t, stands)

@@ -353,6 +353,7 @@ type ticketRow struct {
 	mustWait    bool             // it cannot be refused; this matters only while it is undecided
 	asked       history.QueueAge // when it came again
 	overtakes   bool             // it is on its way forward; see [queueOwner.overtakeLater]
+	admitted    history.QueueAge // when it got in line unconfirmed, if its key had a [pendingFloor] then
 }
 
 // rank orders the runs that wait for their first place.
@@ -362,7 +363,8 @@ func (t *ticketRow) rank() history.QueueAge { return cmp.Or(t.asked, t.age) }
 func (t *ticketRow) referred() bool { return t.stands == standsUndecided && t.via != "" }
 
 func (t *ticketRow) fieldCount() int {
-	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided, t.asked != 0, t.overtakes)
+	return pack.Count(5, t.age != 0, t.via != "", t.unconfirmed, t.again, t.graces > 0, t.mustWait && t.stands == standsUndecided, t.asked != 0, t.overtakes,
+		t.admitted != 0)
 }
 
 func (t *ticketRow) fields(c *pack.Codec) {
@@ -379,6 +381,7 @@ func (t *ticketRow) fields(c *pack.Codec) {
 	c.Bool(&t.mustWait)
 	pack.Number(c, &t.asked)
 	c.Bool(&t.overtakes)
+	pack.Number(c, &t.admitted)
 	if c.R != nil && t.stands >= standings {
 		c.R.Fail("a ticket stands in a line that does not exist")
 	}
