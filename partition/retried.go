@@ -163,9 +163,21 @@ func (w *rewinding) handledFailures() (names stepnames.List) {
 		return nil
 	}
 	givenUp := w.past.givenUp(retried)
-	waited := make(map[int64]bool) // the episodes with a timer that is open at the cut, and has fired before lastAct
+	// These episodes have a timer that is open at the cut, and that has fired or was given up before lastAct.
+	waited, leftWaiting := make(map[int64]bool), make(map[int64]bool)
+	inTime := make(map[[2]int64]bool) // a timer that has begun and ended with a successful step was its time limit
 	for _, d := range all {
-		if d.Body.Kind() == history.KindTimerCreated && d.isOpen(w.cut) && d.outcome != nil && d.outcomeRow <= lastAct.row {
+		if d.hasResult() {
+			inTime[[2]int64{d.row, d.endedIn()}] = true
+		}
+	}
+	for _, d := range all {
+		if d.Body.Kind() != history.KindTimerCreated || !d.isOpen(w.cut) {
+			continue
+		}
+		if row, ok := givenUp[d]; ok && row <= lastAct.row && !inTime[[2]int64{d.row, row}] {
+			leftWaiting[d.row] = true
+		} else if d.outcome != nil && d.outcomeRow <= lastAct.row {
 			waited[d.row] = true
 		}
 	}
@@ -174,16 +186,16 @@ func (w *rewinding) handledFailures() (names stepnames.List) {
 		if !ok || lastAct.ID <= d.ID || lastAct.row < row || d.undo != nil || d.skipped {
 			continue
 		}
-		// If the time of all tries has run out during a wait, the rewind gives it back, and another try follows.
-		if w.runsAgain(d) || waited[d.outcomeRow] && d.mayRetryWithinLimit() {
+		// Another try follows a wait that was canceled, or in which the time of all tries ran out: the rewind resumes it.
+		if w.runsAgain(d) || d.mayRetry() && (leftWaiting[row] || waited[row] && d.scheduleToClose() > 0) {
 			names = names.With(d.name())
 		}
 	}
 	return names
 }
 
-// givenUp returns the steps that the code may have done without, each with the episode of its end. They have failed
-// with a message that the final error lacks, or were canceled while nothing failed, as after a timeout.
+// givenUp returns the steps and timers that the code may have done without, each with the episode of its end. They
+// have failed with a message that the final error lacks, or were canceled while nothing failed, as after a timeout.
 func (p *past) givenUp(retried map[*pastDecision]bool) map[*pastDecision]int64 {
 	text := ""
 	if f := p.end.Failure; f != nil {
@@ -208,7 +220,8 @@ func (p *past) givenUp(retried map[*pastDecision]bool) map[*pastDecision]int64 {
 		}
 	}
 	for _, d := range p.decisions {
-		if row := max(d.canceledRow, d.askedRow); row >= 0 && !failedIn[row] && d.isWork() && !d.failed() && !d.hasResult() && !retried[d] {
+		open := d.isWork() && !d.failed() && !d.hasResult() || d.Body.Kind() == history.KindTimerCreated
+		if row := max(d.canceledRow, d.askedRow); row >= 0 && !failedIn[row] && open && !retried[d] {
 			ends[d] = row
 		}
 	}

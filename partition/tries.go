@@ -131,10 +131,13 @@ func (d *pastDecision) scheduleToClose() time.Duration {
 	return 0
 }
 
-// mayRetryWithinLimit reports whether a try has failed, and the code may make another one if its time has not run out.
-func (d *pastDecision) mayRetryWithinLimit() bool {
+// mayRetry reports whether a try has failed, and the code may make another one.
+func (d *pastDecision) mayRetry() bool {
+	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Retry != nil { // the leader has made all its attempts
+		return false
+	}
 	f := d.failure()
-	return f != nil && !f.NonRetriable && d.scheduleToClose() > 0 && d.Body.(*history.TaskScheduled).Retry == nil
+	return f != nil && !f.NonRetriable
 }
 
 // withWholeTime returns a try with the time limit of the first one. A later try has recorded only what was left of it.

@@ -23,6 +23,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 		order   = reprise.NewOrchestrator[reprise.None, reprise.None]("order")
 		payment = reprise.NewOrchestrator[string, string]("payment")
 		report  = reprise.NewOrchestrator[string, string]("report")
+		think   = reprise.NewOrchestrator[string, string]("think")
 		ship    = reprise.NewActivity[string, string]("ship")
 		card    = reprise.NewActivity[string, string]("card")
 		invoice = reprise.NewActivity[string, string]("invoice")
@@ -34,6 +35,12 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 		return err
 	}
 	twice := reprise.Retry(2, time.Millisecond)
+	late := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 75 * time.Minute, true })
+	timesOut := func(o *reprise.Orchestration, paid reprise.Future[string]) error {
+		slept := o.Sleep(time.Hour)
+		_, err := reprise.WithTimeout(o, 10*time.Minute, paid)
+		return errors.Join(slept, orInvoice(o, err))
+	}
 	for name, c := range map[string]struct {
 		pays    func(o *reprise.Orchestration) error
 		refused string // the step that the refusal names
@@ -59,6 +66,17 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			_, err := reprise.WithTimeout(o, time.Second, card.Start(o, "hangs"))
 			return errors.Join(slept, orInvoice(o, err))
 		}, "card"},
+		"timeout in the wait for a retry": {func(o *reprise.Orchestration) error {
+			return timesOut(o, card.Start(o, "blocked", late))
+		}, "card"},
+		"timeout in the wait for the retry of a child": {func(o *reprise.Orchestration) error {
+			return timesOut(o, payment.Start(o, "blocked", late))
+		}, "payment"},
+		"time limit that is kept": {func(o *reprise.Orchestration) error {
+			_, declined := card.Call(o, "blocked")
+			_, err := reprise.WithTimeout(o, time.Hour, think.Start(o, ""))
+			return errors.Join(err, orInvoice(o, declined))
+		}, ""},
 		"timeout beside a failure that is retried": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
 			again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Hour, c.Attempt < 2 })
@@ -97,6 +115,8 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 						if !mended.Load() {
 							if in == "hangs" {
 								<-ctx.Done()
+							} else if in == "blocked" {
+								return "", errors.New("the card is blocked")
 							} else if in == "with a key" {
 								reprise.Attempt(ctx)
 							} else if id := reprise.AttemptWithoutKey(ctx).Instance; in == "suspends" {
@@ -122,6 +142,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 					})
 					reprise.Bind(r, payment, func(o *reprise.Orchestration, in string) (string, error) { return card.Call(o, in) })
 					reprise.Bind(r, report, func(o *reprise.Orchestration, in string) (string, error) { return card.Call(o, "check") })
+					reprise.Bind(r, think, func(o *reprise.Orchestration, in string) (string, error) { return in, o.Sleep(2 * time.Minute) })
 					reprise.Bind(r, outer, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) { return order.Call(o, in) })
 					reprise.Bind(r, order, func(o *reprise.Orchestration, in reprise.None) (reprise.None, error) {
 						parcel := ship.Start(o, "")
