@@ -42,7 +42,12 @@ func (l *workload) checkEnds() {
 		if l.enough() {
 			return
 		}
+		deadline := time.Now().Add(healTime)
 		got, err := c.awaitEnd(a.ref)
+		for a.execution == "" && errors.Is(err, leader.ErrNotFound) && time.Now().Before(deadline) {
+			time.Sleep(time.Second) // the start of a stray may still be on its way from its parent's partition
+			got, err = c.awaitEnd(a.ref)
+		}
 		if err != nil {
 			l.complain("G1: %s, whose start was acknowledged, did not end within %v after the last fault: %v; status %v, parked %q, waits for %q",
 				a.ref.ID, healTime, err, got.Status, got.Parked, got.Waiting)
