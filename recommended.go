@@ -11,6 +11,9 @@ package reprise
 //   - A rewind is refused if a step might act twice because [Orchestration.Now] returns a later time. If the operator
 //     allows repeats, [RewindIgnoresTimestamps] still applies.
 //   - A rewind is refused if it would repeat a failed step that the code may have replaced, as by another way to pay.
+//   - A rewind is refused if it would repeat an activity with [AtMostOnce] whose outcome is unknown, or start a purged
+//     child anew.
+//   - A redo of undone steps is refused if the input of a step that stays in force might depend on their outputs.
 //   - Work waits if its code would drop a field of its input, or of an entity's state, as after a rollback. An operation
 //     with such an input fails after ten minutes. To drop fields on purpose, give their struct the field:
 //     _ struct{} `reprise:"ignore=Discount,Note"`

@@ -165,6 +165,7 @@ func (n *Node) noteRewindObstacles(ctx context.Context, ref leader.InstanceRef, 
 	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
 	if plan, err := n.planRewind(ctx, ref, history.KeepUndone); err == nil {
-		f.Undone, f.Displaced, f.Dated, f.Handled = plan.Undone, plan.Displaced, plan.Dated, plan.Handled
+		f.Undone, f.Displaced, f.MissingChild = plan.Undone, plan.Displaced, plan.MissingChild
+		f.Dated, f.Handled, f.Unrepeatable = plan.Refused.Dated, plan.Refused.Handled, plan.Refused.Unrepeatable
 	}
 }

@@ -31,7 +31,7 @@ type notes struct {
 	// clockReads are the decisions that follow a [Handle.ReadClock]. earlierReads counts those of earlier episodes.
 	clockReads   []int32
 	earlierReads int
-	// unnotedRead and unnotedFailure are the [history.Note].ClockRead and AfterFailure that no decision has got yet.
+	// unnotedRead is the [history.Note].ClockRead that no decision has got yet. unnotedFailure makes the next one Guarded.
 	unnotedRead    int64
 	unnotedFailure bool
 	guardsRewinds  bool             // without it, neither is noted
@@ -45,8 +45,8 @@ type notes struct {
 // maxMissingBytes bounds the missing notes. Those of local activities get only half of it.
 const maxMissingBytes = 2 << 20
 
-// GuardRewinds makes the history say where the code has read the clock, and where it has gone on after a failure. A
-// rewind is then refused if a later time, or a step that succeeds now, might double an effect.
+// GuardRewinds makes the history say where the code has read the clock, and sets [history.Note].Guarded. A rewind is
+// then refused if a later time, another result, or a step that runs again might double an effect.
 func (h *Handle) GuardRewinds() { h.x.notes.guardsRewinds = true }
 
 // ReadClock is [Handle.Now] for the user's code, which may put the time into an input.
@@ -110,7 +110,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes := !x.replay.active && x.level >= history.EffectsLevel
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.notes.unnotedRead}.Extra()
+			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: x.notes.guardsRewinds}.Extra()
 		}
 		return
 	}
@@ -131,11 +131,13 @@ func (x *Execution) annotate(e *history.Event) {
 		p.does.tries = append(p.does.tries, e.ID)
 	}
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
-	clockRead, afterFailure := x.notes.unnotedRead, x.notes.unnotedFailure && x.notes.guardsRewinds
+	task, _ := e.Body.(*history.TaskScheduled)
+	atMostOnce := task != nil && task.Options != nil && task.Options.AtMostOnce
+	clockRead, guarded := x.notes.unnotedRead, x.notes.guardsRewinds && (x.notes.unnotedFailure || p.undoes != nil || atMostOnce)
 	if x.notes.unnotedRead, x.notes.unnotedFailure = 0, local && run.Failure != nil; !writes {
-		clockRead, afterFailure = 0, false
+		clockRead, guarded = 0, false
 	}
-	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && clockRead == 0 && !afterFailure && (!writes || x.notes.queueAge == 0) {
+	if p.undoes == nil && x.notes.with == nil && !local && !inSaga && !recalled && clockRead == 0 && !guarded && (!writes || x.notes.queueAge == 0) {
 		return
 	}
 	if x.replay.active {
@@ -146,7 +148,7 @@ func (x *Execution) annotate(e *history.Event) {
 		}
 	}
 	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
-	if note.AfterFailure = afterFailure; local {
+	if note.Guarded = guarded; local {
 		note.Local = x.endLocal(e.ID, run)
 	}
 	if p.undoes == nil {

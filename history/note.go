@@ -49,8 +49,10 @@ type Note struct {
 	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
 	// had for this step, if that may have acted.
 	Unclear ExecutionID
-	// AfterFailure is set on the first step or message after a step has failed or was canceled, if rewinds are to mind that.
-	AfterFailure bool
+	// Guarded says that a rewind is to be refused if it might double an effect. It is set on a failed end. Because
+	// the server may end the run instead, it is also set on an undo, on an activity with AtMostOnce, and on the first step
+	// or message after a step has failed or was canceled.
+	Guarded bool
 
 	// The other fields are for [ExecutionRewound].
 
@@ -179,7 +181,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.AfterFailure))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -207,7 +209,7 @@ func (n *Note) fields(c *pack.Codec) {
 	c.Bool(&n.Recalled)
 	pointer(c, &n.Begins)
 	pack.Text(c, &n.Unclear)
-	c.Bool(&n.AfterFailure)
+	c.Bool(&n.Guarded)
 }
 
 // bodyField stores a body that may be nil.

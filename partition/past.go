@@ -21,7 +21,7 @@ type past struct {
 	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
 	// lacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
 	lacksRewind bool
-	guarded     bool // a decision has [history.Note].AfterFailure
+	guarded     bool // a decision has [history.Note].Guarded
 
 	notes   history.Notes // those that the rows lack
 	locals  []*localCall
@@ -200,7 +200,7 @@ func (p *past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := p.noteOf(e)
-	d.clockRead, p.guarded = note.ClockRead, p.guarded || note.AfterFailure
+	d.clockRead, p.guarded = note.ClockRead, p.guarded || note.Guarded
 	if note.Undo != nil {
 		p.addUndo(d, note.Undo)
 	}

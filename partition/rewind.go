@@ -186,8 +186,8 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
-	if w.handled = w.handledFailures(); objects {
-		objections = append(objections, w.whyHandled())
+	if w.handled, w.unrepeatable = w.handledFailures(), w.unrepeatableSteps(); objects {
+		objections = append(objections, w.whyHandled(), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
 		return w, err
@@ -216,12 +216,13 @@ type rewinding struct {
 	reason string
 	forked bool // the instance is a new fork, and repeats nothing
 	// untaken are the events that were in the inbox at the end, or came later.
-	untaken     []history.Event
-	untakenRows int
-	dated       bool // it may write [Activity].Declared
-	movable     []movableUpdate
-	afterClock  stepnames.List // see [RewindForecast].Dated
-	handled     stepnames.List // see [RewindForecast].Handled
+	untaken      []history.Event
+	untakenRows  int
+	dated        bool // it may write [Activity].Declared
+	movable      []movableUpdate
+	afterClock   stepnames.List // see [RewindForecast].Dated
+	handled      stepnames.List // see [RewindForecast].Handled
+	unrepeatable stepnames.List // see [RewindForecast].Unrepeatable
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // RewindForecast is what [Rewind] would do to one instance.
 type RewindForecast struct {
@@ -24,6 +28,9 @@ type RewindForecast struct {
 	// Handled names the first failed steps that would run again, although the code may have replaced them with others.
 	// They are set even if the rewind is refused.
 	Handled []string `msgpack:",omitempty"`
+	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
+	// are set even if the rewind is refused.
+	Unrepeatable []string `msgpack:",omitempty"`
 	// Interrupted is set if the server has ended it after its last rewind, before its code went on.
 	Interrupted bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
@@ -38,6 +45,8 @@ type WantedChild struct {
 	Parent, ID  history.InstanceID
 	Name        string
 	Conditional bool // as in [history.Rerun]
+	// MustExist is set if it may have run, and the history of its parent is guarded. A new start would repeat its effects.
+	MustExist bool `msgpack:",omitempty"`
 }
 
 // Is reports whether the instance that has the child's ID now is that child.
@@ -56,7 +65,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	w, err := planRewind(s, a, r, o)
 	if w != nil {
 		f.Undone, f.Dated, f.LacksNotes = undoneSteps(a.ID, w.undone), w.afterClock, r.Worker == nil && w.past.mayLackNotes()
-		f.Handled, f.Interrupted = w.handled, w.past.wasInterrupted()
+		f.Handled, f.Unrepeatable, f.Interrupted = w.handled, w.unrepeatable, w.past.wasInterrupted()
 		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
 		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 			f.QueueAge = r.QueueAge()
@@ -67,6 +76,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
+	ran := w.past.childrenThatRan()
 	for _, d := range w.inDecidedOrder() {
 		if d.skipped || d.void && d.undo != nil || refusedCall(r, d.Event) != nil {
 			continue
@@ -87,7 +97,8 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 		case *history.SubOrchestrationInstanceCreated:
 			if again && !d.void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
-				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional})
+				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
+					MustExist: w.past.guarded && ran[b.Instance]})
 			}
 		}
 	}
@@ -95,6 +106,23 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	f.MoreChildren = len(wanted) - len(f.Children)
 	reruns.addTo(&f)
 	return f, nil
+}
+
+// refusedStarts are the failures of a child that leave no instance.
+var refusedStarts = []string{
+	history.FailureExists, history.FailureTooDeep, history.FailureQueueFull, history.FailureNoQueue, history.FailureOwnPlace,
+}
+
+// childrenThatRan returns the IDs of the children, except those whose starts were all refused.
+func (p *past) childrenThatRan() map[history.InstanceID]bool {
+	ran := make(map[history.InstanceID]bool)
+	for _, d := range p.decisions {
+		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
+		if f := d.failure(); ok && (d.isUnclear() || f != nil && !f.NotBegun() && !slices.Contains(refusedStarts, f.Type)) {
+			ran[b.Instance] = true
+		}
+	}
+	return ran
 }
 
 // runsAgain reports whether the work of a decision is done a second time, if the code decides the same again.

@@ -22,6 +22,12 @@ func (w *rewinding) staysDone(d *pastDecision) bool {
 		(d.mayHaveActed() || d.failure() != nil && d.endedIn() < w.failedIn)
 }
 
+// mayChange is [rewinding.staysDone] for a decision whose input or receiver might change.
+func (w *rewinding) mayChange(d *pastDecision) bool {
+	intent, _ := history.IntentOf(d.Body)
+	return w.staysDone(d) || intent.Target != "" && !d.void && d.mayHaveActed()
+}
+
 // times returns [history.Note].Times. The code may not have reached the steps that the last rewind has kept.
 func (w *rewinding) times() ([]history.EpisodeTime, error) {
 	var lost, earlier []history.EpisodeTime
@@ -92,8 +98,7 @@ func (w *rewinding) stepsAfterClock(left []history.KeptDecision) (names stepname
 		if task, ok := d.Body.(*history.TaskScheduled); ok {
 			firstTry -= task.SinceFirst
 		}
-		intent, _ := history.IntentOf(d.Body)
-		if firstTry >= dated && (w.staysDone(d) || intent.Target != "" && !d.void && d.mayHaveActed()) {
+		if firstTry >= dated && w.mayChange(d) {
 			names = names.With(d.name())
 		}
 	}
@@ -106,12 +111,14 @@ func (w *rewinding) stepsAfterClock(left []history.KeptDecision) (names stepname
 }
 
 // whyChained objects to a redo if a step that was not undone has an ID in its input that a redone step has made.
+// The search misses short IDs, and whatever the code computes. So in a guarded history, any output counts, also one that
+// is still to come.
 func (w *rewinding) whyChained() string {
 	if len(w.undone) == 0 {
 		return ""
 	}
 	madeBy := make(map[string]*pastDecision) // nil: an input had it first
-	var anyMaker, hiddenMaker *pastDecision  // redone steps that may have made an ID, and one that nobody can read
+	var anyMaker, hiddenMaker *pastDecision  // redone steps that may have made an ID, and one that no search would find
 	for _, d := range w.inDecidedOrder() {
 		if w.past.rowOf(d.ID) < w.cut || d.void && d.undo != nil {
 			continue
@@ -126,8 +133,8 @@ func (w *rewinding) whyChained() string {
 		if hidesIDs(input) || d.local != nil && d.local.digest != "" {
 			unchecked = anyMaker
 		}
-		if unchecked != nil && w.staysDone(d) {
-			return fmt.Sprintf("%q was not undone, and nobody can check whether its input has an output of %q, so a redo might run it twice; %s",
+		if unchecked != nil && w.mayChange(d) {
+			return fmt.Sprintf("%q was not undone, and nobody can check whether its input or receiver has an output of %q, so a redo might run it twice; %s",
 				d.name(), unchecked.name(), repeatOrKeep)
 		}
 		for _, id := range idsIn(input) {
@@ -141,7 +148,7 @@ func (w *rewinding) whyChained() string {
 		if !d.void {
 			continue
 		}
-		if hidesIDs(output) {
+		if hidesIDs(output) || w.past.guarded && (len(output) > 0 || !d.hasResult()) {
 			anyMaker, hiddenMaker = d, d
 		}
 		for _, id := range idsIn(output) {

@@ -1,9 +1,11 @@
 package partition
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // If the code retries an activity, each try is a decision. For a rewind they are one step: it has one idempotency
@@ -174,4 +176,27 @@ func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskSched
 		return own, nil
 	}
 	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome}, rowBytes)
+}
+
+// unrepeatableSteps returns the activities that run again although they are to run at most once, and may have acted.
+// Their services have no idempotency keys. The tries must have been joined and settled.
+func (w *rewinding) unrepeatableSteps() (names stepnames.List) {
+	if !w.past.guarded && w.r.Worker == nil { // only Go programs may rely on the repetition, as in release 0.4
+		return nil
+	}
+	for _, d := range w.inDecidedOrder() {
+		b, ok := d.Body.(*history.TaskScheduled)
+		if ok && b.Options != nil && b.Options.AtMostOnce && d.tries.unclear && !d.void && !d.skipped && w.runsAgain(d) {
+			names = names.With(d.name())
+		}
+	}
+	return names
+}
+
+func (w *rewinding) whyUnrepeatable() string {
+	if len(w.unrepeatable) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s is to run at most once, and may have had its effect; "+
+		"ask its service: if it has, do the remaining work by hand; otherwise add --allow-repeats", w.unrepeatable)
 }

@@ -174,6 +174,44 @@ func TestRedoRepeatsNoStepWithARedoneOutput(t *testing.T) {
 	}
 }
 
+// No search finds what the code has computed from an output.
+func TestRecommendedRedoRepeatsNoStepWithAComputedInput(t *testing.T) {
+	for _, failure := range []error{nil, errors.New("of the code itself")} {
+		bothWays(t, func(t *testing.T, start starter) {
+			w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
+				receipt, pay := reprise.Step(o, s, kioskNumber, kioskUndo, "pay").Await(o)
+				_, told := kioskDo.Call(o, "mail "+strings.ToUpper(receipt))
+				if failure != nil && receipt == "receipt-1" {
+					return failure
+				}
+				_, ship := kioskDo.Call(o, "ship "+receipt)
+				return errors.Join(pay, told, ship)
+			}, "ship receipt-1")
+			w.fails(kioskOrder, "mail RECEIPT-1 -pay")
+			w.refused(w.rewind(history.RedoUndone), "has an output of")
+			w.ends("order", w.rewind(history.RedoUndone.AllowRepeats()), history.Completed, "mail RECEIPT-2 ship receipt-2")
+		})
+	}
+}
+
+func TestRecommendedRedoMindsReceiversAndMissingOutputs(t *testing.T) {
+	nudge := reprise.NewOperation[reprise.None, reprise.None](kioskBook, "nudge")
+	for broken, effects := range map[string]string{"ship": "pay -pay", "pay?": "ship -pay"} {
+		bothWays(t, func(t *testing.T, start starter) {
+			r := reprise.NewRegistry(reprise.Recommended())
+			reprise.Bind(r, nudge, func(_ *reprise.EntityContext, n *int, in reprise.None) (reprise.None, error) { *n++; return in, nil })
+			w := newKioskIn(r, t, start, func(o *reprise.Orchestration, s *reprise.Saga) error {
+				receipt, pay := reprise.Step(o, s, kioskDo, kioskUndo, "pay").Await(o)
+				_, told := nudge.Call(o, kioskBook.Key("of-"+receipt), reprise.None{})
+				_, ship := kioskDo.Call(o, "ship")
+				return errors.Join(pay, told, ship)
+			}, broken)
+			w.fails(kioskOrder, effects)
+			w.refused(w.rewind(history.RedoUndone), "has an output of")
+		})
+	}
+}
+
 func TestRedoRepeatsNoStepThatFollowedTheFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newKiosk(t, startInNode, func(o *reprise.Orchestration, s *reprise.Saga) error {

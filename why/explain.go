@@ -19,6 +19,10 @@ type Facts struct {
 	Dated []string
 	// Handled names its failed steps that a rewind would repeat, although the code may have replaced them.
 	Handled []string
+	// Unrepeatable names its activities with AtMostOnce that a rewind would repeat, although they may have acted.
+	Unrepeatable []string
+	// MissingChild is a child that a rewind would start anew, although it may have run.
+	MissingChild history.InstanceID
 	// Displaced is set if it has failed, and its queue refuses a rewind because of a newer run.
 	Displaced bool
 	// Canceling is set if its cancellation was requested.

@@ -40,6 +40,12 @@ func atRest(a advisor, f Facts) Answer {
 		if len(f.Undone) > 0 {
 			return a.onUndone(f, examine, repair)
 		}
+		if len(f.Unrepeatable) > 0 {
+			return a.onUnrepeatable(f, examine, repair)
+		}
+		if f.MissingChild != "" {
+			return a.onMissingChild(f, examine, repair)
+		}
 		if len(f.Dated) > 0 {
 			return a.onDated(f, examine, repair)
 		}

@@ -42,8 +42,10 @@ type RewindPlan struct {
 	Found *leader.RewindFindings
 	// Displaced is set if the refusal is that of the queue.
 	Displaced bool
-	// Dated and Handled are set with the refusal of an instance that has such steps; see [partition.RewindForecast].
-	Dated, Handled []string
+	// Refused is the forecast of the instance whose steps cause the refusal.
+	Refused partition.RewindForecast
+	// MissingChild is set if the refusal is that this child would start anew.
+	MissingChild history.InstanceID
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches.
@@ -75,7 +77,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		t.unchecked = t.unchecked || clause != ""
 	}
 	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
-		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found, Dated: root.Rewind.Dated, Handled: root.Rewind.Handled}, nil
+		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found, Refused: root.Rewind}, nil
 	}
 	t.addRewound(root, false)
 	next := 0
@@ -92,9 +94,13 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		}
 		if err == nil {
 			found.Refusal, err = t.checkChild(ctx, from, req, f)
+		} else if errors.Is(err, leader.ErrNotFound) && child.MustExist && !choice.AllowsRepeats() {
+			found.Refusal = fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
+				"whatever it has done; add --allow-repeats if that does no harm", child.ID)
+			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, MissingChild: child.ID}, nil
 		}
 		if found.Refusal != "" {
-			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Dated: f.Rewind.Dated, Handled: f.Rewind.Handled}, nil
+			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Refused: f.Rewind}, nil
 		}
 		f.Obstacle = cmp.Or(f.Obstacle, displaced)
 		if err := t.addChild(child, f, err); err != nil {
@@ -134,8 +140,11 @@ func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.Fore
 // does not bring it the notes that it lacks, so its forecast stays as it is.
 func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
 	whole := f
-	if _, err := t.complete(ctx, from, req, &whole); err != nil || len(whole.Rewind.Undone)+len(whole.Rewind.Dated)+len(whole.Rewind.Handled) == 0 && !f.Rewind.Interrupted {
+	if _, err := t.complete(ctx, from, req, &whole); err != nil {
 		return "", err
+	}
+	if r := whole.Rewind; len(r.Undone)+len(r.Dated)+len(r.Handled)+len(r.Unrepeatable) == 0 && !f.Rewind.Interrupted {
+		return "", nil
 	}
 	if whole.Obstacle != "" {
 		return fmt.Sprintf("in its sub-orchestration %q, %s", req.Instance.ID, strings.TrimPrefix(whole.Obstacle, leader.ErrNotRewindable.Error()+": ")), nil
@@ -194,6 +203,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	sum.Results += one.Results
 	sum.Dated = stepnames.List(sum.Dated).With(one.Dated...)
 	sum.Handled = stepnames.List(sum.Handled).With(one.Handled...)
+	sum.Unrepeatable = stepnames.List(sum.Unrepeatable).With(one.Unrepeatable...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
 		r.Conditional = r.Conditional || conditional
 		sum.Reruns = append(sum.Reruns, r)
@@ -227,6 +237,9 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	}
 	if len(sum.Handled) > 0 {
 		s.add("These steps run again, although the code may have done their work in another way: %s.", stepnames.List(sum.Handled))
+	}
+	if len(sum.Unrepeatable) > 0 {
+		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
 	}
 	if t.unchecked {
 		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
