@@ -84,6 +84,7 @@ type evidence struct {
 	steps        tree
 	began, ended time.Time
 	repairs      []Feature
+	withRepeats  []int // the lives that began with a rewind which allowed repeats
 	met          []Feature
 	troubles     []trouble
 
@@ -113,6 +114,11 @@ type run struct {
 }
 
 func (e *evidence) life() int { return len(e.repairs) }
+
+// repeatsAllowed reports whether the operator has allowed repeats between two lives.
+func (e *evidence) repeatsAllowed(from, to int) bool {
+	return slices.ContainsFunc(e.withRepeats, func(life int) bool { return from < life && life <= to })
+}
 
 // gather brings the evidence up to date, and reports whether it could.
 func (o *order) gather(e *evidence) bool {

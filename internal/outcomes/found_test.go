@@ -111,6 +111,14 @@ func TestHandlerKeepsTheLimitOfAllAttempts(t *testing.T) {
 	check(t, Case{Programs: []Program{{Steps: []Step{wait, wait, wait, step(Sleep), step(Charge, RetryWith, ScheduleToClose, Held, Stubborn, Declined)}}}})
 }
 
+// TestRewindAfterAtMostOnce has a combination that 400 ordinary seeds can miss.
+func TestRewindAfterAtMostOnce(t *testing.T) {
+	check(t, Case{Programs: []Program{
+		{Number: 0, Then: []Repair{{Do: RewindKeep}}, Steps: []Step{step(Charge, AtMostOnce, AnswerLost)}},
+		{Number: 1, Then: []Repair{{Do: Rewind}}, Steps: []Step{step(Mail, AtMostOnce, AnswerLost)}},
+	}})
+}
+
 // TestRareScenes runs combinations that the fixed seeds seldom have.
 func TestRareScenes(t *testing.T) {
 	check(t, Case{Programs: []Program{

@@ -67,6 +67,7 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j := judge{e, complain}
 	j.keys()
 	j.repetitions()
+	j.unrepeatables()
 	j.ends()
 	j.eachSight(j.cause)
 	j.eachSight(j.success)
@@ -110,9 +111,24 @@ func (j judge) repetitions() {
 			switch {
 			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
 			case a.life < b.life && (a.After != b.After || a.void && a.voided < b.life): // it follows another result, or is redone
-			case s.Do == Mail && a.key == b.key && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || a.life < b.life):
+			case s.Do == Mail && a.key == b.key && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || j.repeatsAllowed(a.life, b.life)):
 			default:
 				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)
+			}
+		}
+	}
+}
+
+// unrepeatables checks that no rewind sends a request with AtMostOnce again after it has acted, unless the operator has
+// allowed that. A service with keys would hide the repetition from [judge.repetitions].
+func (j judge) unrepeatables() {
+	for _, a := range j.effects {
+		if s := j.steps[a.Path]; !s.has(AtMostOnce) || s.has(RetryWith) { // a rewind may resume the wait for a retry
+			continue
+		}
+		for _, q := range j.requests {
+			if q.key == a.key && q.life > a.life && !j.repeatsAllowed(a.life, q.life) {
+				j.complain(callActsOnce, "%s was to run at most once, and a rewind has sent its request again", a.receipt)
 			}
 		}
 	}

@@ -194,10 +194,14 @@ func (o *order) repair(r Repair, e *evidence) bool {
 	switch r.Do {
 	case Rewind, RewindRedo, RewindKeep:
 		err = rewind(o.ctx, o.client, old, r.Do)
-		// The operator knows that inputs have only unchanged times. A redo or a lost answer of an entity would repeat more.
-		if errors.Is(err, client.ErrRefused) && r.Do != RewindRedo && !o.usesAccount() {
+		// The operator knows that inputs have only unchanged times. A redo that changes inputs, or a lost answer of an
+		// entity, would repeat more.
+		changesInputs := r.Do == RewindRedo && overlap(o.program.features(), features{Chained, Dated})
+		if errors.Is(err, client.ErrRefused) && !changesInputs && !o.usesAccount() {
 			o.note("%s: %v; so repeats are allowed", r.Do, err)
-			err = rewindWithRepeats(o.ctx, o.client, old, r.Do)
+			if err = rewindWithRepeats(o.ctx, o.client, old, r.Do); err == nil {
+				e.withRepeats = append(e.withRepeats, e.life()+1)
+			}
 		}
 	case Restart:
 		_, err = o.client.Restart(o.ctx, old)
