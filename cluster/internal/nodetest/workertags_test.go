@@ -4,6 +4,7 @@ package nodetest
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -112,6 +113,25 @@ func TestRetryOfPythonDoesNotRepeatAtMostOnce(t *testing.T) {
 			t.Errorf("the worker gets %v", it)
 		}
 	})
+}
+
+func TestRewindOnAWorkerRepeatsAtMostOnceOnlyIfAllowed(t *testing.T) {
+	for retries := range 2 { // as Python makes them, without tags
+		withOneWorker(t, func(t *testing.T, w *testCluster, p *puppet) {
+			ref := w.submit(startOf("script", "pays", 0))
+			p.decide(p.next(), taggedAction(1, "at-most-once=true", "timeout=2s"))
+			p.next()
+			for range retries {
+				p.decide(p.next(), taggedAction(1))
+			}
+			p.decide(p.next(), endAction(history.Failed, ""))
+			w.endsAs(ref, history.Failed, "")
+			if err := p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref}); !errors.Is(err, leader.ErrNotRewindable) {
+				t.Fatalf("after %d retries: got %v, want a refusal", retries, err)
+			}
+			p.must(p.node.Rewind(w.within(time.Minute), leader.RewindRequest{Instance: ref, Undone: history.Undone("").AllowRepeats()}))
+		})
+	}
 }
 
 // A rewind gives new attempts to the call that has failed the instance, and to no other.
