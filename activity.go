@@ -247,7 +247,8 @@ func ScheduleToClose(d time.Duration) ActivityOption {
 // times out after its start, with [ErrTimeout]. Retries follow only errors that the
 // function returned. Each attempt costs one more commit, before it starts.
 //
-// With [Recommended], a rewind repeats such an attempt only if the operator allows repeats.
+// With [Recommended], a rewind repeats an attempt with an unknown outcome only if the
+// operator allows repeats.
 func AtMostOnce() ActivityOption {
 	return activityOption(func(s *activityOptions) { s.task.AtMostOnce = true })
 }

@@ -22,7 +22,7 @@ func (w *rewinding) staysDone(d *pastDecision) bool {
 		(d.mayHaveActed() || d.failure() != nil && d.endedIn() < w.failedIn)
 }
 
-// mayChange is [rewinding.staysDone] for a decision whose input or receiver might change.
+// mayChange reports whether a decision must not act again, and has an input or a receiver that might change.
 func (w *rewinding) mayChange(d *pastDecision) bool {
 	intent, _ := history.IntentOf(d.Body)
 	return w.staysDone(d) || intent.Target != "" && !d.void && d.mayHaveActed()
