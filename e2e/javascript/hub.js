@@ -42,10 +42,12 @@ let hubs = 0;
 export class Hub {
   name = `case-${++hubs}`;
   log = []; // the first errors that the SDK has logged
+  redelivered = false; // a stream has got an item a second time
+  #delivered = new Set();
   #turn = hubs;
   #closers = [];
   client = this.connect();
-  #stub = this.#dial();
+  #stub = this.dial();
 
   connect(options) {
     const client = new TaskHubGrpcClient(this.#options(options));
@@ -66,9 +68,11 @@ export class Hub {
 
   // stream asks for work items that the case answers by hand, as the SDKs of other languages would.
   stream(request, headers) {
-    const stub = this.#dial();
+    const stub = this.dial();
     const stream = stub.getWorkItems(message("GetWorkItemsRequest", request), this.#metadata(headers));
-    const items = on(stream, "data");
+    const items = on(stream, "data", { signal: AbortSignal.timeout(1500 * patienceSeconds) });
+    stream.on("data", (item) => this.#noteDelivery(item.toObject()));
+    stream.on("error", () => {}); // items reports it, unless the case has ended
     const close = () => stream.cancel();
     this.#closers.push(close);
     const any = async () => (await items.next()).value[0].toObject();
@@ -162,15 +166,27 @@ export class Hub {
     this.#closers.reverse().forEach((close) => close());
   }
 
+  #noteDelivery({ orchestratorrequest: step, activityrequest: task, entityrequest, entityrequestv2 }) {
+    const batch = entityrequest ?? entityrequestv2;
+    const work =
+      (step && [step.instanceid, step.executionid, step.pasteventsList.length]) ??
+      (task && [task.orchestrationinstance, task.taskid]) ??
+      (batch && [batch.instanceid, batch.entitystate]);
+    if (!work) return;
+    const key = JSON.stringify(work);
+    this.redelivered ||= this.#delivered.has(key);
+    this.#delivered.add(key);
+  }
+
   #options(more) {
     const error = (line) => this.log.length < 20 && this.log.push(line);
     const logger = { error, warn: error, info() {}, debug() {} };
     return { hostAddress: this.#nextNode(), metadataGenerator: async () => this.#metadata(), logger, ...more };
   }
 
-  #dial() {
+  dial(address = this.#nextNode()) {
     const options = { "grpc.max_receive_message_length": -1 };
-    const stub = new service.TaskHubSidecarServiceClient(this.#nextNode(), grpc.credentials.createInsecure(), options);
+    const stub = new service.TaskHubSidecarServiceClient(address, grpc.credentials.createInsecure(), options);
     this.#closers.push(() => stub.close());
     return stub;
   }

@@ -29,7 +29,7 @@ export const cases = {
   async "every node answers Hello and gives out the work of all partitions"(hub) {
     for (const [i, hostAddress] of nodes.entries()) {
       const name = `only${i}`;
-      assert.deepEqual(await hub.stream({ workItemFilters: message("WorkItemFilters") }).call("hello"), {});
+      assert.deepEqual(await hub.call("hello", {}, hub.dial(hostAddress)), {});
       await hub.worker({ async *[name]() { return i; } }, { hostAddress, workItemFilters: { orchestrations: [{ name }] } });
       assert.deepEqual(await Promise.all(range(16).map(() => hub.run(name))), Array(16).fill(i));
     }
