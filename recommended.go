@@ -10,7 +10,7 @@ package reprise
 //   - A panic parks its instance, and fails nothing; see [ParkOnPanic].
 //   - A rewind is refused if a step might act twice because [Orchestration.Now] returns a later time. If the operator
 //     allows repeats, [RewindIgnoresTimestamps] still applies.
-//   - A rewind is refused if it would repeat a failed step that the code may have replaced, as by another way to pay.
+//   - A rewind is refused if it would repeat a failed step after which the code has acted, as by another way to pay.
 //   - A rewind is refused if it would repeat an activity with [AtMostOnce] whose outcome is unknown, or start a purged
 //     child anew.
 //   - A redo of undone steps is refused if the input of a step that stays in force might depend on their outputs.

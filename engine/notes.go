@@ -35,6 +35,7 @@ type notes struct {
 	unnotedRead    int64
 	unnotedFailure bool
 	guardsRewinds  bool             // without it, neither is noted
+	acted          bool             // a step or a message was decided
 	inSaga         bool             // a saga has begun a step
 	queueAge       history.QueueAge // of the child that is being started
 	// missing are the notes that the history lacks, and missingBytes their size.
@@ -133,7 +134,8 @@ func (x *Execution) annotate(e *history.Event) {
 	inSaga := writes && x.notes.inSaga && e.Body.Kind() == history.KindSubOrchestrationInstanceCreated
 	task, _ := e.Body.(*history.TaskScheduled)
 	atMostOnce := task != nil && task.Options != nil && task.Options.AtMostOnce
-	clockRead, guarded := x.notes.unnotedRead, x.notes.guardsRewinds && (x.notes.unnotedFailure || p.undoes != nil || atMostOnce)
+	clockRead, guarded := x.notes.unnotedRead, x.notes.guardsRewinds && (x.notes.unnotedFailure || p.undoes != nil || atMostOnce || !x.notes.acted)
+	x.notes.acted = true
 	if x.notes.unnotedRead, x.notes.unnotedFailure = 0, local && run.Failure != nil; !writes {
 		clockRead, guarded = 0, false
 	}

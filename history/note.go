@@ -51,7 +51,7 @@ type Note struct {
 	Unclear ExecutionID
 	// Guarded says that a rewind is to be refused if it might double an effect. It is set on a failed end. Because
 	// the server may end the run instead, it is also set on an undo, on an activity with AtMostOnce, and on the first step
-	// or message after a step has failed or was canceled.
+	// or message: that of the run, and that after a step has failed or was canceled.
 	Guarded bool
 
 	// The other fields are for [ExecutionRewound].

@@ -1,14 +1,12 @@
 package partition
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // The code also retries children and calls of entities. If a later try has succeeded, the failed ones must not run
@@ -20,6 +18,7 @@ import (
 func (w *rewinding) skipRetried() {
 	all := w.inDecidedOrder()
 	earlier := w.past.earlierTries(all)
+	w.earlier = earlier
 	var chains [][]*pastDecision // each from the success back to the first try
 	overcome := make(map[*pastDecision]bool)
 	for _, d := range all {
@@ -129,109 +128,4 @@ func (d *pastDecision) failure() *history.Failure {
 		return history.FailureIn(d.Body) // that of a local activity
 	}
 	return history.FailureIn(d.outcome.Body)
-}
-
-// A rewind repeats each failure behind its cut. The code may have gone on after one of them, for example with another
-// way to pay, or it may only have collected the error. If the final error lacks it, the history cannot tell which.
-
-// handledFailures returns the steps that run again although the code may have given them up, and after whose end
-// another step may have acted. The tries must have been joined and settled.
-func (w *rewinding) handledFailures() (names stepnames.List) {
-	if !w.past.guarded {
-		return nil
-	}
-	all := w.inDecidedOrder()
-	earlier, lastTries := w.past.earlierTries(all), make(map[*tries]*pastDecision)
-	retried, firstTry := make(map[*pastDecision]bool), make(map[*pastDecision]*pastDecision)
-	var lastAct *pastDecision // its first try
-	for _, d := range all {
-		first, before := d, earlier[d]
-		if d.tries != nil {
-			before, lastTries[d.tries] = lastTries[d.tries], d
-		}
-		if before != nil {
-			first, retried[before] = firstTry[before], true
-		} else if d.local != nil {
-			first = d.local.first
-		}
-		firstTry[d] = first
-		if d.mayHaveActed() && d.undo == nil && !d.void && (lastAct == nil || first.ID > lastAct.ID) {
-			lastAct = first
-		}
-	}
-	if lastAct == nil {
-		return nil
-	}
-	givenUp := w.past.givenUp(retried)
-	// These episodes have a timer that is open at the cut, and that has fired or was given up before lastAct.
-	waited, leftWaiting := make(map[int64]bool), make(map[int64]bool)
-	inTime := make(map[[2]int64]bool) // a timer that has begun and ended with a successful step was its time limit
-	for _, d := range all {
-		if d.hasResult() {
-			inTime[[2]int64{d.row, d.endedIn()}] = true
-		}
-	}
-	for _, d := range all {
-		if d.Body.Kind() != history.KindTimerCreated || !d.isOpen(w.cut) {
-			continue
-		}
-		if row, ok := givenUp[d]; ok && row <= lastAct.row && !inTime[[2]int64{d.row, row}] {
-			leftWaiting[d.row] = true
-		} else if d.outcome != nil && d.outcomeRow <= lastAct.row {
-			waited[d.row] = true
-		}
-	}
-	for _, d := range all {
-		row, ok := givenUp[d]
-		if !ok || lastAct.ID <= d.ID || lastAct.row < row || d.undo != nil || d.skipped {
-			continue
-		}
-		// Another try follows a wait that was canceled, or in which the time of all tries ran out: the rewind resumes it.
-		if w.runsAgain(d) || d.mayRetry() && (leftWaiting[row] || waited[row] && d.scheduleToClose() > 0) {
-			names = names.With(d.name())
-		}
-	}
-	return names
-}
-
-// givenUp returns the steps and timers that the code may have done without, each with the episode of its end. They
-// have failed with a message that the final error lacks, or were canceled while nothing failed, as after a timeout.
-func (p *past) givenUp(retried map[*pastDecision]bool) map[*pastDecision]int64 {
-	text := ""
-	if f := p.end.Failure; f != nil {
-		text = f.Message
-	}
-	failures, canceled := p.failures()
-	failedIn := map[int64]bool{canceled: true}
-	lacks := map[string]bool{"": true} // if several steps have a message, nobody knows whose is missing
-	// A short message may be a part of a long one.
-	slices.SortFunc(failures, func(x, y *pastDecision) int { return len(y.failureText()) - len(x.failureText()) })
-	for _, d := range failures {
-		if message := d.failureText(); !retried[d] {
-			failedIn[d.endedIn()] = true
-			lacks[message] = lacks[message] || !strings.Contains(text, message)
-			text = strings.Replace(text, message, "", 1)
-		}
-	}
-	ends := make(map[*pastDecision]int64)
-	for _, d := range failures {
-		if !retried[d] && lacks[d.failureText()] {
-			ends[d] = d.endedIn()
-		}
-	}
-	for _, d := range p.decisions {
-		open := d.isWork() && !d.failed() && !d.hasResult() || d.Body.Kind() == history.KindTimerCreated
-		if row := max(d.canceledRow, d.askedRow); row >= 0 && !failedIn[row] && open && !retried[d] {
-			ends[d] = row
-		}
-	}
-	return ends
-}
-
-func (w *rewinding) whyHandled() string {
-	if len(w.handled) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s would run again, although the code has gone on without its result, and may have done that work in another way; "+
-		"if it has, do the remaining work by hand; otherwise add --allow-repeats", w.handled)
 }

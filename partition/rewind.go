@@ -186,7 +186,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
-	if w.handled, w.unrepeatable = w.handledFailures(), w.unrepeatableSteps(); objects {
+	if w.handled, w.unrepeatable = w.handledFailures(left), w.unrepeatableSteps(); objects {
 		objections = append(objections, w.whyHandled(), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
@@ -223,6 +223,8 @@ type rewinding struct {
 	afterClock   stepnames.List // see [RewindForecast].Dated
 	handled      stepnames.List // see [RewindForecast].Handled
 	unrepeatable stepnames.List // see [RewindForecast].Unrepeatable
+	// earlier is [past.earlierTries], from before results were moved.
+	earlier map[*pastDecision]*pastDecision
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"slices"
-
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -25,7 +23,7 @@ type RewindForecast struct {
 	NeedsNotes bool `msgpack:",omitempty"`
 	// Dated names the first steps that a later time might make act twice. They are set even if the rewind is refused.
 	Dated []string `msgpack:",omitempty"`
-	// Handled names the first failed steps that would run again, although the code may have replaced them with others.
+	// Handled names the first failed steps that would run again, although later steps may depend on their failure.
 	// They are set even if the rewind is refused.
 	Handled []string `msgpack:",omitempty"`
 	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
@@ -108,17 +106,13 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	return f, nil
 }
 
-// refusedStarts are the failures of a child that leave no instance.
-var refusedStarts = []string{
-	history.FailureExists, history.FailureTooDeep, history.FailureQueueFull, history.FailureNoQueue, history.FailureOwnPlace,
-}
-
-// childrenThatRan returns the IDs of the children, except those whose starts were all refused.
+// childrenThatRan returns the IDs of the children, except those that never began. The type of a failure does not tell
+// that: a child may pass on the refused start of its own child.
 func (p *past) childrenThatRan() map[history.InstanceID]bool {
 	ran := make(map[history.InstanceID]bool)
 	for _, d := range p.decisions {
 		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
-		if f := d.failure(); ok && (d.isUnclear() || f != nil && !f.NotBegun() && !slices.Contains(refusedStarts, f.Type)) {
+		if f := d.failure(); ok && (d.isUnclear() || f != nil && !f.NotBegun()) {
 			ran[b.Instance] = true
 		}
 	}

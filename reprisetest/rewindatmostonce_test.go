@@ -125,6 +125,39 @@ func TestRewindStartsNoPurgedChildAnew(t *testing.T) {
 	})
 }
 
+// The parent has no failed end of its own, and the failure of the child looks like a refused start.
+func TestRewindMindsThePurgedChildOfATerminatedRun(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		middle := reprise.NewOrchestrator[string, string]("middle")
+		waits := reprise.NewOrchestrator[string, string]("waits")
+		pays := reprise.NewOrchestrator[string, string]("pays")
+		r := reprise.NewRegistry(reprise.Recommended())
+		reprise.Bind(r, waits, func(o *reprise.Orchestration, in string) (string, error) { return in, o.Sleep(time.Hour) })
+		reprise.Bind(r, pays, func(o *reprise.Orchestration, in string) (string, error) {
+			if _, err := kioskDo.Call(o, in); err != nil {
+				return "", err
+			}
+			return kioskChild.Call(o, "ship", reprise.ChildID("order"))
+		})
+		reprise.Bind(r, middle, func(o *reprise.Orchestration, in string) (string, error) {
+			waits.Start(o, in) // so the rewind goes back to the failure
+			_, err := pays.Call(o, in, reprise.ChildID("child"))
+			return "", errors.Join(err, o.Sleep(time.Hour))
+		})
+		w := newKioskIn(r, t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, err := middle.Call(o, "pay", reprise.ChildID("middle"))
+			return err
+		})
+		_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
+		time.Sleep(time.Minute)
+		w.ends("order", errors.Join(err, w.Client().Terminate(t.Context(), "middle", nil)), history.Failed, "pay")
+		if _, err := w.Client().Purge(t.Context(), "child"); err != nil {
+			t.Fatal(err)
+		}
+		w.refused(w.rewind(""), `"child" does not exist`)
+	})
+}
+
 func TestRewindStartsAChildThatItsQueueHasRefused(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		till := reprise.NewQueue("till", reprise.PerKey(1), reprise.RefuseWhenFull())

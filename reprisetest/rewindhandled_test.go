@@ -3,7 +3,9 @@
 package reprisetest_test
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -76,7 +78,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			_, declined := card.Call(o, "blocked")
 			_, err := reprise.WithTimeout(o, time.Hour, think.Start(o, ""))
 			return errors.Join(err, orInvoice(o, declined))
-		}, ""},
+		}, "ship"}, // not the card: the invoice has only followed the loss of the parcel
 		"timeout beside a failure that is retried": {func(o *reprise.Orchestration) error {
 			slept := o.Sleep(time.Hour)
 			again := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Hour, c.Attempt < 2 })
@@ -180,4 +182,105 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 			})
 		}
 	}
+}
+
+// ownJSON is not the default codec, so the history records its errors.
+type ownJSON struct{}
+
+func (ownJSON) Encode(v any) ([]byte, error)    { return json.Marshal(v) }
+func (ownJSON) Decode(data []byte, v any) error { return json.Unmarshal(data, v) }
+
+// The code acts because of an error, and then returns it.
+func TestRewindIsRefusedIfAStepMayDependOnAnError(t *testing.T) {
+	rebate := reprise.NewEvent[int]("rebate")
+	payWithRebate := func(o *reprise.Orchestration, _ *reprise.Saga) error {
+		less, missing := rebate.Await(o)
+		err := o.Shielded(func(o *reprise.Orchestration) error {
+			_, err := kioskDo.Call(o, fmt.Sprint("pay-", 100-less))
+			return err
+		})
+		return errors.Join(err, fmt.Errorf("check the amount: %v", missing))
+	}
+	for name, c := range map[string]struct {
+		code             kioskCode
+		trouble          func(context.Context, *client.Client) error
+		effects, refused string
+	}{
+		"a default": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			price, missing := kioskDo.Call(o, "90")
+			_, err := kioskDo.Call(o, "pay-"+cmp.Or(price, "100"))
+			return errors.Join(missing, err)
+		}, effects: "pay-100", refused: kioskDo.Name()},
+		"a default in a loop that looks like a retry": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			price, first := kioskChild.Call(o, "90")
+			kioskDo.Start(o, "pay-"+cmp.Or(price, "100"))
+			slept := o.Sleep(time.Second)
+			_, second := kioskChild.Call(o, "90")
+			return errors.Join(first, slept, second)
+		}, effects: "pay-100", refused: kioskChild.Name()},
+		"a refund without a saga": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, paid := kioskDo.Call(o, "pay")
+			_, err := kioskDo.Call(o, "ship")
+			if err != nil {
+				_, paid = kioskUndo.Call(o, "pay")
+			}
+			return errors.Join(err, paid)
+		}, effects: "pay -pay", refused: kioskDo.Name()},
+		"a cancellation": {payWithRebate, func(ctx context.Context, c *client.Client) error {
+			return client.Attach(c, kioskOrder, "order").Cancel(ctx)
+		}, "pay-100", "the canceled wait"},
+		"an error of the codec": {payWithRebate, func(ctx context.Context, c *client.Client) error {
+			return client.Raise(ctx, c, "order", reprise.NewEvent[string]("rebate"), "ten")
+		}, "pay-100", "the codec"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				w := newKioskIn(reprise.NewRegistry(reprise.Recommended(), reprise.WithCodec(ownJSON{})), t, start, c.code, "90", "ship")
+				_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
+				if time.Sleep(time.Minute); c.trouble != nil {
+					err = errors.Join(err, c.trouble(t.Context(), w.Client()))
+				}
+				w.ends("order", err, history.Failed, c.effects)
+				if w.breaks(); c.refused == "the codec" { // only the second rewind goes back to such an error
+					w.ends("order", w.rewind(""), history.Failed, "")
+				}
+				w.refused(w.rewind(""), fmt.Sprintf("%q would run again", c.refused))
+			})
+		})
+	}
+}
+
+func TestAllowedRepeatsRepeatNothingIfTheCodeHasOnlyCollectedErrors(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, shipped := kioskDo.Call(o, "ship")
+			_, paid := kioskDo.Call(o, "pay")
+			return errors.Join(shipped, paid)
+		}, "ship")
+		w.fails(kioskOrder, "pay")
+		w.breaks()
+		w.refused(w.rewind(""), "--allow-repeats")
+		w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "ship")
+	})
+}
+
+func TestRetriesOfChildrenHoldUpNoRewind(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			thrice := reprise.Retry(3, time.Minute)
+			packing, paying := kioskChild.Start(o, "pack", thrice), kioskChild.Start(o, "pay", thrice)
+			_, packed := packing.Await(o)
+			if _, paid := paying.Await(o); packed != nil || paid != nil {
+				return errors.Join(packed, paid)
+			}
+			_, err := kioskDo.Call(o, "ship")
+			return err
+		}, "pack", "pay")
+		time.AfterFunc(10*time.Second, func() { w.breaks("pay") }) // of simulated time, between two tries
+		w.fails(kioskOrder, "pack")
+		w.breaks("ship")
+		w.ends("order", w.rewind(""), history.Failed, "pay")
+		w.breaks()
+		w.ends("order", w.rewind(""), history.Completed, "ship")
+	})
 }

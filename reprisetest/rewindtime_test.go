@@ -85,10 +85,10 @@ func TestRewindIsRefusedIfALaterTimeMightRepeatAStep(t *testing.T) {
 					}
 					time.Sleep(time.Minute) // of simulated time, so that the clock differs
 					mended.Store(true)
-					if err = h.Rewind(ctx, ""); c.refused {
-						if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "has read the clock") {
-							t.Fatalf("got %v, want a refusal", err)
-						}
+					if err = h.Rewind(ctx, ""); strings.Contains(fmt.Sprint(err), "has read the clock") != c.refused {
+						t.Fatalf("got %v; want a refusal for the clock: %v", err, c.refused)
+					}
+					if errors.Is(err, client.ErrRefused) { // also because the payment has followed a failure
 						err = node.RewindWith(ctx, "order", client.RewindOptions{Undone: history.Undone("").AllowRepeats()})
 					}
 					if err != nil {
@@ -142,8 +142,9 @@ func TestSecondRewindKnowsOfTheClock(t *testing.T) {
 		}, "check", "ship")
 		w.fails(kioskOrder, "")
 		w.breaks()
-		w.ends("order", w.rewind(""), history.Failed, "ship")
+		w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Failed, "ship")
 		w.refused(w.rewind(""), kioskNumber.Name())
+		w.refused(w.rewind(""), "has gone on without its result")
 	})
 }
 

@@ -17,7 +17,7 @@ type Facts struct {
 	Undone []history.UndoneStep
 	// Dated names the steps of a failed orchestration that a rewind might repeat, because the code has read the clock.
 	Dated []string
-	// Handled names its failed steps that a rewind would repeat, although the code may have replaced them.
+	// Handled names its failed steps that a rewind would repeat, although later steps may depend on their failure.
 	Handled []string
 	// Unrepeatable names its activities with AtMostOnce that a rewind would repeat, although they may have acted.
 	Unrepeatable []string

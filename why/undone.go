@@ -39,9 +39,9 @@ func (a advisor) onDated(f Facts, examine Advice, repair string) Answer {
 // onHandled answers for a failed orchestration whose rewind is refused, because its code has gone on after a failure.
 func (a advisor) onHandled(f Facts, examine Advice, repair string) Answer {
 	return a.onRepeats(f, examine,
-		fmt.Sprintf("it would repeat %s, which the code may have replaced with later steps", stepnames.List(f.Handled)),
-		"If a later step has done the same work in another way, do the remaining work by hand. See the steps",
-		repair+", but only if none has")
+		fmt.Sprintf("it would repeat %s, although the code has gone on without its result", stepnames.List(f.Handled)),
+		"If a later step has replaced it, has undone work, or would get another input now, do the remaining work by hand. See the steps",
+		repair+", but only if the later steps stay right")
 }
 
 // onUnrepeatable answers for a failed orchestration whose rewind is refused, because an activity must not run twice.

@@ -91,6 +91,9 @@ func (ep *episodes) askForPlace(in *loadedInstance, mayRefuse bool) error {
 // refuseRun fails an instance that gets no place. If a parent hears of that, nothing of the instance stays. Otherwise
 // it does, because it is all that tells of the refusal.
 func (ep *episodes) refuseRun(in *loadedInstance, why *history.Failure) error {
+	if r := in.record; r.Parent != nil && r.Parent.Operation == "" && r.Status == history.Pending && ep.knowsAllOf(in) {
+		why = why.AsNotBegun() // so a rewind of the parent can tell it from a purged child
+	}
 	partition.ForgetTicket(&ep.state, in.addr, in.record)
 	if err := ep.endByServer(in, &history.ExecutionCompleted{Status: history.Failed, Failure: why}, nil); err != nil {
 		return err

@@ -66,7 +66,10 @@ func (ep *episodes) writeTurn(in *loadedInstance, t partition.Turn, taken []*mes
 			t.KeepExecutions = ep.cfg.Hub(in.ref.Hub).KeepExecutions
 		}
 	}
-	t.OnlyQueued = t.ByServer && ep.onlyQueued(in)
+	if t.ByServer {
+		end := t.Episode.Completion()
+		t.OnlyQueued = ep.onlyQueued(in) || end != nil && end.Failure.NotBegun()
+	}
 	t.OnlyVersion = in.record.Status == history.Pending && in.record.NeedsVersion() && contract.GivesVersion(t.Episode)
 	t.Episode, t.Payloads = ep.noteBuffered(in, t), ep.payloadCache(in)
 	fx, err = partition.ApplyTurn(&ep.state, in.addr, in.record, t)

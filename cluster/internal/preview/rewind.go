@@ -236,7 +236,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 		s.add("These steps may act twice if their input depends on o.Now(): %s.", stepnames.List(sum.Dated))
 	}
 	if len(sum.Handled) > 0 {
-		s.add("These steps run again, although the code may have done their work in another way: %s.", stepnames.List(sum.Handled))
+		s.add("These steps run again, although later steps may depend on their failure: %s.", stepnames.List(sum.Handled))
 	}
 	if len(sum.Unrepeatable) > 0 {
 		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
