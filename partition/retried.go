@@ -167,7 +167,7 @@ func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepname
 			lastAct = first
 		}
 	}
-	if w.past.anyInForce(left) { // it follows all others
+	if w.past.anyInForce(left) { // a kept step has no place in the history, so it counts as the last
 		lastAct = &pastDecision{Event: history.Event{ID: math.MaxInt32}, row: int64(len(w.past.rows) - 1)}
 	}
 	if lastAct == nil {

@@ -149,7 +149,7 @@ func TestRewindMindsThePurgedChildOfATerminatedRun(t *testing.T) {
 			return err
 		})
 		_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of simulated time, until the child has failed
 		w.ends("order", errors.Join(err, w.Client().Terminate(t.Context(), "middle", nil)), history.Failed, "pay")
 		if _, err := w.Client().Purge(t.Context(), "child"); err != nil {
 			t.Fatal(err)

@@ -237,7 +237,7 @@ func TestRewindIsRefusedIfAStepMayDependOnAnError(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				w := newKioskIn(reprise.NewRegistry(reprise.Recommended(), reprise.WithCodec(ownJSON{})), t, start, c.code, "90", "ship")
 				_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
-				if time.Sleep(time.Minute); c.trouble != nil {
+				if time.Sleep(time.Minute); c.trouble != nil { // of simulated time, until the code waits for the rebate
 					err = errors.Join(err, c.trouble(t.Context(), w.Client()))
 				}
 				w.ends("order", err, history.Failed, c.effects)

@@ -25,6 +25,7 @@ export async function control(path) {
 }
 
 const patienceSeconds = 60;
+const streamSeconds = 90; // then a wait for an item fails, so that its case can still start anew
 
 // until polls until the condition returns a true value, and returns that.
 export async function until(condition) {
@@ -70,7 +71,7 @@ export class Hub {
   stream(request, headers) {
     const stub = this.dial();
     const stream = stub.getWorkItems(message("GetWorkItemsRequest", request), this.#metadata(headers));
-    const items = on(stream, "data", { signal: AbortSignal.timeout(1500 * patienceSeconds) });
+    const items = on(stream, "data", { signal: AbortSignal.timeout(1000 * streamSeconds) });
     stream.on("data", (item) => this.#noteDelivery(item.toObject()));
     stream.on("error", () => {}); // items reports it, unless the case has ended
     const close = () => stream.cancel();
