@@ -284,3 +284,18 @@ func TestRetriesOfChildrenHoldUpNoRewind(t *testing.T) {
 		w.ends("order", w.rewind(""), history.Completed, "ship")
 	})
 }
+
+// The loop looks like a retry. But the code returns the first failure, so a rewind would repeat that payment.
+func TestRewindIsRefusedIfALoopHasPaidAtItsSecondTry(t *testing.T) {
+	bothWays(t, func(t *testing.T, start starter) {
+		w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			_, first := kioskChild.Call(o, "pay")
+			slept := o.Sleep(time.Minute)
+			_, second := kioskChild.Call(o, "pay")
+			return errors.Join(first, slept, second)
+		}, "pay")
+		time.AfterFunc(10*time.Second, func() { w.breaks() }) // of simulated time, between the two tries
+		w.fails(kioskOrder, "pay")
+		w.refused(w.rewind(""), fmt.Sprintf("%q would run again", kioskChild.Name()))
+	})
+}
