@@ -22,7 +22,6 @@ import (
 func (w *rewinding) skipRetried() {
 	all := w.inDecidedOrder()
 	earlier := w.past.earlierTries(all)
-	w.earlier = earlier
 	var chains [][]*pastDecision // each from the success back to the first try
 	overcome := make(map[*pastDecision]bool)
 	for _, d := range all {
@@ -149,25 +148,22 @@ func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepname
 	retried, firstTry := make(map[*pastDecision]bool), make(map[*pastDecision]*pastDecision)
 	var lastAct *pastDecision // its first try
 	for _, d := range all {
-		first, before := d, w.earlier[d]
+		first, before := d, lastTries[d.tries]
 		if d.tries != nil {
-			before, lastTries[d.tries] = lastTries[d.tries], d
+			lastTries[d.tries] = d
 		}
-		if d.tries == nil && before != nil && d.hasResult() && !before.skipped && w.runsAgain(before) {
-			before = nil // a loop, whose success stays beside the repeated failure
-		}
+		// Only the tries of an activity share a key. Each try of a child or a call is a step of its own.
 		if before != nil {
-			// What looks like the retry of a child or a call may be a loop, in which the code has seen each failure.
-			first, retried[before] = firstTry[before], d.tries != nil
+			first, retried[before] = firstTry[before], true
 		} else if d.local != nil {
 			first = d.local.first
 		}
 		firstTry[d] = first
-		if d.mayHaveActed() && d.undo == nil && !d.void && (lastAct == nil || first.ID > lastAct.ID) {
+		if d.mayHaveActed() && d.undo == nil && !d.void && !d.skipped && (lastAct == nil || first.ID > lastAct.ID) {
 			lastAct = first
 		}
 	}
-	if w.past.anyInForce(left) { // a kept step has no place in the history, so it counts as the last
+	if slices.ContainsFunc(left, mayBeInForce) { // a kept step has no place in the history, so it counts as the last
 		lastAct = &pastDecision{Event: history.Event{ID: math.MaxInt32}, row: int64(len(w.past.rows) - 1)}
 	}
 	if lastAct == nil {
@@ -208,21 +204,12 @@ func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepname
 	return names
 }
 
-// anyInForce reports whether a kept step may have acted. A failed child may have, but if the history has one with its
-// name, it is taken for a further try of that.
-func (p *past) anyInForce(left []history.KeptDecision) bool {
-	children := make(map[string]bool)
-	for _, d := range p.decisions {
-		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok {
-			children[b.Name] = true
-		}
-	}
-	return slices.ContainsFunc(left, func(d history.KeptDecision) bool {
-		return d.Done || d.Unclear || d.Intent.Kind == history.KindSubOrchestrationInstanceCreated && !children[d.Intent.Name]
-	})
+// mayBeInForce reports whether a kept step may have acted. A child that has failed may have done a part of its work.
+func mayBeInForce(d history.KeptDecision) bool {
+	return d.Done || d.Unclear || d.Intent.Kind == history.KindSubOrchestrationInstanceCreated
 }
 
-// otherErrors names an error up to the episode of lastAct that the rewind takes back, and that is no failure of a step.
+// otherErrors names an error up to the episode of lastAct that the rewind takes back, and with which no step has ended.
 func (w *rewinding) otherErrors(lastAct *pastDecision) stepnames.List {
 	for row := w.cut; row <= lastAct.row; row++ {
 		for _, e := range w.past.rows[row] {
@@ -231,6 +218,12 @@ func (w *rewinding) otherErrors(lastAct *pastDecision) stepnames.List {
 			}
 			if codecs.TextOf(e.Body) != "" {
 				return stepnames.List{"the codec"}
+			}
+			// A retry has overcome it. But the code goes on from here, and gets later events and results in another order.
+			if of, ok := history.OutcomeOf(e.Body); ok && history.FailureIn(e.Body) != nil && row >= w.failedIn {
+				if d := w.past.decisions[of]; d != nil && d.undo == nil {
+					return stepnames.List{}.With("the failed try of " + d.name())
+				}
 			}
 		}
 	}

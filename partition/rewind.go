@@ -223,8 +223,6 @@ type rewinding struct {
 	afterClock   stepnames.List // see [RewindForecast].Dated
 	handled      stepnames.List // see [RewindForecast].Handled
 	unrepeatable stepnames.List // see [RewindForecast].Unrepeatable
-	// earlier is [past.earlierTries], from before results were moved.
-	earlier map[*pastDecision]*pastDecision
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

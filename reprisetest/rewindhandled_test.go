@@ -101,9 +101,9 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 				return declined
 			}
 			return lost
-		}, ""},
+		}, "report"}, // its second try has other keys, and may have acted
 		"collected":       {func(o *reprise.Orchestration) error { _, err := card.Call(o, "5", twice); return err }, ""},
-		"collected child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5", twice); return err }, ""},
+		"collected child": {func(o *reprise.Orchestration) error { _, err := payment.Call(o, "5", twice); return err }, "payment"},
 	} {
 		for _, root := range []reprise.Orchestrator[reprise.None, reprise.None]{order, outer} {
 			t.Run(name+"/"+root.Name(), func(t *testing.T) {

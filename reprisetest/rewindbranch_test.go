@@ -1,0 +1,96 @@
+//go:build long
+
+package reprisetest_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// No step that has failed for good comes before the payment. Yet the code would pay in another way after a rewind.
+func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
+	var (
+		card     = reprise.NewEvent[string]("card")
+		parcel   = reprise.NewOrchestrator[string, string]("parcel")
+		checkout = reprise.NewOrchestrator[string, string]("checkout")
+		reserve  = reprise.NewActivity[string, reprise.None]("reserve")
+	)
+	payInTime := func(o *reprise.Orchestration) error {
+		means, _ := reprise.WithTimeout(o, time.Minute, card.Receive(o))
+		_, err := kioskDo.Call(o, cmp.Or(means, "invoice"))
+		return err
+	}
+	// The parcel is under way all the time, so the rewind goes back to the first failed try.
+	besideParcel := func(pay func(*reprise.Orchestration) error) kioskCode {
+		return func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			shipping := parcel.Start(o, "ship")
+			paid := pay(o)
+			_, lost := shipping.Await(o)
+			return errors.Join(paid, lost)
+		}
+	}
+	retryCharge := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Minute, c.Attempt < 2 })
+	for name, c := range map[string]struct {
+		code             kioskCode
+		undone           history.Undone
+		effects, refused string
+	}{
+		"a late event after a retry": {code: besideParcel(func(o *reprise.Orchestration) error {
+			_, err := kioskDo.Call(o, "90", retryCharge)
+			return errors.Join(err, payInTime(o))
+		}), effects: "90 invoice", refused: "the failed try of kiosk.do"},
+		"a later try of a child has paid": {code: besideParcel(func(o *reprise.Orchestration) error {
+			_, err := checkout.Call(o, "90", retryCharge)
+			return err
+		}), effects: "90", refused: "checkout"},
+		"a default in a loop that succeeds": {code: besideParcel(func(o *reprise.Orchestration) error {
+			price, _ := kioskChild.Call(o, "90")
+			kioskDo.Start(o, "pay-"+cmp.Or(price, "100"))
+			slept := o.Sleep(time.Minute)
+			_, err := kioskChild.Call(o, "90")
+			return errors.Join(slept, err)
+		}), effects: "pay-100 90", refused: "the failed try of kiosk.child"},
+		"a late event after a redone step": {code: func(o *reprise.Orchestration, s *reprise.Saga) error {
+			_, reserved := reprise.Step(o, s, reserve, kioskUndo, "seat").Await(o)
+			paid := errors.Join(payInTime(o), o.Sleep(time.Hour))
+			_, lost := kioskDo.Call(o, "ship")
+			return errors.Join(reserved, paid, lost)
+		}, undone: history.RedoUndone, effects: "invoice -seat", refused: "another step in its place"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				r := reprise.NewRegistry(reprise.Recommended())
+				reprise.Bind(r, reserve, func(context.Context, string) (reprise.None, error) { return reprise.None{}, nil })
+				reprise.Bind(r, parcel, func(o *reprise.Orchestration, in string) (string, error) {
+					if err := o.Sleep(time.Hour); err != nil {
+						return "", err
+					}
+					return kioskDo.Call(o, in)
+				})
+				reprise.Bind(r, checkout, func(o *reprise.Orchestration, in string) (string, error) {
+					if _, err := kioskDo.Call(o, in); err != nil {
+						return "", err
+					}
+					return kioskDo.Call(o, "mail")
+				})
+				w := newKioskIn(r, t, start, c.code, "90")
+				time.AfterFunc(10*time.Second, func() { w.breaks("mail", "ship") }) // of simulated time, between two tries
+				_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
+				time.Sleep(30 * time.Minute) // of simulated time, so that the card comes too late
+				w.ends("order", errors.Join(err, client.Raise(t.Context(), w.Client(), "order", card, "card")), history.Failed, c.effects)
+				w.breaks()
+				if err = w.rewind(c.undone); err == nil {
+					w.ends("order", nil, history.Completed, "ship") // shows what was doubled
+				}
+				w.refused(err, c.refused)
+			})
+		})
+	}
+}
