@@ -137,17 +137,12 @@ func (d *pastDecision) failure() *history.Failure {
 // with a default for the missing result, or has refunded. Or it has only collected the error. The history cannot tell
 // which, and neither can the final error, so the operator must.
 
-// handledFailures returns the steps that run again, and after whose end another step may have acted. The
-// tries must have been joined and settled. left are the steps that earlier rewinds have kept.
-func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepnames.List) {
-	if !w.past.guarded {
-		return nil
-	}
-	all := w.inDecidedOrder()
+// lastAct returns the first try of the last step that may have acted and stays in force, or nil. retried are the tries
+// of activities that another has followed. The tries must have been joined and settled.
+func (w *rewinding) lastAct() (lastAct *pastDecision, retried map[*pastDecision]bool) {
 	lastTries := make(map[*tries]*pastDecision)
 	retried, firstTry := make(map[*pastDecision]bool), make(map[*pastDecision]*pastDecision)
-	var lastAct *pastDecision // its first try
-	for _, d := range all {
+	for _, d := range w.inDecidedOrder() {
 		first, before := d, lastTries[d.tries]
 		if d.tries != nil {
 			lastTries[d.tries] = d
@@ -163,6 +158,17 @@ func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepname
 			lastAct = first
 		}
 	}
+	return lastAct, retried
+}
+
+// handledFailures returns the steps that run again, and after whose end another step may have acted. left are the
+// steps that earlier rewinds have kept.
+func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepnames.List) {
+	if !w.past.guarded {
+		return nil
+	}
+	all := w.inDecidedOrder()
+	lastAct, retried := w.lastAct()
 	if slices.ContainsFunc(left, mayBeInForce) { // a kept step has no place in the history, so it counts as the last
 		lastAct = &pastDecision{Event: history.Event{ID: math.MaxInt32}, row: int64(len(w.past.rows) - 1)}
 	}
@@ -190,7 +196,7 @@ func (w *rewinding) handledFailures(left []history.KeptDecision) (names stepname
 	}
 	for _, d := range all {
 		row, ok := givenUp[d]
-		if !ok || lastAct.ID <= d.ID || lastAct.row < row || d.undo != nil || d.skipped {
+		if !ok || lastAct.ID <= d.ID || lastAct.row < row || d.skipped {
 			continue
 		}
 		// Another try follows a wait that was canceled, or in which the time of all tries ran out: the rewind resumes it.
@@ -221,7 +227,7 @@ func (w *rewinding) otherErrors(lastAct *pastDecision) stepnames.List {
 			}
 			// A retry has overcome it. But the code goes on from here, and gets later events and results in another order.
 			if of, ok := history.OutcomeOf(e.Body); ok && history.FailureIn(e.Body) != nil && row >= w.failedIn {
-				if d := w.past.decisions[of]; d != nil && d.undo == nil {
+				if d := w.past.decisions[of]; d != nil {
 					return stepnames.List{}.With("the failed try of " + d.name())
 				}
 			}
@@ -254,4 +260,18 @@ func (w *rewinding) whyHandled() string {
 	}
 	return fmt.Sprintf("%s would run again, although the code has gone on without its result; if a later step has replaced it, "+
 		"has undone work, or would get another input now, do the remaining work by hand; otherwise add --allow-repeats", w.handled)
+}
+
+// whyReordered objects to a rewind if the code must wait, or look for an event, before it reaches a step that stays in
+// force. Events and kept results then arrive at once, and time limits begin anew, so the code may take another branch.
+func (w *rewinding) whyReordered() string {
+	if !w.past.guarded {
+		return ""
+	}
+	d, _ := w.lastAct()
+	if d == nil || d.row < w.cut || d.row == w.cut && (w.cut == 0 || !w.past.looksIn(w.cut-1)) {
+		return ""
+	}
+	return fmt.Sprintf("%q may have acted, and events and results may arrive in another order now, so the code might run another step in its place; "+
+		"add --allow-repeats if it would decide the same, or do the remaining work by hand", d.name())
 }

@@ -187,7 +187,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	w.keepSettled()
 	w.settleLocals()
 	if w.handled, w.unrepeatable = w.handledFailures(left), w.unrepeatableSteps(); objects {
-		objections = append(objections, w.whyHandled(), w.whyUnrepeatable())
+		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered()), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
 		return w, err

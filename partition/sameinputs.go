@@ -62,7 +62,7 @@ func (w *rewinding) whyInterrupted() string {
 
 // objections returns the reasons for which a step might act twice, and "" for those that do not apply.
 func (w *rewinding) objections() []string {
-	return []string{w.whyInterrupted(), w.whyDated(), cmp.Or(w.whyChained(), w.whyReordered()), w.whyUnanswered(), w.whyLaterTime()}
+	return []string{w.whyInterrupted(), w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
 }
 
 // refuseRepeats names each reason, because one option overrules them all.
@@ -155,21 +155,6 @@ func (w *rewinding) whyChained() string {
 			if _, known := madeBy[id]; !known {
 				madeBy[id], anyMaker = d, d
 			}
-		}
-	}
-	return ""
-}
-
-// whyReordered objects to a redo if a step that was not undone has followed a redone one. Events and kept results then
-// arrive at once, so another one may win a race, such as an event that came after its time limit.
-func (w *rewinding) whyReordered() string {
-	if !w.past.guarded || w.cut == w.failedIn {
-		return ""
-	}
-	for _, d := range w.inDecidedOrder() {
-		if w.past.rowOf(d.ID) > w.cut && !d.void && d.undo == nil && d.mayHaveActed() {
-			return fmt.Sprintf("%q was not undone, and events and results may arrive in another order now, so a redo might run another step in its place; %s",
-				d.name(), "add --allow-repeats if the code would decide the same, or "+keepOrRestart)
 		}
 	}
 	return ""

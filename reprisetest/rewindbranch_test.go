@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// No step that has failed for good comes before the payment. Yet the code would pay in another way after a rewind.
+// The rewind would go back to a retry, an undo or a redone step. From there, the code would pay a second time.
 func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 	var (
 		card     = reprise.NewEvent[string]("card")
@@ -36,11 +36,18 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 			return errors.Join(paid, lost)
 		}
 	}
+	overbook := func(o *reprise.Orchestration, place string) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		_, err = reprise.Step(o, &saga, reserve, kioskUndo, place).Await(o)
+		return errors.Join(err, errors.New("overbooked"))
+	}
 	retryCharge := reprise.RetryWith(func(c reprise.RetryContext) (time.Duration, bool) { return time.Minute, c.Attempt < 2 })
 	for name, c := range map[string]struct {
 		code             kioskCode
 		undone           history.Undone
 		effects, refused string
+		second           bool // the first rewind fails again at once
 	}{
 		"a late event after a retry": {code: besideParcel(func(o *reprise.Orchestration) error {
 			_, err := kioskDo.Call(o, "90", retryCharge)
@@ -63,6 +70,26 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 			_, lost := kioskDo.Call(o, "ship")
 			return errors.Join(reserved, paid, lost)
 		}, undone: history.RedoUndone, effects: "invoice -seat", refused: "another step in its place"},
+		"a look before a redone step": {code: func(o *reprise.Orchestration, s *reprise.Saga) error {
+			means, _, looked := card.TryReceive(o)
+			kioskDo.Start(o, cmp.Or(means, "invoice"))
+			_, reserved := reprise.Step(o, s, reserve, kioskUndo, "seat").Await(o)
+			slept := o.Sleep(time.Hour)
+			_, lost := kioskDo.Call(o, "ship")
+			return errors.Join(looked, reserved, slept, lost)
+		}, undone: history.RedoUndone, effects: "invoice -seat", refused: "another step in its place"},
+		"a voucher for a failed undo": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			slept := o.Sleep(time.Hour)
+			err := overbook(o, "suite")
+			if _, stays := errors.AsType[*reprise.CompensationError](err); stays {
+				_, given := kioskDo.Call(o, "voucher")
+				return errors.Join(err, given)
+			}
+			return slept
+		}, effects: "voucher", refused: kioskUndo.Name()},
+		"a second rewind goes back to an undo": {code: func(o *reprise.Orchestration, _ *reprise.Saga) error {
+			return errors.Join(overbook(o, "seat"), payInTime(o), o.Sleep(time.Hour))
+		}, second: true, undone: history.KeepUndone, effects: "-seat invoice", refused: "another step in its place"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
@@ -81,11 +108,13 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 					return kioskDo.Call(o, "mail")
 				})
 				w := newKioskIn(r, t, start, c.code, "90")
-				time.AfterFunc(10*time.Second, func() { w.breaks("mail", "ship") }) // of simulated time, between two tries
+				time.AfterFunc(10*time.Second, func() { w.breaks("mail", "ship", "-suite") }) // of simulated time, between two tries
 				_, err := client.Run(t.Context(), w.Client(), kioskOrder, reprise.None{}, client.WithID("order"))
 				time.Sleep(30 * time.Minute) // of simulated time, so that the card comes too late
 				w.ends("order", errors.Join(err, client.Raise(t.Context(), w.Client(), "order", card, "card")), history.Failed, c.effects)
-				w.breaks()
+				if w.breaks(); c.second {
+					w.ends("order", w.rewind(""), history.Failed, "")
+				}
 				if err = w.rewind(c.undone); err == nil {
 					w.ends("order", nil, history.Completed, "ship") // shows what was doubled
 				}
