@@ -4,7 +4,7 @@
 // testdata has an archive for each release, with the directories of a cluster of three nodes that was
 // killed in the middle of its work. After you have added a release to docs/reference/releases.md, run
 //
-//	go run ./e2e/olddata/add 0.5
+//	go run ./e2e/olddata/add 0.6
 //
 // That copies this package and the program fill into a checkout of the release, and runs them there.
 // So the files of this package and of fill must compile with every release. A file that needs a later
