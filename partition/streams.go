@@ -162,7 +162,7 @@ func WhyNotPublished(s Reader, a Address, r *Record, published []history.Publish
 }
 
 // staysFull ends the message for a full stream, because a rewind is the usual remedy for a failure.
-const staysFull = "; a rewind makes no room, but a restart or a fork begins with empty streams"
+const staysFull = "; a rewind makes no room; a restart or a fork does, but runs steps again under new keys"
 
 func tooManyStreams(name string) string {
 	return fmt.Sprintf("stream %q is one too many: an instance may have %d", name, history.MaxStreams)

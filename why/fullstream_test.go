@@ -7,9 +7,10 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-func TestFullStreamNeedsARestart(t *testing.T) {
+// A restart would pay again, because no saga has undone the payment.
+func TestFullStreamNeedsOtherCodeAndARewind(t *testing.T) {
 	a := atRest(advisor{id: "x"}, Facts{Status: history.Failed, Failure: &history.Failure{Type: history.FailureStreamFull}})
-	if last := a.Advice[len(a.Advice)-1]; !slices.Contains(last.Command, "restart") {
+	if last := a.Advice[len(a.Advice)-1]; len(a.Advice) != 2 || !slices.Contains(last.Command, "rewind") {
 		t.Errorf("the advice is %+v", a.Advice)
 	}
 }

@@ -29,11 +29,10 @@ func atRest(a advisor, f Facts) Answer {
 		if f.OnWorker && f.Failure.IsSDKMismatch() {
 			return a.onFailedMismatch(f.Failure)
 		}
-		if hasFullStream(f.Failure) {
-			restart := Advice{"Deploy code that writes less to the stream. Then run it again from the beginning", a.about("restart")}
-			return Answer{Sentences: failed(a.id, f.Failure), Advice: []Advice{examine, restart}}
-		}
 		repair := "When the cause is repaired, run the failed steps again"
+		if hasFullStream(f.Failure) { // a restart would make room, but it repeats the steps that are in force
+			repair = "Deploy code that adds nothing more to that stream. Then rewind"
+		}
 		if hasInvalidMessage(f.Failure) {
 			repair = "Deploy code that declares the event or update with SkipInvalid. Then rewind, and send valid data"
 		}
