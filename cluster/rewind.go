@@ -167,5 +167,6 @@ func (n *Node) noteRewindObstacles(ctx context.Context, ref leader.InstanceRef, 
 	if plan, err := n.planRewind(ctx, ref, history.KeepUndone); err == nil {
 		f.Undone, f.Displaced, f.MissingChild = plan.Undone, plan.Displaced, plan.MissingChild
 		f.Dated, f.Handled, f.Unrepeatable = plan.Refused.Dated, plan.Refused.Handled, plan.Refused.Unrepeatable
+		f.NeedsRepeats = plan.Refused.NeedsRepeats
 	}
 }

@@ -190,6 +190,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered()), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
+		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable)
 		return w, err
 	}
 	for i, d := range lost {
@@ -223,6 +224,7 @@ type rewinding struct {
 	afterClock   stepnames.List // see [RewindForecast].Dated
 	handled      stepnames.List // see [RewindForecast].Handled
 	unrepeatable stepnames.List // see [RewindForecast].Unrepeatable
+	needsRepeats bool           // see [RewindForecast].NeedsRepeats
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress

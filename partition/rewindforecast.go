@@ -29,6 +29,8 @@ type RewindForecast struct {
 	// Unrepeatable names the first activities with AtMostOnce that would run again, although they may have acted. They
 	// are set even if the rewind is refused.
 	Unrepeatable []string `msgpack:",omitempty"`
+	// NeedsRepeats is set if any check for repeated work refuses the rewind, and repeats are not allowed.
+	NeedsRepeats bool `msgpack:",omitempty"`
 	// Interrupted is set if the server has ended it after its last rewind, before its code went on.
 	Interrupted bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
@@ -64,6 +66,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	if w != nil {
 		f.Undone, f.Dated, f.LacksNotes = undoneSteps(a.ID, w.undone), w.afterClock, r.Worker == nil && w.past.mayLackNotes()
 		f.Handled, f.Unrepeatable, f.Interrupted = w.handled, w.unrepeatable, w.past.wasInterrupted()
+		f.NeedsRepeats = w.needsRepeats
 		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
 		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 			f.QueueAge = r.QueueAge()

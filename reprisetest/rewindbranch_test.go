@@ -6,6 +6,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,6 +122,41 @@ func TestRewindIsRefusedIfTheCodeMayTakeAnotherBranch(t *testing.T) {
 					w.ends("order", nil, history.Completed, "ship") // shows what was doubled
 				}
 				w.refused(err, c.refused)
+			})
+		})
+	}
+}
+
+// If only the child refused, its parent would get another error, and might start a second child for it.
+func TestObjectionOfAChildRefusesTheRewindOfItsParent(t *testing.T) {
+	card := reprise.NewEvent[string]("card")
+	for refusal, code := range map[string]func(*reprise.Orchestration) error{
+		"another step in its place": func(o *reprise.Orchestration) error {
+			means, _, err := card.TryReceive(o)
+			return errors.Join(err, kioskAdd.Signal(o, kioskBook.Key("a"), cmp.Or(means, "slow invoice")))
+		},
+		"has no answer": func(o *reprise.Orchestration) error {
+			kioskAdd.Start(o, kioskBook.Key("a"), "slow invoice")
+			return o.Sleep(time.Millisecond)
+		},
+	} {
+		t.Run(refusal, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var repaired atomic.Bool
+				w := newKioskIn(reprise.NewRegistry(reprise.Recommended()), t, start, func(o *reprise.Orchestration, _ *reprise.Saga) error {
+					if err := code(o); err != nil || repaired.Load() {
+						return err
+					}
+					return errors.New("a bug")
+				})
+				w.fails(kioskOuter, "")
+				repaired.Store(true)
+				w.refused(w.rewind(""), refusal)
+				if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(fmt.Sprint(why.Sentences), "rewind is refused") {
+					t.Errorf("why says %v, %v", why, err)
+				}
+				time.Sleep(time.Minute) // of simulated time, until the entity has answered
+				w.ends("order", w.rewind(history.Undone("").AllowRepeats()), history.Completed, "slow invoice")
 			})
 		})
 	}

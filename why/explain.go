@@ -21,6 +21,8 @@ type Facts struct {
 	Handled []string
 	// Unrepeatable names its activities with AtMostOnce that a rewind would repeat, although they may have acted.
 	Unrepeatable []string
+	// NeedsRepeats is set if a plain rewind is refused because work may be repeated, for these or other reasons.
+	NeedsRepeats bool
 	// MissingChild is a child that a rewind would start anew, although it may have run.
 	MissingChild history.InstanceID
 	// Displaced is set if it has failed, and its queue refuses a rewind because of a newer run.

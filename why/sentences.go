@@ -51,6 +51,12 @@ func atRest(a advisor, f Facts) Answer {
 		if len(f.Handled) > 0 {
 			return a.onHandled(f, examine, repair)
 		}
+		if f.NeedsRepeats {
+			return Answer{
+				Sentences: append(failed(a.id, f.Failure), "A plain rewind is refused: it might repeat work."),
+				Advice:    []Advice{examine, {"See the reason, and what to do", a.command("rewind", []string{string(a.id)}, "--dry-run")}},
+			}
+		}
 		return Answer{
 			Sentences: failed(a.id, f.Failure),
 			Advice: []Advice{

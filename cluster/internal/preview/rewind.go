@@ -89,8 +89,8 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, fr
 		if age := f.Rewind.QueueAge; err == nil && age != 0 {
 			displaced, err = from.Displacement(ctx, f.Instance, age)
 		}
-		if displaced != "" && f.Rewind.Interrupted { // it cannot run, so it need not hold up the others
-			f.Rewind.Interrupted, f.Obstacle = false, displaced
+		if displaced != "" && (f.Rewind.Interrupted || f.Rewind.NeedsRepeats) { // it cannot run, so it need not hold up the others
+			f.Rewind.Interrupted, f.Rewind.NeedsRepeats, f.Obstacle = false, false, displaced
 		}
 		if err == nil {
 			found.Refusal, err = t.checkChild(ctx, from, req, f)
@@ -143,7 +143,7 @@ func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.Fo
 	if _, err := t.complete(ctx, from, req, &whole); err != nil {
 		return "", err
 	}
-	if r := whole.Rewind; len(r.Undone)+len(r.Dated)+len(r.Handled)+len(r.Unrepeatable) == 0 && !f.Rewind.Interrupted {
+	if r := whole.Rewind; len(r.Undone)+len(r.Dated)+len(r.Handled)+len(r.Unrepeatable) == 0 && !f.Rewind.Interrupted && !f.Rewind.NeedsRepeats {
 		return "", nil
 	}
 	if whole.Obstacle != "" {
