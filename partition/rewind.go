@@ -190,7 +190,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered()), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
-		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable)
+		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err
 	}
 	for i, d := range lost {

@@ -150,6 +150,9 @@ func appendAgain(s Store, a Address, r *Record, w *Writing) error {
 // maxRepeatedItemBytes bounds the items that a rewind appends again, because one turn may get all their results.
 const maxRepeatedItemBytes = 4 << 20
 
+// errItemsOutOfReach is a refusal that no option overrules.
+var errItemsOutOfReach = fmt.Errorf("%w: its retracted items lie among more than %d bytes of streams; restart it instead", ErrNotRewindable, maxPastBytes)
+
 // checkItems refuses a rewind that would append too many items again. If repeats are allowed, it forgets their results
 // instead, so the activities run again.
 func (w *rewinding) checkItems(s Reader, allowRepeats bool) error {
@@ -169,7 +172,7 @@ func (w *rewinding) checkItems(s Reader, allowRepeats bool) error {
 			case err != nil:
 				return err
 			case scanned > maxPastBytes:
-				return fmt.Errorf("%w: its retracted items lie among more than %d bytes of streams; restart it instead", ErrNotRewindable, maxPastBytes)
+				return errItemsOutOfReach
 			case len(x.Items) == 0 || bytes <= maxRepeatedItemBytes:
 			case allowRepeats:
 				d.outcome = nil
