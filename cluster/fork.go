@@ -121,7 +121,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 			hasPlace = partition.HoldsPlaceAfter(episode, hasPlace)
 			ends = append(ends, end{seen, len(fork.Payloads), hasPlace})
 		}
-		if seen >= req.Event && (!checks || page.NextEpisode == 0) {
+		if seen >= req.Event && (page.NextEpisode == 0 || !checks && req.Undone.AllowsRepeats()) {
 			break
 		}
 		if page.NextEpisode == 0 {

@@ -49,7 +49,7 @@ type Note struct {
 	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
 	// had for this step, if that may have acted.
 	Unclear ExecutionID
-	// Guarded says that a rewind is to be refused if it might double an effect. It is set on a failed end. Because
+	// Guarded says that a rewind or a fork is to be refused if it might double an effect. It is set on a failed end. Because
 	// the server may end the run instead, it is also set on an undo, on an activity with AtMostOnce, and on the first step
 	// or message: that of the run, and that after a step has failed or was canceled.
 	Guarded bool

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ForkPoint finds out whether a fork would rely on a step that a saga has undone later. Add the whole history.
+// ForkPoint finds out whether a fork would rely on a step that a saga has undone later, or may still undo. Add the
+// whole history.
 type ForkPoint struct {
 	// Notes are those that the history lacks.
 	Notes history.Notes
@@ -33,6 +34,7 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 			if err != nil {
 				return err
 			}
+			f.past.guarded = f.past.guarded || note.Guarded
 			if d.Extra = nil; note.Undo != nil {
 				f.past.addUndo(d, note.Undo)
 			} else if !copied {
@@ -87,5 +89,22 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 	if cut == 0 {
 		return 0, fmt.Errorf("%w: a saga has undone the very first step; restart the orchestration under a new ID instead", ErrNotForkable)
 	}
+	if p.guarded && !choice.AllowsRepeats() {
+		if d := p.lastEffectBefore(cut); d != nil {
+			return 0, fmt.Errorf("%w: it would share the steps up to %q with the original, and each could undo them while the other relies on them; "+
+				"add --allow-repeats if no code undoes them, or if this fork alone replaces an original that has failed or was terminated", ErrNotForkable, d.name())
+		}
+	}
 	return int(cut), nil
+}
+
+// lastEffectBefore returns the last step or message that may have acted, and that a fork before an episode does not do
+// itself. Not only the steps of a saga count: Saga.Add, a refund written by hand or newer code can undo any of them.
+func (p *past) lastEffectBefore(cut int64) *pastDecision {
+	for _, d := range slices.Backward(p.inDecidedOrder()) {
+		if d.row < cut && d.mayHaveActed() && !(d.isWork() && d.isOpen(cut)) {
+			return d
+		}
+	}
+	return nil
 }

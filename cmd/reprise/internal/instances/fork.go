@@ -32,7 +32,11 @@ A fork begins between two turns of the code. If event N is within a turn, it beg
 before that turn, and the command says so.
 
 If a saga has undone steps after event N, you must choose: with --undone redo the fork
-begins before their results. With --undone keep it relies on them.`,
+begins before their results. With --undone keep it relies on them.
+
+The fork shares the steps that had finished at event N with the original. Each can undo
+them, and the other does not learn of that. With reprise.Recommended, such a fork needs
+--allow-repeats.`,
 		Example: "  reprise fork order-42 --event 17 --id order-42-try",
 		Args:    cli.OneID,
 	}
@@ -40,6 +44,7 @@ begins before their results. With --undone keep it relies on them.`,
 	cmd.Flags().IntVar(&event, "event", 0, "the `position` of the last event that the fork gets")
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
 	undoneFlag(cmd, &undone)
+	repeats := cmd.Flags().Bool("allow-repeats", false, "fork even if the fork and the original could both undo a step that they share")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if event < 1 {
 			return cli.Usage("want --event N, from 1; \"%s\" shows the position of each event", p.Hint(c, "history", args[0]))
@@ -51,6 +56,9 @@ begins before their results. With --undone keep it relies on them.`,
 		}
 		if err := undone.Validate(); err != nil {
 			return cli.Usage("--undone: %w", err)
+		}
+		if *repeats {
+			undone = undone.AllowRepeats()
 		}
 		fork, err := c.ForkWith(ctx, history.InstanceID(args[0]), event, client.ForkOptions{ID: history.InstanceID(as), Undone: undone})
 		if errors.Is(err, client.ErrExists) {
