@@ -264,14 +264,33 @@ func (w *rewinding) whyHandled() string {
 
 // whyReordered objects to a rewind if the code must wait, or look for an event, before it reaches a step that stays in
 // force. Events and kept results then arrive at once, and time limits begin anew, so the code may take another branch.
-func (w *rewinding) whyReordered() string {
+// left are the steps that earlier rewinds have kept.
+func (w *rewinding) whyReordered(left []history.KeptDecision) string {
 	if !w.past.guarded {
 		return ""
 	}
-	d, _ := w.lastAct()
-	if d == nil || d.row < w.cut || d.row == w.cut && (w.cut == 0 || !w.past.looksIn(w.cut-1)) {
+	name, row := "", int64(-1)
+	if d, _ := w.lastAct(); d != nil {
+		name, row = d.name(), d.row
+	}
+	if i := slices.IndexFunc(left, mayBeInForce); i >= 0 { // the code has given up before it reached that step again
+		if end := max(w.past.gaveUpIn(), w.past.rewoundIn()); end > row {
+			name, row = left[i].Intent.Name, end
+		}
+	}
+	if row < w.cut || row == w.cut && (w.cut == 0 || !w.past.looksIn(w.cut-1)) {
 		return ""
 	}
 	return fmt.Sprintf("%q may have acted, and events and results may arrive in another order now, so the code might run another step in its place; "+
-		"add --allow-repeats if it would decide the same, or do the remaining work by hand", d.name())
+		"add --allow-repeats if it would decide the same, or do the remaining work by hand", name)
+}
+
+// rewoundIn returns the episode to which the last rewind has gone back, or -1.
+func (p *past) rewoundIn() int64 {
+	for row, events := range slices.Backward(p.rows) {
+		if slices.ContainsFunc(events, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionRewound }) {
+			return int64(row)
+		}
+	}
+	return -1
 }

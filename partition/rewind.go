@@ -187,7 +187,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	w.keepSettled()
 	w.settleLocals()
 	if w.handled, w.unrepeatable = w.handledFailures(left), w.unrepeatableSteps(); objects {
-		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered()), w.whyUnrepeatable())
+		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered(left)), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
 		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)

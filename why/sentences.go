@@ -54,7 +54,7 @@ func atRest(a advisor, f Facts) Answer {
 		if f.NeedsRepeats {
 			return Answer{
 				Sentences: append(failed(a.id, f.Failure), "A plain rewind is refused: it might repeat work."),
-				Advice:    []Advice{examine, {repair + ". See first why that is refused, and what to do", a.command("rewind", []string{string(a.id)}, "--dry-run")}},
+				Advice:    []Advice{examine, {repair + ". See first why the rewind is refused, and what to do", a.command("rewind", []string{string(a.id)}, "--dry-run")}},
 			}
 		}
 		return Answer{
