@@ -14,7 +14,7 @@ package reprise
 //   - A rewind is refused if it would repeat an activity with [AtMostOnce] whose outcome is unknown, or start a purged
 //     child anew.
 //   - A redo of undone steps is refused if a step that stays in force has followed them.
-//   - A fork is refused if it would share a finished step with its original, because each could undo that step.
+//   - A fork is refused until the operator allows repeats, because it may repeat or undo the steps of its original.
 //   - Work waits if its code would drop a field of its input, or of an entity's state, as after a rollback. An operation
 //     with such an input fails after ten minutes. To drop fields on purpose, give their struct the field:
 //     _ struct{} `reprise:"ignore=Discount,Note"`

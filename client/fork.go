@@ -24,8 +24,8 @@ type Forked struct {
 // A fork begins between two steps of the code. If the event is within a step, the fork begins before that,
 // and [Forked].Event says where. The error is [ErrExists] if the ID of the fork is in use, [ErrRefused] if a
 // fork cannot begin there, for example in a critical section or behind a step that a saga has undone, and
-// [ErrNotFound] if there is no such orchestration. With reprise.Recommended, a fork behind any finished step needs
-// [Client.ForkWith] and [history.Undone.AllowRepeats], because both orchestrations could undo that step.
+// [ErrNotFound] if there is no such orchestration. With reprise.Recommended, a fork needs
+// [Client.ForkWith] and [history.Undone.AllowRepeats], because it may repeat or undo the steps of the other one.
 func (c *Client) Fork(ctx context.Context, id history.InstanceID, event int, fork history.InstanceID) (Forked, error) {
 	return c.ForkWith(ctx, id, event, ForkOptions{ID: fork})
 }
@@ -34,7 +34,7 @@ func (c *Client) Fork(ctx context.Context, id history.InstanceID, event int, for
 type ForkOptions struct {
 	ID history.InstanceID // of the fork; empty: a random one
 	// Undone says what happens to steps that a saga has undone after the event. To redo them, the fork begins before
-	// the first of their results. [history.Undone.AllowRepeats] lets it share finished steps with the original.
+	// the first of their results. With reprise.Recommended, add [history.Undone.AllowRepeats].
 	Undone history.Undone
 }
 

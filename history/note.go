@@ -145,6 +145,9 @@ type RemovedStep struct {
 // NotesQuery is a query that all Go orchestrators answer. It returns [Notes] as JSON.
 const NotesQuery = "reprise.notes"
 
+// GuardedQuery is a query that a Go orchestrator answers only if it sets [Note].Guarded.
+const GuardedQuery = "reprise.guarded"
+
 // Notes are those that the history of an earlier release lacks, as [Event].Extra by decision. A replay finds them.
 type Notes map[int32][]byte
 

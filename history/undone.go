@@ -20,7 +20,7 @@ const withRepeats = "+repeats"
 
 // AllowRepeats returns the choice, which may be empty, for a rewind that is not refused because a step might act twice.
 // It sends calls of entities again whose answers are missing, and a redo may change the inputs of other steps.
-// A fork may then share finished steps with its original, although each of them could undo these.
+// It also allows a fork, which may repeat or undo the steps of its original.
 func (u Undone) AllowRepeats() Undone { return u.Choice() + withRepeats }
 
 // AllowsRepeats reports whether u comes from [Undone.AllowRepeats].

@@ -9,8 +9,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ForkPoint finds out whether a fork would rely on a step that a saga has undone later, or may still undo. Add the
-// whole history.
+// ForkPoint finds out whether a fork would rely on a step that a saga has undone later. Add the whole history.
 type ForkPoint struct {
 	// Notes are those that the history lacks.
 	Notes history.Notes
@@ -19,6 +18,7 @@ type ForkPoint struct {
 	rows, copied int64
 	noted        bool // the end says that no note is missing
 	actsLater    bool // something starts behind the copied episodes
+	acts         bool // the history has a step or a message
 }
 
 // Add takes the next episode. copied says that the fork is to have it.
@@ -34,7 +34,7 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 			if err != nil {
 				return err
 			}
-			f.past.guarded = f.past.guarded || note.Guarded
+			f.past.guarded, f.acts = f.past.guarded || note.Guarded, f.acts || d.mayHaveActed()
 			if d.Extra = nil; note.Undo != nil {
 				f.past.addUndo(d, note.Undo)
 			} else if !copied {
@@ -51,6 +51,9 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 
 // MayLackNotes reports whether a decision that the fork does not get may be an undo without a note.
 func (f *ForkPoint) MayLackNotes() bool { return f.actsLater && !f.noted }
+
+// Guarded reports whether the history has [history.Note].Guarded. known is false if it has had no occasion for that.
+func (f *ForkPoint) Guarded() (guarded, known bool) { return f.past.guarded, f.past.guarded || f.acts }
 
 // Episodes returns with how many episodes the fork begins. To redo steps, it begins before their results. The error is
 // an [ErrNotForkable].
@@ -89,22 +92,5 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 	if cut == 0 {
 		return 0, fmt.Errorf("%w: a saga has undone the very first step; restart the orchestration under a new ID instead", ErrNotForkable)
 	}
-	if p.guarded && !choice.AllowsRepeats() {
-		if d := p.lastEffectBefore(cut); d != nil {
-			return 0, fmt.Errorf("%w: it would share the steps up to %q with the original, and each could undo them while the other relies on them; "+
-				"add --allow-repeats if no code undoes them, or if this fork alone replaces an original that has failed or was terminated", ErrNotForkable, d.name())
-		}
-	}
 	return int(cut), nil
-}
-
-// lastEffectBefore returns the last step or message that may have acted, and that a fork before an episode does not do
-// itself. Not only the steps of a saga count: Saga.Add, a refund written by hand or newer code can undo any of them.
-func (p *past) lastEffectBefore(cut int64) *pastDecision {
-	for _, d := range slices.Backward(p.inDecidedOrder()) {
-		if d.row < cut && d.mayHaveActed() && !(d.isWork() && d.isOpen(cut)) {
-			return d
-		}
-	}
-	return nil
 }

@@ -60,10 +60,11 @@ func TestForkSharesAPaymentOnlyIfAllowed(t *testing.T) {
 			bothWays(t, func(t *testing.T, start starter) {
 				w, paid := paidOrder(t, start, pay, reprise.Recommended())
 				for _, choice := range []history.Undone{"", history.KeepUndone, history.RedoUndone} {
-					w.refused(w.forkAt(paid, choice), "would share the steps")
+					w.refused(w.forkAt(paid, choice), "could undo a step")
 				}
+				w.refused(w.forkAt(3, ""), "could undo a step") // before the result: a service may know only the order
 				w.ends("order", w.Client().Terminate(t.Context(), "order", nil), history.Terminated, "pay")
-				w.refused(w.forkAt(paid, ""), "would share the steps") // it may be rewound, or forked twice
+				w.refused(w.forkAt(paid, ""), "could undo a step") // it may be rewound, or forked twice
 				w.breaks("ship")
 				w.ends("fork", w.forkAt(paid, history.Undone("").AllowRepeats()), history.Failed, "-pay")
 			})
@@ -71,14 +72,31 @@ func TestForkSharesAPaymentOnlyIfAllowed(t *testing.T) {
 	}
 }
 
-func TestForkThatPaysItselfSharesNothing(t *testing.T) {
+func TestForkWithRepeatsStillNeedsAChoiceForUndoneSteps(t *testing.T) {
 	bothWays(t, func(t *testing.T, start starter) {
 		w, paid := paidOrder(t, start, paysInStep(kioskDo), reprise.Recommended())
 		w.breaks("ship")
 		w.ends("order", nil, history.Failed, "pay -pay")
 		w.breaks()
 		w.refused(w.forkAt(paid, history.Undone("").AllowRepeats()), "a saga has undone")
-		w.ends("fork", w.forkAt(paid, history.RedoUndone), history.Completed, "pay ship")
+		w.ends("fork", w.forkAt(paid, history.RedoUndone.AllowRepeats()), history.Completed, "pay ship")
+	})
+}
+
+// An execution that has only waited may follow one that has paid. Its history does not say that it is guarded.
+func TestForkBeforeAnyStepAsksTheCode(t *testing.T) {
+	paidBefore := func(*reprise.Orchestration, *reprise.Saga) error { return nil }
+	t.Run("recommended", func(t *testing.T) {
+		bothWays(t, func(t *testing.T, start starter) {
+			w, waits := paidOrder(t, start, paidBefore, reprise.Recommended())
+			w.refused(w.forkAt(waits, ""), "could undo a step")
+		})
+	})
+	t.Run("plain", func(t *testing.T) {
+		bothWays(t, func(t *testing.T, start starter) {
+			w, waits := paidOrder(t, start, paidBefore)
+			w.ends("fork", w.forkAt(waits, ""), history.Completed, "ship ship")
+		})
 	})
 }
 

@@ -16,6 +16,8 @@ func (b *backend) Fork(_ context.Context, r cluster.ForkRequest) (int64, error) 
 		return 0, err
 	case r.As == "i":
 		return 0, leader.ErrExists
+	case r.Event == 12 && !r.Undone.AllowsRepeats():
+		return 0, fmt.Errorf("%w: add --allow-repeats", leader.ErrNotForkable)
 	case r.Event == 9:
 		return 0, fmt.Errorf("%w: it waits for an entity", leader.ErrNotForkable)
 	}
@@ -31,6 +33,8 @@ func TestFork(t *testing.T) {
 	}{
 		{"fork i --event 6 --id copy", 0, "copy\n", ""},
 		{"fork i --event 8 --id copy", 0, "copy\n", "the fork begins after event 6"},
+		{"fork i --event 12 --id copy", 5, "", "add --allow-repeats"},
+		{"fork i --event 12 --id copy --allow-repeats", 0, "copy\n", ""},
 		{"fork i --event 9", 5, "", "it waits for an entity"},
 		{"fork i --event 6 --id i", 5, "", `exists: "i"; choose another --id`},
 		{"fork i --event 6 --id @a@b", 2, "", "only entities"},

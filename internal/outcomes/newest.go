@@ -41,10 +41,7 @@ func rewindWithRepeats(ctx context.Context, c *client.Client, id reprise.Instanc
 }
 
 func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, how Feature) error {
-	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: choices[how]})
-	if errors.Is(err, client.ErrRefused) { // the operator lets the fork take over the steps of its source
-		_, err = c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: choices[how].AllowRepeats()})
-	}
+	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: choices[how].AllowRepeats()})
 	return err
 }
 

@@ -35,16 +35,16 @@ If a saga has undone steps after event N, you must choose: with --undone redo th
 begins before their results. With --undone keep it relies on them.
 
 The fork shares the steps that had finished at event N with the original. Each can undo
-them, and the other does not learn of that. With reprise.Recommended, such a fork needs
+them, and the other does not learn of that. With reprise.Recommended, each fork needs
 --allow-repeats.`,
-		Example: "  reprise fork order-42 --event 17 --id order-42-try",
+		Example: "  reprise fork order-42 --event 17 --id order-42-try --allow-repeats",
 		Args:    cli.OneID,
 	}
 	t.Flags(cmd)
 	cmd.Flags().IntVar(&event, "event", 0, "the `position` of the last event that the fork gets")
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
 	undoneFlag(cmd, &undone)
-	repeats := cmd.Flags().Bool("allow-repeats", false, "fork even if the fork and the original could both undo a step that they share")
+	repeats := cmd.Flags().Bool("allow-repeats", false, "accept that the fork may repeat or undo steps of the original")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if event < 1 {
 			return cli.Usage("want --event N, from 1; \"%s\" shows the position of each event", p.Hint(c, "history", args[0]))
