@@ -153,38 +153,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 		}
 	}
 	fork.Past, fork.Payloads = fork.Past[:episodes], fork.Payloads[:last.payloads]
-	return last.events, n.checkSharing(ctx, req, &point)
-}
-
-// checkSharing refuses the fork of a guarded run, unless repeats are allowed. No beginning is known to be safe: an undo
-// can reach the steps of an earlier execution, or find those of the original by a key that is in the input.
-func (n *Node) checkSharing(ctx context.Context, req ForkRequest, point *partition.ForkPoint) (err error) {
-	if req.Undone.AllowsRepeats() {
-		return nil
-	}
-	guarded, known := point.Guarded()
-	if !known {
-		guarded, err = n.hasGuardedCode(ctx, req.Instance)
-	}
-	if !guarded {
-		return err
-	}
-	return fmt.Errorf("%w: it would repeat the later steps of the original, and each of the two could undo a step on which the other relies; "+
-		"add --allow-repeats if neither does harm", leader.ErrNotForkable)
-}
-
-// hasGuardedCode asks the code. It is false if no code answers soon, because older programs can fork without any.
-func (n *Node) hasGuardedCode(ctx context.Context, ref leader.InstanceRef) (bool, error) {
-	soon, cancel := context.WithTimeout(ctx, failoverPatience)
-	defer cancel()
-	answer, err := n.Query(soon, leader.QueryRequest{Instance: ref, Name: history.GuardedQuery})
-	switch {
-	case err == nil:
-		return answer.Failure == nil, nil
-	case errors.Is(err, leader.ErrUnbound), errors.Is(err, leader.ErrNoHandler), soon.Err() != nil:
-		return false, ctx.Err()
-	}
-	return false, fmt.Errorf("ask the code of %q whether it guards forks: %w", ref.ID, err)
+	return last.events, nil
 }
 
 // byEpisode divides the events of whole episodes.

@@ -265,6 +265,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		return history.Episode{}, fmt.Errorf("%w: the new events do not begin with OrchestratorStarted", ErrMalformed)
 	}
 	x.decided, x.jitter, x.kept.repeats, x.growth.bytes = nil, nil, nil, 0
+	wasGuarded := x.notes.guardsRewinds
 	x.runEpisode(arrived)
 	upToLocal := x.pause.upToLocal
 	x.refusal, x.pause.upToLocal, x.pause.noteBytes = "", nil, 0
@@ -273,6 +274,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 	}
 	episode := x.episodeSoFar()
 	episode.Unrecorded = x.unrecorded(arrived)
+	episode.Guarded = x.notes.guardsRewinds && !wasGuarded && !x.notes.acted && x.level >= history.EffectsLevel
 	x.published, x.publishedBytes = nil, 0
 	if !episode.Empty(arrived) {
 		x.historyEvents += len(arrived) + len(x.decided) - len(episode.Unrecorded)

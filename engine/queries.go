@@ -60,8 +60,6 @@ func (x *Execution) Query(name string, input history.Payload) (history.Payload, 
 		return nil, nil, ErrNotStarted
 	case name == history.NotesQuery:
 		return x.missingNotes()
-	case name == history.GuardedQuery && x.notes.guardsRewinds:
-		return history.Payload("true"), nil, nil
 	}
 	answer := x.queries[name]
 	if answer == nil && name == history.StackQuery {

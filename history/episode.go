@@ -68,6 +68,8 @@ type Episode struct {
 	OldestUnread []Untaken
 	// Left are the events that Buffered and Unread count; nil if there are none, and at the end. It needs [EffectsLevel].
 	Left *LeftEvents
+	// Guarded gives a first episode [Note].Guarded if it has no step to carry that. It needs [EffectsLevel].
+	Guarded bool
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node
 	// sets it, and it is not sent.
 	Release uint64
@@ -121,7 +123,7 @@ const publishingVersion = pack.Version + 1
 // leader.
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
-	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0, e.Left != nil)
+	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0, e.Left != nil, e.Guarded)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	data := c.W.Bytes()
@@ -183,6 +185,7 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	pack.Number(c, &e.Unread)
 	list(c, &e.OldestUnread)
 	pointer(c, &e.Left)
+	c.Bool(&e.Guarded)
 }
 
 func (p *Published) fields(c *pack.Codec) {

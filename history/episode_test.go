@@ -27,7 +27,7 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		Unrecorded:     []UnrecordedUpdate{{Index: 2, Failure: &Failure{Message: "no"}}, {Index: 4}},
 		Refused:        true, Worker: &WorkerState{Span: "00f067aa0ba902b7"},
 		Published: []Published{{"tokens", Payload(`"a"`)}, {Stream: "steps"}},
-		Unread:    21, OldestUnread: []Untaken{{Name: "paid"}}, Left: &LeftEvents{23, []EventNumber{0, 4}},
+		Unread:    21, OldestUnread: []Untaken{{Name: "paid"}}, Left: &LeftEvents{23, []EventNumber{0, 4}}, Guarded: true,
 		UnseenResults: 2, Compared: true, Repeats: []Repeat{{ID: 3, Ref: []byte{0, 4}}},
 	}
 	v := reflect.ValueOf(whole)

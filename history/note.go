@@ -49,9 +49,10 @@ type Note struct {
 	// Unclear is set on the message with which a rewound parent wants a child again. It is the run that the parent has
 	// had for this step, if that may have acted.
 	Unclear ExecutionID
-	// Guarded says that a rewind or a fork is to be refused if it might double an effect. It is set on a failed end. Because
+	// Guarded says that a rewind is to be refused if it might double an effect. It is set on a failed end. Because
 	// the server may end the run instead, it is also set on an undo, on an activity with AtMostOnce, and on the first step
-	// or message: that of the run, and that after a step has failed or was canceled.
+	// or message: that of the run, and that after a step has failed or was canceled. It also refuses a fork, for which
+	// the [OrchestratorStarted] of a first episode without a step has it, too.
 	Guarded bool
 
 	// The other fields are for [ExecutionRewound].
@@ -144,9 +145,6 @@ type RemovedStep struct {
 
 // NotesQuery is a query that all Go orchestrators answer. It returns [Notes] as JSON.
 const NotesQuery = "reprise.notes"
-
-// GuardedQuery is a query that a Go orchestrator answers only if it sets [Note].Guarded.
-const GuardedQuery = "reprise.guarded"
 
 // Notes are those that the history of an earlier release lacks, as [Event].Extra by decision. A replay finds them.
 type Notes map[int32][]byte

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// ForkPoint finds out whether a fork would rely on a step that a saga has undone later. Add the whole history.
+// ForkPoint finds out whether a fork would rely on a step that a saga has undone later, or may still undo. Add the
+// whole history.
 type ForkPoint struct {
 	// Notes are those that the history lacks.
 	Notes history.Notes
@@ -18,7 +19,6 @@ type ForkPoint struct {
 	rows, copied int64
 	noted        bool // the end says that no note is missing
 	actsLater    bool // something starts behind the copied episodes
-	acts         bool // the history has a step or a message
 }
 
 // Add takes the next episode. copied says that the fork is to have it.
@@ -29,12 +29,12 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 	for _, e := range episode {
 		f.past.add(e.WithoutPayload(), f.rows, "")
 		f.noted = e.Body.Kind() == history.KindExecutionCompleted && e.HasNote()
+		note, err := f.past.noteOf(e)
+		if err != nil {
+			return err
+		}
+		f.past.guarded = f.past.guarded || note.Guarded
 		if d := f.past.decisions[e.ID]; d != nil {
-			note, err := f.past.noteOf(e)
-			if err != nil {
-				return err
-			}
-			f.past.guarded, f.acts = f.past.guarded || note.Guarded, f.acts || d.mayHaveActed()
 			if d.Extra = nil; note.Undo != nil {
 				f.past.addUndo(d, note.Undo)
 			} else if !copied {
@@ -51,9 +51,6 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 
 // MayLackNotes reports whether a decision that the fork does not get may be an undo without a note.
 func (f *ForkPoint) MayLackNotes() bool { return f.actsLater && !f.noted }
-
-// Guarded reports whether the history has [history.Note].Guarded. known is false if it has had no occasion for that.
-func (f *ForkPoint) Guarded() (guarded, known bool) { return f.past.guarded, f.past.guarded || f.acts }
 
 // Episodes returns with how many episodes the fork begins. To redo steps, it begins before their results. The error is
 // an [ErrNotForkable].
@@ -91,6 +88,12 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 	}
 	if cut == 0 {
 		return 0, fmt.Errorf("%w: a saga has undone the very first step; restart the orchestration under a new ID instead", ErrNotForkable)
+	}
+	// No beginning is known to be safe: an undo can reach the steps of an earlier execution, or find those of the
+	// original by a key in the input.
+	if p.guarded && !choice.AllowsRepeats() {
+		return 0, fmt.Errorf("%w: it would repeat the later steps of the original, and each of the two could undo a step on which the other relies; "+
+			"add --allow-repeats if neither does harm", ErrNotForkable)
 	}
 	return int(cut), nil
 }

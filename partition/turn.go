@@ -183,8 +183,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
-	if t.Episode.Left != nil && !t.Ended.IsZero() {
-		events[0].Extra = history.Note{Left: t.Episode.Left}.Extra()
+	if (t.Episode.Left != nil || t.Episode.Guarded) && !t.Ended.IsZero() {
+		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded}.Extra()
 	}
 	for _, m := range t.Messages {
 		if !m.EndsPause() {

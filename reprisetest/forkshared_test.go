@@ -83,8 +83,8 @@ func TestForkWithRepeatsStillNeedsAChoiceForUndoneSteps(t *testing.T) {
 	})
 }
 
-// An execution that has only waited may follow one that has paid. Its history does not say that it is guarded.
-func TestForkBeforeAnyStepAsksTheCode(t *testing.T) {
+// An execution that has only waited may follow one that has paid.
+func TestForkIsGuardedBeforeAnyStep(t *testing.T) {
 	paidBefore := func(*reprise.Orchestration, *reprise.Saga) error { return nil }
 	t.Run("recommended", func(t *testing.T) {
 		bothWays(t, func(t *testing.T, start starter) {
