@@ -21,7 +21,7 @@ type past struct {
 	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
 	// lacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
 	lacksRewind bool
-	guarded     bool // a decision has [history.Note].Guarded
+	guarded     bool // a decision has [history.Note].Guarded; in a [ForkPoint], any event
 
 	notes   history.Notes // those that the rows lack
 	locals  []*localCall

@@ -131,9 +131,13 @@ func (e *Executor) episodeElsewhere(ctx context.Context, req leader.EpisodeReque
 }
 
 func (e *Executor) queryElsewhere(ctx context.Context, q leader.Inquiry, only releases, here error) (leader.QueryAnswer, error) {
-	return elsewhere(ctx, e.hosts, e.searchFor(&q.Execution, only, here), here, func(v *visit) (leader.QueryAnswer, error) {
+	answer, err := elsewhere(ctx, e.hosts, e.searchFor(&q.Execution, only, here), here, func(v *visit) (leader.QueryAnswer, error) {
 		return e.watchedQuery(v, &q)
 	})
+	if errors.Is(err, errAbandoned) { // the leader does not repeat a query, so the router must, as after a lost connection
+		err = fmt.Errorf("%w: %w", peer.ErrUnreachable, err)
+	}
+	return answer, err
 }
 
 func (e *Executor) episodeOn(v *visit, req *leader.EpisodeRequest) (episode history.Episode, err error) {
