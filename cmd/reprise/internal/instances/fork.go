@@ -37,7 +37,7 @@ begins before their results. With --undone keep it relies on them.
 The fork shares the steps that had finished at event N with the original. Each can undo
 them, and the other does not learn of that. With reprise.Recommended, each fork needs
 --allow-repeats.`,
-		Example: "  reprise fork order-42 --event 17 --id order-42-try --allow-repeats",
+		Example: "  reprise fork order-42 --event 17 --id order-42-try",
 		Args:    cli.OneID,
 	}
 	t.Flags(cmd)
