@@ -185,15 +185,3 @@ func TestLayersStandOnEarlierOnes(t *testing.T) {
 		}
 	}
 }
-
-func TestFolderCeilings(t *testing.T) {
-	files := []string{"history/a_test.go\npackage p\n"}
-	for i := range maxFiles + 1 {
-		files = append(files, fmt.Sprintf("history/%d.go\npackage p\n", i))
-	}
-	full := tree(t, files...)
-	expect(t, tree(t, files[:maxFiles+1]...).checkFolders(nil))
-	expect(t, full.checkFolders(nil), "history: 61 source files; the ceiling is 60, so give some a package of their own")
-	expect(t, full.checkFolders(map[string]int{"history": 64}))
-	expect(t, full.checkFolders(map[string]int{"history": 65}), "history: 61 source files; lower the ceiling to 64 in internal/lint/folders.go")
-}

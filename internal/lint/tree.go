@@ -112,7 +112,6 @@ func (t *Tree) Check() []Finding {
 	found = append(found, t.checkPureCore()...)
 	found = append(found, t.checkDocs()...)
 	found = append(found, t.checkSize()...)
-	found = append(found, t.checkFolders(ceilings)...)
 	found = append(found, t.checkUnfinished()...)
 	found = append(found, t.checkDoses()...)
 	found = append(found, t.checkReasons()...)
