@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Go runs fn as a coroutine of this orchestration. It starts at the next wait, and gets o
@@ -84,16 +85,12 @@ func (w *WaitGroup) Go(o *Orchestration, fn func(o *Orchestration)) {
 	})
 }
 
-// waitsForCleanup is the patch that an execution records when [WaitGroup.Wait] first waits for
-// canceled coroutines. Earlier versions did not.
-const waitsForCleanup = "reprise.canceled-group-cleans-up"
-
 // Wait waits until all coroutines of the group have ended. If the scope of o is canceled
 // before that, it returns the *[CanceledError]. But first it waits for the coroutines that
 // are canceled too, because they may have to clean up.
 func (w *WaitGroup) Wait(o *Orchestration) error {
 	err := o.WaitUntil(func() bool { return len(w.running) == 0 })
-	if err != nil && w.cleansUp() && o.h.Patched(waitsForCleanup) {
+	if err != nil && w.cleansUp() && o.h.Corrected(patches.WaitsForCleanup) {
 		o.wait(func() bool { return !w.cleansUp() })
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Error is an error value that is recognized on every node. If an activity returns it on
@@ -199,7 +200,7 @@ type RemoteError struct {
 	// deadline is true if a timeout is context.DeadlineExceeded; see [running.timeout].
 	deadline bool
 	// noMirrors is true if errors.As does not find errors with fields of type error; see
-	// [findsErrorFields].
+	// [patches.FindsErrorFields].
 	noMirrors bool
 }
 
@@ -275,24 +276,13 @@ func (e *RemoteError) inner(f *history.Failure) *RemoteError {
 	return &inner
 }
 
-// findsErrorFields is the patch that an execution records when the first error with a field of
-// type error reaches its code. In earlier versions, errors.As did not find such an error, and
-// the code may have branched on that.
-const findsErrorFields = "reprise.errors-with-error-fields"
-
-// timeoutIsDeadline is the patch that an execution records when the first timeout reaches its
-// code. In earlier versions, a timeout was not context.DeadlineExceeded, and the code may have
-// branched on that.
-//
-// errors.Is cannot record it: code also calls that where replay does not, such as in a logger.
-const timeoutIsDeadline = "reprise.timeout-is-deadline-exceeded"
-
 // earlierTimeout is [ErrTimeout], but not context.DeadlineExceeded.
 var earlierTimeout = NewError(ErrTimeout.code, ErrTimeout.message)
 
-// timeout returns the [ErrTimeout] for a time limit that the orchestrator sees.
+// timeout returns the [ErrTimeout] for a time limit that the orchestrator sees. errors.Is cannot record the correction:
+// code also calls that where replay does not, such as in a logger.
 func (r *running) timeout() error {
-	if r.h.Patched(timeoutIsDeadline) {
+	if r.h.Corrected(patches.TimeoutIsDeadline) {
 		return ErrTimeout
 	}
 	return earlierTimeout
@@ -304,7 +294,7 @@ func (r *running) errorOf(f *history.Failure) error {
 	err.deadline = errors.Is(err, ErrTimeout) && r.timeout() == ErrTimeout
 	for one := range f.All() {
 		if isMirrored(one) {
-			err.noMirrors = !r.h.Patched(findsErrorFields)
+			err.noMirrors = !r.h.Corrected(patches.FindsErrorFields)
 			break
 		}
 	}

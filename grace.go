@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // ErrNotBegun says that an attempt of an activity, or a sub-orchestration, certainly never began. Earlier attempts, if
@@ -166,14 +167,10 @@ func (t *trail) explain(err error) error {
 	return err
 }
 
-// awaitsOperations is the patch that an execution records when it first waits for the outcome of a canceled operation.
-// Earlier versions dropped the outcome, and a saga undid an operation that had failed.
-const awaitsOperations = "reprise.canceled-operation-is-awaited"
-
 // cancel gives up the present attempt, or the wait for the next one.
 func (a *attempts) cancel(reason string) {
 	t := &a.future.trail
-	if a.about.Kind == history.WaitsForEntity && !a.waits && t.grace > 0 && a.o.h.PatchedFrom(history.EffectsLevel, awaitsOperations) {
+	if a.about.Kind == history.WaitsForEntity && !a.waits && t.grace > 0 && a.o.h.Corrected(patches.AwaitsOperations) {
 		t.awaited++ // the operation runs anyway
 		a.late = true
 		return
@@ -229,14 +226,10 @@ func (a *attempts) mayRunOn(f *history.Failure) bool {
 	return a.about.Kind != history.WaitsForChild && f.MayRunOn() // a child names its strays
 }
 
-// knowsAllAttempts is the patch that an execution records when an error first says that an earlier attempt may have
-// acted, although the code has retried it. Earlier versions had only the last error.
-const knowsAllAttempts = "reprise.error-of-all-attempts"
-
 // finalError returns the error of all attempts. err is that of the last one, which has failed with f.
 func (a *attempts) finalError(f *history.Failure, err error) error {
 	hidden := a.future.trail.unclear && (f.NotBegun() || !f.OutcomeUnclear())
-	if !hidden || a.future.done || !a.o.h.PatchedFrom(history.EffectsLevel, knowsAllAttempts) {
+	if !hidden || a.future.done || !a.o.h.Corrected(patches.KnowsAllAttempts) {
 		return err
 	}
 	all := *f.AsBegun()

@@ -7,14 +7,12 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/oneof"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Release 0.4 could encode a protobuf oneof, but not decode it. An orchestrator that got this error must get it again
-// on replay.
-
-// decodesOneofs is the patch that an execution records when its code first gets a oneof without [oneof.Mark]. A patch
-// for all oneofs would not do: a release of the user's code that lacks the oneof would not record it.
-const decodesOneofs = "reprise.decodes-oneofs"
+// on replay. Only a oneof without [oneof.Mark] records the correction. One for all oneofs would not do: a release of the
+// user's code that lacks the oneof would not record it.
 
 // decodeValue decodes p into the zero value that v points to, as the execution did in its first run.
 func decodeValue(s codecs.Scope, what string, p history.Payload, v any) error {
@@ -25,7 +23,7 @@ func decodeValue(s codecs.Scope, what string, p history.Payload, v any) error {
 	}
 	old := false
 	err := oneof.Guard(v, func() bool { old = true; return true }, decode)
-	if err != nil || !old || !h.MayDecide() || h.Patched(decodesOneofs) {
+	if err != nil || !old || !h.MayDecide() || h.Corrected(patches.DecodesOneofs) {
 		return err
 	}
 	reflect.ValueOf(v).Elem().SetZero()

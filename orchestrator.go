@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Orchestrator declares an orchestrator: its durable name and its input and output types.
@@ -54,6 +55,7 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		if r.recommended {
 			h.GuardRewinds()
 		}
+		h.BeginEdition(r.edition)
 		o := newOrchestration(h, r)
 		var output history.Payload
 		var err error
@@ -66,11 +68,11 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 			h.ContinueAsNew(next.input, next.version)
 			return nil, nil
 		}
-		if err != nil && o.succeeded && len(o.kept) > 0 && h.Patched(undoesAfterSuccess) {
+		if err != nil && o.succeeded && len(o.kept) > 0 && h.Corrected(patches.UndoesAfterSuccess) {
 			engine.CallUser(func() { err = o.undoKept(err) })
 		} else if err != nil {
 			err = o.withKept(err)
-		} else if o.continues && h.Patched(mustReturn) {
+		} else if o.continues && h.Corrected(patches.MustReturn) {
 			err = errNotReturned
 		}
 		if err != nil {
@@ -366,10 +368,6 @@ func (c *continuation) overtaken(root *scope) bool { return root.err != nil && !
 func (*continuation) Error() string {
 	return "the orchestration continues as new if the orchestrator returns this error"
 }
-
-// mustReturn is the patch that an execution records when it fails with errNotReturned. Earlier
-// versions completed.
-const mustReturn = "reprise.continuation-must-be-returned"
 
 // errNotReturned is the failure of an orchestrator that called ContinueAsNew for nothing.
 var errNotReturned = NonRetryable(errors.New("the orchestrator called ContinueAsNew, but returned no error: it must return the error that it gets from ContinueAsNew"))

@@ -29,6 +29,8 @@ type Registry struct {
 	undated  bool // see [RewindIgnoresTimestamps]
 	// recommended is for the parts of [Recommended] that have no option of their own.
 	recommended bool
+	edition     int           // see [Edition]
+	grace       time.Duration // see [WithGrace]
 	defaults    activityDefaults
 	inherited   []string // see [InheritTags]
 	// Interceptors, the outermost first.
@@ -100,6 +102,7 @@ func (r *Registry) With(more *Registry) *Registry {
 	both.errs, both.schedules = slices.Concat(r.errs, more.errs), slices.Concat(r.schedules, more.schedules)
 	both.queues, both.parks, both.undated = slices.Concat(r.queues, more.queues), r.parks, r.undated
 	both.defaults, both.inherited, both.recommended = r.defaults, r.inherited, r.recommended
+	both.edition, both.grace = r.edition, r.grace
 	for _, from := range []*Registry{r, more} {
 		both.errs = append(both.errs, takenTwice("orchestration", both.orchestrators, from.orchestrators)...)
 		both.errs = append(both.errs, takenTwice("activity", both.activities, from.activities)...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Retries is an [ActivityOption], a [ChildOption] and an [OperationOption], created by
@@ -239,14 +240,10 @@ func (a *attempts) ended(p *engine.Promise) {
 	a.future.settle(nil, a.finalError(p.Failure, err))
 }
 
-// limitsAllAttempts is the patch with which the attempts of a handler share their [ScheduleToClose]. Earlier versions gave
-// each one the whole time.
-const limitsAllAttempts = "reprise.schedule-to-close-of-all-attempts"
-
 // timeLeft returns how long the attempts after the first may still take, if that is limited. A rewind or a fork gives
 // them the whole time again.
 func (a *attempts) timeLeft() (left time.Duration, limited bool) {
-	if a.total == 0 || !a.o.h.PatchedFrom(history.EffectsLevel, limitsAllAttempts) {
+	if a.total == 0 || !a.o.h.Corrected(patches.LimitsAllAttempts) {
 		return 0, false
 	}
 	now := a.o.h.Now()
@@ -303,14 +300,11 @@ func (next whatNext) atMostOnce(o *Orchestration) whatNext {
 	return func(attempt int, f *history.Failure, err error) (backOff, bool) {
 		wait, again := next(attempt, f, err)
 		if again && f.Type == history.FailureTimeout && !f.NotBegun() {
-			again = !o.h.PatchedFrom(history.EffectsLevel, timeoutEndsRetries)
+			again = !o.h.Corrected(patches.TimeoutEndsRetries)
 		}
 		return wait, again
 	}
 }
-
-// timeoutEndsRetries is the patch that an execution records when [AtMostOnce] first overrules a handler.
-const timeoutEndsRetries = "reprise.timeout-ends-retries"
 
 // inCode makes the orchestration itself retry, by the handler or by the policy.
 func (r Retries) inCode(o *Orchestration) whatNext {

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Saga undoes the steps of an orchestration if it fails. The zero value is ready to use.
@@ -143,9 +144,9 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	if o.h.ParksInsteadOfUndo(panicked) {
 		return
 	}
-	goesOn := panicked == nil && len(s.steps) > 0 && engine.Panics() > s.panics && o.h.Patched(undoesAfterPanic)
+	goesOn := panicked == nil && len(s.steps) > 0 && engine.Panics() > s.panics && o.h.Corrected(patches.UndoesAfterPanic)
 	if panicked == nil && !goesOn {
-		if broken, ok := searchable(*err).(*PanicError); ok && error(broken) != *err && o.h.Patched(undoesAfterBrokenError) {
+		if broken, ok := searchable(*err).(*PanicError); ok && error(broken) != *err && o.h.Corrected(patches.UndoesAfterBrokenError) {
 			*err = broken
 		}
 	}
@@ -175,14 +176,6 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	}
 }
 
-// undoesAfterPanic is the patch that an execution records when Compensate finds a panic that it
-// cannot recover. Earlier versions undid nothing then.
-const undoesAfterPanic = "reprise.saga-undone-after-panic"
-
-// undoesAfterBrokenError is the patch that an execution records when Compensate finds an error whose
-// method Unwrap or As panics. Earlier versions panicked too, and undid nothing.
-const undoesAfterBrokenError = "reprise.saga-undone-after-broken-error"
-
 // errUndone is the error of a function that has recovered from a panic and returns no error,
 // although its steps were undone.
 var errUndone = errors.New("the orchestrator panicked, so its steps were undone")
@@ -201,10 +194,6 @@ func (o *Orchestration) withKept(err error) error {
 	}
 	return errors.Join(err, fmt.Errorf("not undone: %s: the error that Saga.Compensate looked at was nil; give it the named result of the orchestrator", strings.Join(steps, ", ")))
 }
-
-// undoesAfterSuccess is the patch that an execution records when it undoes the steps of sagas
-// that were kept. Earlier versions only failed.
-const undoesAfterSuccess = "reprise.saga-undone-after-success"
 
 // undoKept undoes the sagas that were kept, because the orchestration fails although its function
 // has succeeded: for example, the output is too large. It returns the error of the orchestration,
@@ -275,19 +264,11 @@ func undone(o *Orchestration, step sagaStep) (err error) {
 	return searchable(step.undo(o))
 }
 
-// undoesByEffect is the patch that an execution records when it first undoes a step whose output was
-// lost, or leaves out the undo of an operation that has failed. Earlier versions did the opposite.
-const undoesByEffect = "reprise.saga-undone-by-effect"
-
-// undoesByAttempts is the patch that an execution records when it first leaves out the undo of a step that never
-// began, or undoes one for an attempt that its error does not show. Earlier versions looked only at the error.
-const undoesByAttempts = "reprise.saga-undone-by-attempts"
-
 // mayHaveActed reports whether the step had an effect, or may have had one.
 func (f *future) mayHaveActed() bool {
 	byError := f.seemsToHaveActed()
 	byAttempts := f.trail.unclear || byError && !f.trail.harmless()
-	if byAttempts != byError && f.o.h.PatchedFrom(history.EffectsLevel, undoesByAttempts) {
+	if byAttempts != byError && f.o.h.Corrected(patches.UndoesByAttempts) {
 		return byAttempts
 	}
 	return byError
@@ -306,7 +287,7 @@ func (f *future) seemsToHaveActed() bool {
 	if f.allOrNothing {
 		byEffect = errors.Is(remote, ErrOutcomeUnknown)
 	}
-	if byEffect != byError && f.o.h.Patched(undoesByEffect) {
+	if byEffect != byError && f.o.h.Corrected(patches.UndoesByEffect) {
 		return byEffect
 	}
 	return byError

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // InheritTags makes the registry's orchestrations pass their tags with these names on:
@@ -50,7 +51,7 @@ func tagEvent(from Sender, sent *history.EventSent) error {
 	}
 	tags := o.inherit(nil)
 	if err := history.ValidateMessageTags(tags); err != nil { // at any level, because that differs on replay
-		if o.h.Patched(refusesLargeTags) {
+		if o.h.Corrected(patches.RefusesLargeTags) {
 			return err
 		}
 	} else if o.h.FormatLevel() >= history.EffectsLevel {
@@ -58,7 +59,3 @@ func tagEvent(from Sender, sent *history.EventSent) error {
 	}
 	return nil
 }
-
-// refusesLargeTags is the patch that an execution records when an event first cannot have its tags. One that has sent
-// such an event before the code had [InheritTags] goes on to send them without tags.
-const refusesLargeTags = "reprise.event-refuses-large-tags"

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // arrivals has what arrives by name and is received by the code: either the external events
@@ -210,15 +211,15 @@ func (h *Handle) Read(p *Promise) bool {
 // These patches say why an arrival is returned. An execution records each when that happens
 // for the first time. Earlier versions lost the arrival.
 const (
-	LostRace     = "reprise.lost-race-returns-event"
-	CanceledWait = "reprise.canceled-wait-returns-event"
+	LostRace     = patches.LostRace
+	CanceledWait = patches.CanceledWait
 )
 
 // Return gives back what the promise of an event or an update has received, so that the next
 // wait gets it. It returns false, and does nothing, if the code has looked at it. patch is
 // [LostRace] or [CanceledWait].
 func (h *Handle) Return(p *Promise, patch string) bool {
-	if !p.unread || !h.Patched(patch) || h.x.unwinding {
+	if !p.unread || !h.Corrected(patch) || h.x.unwinding {
 		return false
 	}
 	p.dropUnread()

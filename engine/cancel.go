@@ -2,8 +2,10 @@ package engine
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // cancellation is what an execution knows of its cancellation.
@@ -21,10 +23,6 @@ type cancellation struct {
 // futures. Each round of a loop may also write a log line.
 const maxRefused = 100_000
 
-// endsLoops is the patch that an execution records when it ends such a loop. Earlier versions had
-// no limit.
-const endsLoops = "reprise.loop-after-cancellation-ends"
-
 // Refuse notes that the code has tried something that a cancellation refuses at once. Code
 // that ignores this can loop forever without waiting. So Refuse panics if the code does
 // nothing else for very long.
@@ -32,7 +30,7 @@ func (h *Handle) Refuse() {
 	h.checkUse("go on after its cancellation")
 	h.endLoop()
 	h.x.cancel.refused++
-	if h.x.cancel.refused >= maxRefused && !h.x.unwinding && h.Patched(endsLoops) {
+	if h.x.cancel.refused >= maxRefused && !h.x.unwinding && h.Corrected(patches.EndsLoops) {
 		h.x.panicForLimit(fmt.Sprintf("reprise: endless loop after a cancellation: the orchestrator ignored %d errors in a row that say so, the last one at %s; return the error of the wait or of the step, and do what must still be done in Orchestration.Shielded",
 			maxRefused, callSite()))
 	}
@@ -70,6 +68,14 @@ func (h *Handle) RequestCancel(p *Promise, reason string) bool {
 	h.decide(&history.SubOrchestrationInstanceCanceled{TaskID: p.id, Request: true, Reason: history.BriefReason(reason)})
 	h.x.notes.unnotedFailure = true
 	return true
+}
+
+// RequestTaskCancel decides to ask an activity to end. Its promise still settles, at the latest after the grace.
+func (h *Handle) RequestTaskCancel(p *Promise, reason string, grace time.Duration) {
+	if h.checkUse("cancel"); !h.x.unwinding && h.x.pending[p.id] == p {
+		h.decide(&history.TaskCancelRequested{TaskID: p.id, Reason: history.BriefReason(reason), Grace: grace})
+		h.x.notes.unnotedFailure = true
+	}
 }
 
 // nextIsTermination reports whether the next recorded decision terminates the child.

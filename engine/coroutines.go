@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/goroutine"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // coroutine is code of an orchestrator with its own stack. Only one coroutine runs at a
@@ -74,10 +75,6 @@ func (h *Handle) Go(fn func()) {
 	x.coroutines = append(x.coroutines, c)
 }
 
-// coroutinesEnd is the patch that an execution records when it ends its coroutines. Earlier
-// versions unwound them, so that they could not clean up.
-const coroutinesEnd = "reprise.coroutines-end-first"
-
 // EndCoroutines calls cancel if coroutines still run, and waits until they have ended. The
 // program calls it last. A coroutine that panics ends alone, and panicked hears of it. Those
 // that can never continue are left.
@@ -95,7 +92,7 @@ func (h *Handle) EndCoroutines(cancel func(), panicked func(*CoroutinePanic)) {
 		}
 		return c.ended
 	})
-	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.Patched(coroutinesEnd) {
+	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.Corrected(patches.CoroutinesEnd) {
 		return
 	}
 	x.endPanicked = panicked

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // arrivedEvent is an external event with its arrival time and its number in arrival order.
@@ -30,16 +31,13 @@ func (h *Handle) SendEvent(event *history.EventSent) {
 	}
 }
 
-// startsAndSends is the patch that an execution records before its first [Handle.StartAndSend].
-const startsAndSends = "reprise.start-and-send"
-
 // StartAndSend is [Handle.SendEvent] with a start for the case that the receiver has no open run. Below
 // [history.EffectsLevel], the episode is not recorded.
 func (h *Handle) StartAndSend(child *history.SubOrchestrationInstanceCreated, event *history.EventSent) {
 	if h.checkUse("send an event"); h.x.unwinding {
 		return
 	}
-	if !h.PatchedFrom(1, startsAndSends) && h.x.level == 0 { // a leader of release 0.4 tells no level, and would ignore the start
+	if !h.PatchedFrom(1, patches.StartsAndSends) && h.x.level == 0 { // a leader of release 0.4 tells no level, and would ignore the start
 		h.x.fail(errors.New("StartAndSend needs a newer format level: upgrade all nodes of the cluster"))
 		h.x.blockForever()
 	}

@@ -102,6 +102,8 @@ type Execution struct {
 	growth growth
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
+	// toCheck has the steps that a person must check, oldest first.
+	toCheck []*history.StepToCheck
 	// place is what it knows of its place in a queue.
 	place placeState
 	// continueAsNew is how the execution ends if the code continues as new; nil: it does
@@ -132,6 +134,8 @@ type Execution struct {
 	inHandler bool
 	// patches has the answers that the code got from [Handle.Patched].
 	patches map[string]bool
+	// edition is the recorded one; 0: the history has none.
+	edition int
 	// level is the format level of the cluster.
 	level int
 	// denied has the steps for which [Handle.Recorded] said false in this episode, with nextID at that time.

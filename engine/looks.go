@@ -4,14 +4,12 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Code that looks for an event without waiting must find each one that was acknowledged, and some of these are still in
 // the inbox. So before it finds none, the execution pauses. The next episode gets only the events of that name, and the
 // leader acknowledges no further one until the code waits, ends, or pauses for the name again.
-
-// doneSeesArrival is the patch of executions in which [Handle.Refresh] has an effect.
-const doneSeesArrival = "reprise.done-sees-event"
 
 // Poll runs the callback of the promise of an event, if there is an event for it. No other code runs meanwhile.
 func (h *Handle) Poll(p *Promise) {
@@ -36,7 +34,7 @@ func (x *Execution) isReady(ready func() bool) bool {
 func (h *Handle) Refresh(p *Promise) {
 	polls := p.kind == eventPromise && p.waitsBefore == h.x.waits && !h.x.current.inCondition
 	switch {
-	case !polls && p.got == nil, h.x.readOnly, !h.MayDecide(), !h.PatchedFrom(history.EffectsLevel, doneSeesArrival):
+	case !polls && p.got == nil, h.x.readOnly, !h.MayDecide(), !h.Corrected(patches.DoneSeesArrival):
 	case polls:
 		h.Poll(p)
 	default:

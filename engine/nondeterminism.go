@@ -16,6 +16,9 @@ func sameDecision(recorded, decided history.Event) bool {
 	case *history.TaskScheduled:
 		r, ok := recorded.Body.(*history.TaskScheduled)
 		return ok && r.Name == d.Name
+	case *history.TaskCancelRequested:
+		r, ok := recorded.Body.(*history.TaskCancelRequested)
+		return ok && r.TaskID == d.TaskID
 	case *history.TaskCanceled:
 		r, ok := recorded.Body.(*history.TaskCanceled)
 		return ok && r.TaskID == d.TaskID

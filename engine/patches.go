@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
+)
 
 // Patched reports whether the execution runs the code of a patch. It gives the same answer
 // for a patch every time. If the code asks for the first time beyond the recorded history,
@@ -24,6 +27,12 @@ func (h *Handle) PatchedFrom(level int, patch string) bool {
 	}
 	x.patches[patch] = told
 	return told
+}
+
+// Corrected is [Handle.Patched] for a correction of Reprise itself. It records nothing if the edition has that.
+func (h *Handle) Corrected(patch string) bool {
+	row := patches.Table[patch]
+	return row.Edition > 0 && h.x.edition >= row.Edition || h.PatchedFrom(row.Level, patch)
 }
 
 // SetFormatLevel says which forms later episodes may decide.

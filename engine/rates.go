@@ -6,11 +6,8 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
-
-// refusedByRates begins the name of the patch that records a call which the rates of its limiter do not allow. The
-// reason follows.
-const refusedByRates = "reprise.refused-by-rates: "
 
 // CheckRates returns why an activity must not be scheduled, or nil. problem is the answer by the present rates of its
 // limiter; use is nil if it has none. Rates may change with each release, so a replay gives the recorded answer.
@@ -27,7 +24,7 @@ func (h *Handle) CheckRates(activity string, use *history.LimiterUse, problem er
 	}
 	h.checkUse("start something")
 	reason := history.Shorten(problem.Error(), 500)
-	h.decide(&history.PatchApplied{Patch: refusedByRates + reason})
+	h.decide(&history.PatchApplied{Patch: patches.RefusedByRates + reason})
 	return errors.New(reason)
 }
 
@@ -35,7 +32,7 @@ func (h *Handle) recordedRefusal(use *history.LimiterUse, problem error) error {
 	for i, e := range h.x.replay.recorded[h.x.replay.cursor:] {
 		switch b := e.Body.(type) {
 		case *history.PatchApplied:
-			if reason, ok := strings.CutPrefix(b.Patch, refusedByRates); ok && i == 0 && !h.x.unwinding {
+			if reason, ok := strings.CutPrefix(b.Patch, patches.RefusedByRates); ok && i == 0 && !h.x.unwinding {
 				h.checkUse("start something")
 				h.decide(b)
 				return errors.New(reason)

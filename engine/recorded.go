@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
+)
 
 // Step names an activity, or an orchestration that another one starts.
 type Step struct {
@@ -11,9 +14,6 @@ type Step struct {
 func stepOf(decision history.Body) Step {
 	return Step{history.StepOf(decision), decision.Kind() == history.KindSubOrchestrationInstanceCreated}
 }
-
-// notRecorded is the name of the patch that stands between a question of [Handle.Recorded] and that very step.
-const notRecorded = "reprise.not-recorded"
 
 // Recorded reports whether the next recorded decision starts the step. Beyond the history there is none, and
 // the answer stays false on replay.
@@ -37,7 +37,7 @@ func (h *Handle) keepDenial(decision history.Body) {
 	h.checkUse("start something")
 	x := h.x
 	id, denied := x.denied[stepOf(decision)]
-	if !x.unwinding && (denied && id == x.nextID || x.nextIsPatch(notRecorded)) {
-		h.decide(&history.PatchApplied{Patch: notRecorded})
+	if !x.unwinding && (denied && id == x.nextID || x.nextIsPatch(patches.NotRecorded)) {
+		h.decide(&history.PatchApplied{Patch: patches.NotRecorded})
 	}
 }

@@ -4,10 +4,8 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 )
-
-// refusedStart begins the name of the patch that records a refused start. The reason follows.
-const refusedStart = "reprise.refused-start: "
 
 // tooLarge is the panic of code whose turn exceeds a limit.
 type tooLarge struct{ reason string }
@@ -30,7 +28,7 @@ func (h *Handle) checkRoom(decision history.Body) {
 		return
 	}
 	h.x.refusal, h.x.refused = "", true
-	h.decide(&history.PatchApplied{Patch: refusedStart + reason})
+	h.decide(&history.PatchApplied{Patch: patches.RefusedStart + reason})
 	h.x.panicForLimit(&tooLarge{reason})
 }
 
@@ -48,8 +46,8 @@ func (x *Execution) refusalOf(decision history.Body) string {
 	}
 	if x.replay.active {
 		if x.replay.cursor < len(x.replay.recorded) {
-			if p, ok := x.replay.recorded[x.replay.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, refusedStart) {
-				return strings.TrimPrefix(p.Patch, refusedStart)
+			if p, ok := x.replay.recorded[x.replay.cursor].Body.(*history.PatchApplied); ok && strings.HasPrefix(p.Patch, patches.RefusedStart) {
+				return strings.TrimPrefix(p.Patch, patches.RefusedStart)
 			}
 		}
 		return ""

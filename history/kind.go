@@ -48,6 +48,7 @@ const (
 	KindPlaceGranted                     Kind = 76
 	KindQueueMessage                     Kind = 77 // never recorded
 	KindSagaAbove                        Kind = 78 // never recorded
+	KindTaskCancelRequested              Kind = 79
 )
 
 // kindNames are what programs see: "reprise history -o json" prints them as the types of
@@ -95,6 +96,7 @@ var kindNames = map[Kind]string{
 	KindPlaceGranted:                     "PlaceGranted",
 	KindQueueMessage:                     "QueueMessage",
 	KindSagaAbove:                        "SagaAbove",
+	KindTaskCancelRequested:              "TaskCancelRequested",
 }
 
 // String returns the name of the kind, which is stable.
@@ -145,6 +147,7 @@ var newBodies = [...]func() Body{
 	KindPlaceGranted:                      newBody[PlaceGranted],
 	KindQueueMessage:                      newBody[QueueMessage],
 	KindSagaAbove:                         newBody[SagaAbove],
+	KindTaskCancelRequested:               newBody[TaskCancelRequested],
 }
 
 func newBody[T any, P interface {

@@ -1,11 +1,15 @@
 package history
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/reprise-run/reprise/internal/patches"
+)
 
 const (
-	localBegins = "reprise.local-begins: "
-	looksFor    = "reprise.looks-for: "
-	turnFull    = "reprise.turn-full: "
+	localBegins = patches.LocalBegins
+	looksFor    = patches.LooksFor
+	turnFull    = patches.TurnFull
 )
 
 // LocalBegins returns the patch that ends an episode just before an attempt of a local activity. The attempt runs

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Untaken is an external event or an update that has arrived, and that the code has not taken.
@@ -88,7 +89,7 @@ func (n *EventNumber) fields(c *pack.Codec) {
 
 // SkipPatch begins the name of the patch that records a skip. "event-" or "update-" follows, then the number of that
 // arrival from 1, ": " and the reason.
-const SkipPatch = "reprise.skipped-"
+const SkipPatch = patches.Skipped
 
 // SkipsEvent returns the external event that a decision skips, and why.
 func SkipsEvent(decision Body) (event EventNumber, reason string, ok bool) {

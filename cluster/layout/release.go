@@ -8,13 +8,13 @@ import (
 )
 
 // Release is the release of this program. docs/reference/releases.md has the commit of each one.
-const Release = "0.5"
+const Release = "0.6"
 
 // FormatLevel is the newest level of stored and sent forms that this program knows: 1 is that of
-// release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3, 5 that of 0.4, 6 that of 0.5. The level of a cluster is
-// [Layout].FormatLevel. It rises to a new level only when every node knows that. CONTRIBUTING.md says when
+// release 0.0, 2 that of 0.1, 3 that of 0.2, 4 that of 0.3, 5 that of 0.4, 6 that of 0.5, 7 that of 0.6. The level of a
+// cluster is [Layout].FormatLevel. It rises to a new level only when every node knows that. CONTRIBUTING.md says when
 // to raise this number.
-const FormatLevel = 6
+const FormatLevel = 7
 
 // BackupLevel is the first format level with backups: partitions take part in cuts, and leaders know
 // that their partition was restored. An older node would execute requests of the old cluster again.

@@ -8,11 +8,12 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // Notes are stored as the names of patches, so none of these forms may change.
 const (
-	notePrefix = "reprise.codec-error"
+	notePrefix = patches.CodecError
 	// From the episode with one of these two notes on, each error has a note. The first one adds that the code has
 	// seen no error before.
 	allNoted   = notePrefix + "s-are-recorded"

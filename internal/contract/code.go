@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -106,7 +107,7 @@ type EpisodeRequest struct {
 }
 
 // DefaultVersionPatch tells the episode that gives a default version from one in which the user's code chooses a version.
-const DefaultVersionPatch = "reprise.default-version"
+const DefaultVersionPatch = patches.DefaultVersion
 
 // GivesVersion reports whether an episode continues as new only to give the start its default version.
 func GivesVersion(e history.Episode) bool {

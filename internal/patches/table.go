@@ -1,0 +1,92 @@
+package patches
+
+// The names of corrections.
+const (
+	LostRace               = "reprise.lost-race-returns-event"
+	CanceledWait           = "reprise.canceled-wait-returns-event"
+	WaitsForCleanup        = "reprise.canceled-group-cleans-up"
+	EndsLoops              = "reprise.loop-after-cancellation-ends"
+	CoroutinesEnd          = "reprise.coroutines-end-first"
+	FindsErrorFields       = "reprise.errors-with-error-fields"
+	TimeoutIsDeadline      = "reprise.timeout-is-deadline-exceeded"
+	MustReturn             = "reprise.continuation-must-be-returned"
+	UndoesAfterPanic       = "reprise.saga-undone-after-panic"
+	UndoesAfterBrokenError = "reprise.saga-undone-after-broken-error"
+	UndoesAfterSuccess     = "reprise.saga-undone-after-success"
+	UndoesByEffect         = "reprise.saga-undone-by-effect"
+	DecodesOneofs          = "reprise.decodes-oneofs"
+	RefusesLargeTags       = "reprise.event-refuses-large-tags"
+	DoneSeesArrival        = "reprise.done-sees-event"
+	AwaitsOperations       = "reprise.canceled-operation-is-awaited"
+	KnowsAllAttempts       = "reprise.error-of-all-attempts"
+	LimitsAllAttempts      = "reprise.schedule-to-close-of-all-attempts"
+	TimeoutEndsRetries     = "reprise.timeout-ends-retries"
+	UndoesByAttempts       = "reprise.saga-undone-by-attempts"
+	RefusedCallNeverBegan  = "reprise.refused-call-never-began"
+	UndoRefusesSteps       = "reprise.undo-refuses-steps"
+	ShieldsSectionCalls    = "reprise.shield-covers-section-calls"
+)
+
+// The names of markers, or their beginnings.
+const (
+	Edition        = "reprise.edition: "
+	StartsAndSends = "reprise.start-and-send"
+	NotRecorded    = "reprise.not-recorded"
+	RefusedStart   = "reprise.refused-start: "
+	RefusedByRates = "reprise.refused-by-rates: "
+	LocalBegins    = "reprise.local-begins: "
+	LooksFor       = "reprise.looks-for: "
+	TurnFull       = "reprise.turn-full: "
+	Skipped        = "reprise.skipped-"
+	CodecError     = "reprise.codec-error"
+	DefaultVersion = "reprise.default-version"
+)
+
+// Row describes a correction or a marker.
+type Row struct {
+	// Level is the format level that a cluster needs to record it; 0: any.
+	Level int
+	// Edition is the first one that has the correction without a record; 0: every edition records it.
+	Edition int
+	// About says what happened without the correction, or what the marker means.
+	About string
+}
+
+// Table has all names.
+var Table = map[string]Row{
+	LostRace:               {0, 2, "a message whose wait had lost a race was lost"},
+	CanceledWait:           {0, 2, "a message whose wait was canceled was lost"},
+	WaitsForCleanup:        {0, 2, "WaitGroup.Wait did not wait for canceled coroutines"},
+	EndsLoops:              {0, 2, "a loop that ignored its cancellation never ended"},
+	CoroutinesEnd:          {0, 2, "coroutines could not clean up after the orchestrator had returned"},
+	FindsErrorFields:       {0, 2, "errors.As did not find an error with a field of type error"},
+	TimeoutIsDeadline:      {0, 2, "a timeout was not context.DeadlineExceeded"},
+	MustReturn:             {0, 2, "an orchestrator completed if it dropped the error of ContinueAsNew"},
+	UndoesAfterPanic:       {0, 2, "a saga undid nothing after a panic that it could not recover"},
+	UndoesAfterBrokenError: {0, 2, "a saga undid nothing if Unwrap or As of the error panicked"},
+	UndoesAfterSuccess:     {0, 2, "a saga undid nothing if the run failed after its function had succeeded"},
+	UndoesByEffect:         {0, 2, "a saga skipped a step whose output was lost, and undid a failed operation"},
+	DecodesOneofs:          {0, 2, "a protobuf oneof could not be decoded"},
+	RefusesLargeTags:       {0, 0, "an event whose inherited tags were too large was sent without them"},
+	DoneSeesArrival:        {6, 2, "Future.Done missed an event that had arrived"},
+	AwaitsOperations:       {6, 2, "the outcome of a canceled operation was dropped, so a saga undid one that had failed"},
+	KnowsAllAttempts:       {6, 2, "the error of the last attempt hid that an earlier one may have acted"},
+	LimitsAllAttempts:      {6, 2, "each attempt of RetryWith had the whole ScheduleToClose"},
+	TimeoutEndsRetries:     {6, 2, "RetryWith could repeat an attempt of AtMostOnce that had timed out"},
+	UndoesByAttempts:       {6, 2, "a saga looked only at the last error of a step, and undid one that never began"},
+	RefusedCallNeverBegan:  {7, 2, "a call that a cancellation had refused lacked ErrNotBegun"},
+	UndoRefusesSteps:       {7, 2, "a step that began while its saga was undone stayed in force"},
+	ShieldsSectionCalls:    {7, 2, "Shielded inside a critical section did not shield Do"},
+
+	Edition:        {7, 0, "the execution has an edition from 2 on; its number follows"},
+	StartsAndSends: {6, 0, "the first StartAndSend follows"},
+	NotRecorded:    {0, 0, "Recorded has said false for the step that follows"},
+	RefusedStart:   {0, 0, "the turn had no room for a step; the reason follows"},
+	RefusedByRates: {6, 0, "the rates of a limiter did not allow a call; the reason follows"},
+	LocalBegins:    {6, 0, "the episode ends before a local activity; its name follows"},
+	LooksFor:       {6, 0, "the episode ends to fetch events; their name follows"},
+	TurnFull:       {6, 0, "the episode has no room for the next step; its name follows"},
+	Skipped:        {0, 0, "a wait has skipped a message; its number and the reason follow"},
+	CodecError:     {0, 0, "the codec has failed; package codecs has the forms"},
+	DefaultVersion: {0, 0, "the run continues with the default version of its orchestrator"},
+}
