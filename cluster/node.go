@@ -413,6 +413,7 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 		Partition: partition, Log: log, Executor: n.executor, Entities: entityExecutor{n}, Dispatcher: n.warden, Warden: n.warden, Programs: n.programs,
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode, LateSurvey: n.dispatcher.LateSurvey,
 		FindFunctions: n.dispatcher.FindFunctions,
+		AskToEnd:      n.dispatcher.AskToEnd,
 		NeedsCaller:   n.calls.NeedsCaller,
 		RunsInGo:      n.dispatcher.RunsInGo,
 		TurnRunsOn:    n.dispatcher.TurnRunsOn,

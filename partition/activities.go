@@ -69,6 +69,10 @@ type Activity struct {
 	Resumes bool
 	// Declared is when the code chose the rates of the limiter. Zero: at First. It needs [history.EffectsLevel].
 	Declared time.Time
+	// Canceled is set after a [history.TaskCancelRequested]. Then CloseBy is the end of the grace, and no other time
+	// limit applies. It needs [history.EditionLevel].
+	Canceled     bool
+	CancelReason string
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -87,6 +91,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.Canceled:
+		fields = 38
 	case a.Caller() != 0:
 		fields = 36
 	case a.Resumes && a.Progress || !a.Declared.IsZero():
@@ -154,6 +160,8 @@ func (a *Activity) fields(c *pack.Codec) {
 	caller := a.Caller()
 	pack.Number(c, &caller)
 	a.setCaller(caller)
+	c.Bool(&a.Canceled)
+	pack.Text(c, &a.CancelReason)
 }
 
 // Caller returns [history.TaskOptions].Caller.
@@ -215,6 +223,9 @@ func ReadActivities(r Reader, a Address, fn func(taskID int32, activity *Activit
 
 // Timers returns the timers of a pending activity.
 func (a *Activity) Timers(of Address, taskID int32) []Timer {
+	if a.Canceled {
+		return []Timer{a.GraceTimer(of, taskID)}
+	}
 	var all []Timer
 	for _, t := range [...]Timer{
 		{Due: a.NextAttempt, Kind: RetryTimer}, {Due: a.OutsideDeadline, Kind: OutsideTimer},
@@ -236,7 +247,7 @@ func (a *Activity) hasLimits() bool {
 // setLimits sets the time limits of an attempt that may begin at the given time. The first
 // attempt also sets the limit of the whole activity.
 func (a *Activity) setLimits(from time.Time) {
-	if a.Options == nil {
+	if a.Options == nil || a.Canceled {
 		return
 	}
 	a.StartBy = time.Time{}
@@ -265,6 +276,7 @@ func (a *Activity) describe() string {
 	l.time("deadline", a.OutsideDeadline)
 	l.time("start-by", a.StartBy)
 	l.time("close-by", a.CloseBy)
+	l.flag("canceled", a.Canceled)
 	l.flag("waits", a.Waits)
 	l.flag("progress", a.Progress)
 	l.flag("may-have-acted", a.MayHaveActed)

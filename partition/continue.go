@@ -18,7 +18,7 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 	r.Updated = t.Began
 	for _, e := range t.Episode.Decided[:len(t.Episode.Decided)-1] {
 		switch e.Body.(type) {
-		case *history.TaskScheduled, *history.TaskCanceled, *history.TimerCreated, *history.TimerCanceled, *history.LocalTaskRun:
+		case *history.TaskScheduled, *history.TaskCanceled, *history.TaskCancelRequested, *history.TimerCreated, *history.TimerCanceled, *history.LocalTaskRun:
 			continue // they end with the execution
 		}
 		if err := decide(s, a, r, e, Turn{Began: t.Began, Episode: t.Episode}, &fx); err != nil {

@@ -75,6 +75,8 @@ type Effects struct {
 	// Canceled are the activities whose results the code does not need any more. If Ended or
 	// Continued is set, the caller cancels all activities of the execution, listed or not.
 	Canceled []*history.TaskCanceled
+	// AskedToEnd are the activities that have got a [history.TaskCancelRequested], with their new rows.
+	AskedToEnd []Task
 	// Armed are the timers that were armed.
 	Armed []Timer
 	// Replied are the replies to updates.
@@ -234,6 +236,8 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 			return err
 		}
 		return cancelActivity(s, a, r, body, t.Waiting, fx)
+	case *history.TaskCancelRequested:
+		return askActivityToEnd(s, a, body, cmp.Or(t.Ended, t.Began), fx)
 	case *history.TimerCreated:
 		startTimer(s, a, r, e.ID, body, t, fx)
 	case *history.TimerCanceled:

@@ -2445,6 +2445,67 @@ func (x *TaskCanceledEvent) GetReason() string {
 	return ""
 }
 
+// TaskCancelRequestedEvent asks an activity to end. Its outcome follows, at the latest after the grace. Reprise only.
+type TaskCancelRequestedEvent struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TaskScheduledId int32                  `protobuf:"varint,1,opt,name=task_scheduled_id,json=taskScheduledId,proto3" json:"task_scheduled_id,omitempty"`
+	Reason          string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Grace           *durationpb.Duration   `protobuf:"bytes,3,opt,name=grace,proto3" json:"grace,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *TaskCancelRequestedEvent) Reset() {
+	*x = TaskCancelRequestedEvent{}
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskCancelRequestedEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskCancelRequestedEvent) ProtoMessage() {}
+
+func (x *TaskCancelRequestedEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskCancelRequestedEvent.ProtoReflect.Descriptor instead.
+func (*TaskCancelRequestedEvent) Descriptor() ([]byte, []int) {
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *TaskCancelRequestedEvent) GetTaskScheduledId() int32 {
+	if x != nil {
+		return x.TaskScheduledId
+	}
+	return 0
+}
+
+func (x *TaskCancelRequestedEvent) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *TaskCancelRequestedEvent) GetGrace() *durationpb.Duration {
+	if x != nil {
+		return x.Grace
+	}
+	return nil
+}
+
 // TimerCanceledEvent cancels a timer. Reprise only.
 type TimerCanceledEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2455,7 +2516,7 @@ type TimerCanceledEvent struct {
 
 func (x *TimerCanceledEvent) Reset() {
 	*x = TimerCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2528,7 @@ func (x *TimerCanceledEvent) String() string {
 func (*TimerCanceledEvent) ProtoMessage() {}
 
 func (x *TimerCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[35]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2541,7 @@ func (x *TimerCanceledEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimerCanceledEvent.ProtoReflect.Descriptor instead.
 func (*TimerCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{35}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TimerCanceledEvent) GetTimerId() int32 {
@@ -2503,7 +2564,7 @@ type SubOrchestrationInstanceCanceledEvent struct {
 
 func (x *SubOrchestrationInstanceCanceledEvent) Reset() {
 	*x = SubOrchestrationInstanceCanceledEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2576,7 @@ func (x *SubOrchestrationInstanceCanceledEvent) String() string {
 func (*SubOrchestrationInstanceCanceledEvent) ProtoMessage() {}
 
 func (x *SubOrchestrationInstanceCanceledEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[36]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2589,7 @@ func (x *SubOrchestrationInstanceCanceledEvent) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use SubOrchestrationInstanceCanceledEvent.ProtoReflect.Descriptor instead.
 func (*SubOrchestrationInstanceCanceledEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{36}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SubOrchestrationInstanceCanceledEvent) GetTaskScheduledId() int32 {
@@ -2562,7 +2623,7 @@ type ExecutionCancelRequestedEvent struct {
 
 func (x *ExecutionCancelRequestedEvent) Reset() {
 	*x = ExecutionCancelRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2635,7 @@ func (x *ExecutionCancelRequestedEvent) String() string {
 func (*ExecutionCancelRequestedEvent) ProtoMessage() {}
 
 func (x *ExecutionCancelRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[37]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2648,7 @@ func (x *ExecutionCancelRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionCancelRequestedEvent.ProtoReflect.Descriptor instead.
 func (*ExecutionCancelRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{37}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ExecutionCancelRequestedEvent) GetReason() string {
@@ -2611,7 +2672,7 @@ type LocalTaskRunEvent struct {
 
 func (x *LocalTaskRunEvent) Reset() {
 	*x = LocalTaskRunEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2684,7 @@ func (x *LocalTaskRunEvent) String() string {
 func (*LocalTaskRunEvent) ProtoMessage() {}
 
 func (x *LocalTaskRunEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[38]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2697,7 @@ func (x *LocalTaskRunEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalTaskRunEvent.ProtoReflect.Descriptor instead.
 func (*LocalTaskRunEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{38}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LocalTaskRunEvent) GetName() string {
@@ -2677,7 +2738,7 @@ type PatchAppliedEvent struct {
 
 func (x *PatchAppliedEvent) Reset() {
 	*x = PatchAppliedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2750,7 @@ func (x *PatchAppliedEvent) String() string {
 func (*PatchAppliedEvent) ProtoMessage() {}
 
 func (x *PatchAppliedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[39]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2763,7 @@ func (x *PatchAppliedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAppliedEvent.ProtoReflect.Descriptor instead.
 func (*PatchAppliedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{39}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PatchAppliedEvent) GetPatch() string {
@@ -2726,7 +2787,7 @@ type UpdateRequestedEvent struct {
 
 func (x *UpdateRequestedEvent) Reset() {
 	*x = UpdateRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2799,7 @@ func (x *UpdateRequestedEvent) String() string {
 func (*UpdateRequestedEvent) ProtoMessage() {}
 
 func (x *UpdateRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[40]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2812,7 @@ func (x *UpdateRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequestedEvent.ProtoReflect.Descriptor instead.
 func (*UpdateRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{40}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpdateRequestedEvent) GetRequestId() string {
@@ -2804,7 +2865,7 @@ type UpdateCompletedEvent struct {
 
 func (x *UpdateCompletedEvent) Reset() {
 	*x = UpdateCompletedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2816,7 +2877,7 @@ func (x *UpdateCompletedEvent) String() string {
 func (*UpdateCompletedEvent) ProtoMessage() {}
 
 func (x *UpdateCompletedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[41]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2829,7 +2890,7 @@ func (x *UpdateCompletedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCompletedEvent.ProtoReflect.Descriptor instead.
 func (*UpdateCompletedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{41}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UpdateCompletedEvent) GetRequestId() string {
@@ -2876,7 +2937,7 @@ type PlaceReleasedEvent struct {
 
 func (x *PlaceReleasedEvent) Reset() {
 	*x = PlaceReleasedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +2949,7 @@ func (x *PlaceReleasedEvent) String() string {
 func (*PlaceReleasedEvent) ProtoMessage() {}
 
 func (x *PlaceReleasedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[42]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +2962,7 @@ func (x *PlaceReleasedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceReleasedEvent.ProtoReflect.Descriptor instead.
 func (*PlaceReleasedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{42}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{43}
 }
 
 // PlaceRequestedEvent asks for a place again. Reprise only.
@@ -2913,7 +2974,7 @@ type PlaceRequestedEvent struct {
 
 func (x *PlaceRequestedEvent) Reset() {
 	*x = PlaceRequestedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +2986,7 @@ func (x *PlaceRequestedEvent) String() string {
 func (*PlaceRequestedEvent) ProtoMessage() {}
 
 func (x *PlaceRequestedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[43]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +2999,7 @@ func (x *PlaceRequestedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceRequestedEvent.ProtoReflect.Descriptor instead.
 func (*PlaceRequestedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{43}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{44}
 }
 
 // PlaceGrantedEvent arrives when the run has a place again. Reprise only.
@@ -2951,7 +3012,7 @@ type PlaceGrantedEvent struct {
 
 func (x *PlaceGrantedEvent) Reset() {
 	*x = PlaceGrantedEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +3024,7 @@ func (x *PlaceGrantedEvent) String() string {
 func (*PlaceGrantedEvent) ProtoMessage() {}
 
 func (x *PlaceGrantedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[44]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2976,7 +3037,7 @@ func (x *PlaceGrantedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceGrantedEvent.ProtoReflect.Descriptor instead.
 func (*PlaceGrantedEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{44}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PlaceGrantedEvent) GetTaskScheduledId() int32 {
@@ -3034,6 +3095,7 @@ type HistoryEvent struct {
 	//	*HistoryEvent_PlaceReleased
 	//	*HistoryEvent_PlaceRequested
 	//	*HistoryEvent_PlaceGranted
+	//	*HistoryEvent_TaskCancelRequested
 	EventType     isHistoryEvent_EventType `protobuf_oneof:"event_type"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3041,7 +3103,7 @@ type HistoryEvent struct {
 
 func (x *HistoryEvent) Reset() {
 	*x = HistoryEvent{}
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[45]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3115,7 @@ func (x *HistoryEvent) String() string {
 func (*HistoryEvent) ProtoMessage() {}
 
 func (x *HistoryEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[45]
+	mi := &file_reprise_durabletask_v1_history_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3128,7 @@ func (x *HistoryEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryEvent.ProtoReflect.Descriptor instead.
 func (*HistoryEvent) Descriptor() ([]byte, []int) {
-	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{45}
+	return file_reprise_durabletask_v1_history_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HistoryEvent) GetEventId() int32 {
@@ -3450,6 +3512,15 @@ func (x *HistoryEvent) GetPlaceGranted() *PlaceGrantedEvent {
 	return nil
 }
 
+func (x *HistoryEvent) GetTaskCancelRequested() *TaskCancelRequestedEvent {
+	if x != nil {
+		if x, ok := x.EventType.(*HistoryEvent_TaskCancelRequested); ok {
+			return x.TaskCancelRequested
+		}
+	}
+	return nil
+}
+
 type isHistoryEvent_EventType interface {
 	isHistoryEvent_EventType()
 }
@@ -3616,6 +3687,10 @@ type HistoryEvent_PlaceGranted struct {
 	PlaceGranted *PlaceGrantedEvent `protobuf:"bytes,50076,opt,name=place_granted,json=placeGranted,proto3,oneof"`
 }
 
+type HistoryEvent_TaskCancelRequested struct {
+	TaskCancelRequested *TaskCancelRequestedEvent `protobuf:"bytes,50079,opt,name=task_cancel_requested,json=taskCancelRequested,proto3,oneof"`
+}
+
 func (*HistoryEvent_ExecutionStarted) isHistoryEvent_EventType() {}
 
 func (*HistoryEvent_ExecutionCompleted) isHistoryEvent_EventType() {}
@@ -3695,6 +3770,8 @@ func (*HistoryEvent_PlaceReleased) isHistoryEvent_EventType() {}
 func (*HistoryEvent_PlaceRequested) isHistoryEvent_EventType() {}
 
 func (*HistoryEvent_PlaceGranted) isHistoryEvent_EventType() {}
+
+func (*HistoryEvent_TaskCancelRequested) isHistoryEvent_EventType() {}
 
 var File_reprise_durabletask_v1_history_proto protoreflect.FileDescriptor
 
@@ -3905,7 +3982,11 @@ const file_reprise_durabletask_v1_history_proto_rawDesc = "" +
 	"\vfingerprint\x18\x02 \x01(\x10R\vfingerprint\"W\n" +
 	"\x11TaskCanceledEvent\x12*\n" +
 	"\x11task_scheduled_id\x18\x01 \x01(\x05R\x0ftaskScheduledId\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"/\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x8f\x01\n" +
+	"\x18TaskCancelRequestedEvent\x12*\n" +
+	"\x11task_scheduled_id\x18\x01 \x01(\x05R\x0ftaskScheduledId\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12/\n" +
+	"\x05grace\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05grace\"/\n" +
 	"\x12TimerCanceledEvent\x12\x19\n" +
 	"\btimer_id\x18\x01 \x01(\x05R\atimerId\"\x85\x01\n" +
 	"%SubOrchestrationInstanceCanceledEvent\x12*\n" +
@@ -3941,7 +4022,7 @@ const file_reprise_durabletask_v1_history_proto_rawDesc = "" +
 	"\x12PlaceReleasedEvent\"\x15\n" +
 	"\x13PlaceRequestedEvent\"?\n" +
 	"\x11PlaceGrantedEvent\x12*\n" +
-	"\x11task_scheduled_id\x18\x01 \x01(\x05R\x0ftaskScheduledId\"\xe1\x1f\n" +
+	"\x11task_scheduled_id\x18\x01 \x01(\x05R\x0ftaskScheduledId\"\xcb \n" +
 	"\fHistoryEvent\x12\x19\n" +
 	"\bevent_id\x18\x01 \x01(\x05R\aeventId\x128\n" +
 	"\ttimestamp\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\ttimestamp\x12\\\n" +
@@ -3988,7 +4069,8 @@ const file_reprise_durabletask_v1_history_proto_rawDesc = "" +
 	"\x0elocal_task_run\x18\x98\x87\x03 \x01(\v2).reprise.durabletask.v1.LocalTaskRunEventH\x00R\flocalTaskRun\x12U\n" +
 	"\x0eplace_released\x18\x9a\x87\x03 \x01(\v2*.reprise.durabletask.v1.PlaceReleasedEventH\x00R\rplaceReleased\x12X\n" +
 	"\x0fplace_requested\x18\x9b\x87\x03 \x01(\v2+.reprise.durabletask.v1.PlaceRequestedEventH\x00R\x0eplaceRequested\x12R\n" +
-	"\rplace_granted\x18\x9c\x87\x03 \x01(\v2).reprise.durabletask.v1.PlaceGrantedEventH\x00R\fplaceGrantedB\f\n" +
+	"\rplace_granted\x18\x9c\x87\x03 \x01(\v2).reprise.durabletask.v1.PlaceGrantedEventH\x00R\fplaceGranted\x12h\n" +
+	"\x15task_cancel_requested\x18\x9f\x87\x03 \x01(\v20.reprise.durabletask.v1.TaskCancelRequestedEventH\x00R\x13taskCancelRequestedB\f\n" +
 	"\n" +
 	"event_typeB0Z.github.com/reprise-run/reprise/api/durabletaskb\x06proto3"
 
@@ -4004,7 +4086,7 @@ func file_reprise_durabletask_v1_history_proto_rawDescGZIP() []byte {
 	return file_reprise_durabletask_v1_history_proto_rawDescData
 }
 
-var file_reprise_durabletask_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_reprise_durabletask_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_reprise_durabletask_v1_history_proto_goTypes = []any{
 	(*ExecutionStartedEvent)(nil),                  // 0: reprise.durabletask.v1.ExecutionStartedEvent
 	(*ExecutionCompletedEvent)(nil),                // 1: reprise.durabletask.v1.ExecutionCompletedEvent
@@ -4041,172 +4123,175 @@ var file_reprise_durabletask_v1_history_proto_goTypes = []any{
 	(*ExecutionRewoundEvent)(nil),                  // 32: reprise.durabletask.v1.ExecutionRewoundEvent
 	(*KeptChild)(nil),                              // 33: reprise.durabletask.v1.KeptChild
 	(*TaskCanceledEvent)(nil),                      // 34: reprise.durabletask.v1.TaskCanceledEvent
-	(*TimerCanceledEvent)(nil),                     // 35: reprise.durabletask.v1.TimerCanceledEvent
-	(*SubOrchestrationInstanceCanceledEvent)(nil),  // 36: reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
-	(*ExecutionCancelRequestedEvent)(nil),          // 37: reprise.durabletask.v1.ExecutionCancelRequestedEvent
-	(*LocalTaskRunEvent)(nil),                      // 38: reprise.durabletask.v1.LocalTaskRunEvent
-	(*PatchAppliedEvent)(nil),                      // 39: reprise.durabletask.v1.PatchAppliedEvent
-	(*UpdateRequestedEvent)(nil),                   // 40: reprise.durabletask.v1.UpdateRequestedEvent
-	(*UpdateCompletedEvent)(nil),                   // 41: reprise.durabletask.v1.UpdateCompletedEvent
-	(*PlaceReleasedEvent)(nil),                     // 42: reprise.durabletask.v1.PlaceReleasedEvent
-	(*PlaceRequestedEvent)(nil),                    // 43: reprise.durabletask.v1.PlaceRequestedEvent
-	(*PlaceGrantedEvent)(nil),                      // 44: reprise.durabletask.v1.PlaceGrantedEvent
-	(*HistoryEvent)(nil),                           // 45: reprise.durabletask.v1.HistoryEvent
-	nil,                                            // 46: reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
-	nil,                                            // 47: reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
-	nil,                                            // 48: reprise.durabletask.v1.TaskOptions.NodesEntry
-	nil,                                            // 49: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
-	nil,                                            // 50: reprise.durabletask.v1.EventSentEvent.TagsEntry
-	nil,                                            // 51: reprise.durabletask.v1.EventRaisedEvent.TagsEntry
-	nil,                                            // 52: reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
-	nil,                                            // 53: reprise.durabletask.v1.UpdateRequestedEvent.TagsEntry
-	(*wrapperspb.StringValue)(nil),                 // 54: google.protobuf.StringValue
-	(*wrapperspb.BytesValue)(nil),                  // 55: google.protobuf.BytesValue
-	(*OrchestrationInstance)(nil),                  // 56: reprise.durabletask.v1.OrchestrationInstance
-	(*ParentInstanceInfo)(nil),                     // 57: reprise.durabletask.v1.ParentInstanceInfo
-	(*timestamppb.Timestamp)(nil),                  // 58: google.protobuf.Timestamp
-	(*TraceContext)(nil),                           // 59: reprise.durabletask.v1.TraceContext
-	(*QueueEntry)(nil),                             // 60: reprise.durabletask.v1.QueueEntry
-	(OrchestrationStatus)(0),                       // 61: reprise.durabletask.v1.OrchestrationStatus
-	(*TaskFailureDetails)(nil),                     // 62: reprise.durabletask.v1.TaskFailureDetails
-	(*durationpb.Duration)(nil),                    // 63: google.protobuf.Duration
-	(*OrchestrationState)(nil),                     // 64: reprise.durabletask.v1.OrchestrationState
+	(*TaskCancelRequestedEvent)(nil),               // 35: reprise.durabletask.v1.TaskCancelRequestedEvent
+	(*TimerCanceledEvent)(nil),                     // 36: reprise.durabletask.v1.TimerCanceledEvent
+	(*SubOrchestrationInstanceCanceledEvent)(nil),  // 37: reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
+	(*ExecutionCancelRequestedEvent)(nil),          // 38: reprise.durabletask.v1.ExecutionCancelRequestedEvent
+	(*LocalTaskRunEvent)(nil),                      // 39: reprise.durabletask.v1.LocalTaskRunEvent
+	(*PatchAppliedEvent)(nil),                      // 40: reprise.durabletask.v1.PatchAppliedEvent
+	(*UpdateRequestedEvent)(nil),                   // 41: reprise.durabletask.v1.UpdateRequestedEvent
+	(*UpdateCompletedEvent)(nil),                   // 42: reprise.durabletask.v1.UpdateCompletedEvent
+	(*PlaceReleasedEvent)(nil),                     // 43: reprise.durabletask.v1.PlaceReleasedEvent
+	(*PlaceRequestedEvent)(nil),                    // 44: reprise.durabletask.v1.PlaceRequestedEvent
+	(*PlaceGrantedEvent)(nil),                      // 45: reprise.durabletask.v1.PlaceGrantedEvent
+	(*HistoryEvent)(nil),                           // 46: reprise.durabletask.v1.HistoryEvent
+	nil,                                            // 47: reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
+	nil,                                            // 48: reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
+	nil,                                            // 49: reprise.durabletask.v1.TaskOptions.NodesEntry
+	nil,                                            // 50: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
+	nil,                                            // 51: reprise.durabletask.v1.EventSentEvent.TagsEntry
+	nil,                                            // 52: reprise.durabletask.v1.EventRaisedEvent.TagsEntry
+	nil,                                            // 53: reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
+	nil,                                            // 54: reprise.durabletask.v1.UpdateRequestedEvent.TagsEntry
+	(*wrapperspb.StringValue)(nil),                 // 55: google.protobuf.StringValue
+	(*wrapperspb.BytesValue)(nil),                  // 56: google.protobuf.BytesValue
+	(*OrchestrationInstance)(nil),                  // 57: reprise.durabletask.v1.OrchestrationInstance
+	(*ParentInstanceInfo)(nil),                     // 58: reprise.durabletask.v1.ParentInstanceInfo
+	(*timestamppb.Timestamp)(nil),                  // 59: google.protobuf.Timestamp
+	(*TraceContext)(nil),                           // 60: reprise.durabletask.v1.TraceContext
+	(*QueueEntry)(nil),                             // 61: reprise.durabletask.v1.QueueEntry
+	(OrchestrationStatus)(0),                       // 62: reprise.durabletask.v1.OrchestrationStatus
+	(*TaskFailureDetails)(nil),                     // 63: reprise.durabletask.v1.TaskFailureDetails
+	(*durationpb.Duration)(nil),                    // 64: google.protobuf.Duration
+	(*OrchestrationState)(nil),                     // 65: reprise.durabletask.v1.OrchestrationState
 }
 var file_reprise_durabletask_v1_history_proto_depIdxs = []int32{
-	54,  // 0: reprise.durabletask.v1.ExecutionStartedEvent.version:type_name -> google.protobuf.StringValue
-	55,  // 1: reprise.durabletask.v1.ExecutionStartedEvent.input:type_name -> google.protobuf.BytesValue
-	56,  // 2: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
-	57,  // 3: reprise.durabletask.v1.ExecutionStartedEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
-	58,  // 4: reprise.durabletask.v1.ExecutionStartedEvent.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
-	59,  // 5: reprise.durabletask.v1.ExecutionStartedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	54,  // 6: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_span_id:type_name -> google.protobuf.StringValue
-	46,  // 7: reprise.durabletask.v1.ExecutionStartedEvent.tags:type_name -> reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
-	58,  // 8: reprise.durabletask.v1.ExecutionStartedEvent.deadline:type_name -> google.protobuf.Timestamp
-	60,  // 9: reprise.durabletask.v1.ExecutionStartedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
-	61,  // 10: reprise.durabletask.v1.ExecutionCompletedEvent.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	55,  // 11: reprise.durabletask.v1.ExecutionCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	62,  // 12: reprise.durabletask.v1.ExecutionCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	55,  // 13: reprise.durabletask.v1.ExecutionTerminatedEvent.input:type_name -> google.protobuf.BytesValue
-	54,  // 14: reprise.durabletask.v1.TaskScheduledEvent.version:type_name -> google.protobuf.StringValue
-	55,  // 15: reprise.durabletask.v1.TaskScheduledEvent.input:type_name -> google.protobuf.BytesValue
-	59,  // 16: reprise.durabletask.v1.TaskScheduledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	47,  // 17: reprise.durabletask.v1.TaskScheduledEvent.tags:type_name -> reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
+	55,  // 0: reprise.durabletask.v1.ExecutionStartedEvent.version:type_name -> google.protobuf.StringValue
+	56,  // 1: reprise.durabletask.v1.ExecutionStartedEvent.input:type_name -> google.protobuf.BytesValue
+	57,  // 2: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_instance:type_name -> reprise.durabletask.v1.OrchestrationInstance
+	58,  // 3: reprise.durabletask.v1.ExecutionStartedEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
+	59,  // 4: reprise.durabletask.v1.ExecutionStartedEvent.scheduled_start_timestamp:type_name -> google.protobuf.Timestamp
+	60,  // 5: reprise.durabletask.v1.ExecutionStartedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	55,  // 6: reprise.durabletask.v1.ExecutionStartedEvent.orchestration_span_id:type_name -> google.protobuf.StringValue
+	47,  // 7: reprise.durabletask.v1.ExecutionStartedEvent.tags:type_name -> reprise.durabletask.v1.ExecutionStartedEvent.TagsEntry
+	59,  // 8: reprise.durabletask.v1.ExecutionStartedEvent.deadline:type_name -> google.protobuf.Timestamp
+	61,  // 9: reprise.durabletask.v1.ExecutionStartedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
+	62,  // 10: reprise.durabletask.v1.ExecutionCompletedEvent.orchestration_status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	56,  // 11: reprise.durabletask.v1.ExecutionCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	63,  // 12: reprise.durabletask.v1.ExecutionCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	56,  // 13: reprise.durabletask.v1.ExecutionTerminatedEvent.input:type_name -> google.protobuf.BytesValue
+	55,  // 14: reprise.durabletask.v1.TaskScheduledEvent.version:type_name -> google.protobuf.StringValue
+	56,  // 15: reprise.durabletask.v1.TaskScheduledEvent.input:type_name -> google.protobuf.BytesValue
+	60,  // 16: reprise.durabletask.v1.TaskScheduledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	48,  // 17: reprise.durabletask.v1.TaskScheduledEvent.tags:type_name -> reprise.durabletask.v1.TaskScheduledEvent.TagsEntry
 	6,   // 18: reprise.durabletask.v1.TaskScheduledEvent.retry:type_name -> reprise.durabletask.v1.RetryPolicy
-	63,  // 19: reprise.durabletask.v1.TaskScheduledEvent.timeout:type_name -> google.protobuf.Duration
+	64,  // 19: reprise.durabletask.v1.TaskScheduledEvent.timeout:type_name -> google.protobuf.Duration
 	4,   // 20: reprise.durabletask.v1.TaskScheduledEvent.options:type_name -> reprise.durabletask.v1.TaskOptions
-	63,  // 21: reprise.durabletask.v1.TaskOptions.heartbeat_timeout:type_name -> google.protobuf.Duration
-	63,  // 22: reprise.durabletask.v1.TaskOptions.schedule_to_start:type_name -> google.protobuf.Duration
-	63,  // 23: reprise.durabletask.v1.TaskOptions.schedule_to_close:type_name -> google.protobuf.Duration
-	48,  // 24: reprise.durabletask.v1.TaskOptions.nodes:type_name -> reprise.durabletask.v1.TaskOptions.NodesEntry
+	64,  // 21: reprise.durabletask.v1.TaskOptions.heartbeat_timeout:type_name -> google.protobuf.Duration
+	64,  // 22: reprise.durabletask.v1.TaskOptions.schedule_to_start:type_name -> google.protobuf.Duration
+	64,  // 23: reprise.durabletask.v1.TaskOptions.schedule_to_close:type_name -> google.protobuf.Duration
+	49,  // 24: reprise.durabletask.v1.TaskOptions.nodes:type_name -> reprise.durabletask.v1.TaskOptions.NodesEntry
 	5,   // 25: reprise.durabletask.v1.TaskOptions.limiter:type_name -> reprise.durabletask.v1.TaskLimiter
-	63,  // 26: reprise.durabletask.v1.TaskLimiter.calls_window:type_name -> google.protobuf.Duration
-	63,  // 27: reprise.durabletask.v1.TaskLimiter.units_window:type_name -> google.protobuf.Duration
-	63,  // 28: reprise.durabletask.v1.RetryPolicy.first_interval:type_name -> google.protobuf.Duration
-	63,  // 29: reprise.durabletask.v1.RetryPolicy.max_interval:type_name -> google.protobuf.Duration
-	63,  // 30: reprise.durabletask.v1.RetryPolicy.total:type_name -> google.protobuf.Duration
-	55,  // 31: reprise.durabletask.v1.TaskCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	62,  // 32: reprise.durabletask.v1.TaskFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	54,  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.version:type_name -> google.protobuf.StringValue
-	55,  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.input:type_name -> google.protobuf.BytesValue
-	59,  // 35: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	49,  // 36: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.tags:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
-	63,  // 37: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.timeout:type_name -> google.protobuf.Duration
-	60,  // 38: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
-	55,  // 39: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	62,  // 40: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	58,  // 41: reprise.durabletask.v1.TimerCreatedEvent.fire_at:type_name -> google.protobuf.Timestamp
+	64,  // 26: reprise.durabletask.v1.TaskLimiter.calls_window:type_name -> google.protobuf.Duration
+	64,  // 27: reprise.durabletask.v1.TaskLimiter.units_window:type_name -> google.protobuf.Duration
+	64,  // 28: reprise.durabletask.v1.RetryPolicy.first_interval:type_name -> google.protobuf.Duration
+	64,  // 29: reprise.durabletask.v1.RetryPolicy.max_interval:type_name -> google.protobuf.Duration
+	64,  // 30: reprise.durabletask.v1.RetryPolicy.total:type_name -> google.protobuf.Duration
+	56,  // 31: reprise.durabletask.v1.TaskCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	63,  // 32: reprise.durabletask.v1.TaskFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	55,  // 33: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.version:type_name -> google.protobuf.StringValue
+	56,  // 34: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.input:type_name -> google.protobuf.BytesValue
+	60,  // 35: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	50,  // 36: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.tags:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.TagsEntry
+	64,  // 37: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.timeout:type_name -> google.protobuf.Duration
+	61,  // 38: reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent.queue:type_name -> reprise.durabletask.v1.QueueEntry
+	56,  // 39: reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	63,  // 40: reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	59,  // 41: reprise.durabletask.v1.TimerCreatedEvent.fire_at:type_name -> google.protobuf.Timestamp
 	13,  // 42: reprise.durabletask.v1.TimerCreatedEvent.step:type_name -> reprise.durabletask.v1.AwaitedStep
-	58,  // 43: reprise.durabletask.v1.TimerFiredEvent.fire_at:type_name -> google.protobuf.Timestamp
-	55,  // 44: reprise.durabletask.v1.EventSentEvent.input:type_name -> google.protobuf.BytesValue
-	59,  // 45: reprise.durabletask.v1.EventSentEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	50,  // 46: reprise.durabletask.v1.EventSentEvent.tags:type_name -> reprise.durabletask.v1.EventSentEvent.TagsEntry
-	55,  // 47: reprise.durabletask.v1.EventRaisedEvent.input:type_name -> google.protobuf.BytesValue
-	59,  // 48: reprise.durabletask.v1.EventRaisedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	51,  // 49: reprise.durabletask.v1.EventRaisedEvent.tags:type_name -> reprise.durabletask.v1.EventRaisedEvent.TagsEntry
-	55,  // 50: reprise.durabletask.v1.GenericEvent.data:type_name -> google.protobuf.BytesValue
-	64,  // 51: reprise.durabletask.v1.HistoryStateEvent.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
-	55,  // 52: reprise.durabletask.v1.ContinueAsNewEvent.input:type_name -> google.protobuf.BytesValue
-	55,  // 53: reprise.durabletask.v1.ExecutionSuspendedEvent.input:type_name -> google.protobuf.BytesValue
-	55,  // 54: reprise.durabletask.v1.ExecutionResumedEvent.input:type_name -> google.protobuf.BytesValue
-	58,  // 55: reprise.durabletask.v1.EntityOperationSignaledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
-	55,  // 56: reprise.durabletask.v1.EntityOperationSignaledEvent.input:type_name -> google.protobuf.BytesValue
-	54,  // 57: reprise.durabletask.v1.EntityOperationSignaledEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	59,  // 58: reprise.durabletask.v1.EntityOperationSignaledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	58,  // 59: reprise.durabletask.v1.EntityOperationCalledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
-	55,  // 60: reprise.durabletask.v1.EntityOperationCalledEvent.input:type_name -> google.protobuf.BytesValue
-	54,  // 61: reprise.durabletask.v1.EntityOperationCalledEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	54,  // 62: reprise.durabletask.v1.EntityOperationCalledEvent.parent_execution_id:type_name -> google.protobuf.StringValue
-	54,  // 63: reprise.durabletask.v1.EntityOperationCalledEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	59,  // 64: reprise.durabletask.v1.EntityOperationCalledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	54,  // 65: reprise.durabletask.v1.EntityLockRequestedEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	55,  // 66: reprise.durabletask.v1.EntityOperationCompletedEvent.output:type_name -> google.protobuf.BytesValue
-	62,  // 67: reprise.durabletask.v1.EntityOperationFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	54,  // 68: reprise.durabletask.v1.EntityUnlockSentEvent.parent_instance_id:type_name -> google.protobuf.StringValue
-	54,  // 69: reprise.durabletask.v1.EntityUnlockSentEvent.target_instance_id:type_name -> google.protobuf.StringValue
-	54,  // 70: reprise.durabletask.v1.ExecutionRewoundEvent.reason:type_name -> google.protobuf.StringValue
-	54,  // 71: reprise.durabletask.v1.ExecutionRewoundEvent.parent_execution_id:type_name -> google.protobuf.StringValue
-	54,  // 72: reprise.durabletask.v1.ExecutionRewoundEvent.instance_id:type_name -> google.protobuf.StringValue
-	59,  // 73: reprise.durabletask.v1.ExecutionRewoundEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
-	54,  // 74: reprise.durabletask.v1.ExecutionRewoundEvent.name:type_name -> google.protobuf.StringValue
-	54,  // 75: reprise.durabletask.v1.ExecutionRewoundEvent.version:type_name -> google.protobuf.StringValue
-	55,  // 76: reprise.durabletask.v1.ExecutionRewoundEvent.input:type_name -> google.protobuf.BytesValue
-	57,  // 77: reprise.durabletask.v1.ExecutionRewoundEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
-	52,  // 78: reprise.durabletask.v1.ExecutionRewoundEvent.tags:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
+	59,  // 43: reprise.durabletask.v1.TimerFiredEvent.fire_at:type_name -> google.protobuf.Timestamp
+	56,  // 44: reprise.durabletask.v1.EventSentEvent.input:type_name -> google.protobuf.BytesValue
+	60,  // 45: reprise.durabletask.v1.EventSentEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	51,  // 46: reprise.durabletask.v1.EventSentEvent.tags:type_name -> reprise.durabletask.v1.EventSentEvent.TagsEntry
+	56,  // 47: reprise.durabletask.v1.EventRaisedEvent.input:type_name -> google.protobuf.BytesValue
+	60,  // 48: reprise.durabletask.v1.EventRaisedEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	52,  // 49: reprise.durabletask.v1.EventRaisedEvent.tags:type_name -> reprise.durabletask.v1.EventRaisedEvent.TagsEntry
+	56,  // 50: reprise.durabletask.v1.GenericEvent.data:type_name -> google.protobuf.BytesValue
+	65,  // 51: reprise.durabletask.v1.HistoryStateEvent.orchestration_state:type_name -> reprise.durabletask.v1.OrchestrationState
+	56,  // 52: reprise.durabletask.v1.ContinueAsNewEvent.input:type_name -> google.protobuf.BytesValue
+	56,  // 53: reprise.durabletask.v1.ExecutionSuspendedEvent.input:type_name -> google.protobuf.BytesValue
+	56,  // 54: reprise.durabletask.v1.ExecutionResumedEvent.input:type_name -> google.protobuf.BytesValue
+	59,  // 55: reprise.durabletask.v1.EntityOperationSignaledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
+	56,  // 56: reprise.durabletask.v1.EntityOperationSignaledEvent.input:type_name -> google.protobuf.BytesValue
+	55,  // 57: reprise.durabletask.v1.EntityOperationSignaledEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	60,  // 58: reprise.durabletask.v1.EntityOperationSignaledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	59,  // 59: reprise.durabletask.v1.EntityOperationCalledEvent.scheduled_time:type_name -> google.protobuf.Timestamp
+	56,  // 60: reprise.durabletask.v1.EntityOperationCalledEvent.input:type_name -> google.protobuf.BytesValue
+	55,  // 61: reprise.durabletask.v1.EntityOperationCalledEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	55,  // 62: reprise.durabletask.v1.EntityOperationCalledEvent.parent_execution_id:type_name -> google.protobuf.StringValue
+	55,  // 63: reprise.durabletask.v1.EntityOperationCalledEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	60,  // 64: reprise.durabletask.v1.EntityOperationCalledEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	55,  // 65: reprise.durabletask.v1.EntityLockRequestedEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	56,  // 66: reprise.durabletask.v1.EntityOperationCompletedEvent.output:type_name -> google.protobuf.BytesValue
+	63,  // 67: reprise.durabletask.v1.EntityOperationFailedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	55,  // 68: reprise.durabletask.v1.EntityUnlockSentEvent.parent_instance_id:type_name -> google.protobuf.StringValue
+	55,  // 69: reprise.durabletask.v1.EntityUnlockSentEvent.target_instance_id:type_name -> google.protobuf.StringValue
+	55,  // 70: reprise.durabletask.v1.ExecutionRewoundEvent.reason:type_name -> google.protobuf.StringValue
+	55,  // 71: reprise.durabletask.v1.ExecutionRewoundEvent.parent_execution_id:type_name -> google.protobuf.StringValue
+	55,  // 72: reprise.durabletask.v1.ExecutionRewoundEvent.instance_id:type_name -> google.protobuf.StringValue
+	60,  // 73: reprise.durabletask.v1.ExecutionRewoundEvent.parent_trace_context:type_name -> reprise.durabletask.v1.TraceContext
+	55,  // 74: reprise.durabletask.v1.ExecutionRewoundEvent.name:type_name -> google.protobuf.StringValue
+	55,  // 75: reprise.durabletask.v1.ExecutionRewoundEvent.version:type_name -> google.protobuf.StringValue
+	56,  // 76: reprise.durabletask.v1.ExecutionRewoundEvent.input:type_name -> google.protobuf.BytesValue
+	58,  // 77: reprise.durabletask.v1.ExecutionRewoundEvent.parent_instance:type_name -> reprise.durabletask.v1.ParentInstanceInfo
+	53,  // 78: reprise.durabletask.v1.ExecutionRewoundEvent.tags:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent.TagsEntry
 	33,  // 79: reprise.durabletask.v1.ExecutionRewoundEvent.children:type_name -> reprise.durabletask.v1.KeptChild
-	55,  // 80: reprise.durabletask.v1.LocalTaskRunEvent.result:type_name -> google.protobuf.BytesValue
-	62,  // 81: reprise.durabletask.v1.LocalTaskRunEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	58,  // 82: reprise.durabletask.v1.UpdateRequestedEvent.sent:type_name -> google.protobuf.Timestamp
-	55,  // 83: reprise.durabletask.v1.UpdateRequestedEvent.input:type_name -> google.protobuf.BytesValue
-	53,  // 84: reprise.durabletask.v1.UpdateRequestedEvent.tags:type_name -> reprise.durabletask.v1.UpdateRequestedEvent.TagsEntry
-	58,  // 85: reprise.durabletask.v1.UpdateCompletedEvent.sent:type_name -> google.protobuf.Timestamp
-	55,  // 86: reprise.durabletask.v1.UpdateCompletedEvent.result:type_name -> google.protobuf.BytesValue
-	62,  // 87: reprise.durabletask.v1.UpdateCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
-	58,  // 88: reprise.durabletask.v1.HistoryEvent.timestamp:type_name -> google.protobuf.Timestamp
-	0,   // 89: reprise.durabletask.v1.HistoryEvent.execution_started:type_name -> reprise.durabletask.v1.ExecutionStartedEvent
-	1,   // 90: reprise.durabletask.v1.HistoryEvent.execution_completed:type_name -> reprise.durabletask.v1.ExecutionCompletedEvent
-	2,   // 91: reprise.durabletask.v1.HistoryEvent.execution_terminated:type_name -> reprise.durabletask.v1.ExecutionTerminatedEvent
-	3,   // 92: reprise.durabletask.v1.HistoryEvent.task_scheduled:type_name -> reprise.durabletask.v1.TaskScheduledEvent
-	7,   // 93: reprise.durabletask.v1.HistoryEvent.task_completed:type_name -> reprise.durabletask.v1.TaskCompletedEvent
-	8,   // 94: reprise.durabletask.v1.HistoryEvent.task_failed:type_name -> reprise.durabletask.v1.TaskFailedEvent
-	9,   // 95: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_created:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent
-	10,  // 96: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_completed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
-	11,  // 97: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_failed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
-	12,  // 98: reprise.durabletask.v1.HistoryEvent.timer_created:type_name -> reprise.durabletask.v1.TimerCreatedEvent
-	14,  // 99: reprise.durabletask.v1.HistoryEvent.timer_fired:type_name -> reprise.durabletask.v1.TimerFiredEvent
-	15,  // 100: reprise.durabletask.v1.HistoryEvent.orchestrator_started:type_name -> reprise.durabletask.v1.OrchestratorStartedEvent
-	16,  // 101: reprise.durabletask.v1.HistoryEvent.orchestrator_completed:type_name -> reprise.durabletask.v1.OrchestratorCompletedEvent
-	17,  // 102: reprise.durabletask.v1.HistoryEvent.event_sent:type_name -> reprise.durabletask.v1.EventSentEvent
-	18,  // 103: reprise.durabletask.v1.HistoryEvent.event_raised:type_name -> reprise.durabletask.v1.EventRaisedEvent
-	19,  // 104: reprise.durabletask.v1.HistoryEvent.generic_event:type_name -> reprise.durabletask.v1.GenericEvent
-	20,  // 105: reprise.durabletask.v1.HistoryEvent.history_state:type_name -> reprise.durabletask.v1.HistoryStateEvent
-	21,  // 106: reprise.durabletask.v1.HistoryEvent.continue_as_new:type_name -> reprise.durabletask.v1.ContinueAsNewEvent
-	22,  // 107: reprise.durabletask.v1.HistoryEvent.execution_suspended:type_name -> reprise.durabletask.v1.ExecutionSuspendedEvent
-	23,  // 108: reprise.durabletask.v1.HistoryEvent.execution_resumed:type_name -> reprise.durabletask.v1.ExecutionResumedEvent
-	24,  // 109: reprise.durabletask.v1.HistoryEvent.entity_operation_signaled:type_name -> reprise.durabletask.v1.EntityOperationSignaledEvent
-	25,  // 110: reprise.durabletask.v1.HistoryEvent.entity_operation_called:type_name -> reprise.durabletask.v1.EntityOperationCalledEvent
-	28,  // 111: reprise.durabletask.v1.HistoryEvent.entity_operation_completed:type_name -> reprise.durabletask.v1.EntityOperationCompletedEvent
-	29,  // 112: reprise.durabletask.v1.HistoryEvent.entity_operation_failed:type_name -> reprise.durabletask.v1.EntityOperationFailedEvent
-	27,  // 113: reprise.durabletask.v1.HistoryEvent.entity_lock_requested:type_name -> reprise.durabletask.v1.EntityLockRequestedEvent
-	31,  // 114: reprise.durabletask.v1.HistoryEvent.entity_lock_granted:type_name -> reprise.durabletask.v1.EntityLockGrantedEvent
-	30,  // 115: reprise.durabletask.v1.HistoryEvent.entity_unlock_sent:type_name -> reprise.durabletask.v1.EntityUnlockSentEvent
-	32,  // 116: reprise.durabletask.v1.HistoryEvent.execution_rewound:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent
-	35,  // 117: reprise.durabletask.v1.HistoryEvent.timer_canceled:type_name -> reprise.durabletask.v1.TimerCanceledEvent
-	34,  // 118: reprise.durabletask.v1.HistoryEvent.task_canceled:type_name -> reprise.durabletask.v1.TaskCanceledEvent
-	36,  // 119: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_canceled:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
-	26,  // 120: reprise.durabletask.v1.HistoryEvent.entity_operation_canceled:type_name -> reprise.durabletask.v1.EntityOperationCanceledEvent
-	39,  // 121: reprise.durabletask.v1.HistoryEvent.patch_applied:type_name -> reprise.durabletask.v1.PatchAppliedEvent
-	40,  // 122: reprise.durabletask.v1.HistoryEvent.update_requested:type_name -> reprise.durabletask.v1.UpdateRequestedEvent
-	41,  // 123: reprise.durabletask.v1.HistoryEvent.update_completed:type_name -> reprise.durabletask.v1.UpdateCompletedEvent
-	37,  // 124: reprise.durabletask.v1.HistoryEvent.execution_cancel_requested:type_name -> reprise.durabletask.v1.ExecutionCancelRequestedEvent
-	38,  // 125: reprise.durabletask.v1.HistoryEvent.local_task_run:type_name -> reprise.durabletask.v1.LocalTaskRunEvent
-	42,  // 126: reprise.durabletask.v1.HistoryEvent.place_released:type_name -> reprise.durabletask.v1.PlaceReleasedEvent
-	43,  // 127: reprise.durabletask.v1.HistoryEvent.place_requested:type_name -> reprise.durabletask.v1.PlaceRequestedEvent
-	44,  // 128: reprise.durabletask.v1.HistoryEvent.place_granted:type_name -> reprise.durabletask.v1.PlaceGrantedEvent
-	129, // [129:129] is the sub-list for method output_type
-	129, // [129:129] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	64,  // 80: reprise.durabletask.v1.TaskCancelRequestedEvent.grace:type_name -> google.protobuf.Duration
+	56,  // 81: reprise.durabletask.v1.LocalTaskRunEvent.result:type_name -> google.protobuf.BytesValue
+	63,  // 82: reprise.durabletask.v1.LocalTaskRunEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	59,  // 83: reprise.durabletask.v1.UpdateRequestedEvent.sent:type_name -> google.protobuf.Timestamp
+	56,  // 84: reprise.durabletask.v1.UpdateRequestedEvent.input:type_name -> google.protobuf.BytesValue
+	54,  // 85: reprise.durabletask.v1.UpdateRequestedEvent.tags:type_name -> reprise.durabletask.v1.UpdateRequestedEvent.TagsEntry
+	59,  // 86: reprise.durabletask.v1.UpdateCompletedEvent.sent:type_name -> google.protobuf.Timestamp
+	56,  // 87: reprise.durabletask.v1.UpdateCompletedEvent.result:type_name -> google.protobuf.BytesValue
+	63,  // 88: reprise.durabletask.v1.UpdateCompletedEvent.failure_details:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	59,  // 89: reprise.durabletask.v1.HistoryEvent.timestamp:type_name -> google.protobuf.Timestamp
+	0,   // 90: reprise.durabletask.v1.HistoryEvent.execution_started:type_name -> reprise.durabletask.v1.ExecutionStartedEvent
+	1,   // 91: reprise.durabletask.v1.HistoryEvent.execution_completed:type_name -> reprise.durabletask.v1.ExecutionCompletedEvent
+	2,   // 92: reprise.durabletask.v1.HistoryEvent.execution_terminated:type_name -> reprise.durabletask.v1.ExecutionTerminatedEvent
+	3,   // 93: reprise.durabletask.v1.HistoryEvent.task_scheduled:type_name -> reprise.durabletask.v1.TaskScheduledEvent
+	7,   // 94: reprise.durabletask.v1.HistoryEvent.task_completed:type_name -> reprise.durabletask.v1.TaskCompletedEvent
+	8,   // 95: reprise.durabletask.v1.HistoryEvent.task_failed:type_name -> reprise.durabletask.v1.TaskFailedEvent
+	9,   // 96: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_created:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCreatedEvent
+	10,  // 97: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_completed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCompletedEvent
+	11,  // 98: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_failed:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceFailedEvent
+	12,  // 99: reprise.durabletask.v1.HistoryEvent.timer_created:type_name -> reprise.durabletask.v1.TimerCreatedEvent
+	14,  // 100: reprise.durabletask.v1.HistoryEvent.timer_fired:type_name -> reprise.durabletask.v1.TimerFiredEvent
+	15,  // 101: reprise.durabletask.v1.HistoryEvent.orchestrator_started:type_name -> reprise.durabletask.v1.OrchestratorStartedEvent
+	16,  // 102: reprise.durabletask.v1.HistoryEvent.orchestrator_completed:type_name -> reprise.durabletask.v1.OrchestratorCompletedEvent
+	17,  // 103: reprise.durabletask.v1.HistoryEvent.event_sent:type_name -> reprise.durabletask.v1.EventSentEvent
+	18,  // 104: reprise.durabletask.v1.HistoryEvent.event_raised:type_name -> reprise.durabletask.v1.EventRaisedEvent
+	19,  // 105: reprise.durabletask.v1.HistoryEvent.generic_event:type_name -> reprise.durabletask.v1.GenericEvent
+	20,  // 106: reprise.durabletask.v1.HistoryEvent.history_state:type_name -> reprise.durabletask.v1.HistoryStateEvent
+	21,  // 107: reprise.durabletask.v1.HistoryEvent.continue_as_new:type_name -> reprise.durabletask.v1.ContinueAsNewEvent
+	22,  // 108: reprise.durabletask.v1.HistoryEvent.execution_suspended:type_name -> reprise.durabletask.v1.ExecutionSuspendedEvent
+	23,  // 109: reprise.durabletask.v1.HistoryEvent.execution_resumed:type_name -> reprise.durabletask.v1.ExecutionResumedEvent
+	24,  // 110: reprise.durabletask.v1.HistoryEvent.entity_operation_signaled:type_name -> reprise.durabletask.v1.EntityOperationSignaledEvent
+	25,  // 111: reprise.durabletask.v1.HistoryEvent.entity_operation_called:type_name -> reprise.durabletask.v1.EntityOperationCalledEvent
+	28,  // 112: reprise.durabletask.v1.HistoryEvent.entity_operation_completed:type_name -> reprise.durabletask.v1.EntityOperationCompletedEvent
+	29,  // 113: reprise.durabletask.v1.HistoryEvent.entity_operation_failed:type_name -> reprise.durabletask.v1.EntityOperationFailedEvent
+	27,  // 114: reprise.durabletask.v1.HistoryEvent.entity_lock_requested:type_name -> reprise.durabletask.v1.EntityLockRequestedEvent
+	31,  // 115: reprise.durabletask.v1.HistoryEvent.entity_lock_granted:type_name -> reprise.durabletask.v1.EntityLockGrantedEvent
+	30,  // 116: reprise.durabletask.v1.HistoryEvent.entity_unlock_sent:type_name -> reprise.durabletask.v1.EntityUnlockSentEvent
+	32,  // 117: reprise.durabletask.v1.HistoryEvent.execution_rewound:type_name -> reprise.durabletask.v1.ExecutionRewoundEvent
+	36,  // 118: reprise.durabletask.v1.HistoryEvent.timer_canceled:type_name -> reprise.durabletask.v1.TimerCanceledEvent
+	34,  // 119: reprise.durabletask.v1.HistoryEvent.task_canceled:type_name -> reprise.durabletask.v1.TaskCanceledEvent
+	37,  // 120: reprise.durabletask.v1.HistoryEvent.sub_orchestration_instance_canceled:type_name -> reprise.durabletask.v1.SubOrchestrationInstanceCanceledEvent
+	26,  // 121: reprise.durabletask.v1.HistoryEvent.entity_operation_canceled:type_name -> reprise.durabletask.v1.EntityOperationCanceledEvent
+	40,  // 122: reprise.durabletask.v1.HistoryEvent.patch_applied:type_name -> reprise.durabletask.v1.PatchAppliedEvent
+	41,  // 123: reprise.durabletask.v1.HistoryEvent.update_requested:type_name -> reprise.durabletask.v1.UpdateRequestedEvent
+	42,  // 124: reprise.durabletask.v1.HistoryEvent.update_completed:type_name -> reprise.durabletask.v1.UpdateCompletedEvent
+	38,  // 125: reprise.durabletask.v1.HistoryEvent.execution_cancel_requested:type_name -> reprise.durabletask.v1.ExecutionCancelRequestedEvent
+	39,  // 126: reprise.durabletask.v1.HistoryEvent.local_task_run:type_name -> reprise.durabletask.v1.LocalTaskRunEvent
+	43,  // 127: reprise.durabletask.v1.HistoryEvent.place_released:type_name -> reprise.durabletask.v1.PlaceReleasedEvent
+	44,  // 128: reprise.durabletask.v1.HistoryEvent.place_requested:type_name -> reprise.durabletask.v1.PlaceRequestedEvent
+	45,  // 129: reprise.durabletask.v1.HistoryEvent.place_granted:type_name -> reprise.durabletask.v1.PlaceGrantedEvent
+	35,  // 130: reprise.durabletask.v1.HistoryEvent.task_cancel_requested:type_name -> reprise.durabletask.v1.TaskCancelRequestedEvent
+	131, // [131:131] is the sub-list for method output_type
+	131, // [131:131] is the sub-list for method input_type
+	131, // [131:131] is the sub-list for extension type_name
+	131, // [131:131] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_reprise_durabletask_v1_history_proto_init() }
@@ -4215,7 +4300,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 		return
 	}
 	file_reprise_durabletask_v1_common_proto_init()
-	file_reprise_durabletask_v1_history_proto_msgTypes[45].OneofWrappers = []any{
+	file_reprise_durabletask_v1_history_proto_msgTypes[46].OneofWrappers = []any{
 		(*HistoryEvent_ExecutionStarted)(nil),
 		(*HistoryEvent_ExecutionCompleted)(nil),
 		(*HistoryEvent_ExecutionTerminated)(nil),
@@ -4256,6 +4341,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 		(*HistoryEvent_PlaceReleased)(nil),
 		(*HistoryEvent_PlaceRequested)(nil),
 		(*HistoryEvent_PlaceGranted)(nil),
+		(*HistoryEvent_TaskCancelRequested)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4263,7 +4349,7 @@ func file_reprise_durabletask_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_durabletask_v1_history_proto_rawDesc), len(file_reprise_durabletask_v1_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -55,6 +55,9 @@ func FromEvent(e history.Event, instance history.InstanceID) (*durabletask.Histo
 	case *history.LocalTaskRun:
 		m.EventType = &durabletask.HistoryEvent_LocalTaskRun{LocalTaskRun: &durabletask.LocalTaskRunEvent{
 			Name: b.Name, Attempt: b.Attempt, Result: FromPayload(b.Result), FailureDetails: FromFailure(b.Failure)}}
+	case *history.TaskCancelRequested:
+		m.EventType = &durabletask.HistoryEvent_TaskCancelRequested{TaskCancelRequested: &durabletask.TaskCancelRequestedEvent{
+			TaskScheduledId: b.TaskID, Reason: text(b.Reason), Grace: fromDuration(b.Grace)}}
 	case *history.TaskCanceled:
 		m.EventType = &durabletask.HistoryEvent_TaskCanceled{TaskCanceled: &durabletask.TaskCanceledEvent{TaskScheduledId: b.TaskID, Reason: text(b.Reason)}}
 	case *history.SubOrchestrationInstanceCreated:
@@ -143,6 +146,9 @@ func Event(m *durabletask.HistoryEvent) (history.Event, error) {
 	case *durabletask.HistoryEvent_LocalTaskRun:
 		b := t.LocalTaskRun
 		e.Body = &history.LocalTaskRun{Name: b.GetName(), Attempt: b.GetAttempt(), Result: Payload(b.GetResult()), Failure: Failure(b.GetFailureDetails())}
+	case *durabletask.HistoryEvent_TaskCancelRequested:
+		b := t.TaskCancelRequested
+		e.Body = &history.TaskCancelRequested{TaskID: b.GetTaskScheduledId(), Reason: b.GetReason(), Grace: duration(b.GetGrace())}
 	case *durabletask.HistoryEvent_TaskCanceled:
 		e.Body = &history.TaskCanceled{TaskID: t.TaskCanceled.GetTaskScheduledId(), Reason: t.TaskCanceled.GetReason()}
 	case *durabletask.HistoryEvent_SubOrchestrationInstanceCreated:

@@ -49,6 +49,7 @@ func events() []history.Event {
 		&history.TaskCompleted{TaskID: 4, Result: history.Payload(`1`)},
 		&history.TaskFailed{TaskID: 5, Failure: failure, Progress: history.Payload(`2`)},
 		&history.TaskCanceled{TaskID: 6, Reason: "late"},
+		&history.TaskCancelRequested{TaskID: 6, Reason: "late", Grace: time.Minute},
 		&history.TimerCreated{FireAt: at},
 		&history.TimerFired{TimerID: 7, FireAt: at},
 		&history.TimerCreated{FireAt: at, Step: &history.AwaitedStep{TaskID: 3, Name: "t", Child: "c", Local: true}},

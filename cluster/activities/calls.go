@@ -78,16 +78,17 @@ func (c Config) ask(ctx context.Context, to peer.NodeID, method peer.Method, req
 	return nil
 }
 
-// cancellation says that an attempt's result is not wanted, and why.
+// cancellation says that an attempt should end, and why.
 type cancellation struct {
 	Attempt leader.AttemptID
 	Reason  string
+	// Awaited is set if its result is still wanted. That needs format level 7.
+	Awaited bool `msgpack:",omitempty"`
 }
 
-// sendCancel tells a node that an attempt's result is not wanted. If the message is lost, the
-// attempt runs to its end, and its result is refused.
-func (d *Dispatcher) sendCancel(to peer.NodeID, id leader.AttemptID, reason string) {
-	d.cfg.notify(to, methodCancel, cancellation{id, reason})
+// sendCancel tells a node of a cancellation. If the message is lost, the attempt runs to its end.
+func (d *Dispatcher) sendCancel(to peer.NodeID, c cancellation) {
+	d.cfg.notify(to, methodCancel, c)
 }
 
 // tellRoom tells a refused node that there is room again: for one activity or, if that is
@@ -119,7 +120,7 @@ func (w *Runner) handleCancel(_ context.Context, _ peer.NodeID, body []byte) ([]
 	if err := msgpack.Unmarshal(body, &stop); err != nil {
 		return nil, fmt.Errorf("decode attempt: %w", err)
 	}
-	w.cancelAttempt(stop.Attempt, stop.Reason)
+	w.takeCancellation(stop)
 	return nil, nil
 }
 

@@ -147,10 +147,10 @@ func isScopeOf(scope string, hub history.TaskHub) bool {
 }
 
 // stopOnWorkers cancels an attempt at each node to which its worker may have moved.
-func (d *Dispatcher) stopOnWorkers(last peer.NodeID, id leader.AttemptID, reason string) {
+func (d *Dispatcher) stopOnWorkers(last peer.NodeID, c cancellation) {
 	for node := range d.cfg.Peers.Processes() {
-		if node == last || d.cfg.HasWorkers(node, id.Hub) {
-			d.stop(node, id, reason)
+		if node == last || d.cfg.HasWorkers(node, c.Attempt.Hub) {
+			d.stop(node, c)
 		}
 	}
 }

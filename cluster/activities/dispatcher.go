@@ -48,10 +48,9 @@ type dispatched struct {
 	// in the table until the result is recorded, because it is lost if the node dies before
 	// that.
 	ended bool
-	// unwanted is the reason if the attempt was canceled before it was taken, else nil. The
-	// node may have got the cancellation first, so it is told again after it has taken the
-	// attempt.
-	unwanted *string
+	// canceled is nil unless the attempt was canceled. The node may have got the cancellation
+	// first, so it is told again after it has taken the attempt.
+	canceled *cancellation
 	// forWorker is true if a worker of the node runs it. Of an adopted attempt, work has only the task hub. news is that of
 	// [targetWorkers] when it was dispatched.
 	forWorker bool
@@ -235,40 +234,46 @@ func (d *Dispatcher) tellLost(node peer.NodeID, lost []leader.AttemptID) {
 
 // Cancel implements [leader.Dispatcher].
 func (d *Dispatcher) Cancel(id leader.AttemptID, reason string) {
+	d.cancel(cancellation{Attempt: id, Reason: reason})
+}
+
+// cancel tells the host of an attempt. If the attempt has not left this node yet, it drops it and returns true.
+func (d *Dispatcher) cancel(c cancellation) (queued bool) {
+	id := c.Attempt
 	d.mu.Lock()
 	a := d.attempts[id]
 	if a == nil {
 		d.mu.Unlock()
-		return
+		return false
 	}
 	to, claimable := a.to, a.claimable
-	queued := false
 	if t := d.targets[to]; t != nil && !a.taken {
 		queued = d.unqueue(t, func(other leader.AttemptID) bool { return other == id })
 	}
 	switch {
 	case queued:
 		d.drop(id)
-	case !a.taken:
-		a.unwanted = &reason
+	case a.canceled == nil || !c.Awaited:
+		a.canceled = &c
 	}
 	d.mu.Unlock()
 	switch {
 	case queued:
 	case claimable:
-		d.stopOnWorkers(to, id, reason)
+		d.stopOnWorkers(to, c)
 	default:
-		d.stop(to, id, reason)
+		d.stop(to, c)
 	}
+	return queued
 }
 
-// stop tells a node that an attempt's result is not wanted.
-func (d *Dispatcher) stop(node peer.NodeID, id leader.AttemptID, reason string) {
+// stop tells a node of a cancellation.
+func (d *Dispatcher) stop(node peer.NodeID, c cancellation) {
 	if node == d.cfg.Self {
-		d.runner.cancelAttempt(id, reason)
+		d.runner.takeCancellation(c)
 		return
 	}
-	d.sendCancel(node, id, reason)
+	d.sendCancel(node, c)
 }
 
 // Survey implements [leader.Dispatcher].

@@ -52,8 +52,9 @@ type attempt struct {
 	task   leader.ActivityTask // without its input and its progress
 	began  time.Time
 	cancel context.CancelCauseFunc
-	result *leader.ActivityResult // nil while it runs
-	limits [2]*allowance          // in which it counts: of its activity, and of its task hub
+	giveUp context.CancelCauseFunc // nil unless it was asked to end
+	result *leader.ActivityResult  // nil while it runs
+	limits [2]*allowance           // in which it counts: of its activity, and of its task hub
 	heart  heart
 	slot   slots.Slot // not set for an attempt of a worker
 	charge charge
@@ -231,6 +232,9 @@ func (w *Runner) see(partition uint32, epoch uint64, from peer.NodeID) *workPart
 // ended takes the result of an attempt. overdue says that its function still runs.
 func (w *Runner) ended(a *attempt, result leader.ActivityResult, overdue bool) {
 	w.mu.Lock()
+	if a.giveUp != nil {
+		a.giveUp(nil)
+	}
 	if a.task.ForWorker {
 		w.lent.running--
 		w.lent.ended++
@@ -304,6 +308,9 @@ const notWanted = "the result of this attempt is not wanted any more"
 func (w *Runner) cancelAttempt(id leader.AttemptID, reason string) {
 	w.mu.Lock()
 	a := w.attempts[id]
+	if a != nil && a.giveUp != nil {
+		a.giveUp(nil)
+	}
 	w.mu.Unlock()
 	switch reason = cmp.Or(reason, notWanted); {
 	case a == nil:

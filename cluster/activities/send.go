@@ -141,8 +141,8 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 			// The result was faster, or the leadership ended.
 		case v == verdictTaken:
 			a.taken = true
-			if a.unwanted != nil { // the cancellation may have arrived before the attempt
-				unwanted = append(unwanted, cancellation{task.Attempt, *a.unwanted})
+			if a.canceled != nil { // the cancellation may have arrived before the attempt
+				unwanted = append(unwanted, *a.canceled)
 			}
 		case !heard && a.claimable: // a worker may have got it
 			d.lose(task.Attempt, nil)
@@ -165,7 +165,7 @@ func (d *Dispatcher) settle(t *target, tasks []leader.ActivityTask, answer runAn
 	moreRoom := d.starved && (moreMemory || moreOffers || t.others < others)
 	d.mu.Unlock()
 	for _, stop := range unwanted {
-		d.stop(t.name, stop.Attempt, stop.Reason)
+		d.stop(t.name, stop)
 	}
 	d.tellLost(t.name, lost)
 	d.tellLeaders(refused, (*leader.Leader).AttemptsRefused)

@@ -19,6 +19,11 @@ func Check(body history.Body) error {
 			return nil
 		}
 		return errors.Join(history.ValidateOrchestrationID(b.Instance), history.ValidateReason(b.Reason))
+	case *history.TaskCancelRequested:
+		if b.Grace < 0 {
+			return fmt.Errorf("the grace of a canceled activity is negative: %v", b.Grace)
+		}
+		return nil
 	case *history.TimerCreated:
 		return validateAwaited(b.Step)
 	case *history.PatchApplied:

@@ -61,11 +61,12 @@ func (a *Activities) Abandoned() int { return int(a.abandoned.Load()) }
 // the timeout of the attempt, and [history.FailureCanceled] if ctx is done. In the last two
 // cases the attempt does not wait for the function, which should return because its context has
 // ended. Then returned is closed when it has; otherwise it is nil.
+// After [contract.AskToEnd], it does wait, and the attempt's time limits apply no more.
 func (a *Activities) Start(ctx context.Context, task contract.ActivityTask, beat func(history.Payload), ended func(_ contract.ActivityResult, returned <-chan struct{})) {
 	t := a.newAttempt(task)
 	a.batch.Go(func() {
 		t.begin(ctx, beat)
-		inTime := context.AfterFunc(t.ctx, func() { ended(t.abandon(), t.returned) })
+		inTime := context.AfterFunc(t.ctx, func() { ended(t.afterContext()) })
 		defer func() { // also after runtime.Goexit
 			if inTime() {
 				ended(t.finish(), nil)
@@ -142,6 +143,18 @@ func (t *attempt) await() (_ contract.ActivityResult, returned <-chan struct{}) 
 	return t.abandon(), t.returned
 }
 
+// afterContext ends an attempt whose context has ended before its function.
+func (t *attempt) afterContext() (_ contract.ActivityResult, returned <-chan struct{}) {
+	if givenUp, asked := contract.AskedToEnd(t.ctx); asked {
+		select {
+		case <-t.returned:
+			return t.finish(), nil
+		case <-givenUp:
+		}
+	}
+	return t.abandon(), t.returned
+}
+
 // runsOn gives the function of an attempt that has ended a moment to return, and reports whether it has not.
 func (t *attempt) runsOn() bool {
 	select {
@@ -157,7 +170,9 @@ func (t *attempt) finish() contract.ActivityResult {
 	o := t.outcome
 	t.activities.panics.add(t.task, o.failure)
 	if o.failure != nil && t.late {
-		o.failure = endedEarly(t.ctx, t.task) // the end of its context is the reason
+		if _, asked := contract.AskedToEnd(t.ctx); !asked {
+			o.failure = endedEarly(t.ctx, t.task) // the end of its context is the reason
+		}
 	}
 	return t.end(o)
 }

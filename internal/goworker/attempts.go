@@ -55,6 +55,7 @@ type attempt struct {
 	runsOn    bool                     // it has a result, but its function has not returned
 	forgotten bool
 	unwanted  bool // the node has canceled it
+	asked     bool // it was asked to end; from then on, cancel gives it up
 	unsent    struct{ beat, progress, result, returned bool }
 }
 
@@ -123,9 +124,13 @@ func (as *attempts) run(task contract.ActivityTask) error {
 func (as *attempts) cancel(c workerwire.Cancel) error {
 	as.mu.Lock()
 	defer as.mu.Unlock()
-	if a := as.byID[c.Attempt]; a != nil {
+	switch a := as.byID[c.Attempt]; {
+	case a == nil:
+	case !c.Awaited:
 		a.unwanted = true
 		a.cancel(&reprise.CanceledError{Reason: c.Reason})
+	case !a.asked && a.result == nil:
+		a.asked, a.cancel = true, contract.AskToEnd(as.ctx, a.cancel, &reprise.CanceledError{Reason: c.Reason})
 	}
 	return nil
 }
@@ -161,7 +166,6 @@ func (as *attempts) beat(a *attempt, progress history.Payload) {
 
 // ended takes the outcome of an attempt. If its function runs on, it waits for that.
 func (as *attempts) ended(a *attempt, result contract.ActivityResult, returned <-chan struct{}) {
-	a.cancel(nil)
 	givenBack := result.Failure != nil && result.Failure.Code == reprise.ErrStopping.ErrorCode() && isClosed(as.stopping)
 	cutOff := as.ctx.Err() != nil && (returned != nil || result.Failure != nil && result.Failure.Type == history.FailureCanceled)
 	if givenBack || cutOff { // neither is the activity's fault
@@ -171,6 +175,7 @@ func (as *attempts) ended(a *attempt, result contract.ActivityResult, returned <
 	workerwire.BoundResult(&result)
 	runsOn := returned != nil && !isClosed(returned)
 	as.mu.Lock()
+	a.cancel(nil)
 	a.result, a.runsOn, a.progress, a.unsent.result = &result, runsOn, nil, true
 	as.send(a)
 	as.mu.Unlock()

@@ -28,10 +28,12 @@ const (
 	NoteReturned = tether.Method("attempt/returned")
 )
 
-// Cancel says that the result of an attempt is not wanted, and why.
+// Cancel says that an attempt should end, and why.
 type Cancel struct {
 	Attempt contract.AttemptID
 	Reason  string
+	// Awaited is set if the result of its function is still wanted. A worker of release 0.5 ignores that.
+	Awaited bool `msgpack:",omitempty"`
 }
 
 // Ended says how an attempt has ended.

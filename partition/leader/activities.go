@@ -93,7 +93,7 @@ const (
 func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
 	a.scheduled = task.Scheduled
-	if ac.handsOver() && ac.needsNote(a) {
+	if a.row.Canceled || ac.handsOver() && ac.needsNote(a) {
 		partition.RecordWaits(&ac.state, in.addr, task.ID, a.row, ac.epoch, true)
 	}
 	in.attach(a)
@@ -164,6 +164,10 @@ func (ac *activities) dispatch(a *attempt) {
 		}
 	}
 	if a.state != attemptCommitting {
+		return
+	}
+	if a.row.Canceled { // a node has refused it
+		ac.endIfFailed(ac.settleCanceled(a))
 		return
 	}
 	hasIntent := a.hasIntent()

@@ -16,6 +16,10 @@ func (ac *activities) fireLimit(in *loadedInstance, t partition.Timer) error {
 	}
 	// A timer whose time is not in the row is outdated.
 	switch {
+	case a.row.Canceled:
+		if a.row.CloseBy.Equal(t.Due) {
+			return ac.endGrace(a)
+		}
 	case t.Kind == partition.CloseByTimer && a.row.CloseBy.Equal(t.Due):
 		ac.ensureAttached(a)
 		return ac.fail(a, closeTimeout(a))
@@ -91,6 +95,9 @@ func startTimeout(a *attempt) *history.Failure {
 }
 
 func closeTimeout(a *attempt) *history.Failure {
+	if a.row.Canceled {
+		return unknownAfterCancel(a, "has not returned within its grace")
+	}
 	return timeoutFailure("activity %q took longer than %v with all its attempts", a.row.Name, a.row.Options.ScheduleToClose)
 }
 

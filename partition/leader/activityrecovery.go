@@ -94,6 +94,7 @@ func (ac *activities) adopt(id AttemptID) error {
 		ac.removeNote(a)
 		ac.setState(a, attemptRunning)
 		in.attach(a)
+		ac.tellIfCanceled(a)
 		if isPast(row.StartBy, ac.now) {
 			partition.RecordBegun(&ac.state, in.addr, id.TaskID, row)
 		}
@@ -103,6 +104,7 @@ func (ac *activities) adopt(id AttemptID) error {
 		ac.cfg.Dispatcher.Cancel(a.id, superseded)
 		a.id = id
 		ac.setState(a, attemptRunning)
+		ac.tellIfCanceled(a)
 		return ac.retractOther(a)
 	default:
 		ac.cfg.Dispatcher.Cancel(id, superseded)
@@ -182,6 +184,9 @@ func (ac *activities) recover(addr partition.Address, id int32, row *partition.A
 	}
 	if err := ac.retractLost(ref, id, row); err != nil {
 		return err
+	}
+	if row.Canceled {
+		return ac.recoverCanceled(ref, id)
 	}
 	if done, err := ac.recoverLosses(addr, id, row); done {
 		return err

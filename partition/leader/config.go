@@ -30,6 +30,9 @@ type Config struct {
 	// So may the processes of which only a node that has just gone knew.
 	// It may be nil. Then each grace takes its full time.
 	FindFunctions func(activities []AttemptID, done func(runs []bool))
+	// AskToEnd cancels the context of an attempt whose result is still wanted. It does not block. It may be nil; then
+	// the function hears nothing before its grace is over.
+	AskToEnd func(attempt AttemptID, reason string)
 	// NeedsCaller reports whether the dispatcher needs [history.TaskOptions].Caller for an activity. It does not block, and may be nil.
 	NeedsCaller func(hub history.TaskHub, activity string) bool
 	// RunsInGo reports whether a node or a Go worker runs an attempt. It does not block, and may be nil.

@@ -136,6 +136,9 @@ func (ts *timers) fireEarly(t partition.Timer) error {
 	if err != nil {
 		return err
 	}
+	if t.Kind == partition.CloseByTimer {
+		return ts.activities.endGraceEarly(in, t.ID)
+	}
 	if err := ts.instances.post(in, newMessage(ts.now, &history.TimerFired{TimerID: t.ID, FireAt: ts.now})); err != nil {
 		return err
 	}

@@ -99,6 +99,8 @@ func (r *RetryNowRequest) do(l *loop, q *request, in *loadedInstance) error {
 func refuseRetry(rec *partition.Record, a *partition.Activity, runs, due bool) error {
 	var doing string
 	switch {
+	case a.Canceled:
+		doing = "was canceled, and none follows"
 	case runs:
 		doing = "runs"
 	case !a.Outside.IsZero():

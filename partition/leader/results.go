@@ -39,7 +39,7 @@ func (r *result) handle(l *loop) error {
 		return err
 	}
 	l.activities.tellLimiter(a, r.Spent, r.Failure)
-	if r.Lost {
+	if r.Lost || a.row.Canceled && gaveUp(r.Failure) {
 		why := "its worker was lost, or gave it back"
 		if !r.OnWorker {
 			why = "its node is stopping"
@@ -125,6 +125,8 @@ func (ac *activities) retry(a *attempt, f *history.Failure) bool {
 	next, again := a.row.RetryAt(ac.now, f)
 	waitsForKey := f.Type == history.FailureNoKey
 	switch {
+	case a.row.Canceled:
+		return false
 	case waitsForKey:
 		next = ac.now.Add(min(max(ac.now.Sub(a.row.First)/4, minKeyPause), maxKeyPause))
 	case !again:
@@ -215,6 +217,10 @@ func (lost lostAttempts) handle(l *loop) error {
 // ran is how long the attempt had run when its process died, or [noDeath].
 func (ac *activities) replace(a *attempt, node, why string, ran time.Duration, onWorker bool) error {
 	a.node = node
+	if a.row.Canceled {
+		ac.watchFunctions(a)
+		return nil
+	}
 	if atMostOnce(a.row) {
 		if ran >= 0 { // for its name
 			ac.countLoss(a.instance.addr, a.id, a.row, ran)

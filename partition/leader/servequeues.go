@@ -229,7 +229,7 @@ func (ac *activities) serveFromDisk(q *activityQueue, r rank, p *gatePermit) (bo
 	if in.record == nil {
 		return false, withoutRecord(in.ref, taskID)
 	}
-	if in.attempts[taskID] != nil || in.record.IsStopped() { // it has ended, or is read again at the resumption
+	if in.attempts[taskID] != nil || row.Canceled || in.record.IsStopped() { // it has ended, or is read again at the resumption
 		return true, disk.remove(id, first, ticket{})
 	}
 	a := ac.newAttempt(in, taskID, row)

@@ -163,7 +163,7 @@ func (ep *episodes) addEffects(in *loadedInstance, key ExecutionKey, fx partitio
 	if fx.Continued != nil {
 		ep.continueAsNew(in, key, fx.Continued)
 	}
-	return nil
+	return ep.activities.askToEnd(in, fx.AskedToEnd)
 }
 
 // continueAsNew begins the next execution of an instance with the messages in first. The turn has

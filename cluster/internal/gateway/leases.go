@@ -68,11 +68,16 @@ func (le *Lease) countResult(bytes int) {
 }
 
 // Cancel tells the worker that the result is not wanted, and why. The attempt ends when the worker answers.
-func (le *Lease) Cancel(reason string) {
+func (le *Lease) Cancel(reason string) { le.cancel(reason, false) }
+
+// AskToEnd is like Cancel, but the result is still wanted.
+func (le *Lease) AskToEnd(reason string) { le.cancel(reason, true) }
+
+func (le *Lease) cancel(reason string, awaited bool) {
 	le.gateway.mu.Lock()
 	defer le.gateway.mu.Unlock()
 	if !le.ended {
-		le.link.tell(workerwire.NoteCancel, workerwire.Cancel{Attempt: le.id, Reason: reason})
+		le.link.tell(workerwire.NoteCancel, workerwire.Cancel{Attempt: le.id, Reason: reason, Awaited: awaited})
 	}
 }
 

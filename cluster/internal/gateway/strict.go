@@ -108,6 +108,8 @@ func checkDecision(body history.Body, began time.Time) error {
 		return errors.Join(history.ValidateName(b.Version), history.ValidateTags(b.Tags))
 	case *history.TaskCanceled:
 		return errors.Join(onlyLeader(len(b.Attempts) > 0), history.ValidateReason(b.Reason))
+	case *history.TaskCancelRequested:
+		return history.ValidateReason(b.Reason)
 	case *history.SubOrchestrationInstanceCreated:
 		b.Trace = b.Trace.Clean()
 	case *history.SubOrchestrationInstanceCanceled:
