@@ -48,6 +48,8 @@ type Instance struct {
 	Waiting []string
 	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
 	Untaken []history.Untaken
+	// ToCheck are steps whose effect a person must check. They stay after the end. A last item may count further ones.
+	ToCheck []history.StepToCheck
 	// Parked is why the instance cannot continue until something changes, such as the code
 	// on the nodes. It is empty if the instance can continue.
 	Parked string
@@ -93,6 +95,7 @@ func detailFromWire(m *reprisev1.GetInstanceDetailResponse) Instance {
 	in := instanceFromWire(m.GetState())
 	in.HistoryEvents, in.Waiting, in.Parked = m.GetHistoryEvents(), m.GetWaiting(), m.GetParked()
 	in.Causes, in.Untaken = wire.Causes(m.GetCauses()), wire.Untaken(m.GetUntaken())
+	in.ToCheck = wire.StepsToCheck(m.GetToCheck())
 	in.OnWorker, in.Workers = m.GetOnWorker(), m.GetWorkers()
 	for _, e := range m.GetEarlier() {
 		in.Earlier = append(in.Earlier, history.EarlierExecution{

@@ -103,7 +103,9 @@ type Execution struct {
 	// cancel is what the execution knows of its cancellation.
 	cancel cancellation
 	// toCheck has the steps that a person must check, oldest first.
-	toCheck []*history.StepToCheck
+	toCheck stepList
+	// inForce has the steps that sagas would undo.
+	inForce stepList
 	// place is what it knows of its place in a queue.
 	place placeState
 	// continueAsNew is how the execution ends if the code continues as new; nil: it does
@@ -306,6 +308,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Updates: x.updates.names, Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left,
+		ToCheck: x.toCheck.forEpisode(x.level), InForce: x.inForce.forEpisode(x.level),
 	}
 }
 

@@ -1,16 +1,55 @@
 package engine
 
 import (
-	"slices"
+	"container/list"
 
 	"github.com/reprise-run/reprise/history"
 )
 
 // AskForCheck names a step for a person, until withdraw is called. It is no decision: a replay names the step again.
+// Further calls of withdraw do nothing.
 func (h *Handle) AskForCheck(step history.StepToCheck) (withdraw func()) {
-	x := h.x
-	x.toCheck = append(x.toCheck, &step)
-	return func() {
-		x.toCheck = slices.DeleteFunc(x.toCheck, func(other *history.StepToCheck) bool { return other == &step })
+	return h.x.toCheck.add(step)
+}
+
+// StepsToCheck returns the oldest of these steps. A last item counts the others. Do not change the result.
+func (h *Handle) StepsToCheck() []history.StepToCheck { return h.x.toCheck.oldest() }
+
+// stepList has steps in the order in which they were added. No method costs more if there are many.
+type stepList struct {
+	steps  *list.List            // of history.StepToCheck; nil before the first
+	cached []history.StepToCheck // the result of oldest; nil after a change
+}
+
+func (l *stepList) add(step history.StepToCheck) (remove func()) {
+	if l.steps == nil {
+		l.steps = list.New()
 	}
+	item := l.steps.PushBack(step.Bounded())
+	l.cached = nil
+	return func() {
+		l.steps.Remove(item)
+		l.cached = nil
+	}
+}
+
+func (l *stepList) oldest() []history.StepToCheck {
+	if l.steps == nil || l.cached != nil {
+		return l.cached
+	}
+	for item := l.steps.Front(); item != nil && len(l.cached) < history.MaxToCheck; item = item.Next() {
+		l.cached = append(l.cached, item.Value.(history.StepToCheck))
+	}
+	if more := l.steps.Len() - len(l.cached); more > 0 {
+		l.cached = append(l.cached, history.StepToCheck{More: int64(more)})
+	}
+	return l.cached
+}
+
+// forEpisode returns the oldest steps if the cluster can store them.
+func (l *stepList) forEpisode(level int) []history.StepToCheck {
+	if level < history.EditionLevel {
+		return nil
+	}
+	return l.oldest()
 }

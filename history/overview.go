@@ -40,6 +40,7 @@ const (
 	TroubleLock      = "lock"      // a long wait for a locked entity
 	TroubleHeld      = "held"      // work waits for a paused queue or a held limiter, which Name names
 	TroubleDropped   = "dropped"   // a release has dropped fields of entities' states, or of an activity's input
+	TroubleToCheck   = "check"     // orchestrations have named a [StepToCheck] in the last 7 days
 	TroubleFailed    = "failed"    // orchestrations have failed
 	TroubleSuspended = "suspended" // orchestrations are suspended
 	TroubleUnchecked = "unchecked" // there were too many instances to look at each; they may all be well

@@ -1,13 +1,30 @@
 package history
 
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
+
 // StepToCheck is a step whose effect a person must check, because the code could not settle it.
 type StepToCheck struct {
 	// Step names it, such as `activity "card.charge"`.
-	Step string `json:"step"`
+	Step string `json:"step,omitempty"`
 	// TaskID is the ID of its first decision, or [NoID].
 	TaskID int32      `json:"taskId"`
-	Cause  CheckCause `json:"cause"`
+	Cause  CheckCause `json:"cause,omitempty"`
+	// Execution is set if the step is from before the instance continued as new or was restarted.
+	Execution ExecutionID `json:"executionId,omitempty"`
+	// More is only set in the last item of a list, alone: so many more are not listed.
+	More int64 `json:"more,omitempty"`
 }
+
+// MaxToCheck is how many steps a list of an [Episode] names.
+const MaxToCheck = 20
+
+// maxStepBytes bounds the name of a step.
+const maxStepBytes = 300
 
 // CheckCause says why a step must be checked. It is stored.
 type CheckCause string
@@ -26,6 +43,12 @@ const (
 
 // String returns the step and the cause, for people.
 func (s StepToCheck) String() string {
+	if s.More > 0 {
+		return fmt.Sprintf("%d more", s.More)
+	}
+	if s.Execution != "" {
+		s.Step += " of an earlier execution"
+	}
 	switch s.Cause {
 	case OutcomeUnknown:
 		return "the outcome of " + s.Step + " is unknown"
@@ -37,4 +60,29 @@ func (s StepToCheck) String() string {
 		return s.Step + " was not undone"
 	}
 	return s.Step + ": " + string(s.Cause)
+}
+
+// DescribeSteps returns a list of steps in one line.
+func DescribeSteps(steps []StepToCheck) string {
+	texts := make([]string, len(steps))
+	for i, step := range steps {
+		texts[i] = step.String()
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Bounded returns the step with texts that are short, and valid UTF-8.
+func (s StepToCheck) Bounded() StepToCheck {
+	fit := func(text string, bytes int) string { return strings.ToValidUTF8(Shorten(text, bytes), "?") }
+	s.Step, s.Cause = fit(s.Step, maxStepBytes), CheckCause(fit(string(s.Cause), 32))
+	return s
+}
+
+func (s *StepToCheck) fields(c *pack.Codec) {
+	c.Array(5)
+	pack.Text(c, &s.Step)
+	pack.Number(c, &s.TaskID)
+	pack.Text(c, &s.Cause)
+	pack.Text(c, &s.Execution)
+	pack.Number(c, &s.More)
 }

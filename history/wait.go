@@ -32,11 +32,13 @@ const (
 
 	// WaitsForQueue is a place in a queue. Lists have this kind.
 	WaitsForQueue WaitKind = 16
+	// WaitsForCheck selects the instances with a [StepToCheck], also ended ones. Only filters have this kind.
+	WaitsForCheck WaitKind = 17
 )
 
 var waitKinds = []string{
 	"", "event", "update", "activity", "child", "entity", "lock", "timer", "code", "capacity", "resume", "turn",
-	"unlock", "message", "leader", "cancel", "queue",
+	"unlock", "message", "leader", "cancel", "queue", "check",
 }
 
 // String returns the name of the kind, as filters have it.
@@ -68,9 +70,9 @@ func ParseWait(text string) (Wait, error) {
 	kind, target, _ := strings.Cut(text, ":")
 	kind = strings.ToLower(strings.TrimSpace(kind))
 	i := slices.Index(waitKinds, kind)
-	if i <= 0 || WaitKind(i) >= WaitsForTurn && WaitKind(i) != WaitsForQueue {
+	if i <= 0 || WaitKind(i) >= WaitsForTurn && WaitKind(i) < WaitsForQueue {
 		return Wait{}, fmt.Errorf("%q is nothing that an instance can wait for; use one of %s", text,
-			"event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume")
+			"event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check")
 	}
 	w := Wait{WaitKind(i), target}
 	switch needs := w.Kind <= WaitsForActivity || w.Kind == WaitsForEntity || w.Kind == WaitsForLock || w.Kind == WaitsForQueue; {

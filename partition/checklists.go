@@ -87,6 +87,11 @@ func (in *foundRows) checkListing(r Reader, want map[string]bool) error {
 	if rec.Status.Ended() {
 		want[string(in.addr.endedKey(rec))] = true
 	}
+	if day := rec.checkDay(); day != rec.checks.value().listedDay {
+		in.bad("has steps to check of %q, and is listed for %q", day, rec.checks.listedDay)
+	} else if day != "" {
+		want[string(in.addr.waitKey(rec, checkWait(day)))] = true
+	}
 	if !rec.Listing.Stands() {
 		return nil
 	}

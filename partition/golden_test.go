@@ -162,6 +162,12 @@ func stored() map[string][2][]byte {
 		"kept-events": {pieceKey(anAddress.untakenKey(), 0), pieceValue(1, (&kept{Outcome: history.EncodeEvents([]history.Event{event(&history.EventRaised{Name: "a"}), event(&history.EventRaised{Name: "b"})})}).encode())},
 		"releases":    {anAddress.RecordKey(), (&Record{Name: "order", Writer: 7, Caller: 8}).Encode()},
 		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", WasUnclear: true, FollowsUnclear: true}).Encode()},
+		"to-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{
+			earlier: []history.StepToCheck{{Step: "pay", TaskID: 1, Cause: history.OutcomeUnknown, Execution: "00ff"}, {More: 2}},
+			named:   []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}},
+			inForce: []history.StepToCheck{{Step: "book", TaskID: 3, Cause: history.NotUndone}}, lastNamed: at(1), listedDay: dateOf(at(1)),
+		}}).Encode()},
+		"check-day":   {anAddress.waitKey(&Record{Created: at(1)}, checkWait(dateOf(at(1)))), emptyValue},
 		"child-again": {anAddress.childKey(3), Child{Instance: "child", Execution: "00ff", Name: "pay", Unclear: "00aa"}.Encode()},
 		"adopted":     {anAddress.RecordKey(), (&Record{Name: "order", AdoptedInFirst: true}).Encode()},
 		"unread":      {anAddress.RecordKey(), (&Record{Name: "order", unlistedUpdates: 2, Unread: 1, OldestUnread: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}).Encode()},

@@ -59,6 +59,7 @@ func DeleteInstance(s Store, a Address, r *Record) error {
 	setReady(s, a, r)
 	deleteCustomStatus(s, a, r)
 	reindex(s, a, r, r.terms(), nil)
+	listChecks(s, a, r, "")
 	if err := unlist(s, a, r); err != nil {
 		return err
 	}

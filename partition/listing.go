@@ -155,6 +155,7 @@ func writeRecord(s Store, a Address, r *Record) error {
 		}
 		countSize(s, a, r)
 	}
+	listChecks(s, a, r, r.checkDay())
 	s.Set(a.RecordKey(), r.Encode())
 	return nil
 }

@@ -145,6 +145,8 @@ type Record struct {
 	// clear failure.
 	WasUnclear, FollowsUnclear bool
 
+	checks *checks // see tocheck.go; nil: there are none
+
 	bases []payloadBase // see payloadbases.go
 
 	counted int64 // what the list of the instance counts as its size; not stored, see countedSize
@@ -161,7 +163,7 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -266,6 +268,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.AdoptedInFirst)
 	c.Bool(&r.WasUnclear)
 	c.Bool(&r.FollowsUnclear)
+	checksField(c, &r.checks)
 }
 
 // RecordKey is the key of the instance's record.
@@ -355,6 +358,7 @@ func (r *Record) String() string {
 	if !r.Suspended.IsZero() {
 		l.add("suspended=%q", r.SuspendReason)
 	}
+	l.number("to-check", int64(len(r.ToCheck())))
 	l.number("kept", r.Kept)
 	l.number("earlier", int64(len(r.Earlier)))
 	r.Place.describe(&l)

@@ -47,13 +47,12 @@ func (q Search) find(r *meter, fn func(Address, *Record) (bool, error)) (next Po
 
 // listSources returns the lists that can have orchestrations that fit.
 func (q Search) listSources(r Reader, wait history.Wait) (all sources, err error) {
+	if wait.Kind == history.WaitsForCheck {
+		err = readCheckDays(r, q.Partition, q.Hub, "", func(w countedWait) error { return q.add(r, &all, q.waitSource(w.Wait, w.rows)) })
+		return all, err
+	}
 	if wait != (history.Wait{}) {
-		from, to := WaitRange(q.Partition, q.Hub, wait, q.begin())
-		standing := &source{from: from, to: to, left: math.MaxInt64, parse: func(key []byte) (Position, error) {
-			_, _, p, err := ParseWaitKey(key)
-			return p, err
-		}}
-		if err := q.add(r, &all, standing); err != nil {
+		if err := q.add(r, &all, q.waitSource(wait, math.MaxInt64)); err != nil {
 			return nil, err
 		}
 	}
@@ -112,6 +111,15 @@ func (q Search) listSource(l List, n int64) *source {
 	from, to := ListRange(q.Partition, l, q.begin())
 	return &source{from: from, to: to, left: n, moves: l.Listing.Moves(), parse: func(key []byte) (Position, error) {
 		_, p, err := ParseListKey(key)
+		return p, err
+	}}
+}
+
+// waitSource returns the rows of a wait, which are at most n.
+func (q Search) waitSource(wait history.Wait, n int64) *source {
+	from, to := WaitRange(q.Partition, q.Hub, wait, q.begin())
+	return &source{from: from, to: to, left: n, parse: func(key []byte) (Position, error) {
+		_, _, p, err := ParseWaitKey(key)
 		return p, err
 	}}
 }
@@ -203,7 +211,11 @@ func (q Search) match(r Reader, a Address, rec *Record, where func(map[string]st
 	if value == nil || !rec.fits(&q.Filter) || !where(rec.Tags) {
 		return false, nil
 	}
-	if wait != (history.Wait{}) && moves {
+	if wait.Kind == history.WaitsForCheck {
+		if rec.checkDay() == "" {
+			return false, nil
+		}
+	} else if wait != (history.Wait{}) && moves {
 		waits, err := ReadWaits(r, a, rec)
 		if err != nil || !slices.Contains(waits, wait) {
 			return false, err

@@ -49,6 +49,12 @@ func (q Search) countWaits(r Reader, by history.GroupBy, add func(string, int64)
 	if err != nil {
 		return false, err
 	}
+	if wait.Kind == history.WaitsForCheck {
+		return true, readCheckDays(r, q.Partition, q.Hub, "", func(w countedWait) error {
+			add("", w.rows)
+			return nil
+		})
+	}
 	var moving sources
 	rows := int64(0)
 	err = q.eachList(r, func(l List, n int64) error {
@@ -65,6 +71,7 @@ func (q Search) countWaits(r Reader, by history.GroupBy, add func(string, int64)
 	}
 	err = ReadWaitTallies(r, q.Partition, q.Hub, func(w history.Wait, n int64) (bool, error) {
 		switch {
+		case w.Kind == history.WaitsForCheck: // it is no cause
 		case by == history.GroupByCause:
 			add(w.String(), n)
 		case w == wait:

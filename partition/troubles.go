@@ -92,6 +92,9 @@ func (s Sample) Findings(r Reader, around Surroundings) (Findings, error) {
 	if err := f.findDropped(); err != nil {
 		return Findings{}, err
 	}
+	if err := f.findToCheck(); err != nil {
+		return Findings{}, err
+	}
 	if err := f.findStanding(); err != nil {
 		return Findings{}, err
 	}

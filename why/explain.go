@@ -34,6 +34,7 @@ type Facts struct {
 	// Causes has at least one element, unless the orchestration has ended or the entity has nothing to do.
 	Causes  []history.Cause
 	Untaken []history.Untaken
+	ToCheck []history.StepToCheck
 	// Sections are the decisions that began the critical sections which the orchestration has not left.
 	Sections []int32
 	// OnWorker is set if the orchestration runs or ran on workers.
@@ -74,7 +75,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		if len(first.Causes) == 0 {
 			a := atRest(advisor{hub, id}, first)
-			a.Sentences = slices.Concat(a.Sentences, aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken))
+			a.Sentences = slices.Concat(a.Sentences, aboutChecks(id, first.ToCheck), aboutUntaken(first.Untaken), aboutSkipped(id, first.Untaken))
 			return a, nil
 		}
 		w := walk{look: look, seen: map[history.InstanceID]Facts{id: first}}
@@ -105,7 +106,7 @@ func Explain(hub history.TaskHub, id history.InstanceID, look Look) (Answer, err
 		}
 		for _, l := range t.links {
 			f := w.seen[l.Instance]
-			answer.Sentences = slices.Concat(answer.Sentences, aboutCancel(l, f), aboutSkipped(l.Instance, f.Untaken))
+			answer.Sentences = slices.Concat(answer.Sentences, aboutCancel(l, f), aboutChecks(l.Instance, f.ToCheck), aboutSkipped(l.Instance, f.Untaken))
 		}
 		answer.noteSuspendedHolder(hub, t.last().Cause, w.seen)
 		return answer, nil

@@ -84,6 +84,14 @@ func aboutSkipped(id history.InstanceID, all []history.Untaken) (sentences []str
 	return sentences
 }
 
+// aboutChecks names the steps that a person must check.
+func aboutChecks(id history.InstanceID, steps []history.StepToCheck) []string {
+	if len(steps) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Check what %s has done: %s.", id, history.DescribeSteps(steps))}
+}
+
 // aboutCancel says that a waiting instance was canceled, or will be.
 func aboutCancel(l Link, f Facts) []string {
 	inQueue := l.Cause.Kind == history.WaitsForQueue

@@ -483,6 +483,87 @@ func (x *Cause) GetNeedsPerson() bool {
 	return false
 }
 
+// StepToCheck is a step whose effect a person must check.
+type StepToCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Step  string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	// task_id is the number of its first decision, or -1.
+	TaskId int32 `protobuf:"varint,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// cause is outcome-unknown, unseen-success, unfinished or not-undone.
+	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// execution_id is set if the step is from before the instance continued as new or was restarted.
+	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	// more is only set in the last one, alone: so many more are not listed.
+	More          int64 `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepToCheck) Reset() {
+	*x = StepToCheck{}
+	mi := &file_reprise_v1_causes_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepToCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepToCheck) ProtoMessage() {}
+
+func (x *StepToCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_reprise_v1_causes_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepToCheck.ProtoReflect.Descriptor instead.
+func (*StepToCheck) Descriptor() ([]byte, []int) {
+	return file_reprise_v1_causes_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StepToCheck) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *StepToCheck) GetTaskId() int32 {
+	if x != nil {
+		return x.TaskId
+	}
+	return 0
+}
+
+func (x *StepToCheck) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *StepToCheck) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *StepToCheck) GetMore() int64 {
+	if x != nil {
+		return x.More
+	}
+	return 0
+}
+
 var File_reprise_v1_causes_proto protoreflect.FileDescriptor
 
 const file_reprise_v1_causes_proto_rawDesc = "" +
@@ -524,7 +605,13 @@ const file_reprise_v1_causes_proto_rawDesc = "" +
 	"\x04code\x18\x17 \x01(\tR\x04code\x12\x18\n" +
 	"\asubject\x18\x18 \x01(\tR\asubject\x12!\n" +
 	"\fneeds_person\x18\x19 \x01(\bR\vneedsPersonB\a\n" +
-	"\x05_task*\x80\x03\n" +
+	"\x05_task\"\x87\x01\n" +
+	"\vStepToCheck\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\tR\x04step\x12\x17\n" +
+	"\atask_id\x18\x02 \x01(\x05R\x06taskId\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12!\n" +
+	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\x12\x12\n" +
+	"\x04more\x18\x05 \x01(\x03R\x04more*\x80\x03\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_KIND_EVENT\x10\x01\x12\x14\n" +
@@ -558,23 +645,24 @@ func file_reprise_v1_causes_proto_rawDescGZIP() []byte {
 }
 
 var file_reprise_v1_causes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_reprise_v1_causes_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_reprise_v1_causes_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_reprise_v1_causes_proto_goTypes = []any{
 	(WaitKind)(0),                 // 0: reprise.v1.WaitKind
 	(*Untaken)(nil),               // 1: reprise.v1.Untaken
 	(*Cause)(nil),                 // 2: reprise.v1.Cause
-	(*timestamppb.Timestamp)(nil), // 3: google.protobuf.Timestamp
-	(*LimiterWait)(nil),           // 4: reprise.v1.LimiterWait
-	(*QueuePosition)(nil),         // 5: reprise.v1.QueuePosition
+	(*StepToCheck)(nil),           // 3: reprise.v1.StepToCheck
+	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
+	(*LimiterWait)(nil),           // 5: reprise.v1.LimiterWait
+	(*QueuePosition)(nil),         // 6: reprise.v1.QueuePosition
 }
 var file_reprise_v1_causes_proto_depIdxs = []int32{
-	3, // 0: reprise.v1.Untaken.arrived:type_name -> google.protobuf.Timestamp
+	4, // 0: reprise.v1.Untaken.arrived:type_name -> google.protobuf.Timestamp
 	0, // 1: reprise.v1.Cause.kind:type_name -> reprise.v1.WaitKind
-	3, // 2: reprise.v1.Cause.since:type_name -> google.protobuf.Timestamp
-	3, // 3: reprise.v1.Cause.until:type_name -> google.protobuf.Timestamp
-	3, // 4: reprise.v1.Cause.began:type_name -> google.protobuf.Timestamp
-	4, // 5: reprise.v1.Cause.limiter:type_name -> reprise.v1.LimiterWait
-	5, // 6: reprise.v1.Cause.queue:type_name -> reprise.v1.QueuePosition
+	4, // 2: reprise.v1.Cause.since:type_name -> google.protobuf.Timestamp
+	4, // 3: reprise.v1.Cause.until:type_name -> google.protobuf.Timestamp
+	4, // 4: reprise.v1.Cause.began:type_name -> google.protobuf.Timestamp
+	5, // 5: reprise.v1.Cause.limiter:type_name -> reprise.v1.LimiterWait
+	6, // 6: reprise.v1.Cause.queue:type_name -> reprise.v1.QueuePosition
 	7, // [7:7] is the sub-list for method output_type
 	7, // [7:7] is the sub-list for method input_type
 	7, // [7:7] is the sub-list for extension type_name
@@ -596,7 +684,7 @@ func file_reprise_v1_causes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_causes_proto_rawDesc), len(file_reprise_v1_causes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1335,7 +1335,9 @@ type GetInstanceDetailResponse struct {
 	// workers names up to 10 connected workers that can continue it.
 	Workers []string `protobuf:"bytes,12,rep,name=workers,proto3" json:"workers,omitempty"`
 	// earlier are the executions before this one whose histories are kept, oldest first.
-	Earlier       []*EarlierExecution `protobuf:"bytes,13,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier []*EarlierExecution `protobuf:"bytes,13,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	// to_check are steps whose effect a person must check. They stay after the end.
+	ToCheck       []*StepToCheck `protobuf:"bytes,14,rep,name=to_check,json=toCheck,proto3" json:"to_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1457,6 +1459,13 @@ func (x *GetInstanceDetailResponse) GetWorkers() []string {
 func (x *GetInstanceDetailResponse) GetEarlier() []*EarlierExecution {
 	if x != nil {
 		return x.Earlier
+	}
+	return nil
+}
+
+func (x *GetInstanceDetailResponse) GetToCheck() []*StepToCheck {
+	if x != nil {
+		return x.ToCheck
 	}
 	return nil
 }
@@ -1766,7 +1775,7 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"\x18GetInstanceDetailRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1a\n" +
-	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xc9\x04\n" +
+	"\bpayloads\x18\x02 \x01(\bR\bpayloads\"\xfd\x04\n" +
 	"\x19GetInstanceDetailResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12@\n" +
 	"\x05state\x18\x02 \x01(\v2*.reprise.durabletask.v1.OrchestrationStateR\x05state\x12%\n" +
@@ -1783,7 +1792,8 @@ const file_reprise_v1_cluster_proto_rawDesc = "" +
 	"suspension\x12\x1b\n" +
 	"\ton_worker\x18\v \x01(\bR\bonWorker\x12\x18\n" +
 	"\aworkers\x18\f \x03(\tR\aworkers\x126\n" +
-	"\aearlier\x18\r \x03(\v2\x1c.reprise.v1.EarlierExecutionR\aearlier\"\xaf\x01\n" +
+	"\aearlier\x18\r \x03(\v2\x1c.reprise.v1.EarlierExecutionR\aearlier\x122\n" +
+	"\bto_check\x18\x0e \x03(\v2\x17.reprise.v1.StepToCheckR\atoCheck\"\xaf\x01\n" +
 	"\x10EarlierExecution\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x120\n" +
@@ -1849,8 +1859,9 @@ var file_reprise_v1_cluster_proto_goTypes = []any{
 	(*durabletask.OrchestrationState)(nil),           // 24: reprise.durabletask.v1.OrchestrationState
 	(*Cause)(nil),                                    // 25: reprise.v1.Cause
 	(*Untaken)(nil),                                  // 26: reprise.v1.Untaken
-	(*durabletask.StreamInstanceHistoryRequest)(nil), // 27: reprise.durabletask.v1.StreamInstanceHistoryRequest
-	(*durabletask.HistoryChunk)(nil),                 // 28: reprise.durabletask.v1.HistoryChunk
+	(*StepToCheck)(nil),                              // 27: reprise.v1.StepToCheck
+	(*durabletask.StreamInstanceHistoryRequest)(nil), // 28: reprise.durabletask.v1.StreamInstanceHistoryRequest
+	(*durabletask.HistoryChunk)(nil),                 // 29: reprise.durabletask.v1.HistoryChunk
 }
 var file_reprise_v1_cluster_proto_depIdxs = []int32{
 	8,  // 0: reprise.v1.DescribeClusterResponse.nodes:type_name -> reprise.v1.Node
@@ -1871,28 +1882,29 @@ var file_reprise_v1_cluster_proto_depIdxs = []int32{
 	26, // 15: reprise.v1.GetInstanceDetailResponse.untaken:type_name -> reprise.v1.Untaken
 	19, // 16: reprise.v1.GetInstanceDetailResponse.suspension:type_name -> reprise.v1.Suspension
 	18, // 17: reprise.v1.GetInstanceDetailResponse.earlier:type_name -> reprise.v1.EarlierExecution
-	22, // 18: reprise.v1.EarlierExecution.ended:type_name -> google.protobuf.Timestamp
-	22, // 19: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
-	22, // 20: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
-	0,  // 21: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
-	6,  // 22: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
-	1,  // 23: reprise.v1.RepriseService.RemoveNode:input_type -> reprise.v1.RemoveNodeRequest
-	3,  // 24: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
-	13, // 25: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
-	16, // 26: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
-	27, // 27: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
-	5,  // 28: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
-	7,  // 29: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
-	2,  // 30: reprise.v1.RepriseService.RemoveNode:output_type -> reprise.v1.RemoveNodeResponse
-	4,  // 31: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
-	14, // 32: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
-	17, // 33: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
-	28, // 34: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
-	28, // [28:35] is the sub-list for method output_type
-	21, // [21:28] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	27, // 18: reprise.v1.GetInstanceDetailResponse.to_check:type_name -> reprise.v1.StepToCheck
+	22, // 19: reprise.v1.EarlierExecution.ended:type_name -> google.protobuf.Timestamp
+	22, // 20: reprise.v1.Suspension.since:type_name -> google.protobuf.Timestamp
+	22, // 21: reprise.v1.CancelRequest.requested:type_name -> google.protobuf.Timestamp
+	0,  // 22: reprise.v1.RepriseService.DescribeCluster:input_type -> reprise.v1.DescribeClusterRequest
+	6,  // 23: reprise.v1.RepriseService.SafeToStop:input_type -> reprise.v1.SafeToStopRequest
+	1,  // 24: reprise.v1.RepriseService.RemoveNode:input_type -> reprise.v1.RemoveNodeRequest
+	3,  // 25: reprise.v1.RepriseService.UpgradeCluster:input_type -> reprise.v1.UpgradeClusterRequest
+	13, // 26: reprise.v1.RepriseService.GetRoutes:input_type -> reprise.v1.GetRoutesRequest
+	16, // 27: reprise.v1.RepriseService.GetInstanceDetail:input_type -> reprise.v1.GetInstanceDetailRequest
+	28, // 28: reprise.v1.RepriseService.StreamHistory:input_type -> reprise.durabletask.v1.StreamInstanceHistoryRequest
+	5,  // 29: reprise.v1.RepriseService.DescribeCluster:output_type -> reprise.v1.DescribeClusterResponse
+	7,  // 30: reprise.v1.RepriseService.SafeToStop:output_type -> reprise.v1.SafeToStopResponse
+	2,  // 31: reprise.v1.RepriseService.RemoveNode:output_type -> reprise.v1.RemoveNodeResponse
+	4,  // 32: reprise.v1.RepriseService.UpgradeCluster:output_type -> reprise.v1.UpgradeClusterResponse
+	14, // 33: reprise.v1.RepriseService.GetRoutes:output_type -> reprise.v1.GetRoutesResponse
+	17, // 34: reprise.v1.RepriseService.GetInstanceDetail:output_type -> reprise.v1.GetInstanceDetailResponse
+	29, // 35: reprise.v1.RepriseService.StreamHistory:output_type -> reprise.durabletask.v1.HistoryChunk
+	29, // [29:36] is the sub-list for method output_type
+	22, // [22:29] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_cluster_proto_init() }

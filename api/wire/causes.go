@@ -64,3 +64,23 @@ func Untaken(m []*reprisev1.Untaken) []history.Untaken {
 	}
 	return all
 }
+
+// FromStepsToCheck returns the wire form of steps that a person must check.
+func FromStepsToCheck(steps []history.StepToCheck) []*reprisev1.StepToCheck {
+	var all []*reprisev1.StepToCheck
+	for _, s := range steps {
+		all = append(all, &reprisev1.StepToCheck{Step: s.Step, TaskId: s.TaskID, Cause: string(s.Cause), ExecutionId: string(s.Execution), More: s.More})
+	}
+	return all
+}
+
+// StepsToCheck returns the steps that m stands for.
+func StepsToCheck(m []*reprisev1.StepToCheck) []history.StepToCheck {
+	var all []history.StepToCheck
+	for _, s := range m {
+		all = append(all, history.StepToCheck{
+			Step: s.GetStep(), TaskID: s.GetTaskId(), Cause: history.CheckCause(s.GetCause()), Execution: history.ExecutionID(s.GetExecutionId()), More: s.GetMore(),
+		})
+	}
+	return all
+}

@@ -357,6 +357,17 @@ components:
         lastUpdatedTime: {type: string, format: date-time}
         historyEvents: {type: array, items: {$ref: "#/components/schemas/Event"}}
         tags: {type: object, additionalProperties: {type: string}, description: Only in the answer of a search.}
+        toCheck:
+          description: Steps whose effect a person must check. A last item with "more" counts the rest.
+          type: array
+          items:
+            type: object
+            properties:
+              step: {type: string}
+              taskId: {type: integer}
+              cause: {type: string}
+              executionId: {type: string}
+              more: {type: integer}
         untaken:
           description: The oldest events and updates that the code has not taken. A last item with "more" counts the rest.
           type: array

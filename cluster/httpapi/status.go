@@ -27,23 +27,24 @@ func (q *query) view() view {
 
 // instanceStatus is the JSON form of an instance.
 type instanceStatus struct {
-	Name         string             `json:"name"`
-	ID           history.InstanceID `json:"instanceId"`
-	Status       string             `json:"runtimeStatus"`
-	Input        any                `json:"input"`
-	CustomStatus any                `json:"customStatus"`
-	Output       any                `json:"output"`
-	Created      string             `json:"createdTime"`
-	Updated      string             `json:"lastUpdatedTime"`
-	History      []*event           `json:"historyEvents,omitzero"`
-	Untaken      []history.Untaken  `json:"untaken,omitempty"`
-	Tags         map[string]string  `json:"tags,omitempty"` // only in a search
+	Name         string                `json:"name"`
+	ID           history.InstanceID    `json:"instanceId"`
+	Status       string                `json:"runtimeStatus"`
+	Input        any                   `json:"input"`
+	CustomStatus any                   `json:"customStatus"`
+	Output       any                   `json:"output"`
+	Created      string                `json:"createdTime"`
+	Updated      string                `json:"lastUpdatedTime"`
+	History      []*event              `json:"historyEvents,omitzero"`
+	Untaken      []history.Untaken     `json:"untaken,omitempty"`
+	ToCheck      []history.StepToCheck `json:"toCheck,omitempty"`
+	Tags         map[string]string     `json:"tags,omitempty"` // only in a search
 }
 
 func statusOf(in leader.Instance, showInput bool) instanceStatus {
 	s := instanceStatus{
 		Name: in.Name, ID: in.Ref.ID, Status: in.Status.String(), CustomStatus: eventjson.Payload(in.CustomStatus), Output: eventjson.Payload(in.Output),
-		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339), Untaken: in.Untaken,
+		Created: in.Created.UTC().Format(time.RFC3339), Updated: in.Updated.UTC().Format(time.RFC3339), Untaken: in.Untaken, ToCheck: in.ToCheck,
 	}
 	if showInput {
 		s.Input = eventjson.Payload(in.Input)

@@ -66,7 +66,7 @@ func stateToWire(in leader.Instance, payloads bool) *durabletask.OrchestrationSt
 func detailToWire(in leader.Instance, payloads bool) *reprisev1.GetInstanceDetailResponse {
 	m := &reprisev1.GetInstanceDetailResponse{
 		Exists: true, State: stateToWire(in, payloads), HistoryEvents: in.HistoryEvents,
-		Waiting: in.Waiting, Causes: wire.FromCauses(in.Causes), Untaken: wire.FromUntaken(in.Untaken),
+		Waiting: in.Waiting, Causes: wire.FromCauses(in.Causes), Untaken: wire.FromUntaken(in.Untaken), ToCheck: wire.FromStepsToCheck(in.ToCheck),
 		Parked: in.Parked, Deadline: wire.FromTime(in.Deadline), OnWorker: in.OnWorker, Workers: in.Workers,
 	}
 	for _, e := range in.Earlier {

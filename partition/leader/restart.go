@@ -70,5 +70,6 @@ func (r *StartRequest) restart(rec *partition.Record, started *history.Execution
 func (r *StartRequest) noteRestart(l *loop, in *loadedInstance) {
 	if old := in.replaced; old != nil && r.Replaces != "" && l.cfg.atLevel(history.EffectsLevel) {
 		in.record.Restarts = history.RestartedRun{First: old.StartedAs(), Last: old.Execution, Created: old.Created}.After(old.Restarts)
+		in.record.InheritChecks(old)
 	}
 }

@@ -44,6 +44,8 @@ type Instance struct {
 	Sections []int32 `msgpack:",omitempty"`
 	// Untaken are the oldest events and updates that have arrived and that the code has not taken.
 	Untaken []history.Untaken `msgpack:",omitempty"`
+	// ToCheck are steps whose effect a person must check. They stay after the end. A last item may count further ones.
+	ToCheck []history.StepToCheck `msgpack:",omitempty"`
 	// Parked is the reason why the instance cannot continue by itself. Empty: it can.
 	Parked string `msgpack:",omitempty"`
 	// Restarts are the runs that restarts have replaced.
@@ -174,6 +176,7 @@ func describe(ref InstanceRef, rec *partition.Record) Instance {
 		Tags: rec.Tags, Parent: rec.Parent, HistoryEvents: rec.Events, Parked: parkedText(rec), Queue: rec.Place.Queue(),
 		Deadline: rec.Deadline, CancelRequested: rec.CancelRequested, CancelReason: rec.CancelReason, BelowSaga: rec.BelowSaga, Restarts: rec.Restarts,
 		Suspended: rec.Suspended, SuspendReason: rec.SuspendReason, OnWorker: rec.Worker != nil, begun: rec.Status != history.Pending,
+		ToCheck: rec.ToCheck(),
 	}
 }
 

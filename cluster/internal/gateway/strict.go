@@ -210,5 +210,19 @@ func checkNotes(e *history.Episode) error {
 		}
 		t.Trace = t.Trace.Clean()
 	}
+	return errors.Join(checkSteps(e.ToCheck), checkSteps(e.InForce))
+}
+
+// checkSteps checks a list of steps for a person, and bounds their texts.
+func checkSteps(steps []history.StepToCheck) error {
+	if len(steps) > history.MaxToCheck+1 {
+		return fmt.Errorf("it lists %d steps to check", len(steps))
+	}
+	for i, step := range steps {
+		if step.More < 0 || step.More > 1<<31 || step.Execution != "" {
+			return errors.New("a step to check has a wrong count, or names an execution")
+		}
+		steps[i] = step.Bounded()
+	}
 	return nil
 }

@@ -51,32 +51,33 @@ func StatusCommand(p *cli.Program) *cobra.Command {
 // InstanceJSON is an instance for programs. Its field names are those of Durable
 // Functions, where that has the field.
 type InstanceJSON struct {
-	Name               string             `json:"name"`
-	InstanceID         string             `json:"instanceId"`
-	ExecutionID        string             `json:"executionId"`
-	Version            string             `json:"version,omitempty"`
-	RuntimeStatus      string             `json:"runtimeStatus"`
-	Input              json.RawMessage    `json:"input"`
-	CustomStatus       json.RawMessage    `json:"customStatus"`
-	Output             json.RawMessage    `json:"output"`
-	Failure            *cli.FailureJSON   `json:"failure,omitempty"`
-	CreatedTime        time.Time          `json:"createdTime"`
-	LastUpdatedTime    time.Time          `json:"lastUpdatedTime"`
-	CompletedTime      time.Time          `json:"completedTime,omitzero"`
-	ScheduledStartTime time.Time          `json:"scheduledStartTime,omitzero"`
-	Tags               map[string]string  `json:"tags,omitempty"`
-	ParentInstanceID   string             `json:"parentInstanceId,omitempty"`
-	HistoryEvents      int64              `json:"historyEvents"`
-	Waiting            []string           `json:"waiting,omitempty"`
-	Causes             []history.Cause    `json:"causes,omitempty"`
-	Untaken            []history.Untaken  `json:"untaken,omitempty"`
-	Parked             string             `json:"parked,omitempty"`
-	Deadline           time.Time          `json:"deadline,omitzero"`
-	CancelRequest      *cancelJSON        `json:"cancelRequest,omitempty"`
-	Suspension         *suspensionJSON    `json:"suspension,omitempty"`
-	OnWorker           bool               `json:"onWorker,omitempty"`
-	Workers            []string           `json:"workers,omitempty"`
-	Streams            []eventjson.Stream `json:"streams,omitempty"`
+	Name               string                `json:"name"`
+	InstanceID         string                `json:"instanceId"`
+	ExecutionID        string                `json:"executionId"`
+	Version            string                `json:"version,omitempty"`
+	RuntimeStatus      string                `json:"runtimeStatus"`
+	Input              json.RawMessage       `json:"input"`
+	CustomStatus       json.RawMessage       `json:"customStatus"`
+	Output             json.RawMessage       `json:"output"`
+	Failure            *cli.FailureJSON      `json:"failure,omitempty"`
+	CreatedTime        time.Time             `json:"createdTime"`
+	LastUpdatedTime    time.Time             `json:"lastUpdatedTime"`
+	CompletedTime      time.Time             `json:"completedTime,omitzero"`
+	ScheduledStartTime time.Time             `json:"scheduledStartTime,omitzero"`
+	Tags               map[string]string     `json:"tags,omitempty"`
+	ParentInstanceID   string                `json:"parentInstanceId,omitempty"`
+	HistoryEvents      int64                 `json:"historyEvents"`
+	Waiting            []string              `json:"waiting,omitempty"`
+	Causes             []history.Cause       `json:"causes,omitempty"`
+	Untaken            []history.Untaken     `json:"untaken,omitempty"`
+	ToCheck            []history.StepToCheck `json:"toCheck,omitempty"`
+	Parked             string                `json:"parked,omitempty"`
+	Deadline           time.Time             `json:"deadline,omitzero"`
+	CancelRequest      *cancelJSON           `json:"cancelRequest,omitempty"`
+	Suspension         *suspensionJSON       `json:"suspension,omitempty"`
+	OnWorker           bool                  `json:"onWorker,omitempty"`
+	Workers            []string              `json:"workers,omitempty"`
+	Streams            []eventjson.Stream    `json:"streams,omitempty"`
 
 	EarlierExecutions []history.EarlierExecution `json:"earlierExecutions,omitempty"`
 }
@@ -101,7 +102,7 @@ func statusJSON(in client.Instance) InstanceJSON {
 		Failure:     eventjson.FailureOf(in.Failure),
 		CreatedTime: in.Created, LastUpdatedTime: in.Updated,
 		CompletedTime: in.Completed, ScheduledStartTime: in.ScheduledStart,
-		Tags: in.Tags, ParentInstanceID: string(in.Parent), HistoryEvents: in.HistoryEvents, Waiting: in.Waiting, Causes: in.Causes, Untaken: in.Untaken, Parked: in.Parked,
+		Tags: in.Tags, ParentInstanceID: string(in.Parent), HistoryEvents: in.HistoryEvents, Waiting: in.Waiting, Causes: in.Causes, Untaken: in.Untaken, ToCheck: in.ToCheck, Parked: in.Parked,
 		Deadline: in.Deadline, OnWorker: in.OnWorker, Workers: in.Workers, EarlierExecutions: in.Earlier,
 	}
 	if !in.CancelRequested.IsZero() {
@@ -165,6 +166,13 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 	if f := in.Failure; f != nil {
 		row("Failure", "%v", reprise.ErrorOf(reprise.JSON, f))
 		printOrigins(row, in)
+	}
+	for _, step := range in.ToCheck {
+		if step.More > 0 || step.TaskID == history.NoID {
+			row("To check", "%s", step)
+		} else {
+			row("To check", "%s (#%d)", step, step.TaskID)
+		}
 	}
 	for _, tag := range slices.Sorted(maps.Keys(in.Tags)) {
 		row("Tag", "%s=%s", tag, in.Tags[tag])

@@ -1,0 +1,191 @@
+package partition
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
+)
+
+// An instance with steps to check has a row in [TableWaits], also while it moves and after its end. The target of that
+// wait is the day on which a step was named last. So the counts tell the recent ones from the old ones.
+
+// checksShownDays is for how many days after that one the overview shows an instance.
+const checksShownDays = 7
+
+// checks are the steps of an instance that concern a person. They need [history.EditionLevel]. Copies of a record share
+// them, so they are never changed in place.
+type checks struct {
+	// earlier are from before the instance continued as new or was restarted.
+	earlier []history.StepToCheck
+	// named and inForce are the ToCheck and InForce of the last [history.Episode] of the code.
+	named, inForce []history.StepToCheck
+	lastNamed      time.Time
+	listedDay      string // the target of the row; empty: there is none
+}
+
+func checksField(c *pack.Codec, v **checks) {
+	nested(c, *v != nil, 5, func() {
+		if *v == nil {
+			*v = new(checks)
+		}
+		values(c, &(*v).earlier)
+		values(c, &(*v).named)
+		values(c, &(*v).inForce)
+		c.Time(&(*v).lastNamed)
+		pack.Text(c, &(*v).listedDay)
+	})
+}
+
+// value returns a copy. c may be nil.
+func (c *checks) value() checks {
+	if c == nil {
+		return checks{}
+	}
+	return *c
+}
+
+// ToCheck returns the steps that a person must check. A last item counts those that are not listed.
+func (r *Record) ToCheck() []history.StepToCheck {
+	c := r.checks.value()
+	if !r.Status.Ended() {
+		c.inForce = nil
+	}
+	return joinSteps(c.earlier, c.named, c.inForce)
+}
+
+// InForce returns the steps of sagas that stay if the instance is ended without its code.
+func (r *Record) InForce() []history.StepToCheck { return r.checks.value().inForce }
+
+// HeldSteps returns how many steps the record holds.
+func (r *Record) HeldSteps() int {
+	c := r.checks.value()
+	return len(c.earlier) + len(c.named) + len(c.inForce)
+}
+
+// joinSteps appends lists, and adds up their counts in one last item.
+func joinSteps(lists ...[]history.StepToCheck) (all []history.StepToCheck) {
+	var more int64
+	for _, steps := range lists {
+		for _, step := range steps {
+			if more += step.More; step.More == 0 {
+				all = append(all, step)
+			}
+		}
+	}
+	if more > 0 {
+		all = append(all, history.StepToCheck{More: more})
+	}
+	return all
+}
+
+// noteChecks notes the steps that a turn names.
+func (r *Record) noteChecks(t Turn) {
+	if r.checks == nil && len(t.Episode.ToCheck)+len(t.Episode.InForce) == 0 {
+		return
+	}
+	c := r.checks.value()
+	if t.endsWithoutCode() && len(c.inForce) > 0 {
+		c.lastNamed = t.Began
+	}
+	if !t.ByServer && !t.endsWithoutCode() {
+		if slices.ContainsFunc(t.Episode.ToCheck, func(step history.StepToCheck) bool { return !slices.Contains(c.named, step) }) {
+			c.lastNamed = t.Began
+		}
+		if c.named, c.inForce = t.Episode.ToCheck, t.Episode.InForce; t.Episode.Completion() != nil {
+			c.inForce = nil
+		}
+	}
+	r.checks = &c
+}
+
+// checksForNext returns what the next execution gets. The newest steps stay listed, so that those of an instance that
+// never ends are not hidden by its first ones.
+func (r *Record) checksForNext() *checks {
+	if r.checks == nil {
+		return nil
+	}
+	steps, room := r.ToCheck(), history.MaxToCheck
+	for i, step := range slices.Backward(steps) {
+		switch {
+		case step.More > 0:
+		case room == 0:
+			steps[i] = history.StepToCheck{More: 1}
+		default:
+			steps[i].Execution, room = cmp.Or(step.Execution, r.Execution), room-1
+		}
+	}
+	return &checks{earlier: joinSteps(steps), lastNamed: r.checks.lastNamed, listedDay: r.checks.listedDay}
+}
+
+// InheritChecks gives a new record the steps to check of the run that it restarts.
+func (r *Record) InheritChecks(old *Record) {
+	if r.checks = old.checksForNext(); r.checks != nil {
+		r.checks.listedDay = "" // that row goes with the old record
+	}
+}
+
+// checkDay returns the target of the row that the instance should have; "" for none.
+func (r *Record) checkDay() string {
+	if r.checks == nil || r.Listing == NotListed || len(r.ToCheck()) == 0 {
+		return ""
+	}
+	return dateOf(r.checks.lastNamed)
+}
+
+func dateOf(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+
+func checkWait(day string) history.Wait {
+	return history.Wait{Kind: history.WaitsForCheck, Target: day}
+}
+
+// listChecks moves the row of an instance to a day; "" deletes it.
+func listChecks(s Store, a Address, r *Record, day string) {
+	if r.checks == nil {
+		return
+	}
+	if old := r.checks.listedDay; old != day {
+		if old != "" {
+			s.Delete(a.waitKey(r, checkWait(old)))
+		}
+		if day != "" {
+			s.Set(a.waitKey(r, checkWait(day)), emptyValue)
+		}
+		r.checks = new(*r.checks)
+		r.checks.listedDay = day
+	}
+	if r.HeldSteps() == 0 {
+		r.checks = nil
+	}
+}
+
+// readCheckDays calls fn with the days from the given one on that have rows, oldest first.
+func readCheckDays(r Reader, partition uint32, hub history.TaskHub, from string, fn func(countedWait) error) error {
+	prefix := append(tallyPrefix(partition, TableWaits, hub), byte(history.WaitsForCheck))
+	return Scan(r, slices.Concat(prefix, []byte(from)), prefixEnd(prefix), func(key, value []byte) (bool, error) {
+		day, _, err := cutText(key[len(prefix):])
+		if err != nil {
+			return false, err
+		}
+		t, err := DecodeTally(value)
+		if err != nil {
+			return false, err
+		}
+		return true, fn(countedWait{checkWait(day), t.Rows})
+	})
+}
+
+// findToCheck notes the instances that have named a step recently.
+func (f *finder) findToCheck() error {
+	return readCheckDays(f.state, f.Partition, f.Hub, dateOf(f.Now.Add(-checksShownDays*24*time.Hour)), func(w countedWait) error {
+		return f.readPicked(f.state, waitPrefix(f.Partition, f.Hub, w.Wait, 0), w.rows, 1, func(a Address, rec *Record) error {
+			f.found.note(history.Trouble{
+				Kind: history.TroubleToCheck, Title: "a person must check a step", Detail: detail(history.DescribeSteps(rec.ToCheck())),
+				Count: w.rows, Oldest: rec.checks.value().lastNamed, Example: a.ID, Filter: history.Filter{WaitsFor: history.WaitsForCheck.String()},
+			})
+			return nil
+		})
+	})
+}
