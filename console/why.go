@@ -152,6 +152,8 @@ func (e *explanation) addDetails(v *visit, c history.Cause) {
 		e.sayTime(" at ", c.Until)
 	case history.ActivityNeedsPermit:
 		e.addPermit(v, c.Limiter)
+	case history.ActivityCanceled:
+		e.sayTime(", canceled, waiting for its outcome until ", c.Until)
 	case history.ActivityByToken:
 		e.say(", which another system completes")
 	}

@@ -291,7 +291,9 @@ func (c Cause) task() string {
 func (c Cause) activity() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "activity %q%s, attempt %d", c.Target, c.task(), c.Attempt)
-	if c.State == ActivityByToken {
+	if c.State == ActivityCanceled {
+		text.WriteString(", canceled, waiting for its outcome until " + shortTime(c.Until))
+	} else if c.State == ActivityByToken {
 		text.WriteString(", waits for completion by token " + c.Token)
 		if !c.Until.IsZero() {
 			text.WriteString(" until " + shortTime(c.Until))

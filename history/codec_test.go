@@ -129,6 +129,7 @@ func every() []Event {
 		{ID: 45, Time: at, Body: &EventSent{Instance: "i", Name: "e", Tags: map[string]string{"a": "1"}}},
 		{ID: NoID, Time: at, Body: &EventRaised{Name: "e", Tags: map[string]string{"a": "2"}}},
 		{ID: NoID, Time: at, Body: &UpdateRequested{Request: "r", Sent: at, Name: "u", Tags: map[string]string{"a": "3"}}},
+		{ID: 46, Time: at, Body: &TaskCancelRequested{TaskID: 43, Reason: "late", Grace: time.Minute}},
 	}
 }
 

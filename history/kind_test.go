@@ -48,6 +48,7 @@ const stableNames = `
 76 PlaceGranted
 77 QueueMessage
 78 SagaAbove
+79 TaskCancelRequested
 `
 
 func TestKindNames(t *testing.T) {

@@ -11,6 +11,7 @@ type historyCheck struct {
 	*foundRows
 	fork    bool
 	open    map[int32]history.Event // decisions that wait for an outcome
+	asked   map[int32]bool          // activities that were asked to end
 	entered map[int32]bool          // critical sections
 	updates map[string]bool         // by request: whether there is a reply
 	began   time.Time               // of the present episode
@@ -21,7 +22,7 @@ type historyCheck struct {
 // checkHistory verifies the events of the present execution, and that each decision which waits
 // for an outcome has its row.
 func checkHistory(in *foundRows, events []history.Event, inbox []*InboxMessage) {
-	h := historyCheck{foundRows: in, open: make(map[int32]history.Event), entered: make(map[int32]bool), updates: make(map[string]bool), last: history.NoID}
+	h := historyCheck{foundRows: in, open: make(map[int32]history.Event), asked: make(map[int32]bool), entered: make(map[int32]bool), updates: make(map[string]bool), last: history.NoID}
 	for i, e := range events {
 		h.event(i, e)
 	}
@@ -100,6 +101,8 @@ func (h *historyCheck) decided(e history.Event) bool {
 		if !body.Detached {
 			h.open[e.ID] = e
 		}
+	case *history.TaskCancelRequested:
+		h.asked[body.TaskID] = true
 	case *history.TaskCanceled:
 		delete(h.open, body.TaskID)
 	case *history.TimerCanceled:
@@ -144,8 +147,10 @@ func (h *historyCheck) checkOpen() {
 	for id, e := range h.open {
 		switch e.Body.(type) {
 		case *history.TaskScheduled:
-			if h.activities[id] == nil {
+			if a := h.activities[id]; a == nil {
 				h.bad("activity %d is awaited and not pending", id)
+			} else if a.Canceled != h.asked[id] {
+				h.bad("activity %d was asked to end: %t, its row says %t", id, h.asked[id], a.Canceled)
 			}
 		case *history.TimerCreated:
 			if _, ok := h.timersOf[id]; !ok {

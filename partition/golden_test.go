@@ -136,6 +136,7 @@ func stored() map[string][2][]byte {
 		"timer":       {timer.Key(), emptyValue},
 		"grace":       {timer.Key(), timerValue(&history.AwaitedStep{TaskID: 3, Name: "ship", Child: "ship-1"})},
 		"caller":      {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Options: &history.TaskOptions{Caller: 1 << 63}}).Encode()},
+		"asked":       {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, CloseBy: at(1), Canceled: true, CancelReason: "late"}).Encode()},
 		"resumes":     {anAddress.ActivityKey(3), (&Activity{Execution: "00ff", Name: "charge", Attempt: 1, Progress: true, Resumes: true, Declared: at(1)}).Encode()},
 		"restarts":    {anAddress.RecordKey(), (&Record{Name: "order", Restarts: []history.RestartedRun{{First: "00", Last: "ff", Created: at(1)}}}).Encode()},
 		"earlier":     {anAddress.RecordKey(), (&Record{Name: "order", Earlier: []Earlier{{history.EarlierExecution{ID: "ff", Version: "2", Ended: at(1), Events: 9, Bytes: 300}, "00", 3, 20, 10, []history.Untaken{{Name: "paid", More: 2}}}}}).Encode()},

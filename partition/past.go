@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/patches"
 )
 
 // past is the history of an instance that is to be rewound.
@@ -21,6 +22,7 @@ type past struct {
 	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
 	// lacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
 	lacksRewind bool
+	hasEdition  bool // of 2 or later
 	guarded     bool // a decision has [history.Note].Guarded; in a [ForkPoint], any event
 
 	notes   history.Notes // those that the rows lack
@@ -40,9 +42,10 @@ type pastDecision struct {
 	// endedUnder is the execution that has got the outcome, or has stopped waiting for it. Empty: none has.
 	endedUnder history.ExecutionID
 	// canceledRow is the episode in which the code stopped waiting for the outcome, and askedRow the
-	// one in which it asked a child to end. -1: it did not.
+	// one in which it asked a child or an activity to end. -1: it did not.
 	canceledRow int64
 	askedRow    int64
+	awaited     bool   // it was asked to end in edition 2; see pastcancels.go
 	notBegun    bool   // it was canceled before it began
 	inputSum    uint64 // xxhash of its payload, if that is large
 	tries       *tries // of an activity; see joinTries
@@ -171,6 +174,12 @@ func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 	}
 	of := int32(history.NoID)
 	switch b := e.Body.(type) {
+	case *history.PatchApplied:
+		p.hasEdition = p.hasEdition || strings.HasPrefix(b.Patch, patches.Edition)
+	case *history.TaskCancelRequested:
+		if d := p.decisions[b.TaskID]; d != nil && !d.awaited {
+			d.askedRow, d.awaited = row, true
+		}
 	case *history.TaskCanceled:
 		of = b.TaskID
 	case *history.TimerCanceled:
@@ -182,7 +191,7 @@ func (p *past) add(e history.Event, row int64, execution history.ExecutionID) {
 	case *history.SubOrchestrationInstanceCanceled:
 		if b.Request {
 			if d := p.decisions[b.TaskID]; d != nil {
-				d.askedRow = row
+				d.askedRow, d.awaited = row, p.hasEdition
 			}
 			return
 		}
@@ -247,7 +256,7 @@ func (d *pastDecision) againBytes() int {
 	return SentBytes(d.Body)
 }
 
-// failed reports whether what the decision started must run again. The end of a child that was asked
+// failed reports whether what the decision started must run again. The end of a step that was asked
 // to end is what the code wanted.
 func (d *pastDecision) failed() bool {
 	return d.isWork() && d.outcome != nil && !succeeded(d.outcome.Body) && (d.askedRow < 0 || d.askedRow > d.outcomeRow)

@@ -227,7 +227,7 @@ func (w *rewinding) otherErrors(lastAct *pastDecision) stepnames.List {
 			}
 			// A retry has overcome it. But the code goes on from here, and gets later events and results in another order.
 			if of, ok := history.OutcomeOf(e.Body); ok && history.FailureIn(e.Body) != nil && row >= w.failedIn {
-				if d := w.past.decisions[of]; d != nil {
+				if d := w.past.decisions[of]; d != nil && !d.awaited {
 					return stepnames.List{}.With("the failed try of " + d.name())
 				}
 			}

@@ -446,11 +446,13 @@ func copiedBytes(events []history.Event) int {
 
 // isReturned reports whether the instance gets the outcome of a decision once more.
 func (w *rewinding) isReturned(d *pastDecision) bool {
-	return d != nil && d.isOpen(w.cut) && d.outcome != nil && (!d.failed() || d.settled)
+	return d != nil && d.isOpen(w.cut) && d.outcome != nil && (!d.failed() && !w.askedInVain(d) || d.settled)
 }
 
 // isResumed reports whether what a decision started is pending again.
-func (w *rewinding) isResumed(d *pastDecision) bool { return d.isOpen(w.cut) && !w.isReturned(d) }
+func (w *rewinding) isResumed(d *pastDecision) bool {
+	return d.isOpen(w.cut) && !w.isReturned(d) && !w.staysCanceled(d)
+}
 
 // resume makes everything pending again that the code waits for.
 func (w *rewinding) resume(fx *Effects) error {
@@ -464,6 +466,9 @@ func (w *rewinding) resume(fx *Effects) error {
 			if err := askChildToEnd(w, w.a, w.r, b, fx); err != nil {
 				return err
 			}
+		}
+		if w.staysCanceled(d) {
+			storeMessage(w, w.a, w.r, d.unknownOutcome(w.now), w.r.nextNumber(), rowBytes)
 		}
 		if !w.isResumed(d) {
 			continue

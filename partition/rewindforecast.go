@@ -148,7 +148,7 @@ func (d *pastDecision) hasResult() bool {
 // isUnclear reports whether an attempt may have had its effect. It has not if it has failed clearly, or never began.
 func (d *pastDecision) isUnclear() bool {
 	f := d.failure()
-	return (f == nil || f.OutcomeUnclear()) && !f.NotBegun() && !d.notBegun
+	return (f == nil || f.OutcomeUnclear() || d.isCanceledActivity()) && !f.NotBegun() && !d.notBegun
 }
 
 // hasAllNotes reports whether the end says that no note is missing.

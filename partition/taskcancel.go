@@ -1,11 +1,16 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
 )
+
+// maxAskedBytes bounds the rows that one turn writes again in full. Further ones lose what is only for people, so that
+// the cancellation of the largest fan-out fits into an entry.
+const maxAskedBytes = 1 << 20
 
 // askActivityToEnd notes a request in the row of its activity. The leader makes the outcome. A request changes nothing
 // if the outcome is stored already, or if it is not the first.
@@ -21,8 +26,11 @@ func askActivityToEnd(s Store, a Address, b *history.TaskCancelRequested, now ti
 	fx.Armed = append(fx.Armed, row.update(s, a, b.TaskID, func() {
 		row.Canceled, row.CancelReason = true, history.BriefReason(b.Reason)
 		row.NextAttempt, row.StartBy, row.CloseBy = time.Time{}, time.Time{}, normalTime(now.Add(b.Grace))
+		if fx.askedBytes += len(value) + len(row.CancelReason); fx.askedBytes > maxAskedBytes {
+			row.CancelReason, row.LastFailure, row.Attempts, row.Retry = "", "", nil, nil
+		}
 	})...)
-	if i := slices.IndexFunc(fx.Tasks, func(t Task) bool { return t.ID == b.TaskID }); i >= 0 {
+	if i, isNew := slices.BinarySearchFunc(fx.Tasks, b.TaskID, func(t Task, id int32) int { return cmp.Compare(t.ID, id) }); isNew {
 		fx.Tasks[i].Activity = row
 	}
 	fx.AskedToEnd = append(fx.AskedToEnd, Task{ID: b.TaskID, Activity: row})

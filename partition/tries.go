@@ -139,7 +139,7 @@ func (d *pastDecision) mayRetry() bool {
 		return false
 	}
 	f := d.failure()
-	return f != nil && !f.NonRetriable
+	return f != nil && !f.NonRetriable && !d.awaited
 }
 
 // withWholeTime returns a try with the time limit of the first one. A later try has recorded only what was left of it.

@@ -150,7 +150,7 @@ func (f *finder) checkActivities(a Address, rec *Record, t history.Trouble) erro
 	}
 	return ReadActivities(f.state, a, func(id int32, x *Activity) bool {
 		left, f.rows = left-1, f.rows-1
-		if x.Name != t.Name || !x.Outside.IsZero() {
+		if x.Name != t.Name || !x.Outside.IsZero() || x.Canceled {
 			return left > 0
 		}
 		t.Kind = history.TroubleActivity

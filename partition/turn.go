@@ -86,6 +86,7 @@ type Effects struct {
 
 	ending     map[history.InstanceID]bool // see [Effects.endingChildren]
 	again      *kept                       // what the instance has kept of the decision that is carried out
+	askedBytes int                         // see [maxAskedBytes]
 	onlyQueued bool                        // that of the turn
 	resumed    bool                        // the decisions are from before a rewind or a fork
 	retries    []history.CodeRetry         // all that a Go worker of release 0.4 tells of a child's earlier tries

@@ -40,6 +40,7 @@ type step struct {
 	rewound         time.Time         // when it began again; zero: it did not
 	arrived         time.Time         // of an event or an update
 	listed          time.Time         // its Arrived as a [history.Untaken]
+	asked           bool              // an activity was asked to end
 	update          bool              // it lasts until its reply
 	earlierAttempts int               // those that the code made before, as steps of their own
 	rows            [2]*Row           // see [folder.place]
@@ -65,7 +66,7 @@ func (b *Builder) Add(e history.Event) {
 	t := &b.result
 	t.Events++
 	t.End = later(t.End, e.Time)
-	if t.FirstFailure == 0 && history.FailureIn(e.Body) != nil {
+	if t.FirstFailure == 0 && b.isFailure(e.Body) {
 		t.FirstFailure = t.Events
 	}
 	switch body := e.Body.(type) {
@@ -79,6 +80,10 @@ func (b *Builder) Add(e history.Event) {
 		t.Open = false
 		for _, a := range body.Abandoned {
 			b.abandon(a.TaskID, a.Attempts)
+		}
+	case *history.TaskCancelRequested:
+		if s := b.open[body.TaskID]; s != nil {
+			s.asked = true
 		}
 	case *history.TaskCanceled:
 		b.abandon(body.TaskID, body.Attempts)
@@ -228,13 +233,27 @@ func (b *Builder) take(task int32) *step {
 }
 
 func (b *Builder) end(s *step, state string, outcome history.Event) {
-	if history.FailureIn(outcome.Body) != nil {
+	if s.obeyed(outcome.Body) {
+		state = Canceled
+	} else if history.FailureIn(outcome.Body) != nil {
 		state = Failed
 		b.result.Failures++
 	}
 	drawn := b.barOf(s, outcome.Time)
 	drawn.ended(outcome.Body)
 	b.record(&drawn, state)
+}
+
+// isFailure reports whether an event has a failure that the code has not asked for.
+func (b *Builder) isFailure(body history.Body) bool {
+	task, _ := history.OutcomeOf(body)
+	return history.FailureIn(body) != nil && !b.open[task].obeyed(body)
+}
+
+// obeyed reports whether an activity has ended only because it was asked to. s may be nil.
+func (s *step) obeyed(outcome history.Body) bool {
+	failed, ok := outcome.(*history.TaskFailed)
+	return ok && s != nil && s.asked && failed.Failure.IsCancellation()
 }
 
 func (b *Builder) barOf(s *step, end time.Time) bar {

@@ -71,6 +71,8 @@ func lockOf(entities []history.InstanceID) subject {
 // canceledBy returns the step for which the code stops waiting with an event.
 func canceledBy(body history.Body) (task int32, ok bool) {
 	switch b := body.(type) {
+	case *history.TaskCancelRequested:
+		return b.TaskID, false
 	case *history.TaskCanceled:
 		return b.TaskID, true
 	case *history.TimerCanceled:

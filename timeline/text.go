@@ -80,6 +80,8 @@ func stepText(body history.Body, earlier int32) string {
 	case *history.SubOrchestrationInstanceCompleted, *history.SubOrchestrationInstanceFailed,
 		*history.EntityOperationCompleted, *history.EntityOperationFailed:
 		return ending(b)
+	case *history.TaskCancelRequested:
+		return "asked to end within " + b.Grace.String() + optional(": ", b.Reason)
 	case *history.TaskCanceled:
 		return "canceled" + optional(": ", b.Reason)
 	case *history.TimerCanceled, *history.EntityOperationCanceled:

@@ -135,6 +135,8 @@ func (a advisor) onActivity(c history.Cause) []Advice {
 	task := []string{string(a.id), fmt.Sprint(*c.Task)}
 	first := Advice{Text: "Wait until the activity returns"}
 	switch c.State {
+	case history.ActivityCanceled:
+		first.Text = "Wait until the activity returns. At " + moment(c.Until) + ", the orchestration goes on without its outcome"
 	case history.ActivityByToken:
 		return []Advice{{"Wait for the other system, or report the result yourself", a.command("complete", []string{c.Token}, "--data", "JSON")}}
 	case history.ActivityBacksOff:

@@ -303,6 +303,8 @@ func attempt(c history.Cause) string {
 		return aboutPermit(c)
 	case c.State == history.ActivitySuspect:
 		return "has not begun: " + c.Reason
+	case c.State == history.ActivityCanceled:
+		return "was canceled, and has until " + moment(c.Until) + " to report its outcome"
 	case c.State == history.ActivityByToken:
 		return "has handed its work to another system, which has not reported the result"
 	case c.Reason != "":

@@ -42,6 +42,8 @@ func Fields(body history.Body) map[string]any {
 		return map[string]any{"taskId": b.TaskID, "result": Payload(b.Result)}
 	case *history.TaskFailed:
 		return map[string]any{"taskId": b.TaskID, "failure": FailureOf(b.Failure)}
+	case *history.TaskCancelRequested:
+		return map[string]any{"taskId": b.TaskID, "reason": b.Reason, "grace": b.Grace.String()}
 	case *history.TaskCanceled:
 		return map[string]any{"taskId": b.TaskID}
 	case *history.LocalTaskRun:

@@ -38,7 +38,7 @@ type activities struct {
 	// Pending activities that are only in the state.
 	nextPending []byte      // where the next page of them begins; nil: all were read once
 	recovering  int         // of those that were read so far: how many wait for a commit
-	released    [][2][]byte // ranges of them whose instances were resumed
+	released    [][2][]byte // ranges of them whose instances were resumed, or have canceled many
 
 	unnoted     unnoted
 	intentHolds intentHolds
@@ -93,7 +93,7 @@ const (
 func (ac *activities) schedule(in *loadedInstance, task partition.Task) {
 	a := ac.newAttempt(in, task.ID, task.Activity)
 	a.scheduled = task.Scheduled
-	if a.row.Canceled || ac.handsOver() && ac.needsNote(a) {
+	if a.row.Canceled && !ac.isUnsent(a) || ac.handsOver() && ac.needsNote(a) {
 		partition.RecordWaits(&ac.state, in.addr, task.ID, a.row, ac.epoch, true)
 	}
 	in.attach(a)

@@ -207,6 +207,9 @@ func addRows[T any](cs *causes, kind history.WaitKind, count int64, read func(pa
 // describeActivity says where an activity is.
 func (rd *readers) describeActivity(addr partition.Address, c *history.Cause, a *partition.Activity) {
 	c.Target, c.Since, c.Attempt, c.LastFailure, c.Lost = a.Name, a.First, a.Attempt, a.LastFailure, a.MayHaveActed
+	if a.Canceled {
+		defer describeCanceled(c, a)
+	}
 	if !a.Outside.IsZero() {
 		c.State, c.Until = history.ActivityByToken, a.OutsideDeadline
 		c.Token = history.AttemptToken{Hub: addr.Hub, Instance: addr.ID, Execution: a.Execution, TaskID: *c.Task, Fence: a.Outside}.String()

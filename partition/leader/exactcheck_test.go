@@ -142,6 +142,10 @@ func (w *world) checkRead(addr partition.Address, in Instance, err error) {
 var attemptResult = regexp.MustCompile(`(\w)<[^>]*>`)
 
 func (w *world) checkOutcome(in Instance, status history.Status, output string) {
+	if strings.HasPrefix(in.Name, "plead:") {
+		w.checkCanceled(in)
+		return
+	}
 	got := attemptResult.ReplaceAllString(string(in.Output), "$1")
 	w.require(in.Status == status && got == output, "outputs are right", "%s is %v with %q, want %v with %q", in.Ref.ID, in.Status, got, status, output)
 	switch program, arg, _ := strings.Cut(in.Name, ":"); program {

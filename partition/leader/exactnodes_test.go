@@ -13,6 +13,7 @@ type exactNodes struct {
 	*fakeDispatcher // for what only describes attempts
 	w               *world
 	held            []AttemptID                 // they run, or their results wait for an answer
+	began           []history.InstanceID        // those of which an attempt has begun
 	epochs          [exactPartitions + 1]uint64 // of the newest surveys
 	full            bool                        // a leader waits for room
 }
@@ -29,7 +30,7 @@ func (n *exactNodes) Dispatch(task ActivityTask) bool {
 	if id.Fence.Epoch < n.epochs[id.Partition] {
 		return true
 	}
-	n.held = append(n.held, id)
+	n.held, n.began = append(n.held, id), append(n.began, id.Instance)
 	r := ActivityResult{Attempt: id, Result: fmt.Appendf(nil, "%s<%d.%d>", task.Input, id.Fence.Epoch, id.Fence.N)}
 	if task.Name == "flaky" && task.Number == 1 || task.Name == "broken" && id.Execution == firstExecution(string(id.Instance)) {
 		r.Result, r.Failure = nil, &history.Failure{Message: "it is " + task.Name}

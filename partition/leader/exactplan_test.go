@@ -121,6 +121,7 @@ var exactClients = []struct {
 	{"reads what activities write at once", func(c *exactClient) { c.stream("fan:2", false, "0", "1").await(history.Completed, "0,1") }},
 	{"reads what an activity writes that fails once", func(c *exactClient) { c.stream("retry:3", false, "x").await(history.Completed, "x") }},
 	{"reads what an activity keeps at heartbeats", func(c *exactClient) { c.stream("retry:3", true, "x").await(history.Completed, "x") }},
+	{"cancels an activity, and waits for its outcome", func(c *exactClient) { c.cancelActivity("attempts-3") }},
 	{"rewinds a failed instance", func(c *exactClient) {
 		c.w.ledger.rewound = append(c.w.ledger.rewound, c.id)
 		c.start(c.id, "stumble").await(history.Failed, "").send(c.id, &RewindRequest{}).await(history.Completed, "a")

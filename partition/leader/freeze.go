@@ -184,7 +184,7 @@ func (ac *activities) hasRoom(activity history.Work, options *history.TaskOption
 
 // delaysFreeze reports whether code runs. Its instance does not wait for the freeze: the freeze waits for it.
 func delaysFreeze(c history.Cause) bool {
-	return c.State == history.ActivityRunning || !c.Began.IsZero()
+	return c.State == history.ActivityRunning || c.State == history.ActivityCanceled && c.Node != "" || !c.Began.IsZero()
 }
 
 // frozenCluster is the cause of all that wait in a frozen cluster.

@@ -41,9 +41,14 @@ func (ac *activities) release(in *loadedInstance) error {
 			ac.timers.addAll(partition.RecordRequeued(&ac.state, in.addr, id, limited[id], ac.now))
 		}
 	}
+	ac.readAgain(in)
+	return nil
+}
+
+// readAgain plans to recover those activities of an instance that are only in the state.
+func (ac *activities) readAgain(in *loadedInstance) {
 	if ac.surveyed { // otherwise they are found after the survey
 		from, to := partition.ActivityRange(in.addr)
 		ac.released = append(ac.released, [2][]byte{from, to})
 	}
-	return nil
 }

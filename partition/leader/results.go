@@ -181,7 +181,7 @@ func (ac *activities) finish(a *attempt, m *message) error {
 		}
 		failed.Failure = &f
 	}
-	if ok && a.row.Progress && a.row.Retry == nil { // the code of the orchestrator may retry
+	if ok && a.row.Progress && a.row.Retry == nil && !a.row.Canceled { // the code of the orchestrator may retry
 		var err error
 		if failed.Progress, err = partition.ReadProgress(&ac.state, a.instance.addr, a.id.TaskID); err != nil {
 			return err

@@ -63,6 +63,7 @@ import (
 //	    break NAME, fail NAME, mend NAME, block NAME, unblock NAME
 //	changed [program=P]: the bindings changed, or also the program behind them
 //	level old|new: whether all nodes know queues and streams
+//	functions run|ended: what the nodes say of lost attempts
 //	room N: the nodes take N more activities
 //	space enough|little|none: on the disks
 //	retain [completed=] [failed=] [canceled=] [terminated=] [archive=DIR]: for how long ended instances
@@ -116,6 +117,7 @@ type story struct {
 	skew       atomic.Int64 // of the wall clock, in nanoseconds
 	program    atomic.Pointer[string]
 	space      atomic.Uint32
+	quiet      atomic.Bool  // no function runs on any node
 	oldLevel   atomic.Bool  // the cluster knows no queues
 	levelsBack atomic.Int32 // how far the format level is behind the newest
 	hub        atomic.Pointer[history.HubSettings]
@@ -230,6 +232,7 @@ func (s *story) lead() {
 		Space:       func() Space { return Space(s.space.Load()) },
 		FormatLevel: func() int { return history.EffectsLevel - int(s.levelsBack.Load()) },
 		Hub:         s.settings, DeletedHubs: s.deletedHubs, Archive: s.archive, ShortestEntityStay: func() time.Duration { return s.hub.Load().Retain.Entities },
+		AskToEnd: s.askToEnd, FindFunctions: s.findFunctions,
 		FlowControl: func() bool { return !s.oldLevel.Load() },
 		Hold:        s.holdState, Spans: s.span, MaxEntryBytes: s.maxEntry, Oversized: s.oversized, StreamBytes: s.streamMax,
 	})
@@ -423,6 +426,8 @@ func (s *story) run(t *testing.T, d *datadriven.TestData) string {
 		s.retain(c)
 	case "mount":
 		close(s.mounted)
+	case "functions":
+		s.quiet.Store(c.arg(0) == "ended")
 	case "room":
 		s.nodes.setRoom(number(c.arg(0)))
 		s.leader.CapacityFreed()

@@ -16,10 +16,10 @@ import (
 const surveyGrace = time.Second
 
 // askToEnd acts on the requests of a turn. Outcomes that are known at once are stored with the turn, because the next
-// leader could not tell that these activities never began.
+// leader could not tell that these activities never began. That is for one page; the others are read from the state.
 func (ac *activities) askToEnd(in *loadedInstance, asked []partition.Task) error {
 	ended := false
-	for _, task := range asked {
+	for i, task := range asked {
 		a, err := ac.pending(in, task.ID)
 		if err != nil {
 			return err
@@ -28,10 +28,17 @@ func (ac *activities) askToEnd(in *loadedInstance, asked []partition.Task) error
 			continue
 		}
 		a.row = task.Activity
+		if i >= rowsPerPage && a.state != attemptRunning && !a.recordingIntent {
+			ac.detach(a)
+			continue
+		}
 		if err := ac.settleCanceled(a); err != nil {
 			return err
 		}
 		ended = ended || a.state == attemptFinished
+	}
+	if len(asked) > rowsPerPage {
+		ac.readAgain(in)
 	}
 	if !ended {
 		return nil
@@ -129,4 +136,10 @@ func (ac *activities) failCanceled(a *attempt) error {
 func unknownAfterCancel(a *attempt, why string) *history.Failure {
 	return &history.Failure{Type: history.FailureOutcomeUnknown, NonRetriable: true, MayHaveActed: true,
 		Message: fmt.Sprintf("activity %q was canceled, and %s", a.row.Name, why)}
+}
+
+// describeCanceled changes the cause of an activity that was asked to end. It keeps where the attempt is.
+func describeCanceled(c *history.Cause, a *partition.Activity) {
+	c.State, c.Until, c.Reason = history.ActivityCanceled, a.CloseBy, a.CancelReason
+	c.LastFailure, c.Code, c.Subject, c.Limiter = "", "", "", nil
 }

@@ -99,6 +99,10 @@ func (r *HeartbeatRequest) do(l *loop, q *request, in *loadedInstance) error {
 	if a == nil {
 		return err
 	}
+	if a.row.Canceled { // nothing else tells it to end; its result is still taken
+		l.answers.conclude(q, StartAnswer{}, ErrStale)
+		return nil
+	}
 	l.activities.recordHeartbeat(a, r.Progress)
 	l.answers.conclude(q, StartAnswer{}, nil)
 	return nil

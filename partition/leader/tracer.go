@@ -124,7 +124,11 @@ func (tr *tracer) canceledSpans(in *loadedInstance, t partition.Turn) error {
 // activityEnded adds the span of an activity whose result the open entry records.
 func (tr *tracer) activityEnded(a *attempt, end history.Event) {
 	if failed, ok := end.Body.(*history.TaskFailed); ok {
-		tr.activitySpan(a, end.Time, history.Failed, failed.Failure)
+		if a.row.Canceled && failed.Failure.IsCancellation() {
+			tr.activitySpan(a, end.Time, history.Canceled, nil)
+		} else {
+			tr.activitySpan(a, end.Time, history.Failed, failed.Failure)
+		}
 		return
 	}
 	tr.activitySpan(a, end.Time, history.Completed, nil)

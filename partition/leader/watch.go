@@ -213,6 +213,8 @@ func (in *Instance) hideNodes() {
 			c.State, c.Node, c.Began, c.Reason, c.Limiter = "", "", time.Time{}, "", nil
 			c.Code, c.Subject = "", ""
 			in.Waiting[i] = c.String()
+		case history.ActivityCanceled:
+			c.Node, c.Began = "", time.Time{}
 		}
 	}
 }
