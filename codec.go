@@ -71,14 +71,6 @@ type None struct{}
 // you pass it on. To read and write any JSON with encryption, use [json.RawMessage].
 type Raw []byte
 
-// unshared returns v, and a copy if v is [Raw].
-func unshared[T any](v T) T {
-	if raw, ok := any(v).(Raw); ok {
-		return any(slices.Clone(raw)).(T)
-	}
-	return v
-}
-
 // PayloadError says that a value cannot be encoded, or that a payload cannot be decoded.
 type PayloadError struct {
 	What string // the value, such as `input of activity "card.charge"`

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/guard"
+	"github.com/reprise-run/reprise/internal/snapshot"
 )
 
 // With [Recommended], a retry and an undo get the input with which their step ran. Older programs may rely on the
@@ -24,21 +25,24 @@ func (o *Orchestration) firstInput(name string, repeats bool) *engine.FirstInput
 
 // stepInput keeps the input of a step for its undo.
 type stepInput[In any] struct {
-	computed In // zero if the step has run with another one
+	computed snapshot.Of[In] // zero if the step has run with another one
 	step     *future
 }
 
+// keepInput copies the input, because the code may change what is behind its pointers. It does not call the codec:
+// that may fail or lose something, and a replay must meet the same calls of it as the history.
 func keepInput[In any](step *future, in In) stepInput[In] {
 	if first := step.step.Input; first != nil && first.Differs {
 		return stepInput[In]{step: step}
 	}
-	return stepInput[In]{unshared(in), step}
+	_, plain := envelope.Split(step.o.registry.codec)
+	return stepInput[In]{snapshot.Take(&step.o.stepInputs, in, plain == JSON), step}
 }
 
 // undo calls fn with the input of the step. If that is not complete, or if there is a problem with the output, the
 // orchestration waits before fn starts anything. An undo that is recorded needs neither, and replays.
 func (s stepInput[In]) undo(o *Orchestration, problem error, fn func(In) error) error {
-	in, first := s.computed, s.step.step.Input
+	in, first := s.computed.Value(), s.step.step.Input
 	if first != nil && first.Differs {
 		problem = cmp.Or(recovered(func() (err error) {
 			what, recorded := "input of "+s.step.what, first.Payload()

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/quietclock"
+	"github.com/reprise-run/reprise/internal/snapshot"
 )
 
 // InstanceID identifies an instance in its task hub. Its underlying type is string.
@@ -36,6 +37,8 @@ type Orchestration struct {
 
 // running is what all scopes of an orchestration share.
 type running struct {
+	stepInputs snapshot.Shared
+
 	h        *engine.Handle
 	codec    Codec
 	registry *Registry    // only for its options
