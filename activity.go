@@ -315,6 +315,7 @@ func beginLocal[In any](o *Orchestration, all *attempts, name string, input hist
 		task.Attempt++
 		p := &engine.Promise{}
 		p.Result, p.Failure = o.h.RunLocal(task)
+		p.Repeated = task.Repeated
 		all.future.trail.began(history.AwaitedStep{TaskID: task.ID, Name: name, Local: true})
 		settled(p)
 		return nil

@@ -191,7 +191,9 @@ func (a *attempts) noteEnd(p *engine.Promise) *history.Failure {
 	if operation || t.last.Local { // for the others, the leader does that
 		f = f.AsBegun()
 	}
-	if a.mayRunOn(f) {
+	if p.Repeated {
+		t.last.left = a.o.h.Now()
+	} else if a.mayRunOn(f) {
 		if t.last.left = a.o.h.Now(); t.last.Local && f.Type == history.FailureTimeout {
 			t.last.left = t.last.left.Add(a.localTimeout) // the clock has stood still meanwhile
 		}

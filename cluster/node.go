@@ -384,6 +384,10 @@ func (n *Node) connect() {
 		Measure: n.metrics.AttemptEnded, Clock: n.control.Clocks.Fastest, StopGrace: n.cfg.stopGrace(), WorkerStopGrace: n.cfg.workerStopGrace(),
 		WorkerCapacity: n.directory.Capacity, TakeByWorker: n.warden.WatchWorkers(n.pool.TakeActivity), HasWorkers: n.directory.AnyAt, HadWorkers: n.directory.AnyListed,
 		Gateway: n.gateway, GoWorkers: n.directory.WithGoActivities, Nearness: n.nearness, WatchAttempt: n.warden.WatchAttempt, PartitionOf: n.layouts.PartitionOf,
+		HadOtherSDKs: n.directory.AnyOfOtherSDKs, SilentWorker: n.pool.LastSilence, AtLevel: n.layouts.AtLevel,
+		SilentNode: func(present map[peer.NodeID]uint64) time.Time {
+			return n.members.LastSilence(n.layouts.Current(), present)
+		},
 		BoundAs: n.boundAs, Streams: n.layouts.FlowControl, EarlierHubs: n.goIndex.Hubs(), MeasureInHub: n.metrics.Hubs.AttemptEnded, Isolated: n.access.Isolates,
 	})
 	n.warden.Dispatcher, n.calls.Dispatcher = n.calls, n.dispatcher
@@ -412,12 +416,12 @@ func (n *Node) newLeader(partition uint32, log *raftlog.Leadership, oversized []
 	cfg := leader.Config{
 		Partition: partition, Log: log, Executor: n.executor, Entities: entityExecutor{n}, Dispatcher: n.warden, Warden: n.warden, Programs: n.programs,
 		Workers: n.directory, StartEpisode: n.executor.StartEpisode, LateSurvey: n.dispatcher.LateSurvey,
-		FindFunctions: n.dispatcher.FindFunctions,
-		AskToEnd:      n.dispatcher.AskToEnd,
-		NeedsCaller:   n.calls.NeedsCaller,
-		RunsInGo:      n.dispatcher.RunsInGo,
-		TurnRunsOn:    n.dispatcher.TurnRunsOn,
-		PartitionOf:   n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.Hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, ShortestEntityStay: n.layouts.ShortestEntityStay, Spans: n.spanTaker(),
+		TraceFunctions: n.dispatcher.TraceFunctions,
+		AskToEnd:       n.dispatcher.AskToEnd,
+		NeedsCaller:    n.calls.NeedsCaller,
+		RunsInGo:       n.dispatcher.RunsInGo,
+		TurnRunsOn:     n.dispatcher.TurnRunsOn,
+		PartitionOf:    n.layouts.PartitionOf, Transport: n.messages, Permits: n.permits, Hold: n.held.Hold, Lists: n.layouts.HaveLists, MayFollow: n.layouts.MayFollow, Hub: n.hubSettings, DeletedHubs: n.layouts.DeletedHubs, ShortestEntityStay: n.layouts.ShortestEntityStay, Spans: n.spanTaker(),
 		KeepChildIDs: n.layouts.KeepChildIDs, WholeInputs: n.layouts.WholeInputs, RecordAttempts: n.layouts.MayRecordAttempts, Meter: n.feed.Meter(n.metrics.Meter(partition)),
 		Space: func() leader.Space { return n.space.Of(log.Group()) }, Scratch: log.Scratch,
 		Clock: n.cfg.Clock, Logger: n.log, Limits: n.cfg.Limits, Memory: n.leaderBudget(), RetryJitter: true,

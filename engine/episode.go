@@ -48,6 +48,9 @@ func (x *Execution) apply(e history.Event) {
 	case *history.ExecutionStarted:
 		x.start(b)
 	case *history.TaskCompleted:
+		if p := x.pending[b.TaskID]; p != nil {
+			p.Repeated = x.hasStrays(e)
+		}
 		x.settle(b.TaskID, activityPromise, b.Result, nil)
 	case *history.TaskFailed:
 		if p := x.pending[b.TaskID]; p != nil {

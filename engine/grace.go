@@ -54,3 +54,12 @@ func (x *Execution) childEnded(e history.Event, id int32, result history.Payload
 	}
 	x.settle(id, childPromise, result, failure)
 }
+
+// hasStrays reports whether the success of an activity says that an earlier function may still run.
+func (x *Execution) hasStrays(e history.Event) bool {
+	note, err := e.Note()
+	if err != nil {
+		x.fail(fmt.Errorf("%w: %w", ErrMalformed, err))
+	}
+	return len(note.Strays) > 0
+}

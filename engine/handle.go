@@ -26,6 +26,8 @@ type Promise struct {
 	Progress history.Payload
 	// Strays are the functions that a child has left running.
 	Strays []history.Stray
+	// Repeated is true if an activity has succeeded, and the function of an earlier attempt may still run.
+	Repeated bool
 	// QueueAge is that of a child that has failed in a queue.
 	QueueAge history.QueueAge
 	// ScheduleToClose is that of an activity as the history has it. The code may have changed since.

@@ -21,6 +21,10 @@ type LocalTask struct {
 	Trace history.Trace
 	// Publish adds an item to the episode. The runner calls it before it returns, if the attempt has succeeded.
 	Publish func(history.Published)
+	// NoteRepeat says that the attempt has succeeded, and that another process may still run an earlier call of it.
+	// The runner calls it before it returns. RunLocal then sets Repeated, also on replay.
+	NoteRepeat func()
+	Repeated   bool
 	// Uncommitted is set if a crash could give the ID to another call. The runner must not hand the key out then,
 	// but return [ErrCommitFirst].
 	Uncommitted bool
@@ -82,6 +86,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	x.recallRun(task)
 	if x.replay.active {
 		run = *x.replay.recorded[x.replay.cursor-1].Body.(*history.LocalTaskRun)
+		task.Repeated = x.hasStrays(x.replay.recorded[x.replay.cursor-1])
 	} else {
 		x.pause.noteBytes += len(x.decided[len(x.decided)-1].Extra)
 	}
@@ -96,6 +101,7 @@ func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 		return !h.x.nextBeginsLocal(task.Name)
 	}
 	h.checkNewStep(task.First)
+	task.NoteRepeat = func() { task.Repeated = h.x.level >= history.EditionLevel }
 	return h.keptLocal(task, run) || h.tryLocal(*task, run)
 }
 

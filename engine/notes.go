@@ -151,6 +151,9 @@ func (x *Execution) annotate(e *history.Event) {
 	}
 	note, room := history.Note{Undo: p.undoes, InSaga: inSaga, QueueAge: x.notes.queueAge, With: x.notes.with, ClockRead: clockRead, Recalled: recalled}, maxMissingBytes
 	if note.Guarded = guarded; local {
+		if x.notes.local.Repeated {
+			note.Strays = []history.Stray{{}}
+		}
 		note.Local = x.endLocal(e.ID, run)
 	}
 	if p.undoes == nil {

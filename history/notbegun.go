@@ -26,7 +26,7 @@ func (f *Failure) RunsOn() bool { return f.hasMark(failureRunsOn) }
 
 // MayRunOn reports whether a function may still run after an activity that is not local has failed with f.
 func (f *Failure) MayRunOn() bool {
-	return f != nil && !f.NotBegun() && (f.MayHaveActed || f.Type == FailureTimeout || f.Type == FailureCanceled)
+	return f != nil && !f.NotBegun() && (f.MayHaveActed || f.Type == FailureTimeout || f.Type == FailureCanceled || f.Type == FailureOutcomeUnknown)
 }
 
 // AsBegun returns f, or a copy of it, without any mark [FailureNotBegun]. It is for the failure of code that has run:

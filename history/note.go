@@ -19,7 +19,8 @@ type Note struct {
 	Undo *UndoNote
 	// Local is set on a [LocalTaskRun].
 	Local *LocalNote
-	// Strays is set on the outcome of a sub-orchestration.
+	// Strays is set on the outcome of a sub-orchestration. From [EditionLevel] on, it is also set on the success of an
+	// activity whose earlier attempt may still run.
 	Strays []Stray
 	// InSaga is set on the start of a child if a saga has begun a step before.
 	InSaga bool

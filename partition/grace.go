@@ -2,6 +2,8 @@ package partition
 
 import (
 	"fmt"
+	"math"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -58,4 +60,41 @@ func (p *past) noteGrace(decision, outcome history.Body) {
 			d.notBegun = true
 		}
 	}
+}
+
+// searchedEpisodes bounds the episodes in which [DecidedAfter] looks for a decision.
+const searchedEpisodes = 256
+
+// DecidedAfter returns an ID from which on all decisions of an instance were made after a time.
+func DecidedAfter(s Reader, a Address, t time.Time) (int32, error) {
+	r, err := ReadRecord(s, a)
+	if err != nil || r == nil || r.Created.After(t) {
+		return 0, err
+	}
+	h := HistoryReader{Address: a, Execution: r.StoredAs(), Omit: func(history.Event) bool { return true }}
+	from := int64(0)
+	for to := r.Episodes; from < to; {
+		middle := (from + to) / 2
+		events, err := h.Episode(s, middle)
+		if err != nil {
+			return 0, err
+		}
+		if len(events) > 0 && events[0].Time.After(t) {
+			to = middle
+		} else {
+			from = middle + 1
+		}
+	}
+	for episode := from; episode < min(r.Episodes, from+searchedEpisodes); episode++ {
+		events, err := h.Episode(s, episode)
+		if err != nil {
+			return 0, err
+		}
+		for _, e := range events {
+			if e.ID != history.NoID {
+				return e.ID, nil
+			}
+		}
+	}
+	return math.MaxInt32, nil
 }

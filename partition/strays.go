@@ -47,6 +47,11 @@ func noteStrays(a Address, r *Record, t Turn) error {
 // straysOf returns the functions that may run on after an event of the instance id.
 func straysOf(id history.InstanceID, e history.Event) ([]history.Stray, error) {
 	own, unseen := len(history.AttemptsIn(e.Body)) > 1, false
+	if kind := e.Body.Kind(); kind == history.KindTaskCompleted || kind == history.KindLocalTaskRun {
+		if note, err := e.Note(); err != nil || len(note.Strays) > 0 {
+			return note.Strays, err
+		}
+	}
 	switch b := e.Body.(type) {
 	case *history.TaskCanceled:
 		own = true

@@ -42,6 +42,15 @@ type Config struct {
 	HasWorkers func(peer.NodeID, history.TaskHub) bool
 	// HadWorkers reports whether any node has workers of a task hub, or had them when it went. It may be nil.
 	HadWorkers func(history.TaskHub) bool
+	// HadOtherSDKs is HadWorkers without Go workers. It may be nil.
+	HadOtherSDKs func(history.TaskHub) bool
+	// SilentNode returns when the last node has left that may only be cut off, and is not among the present ones.
+	// SilentWorker returns when this node has last given up a worker of another SDK that may run a function of a slot.
+	// They return zero if there is none, and may be nil.
+	SilentNode   func(present map[peer.NodeID]uint64) time.Time
+	SilentWorker func(history.Slot) time.Time
+	// AtLevel reports whether all nodes know a format level. Nil: they do.
+	AtLevel func(level int) bool
 	// EarlierHubs had Go workers before this process began. If all nodes have died, none knows what they still run.
 	EarlierHubs map[history.TaskHub]bool
 	// Gateway has the Go workers of this node, and GoWorkers returns those of the cluster; see
@@ -146,6 +155,7 @@ func (d *Dispatcher) Serve() {
 	r.Handle(methodHeartbeats, d.handleHeartbeats)
 	r.Handle(methodWrites, d.handleWrites)
 	r.Handle(methodFunctions, d.handleFunctions)
+	r.Handle(methodTraces, d.handleTraces)
 	r.Handle(methodRoom, d.handleRoom)
 }
 

@@ -14,39 +14,89 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// methodFunctions is only sent from [history.EffectsLevel] on.
-const methodFunctions = peer.Method("activity/functions")
+const (
+	// methodFunctions is only sent from [history.EffectsLevel] on, and methodTraces replaces it at [history.EditionLevel].
+	methodFunctions = peer.Method("activity/functions")
+	methodTraces    = peer.Method("activity/traces")
+)
 
 const functionsPatience = 2 * time.Second
 
+// trace is a [leader.FunctionTrace] between nodes, whose clocks may differ.
+type trace struct {
+	Runs      bool          `msgpack:",omitempty"`
+	SilentFor time.Duration `msgpack:",omitempty"` // 0: no host is silent
+}
+
 // FindFunctions is for [leader.Config].FindFunctions.
 func (d *Dispatcher) FindFunctions(ids []leader.AttemptID, done func(runs []bool)) {
+	d.TraceFunctions(ids, func(traces []leader.FunctionTrace) { done(mayRun(traces)) })
+}
+
+// mayRun is for those who cannot take the time of a silence. They wait for a silent host as long as a queue does.
+func mayRun(traces []leader.FunctionTrace) []bool {
+	runs := make([]bool, len(traces))
+	for i, t := range traces {
+		runs[i] = t.Runs || time.Since(t.Silent) < history.QueueGrace
+	}
+	return runs
+}
+
+// TraceFunctions is for [leader.Config].TraceFunctions.
+func (d *Dispatcher) TraceFunctions(ids []leader.AttemptID, done func([]leader.FunctionTrace)) {
 	d.cfg.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(d.cfg.Ctx, functionsPatience)
 		defer cancel()
-		runs := d.functionsHere(ids)
+		present := d.cfg.Peers.Processes()
+		traces := d.tracesHere(ids)
+		if d.cfg.SilentNode != nil {
+			left := d.cfg.SilentNode(present)
+			for i := range traces {
+				noteSilence(&traces[i], left)
+			}
+		}
 		var mu sync.Mutex
 		var wg sync.WaitGroup
-		for node := range d.cfg.Peers.Processes() {
+		for node := range present {
 			if node == d.cfg.Self {
 				continue
 			}
 			wg.Go(func() {
-				var there []bool
-				err := d.cfg.ask(ctx, node, methodFunctions, ids, &there)
-				if err != nil && d.cfg.Peers.Gone(node) {
-					return
-				}
+				there, err := d.askForTraces(ctx, node, ids)
+				now := time.Now()
 				mu.Lock()
 				defer mu.Unlock()
-				for i := range runs {
-					runs[i] = runs[i] || err != nil || len(there) != len(runs) || there[i]
+				for i := range traces {
+					if err != nil || len(there) != len(traces) || there[i].Runs {
+						traces[i].Runs = true
+					} else if there[i].SilentFor > 0 {
+						noteSilence(&traces[i], now.Add(-there[i].SilentFor))
+					}
 				}
 			})
 		}
 		wg.Wait()
-		done(d.withUntracked(ids, runs))
+		done(traces)
 	})
+}
+
+func noteSilence(t *leader.FunctionTrace, at time.Time) {
+	if at.After(t.Silent) {
+		t.Silent = at
+	}
+}
+
+func (d *Dispatcher) askForTraces(ctx context.Context, node peer.NodeID, ids []leader.AttemptID) (traces []trace, err error) {
+	if d.cfg.AtLevel == nil || d.cfg.AtLevel(history.EditionLevel) {
+		err = d.cfg.ask(ctx, node, methodTraces, ids, &traces)
+		return traces, err
+	}
+	var runs []bool
+	err = d.cfg.ask(ctx, node, methodFunctions, ids, &runs)
+	for _, r := range runs {
+		traces = append(traces, trace{Runs: r})
+	}
+	return traces, err
 }
 
 // TurnRunsOn is that of a [leader.Config].
@@ -61,7 +111,43 @@ func (d *Dispatcher) handleFunctions(_ context.Context, _ peer.NodeID, body []by
 	if err := msgpack.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("decode activities: %w", err)
 	}
-	return msgpack.Marshal(d.withUntracked(ids, d.functionsHere(ids)))
+	return msgpack.Marshal(mayRun(d.tracesHere(ids)))
+}
+
+func (d *Dispatcher) handleTraces(_ context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
+	var ids []leader.AttemptID
+	if err := msgpack.Unmarshal(body, &ids); err != nil {
+		return nil, fmt.Errorf("decode activities: %w", err)
+	}
+	here, answer := d.tracesHere(ids), make([]trace, len(ids))
+	now := time.Now()
+	for i, t := range here {
+		if answer[i].Runs = t.Runs; !t.Silent.IsZero() {
+			answer[i].SilentFor = max(now.Sub(t.Silent), 1)
+		}
+	}
+	return msgpack.Marshal(answer)
+}
+
+// tracesHere returns what this node knows of functions, and of workers that have gone silent. It looks for the
+// functions first, because a silence is noted before its functions are forgotten.
+func (d *Dispatcher) tracesHere(ids []leader.AttemptID) []leader.FunctionTrace {
+	runs, traces := d.withUntracked(ids, d.functionsHere(ids)), make([]leader.FunctionTrace, len(ids))
+	lostNode, missed := d.currentLosses().last, d.whereabouts.lastMissed()
+	for i, id := range ids {
+		t, slot := &traces[i], history.SlotOf(id.Hub, id.Instance)
+		t.Runs, t.Silent = runs[i], missed[id.Hub]
+		if d.cfg.Gateway != nil {
+			noteSilence(t, d.cfg.Gateway.LastSilence(slot))
+		}
+		if d.cfg.SilentWorker != nil {
+			noteSilence(t, d.cfg.SilentWorker(slot))
+		}
+		if !lostNode.IsZero() && d.cfg.HadOtherSDKs != nil && d.cfg.HadOtherSDKs(id.Hub) {
+			noteSilence(t, lostNode) // they do not tell their next node what they still run
+		}
+	}
+	return traces
 }
 
 // functionsHere says for each activity whether this node or one of its workers runs a function of it. An attempt that
@@ -100,7 +186,7 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 	w.mu.Unlock()
 	runs := make([]bool, len(ids))
 	for i, id := range ids {
-		runs[i] = found[id] || d.cfg.Gateway != nil && d.cfg.Gateway.MayRunUnseen(id.Hub, id.Instance)
+		runs[i] = found[id]
 	}
 	return runs
 }

@@ -24,8 +24,10 @@ const (
 
 // whereabouts knows where each Go worker was last seen. It is safe for concurrent use.
 type whereabouts struct {
-	mu  sync.Mutex // guards all; it comes before the dispatcher's
+	mu  sync.Mutex // guards the fields below; it comes before the dispatcher's
 	all map[workerProcess]*sighting
+	// missed says when the last worker of a task hub has gone that did not reach another node in time.
+	missed map[history.TaskHub]time.Time
 }
 
 type workerProcess struct {
@@ -50,11 +52,26 @@ func processOf(s local.Sighting) workerProcess { return workerProcess{s.Hub, s.P
 // current returns the sightings after it has dropped the old ones. Call with mu held.
 func (ws *whereabouts) current() map[workerProcess]*sighting {
 	if ws.all == nil {
-		ws.all = make(map[workerProcess]*sighting)
+		ws.all, ws.missed = make(map[workerProcess]*sighting), make(map[history.TaskHub]time.Time)
 	}
 	now := time.Now()
-	maps.DeleteFunc(ws.all, func(_ workerProcess, s *sighting) bool { return !s.until.IsZero() && !s.until.After(now) })
+	for key, s := range ws.all {
+		if s.until.IsZero() || s.until.After(now) {
+			continue
+		}
+		delete(ws.all, key)
+		if left := s.until.Add(-workerwire.ClaimGrace); left.After(ws.missed[s.Hub]) {
+			ws.missed[s.Hub] = left
+		}
+	}
 	return ws.all
+}
+
+func (ws *whereabouts) lastMissed() map[history.TaskHub]time.Time {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.current()
+	return maps.Clone(ws.missed)
 }
 
 // SeeGoWorkers notes which Go workers are connected now. It calls list with a mutex held, so an older list cannot

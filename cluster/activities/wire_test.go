@@ -28,6 +28,7 @@ func TestWireNames(t *testing.T) {
 		"running":               []Running{},
 		"question about claims": claimsRequest{},
 		"answer about claims":   claimsAnswer{},
+		"traces of functions":   []trace{},
 		"shares request":        sharesRequest{},
 	}, nil)
 }

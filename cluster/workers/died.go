@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -37,4 +38,19 @@ func (p *Pool) Runs(id leader.AttemptID) bool {
 		}
 	}
 	return false
+}
+
+// noteUnseen is called before a lease ends without an answer. Call with mu held.
+func (p *Pool) noteUnseen(le *lease) {
+	if _, lasts := le.link.leases[le]; lasts && le.sent && le.activity != nil {
+		p.unseen[history.SlotOf(le.Work.Hub, le.Position.Instance)] = time.Now()
+	}
+}
+
+// LastSilence returns when an activity of a slot was last given up that its worker may still run, or zero. The
+// instances of a slot share the answer, which bounds the memory.
+func (p *Pool) LastSilence(slot history.Slot) time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.unseen[slot]
 }

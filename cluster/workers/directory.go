@@ -152,6 +152,18 @@ func (d *Directory) AnyListed(hub history.TaskHub) bool {
 	return false
 }
 
+// AnyOfOtherSDKs is [Directory.AnyListed] without Go workers.
+func (d *Directory) AnyOfOtherSDKs(hub history.TaskHub) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, r := range d.rosters {
+		if slices.ContainsFunc(r.Workers, func(w history.Worker) bool { return w.Hub == hub && w.Go == nil }) {
+			return true
+		}
+	}
+	return false
+}
+
 // CountHere returns how many workers are connected to this node.
 func (d *Directory) CountHere() int {
 	d.mu.Lock()

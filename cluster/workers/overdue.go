@@ -113,6 +113,7 @@ func (p *Pool) handleOverdue(le *lease, now time.Time, working bool) {
 		return
 	}
 	if !le.overdue {
+		p.noteUnseen(le)
 		le.overdue, l.timedOut = true, now
 		defer p.cfg.Log.Warn("worker did not answer in time", "worker", l.Name, "taskhub", string(l.Hub),
 			"instance", string(le.Position.Instance), "name", le.Work.Name, "limit", le.patience)

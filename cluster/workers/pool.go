@@ -35,8 +35,9 @@ type Pool struct {
 	chunkBytes   int       // of all links
 	slowRuns     []slowRun // replaced, never changed
 	watchesRuns  bool
-	sentAway     []history.TaskHub // whose workers this node has sent away since it was drained
-	starvedWork  []history.Work    // activities that have found no room
+	sentAway     []history.TaskHub          // whose workers this node has sent away since it was drained
+	starvedWork  []history.Work             // activities that have found no room
+	unseen       map[history.Slot]time.Time // see LastSilence
 
 	starved atomic.Bool // starvedWork is not empty
 }
@@ -56,7 +57,7 @@ var ErrSilent = errors.New("the worker was disconnected, because it did not answ
 
 func newPool(cfg *Config, d *Directory) *Pool {
 	return &Pool{
-		cfg: cfg, directory: d,
+		cfg: cfg, directory: d, unseen: make(map[history.Slot]time.Time),
 		links: make(map[history.TaskHub][]*link), byToken: make(map[string]*lease), byKey: make(map[itemKey][]*lease),
 	}
 }

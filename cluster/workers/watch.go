@@ -33,6 +33,9 @@ func (p *Pool) endAfterGrace(l *link) {
 			if finishing && p.awaits(le) {
 				kept[le] = time.Since(disconnected)
 			} else if p.cfg.Ctx.Err() != nil || time.Since(disconnected)-kept[le] >= p.grace(le) {
+				p.mu.Lock()
+				p.noteUnseen(le)
+				p.mu.Unlock()
 				p.end(le, p.replyOfDisconnected(le))
 			}
 		}

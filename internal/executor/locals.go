@@ -54,6 +54,9 @@ func (e *Orchestrators) locals(ctx context.Context, t *turn, kept *keptExecution
 			failure.MayHaveActed = failure.MayHaveActed || mayRepeat
 			return nil, &failure, nil
 		}
+		if mayRepeat {
+			task.NoteRepeat()
+		}
 		for _, s := range result.Written.Streams {
 			for _, item := range s.Items {
 				task.Publish(history.Published{Stream: s.Stream, Value: item})

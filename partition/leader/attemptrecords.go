@@ -62,3 +62,15 @@ func (ac *activities) addAttempts(a *attempt, outcome history.Body) {
 		b.Attempts = all
 	}
 }
+
+// noteEarlierFunction says in the success of an activity that an earlier attempt may still run, as on a host that is
+// cut off. A failure says so with MayHaveActed.
+func (ac *activities) noteEarlierFunction(a *attempt, outcome *history.Event) error {
+	if !a.row.MayHaveActed || outcome.Body.Kind() != history.KindTaskCompleted || !ac.cfg.atLevel(history.EditionLevel) {
+		return nil
+	}
+	note, err := outcome.Note()
+	note.Strays = []history.Stray{{Instance: a.instance.ref.ID}}
+	outcome.Extra = note.Extra()
+	return err
+}

@@ -33,6 +33,8 @@ type Config struct {
 	// AskToEnd cancels the context of an attempt whose result is still wanted. It does not block. It may be nil; then
 	// the function hears nothing before its grace is over.
 	AskToEnd func(attempt AttemptID, reason string)
+	// TraceFunctions is FindFunctions that also tells of hosts which have gone silent. If it is set, it is used instead.
+	TraceFunctions func(activities []AttemptID, done func([]FunctionTrace))
 	// NeedsCaller reports whether the dispatcher needs [history.TaskOptions].Caller for an activity. It does not block, and may be nil.
 	NeedsCaller func(hub history.TaskHub, activity string) bool
 	// RunsInGo reports whether a node or a Go worker runs an attempt. It does not block, and may be nil.

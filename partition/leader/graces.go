@@ -10,6 +10,16 @@ import (
 
 // A grace is a timer that fires early when no function of its step runs any more. The leader has forgotten the
 // attempts of that step, so it asks the nodes. If it cannot, the timer fires when it is due.
+//
+// A host that has gone silent may run whatever had begun by then. The graces of such steps go on until it is back.
+
+// FunctionTrace is what the nodes know of the functions of an activity.
+type FunctionTrace struct {
+	// Runs is true if one runs, or may run for all that the nodes can say now.
+	Runs bool
+	// Silent is when a host was last given up that may have had one, by the clock of this process. Zero: none was.
+	Silent time.Time
+}
 
 const (
 	// maxGraceBytes bounds the graces that a leader watches. The others take their full time.
@@ -33,6 +43,8 @@ type grace struct {
 	partition.Timer
 	// quiet is set if the last round has found no function. One round can miss an attempt that moves between nodes.
 	quiet bool
+	// before is a moment of this process before which the step is known to have begun, or zero.
+	before time.Time
 }
 
 func (g grace) bytes() int { return 256 + 2*len(g.Address.ID) + len(g.Step.Name) + len(g.Step.Child) }
@@ -47,7 +59,7 @@ func (g grace) activity() AttemptID {
 // watch watches a timer if it is a grace. It does no harm to watch one twice.
 func (ts *timers) watch(t partition.Timer) {
 	gs := &ts.graces
-	if t.Step == nil || t.Step.Local || ts.cfg.FindFunctions == nil || gs.bytes >= maxGraceBytes {
+	if t.Step == nil || t.Step.Local || ts.cfg.FindFunctions == nil && ts.cfg.TraceFunctions == nil || gs.bytes >= maxGraceBytes {
 		return
 	}
 	gs.add(grace{Timer: t})
@@ -85,29 +97,45 @@ func (ts *timers) askForFunctions() error {
 		ids[i] = gs.line[i].activity()
 	}
 	gs.asking = true
+	done := func(traces []FunctionTrace) {
+		_ = ts.inputs.push(foundFunctions(traces), internalInputs) // or the loop has ended
+	}
+	if ts.cfg.TraceFunctions != nil {
+		ts.cfg.TraceFunctions(ids, done)
+		return nil
+	}
 	ts.cfg.FindFunctions(ids, func(runs []bool) {
-		_ = ts.inputs.push(foundFunctions(runs), internalInputs) // or the loop has ended
+		traces := make([]FunctionTrace, len(runs))
+		for i := range runs {
+			traces[i].Runs = runs[i]
+		}
+		done(traces)
 	})
 	return nil
 }
 
 // foundFunctions is an input: the answer for the graces at the front of the line.
-type foundFunctions []bool
+type foundFunctions []FunctionTrace
 
 func (foundFunctions) fail() {}
 
-func (runs foundFunctions) handle(l *loop) error {
+func (traces foundFunctions) handle(l *loop) error {
 	gs := &l.timers.graces
-	asked := slices.Clone(gs.line[:len(runs)])
-	gs.line, gs.asking = slices.Delete(gs.line, 0, len(runs)), false
+	asked := slices.Clone(gs.line[:len(traces)])
+	gs.line, gs.asking = slices.Delete(gs.line, 0, len(traces)), false
 	gs.pause = min(max(2*gs.pause, minGracePause), maxGracePause)
+	decided := make(map[silence]int32)
 	for i, g := range asked {
 		gs.bytes -= g.bytes()
 		armed, err := l.state.Get(g.Key())
 		if err != nil {
 			return err
 		}
-		switch quiet := !runs[i] && !l.activities.surveys(g.Address.Hub) && !l.holdsAttempts(); {
+		runs, err := l.timers.mayRun(&g, traces[i], decided)
+		if err != nil {
+			return err
+		}
+		switch quiet := !runs && !l.activities.surveys(g.Address.Hub) && !l.holdsAttempts(); {
 		case armed == nil || !g.Due.After(l.now): // then it may have fired already
 		case quiet && g.quiet && !l.logBusy():
 			if err := l.timers.fireEarly(g.Timer); err != nil {
@@ -122,6 +150,43 @@ func (runs foundFunctions) handle(l *loop) error {
 	}
 	gs.next = l.uptime + gs.pause
 	return nil
+}
+
+// silence is the moment at which an instance may have lost a host.
+type silence struct {
+	of partition.Address
+	at time.Time
+}
+
+// silenceSlack allows for nodes that give a host up at different times, and for the time that their answers take.
+const silenceSlack = 5 * time.Second
+
+// mayRun reports whether a function of a grace may run. decided keeps the first decision after each silence, so
+// that the steps of a fan-out share one search.
+func (ts *timers) mayRun(g *grace, trace FunctionTrace, decided map[silence]int32) (bool, error) {
+	if trace.Runs || trace.Silent.IsZero() {
+		return trace.Runs, nil
+	}
+	if recent := time.Since(trace.Silent) < history.QueueGrace; recent || g.Kind == partition.QueueTimer {
+		return recent, nil // after that, the function has had all the time that a queue gives it
+	}
+	if !g.before.IsZero() && g.before.Sub(trace.Silent) < silenceSlack {
+		return true, nil
+	}
+	s := silence{g.Address, trace.Silent}
+	first, known := decided[s]
+	if !known {
+		var err error
+		if first, err = partition.DecidedAfter(&ts.state, s.of, ts.now.Add(silenceSlack-time.Since(s.at))); err != nil {
+			return true, err
+		}
+		decided[s] = first
+	}
+	if g.Step.TaskID >= first {
+		return false, nil
+	}
+	g.before = s.at
+	return true, nil
 }
 
 // fireEarly fires a timer that is not due. It stores the message at once, which disarms the timer.

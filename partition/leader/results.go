@@ -156,6 +156,9 @@ func (ac *activities) fail(a *attempt, f *history.Failure) error {
 
 // finish sends the outcome of an activity to its instance.
 func (ac *activities) finish(a *attempt, m *message) error {
+	if err := ac.noteEarlierFunction(a, &m.Event); err != nil {
+		return err
+	}
 	ac.addAttempts(a, m.Event.Body)
 	failed, ok := m.Event.Body.(*history.TaskFailed)
 	neverBegan := ok && !failed.Failure.MayHaveActed && ac.neverBegan(a)

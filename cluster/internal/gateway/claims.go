@@ -143,6 +143,7 @@ func (g *Gateway) SeeWorkers(all []history.Worker) {
 			l.conn.Close(errSuperseded)
 		}
 	}
+	g.forgetUnseen(byProcess)
 	for l, endGrace := range g.inGrace {
 		if isOld(l) {
 			endGrace()

@@ -60,7 +60,7 @@ type Gateway struct {
 	rooms   rooms
 	writing int                          // bytes of streams on their way to leaders
 	inGrace map[*link]context.CancelFunc // links that have ended, with what ends their grace
-	lost    map[history.Slot]time.Time   // see MayRunUnseen
+	lost    map[history.Slot]unseen      // see LastSilence
 }
 
 // link is one connection of a worker.
@@ -81,7 +81,7 @@ var errStopping = fmt.Errorf("%w: the node is stopping; connect to another one",
 func New(cfg Config) *Gateway {
 	return &Gateway{
 		cfg: cfg, memory: tether.Room{Sending: cfg.Memory.ToWorkers, Receiving: cfg.Memory.FromWorkers},
-		links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc), lost: make(map[history.Slot]time.Time),
+		links: make(map[string]*link), inGrace: make(map[*link]context.CancelFunc), lost: make(map[history.Slot]unseen),
 	}
 }
 

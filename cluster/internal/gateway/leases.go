@@ -220,23 +220,6 @@ func (g *Gateway) loseLeases(l *link, died bool) {
 	callAll(ended)
 }
 
-// noteUnseen notes the functions of a worker that has not come back. Call with mu held.
-func (g *Gateway) noteUnseen(l *link) {
-	for id, le := range l.leases {
-		if !le.ended || le.returned != nil {
-			g.lost[history.SlotOf(id.Hub, id.Instance)] = time.Now()
-		}
-	}
-}
-
-// MayRunUnseen reports whether a worker was lately given up with a function of an instance: it may only be cut off.
-// The instances of a slot share the answer, which bounds the memory.
-func (g *Gateway) MayRunUnseen(hub history.TaskHub, id history.InstanceID) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return time.Since(g.lost[history.SlotOf(hub, id)]) < history.QueueGrace
-}
-
 // Runs reports whether a worker that is still connected runs the function of an attempt.
 func (g *Gateway) Runs(id leader.AttemptID) bool {
 	g.mu.Lock()

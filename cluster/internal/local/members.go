@@ -38,8 +38,9 @@ type known struct {
 	alive  bool
 	// lost is set when the network says that the process is gone, until it answers or a new
 	// process comes.
-	lost  bool
-	since time.Time // when this process of the node was first seen, or when it left
+	lost   bool
+	lostAt time.Time // when the network last said so
+	since  time.Time // when this process of the node was first seen, or when it left
 	// info is what the process says of itself. informed is false until it has answered, and
 	// again after its functions changed.
 	info           NodeInfo
@@ -223,6 +224,31 @@ func (ms *Members) Gone(name peer.NodeID) bool {
 	return k == nil || !k.alive || k.lost
 }
 
+// LastSilence returns when the last node has left whose process may only be cut off, or zero. It looks at the nodes
+// that this process has seen and at those of the layout, which may be nil, except the present ones.
+//
+// A process has ended if it said that it stops, and closed its connections. A refused connection alone may come from
+// a firewall, so it counts only after [history.QueueGrace].
+func (ms *Members) LastSilence(l *layout.Layout, present map[peer.NodeID]uint64) (last time.Time) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	absent := func(name peer.NodeID) bool { _, there := present[name]; return !there && name != ms.self }
+	if l != nil && slices.ContainsFunc(l.Nodes, func(n layout.Node) bool { return absent(n.Name) && ms.known[n.Name] == nil }) {
+		last = ms.began
+	}
+	for name, k := range ms.known {
+		switch {
+		case !absent(name), k.lost && k.member.Leaving:
+		case k.alive: // Observe is yet to be called
+			return time.Now()
+		case k.lost && k.lostAt.After(k.since) && time.Since(k.since) >= history.QueueGrace:
+		case k.since.After(last):
+			last = k.since
+		}
+	}
+	return last
+}
+
 // SaidLeaving reports whether the last known process of a node has begun a graceful stop.
 func (ms *Members) SaidLeaving(name peer.NodeID) bool {
 	ms.mu.Lock()
@@ -236,7 +262,7 @@ func (ms *Members) Lost(name peer.NodeID) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if k := ms.known[name]; k != nil {
-		k.lost = true
+		k.lost, k.lostAt = true, time.Now()
 	}
 }
 
