@@ -99,7 +99,7 @@ func overPayloads[By, In, Out any](c Codec, what string, fields *fieldCheck, fn 
 			c = from.payloads()
 		}
 		in, err := DecodePayload[In](c, inputName, input)
-		if err == nil && fields != nil {
+		if err == nil && fields.appliesTo(by) {
 			if _, err = fields.loss(input, in, false); err != nil {
 				codecs.Of(c).Park("read the input", errors.Unwrap(err))
 			}

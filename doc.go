@@ -3,7 +3,7 @@
 // Start with these names:
 //
 //   - [NewOrchestrator] declares a workflow, and [NewActivity] a step that does I/O.
-//   - [NewRegistry] and [Bind] connect those declarations to your functions.
+//   - [NewRegistry] and [Bind] connect those declarations to your functions. [Edition] chooses their rules.
 //   - [Orchestration] is an orchestrator's first argument. [Orchestration.Sleep] waits durably.
 //   - [Retry] and [Timeout] say how often and how long an activity is tried.
 //   - [Future] is a result that comes later, and [All] waits for several.
@@ -33,7 +33,7 @@
 //
 // A program that runs them binds functions to the names:
 //
-//	registry := reprise.NewRegistry()
+//	registry := reprise.NewRegistry(reprise.Edition(2))
 //	reprise.Bind(registry, Fulfil, fulfil)
 //	reprise.Bind(registry, Charge, cards.Charge) // func(context.Context, Order) (Receipt, error)
 //

@@ -36,6 +36,12 @@ func newFieldCheck[T any](r *Registry, what string) *fieldCheck {
 	return &fieldCheck{r.codec, t, what}
 }
 
+// appliesTo reports whether the input of a call is checked. For an orchestrator, the edition of the run decides.
+func (c *fieldCheck) appliesTo(call any) bool {
+	run, isRun := call.(*OrchestrationCall)
+	return c != nil && (!isRun || run.registry.recommended)
+}
+
 func hasFields(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if !hasElem(t) || seen[t] {
 		return t.Kind() == reflect.Struct

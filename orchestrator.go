@@ -14,7 +14,11 @@ import (
 
 // Orchestrator declares an orchestrator: its durable name and its input and output types.
 // The function bound to it is the code; see [Bind].
-type Orchestrator[In, Out any] struct{ name, version string }
+type Orchestrator[In, Out any] struct {
+	name, version string
+	edition       int // see [Orchestrator.Edition]
+	hasEdition    bool
+}
 
 // NewOrchestrator declares an orchestrator.
 func NewOrchestrator[In, Out any](name string) Orchestrator[In, Out] {
@@ -33,11 +37,12 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 	if err := checkBinding[In, Out](r, "orchestration", d.name, fn == nil, taken); err != nil {
 		return err
 	}
-	if err := checkVersion(d.version); err != nil {
+	edition, err := d.editionIn(r)
+	if err := cmp.Or(err, checkVersion(d.version)); err != nil {
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
 	what := fmt.Sprintf("orchestration %q", d.name)
-	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck[In](r, "input of "+what),
+	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck[In](r.protected(), "input of "+what),
 		func(c *OrchestrationCall, in In) (Out, error) {
 			return toEnd(c.Orchestration, func() (Out, error) {
 				out, err := fn(c.Orchestration, in)
@@ -46,17 +51,7 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 			})
 		}))
 	program := func(h *engine.Handle) (history.Payload, *history.Failure) {
-		if r.parks {
-			h.ParkOnPanic()
-		}
-		if r.undated {
-			h.IgnoreTimestamps()
-		}
-		if r.recommended {
-			h.GuardRewinds()
-		}
-		h.BeginEdition(r.edition)
-		o := newOrchestration(h, r)
+		o := r.beginRun(h, edition)
 		var output history.Payload
 		var err error
 		engine.CallUser(func() { output, err = run(&OrchestrationCall{o}, h.Started().Input) })

@@ -1,9 +1,7 @@
 package reprise
 
-// Recommended switches on each safe behaviour that is an option only because older programs must keep working. Use it
-// in every new program:
-//
-//	registry := reprise.NewRegistry(reprise.Recommended())
+// Recommended is [Edition] 1. It switches on each safe behaviour that is an option only because older programs must keep
+// working. Give a new program Edition(2), which includes it.
 //
 // With it:
 //

@@ -22,17 +22,7 @@ import (
 // node. [Registry.Err] returns all errors of the bindings, and a node with such errors
 // does not start. It is safe for concurrent use.
 type Registry struct {
-	codec    Codec
-	logger   *slog.Logger
-	matching Matching
-	parks    bool // see [ParkOnPanic]
-	undated  bool // see [RewindIgnoresTimestamps]
-	// recommended is for the parts of [Recommended] that have no option of their own.
-	recommended bool
-	edition     int           // see [Edition]
-	grace       time.Duration // see [WithGrace]
-	defaults    activityDefaults
-	inherited   []string // see [InheritTags]
+	registryOptions
 	// Interceptors, the outermost first.
 	aroundOrchestrators []OrchestratorInterceptor
 	aroundActivities    []ActivityInterceptor
@@ -48,6 +38,21 @@ type Registry struct {
 	schedules     []schedule.Spec
 	queues        []Queue
 	errs          []error
+}
+
+// registryOptions are the options that [Registry.With] passes on.
+type registryOptions struct {
+	codec    Codec
+	logger   *slog.Logger
+	matching Matching
+	parks    bool // see [ParkOnPanic]
+	undated  bool // see [RewindIgnoresTimestamps]
+	// recommended is for the parts of [Recommended] that have no option of their own.
+	recommended bool
+	edition     int           // see [Edition]
+	grace       time.Duration // see [WithGrace]
+	defaults    activityDefaults
+	inherited   []string // see [InheritTags]
 }
 
 // ActivityFunc is a bound activity with encoded input and output. It panics if the user's
@@ -80,7 +85,7 @@ func RewindIgnoresTimestamps() RegistryOption { return func(r *Registry) { r.und
 
 // NewRegistry returns an empty registry.
 func NewRegistry(opts ...RegistryOption) *Registry {
-	r := &Registry{codec: JSON, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
+	r := &Registry{registryOptions: registryOptions{codec: JSON}, orchestrators: map[string]engine.Program{}, versions: map[string][]bound{}, activities: map[string]ActivityFunc{}, limits: map[string]ActivityLimits{}, entities: map[string]*EntityCode{}}
 	r.inputs = history.Inputs{Activities: map[string]string{}, Orchestrators: map[string]string{}}
 	for _, opt := range opts {
 		opt(r)
@@ -98,11 +103,9 @@ func (r *Registry) With(more *Registry) *Registry {
 	defer r.mu.Unlock()
 	more.mu.Lock()
 	defer more.mu.Unlock()
-	both := NewRegistry(WithCodec(r.codec), WithLogger(r.logger), WithMatching(r.matching))
+	both := NewRegistry()
 	both.errs, both.schedules = slices.Concat(r.errs, more.errs), slices.Concat(r.schedules, more.schedules)
-	both.queues, both.parks, both.undated = slices.Concat(r.queues, more.queues), r.parks, r.undated
-	both.defaults, both.inherited, both.recommended = r.defaults, r.inherited, r.recommended
-	both.edition, both.grace = r.edition, r.grace
+	both.queues, both.registryOptions = slices.Concat(r.queues, more.queues), r.registryOptions
 	for _, from := range []*Registry{r, more} {
 		both.errs = append(both.errs, takenTwice("orchestration", both.orchestrators, from.orchestrators)...)
 		both.errs = append(both.errs, takenTwice("activity", both.activities, from.activities)...)

@@ -157,6 +157,8 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 		sum := &sums[len(sums)-1]
 		sum.Open += u.Open
 		sum.Parked += u.Parked
+		sum.Edition2 += u.Edition2
+		sum.NoEdition += u.NoEdition
 	}
 	return sums
 }

@@ -185,6 +185,8 @@ type replay struct {
 	recorded   []history.Event
 	cursor     int
 	recordedAt int
+	// redone is the episode of [Execution.KeepEditionOf].
+	redone []history.Event
 }
 
 // New returns an execution that has not started.

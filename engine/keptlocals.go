@@ -50,7 +50,7 @@ func (x *Execution) shiftKeys(decided history.Body) {
 	case *history.TaskScheduled:
 		x.kept.keyShift = 0
 	case *history.PatchApplied:
-		if _, pauses := history.BeginsLocal(b); pauses || codecs.IsNote(b.Patch) {
+		if _, pauses := history.BeginsLocal(b); pauses || codecs.IsNote(b.Patch) || history.EditionOf(b) > 0 {
 			x.kept.keyShift++
 		}
 	}

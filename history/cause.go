@@ -142,6 +142,8 @@ func (c Cause) WithCode() Cause {
 		r = reason.Read(reason.ActivityUnbound, c.Reason)
 	case c.State == ActivityQueued: // or TurnQueued
 		r = reason.Read(reason.Queued, c.Reason)
+	case c.State == NeedsUpgrade:
+		r.Code = reason.NeedsUpgrade
 	case c.State == MemoryTooSmall:
 		r.Code = reason.MemoryTooSmall
 	case c.Kind == WaitsForCapacity && c.State == "":

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
@@ -36,11 +37,15 @@ type Episode struct {
 	Cancel *ExecutionCancelRequested
 	// CarriedUpdates are the updates that the code has not seen.
 	CarriedUpdates []*UpdateRequested
+	// EventsBefore says for each of the first CarriedUpdates how many of Carried have arrived before it. The other
+	// updates follow all events. It needs [EditionLevel].
+	EventsBefore []int
 	// Updates are the names of the updates that the code handles, sorted and without
 	// duplicates.
 	Updates []string
 	// Unrecorded are the updates among the arrived events that must not be recorded, in
 	// their order. If the episode is [Episode.Paused], the events that the code has not reached are among them.
+	// If it continues as new in edition 2, so are the external events behind an update that the code has not reached.
 	Unrecorded []UnrecordedUpdate
 	// Refused is true if the execution had exceeded a limit, and may now undo its steps.
 	Refused bool
@@ -215,17 +220,45 @@ func (t *TakenEvent) fields(c *pack.Codec) {
 	pack.Text(c, &t.Trace.State)
 }
 
+// CarriedMessages returns the carried events and updates, in the order in which the next execution gets them.
+func (e Episode) CarriedMessages() (all []Body) {
+	updates := 0
+	for i, event := range e.Carried {
+		for ; updates < min(len(e.EventsBefore), len(e.CarriedUpdates)) && e.EventsBefore[updates] <= i; updates++ {
+			all = append(all, e.CarriedUpdates[updates])
+		}
+		all = append(all, event)
+	}
+	for _, u := range e.CarriedUpdates[updates:] {
+		all = append(all, u)
+	}
+	return all
+}
+
+// Carry adds an event or an update behind those that the episode carries. It returns false for anything else.
+func (e *Episode) Carry(message Body) bool {
+	switch b := message.(type) {
+	case *EventRaised:
+		for len(e.EventsBefore) < len(e.CarriedUpdates) {
+			e.EventsBefore = append(e.EventsBefore, len(e.Carried))
+		}
+		e.Carried = append(e.Carried, b)
+	case *UpdateRequested:
+		e.CarriedUpdates = append(e.CarriedUpdates, b)
+	default:
+		return false
+	}
+	return true
+}
+
 // carried returns what the next execution gets, as events.
 func (e *Episode) carried() []Event {
 	var events []Event
-	for _, b := range e.Carried {
+	for _, b := range e.CarriedMessages() {
 		events = append(events, Event{ID: NoID, Body: b})
 	}
 	if e.Cancel != nil {
-		events = append(events, Event{ID: NoID, Body: e.Cancel})
-	}
-	for _, b := range e.CarriedUpdates {
-		events = append(events, Event{ID: NoID, Body: b})
+		events = slices.Insert(events, len(e.Carried), Event{ID: NoID, Body: e.Cancel})
 	}
 	return events
 }
@@ -237,14 +270,9 @@ func (e *Episode) setCarried(data []byte) error {
 		return err
 	}
 	for _, event := range events {
-		switch b := event.Body.(type) {
-		case *EventRaised:
-			e.Carried = append(e.Carried, b)
-		case *ExecutionCancelRequested:
-			e.Cancel = b
-		case *UpdateRequested:
-			e.CarriedUpdates = append(e.CarriedUpdates, b)
-		default:
+		if cancel, ok := event.Body.(*ExecutionCancelRequested); ok {
+			e.Cancel = cancel
+		} else if !e.Carry(event.Body) {
 			return fmt.Errorf("%w: %s is carried to the next execution", pack.ErrMalformed, Describe(event))
 		}
 	}

@@ -1,6 +1,9 @@
 package history
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Overview says whether anything in a task hub needs a person.
 type Overview struct {
@@ -94,4 +97,21 @@ type CodeUse struct {
 	AtLeast bool `json:"atLeast"`
 	// Workers counts the connected workers that run it.
 	Workers int `json:"workers,omitempty" msgpack:"-"`
+	// Edition2 counts the open ones of edition 2. NoEdition counts those that have not begun, or whose code is not in
+	// Go. The others have edition 0 or 1.
+	Edition2  int64 `json:"edition2,omitempty" msgpack:",omitempty"`
+	NoEdition int64 `json:"noEdition,omitempty" msgpack:",omitempty"`
+}
+
+// Editions says for people which editions have open runs. It is empty if none has.
+func (u CodeUse) Editions() string {
+	switch earlier := u.Open - u.Edition2 - u.NoEdition; {
+	case earlier > 0 && u.Edition2 > 0:
+		return fmt.Sprintf("0 or 1 (%d open), 2 (%d open)", earlier, u.Edition2)
+	case earlier > 0:
+		return "0 or 1"
+	case u.Edition2 > 0:
+		return "2"
+	}
+	return ""
 }

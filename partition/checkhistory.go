@@ -33,6 +33,9 @@ func checkHistory(in *foundRows, events []history.Event, inbox []*InboxMessage) 
 	case h.end == nil && rec.Status.Ended():
 		h.bad("history has no end, the record says %s", rec.Status)
 	}
+	if edition := history.EditionIn(events); edition != rec.Edition {
+		h.bad("the history has edition %d, the record says %d", edition, rec.Edition)
+	}
 	if h.last != rec.LastID {
 		h.bad("the last decision has ID %d, the record says %d", h.last, rec.LastID)
 	}

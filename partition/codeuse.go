@@ -34,6 +34,11 @@ func (s Sample) CodeInUse(r Reader) (uses []history.CodeUse, err error) {
 		return s.readPicked(r, l.prefix(s.Partition, 0), l.rows, most, func(_ Address, rec *Record) error {
 			u := use(rec.Name, rec.Version)
 			u.Open++
+			if rec.Edition == 2 {
+				u.Edition2++
+			} else if rec.Status == history.Pending || rec.Episodes == 0 || rec.Worker != nil {
+				u.NoEdition++
+			}
 			u.AtLeast = u.AtLeast || int64(most) < l.rows
 			if rec.IsParked() && rec.Parked.Cause != NoRoom {
 				u.Parked++

@@ -110,12 +110,7 @@ func firstMessages(r *Record, t Turn, end *history.ExecutionCompleted) []*InboxM
 	if t.Episode.Cancel != nil {
 		bodies = append(bodies, t.Episode.Cancel)
 	}
-	for _, b := range t.Episode.Carried {
-		bodies = append(bodies, b)
-	}
-	for _, b := range t.Episode.CarriedUpdates {
-		bodies = append(bodies, b)
-	}
+	bodies = append(bodies, t.Episode.CarriedMessages()...)
 	messages := make([]*InboxMessage, len(bodies))
 	for i, b := range bodies {
 		messages[i] = &InboxMessage{Event: arrivedEvent(t.Began, b)}

@@ -49,6 +49,9 @@ var reasonCodes = map[ParkCause]reason.Code{
 // MarshalText gives logs in JSON the name too.
 func (c ParkCause) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
+// BelowLevel is the name under which instances wait for a format level, with [NoRoom]. It is stored.
+const BelowLevel = "format level"
+
 // Parked says why an instance is parked.
 type Parked struct {
 	Cause ParkCause

@@ -144,6 +144,8 @@ type Record struct {
 	// [history.Note].Unclear has named another run: this one cannot learn what that has done, so its parent gets no
 	// clear failure.
 	WasUnclear, FollowsUnclear bool
+	// Edition is the one that the history records; 0: none. It needs format level 7.
+	Edition int
 
 	checks *checks // see tocheck.go; nil: there are none
 
@@ -163,7 +165,7 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -269,6 +271,7 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.WasUnclear)
 	c.Bool(&r.FollowsUnclear)
 	checksField(c, &r.checks)
+	pack.Number(c, &r.Edition)
 }
 
 // RecordKey is the key of the instance's record.
@@ -359,6 +362,7 @@ func (r *Record) String() string {
 		l.add("suspended=%q", r.SuspendReason)
 	}
 	l.number("to-check", int64(len(r.ToCheck())))
+	l.number("edition", int64(r.Edition))
 	l.number("kept", r.Kept)
 	l.number("earlier", int64(len(r.Earlier)))
 	r.Place.describe(&l)

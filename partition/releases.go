@@ -150,6 +150,9 @@ func recentRun(id history.InstanceID, rec *Record) RecentRun {
 		rests := len(rec.Awaits) > 0 && rec.Activities+rec.Children+rec.Calls+rec.Stored == 0 && len(rec.Retries) == 0 && !rec.IsParked()
 		run.Underway, run.Steps = !parked && !rests, rec.LastID+1
 	}
+	if rec.Edition > 0 {
+		run.Steps-- // its record is no step
+	}
 	if rec.Caller != 0 && rec.Parent != nil {
 		run.Parent = rec.Parent.Instance
 	}

@@ -382,10 +382,11 @@ func (w *rewinding) shorten() error {
 	return r.recallUntaken(w.past.rows[:w.cut])
 }
 
-// measure sets what the record says about the length of the history.
+// measure sets what the record says about the length and the edition of the history.
 func (r *Record) measure(rows [][]history.Event) {
-	r.Episodes, r.Events, r.LastID = int64(len(rows)), 0, history.NoID
+	r.Episodes, r.Events, r.LastID, r.Edition = int64(len(rows)), 0, history.NoID, 0
 	for _, events := range rows {
+		r.Edition = cmp.Or(r.Edition, history.EditionIn(events))
 		r.Events += int64(len(events))
 		for _, e := range events {
 			r.LastID = max(r.LastID, e.ID)

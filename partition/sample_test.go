@@ -166,7 +166,8 @@ func TestCodeInUseAtItsBounds(t *testing.T) {
 	c.read = 0
 	got, err := smallSample.CodeInUse(c)
 	want := []history.CodeUse{
-		{Name: "report", Open: 2, Parked: 2}, {Name: "order", Version: "3", Open: 6, AtLeast: true}, {Name: "order", Version: "2", Open: 3, Parked: 3},
+		{Name: "report", Open: 2, Parked: 2, NoEdition: 2}, {Name: "order", Version: "3", Open: 6, AtLeast: true, NoEdition: 6},
+		{Name: "order", Version: "2", Open: 3, Parked: 3},
 	}
 	if err != nil || !slices.Equal(got, want) || c.read > 100 {
 		t.Errorf("got %+v from %d rows, %v; want %+v", got, c.read, err, want)

@@ -231,6 +231,8 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 		}
 		if p.LacksMemory() {
 			t.Title, t.Exact = "orchestrations need a node with more memory", false
+		} else if p.Name == BelowLevel {
+			t.Title, t.Code, t.Exact = "instances wait for the upgrade of the cluster", string(reason.NeedsUpgrade), false
 		}
 	}
 	return t

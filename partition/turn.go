@@ -153,6 +153,7 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 	}
+	r.Edition = cmp.Or(r.Edition, history.EditionIn(t.Episode.Decided))
 	r.Episodes++
 	r.Events += int64(len(events))
 	if !t.ByServer {

@@ -97,6 +97,7 @@ func (p *Player) Redo(ctx context.Context, episode []history.Event) (*history.Ex
 		return recorded.Result, recorded.Failure, nil
 	})
 	p.code.LetFail(true)
+	p.code.KeepEditionOf(episode)
 	var now history.Episode
 	err := p.run(ctx, func() (err error) {
 		now, err = p.code.Run(arrived)

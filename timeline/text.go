@@ -54,6 +54,9 @@ func textOf(body history.Body, about topic) string {
 		if _, reason, ok := history.SkipsEvent(b); ok {
 			return "event skipped: " + reason
 		}
+		if edition := history.EditionOf(b); edition > 0 {
+			return "runs in edition " + strconv.Itoa(edition)
+		}
 		if history.IsTurnFull(b) {
 			return "turn is full, and continues in the next one"
 		}

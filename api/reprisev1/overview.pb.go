@@ -583,7 +583,11 @@ type CodeUse struct {
 	// at_least is set if the name may have more instances of any version, even of one without a row.
 	AtLeast bool `protobuf:"varint,5,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	// workers counts the connected workers that run it.
-	Workers       int32 `protobuf:"varint,6,opt,name=workers,proto3" json:"workers,omitempty"`
+	Workers int32 `protobuf:"varint,6,opt,name=workers,proto3" json:"workers,omitempty"`
+	// edition2 counts the open ones of edition 2.
+	Edition2 int64 `protobuf:"varint,7,opt,name=edition2,proto3" json:"edition2,omitempty"`
+	// no_edition counts those that have not begun, or whose code is not in Go. The others have edition 0 or 1.
+	NoEdition     int64 `protobuf:"varint,8,opt,name=no_edition,json=noEdition,proto3" json:"no_edition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -656,6 +660,20 @@ func (x *CodeUse) GetAtLeast() bool {
 func (x *CodeUse) GetWorkers() int32 {
 	if x != nil {
 		return x.Workers
+	}
+	return 0
+}
+
+func (x *CodeUse) GetEdition2() int64 {
+	if x != nil {
+		return x.Edition2
+	}
+	return 0
+}
+
+func (x *CodeUse) GetNoEdition() int64 {
+	if x != nil {
+		return x.NoEdition
 	}
 	return 0
 }
@@ -1153,14 +1171,17 @@ const file_reprise_v1_overview_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\"\x15\n" +
 	"\x13GetCodeInUseRequest\"?\n" +
 	"\x14GetCodeInUseResponse\x12'\n" +
-	"\x04uses\x18\x01 \x03(\v2\x13.reprise.v1.CodeUseR\x04uses\"\x98\x01\n" +
+	"\x04uses\x18\x01 \x03(\v2\x13.reprise.v1.CodeUseR\x04uses\"\xd3\x01\n" +
 	"\aCodeUse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x12\n" +
 	"\x04open\x18\x03 \x01(\x03R\x04open\x12\x16\n" +
 	"\x06parked\x18\x04 \x01(\x03R\x06parked\x12\x19\n" +
 	"\bat_least\x18\x05 \x01(\bR\aatLeast\x12\x18\n" +
-	"\aworkers\x18\x06 \x01(\x05R\aworkers\"\x14\n" +
+	"\aworkers\x18\x06 \x01(\x05R\aworkers\x12\x1a\n" +
+	"\bedition2\x18\a \x01(\x03R\bedition2\x12\x1d\n" +
+	"\n" +
+	"no_edition\x18\b \x01(\x03R\tnoEdition\"\x14\n" +
 	"\x12ListWorkersRequest\"C\n" +
 	"\x13ListWorkersResponse\x12,\n" +
 	"\aworkers\x18\x01 \x03(\v2\x12.reprise.v1.WorkerR\aworkers\"\x84\x06\n" +

@@ -7,26 +7,30 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // The format level says nothing about Go workers. One that cannot decode a history answers with an error that looks
 // transient, and would be asked again for ever. So the leader's node does not send it such a history.
 
-// releaseWithoutGraces is the only release of Go workers that lacks [history.AwaitedStep], and the tags of messages.
-const releaseWithoutGraces = "0.4"
+// oldWorkerLevels has the format level of each earlier release of Go workers.
+var oldWorkerLevels = map[string]int{"0.4": 5, "0.5": 6}
 
 // errOldWorker parks one instance. The worker still gets the others.
-var errOldWorker = contract.Because(leader.ErrNoLocal, "its history needs a Go worker that was built with Reprise 0.5 or later")
+var errOldWorker = contract.Because(leader.ErrNoLocal, "its history needs a Go worker that was built with a newer release of Reprise")
 
-// cannotRead reports whether the worker could not decode one of the events.
+// cannotRead reports whether the worker could not decode or replay one of the events.
 func cannotRead(w *history.Worker, events []history.Event) bool {
-	return w.Go.Release == releaseWithoutGraces && slices.ContainsFunc(events, hasNewForm)
+	known, old := oldWorkerLevels[w.Go.Release]
+	return old && slices.ContainsFunc(events, func(e history.Event) bool {
+		return needsEditions(e) || known < history.EffectsLevel && needsEffects(e)
+	})
 }
 
 // readableBy returns a request whose history fails with [errOldWorker] where the worker could not decode it.
 func readableBy(w *history.Worker, req *leader.EpisodeRequest) *leader.EpisodeRequest {
-	if w.Go.Release != releaseWithoutGraces {
+	if _, old := oldWorkerLevels[w.Go.Release]; !old {
 		return req
 	}
 	checked := *req
@@ -41,7 +45,19 @@ func readableBy(w *history.Worker, req *leader.EpisodeRequest) *leader.EpisodeRe
 	return &checked
 }
 
-func hasNewForm(e history.Event) bool {
+// needsEditions reports whether an event has a form of [history.EditionLevel].
+func needsEditions(e history.Event) bool {
+	switch b := e.Body.(type) {
+	case *history.PatchApplied:
+		return patches.Table[patches.NameOf(b.Patch)].Level >= history.EditionLevel
+	case *history.TaskCancelRequested:
+		return true
+	}
+	return false
+}
+
+// needsEffects reports whether an event has a field of [history.EffectsLevel].
+func needsEffects(e history.Event) bool {
 	switch b := e.Body.(type) {
 	case *history.TimerCreated:
 		return b.Step != nil

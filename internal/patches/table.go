@@ -1,5 +1,10 @@
 package patches
 
+import "strings"
+
+// NewestEdition is the highest edition that this release knows.
+const NewestEdition = 2
+
 // The names of corrections.
 const (
 	LostRace               = "reprise.lost-race-returns-event"
@@ -50,6 +55,16 @@ type Row struct {
 	Edition int
 	// About says what happened without the correction, or what the marker means.
 	About string
+}
+
+// NameOf returns the name under which [Table] has a recorded patch, or "" if the patch is a user's.
+func NameOf(patch string) (name string) {
+	for known := range Table {
+		if len(known) > len(name) && strings.HasPrefix(patch, known) {
+			name = known
+		}
+	}
+	return name
 }
 
 // Table has all names.

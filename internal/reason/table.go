@@ -17,6 +17,7 @@ const (
 	EndsProcess    Code = "ends-process"
 	NoKey          Code = "no-key"
 	UnknownField   Code = "unknown-field"
+	NeedsUpgrade   Code = "needs-upgrade"
 )
 
 // Why nobody runs the code of an instance.
@@ -112,6 +113,8 @@ var table = []row{
 	{code: CodecFails, decodes: true, label: "codec", person: true,
 		advice: []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}},
 	{code: NoRoom, label: "crowded"},
+	// Hosts send it as a kind of LacksLocal, because leaders of release 0.5 park an instance for that.
+	{code: NeedsUpgrade, within: LacksLocal, label: "crowded", texts: []string{"*edition %s needs a newer format level: upgrade all nodes of the cluster"}},
 	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
 		{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
 		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},

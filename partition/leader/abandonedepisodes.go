@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -23,6 +24,9 @@ var (
 func (pk *parking) parkAbandoned(j *job) error {
 	cause := partition.LocalActivityUnbound
 	switch known := pk.cfg.atLevel(history.EffectsLevel); {
+	case reason.Of(j.err).Code == reason.NeedsUpgrade && j.request.FormatLevel < history.EditionLevel:
+		pk.trials.continued(j.instance) // a leader of release 0.5 has parked it, and others, for their code
+		return pk.parkUntilRoom(j.instance, pk.backpressure.waitForLevelOf(history.EditionLevel, j.err.Error()))
 	case errors.Is(j.err, ErrCodec) && !known:
 		pk.logger.Warn("codec failed, and the episode will run again", "instance", j.instance.addr.String(), "error", j.err)
 		return pk.instances.retryLater(j.instance)

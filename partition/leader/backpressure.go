@@ -38,8 +38,8 @@ type backpressure struct {
 	full  map[InstanceRef]*fullEntity // in all partitions
 	askAt time.Duration               // when to ask next whether they have room, by the loop's uptime
 
-	belowLevel   heldSenders // see flowlevel.go
-	belowEffects bool        // one of them needs [history.EffectsLevel]
+	belowLevel  heldSenders // see flowlevel.go
+	neededLevel int         // the highest that one of them needs; 0: that of flow control
 }
 
 // noRoomError says that an instance has to wait, because what it sends to is full.

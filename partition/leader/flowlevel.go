@@ -12,8 +12,8 @@ import (
 
 const (
 	belowFlowControl = "queues and limiters need a newer format level: upgrade all nodes of the cluster"
-	// flowControlName is the name under which these instances are parked. It is stored.
-	flowControlName = "format level"
+	// flowControlName is the name under which these instances are parked.
+	flowControlName = partition.BelowLevel
 	// flowControlPoll is how often the leader looks at the level while there are any.
 	flowControlPoll = time.Second
 )
@@ -33,12 +33,13 @@ func needsFlowControl(decision history.Body) bool {
 func (bp *backpressure) checkLevel(e history.Event) error {
 	decision := e.Body
 	if decision.Kind() == history.KindEventSent && e.HasNote() && !bp.cfg.atLevel(history.EffectsLevel) { // other notes are left out
-		bp.belowEffects = true
-		return bp.waitForLevel("StartAndSend needs a newer format level: upgrade all nodes of the cluster")
+		return bp.waitForLevelOf(history.EffectsLevel, "StartAndSend needs a newer format level: upgrade all nodes of the cluster")
 	}
 	if b, ok := decision.(*history.SubOrchestrationInstanceCreated); ok && b.Queue != nil && b.Queue.Limits.CountsAway() && !bp.cfg.atLevel(history.EffectsLevel) {
-		bp.belowEffects = true
-		return bp.waitForLevel("CancelWithoutPlace needs a newer format level: upgrade all nodes of the cluster")
+		return bp.waitForLevelOf(history.EffectsLevel, "CancelWithoutPlace needs a newer format level: upgrade all nodes of the cluster")
+	}
+	if history.EditionOf(decision) > 0 && !bp.cfg.atLevel(history.EditionLevel) {
+		return bp.waitForLevelOf(history.EditionLevel, "editions need a newer format level: upgrade all nodes of the cluster")
 	}
 	if !needsFlowControl(decision) || bp.cfg.flowControl() {
 		return nil
@@ -47,8 +48,11 @@ func (bp *backpressure) checkLevel(e history.Event) error {
 }
 
 // waitForLevel returns the error that parks an instance until the level has risen.
-func (bp *backpressure) waitForLevel(reason string) error {
-	bp.belowLevel.held = true
+func (bp *backpressure) waitForLevel(reason string) error { return bp.waitForLevelOf(0, reason) }
+
+// waitForLevelOf is for a higher level than that of flow control.
+func (bp *backpressure) waitForLevelOf(level int, reason string) *noRoomError {
+	bp.belowLevel.held, bp.neededLevel = true, max(bp.neededLevel, level)
 	return &noRoomError{flowControlName, reason}
 }
 
@@ -57,7 +61,7 @@ func (bp *backpressure) levelDue() time.Duration {
 	switch {
 	case !bp.belowLevel.held:
 		return never
-	case bp.cfg.flowControl() && (!bp.belowEffects || bp.cfg.atLevel(history.EffectsLevel)):
+	case bp.cfg.flowControl() && bp.cfg.atLevel(bp.neededLevel):
 		return atOnce
 	}
 	return bp.uptime + flowControlPoll

@@ -45,6 +45,11 @@ func (is *instances) post(in *loadedInstance, m *message) error {
 		is.delivery.discard(m)
 		return nil
 	}
+	if m.isEventOrUpdate() {
+		if err := is.activities.timers.catchUp(in); err != nil {
+			return err
+		}
+	}
 	in.messages = append(in.messages, m)
 	if m.isTimer() && len(in.timingOut) == 0 {
 		in.timingOut = in.record.Awaits

@@ -94,6 +94,8 @@ type loadedInstance struct {
 	suspendsSoon bool
 	// timingOut are the events that the code waited for when a timer fired, until it waits again.
 	timingOut []string
+	// noTimerBefore spares [timers.catchUp] a search: no unfired timer is due before it. Zero: that is not known.
+	noTimerBefore time.Time
 	// emptyLooks counts the looks since the last one that has found an event.
 	emptyLooks int
 	// justPaused is set if no episode has started since a turn of this leader has paused.

@@ -188,7 +188,10 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note []byte) {
 		return n, nil
 	}
 	var found []*message
-	reach := in.reachOfLook(now)
+	reach, more := in.reachOfLook(now), false
+	if in.record.Edition >= 2 {
+		reach, more = in.reachInOrder(reach)
+	}
 	rest := slices.DeleteFunc(in.messages, func(m *message) bool {
 		reach--
 		finds := reach >= 0 && history.Finds(in.record.Look, m.Event)
@@ -202,7 +205,7 @@ func (in *loadedInstance) nextMessages(now time.Time) (n int, note []byte) {
 		return 1, nil
 	}
 	in.emptyLooks = 0
-	if n = in.limitMessages(portion(found)); n < len(found) {
+	if n = in.limitMessages(portion(found)); n < len(found) || more {
 		note = history.Note{MoreEvents: true}.Extra()
 	}
 	return 1 + n, note

@@ -71,6 +71,9 @@ func (r *RaiseRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: err}
 		return nil
 	}
+	if err := l.timers.catchUp(in); err != nil { // a timer can make the event wait
+		return err
+	}
 	if l.heldEvents.hold(q, in, r.Name, len(r.Data)) {
 		return nil
 	}

@@ -71,6 +71,7 @@ func (ts *timers) addAll(armed []partition.Timer) {
 // add takes a timer that was armed.
 func (ts *timers) add(t partition.Timer) {
 	ts.noteShort(t)
+	ts.noteArmed(t)
 	ts.watch(t)
 	ts.push(t)
 }

@@ -21,7 +21,8 @@ func CodeCommand(p *cli.Program) *cobra.Command {
 		Short: "Show which orchestrators and versions are still in use",
 		Long: `Count the orchestrations of the task hub that have not ended, by name and version.
 PARKED counts those of them that wait for code. WORKERS counts the connected workers
-that run them, if there are any.
+that run them, if there are any. EDITIONS says which editions have open runs; it
+appears once a run has edition 2.
 
 If a name has too many instances to read each, its counts begin with "at least". Then
 it may also have versions that are not shown.`,
@@ -55,11 +56,18 @@ func printCodeUses(p *cli.Program, uses []history.CodeUse) error {
 	if withWorkers {
 		header += "\tWORKERS"
 	}
+	withEditions := slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Edition2 > 0 })
+	if withEditions {
+		header += "\tEDITIONS"
+	}
 	cli.Printf(w, "%s\n", header)
 	for _, u := range uses {
 		cli.Printf(w, "%s\t%s\t%s\t%s", u.Name, cmp.Or(u.Version, "-"), boundedCount(u.Open, u.AtLeast), boundedCount(u.Parked, u.AtLeast))
 		if withWorkers {
 			cli.Printf(w, "\t%d", u.Workers)
+		}
+		if withEditions {
+			cli.Printf(w, "\t%s", cmp.Or(u.Editions(), "-"))
 		}
 		cli.Printf(w, "\n")
 	}

@@ -1,0 +1,33 @@
+package history
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/reprise-run/reprise/internal/patches"
+)
+
+// EditionRecord returns the decision with which an execution begins from edition 2 on. It needs [EditionLevel].
+func EditionRecord(edition int) *PatchApplied {
+	return &PatchApplied{Patch: patches.Edition + strconv.Itoa(edition)}
+}
+
+// EditionOf returns the edition if a decision is an [EditionRecord], and otherwise 0.
+func EditionOf(decision Body) int {
+	if p, ok := decision.(*PatchApplied); ok && strings.HasPrefix(p.Patch, patches.Edition) {
+		if n, err := strconv.Atoi(p.Patch[len(patches.Edition):]); err == nil && n >= 2 {
+			return n
+		}
+	}
+	return 0
+}
+
+// EditionIn returns the edition that some events record, or 0. Only the first decision of an execution can do that.
+func EditionIn(events []Event) int {
+	for _, e := range events {
+		if e.ID == 0 {
+			return EditionOf(e.Body)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,121 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// listener is code of edition 2. It sets timers of two hours, one hour and a day, and notes what arrives.
+type listener struct {
+	fakeExecutor
+	heard []string
+	err   error // of each episode
+}
+
+func (l *listener) Episode(_ context.Context, req EpisodeRequest) (episode history.Episode, _ error) {
+	for _, e := range req.Arrived {
+		switch b := e.Body.(type) {
+		case *history.ExecutionStarted:
+			episode.Decided = []history.Event{{Body: history.EditionRecord(2)}}
+			for i, hours := range []time.Duration{2, 1, 24} {
+				episode.Decided = append(episode.Decided, history.Event{ID: int32(i + 1), Body: &history.TimerCreated{FireAt: e.Time.Add(hours * time.Hour)}})
+			}
+		case *history.TimerFired:
+			l.heard = append(l.heard, fmt.Sprint("timer", b.TimerID))
+		case *history.EventRaised:
+			l.heard = append(l.heard, b.Name)
+		}
+	}
+	return episode, l.err
+}
+
+func newListener(t *testing.T) (*smallNode, *listener) {
+	n, code := newSmallNode(t), &listener{}
+	n.loop.cfg.Executor, n.loop.cfg.FormatLevel = code, func() int { return history.EditionLevel }
+	n.loop.cfg.Programs = func(string) []string { return []string{"the same"} }
+	return n, code
+}
+
+// The loop takes its inputs before it fires timers, so a jump of the clock is like a leader that lags.
+func TestLateEventOvertakesNoTimer(t *testing.T) {
+	for _, suspended := range []bool{false, true} {
+		n, code := newListener(t)
+		n.settle(n.start("a", "listen"))
+		if suspended {
+			n.must(n.do("a", &SuspendRequest{}))
+		}
+		n.must(n.raise("a", "timely", 0))
+		n.now = n.now.Add(3 * time.Hour)
+		n.must(n.raise("a", "late", 0))
+		n.now = n.now.Add(24 * time.Hour)
+		n.must(n.raise("a", "last", 0))
+		n.must(n.do("a", &ResumeRequest{}))
+		n.expect("the order", strings.Join(code.heard, " "), "timely timer2 timer1 late timer3 last")
+	}
+}
+
+func TestLookLetsOnlyOneEventOvertake(t *testing.T) {
+	for inbox, want := range map[string]string{"aab": "aa|b", "aaba": "aa+|ba", "baa": "a+|ba", "ata": "a+|ta", "ba": "a|b", "b": "|b"} {
+		in := &loadedInstance{record: &partition.Record{Edition: 2, Look: history.LooksFor("a")}}
+		in.messages = []*message{newMessage(time.Time{}, history.OrchestratorStarted{})}
+		letters := make(map[*message]string)
+		for _, letter := range strings.Split(inbox, "") {
+			m := newMessage(time.Time{}, &history.EventRaised{Name: letter})
+			if letter == "t" {
+				m.Event.Body = &history.TimerFired{}
+			}
+			in.messages, letters[m] = append(in.messages, m), letter
+		}
+		n, more := in.nextMessages(time.Time{})
+		got := ""
+		for i, m := range in.messages {
+			if got += letters[m]; i == n-1 && more != nil {
+				got += "+|"
+			} else if i == n-1 {
+				got += "|"
+			}
+		}
+		if got != want {
+			t.Errorf("a look for a divides %s into %s, want %s", inbox, got, want)
+		}
+	}
+}
+
+// A leader of release 0.5 does not know the reason, and parks the runs as if they lacked a local activity.
+func TestEditionGoesOnAfterAnOldLeader(t *testing.T) {
+	n, code := newListener(t)
+	level, ids := history.EffectsLevel, []string{"a", "b", "c"}
+	n.loop.cfg.FormatLevel = func() int { return level }
+	allAre := func(want string) {
+		t.Helper()
+		for range 2 * len(ids) {
+			n.now = n.now.Add(flowControlPoll)
+			n.settle()
+		}
+		for _, id := range ids {
+			n.expect(id, n.state(id), want)
+		}
+	}
+	why := reason.NeedsUpgrade.With("2")
+	code.err = contract.Because(ErrNoLocal, why.Text())
+	for _, id := range ids {
+		n.settle(n.start(id, "listen"))
+	}
+	allAre("Pending lacks-local")
+	code.err = why.Mark(code.err)
+	n.must(n.loop.parking.recover())
+	allAre("Pending needs-upgrade")
+	code.err = nil // a host that records the edition too early
+	n.must(n.loop.parking.recover())
+	allAre("Pending needs-upgrade")
+	level = history.EditionLevel
+	allAre("Running")
+}
