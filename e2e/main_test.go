@@ -28,6 +28,7 @@ func TestMain(m *testing.M) {
 		bindLimited(r)
 		bindGreeter(r)
 		bindLooker(r)
+		bindEditionTeller(r)
 	}
 	testcluster.Main(map[string]func(){
 		"node":       func() { testcluster.RunNode(binding) },

@@ -145,6 +145,7 @@ var newForms = []struct {
 	{"a list of streams", 5, listStreams},
 	{"an event that nobody receives", 1, useUntakenEvent},
 	{"a look for an event", 6, useLook},
+	{"a run of edition 2", 7, useEdition},
 	{"a payload that is stored once", 5, usePayloadTwice},
 	{"a drain", 5, func(ctx context.Context, api *client.Client) error {
 		if err := api.BeginDrain(ctx, "no-such-node"); !errors.Is(err, client.ErrNoNode) {
@@ -260,6 +261,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	limited := startLimitedRuns(ctx, t, newest)
 	checkGreetings := startGreeters(ctx, t, newest)
+	checkEditions := startEditionTellers(ctx, t, newest, old.FormatLevel)
 	tryNewForms(ctx, t, newest, old.FormatLevel)
 
 	u.roll(ctx, t, this, c.Nodes[1:]...)
@@ -277,6 +279,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	awaitCompleted(ctx, t, newest, limited.ids)
 	checkGreetings()
+	checkEditions()
 	tryNewForms(ctx, t, newest, layout.FormatLevel)
 	refuses(ctx, t, program, c.Nodes[2])
 	u.roll(ctx, t, this, c.Nodes...)

@@ -1,4 +1,4 @@
 # The least that the chart needs.
-image: reprise:0.5.0
+image: reprise:0.6.0
 insecure: true
 spread: none
