@@ -45,8 +45,8 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 	options := a.options
 	options.apply(opts)
 	o.registry.defaults.complete(a.name, &options)
-	f := o.promise(a.what)
-	if f.done {
+	f := o.newCall(a.what)
+	if f.noEffect = options.noEffect; f.done {
 		return Future[Out]{f}
 	}
 	input, err := EncodePayload(o.codec, "input of "+f.what, in)
@@ -150,16 +150,17 @@ func BindOtherActivities(r *Registry, fn func(ctx context.Context, name string, 
 
 // ActivityOption sets how an activity runs: [Retry], [RetryWith], [Timeout],
 // [HeartbeatTimeout], [ScheduleToStart], [ScheduleToClose], [AtMostOnce], [Priority],
-// [FairnessKey], [OnNodes], [Local], [Uses], [LimiterKey], [Cost].
+// [FairnessKey], [OnNodes], [Local], [Uses], [LimiterKey], [Cost], [NoEffect].
 type ActivityOption interface{ activity(*activityOptions) }
 
 type activityOptions struct {
-	retries Retries
-	timeout time.Duration
-	task    history.TaskOptions
-	use     limiterOptions
-	local   bool
-	err     error
+	retries  Retries
+	timeout  time.Duration
+	task     history.TaskOptions
+	use      limiterOptions
+	local    bool
+	noEffect bool
+	err      error
 }
 
 func (s *activityOptions) apply(opts []ActivityOption) {
@@ -202,7 +203,10 @@ type TimeLimit time.Duration
 // program completes it.
 //
 // An attempt of an activity that takes longer fails with [ErrTimeout], and its context is
-// canceled. A sub-orchestration that takes longer is canceled with [ErrTimeout] as the
+// canceled. From edition 2 on, the call returns when the function has, or after the grace, and its
+// error also is [ErrOutcomeUnknown].
+//
+// A sub-orchestration that takes longer is canceled with [ErrTimeout] as the
 // cause. It may clean up, and its parent gets the outcome that it ends with.
 func Timeout(d time.Duration) TimeLimit { return TimeLimit(d) }
 
@@ -317,6 +321,7 @@ func beginLocal[In any](o *Orchestration, all *attempts, name string, input hist
 		p.Result, p.Failure = o.h.RunLocal(task)
 		p.Repeated = task.Repeated
 		all.future.trail.began(history.AwaitedStep{TaskID: task.ID, Name: name, Local: true})
+		all.future.taskID = task.ID
 		settled(p)
 		return nil
 	}

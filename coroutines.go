@@ -1,11 +1,8 @@
 package reprise
 
 import (
-	"errors"
 	"slices"
 
-	"github.com/reprise-run/reprise/engine"
-	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/patches"
 )
 
@@ -16,45 +13,25 @@ import (
 // Use Go instead of the go statement, and [WaitGroup], [Channel], [Mutex] and [Semaphore]
 // of this package instead of those of package sync.
 //
-// Go does not wait for the coroutine; [WaitGroup] does. A coroutine that still runs when
-// the orchestrator returns is canceled, and the orchestration ends when the coroutine has
-// cleaned up and ended. If a coroutine panics, the orchestrator panics where it waits. If
+// Go does not wait for the coroutine; [WaitGroup] does. When its scope ends, a coroutine may finish the call that it
+// has begun, or its work on a message; see [Orchestration.Scope]. Then it is canceled, and may clean up.
+//
+// If a coroutine panics, the orchestrator panics where it waits. If
 // all coroutines wait for each other, the orchestrator panics with the lines where they
 // wait.
-func (o *Orchestration) Go(fn func(o *Orchestration)) {
-	o.h.Go(func() { fn(o) })
+func (o *Orchestration) Go(fn func(o *Orchestration)) { o.startBranch(fn) }
+
+// Background is [Orchestration.Go] for work that never finishes by itself, such as the renewal of a lease. It goes on
+// while the other work of its scope finishes, and is canceled then. The status does not ask a person to check its calls.
+func (o *Orchestration) Background(fn func(o *Orchestration)) {
+	if b := o.startBranch(fn); o.edition2() {
+		b.home.background = true
+	}
 }
 
-// errReturned cancels coroutines that still run when the orchestrator returns.
-var errReturned = &CanceledError{Reason: "the orchestrator has returned"}
-
-// toEnd calls the function of an orchestrator, and then lets its coroutines end.
-func toEnd[Out any](o *Orchestration, fn func() (Out, error)) (out Out, err error) {
-	defer func() { err = o.endCoroutines(err) }()
-	return fn()
-}
-
-// endCoroutines cancels the coroutines that still run, and waits until they have ended. It
-// returns the error of the orchestrator: err, and what the coroutines could not undo.
-func (o *Orchestration) endCoroutines(err error) error {
-	o.h.EndCoroutines(func() {
-		o.returned = true
-		o.root.cancel(errReturned)
-	}, func(p *engine.CoroutinePanic) {
-		f := envelope.SealFailure(o.codec, (&PanicError{Value: p.Value, Stack: p.Stack}).failure())
-		o.Log().Error("coroutine panicked after the orchestrator had returned", "panic", f.Message, "stack", f.Stack)
-	})
-	if o.root.err == errReturned {
-		o.root.err = nil // the orchestration itself was not canceled
-	}
-	switch {
-	case o.notUndone == nil:
-		return err
-	case IsContinueAsNew(err):
-		return o.notUndone
-	default:
-		return errors.Join(err, o.notUndone)
-	}
+func (o *Orchestration) startBranch(fn func(o *Orchestration)) (b *branch) {
+	o.h.Go(func() { o.runBranch(b, func() { fn(o) }) })
+	return o.here().newBranch(o.branch())
 }
 
 // WaitGroup waits for coroutines of an orchestration. The zero value is ready to use.
@@ -67,6 +44,8 @@ func (o *Orchestration) endCoroutines(err error) error {
 type WaitGroup struct {
 	// running counts the coroutines that have not ended, by their scopes.
 	running map[*scope]int
+	// interrupted is true if a cancellation has reached the code of a coroutine.
+	interrupted bool
 }
 
 // Go runs fn as a coroutine that the group waits for; see [Orchestration.Go].
@@ -74,11 +53,13 @@ func (w *WaitGroup) Go(o *Orchestration, fn func(o *Orchestration)) {
 	if w.running == nil {
 		w.running = make(map[*scope]int)
 	}
-	w.running[o.scope]++
+	scope := o.here().scope
+	w.running[scope]++
 	o.Go(func(o *Orchestration) {
 		defer func() {
-			if w.running[o.scope]--; w.running[o.scope] == 0 {
-				delete(w.running, o.scope)
+			w.interrupted = w.interrupted || o.branch().interrupted
+			if w.running[scope]--; w.running[scope] == 0 {
+				delete(w.running, scope)
 			}
 		}()
 		fn(o)
@@ -87,13 +68,23 @@ func (w *WaitGroup) Go(o *Orchestration, fn func(o *Orchestration)) {
 
 // Wait waits until all coroutines of the group have ended. If the scope of o is canceled
 // before that, it returns the *[CanceledError]. But first it waits for the coroutines that
-// are canceled too, because they may have to clean up.
+// are canceled too, because they may have to clean up. From edition 2 on, it returns nil if all have
+// finished before the cancellation could stop them.
 func (w *WaitGroup) Wait(o *Orchestration) error {
-	err := o.WaitUntil(func() bool { return len(w.running) == 0 })
+	b := o.branch()
+	interrupted := b.interrupted
+	err := o.waitUntil(func() bool { return len(w.running) == 0 })
 	if err != nil && w.cleansUp() && o.h.Corrected(patches.WaitsForCleanup) {
 		o.wait(func() bool { return !w.cleansUp() })
 	}
-	return err
+	switch {
+	case !o.edition2() || len(w.running) > 0:
+		return err
+	case w.interrupted:
+		return o.Canceled()
+	}
+	b.interrupted = interrupted
+	return nil
 }
 
 // cleansUp reports whether a coroutine still runs although it is canceled.
@@ -148,6 +139,7 @@ func (c *Channel[T]) Send(o *Orchestration, v T) error {
 // Receive waits for the next value. The error is [ErrClosed] if the channel is closed and
 // empty, or the *[CanceledError] of the scope of o.
 func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
+	defer o.mayHaveGotMessage()
 	var v T
 	switch {
 	case len(c.buffer) > 0:
@@ -185,7 +177,7 @@ func (t *transfer[T]) take(v T) { t.value, t.done = v, true }
 // wait queues the transfer until it is done or the scope of o is canceled.
 func (t *transfer[T]) wait(o *Orchestration, queue *[]*transfer[T]) error {
 	*queue = append(*queue, t)
-	if err := o.WaitUntil(func() bool { return t.done }); err != nil {
+	if err := o.waitUntil(func() bool { return t.done }); err != nil {
 		leave(queue, t)
 		return err
 	}
@@ -213,7 +205,8 @@ func (s *Semaphore) Acquire(o *Orchestration) error {
 	}
 	p := &pass{}
 	s.queue = append(s.queue, p)
-	if err := o.WaitUntil(func() bool { return p.given }); err != nil {
+	defer o.branch().queue()()
+	if err := o.waitUntil(func() bool { return p.given }); err != nil {
 		leave(&s.queue, p)
 		return err
 	}

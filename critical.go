@@ -32,6 +32,9 @@ const MaxLocked = history.MaxLockSet
 // effects. The locks are held until fn has returned or panicked, or until the
 // orchestration has ended in any other way. They survive crashes of nodes.
 //
+// From edition 2 on, a section is a block like [Orchestration.Scope]. Once it is entered, a cancellation reaches it only
+// after the grace; see [WithGrace]. The error and the status then name the section.
+//
 // Critical sections cannot deadlock, because the following rules apply from the request
 // for the locks until their release. They apply to all coroutines of the orchestration,
 // and breaking them gives an error:
@@ -49,11 +52,12 @@ func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ..
 	if err := errors.Join(o.section.checkNesting(), lock.problem(), options.err); err != nil {
 		return fmt.Errorf("enter a critical section over %v: %w", lock, err)
 	}
-	entered := o.promise(fmt.Sprintf("critical section over %v", lock))
+	o = o.here()
+	entered := o.newFuture(fmt.Sprintf("critical section over %v", lock), o.scope.whyNoStep(o.branch()))
 	if entered.done {
 		return entered.err
 	}
-	s := &Section{o: o, locked: lock.entities}
+	s := &Section{o: o, locked: lock.entities, entered: entered}
 	entered.cancel = func(string) { s.leave() }
 	entered.begun = true
 	s.lock = o.h.RequestLock(&history.EntityLockRequested{LockSet: lock.entities}, func(*engine.Promise) { entered.settle(nil, nil) })
@@ -61,6 +65,9 @@ func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ..
 	defer s.leave()
 	if err := options.wait(o, Future[None]{entered}); err != nil {
 		return err
+	}
+	if o.edition2() {
+		return s.run(fn)
 	}
 	return fn(s)
 }
@@ -129,6 +136,7 @@ func EnterWithin(d time.Duration) SectionOption {
 }
 
 func (s sectionOptions) wait(o *Orchestration, entered Future[None]) error {
+	defer o.branch().queue()()
 	if s.within == 0 {
 		_, err := entered.Await(o)
 		return err
@@ -140,23 +148,33 @@ func (s sectionOptions) wait(o *Orchestration, entered Future[None]) error {
 // Section is a critical section that an orchestration is in. Use it with [Do] and
 // [StartIn].
 type Section struct {
-	o      *Orchestration
-	locked []history.InstanceID // sorted
-	lock   *engine.Promise
-	left   bool
+	o       *Orchestration
+	locked  []history.InstanceID // sorted
+	lock    *engine.Promise
+	left    bool
+	entered *future
+	// From edition 2 on, its work has a scope, and grace is the timer that delays a cancellation.
+	scope *scope
+	grace *engine.Promise
+	cut   bool // the grace is over
 }
 
 // Do calls an operation of a locked entity and waits for its outcome. The error is that of
 // the operation, or says that the entity is not locked.
 func Do[State, In, Out any](s *Section, e EntityRef[State], p Operation[State, In, Out], in In, opts ...OperationOption) (Out, error) {
-	return StartIn(s, e, p, in, opts...).Await(s.o)
+	f := StartIn(s, e, p, in, opts...)
+	s.o.wait(func() bool { return f.f.done })
+	return f.outcome()
 }
 
 // StartIn calls an operation of a locked entity and returns a future of its output, so
 // that several entities can work at the same time. The operation runs in the section even
 // if the section ends before the future is done.
 func StartIn[State, In, Out any](s *Section, e EntityRef[State], p Operation[State, In, Out], in In, opts ...OperationOption) Future[Out] {
-	return p.start(s.o, s, e, in, opts)
+	o, shield := s.scopeOfCall()
+	f := p.start(o, s, e, in, opts)
+	f.f.shield = shield
+	return f
 }
 
 // leave unlocks the entities, and withdraws requests for locks.

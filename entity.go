@@ -147,7 +147,7 @@ func (p Operation[State, In, Out]) Signal(from Sender, e EntityRef[State], in In
 func (p Operation[State, In, Out]) start(o *Orchestration, s *Section, e EntityRef[State], in In, opts []OperationOption) Future[Out] {
 	options := p.options
 	options.apply(opts)
-	f := o.promise(p.what(e))
+	f := o.newCall(p.what(e))
 	if f.done {
 		return Future[Out]{f}
 	}

@@ -91,7 +91,7 @@ var (
 )
 
 // CanceledError is returned by waits in a canceled scope. errors.Is finds [ErrCanceled]
-// and the cause in it. It is also the error of a canceled orchestration, and the cause of
+// in it. It is also the error of a canceled orchestration, and the cause of
 // the context of an activity that is not needed any more.
 type CanceledError struct {
 	// Reason is a text for people. It may be empty.
@@ -99,6 +99,10 @@ type CanceledError struct {
 	cause  error
 	// secret is true if Reason is the text of an error, and the codec encrypts those.
 	secret bool
+	// origin is the birth of the scope that was canceled first.
+	origin moment
+	// refusal is set in the error of a call that never began. It is the cancellation that has refused the call.
+	refusal *CanceledError
 }
 
 // recordedReason returns the reason for histories and logs.
@@ -120,11 +124,13 @@ func (e *CanceledError) Error() string {
 // ErrorCode implements [CodedError].
 func (*CanceledError) ErrorCode() string { return ErrCanceled.code }
 
-// Is reports whether target is [ErrCanceled].
-func (*CanceledError) Is(target error) bool { return ErrCanceled.Is(target) }
+// Is reports whether target is [ErrCanceled]. The error of a call that the cancellation has refused also is [ErrNotBegun].
+func (e *CanceledError) Is(target error) bool {
+	return ErrCanceled.Is(target) || e != nil && e.refusal != nil && (target == error(ErrNotBegun) || target == error(e.refusal))
+}
 
 // Unwrap returns the cause: [ErrTimeout] for a deadline, or the argument of
-// [Orchestration.Cancel].
+// [Orchestration.Cancel]. From edition 2 on it returns nil, and only the error of the canceled scope has the cause.
 func (e *CanceledError) Unwrap() error { return e.cause }
 
 // PanicError is the panic of an activity, an operation or an orchestrator.

@@ -102,6 +102,8 @@ func (r *failureRecorder) failureOf(err error, depth int) *history.Failure {
 	case *waitRequest:
 		r.waits.add(e)
 		return r.failureOf(e.err, depth)
+	case *timeoutError:
+		return e.record(r, depth)
 	case *ofOtherStep:
 		return r.failureOf(e.error, depth).AsBegun()
 	case *nonRetryable:
@@ -152,6 +154,8 @@ func (r *failureRecorder) addMarked(f *history.Failure, err error) {
 	case *RemoteError:
 		wrap(f, e.failure.WithoutWait())
 		return
+	case *timeoutError:
+		r.addMarked(f, ErrTimeout)
 	case *waitRequest:
 		r.waits.add(e)
 	case *nonRetryable:

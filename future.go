@@ -1,11 +1,8 @@
 package reprise
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"iter"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -18,14 +15,25 @@ type Future[T any] struct{ f *future }
 
 // Await waits for the value. Later calls return the same value or error.
 //
-// If the scope of o is canceled in the meantime, Await returns a *[CanceledError]. A
-// sub-orchestration of that scope is asked to end; then Await waits for its outcome and
-// returns that.
+// If the scope of o is canceled in the meantime, a timer or a wait for a message returns a *[CanceledError]. A call of
+// that scope is asked to end, and Await returns what has happened: its result, an error with one of your codes, or
+// [ErrCanceled]. For an activity, that also is [ErrNotBegun] or [ErrOutcomeUnknown]. Before edition 2, Await waits only
+// for a sub-orchestration.
 func (f Future[T]) Await(o *Orchestration) (T, error) {
-	f.of(o)
+	o.h.RefuseReadOnly("wait")
+	o = o.here()
+	b := o.branch()
+	b.awaits = f.of(o)
+	defer func() { b.awaits = nil }()
+	if f.f.message != nil {
+		if _, err := o.first([]*future{f.f}); err != nil {
+			return *new(T), err
+		}
+		return f.outcome()
+	}
 	o.wait(func() bool { return f.f.done || o.scope.err != nil && !f.f.ending })
 	if !f.f.done {
-		return *new(T), o.refuse()
+		return *new(T), o.refuse(o.scope.err)
 	}
 	return f.outcome()
 }
@@ -33,6 +41,9 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 // Done reports whether Await would return without waiting. From [Event.Receive] until the
 // orchestrator next has to wait, it finds the same events as [Event.TryReceive], and is a step like it.
 func (f Future[T]) Done() bool {
+	if f.f != nil && f.f.o.edition2() {
+		return f.f.isDone()
+	}
 	if f.f != nil && !f.f.done && f.f.arrival != nil {
 		f.f.o.h.Refresh(f.f.arrival)
 	}
@@ -43,7 +54,7 @@ func (f Future[T]) Done() bool {
 	return true
 }
 
-// Cancel says that the value is not needed any more. Await then returns [ErrCanceled]. An
+// Cancel says that the value is not needed any more. See [Future.Await] for its outcome. An
 // activity that runs gets a canceled context, and a timer does not fire. Cancel has no
 // effect on a future that is done, with one exception: if an event or an update has arrived,
 // and the orchestrator has not looked at it, the next future of that name gets it.
@@ -64,6 +75,7 @@ func (f Future[T]) of(o *Orchestration) *future {
 
 func (f Future[T]) outcome() (T, error) {
 	f.f.read()
+	f.f.see()
 	if f.f.err != nil {
 		return *new(T), f.f.trail.explain(f.f.err)
 	}
@@ -84,20 +96,23 @@ func (f Future[T]) outcome() (T, error) {
 	return DecodePayload[T](f.f.o.codec, value+f.f.what, f.f.result)
 }
 
-// Awaitable is a future of any type, for [Select].
+// Awaitable is a future of any type, for [Race] and [First].
 type Awaitable interface {
 	of(o *Orchestration) *future
 }
 
 // future is a [Future] without its type.
 type future struct {
-	o      *Orchestration
-	what   string // names it in errors
-	done   bool
-	order  int // its number in the order in which futures were done
-	result history.Payload
-	err    error
-	value  *engine.Update // the update, if the future waits for one
+	o        *Orchestration
+	what     string // names it in errors
+	born     moment
+	by       *branch // which has made it
+	done     bool
+	position int // the [engine.Handle.Position] of its outcome
+	order    int // its number in the order in which futures were done
+	result   history.Payload
+	err      error
+	value    *engine.Update // the update, if the future waits for one
 	// arrival is the promise of an event or an update; nil for everything else.
 	arrival *engine.Promise
 	// waiters are called once, when the future is done.
@@ -117,19 +132,47 @@ type future struct {
 	allOrNothing bool
 	// queued is true once a [queue] has the future, and relies on it to stay done.
 	queued bool
-	// ending is true after askToEnd has returned true.
+	// ending is true once a call was asked to end, and its outcome will still arrive.
 	ending bool
+	// canceled is the error with which it was canceled. aborted is true if that has become its outcome.
+	canceled error
+	aborted  bool
+	// seen is true once the code has got its outcome.
+	seen bool
+	// due is the time of a timer.
+	due time.Time
+	// shield is for [future.movesToShield].
+	shield *scope
+
+	// From edition 2 on, message is set for an event or an update, and call while a call is not done.
+	message *messageWait
+	call    *attempts
+	// owed is true if somebody relies on the call to finish, although no code may look at its outcome.
+	owed bool
+	// These name the call for a person; see [future.askForCheck].
+	check    *check
+	taskID   int32
+	noEffect bool
+
 	// step has the decisions of a step of a saga.
 	step  *engine.SagaStep
+	saga  *Saga
 	trail trail
 }
 
 // promise returns a future of the scope of o. If the scope is canceled, the future is done
 // already, and the caller must not make a decision for it.
 func (o *Orchestration) promise(what string) *future {
-	f := &future{o: o, what: what}
-	if o.scope.err != nil {
-		f.settle(nil, o.refuse())
+	o = o.here()
+	return o.newFuture(what, o.scope.err)
+}
+
+// newFuture is [Orchestration.promise] with another reason to refuse the future, or nil.
+func (o *Orchestration) newFuture(what string, refusal *CanceledError) *future {
+	f := &future{o: o, what: what, born: nextMoment(), by: o.branch()}
+	if refusal != nil {
+		f.aborted = true
+		f.settle(nil, o.refuse(refusal))
 	} else {
 		o.scope.add(f)
 	}
@@ -142,9 +185,12 @@ func (f *future) settle(result history.Payload, err error) {
 	}
 	f.o.settled++
 	f.done, f.order, f.result, f.err = true, f.o.settled, result, err
-	f.cancel, f.askToEnd = nil, nil
+	f.cancel, f.askToEnd, f.call = nil, nil, nil
+	if f.position = f.o.h.Position(); f.message != nil && err == nil {
+		f.position, f.order = f.arrival.Position(), 0
+	}
 	if f.arrival == nil || err != nil {
-		delete(f.o.scope.pending, f)
+		f.o.scope.remove(f)
 	}
 	waiters := f.waiters
 	f.waiters = nil
@@ -156,7 +202,7 @@ func (f *future) settle(result history.Payload, err error) {
 // read notes that the orchestrator knows that the future is done.
 func (f *future) read() {
 	if f.arrival != nil && f.o.h.Read(f.arrival) {
-		delete(f.o.scope.pending, f)
+		f.o.scope.remove(f)
 	}
 }
 
@@ -164,19 +210,39 @@ func (f *future) read() {
 // wait. The future then has the error err.
 func (f *future) giveBack(err error, patch string) {
 	if f.arrival != nil && f.o.h.Return(f.arrival, patch) {
-		f.result, f.value, f.err = nil, nil, err
-		delete(f.o.scope.pending, f)
+		f.result, f.value, f.err, f.aborted = nil, nil, err, true
+		f.o.scope.remove(f)
 	}
 }
 
-// end cancels what the future waits for, and settles it with err. A sub-orchestration is
-// only asked to end, and the future is done when it has ended.
+// endWithScope is [future.end] for a cancellation of its scope.
+func (f *future) endWithScope(err *CanceledError) {
+	switch {
+	case !f.o.edition2():
+		if err == errReturned && f.askToEnd != nil || f.movesToShield() { // sub-orchestrations may outlive their parent
+			return
+		}
+	case f.call != nil && !f.ending:
+		f.owed = f.owed || f.by.owesWork(err) || f.o.scope.cutsShort(err)
+	case f.call == nil && f.by.awaits == f && f.by.owesWork(err):
+		f.o.nameUnfinished(f.by, f.what)
+	}
+	f.end(err, err.recordedReason())
+}
+
+// end cancels what the future waits for, and settles it with err. A call may
+// only be asked to end, and the future is done when it has ended.
 func (f *future) end(err error, reason string) {
 	if f.done {
 		f.giveBack(err, engine.CanceledWait)
 		return
 	}
 	if f.ending {
+		return
+	}
+	if f.canceled = err; f.call != nil {
+		f.ending = true
+		f.call.requestEnd(reason)
 		return
 	}
 	if f.askToEnd != nil && f.askToEnd(reason) {
@@ -186,6 +252,7 @@ func (f *future) end(err error, reason string) {
 	if f.cancel != nil {
 		f.cancel(reason)
 	}
+	f.aborted = true
 	f.settle(nil, err)
 }
 
@@ -194,6 +261,11 @@ func (f *future) end(err error, reason string) {
 //
 //	quotes, err := reprise.All(o, Quote.Start(o, "A"), Quote.Start(o, "B"))
 func All[T any](o *Orchestration, fs ...Future[T]) ([]T, error) {
+	if o = o.here(); o.edition2() && o.scope.whyNoMessage() == nil {
+		all := futuresOf(o, fs)
+		listen(all...)
+		defer stopListening(all...)
+	}
 	values := make([]T, len(fs))
 	var errs []error
 	canceled := false
@@ -212,179 +284,6 @@ func All[T any](o *Orchestration, fs ...Future[T]) ([]T, error) {
 	return values, errors.Join(errs...)
 }
 
-// Any waits for the first future to finish, even if it fails, and cancels the others. It
-// returns the index and the outcome of that future.
-func Any[T any](o *Orchestration, fs ...Future[T]) (int, T, error) {
-	cases := make([]Awaitable, len(fs))
-	for i, f := range fs {
-		cases[i] = f
-	}
-	first := Select(o, cases...)
-	v, err := fs[first].outcome()
-	return first, v, err
-}
-
-// Select waits for the first future to finish, even if it fails, cancels the others, and
-// returns its index. The futures may have different types.
-//
-//	approval, deadline := Approved.Receive(o), o.Timer(24*time.Hour)
-//	if reprise.Select(o, approval, deadline) == 1 {
-//		return errTooLate
-//	}
-func Select(o *Orchestration, cases ...Awaitable) int {
-	if len(cases) == 0 {
-		panic(misuse("Select and Any need at least one future"))
-	}
-	q := enqueue(o, cases)
-	first := q.next()
-	q.futures[first].read()
-	q.cancelRest(ErrCanceled, "")
-	return first
-}
-
-// First waits for the first future to finish, even if it fails, and returns its index. In
-// contrast to [Select], it cancels nothing. Use it in a loop:
-//
-//	deadline := o.Timer(24*time.Hour)
-//	for {
-//		item := Items.Receive(o)
-//		first, err := reprise.First(o, item, deadline)
-//		if err != nil || first == 1 {
-//			item.Cancel(o) // otherwise it takes the next item
-//			return err
-//		}
-//		add(item.Await(o))
-//	}
-//
-// If the scope of o is canceled before a future is done, First returns -1 and the
-// *[CanceledError].
-func First(o *Orchestration, cases ...Awaitable) (int, error) {
-	if len(cases) == 0 {
-		panic(misuse("First needs at least one future"))
-	}
-	futures := make([]*future, len(cases))
-	for i, c := range cases {
-		futures[i] = c.of(o)
-	}
-	first := -1
-	o.wait(func() bool {
-		ending := false // a sub-orchestration ends before its parent
-		for i, f := range futures {
-			switch {
-			case !f.done:
-				ending = ending || f.ending
-			case !f.isCanceledBy(o.scope) && (first < 0 || f.order < futures[first].order):
-				first = i
-			}
-		}
-		return first >= 0 || o.scope.err != nil && !ending
-	})
-	if first < 0 {
-		return first, o.refuse()
-	}
-	futures[first].read()
-	return first, nil
-}
-
-// isCanceledBy reports whether the future is done because the scope was canceled.
-func (f *future) isCanceledBy(s *scope) bool { return s.err != nil && f.err == error(s.err) }
-
-// Result is the outcome of a future.
-type Result[T any] struct {
-	Value T
-	Err   error
-}
-
-// AsCompleted yields the index and the outcome of each future, in the order in which they
-// finish. Replay yields the same order. Leaving the loop early cancels the remaining
-// futures.
-//
-//	for i, result := range reprise.AsCompleted(o, quotes...) { … }
-func AsCompleted[T any](o *Orchestration, fs ...Future[T]) iter.Seq2[int, Result[T]] {
-	return func(yield func(int, Result[T]) bool) {
-		cases := make([]Awaitable, len(fs))
-		for i, f := range fs {
-			cases[i] = f
-		}
-		q := enqueue(o, cases)
-		for range fs {
-			i := q.next()
-			v, err := fs[i].outcome()
-			if !yield(i, Result[T]{v, err}) {
-				q.cancelRest(ErrCanceled, "")
-				return
-			}
-		}
-	}
-}
-
-// WithTimeout waits for f for at most d. When the time is over, it cancels f and returns
-// [ErrTimeout]. It does not wait for the end of a sub-orchestration; [Timeout] does.
-func WithTimeout[T any](o *Orchestration, d time.Duration, f Future[T]) (T, error) {
-	if f.of(o).done {
-		return f.outcome()
-	}
-	timer := o.Timer(d)
-	if Select(o, f, timer) == 0 {
-		return f.outcome()
-	}
-	if timer.f.err != nil { // the scope was canceled; if f is a sub-orchestration, it may still end
-		return f.Await(o)
-	}
-	return *new(T), fmt.Errorf("%s: no outcome within %v: %w", f.f.what, d, o.timeout())
-}
-
-// queue yields futures in the order in which they finish.
-type queue struct {
-	o       *Orchestration
-	futures []*future
-	done    []int // indexes, in the order in which the futures finished
-	taken   int
-	// canceled is true after the remaining futures were canceled together with the scope.
-	canceled bool
-}
-
-func enqueue(o *Orchestration, cases []Awaitable) *queue {
-	q := &queue{o: o, futures: make([]*future, len(cases))}
-	for i, c := range cases {
-		f := c.of(o)
-		q.futures[i], f.queued = f, true
-		if f.done {
-			q.done = append(q.done, i)
-		} else {
-			f.waiters = append(f.waiters, func() { q.done = append(q.done, i) })
-		}
-	}
-	slices.SortStableFunc(q.done, func(a, b int) int { return cmp.Compare(q.futures[a].order, q.futures[b].order) })
-	return q
-}
-
-// next waits for one more future and returns its index.
-func (q *queue) next() int {
-	scope := q.o.scope
-	q.o.wait(func() bool { return len(q.done) > q.taken || scope.err != nil && !q.canceled })
-	if len(q.done) == q.taken {
-		// Some futures may belong to a surrounding scope, which is not canceled.
-		q.canceled = true
-		q.cancelRest(scope.err, scope.err.recordedReason())
-		q.o.wait(func() bool { return len(q.done) > q.taken })
-	}
-	q.taken++
-	return q.done[q.taken-1]
-}
-
-// cancelRest cancels the remaining futures. An event or an update may have arrived together
-// with the one that won. The next wait gets it.
-func (q *queue) cancelRest(err error, reason string) {
-	for _, f := range q.futures {
-		if f.done {
-			f.giveBack(err, engine.LostRace)
-		} else {
-			f.end(err, reason)
-		}
-	}
-}
-
 // Limit is the maximum number of futures that [Map] has pending at the same time.
 type Limit int
 
@@ -401,12 +300,13 @@ func Map[In, Out any](o *Orchestration, items []In, limit Limit, start func(o *O
 	if limit < 1 {
 		return nil, fmt.Errorf("map: the limit is %d; it must be at least 1", limit)
 	}
-	pending := 0
+	pending, scope := 0, o.here().scope
 	fs := make([]Future[Out], len(items))
 	for i, item := range items {
-		o.wait(func() bool { return pending < int(limit) || o.scope.err != nil })
+		o.wait(func() bool { return pending < int(limit) || scope.err != nil })
 		fs[i] = start(o, item)
 		if f := fs[i].of(o); !f.done {
+			listen(f) // All takes each message
 			pending++
 			f.waiters = append(f.waiters, func() { pending-- })
 		}

@@ -13,7 +13,7 @@ import (
 
 // ErrNotBegun says that an attempt of an activity, or a sub-orchestration, certainly never began. Earlier attempts, if
 // there were any, have failed with ordinary errors. So there is nothing to undo. The error also is the reason, such as
-// [ErrTimeout]. A canceled activity has it only after [AwaitEnd].
+// [ErrTimeout]. Before edition 2, an activity that is canceled while it waits has it only after [AwaitEnd].
 var ErrNotBegun = NewError("reprise.not_begun", "it never began")
 
 // withoutNotBegun returns the cause for a cancellation. That becomes the error of other steps, which may have begun.
@@ -35,6 +35,9 @@ func (f *future) amongOthers(err error) error {
 		plain.failure = remote.failure.AsBegun()
 		return &plain
 	}
+	if _, timeout := f.err.(*timeoutError); timeout {
+		return withoutNotBegun(err)
+	}
 	return cmp.Or(f.err, err)
 }
 
@@ -49,7 +52,7 @@ func (e *ofOtherStep) Is(target error) bool {
 // As is for errors.As.
 func (e *ofOtherStep) As(target any) bool { return errors.As(e.error, target) }
 
-// DefaultGrace is how long a [Saga] and [AwaitEnd] wait at most for an activity that was canceled or has timed out.
+// DefaultGrace is how long an orchestrator waits at most for an activity that was canceled or has timed out.
 const DefaultGrace = 30 * time.Second
 
 // AwaitEnd waits until the futures are done, and until the functions of their activities have returned or are lost.
@@ -68,6 +71,7 @@ const DefaultGrace = 30 * time.Second
 // wait follows the cancellation, so pass all futures at once.
 //
 // AwaitEnd also waits in a canceled scope. It does not wait for a canceled operation of an entity.
+// From edition 2 on, [Future.Await] does all this.
 func AwaitEnd(o *Orchestration, grace time.Duration, futures ...Awaitable) {
 	all := make([]*future, len(futures))
 	for i, f := range futures {
@@ -107,8 +111,14 @@ type trail struct {
 	// notBegun is true if the last attempt never began, and declined if it has failed without an effect after its
 	// cancellation.
 	notBegun, declined bool
-	// tells is true after [AwaitEnd].
+	// tells is true after [AwaitEnd], and from edition 2 on.
 	tells bool
+	// refused is true if a cancellation has refused the call.
+	refused bool
+	// outlasted is true if a function may have outlasted its grace.
+	outlasted bool
+	// ended is called when nothing is awaited any more. It may be nil.
+	ended func()
 }
 
 // trailAttempt is an attempt whose functions the code can wait for.
@@ -146,21 +156,38 @@ func (t *trail) watchAll(o *Orchestration) {
 }
 
 func (t *trail) watch(o *Orchestration, a *trailAttempt) {
+	until := a.left.Add(t.grace)
 	ended := func(notBegun bool) {
 		t.awaited--
 		t.notBegun = t.notBegun || notBegun && a == &t.last
+		if t.outlasted = t.outlasted || !notBegun && !o.h.Now().Before(until); t.ended != nil {
+			t.whenEnded(t.ended)
+		}
 	}
-	if a.open && o.h.AwaitStep(a.AwaitedStep, a.left.Add(t.grace), ended) {
+	if a.open && o.h.AwaitStep(a.AwaitedStep, until, ended) {
 		t.awaited++
 		a.open = false
+	}
+}
+
+// whenEnded calls fn as soon as the graces that have begun are over.
+func (t *trail) whenEnded(fn func()) {
+	if t.ended = fn; t.awaited == 0 {
+		t.ended = nil
+		fn()
 	}
 }
 
 // harmless reports whether no attempt has acted, although the error of the future may leave that open.
 func (t *trail) harmless() bool { return (t.notBegun || t.declined) && !t.unclear }
 
-// explain adds to the error of the future what [AwaitEnd] has found out.
+// explain adds to the error of the future that its call never began.
 func (t *trail) explain(err error) error {
+	if canceled, ok := err.(*CanceledError); ok && t.refused {
+		ofCall := *canceled
+		ofCall.refusal = canceled
+		return &ofCall
+	}
 	if t.tells && t.notBegun && !t.unclear && !errors.Is(err, ErrNotBegun) {
 		return fmt.Errorf("%w: %w", err, ErrNotBegun)
 	}

@@ -57,10 +57,11 @@ func (e Event[T]) RequireData() Event[T] {
 func (e Event[T]) Name() string { return e.name }
 
 // Receive returns a future of the next event of this name. Events are buffered until they
-// are received, in the order in which they arrived. If several futures wait, the oldest
-// gets the next event. A canceled future gets none.
+// are received, in the order in which they arrived. The future takes an event only when the code
+// awaits it, lets it win a race, or finds it done. Before edition 2, the oldest future that is not canceled gets the next
+// event, whether or not the code looks at it.
 func (e Event[T]) Receive(o *Orchestration) Future[T] {
-	f := o.promise(e.what)
+	f := o.newMessage(e.what)
 	f.data, f.needsData = true, e.needsData && !e.skip // what a filter has let pass stays valid
 	if err := history.ValidateEventName(e.name); err != nil {
 		f.settle(nil, fmt.Errorf("wait for an event: %w", err))
@@ -68,11 +69,12 @@ func (e Event[T]) Receive(o *Orchestration) Future[T] {
 	if f.done {
 		return Future[T]{f}
 	}
-	f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
-	f.cancel = func(reason string) { o.h.Cancel(f.arrival, reason) }
-	if e.skip {
-		skipInvalid[T](f, "data of "+f.what, e.needsData)
-	}
+	f.expect(func() {
+		f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
+		if e.skip {
+			skipInvalid[T](f, "data of "+f.what, e.needsData)
+		}
+	})
 	return Future[T]{f}
 }
 
@@ -102,7 +104,8 @@ func (e Event[T]) TryReceive(o *Orchestration) (data T, ok bool, err error) {
 	if next.f.done {
 		return data, false, next.f.err
 	}
-	if o.h.Poll(next.f.arrival); !next.f.done {
+	listen(next.f)
+	if o.h.Poll(next.f.arrival); !next.f.done || !next.f.take() {
 		next.Cancel(o)
 		return data, false, nil
 	}
@@ -236,12 +239,12 @@ func (u Update[In, Out]) what() string {
 
 // Check sets a function that accepts or refuses each update. If it returns an error, the
 // caller gets that error, and nothing is recorded. Like the handler of a [Query], check
-// must not change anything.
+// must not change anything. From edition 2 on, an update that has waited is checked again when the code takes it.
 //
 // Updates are refused until [Update.Check], [Update.Handle] or [Update.Receive] is called
 // for their name. So call one of them before the orchestrator waits for the first time.
 func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
-	o.h.CheckUpdates(u.name, payloadHandler(o.codec, u.what(), func(in In) (None, error) { return None{}, check(in) }))
+	o.checkUpdates(u.name, payloadHandler(o.codec, u.what(), func(in In) (None, error) { return None{}, check(in) }))
 }
 
 // Handle sets the function that handles each update. Its result is the reply:
@@ -254,30 +257,30 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 // orchestrator's variables, start activities, timers and other orchestrations, and call a
 // [Local] activity. It must not wait; use [Update.Receive] for that. If it panics, the
 // update fails and the orchestration continues.
+//
+// From edition 2 on, the handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
-	handle := payloadHandler(o.codec, u.what(), fn)
-	o.h.HandleUpdates(u.name, func(asked *engine.Update) {
-		result, failure := handle(asked.Input)
-		o.h.Reply(asked, result, failure)
-	})
+	o.handleUpdates(u.name, u.what(), payloadHandler(o.codec, u.what(), fn))
 }
 
 // Receive returns a future of the next update. Updates are buffered until they are
 // received, in order. The orchestrator may wait before it replies with [Asked.Reply]. An
 // update without a reply fails when the orchestration ends.
 func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
-	f := o.promise(u.what())
+	f := o.newMessage(u.what())
 	if f.done { // the scope is canceled
 		return Future[Asked[In, Out]]{f}
 	}
-	f.arrival = o.h.ReceiveUpdate(u.name, func(p *engine.Promise) {
-		f.value = p.Update()
-		f.settle(p.Result, nil)
+	o.h.AcceptUpdates(u.name)
+	f.expect(func() {
+		f.arrival = o.h.ReceiveUpdate(u.name, func(p *engine.Promise) {
+			f.value = p.Update()
+			f.settle(p.Result, nil)
+		})
+		if u.skip {
+			skipInvalid[In](f, "input of "+f.what, false)
+		}
 	})
-	f.cancel = func(reason string) { o.h.Cancel(f.arrival, reason) }
-	if u.skip {
-		skipInvalid[In](f, "input of "+f.what, false)
-	}
 	return Future[Asked[In, Out]]{f}
 }
 
@@ -338,7 +341,7 @@ var (
 func (o *Orchestration) payloads() Codec { return o.codec }
 
 func (o *Orchestration) signal(s *history.EntityOperationSignaled) error {
-	if err := errors.Join(o.Canceled(), o.section.checkSignal(s.Target)); err != nil {
+	if err := errors.Join(o.maySend(), o.section.checkSignal(s.Target)); err != nil {
 		return err
 	}
 	o.h.SignalEntity(s)
@@ -346,7 +349,7 @@ func (o *Orchestration) signal(s *history.EntityOperationSignaled) error {
 }
 
 func (o *Orchestration) sendEvent(e *history.EventSent) error {
-	if err := o.Canceled(); err != nil {
+	if err := o.maySend(); err != nil {
 		return err
 	}
 	o.h.SendEvent(e)
@@ -354,7 +357,7 @@ func (o *Orchestration) sendEvent(e *history.EventSent) error {
 }
 
 func (o *Orchestration) startDetached(child *history.SubOrchestrationInstanceCreated) error {
-	if err := o.Canceled(); err != nil {
+	if err := o.maySend(); err != nil {
 		return err
 	}
 	o.h.StartDetached(child)

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -47,6 +48,19 @@ type running struct {
 	rand     *rand.Rand
 	// root is the scope of the whole orchestration.
 	root *scope
+	// main is the branch of the orchestrator's own function.
+	main branch
+	// lastMessage is when the code has last taken an event or an update.
+	lastMessage    moment
+	updateHandlers scoped[func(*engine.Update)]
+	updateChecks   scoped[engine.ReadOnlyHandler]
+	// calls counts the calls so far. lateSuccesses are those that have succeeded after their cancellation.
+	calls         int
+	lateSuccesses []*future
+	// checks has the steps that a person must check.
+	checks map[*check]moment
+	// straggling has the sagas that got further steps after their undo had begun.
+	straggling []*Saga
 	// settled counts the futures that are done, to know their order.
 	settled int
 	// continues is true once the orchestrator has called ContinueAsNew.
@@ -66,17 +80,16 @@ type running struct {
 
 func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	started := h.Started()
-	root := newScope(nil)
+	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
-	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root}, scope: root}
+	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
 	if envelope.HidesErrors(r.codec) {
 		h.OnPanic(func(f *history.Failure) *history.Failure { return envelope.SealFailure(r.codec, f) })
 	}
 	cancel := func(err *CanceledError) {
-		if root.err == errReturned {
+		if o.cancelScope(root, err); root.err == errReturned {
 			root.err = err // its coroutines are canceled already
 		}
-		root.cancel(err)
 	}
 	if !started.Deadline.IsZero() {
 		h.CreateTimer(started.Deadline, func(*engine.Promise) {
@@ -86,6 +99,9 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	h.OnCancel(func(reason string) { cancel(&CanceledError{Reason: reason}) })
 	return o
 }
+
+// edition2 reports whether the execution follows the rules of edition 2.
+func (r *running) edition2() bool { return r.h.Edition() >= 2 }
 
 // InstanceID returns the ID of the instance. A fork returns the ID of the original until the place at
 // which it begins.
@@ -129,6 +145,7 @@ func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
 	}
 	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) { f.settle(nil, nil) })
 	o.h.AllowJitter(p, jitter)
+	f.due = p.FireAt
 	f.cancel = func(reason string) { o.h.Cancel(p, reason) }
 	return Future[None]{f}
 }
@@ -177,13 +194,32 @@ func (o *Orchestration) wait(ready func() bool) { o.h.Wait(ready) }
 // If the scope of o is canceled before that, WaitUntil returns the *[CanceledError]. For a timeout, call it in
 // [Orchestration.Within].
 func (o *Orchestration) WaitUntil(ready func() bool) error {
-	done := false
+	b := o.branch()
+	var asked []*future
+	defer func() { stopListening(asked...) }()
+	err := o.waitUntil(func() (done bool) { // another coroutine may call it
+		b.condition = &asked
+		defer func() { b.condition = nil }()
+		o.h.AsBranch(b, func() { done = ready() })
+		return done
+	})
+	if err == nil && o.edition2() { // a future that was canceled is done, too
+		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.err != error(ErrCanceled) }); i >= 0 {
+			return o.refuse(asked[i].err)
+		}
+		o.mayHaveGotMessage()
+	}
+	return err
+}
+
+func (o *Orchestration) waitUntil(ready func() bool) error {
+	scope, done := o.here().scope, false
 	o.wait(func() bool {
 		done = ready()
-		return done || o.scope.err != nil
+		return done || scope.err != nil
 	})
 	if !done {
-		return o.refuse()
+		return o.refuse(scope.err)
 	}
 	return nil
 }

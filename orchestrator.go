@@ -70,7 +70,7 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		} else if o.continues && h.Corrected(patches.MustReturn) {
 			err = errNotReturned
 		}
-		if err != nil {
+		if err = o.withChecks(o.root.withCause(err), 0); err != nil {
 			var notUndone *CompensationError
 			if o.scope.err != nil && errors.Is(err, ErrCanceled) && !errors.As(err, &notUndone) {
 				h.EndAsCanceled()
@@ -97,10 +97,10 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 // [ErrInstanceExists] if the chosen ID is in use, see [ChildID].
 //
 // Canceling the future or the scope of o asks the sub-orchestration to end. It may clean up,
-// and its outcome still arrives. If the parent ends without waiting for it, the
-// sub-orchestration continues.
+// and its outcome still arrives. It does not outlive its scope; see [Orchestration.Scope]. Before edition 2, it
+// continues if the parent ends without waiting for it.
 func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOption) Future[Out] {
-	f := o.promise(fmt.Sprintf("sub-orchestration %q", d.name))
+	f := o.newCall(fmt.Sprintf("sub-orchestration %q", d.name))
 	if f.done {
 		return Future[Out]{f}
 	}
@@ -301,8 +301,8 @@ func (s childOptions) refuseTellEnd() error {
 //	}
 //
 // The instance keeps its ID, parent, tags and version, and the events and updates that it
-// has not looked at. Activities, timers and sub-orchestrations that are still pending are not
-// awaited any more.
+// has not looked at. Pending work ends as after a success; see [Orchestration.Scope]. The input is
+// encoded in this call, so first wait for work that changes it.
 //
 // If the scope of o is canceled, ContinueAsNew returns the *[CanceledError] instead.
 func (d Orchestrator[In, Out]) ContinueAsNew(o *Orchestration, in In, opts ...ContinueOption) error {
@@ -323,7 +323,9 @@ func (d Orchestrator[In, Out]) ContinueAsNew(o *Orchestration, in In, opts ...Co
 	if err := checkVersion(next.version); err != nil {
 		return fmt.Errorf("continue orchestration %q as new: %w", d.name, err)
 	}
-	o.continues = true
+	if o.continues = true; o.edition2() {
+		o.h.StopHandlers()
+	}
 	return next
 }
 

@@ -176,6 +176,8 @@ type attempts struct {
 	localTimeout time.Duration
 	// late is true if the future was canceled, and the outcome of the attempt still arrives.
 	late bool
+	// failed is true once the last attempt has failed.
+	failed bool
 	// queueAge is that of the first attempt of a sub-orchestration that a queue has taken.
 	queueAge history.QueueAge
 }
@@ -183,7 +185,9 @@ type attempts struct {
 // start makes the first attempt.
 func (a *attempts) start() {
 	a.future.begun, a.about.First = true, a.o.h.Now()
-	a.future.cancel = a.cancel
+	if a.future.cancel = a.cancel; a.o.edition2() {
+		a.future.call = a
+	}
 	a.attempt()
 }
 
@@ -201,7 +205,9 @@ func (a *attempts) attempt() {
 	a.waits = false
 	a.count++
 	if p := a.begin(a.ended); p != nil {
-		a.current = p
+		if a.current = p; a.count == 1 {
+			a.future.taskID = p.ID()
+		}
 		if a.next == nil {
 			a.begin = nil // it holds the input, which no further attempt needs
 		}
@@ -222,13 +228,13 @@ func (a *attempts) ended(p *engine.Promise) {
 		return
 	}
 	if p.Failure == nil {
-		a.future.settle(p.Result, nil)
+		a.succeed(p.Result)
 		return
 	}
 	a.queueAge = max(a.queueAge, p.QueueAge)
 	err := a.o.errorOf(p.Failure)
 	if a.next != nil && !a.future.ending {
-		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done && a.fits(&wait) {
+		if wait, again := a.next(a.count, p.Failure, err); again && !a.future.done && !a.future.ending && a.fits(&wait) {
 			due := a.o.h.Now().Add(max(wait.least, 0))
 			a.waits, a.about.LastFailure = true, p.Failure.Brief()
 			a.current = a.o.h.CreateTimer(due, func(*engine.Promise) { a.attemptAgain(p.Failure) })
@@ -237,7 +243,7 @@ func (a *attempts) ended(p *engine.Promise) {
 			return
 		}
 	}
-	a.future.settle(nil, a.finalError(p.Failure, err))
+	a.fail(a.finalError(p.Failure, err))
 }
 
 // timeLeft returns how long the attempts after the first may still take, if that is limited. A rewind or a fork gives
@@ -274,7 +280,7 @@ func (a *attempts) attemptAgain(last *history.Failure) {
 	if !f.MayHaveActed {
 		f = f.AsNotBegun()
 	}
-	a.future.settle(nil, a.o.errorOf(f))
+	a.fail(a.o.errorOf(f))
 }
 
 // byHandler lets the user's handler decide about retries.

@@ -25,14 +25,17 @@ import (
 //		return reprise.StepWithOutput(o, &saga, Charge, Refund, in).Await(o)
 //	}
 type Saga struct {
-	// Grace limits the wait for a step whose function runs on after a cancellation or a timeout; see [AwaitEnd].
-	// 0 means [DefaultGrace]. Set it before the first step.
+	// Grace limits the wait for a step whose function runs on after a cancellation or a timeout.
+	// 0 means that of the registry; see [WithGrace]. Set it before the first step.
 	Grace time.Duration
 	// OwnKeys says that steps give services a key of their own, such as the order number, and not [AttemptInfo].Key.
 	// A rewind or a fork then refuses to redo them: the service would take that for a duplicate, and do nothing.
 	OwnKeys bool
 
-	steps []sagaStep
+	steps   []sagaStep
+	born    moment // of the first step
+	failure *sagaFailure
+	undoing int // counts the calls of Undo that have not returned
 	// panics is the number of panics that were in progress at the first step. If there are
 	// more in Compensate, the function that it belongs to panics.
 	panics int
@@ -44,6 +47,8 @@ type sagaStep struct {
 	// future is that of the step; nil for [Saga.Add], which is always undone.
 	future *future
 	undo   func(o *Orchestration) error
+	// straggler is true if it was added after the saga had failed.
+	straggler bool
 }
 
 // Doer can be a step of a [Saga]: an [Activity], an [Orchestrator], or an [Action], which has options
@@ -90,10 +95,13 @@ type Undo[In, Out any] struct {
 // attempt. So is a step whose output cannot be encoded or decoded. An operation of an entity
 // that fails has no effect, so it is not undone. Nor is a step that never began; see [ErrNotBegun].
 func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[In], in In) Future[Out] {
+	if refused := s.refusal(o); refused != nil {
+		return Future[Out]{refused}
+	}
 	o.h.CommitBeforeLocal()
 	f := startStep(o, do, in)
 	input := keepInput(f.f, in)
-	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error {
+	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
 		return input.undo(o, nil, func(in In) error { return undo.undo(o, in) })
 	}})
 	return f
@@ -101,10 +109,13 @@ func Step[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[
 
 // StepWithOutput is like [Step], but undo also gets the output of the step.
 func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], undo Undoer[Undo[In, Out]], in In) Future[Out] {
+	if refused := s.refusal(o); refused != nil {
+		return Future[Out]{refused}
+	}
 	o.h.CommitBeforeLocal()
 	f := startStep(o, do, in)
 	input := keepInput(f.f, in)
-	s.add(sagaStep{f.f.what, f.f, func(o *Orchestration) error {
+	s.add(sagaStep{what: f.f.what, future: f.f, undo: func(o *Orchestration) error {
 		out, err := f.outcome()
 		var dropped error
 		if err == nil {
@@ -122,17 +133,69 @@ func (s *Saga) Add(what string, undo func(o *Orchestration) error) {
 
 func (s *Saga) add(step sagaStep) {
 	if len(s.steps) == 0 {
-		s.panics = engine.Panics()
+		s.panics, s.born = engine.Panics(), nextMoment()
 	}
-	if step.future != nil {
-		step.future.trail.follow(s.Grace)
+	if f := step.future; f != nil {
+		f.saga, s.born = s, min(s.born, f.born)
+		f.trail.follow(s.grace(f.o))
+	}
+	if s.isStraggler() {
+		if step.straggler = step.future == nil || step.future.begun; step.straggler && !s.hasStragglers() {
+			s.failure.undo.straggling = append(s.failure.undo.straggling, s)
+		}
+	} else if s.failure != nil && s.failure.undo.scope.exited {
+		s.failure = nil
 	}
 	s.steps = append(s.steps, step)
 }
 
+func (s *Saga) grace(o *Orchestration) time.Duration {
+	if s.Grace <= 0 {
+		return o.grace()
+	}
+	return s.Grace
+}
+
+// Undo undoes one step now, so that the code can try another way. step is the future of [Step] or [StepWithOutput].
+//
+//	ritz := reprise.Step(o, &saga, Book, Unbook, "ritz")
+//	if _, err = reprise.WithTimeout(o, time.Minute, ritz); err != nil {
+//		if err := saga.Undo(o, ritz); err != nil {
+//			return err
+//		}
+//		_, err = reprise.Step(o, &saga, Book, Unbook, "savoy").Await(o)
+//	}
+//
+// Undo cancels the step if that still runs, waits for it, and undoes it if it may have acted. No cancellation interrupts
+// that. The step leaves the saga, so a second call does nothing. The error is a *[CompensationError].
+func (s *Saga) Undo(o *Orchestration, step Awaitable) error {
+	f := step.of(o)
+	i := slices.IndexFunc(s.steps, func(step sagaStep) bool { return step.future == f })
+	if i < 0 && f.begun && f.saga != s {
+		panic(misuse("Saga.Undo got the future of %s, which is no step of this saga; start it with reprise.Step", f.what))
+	}
+	if i < 0 {
+		return nil
+	}
+	one := []sagaStep{s.steps[i]}
+	s.steps = slices.Delete(s.steps, i, i+1)
+	s.undoing++
+	defer func() { s.undoing-- }()
+	return o.Shielded(func(o *Orchestration) error {
+		var failed CompensationError
+		undoing := s.beginUndo(o)
+		f.end(ErrCanceled, "its saga undoes it")
+		s.undoSteps(o, undoing, one, &failed)
+		return failed.orNil()
+	})
+}
+
 // Compensate undoes the steps, newest first, if *err is not nil or the function panics.
-// Call it with defer, or in a deferred function; err must point to the named result. It
-// first waits for steps that are still pending, and for functions that run on; see [AwaitEnd].
+// Call it with defer, or in a deferred function; err must point to the named result.
+//
+// It first waits for steps that are still pending, and refuses new ones. From edition 2 on it also cancels them, together
+// with the coroutines that made steps, and the calls and coroutines that the function began since its first step. It then
+// adds the steps to *err that a person must check.
 //
 // Compensate runs to the end even if the orchestration is canceled. If a step cannot be
 // undone, it continues with the others and joins a *[CompensationError] to *err. It undoes
@@ -151,11 +214,18 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		}
 	}
 	if panicked == nil && !goesOn && o.succeeds(err) {
+		if s.failure = nil; *err == nil && o.edition2() && o.h.MayDecide() {
+			s.finish(o)
+		}
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
 		}
 		return
 	}
+	if len(s.steps) == 0 {
+		s.born = nextMoment()
+	}
+	born := s.born
 	problem := o.Shielded(s.compensate)
 	if o.returned { // nobody looks at *err any more
 		o.notUndone = errors.Join(o.notUndone, problem)
@@ -174,6 +244,7 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	case problem != nil:
 		*err = errors.Join(*err, problem)
 	}
+	*err = o.withChecks(*err, born)
 }
 
 // errUndone is the error of a function that has recovered from a panic and returns no error,
@@ -220,8 +291,34 @@ func (o *Orchestration) succeeds(err *error) bool {
 }
 
 func (s *Saga) compensate(o *Orchestration) error {
-	steps, undoing := s.steps, o.h.BeginUndo()
-	s.steps, undoing.OwnKeys = nil, s.OwnKeys
+	undoing := s.beginUndo(o)
+	s.failure = &sagaFailure{o, &CanceledError{Reason: "its saga has failed", origin: o.scope.born}}
+	if !s.hasFunctions() {
+		defer o.pauseHandlers()()
+	}
+	if o.edition2() {
+		if s.stopWork(o); !s.hasFunctions() {
+			s.nameLateSuccesses(o)
+		}
+	}
+	if s.undoing > 0 {
+		o.wait(func() bool { return s.undoing == 0 })
+	}
+	var failed CompensationError
+	steps := s.steps
+	s.steps = nil
+	s.undoSteps(o, undoing, steps, &failed)
+	return failed.orNil()
+}
+
+func (s *Saga) beginUndo(o *Orchestration) engine.Undoing {
+	undoing := o.h.BeginUndo()
+	undoing.OwnKeys = s.OwnKeys
+	return undoing
+}
+
+// undoSteps waits for the steps and undoes them, newest first. It adds those to failed that it cannot undo.
+func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaStep, failed *CompensationError) {
 	var futures []*future
 	for _, step := range steps {
 		if f := step.future; f != nil {
@@ -232,13 +329,17 @@ func (s *Saga) compensate(o *Orchestration) error {
 			futures = append(futures, f)
 		}
 	}
-	awaitEnd(o, s.Grace, futures)
-	var failed CompensationError
+	awaitEnd(o, s.grace(o), futures)
 	for i := len(steps) - 1; i >= 0; i-- {
 		if steps[i].future != nil && !steps[i].future.mayHaveActed() {
+			steps[i].future.withdrawCheck()
 			continue
 		}
-		if err := undoStep(o, undoing, steps[i]); err != nil {
+		err := undoStep(o, undoing, steps[i])
+		if o.edition2() {
+			steps[i].nameIfUnsettled(o, err, failed)
+		}
+		if err != nil {
 			sameName := func(s sagaStep) bool { return s.what == steps[i].what }
 			if _, panicked := err.(*PanicError); panicked && !slices.ContainsFunc(steps[:i], sameName) {
 				undoing.Panicked(steps[i].what)
@@ -247,10 +348,20 @@ func (s *Saga) compensate(o *Orchestration) error {
 			failed.errs = append(failed.errs, fmt.Errorf("undo %s: %w", steps[i].what, err))
 		}
 	}
-	if failed.Steps == nil {
-		return nil
+}
+
+// nameIfUnsettled names a step for a person if it may be in force after its undo, which has returned err.
+func (step sagaStep) nameIfUnsettled(o *Orchestration, err error, failed *CompensationError) {
+	f, id := step.future, int32(history.NoID)
+	if f != nil {
+		f.withdrawCheck()
+		id = f.taskID
 	}
-	return &failed
+	if err != nil {
+		o.askForCheck(history.StepToCheck{Step: step.what, TaskID: id, Cause: history.NotUndone}, failed)
+	} else if f != nil && f.trail.outlasted {
+		o.askForCheck(history.StepToCheck{Step: step.what, TaskID: id, Cause: history.OutcomeUnknown}, nil)
+	}
 }
 
 // undone undoes a step. It recovers a panic, so that the other steps are still undone.
@@ -310,6 +421,13 @@ type CompensationError struct {
 	// Steps are the steps that could not be undone, in the order in which that was tried.
 	Steps []string
 	errs  []error
+}
+
+func (e *CompensationError) orNil() error {
+	if e.Steps == nil {
+		return nil
+	}
+	return e
 }
 
 // Error implements error.

@@ -1,10 +1,7 @@
 package reprise
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -13,8 +10,8 @@ import (
 )
 
 // Scope runs fn with an Orchestration of a new scope. Everything that fn starts with it is
-// canceled together: when fn returns, when the surrounding scope is canceled, or when fn
-// calls [Orchestration.Cancel].
+// canceled together: when the surrounding scope is canceled, or when fn calls
+// [Orchestration.Cancel].
 //
 //	err := o.Scope(func(o *reprise.Orchestration) error {
 //		quotes := askAll(o)
@@ -23,25 +20,37 @@ import (
 //		return nil
 //	})
 //
+// Nothing outlives the scope. If fn fails, Scope cancels its work and waits for it. If fn succeeds, calls that have
+// begun and the work of accepted messages may first finish, within [FinishLimit]. Before edition 2, Scope cancels the
+// work in both cases, and does not wait.
+//
 // Scope returns the error of fn. If the scope of o is canceled already, Scope does not run
 // fn and returns the *[CanceledError].
 func (o *Orchestration) Scope(fn func(o *Orchestration) error) error {
-	if o.scope.err != nil {
-		return o.refuse()
+	if o = o.here(); o.scope.err != nil {
+		return o.refuse(o.scope.err)
 	}
-	s := newScope(o.scope)
-	defer s.leave()
-	return fn(&Orchestration{running: o.running, scope: s})
+	s := newScope(o.scope, o.branch())
+	return o.runBlock(s, func() error { return fn(o.in(s)) })
 }
 
-// Within is like [Orchestration.Scope] with a deadline. After d, it cancels the scope with
-// [ErrTimeout] as the cause.
+// Within is like [Orchestration.Scope] with a deadline. After d, it cancels the scope. If fn then returns the
+// cancellation, Within returns [ErrTimeout].
 func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error) error {
+	var timer *engine.Promise
+	stop := func() {
+		if timer != nil {
+			o.h.Cancel(timer, "")
+		}
+	}
+	defer stop()
 	return o.Scope(func(inner *Orchestration) error {
-		timer := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
-			inner.scope.cancel(&CanceledError{Reason: fmt.Sprintf("not done within %v", d), cause: o.timeout()})
+		timer = o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
+			o.cancelScope(inner.scope, &CanceledError{Reason: fmt.Sprintf("not done within %v", d), cause: o.timeout()})
 		})
-		defer func() { o.h.Cancel(timer, "") }()
+		if !o.edition2() { // these histories cancel the timer before the work
+			defer stop()
+		}
 		return fn(inner)
 	})
 }
@@ -49,23 +58,17 @@ func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error)
 // Shielded runs fn in a scope that is not canceled together with the surrounding one. Use
 // it for cleanup. It runs fn even if the scope of o is canceled already.
 func (o *Orchestration) Shielded(fn func(o *Orchestration) error) error {
-	s := newScope(nil)
-	defer s.leave()
-	return fn(&Orchestration{running: o.running, scope: s})
+	s := newScope(o.here().scope, o.branch())
+	s.shielded = true
+	return o.runBlock(s, func() error { return fn(o.in(s)) })
 }
 
 // shielded reports whether o is in a scope of [Orchestration.Shielded].
-func (o *Orchestration) shielded() bool {
-	s := o.scope
-	for s.parent != nil {
-		s = s.parent
-	}
-	return s != o.root
-}
+func (o *Orchestration) shielded() bool { return o.scope.shield() != nil }
 
 // Cancel cancels the scope of o and all scopes inside it. If o is the one that the
 // orchestrator was called with, that is the whole orchestration. Waits then return a
-// [CanceledError] that wraps cause, which may be nil. Later calls have no effect.
+// *[CanceledError]. If the scope returns that, it wraps cause, which may be nil. Later calls have no effect.
 func (o *Orchestration) Cancel(cause error) {
 	err := &CanceledError{cause: cause}
 	if guard.Endless(cause) {
@@ -75,82 +78,30 @@ func (o *Orchestration) Cancel(cause error) {
 		err.cause = withoutNotBegun(err.cause)
 		err.Reason, err.secret = err.cause.Error(), envelope.HidesErrors(o.codec)
 	}
-	o.scope.cancel(err)
+	o.cancelScope(o.scope, err)
 }
 
 // Canceled returns the *[CanceledError] if the scope of o is canceled, and nil otherwise.
 func (o *Orchestration) Canceled() error {
-	if o.scope.err != nil {
-		return o.scope.err
+	if err := o.here().scope.err; err != nil {
+		o.interrupt()
+		return err
 	}
 	return nil
 }
 
-// refuse returns the *[CanceledError] of the scope, which is canceled, for a step or a wait
-// that fails because of that.
-func (o *Orchestration) refuse() error {
-	o.h.Refuse()
-	return o.scope.err
+// maySend returns the *[CanceledError] if the running code must not send anything, and nil otherwise.
+func (o *Orchestration) maySend() error {
+	if err := o.here().scope.whyNoStep(o.branch()); err != nil {
+		o.interrupt()
+		return err
+	}
+	return nil
 }
 
-// scope is a part of an orchestration that is canceled together.
-type scope struct {
-	parent *scope // nil: the outermost scope, or a shielded one
-	err    *CanceledError
-	// pending has the futures that are not done, and those of events and updates that the
-	// orchestrator has not looked at. inner has the scopes inside this one. Both map to
-	// numbers in creation order.
-	pending map[*future]uint64
-	inner   map[*scope]uint64
-	count   uint64
-}
-
-func newScope(parent *scope) *scope {
-	s := &scope{parent: parent}
-	if parent != nil {
-		if parent.inner == nil {
-			parent.inner = make(map[*scope]uint64)
-		}
-		parent.count++
-		parent.inner[s] = parent.count
-	}
-	return s
-}
-
-// add adds a future that is not done.
-func (s *scope) add(f *future) {
-	if s.pending == nil {
-		s.pending = make(map[*future]uint64)
-	}
-	s.count++
-	s.pending[f] = s.count
-}
-
-// cancel cancels the futures of the scope and then the scopes inside it, oldest first.
-func (s *scope) cancel(err *CanceledError) {
-	if s.err != nil {
-		return
-	}
-	s.err = err
-	for _, f := range byAge(s.pending) {
-		if err != errReturned || f.askToEnd == nil { // sub-orchestrations may outlive their parent
-			f.end(err, err.recordedReason())
-		}
-	}
-	for _, inner := range byAge(s.inner) {
-		inner.cancel(err)
-	}
-}
-
-// leave ends the scope, and cancels what is still pending in it.
-func (s *scope) leave() {
-	s.cancel(&CanceledError{Reason: "its scope has ended"})
-	if s.parent != nil {
-		delete(s.parent.inner, s)
-	}
-}
-
-// byAge returns the keys in creation order.
-func byAge[K comparable](m map[K]uint64) []K {
-	return slices.SortedFunc(maps.Keys(m), func(a, b K) int { return cmp.Compare(m[a], m[b]) })
+// refuse returns a cancellation, for a step or a wait that fails because of it.
+func (r *running) refuse(err error) error {
+	r.h.Refuse()
+	r.interrupt()
+	return err
 }

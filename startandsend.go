@@ -33,8 +33,8 @@ func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in 
 	switch size := len(child.Input) + len(sent.Input); {
 	case size > history.MaxPayloadBytes:
 		err = fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", ErrTooLarge, size, history.MaxPayloadBytes)
-	case o.Canceled() != nil:
-		err = o.Canceled()
+	case o.maySend() != nil:
+		err = o.maySend()
 	}
 	if err != nil {
 		return fmt.Errorf("start orchestration %q with %s: %w", d.name, e.what, err)

@@ -36,11 +36,13 @@ type queue struct {
 	// they wait to be received.
 	check  ReadOnlyHandler
 	handle func(*Update)
+	closed bool // see [Handle.RemoveHandler]
 }
 
 // arrival is an event or an update that has arrived.
 type arrival interface {
-	order() int // its number in arrival order
+	order() int    // its number in arrival order
+	position() int // see [Handle.Position]
 	input() history.Payload
 	tags() map[string]string
 	untaken() history.Untaken
@@ -98,7 +100,7 @@ func (x *Execution) deliver(q *queue, a arrival) {
 // there is neither.
 func (x *Execution) handOver(q *queue, a arrival) bool {
 	switch {
-	case q.handle != nil && x.endPanicked == nil:
+	case q.handle != nil && x.updates.handles():
 		x.settleWith(x.handlerPromise(q), a)
 	case len(q.waiting) > 0:
 		p := q.waiting[0]
@@ -179,7 +181,7 @@ func (x *Execution) received(p *Promise) {
 	q := p.queue
 	q.undelivered--
 	x.dropIfEmpty(q)
-	if q.handle != nil {
+	if p.forHandler(x) {
 		return
 	}
 	p.unread, q.arrivals.unread = true, slices.Insert(q.arrivals.unread, p.unreadIndex(), p)

@@ -95,12 +95,9 @@ func (h *Handle) EndCoroutines(cancel func(), panicked func(*CoroutinePanic)) {
 	if len(x.coroutines) == 0 || x.parksPanic(nil) || !h.Corrected(patches.CoroutinesEnd) {
 		return
 	}
-	x.endPanicked = panicked
-	x.keepUnhandled()
+	h.BeginEnd(panicked)
 	cancel()
-	x.leavesStuck = true
-	h.Wait(func() bool { return len(x.coroutines) == 0 })
-	x.leavesStuck = false
+	h.WaitUnlessStuck(func() bool { return len(x.coroutines) == 0 })
 }
 
 // maxRefusedAtEnd is how many refusals in a row a coroutine may ignore after the program has

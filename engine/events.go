@@ -14,9 +14,11 @@ type arrivedEvent struct {
 	*history.EventRaised
 	at     time.Time
 	number int
+	place  int
 }
 
 func (e arrivedEvent) order() int              { return e.number }
+func (e arrivedEvent) position() int           { return e.place }
 func (e arrivedEvent) input() history.Payload  { return e.Input }
 func (e arrivedEvent) tags() map[string]string { return e.Tags }
 func (e arrivedEvent) untaken() history.Untaken {
@@ -66,7 +68,7 @@ func (h *Handle) Receive(name string, settled func(*Promise)) *Promise {
 
 // raise handles an external event that arrived.
 func (x *Execution) raise(b *history.EventRaised, at time.Time) {
-	e := arrivedEvent{b, at, x.events.total}
+	e := arrivedEvent{b, at, x.events.total, x.position}
 	x.events.total++
 	x.deliver(x.events.queue(history.EventName(b.Name)), e)
 }

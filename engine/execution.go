@@ -45,18 +45,20 @@ type Execution struct {
 	main coroutine
 	// coroutines are those that the program created and that have not ended, oldest first.
 	coroutines []*coroutine
+	// yielders are those in [Handle.Yield], by priority.
+	yielders []*yielder
 	// current is the coroutine that runs.
 	current *coroutine
 	// panicked is set from the panic of a coroutine until the program panics with it.
 	panicked *CoroutinePanic
 	// endPanicked hears of panics after that. It is nil until the program has called
-	// [Handle.EndCoroutines].
+	// [Handle.BeginEnd].
 	endPanicked func(*CoroutinePanic)
 	// onPanic is the function of [Handle.OnPanic]; it may be nil.
 	onPanic func(*history.Failure) *history.Failure
 	// panics says whether a panic parks the execution.
 	panics panicPolicy
-	// leavesStuck is true while [Handle.EndCoroutines] waits: a deadlock ends that wait.
+	// leavesStuck is true in [Handle.WaitUnlessStuck]: a deadlock ends that wait.
 	leavesStuck bool
 	// foreign has the uses of the handle on foreign goroutines.
 	foreign foreignUses
@@ -172,6 +174,8 @@ type Execution struct {
 	describe *history.Coroutine
 	// applied counts the events of this episode that were applied.
 	applied int
+	// position is that of [Handle.Position].
+	position int
 	// work counts applied events, callbacks and switches into user code, for tests of the
 	// cost.
 	work int

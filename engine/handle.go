@@ -32,6 +32,8 @@ type Promise struct {
 	QueueAge history.QueueAge
 	// ScheduleToClose is that of an activity as the history has it. The code may have changed since.
 	ScheduleToClose time.Duration
+	// FireAt is the time of a timer.
+	FireAt time.Time
 
 	id      int32
 	kind    promiseKind
@@ -44,6 +46,8 @@ type Promise struct {
 	waitsBefore int
 	// unread is true if its callback has run, but the code has not looked at got.
 	unread bool
+	// handler is true if its callback runs the handler of an update.
+	handler bool
 	// filter says what such a promise skips; nil: nothing.
 	filter *Filter
 	// released is true once the critical section was left or its request withdrawn.
@@ -119,7 +123,7 @@ func (h *Handle) ScheduleAgain(first *Promise, task *history.TaskScheduled, sett
 // CreateTimer decides to start a timer. A time beyond the range of stored times becomes
 // the last time in it. The callback runs as in [Handle.Schedule].
 func (h *Handle) CreateTimer(fireAt time.Time, settled func(*Promise)) *Promise {
-	return h.start(&history.TimerCreated{FireAt: history.StoredTime(fireAt)}, &Promise{kind: timerPromise, settled: settled})
+	return h.start(&history.TimerCreated{FireAt: history.StoredTime(fireAt)}, &Promise{FireAt: fireAt, kind: timerPromise, settled: settled})
 }
 
 // CreateNamedTimer is [Handle.CreateTimer] for a timer that keeps its recorded time on replay, unless that was recorded
@@ -249,7 +253,7 @@ func (h *Handle) Wait(ready func() bool) {
 			x.block()
 			continue
 		}
-		if x.runCoroutines() {
+		if x.runCoroutines() || x.endYield() {
 			continue
 		}
 		if x.isDeadlocked() {
@@ -271,7 +275,7 @@ func (h *Handle) runSettled() bool {
 	p := x.settled[0]
 	x.settled[0], x.settled = nil, x.settled[1:]
 	x.work++
-	if p.kind == eventPromise {
+	if p.kind == eventPromise && x.edition < 2 { // later editions do that in Take
 		x.noteTraced(p)
 	}
 	if p.queue != nil {

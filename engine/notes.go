@@ -21,6 +21,7 @@ type SagaStep struct {
 type purpose struct {
 	does   *SagaStep
 	undoes *history.UndoNote
+	branch any // see [Handle.AsBranch]
 }
 
 // notes is what an execution needs to write a [history.Note].
@@ -67,7 +68,7 @@ func (h *Handle) Do(start func()) *SagaStep {
 	h.checkUse("start something")
 	step := &SagaStep{earlierReads: h.x.notes.earlierReads}
 	h.x.notes.inSaga = true
-	h.x.with(purpose{step, h.x.current.purpose.undoes}, start)
+	h.x.with(purpose{step, h.x.current.purpose.undoes, h.Branch()}, start)
 	return step
 }
 
@@ -95,7 +96,7 @@ func (u Undoing) Undo(step *SagaStep, what string, undo func()) {
 			note.DatedFrom = reads[0]
 		}
 	}
-	u.x.with(purpose{undoes: note}, undo)
+	u.x.with(purpose{undoes: note, branch: u.x.current.purpose.branch}, undo)
 }
 
 func (x *Execution) with(p purpose, fn func()) {

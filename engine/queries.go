@@ -35,6 +35,9 @@ func (h *Handle) HandleQuery(name string, answer ReadOnlyHandler) {
 	h.x.queries[name] = answer
 }
 
+// ReadOnly reports whether a query handler or an update check is running.
+func (h *Handle) ReadOnly() bool { return h.x.readOnly }
+
 // RefuseReadOnly panics if a query handler or an update check is running. what completes
 // the sentence "it tried to ...".
 func (h *Handle) RefuseReadOnly(what string) {

@@ -14,11 +14,15 @@ import (
 // Update is an update that the code has accepted. It is replied to once.
 type Update struct {
 	*history.UpdateRequested
-	number  int // its number in arrival order
+	number int // its number in arrival order
+	place  int
+	// waited is true unless it went to its handler at once. Other code may then have run since its check.
+	waited  bool
 	replied bool
 }
 
 func (u *Update) order() int              { return u.number }
+func (u *Update) position() int           { return u.place }
 func (u *Update) input() history.Payload  { return u.Input }
 func (u *Update) tags() map[string]string { return u.Tags }
 func (u *Update) untaken() history.Untaken {
@@ -32,6 +36,9 @@ type updates struct {
 	names    []string  // the names that the code accepts, sorted
 	// refused has the updates that were refused in this episode.
 	refused []history.UnrecordedUpdate
+	// See [Handle.StopHandlers] and [Handle.PauseHandlers].
+	stopped bool
+	paused  int
 }
 
 // updateQueue returns the queue of a name. From now on the code accepts updates of that
@@ -44,13 +51,21 @@ func (x *Execution) updateQueue(name string) *queue {
 	return q
 }
 
+// AcceptUpdates lets the updates of a name wait until the code takes them.
+func (h *Handle) AcceptUpdates(name string) {
+	if h.checkUse("wait for an update"); !h.x.unwinding {
+		h.x.updateQueue(name).closed = false
+	}
+}
+
 // CheckUpdates sets the function that accepts or refuses each update of a name. It refuses
 // an update by returning a failure; then nothing of the update is recorded. Updates of a
 // name are refused until [Handle.CheckUpdates], [Handle.HandleUpdates] or
 // [Handle.ReceiveUpdate] was called for it.
 func (h *Handle) CheckUpdates(name string, check ReadOnlyHandler) {
 	if h.checkUse("check updates"); !h.x.unwinding {
-		h.x.updateQueue(name).check = check
+		q := h.x.updateQueue(name)
+		q.check, q.closed = check, false
 	}
 }
 
@@ -62,7 +77,10 @@ func (h *Handle) HandleUpdates(name string, handle func(*Update)) {
 		return
 	}
 	q := h.x.updateQueue(name)
-	q.handle = handle
+	if q.handle, q.closed = handle, false; h.x.edition >= 2 {
+		h.x.handleBacklog()
+		return
+	}
 	for len(q.arrived) > 0 {
 		h.x.receive(q, h.x.handlerPromise(q))
 	}
@@ -72,7 +90,7 @@ func (h *Handle) HandleUpdates(name string, handle func(*Update)) {
 // [Handle.Receive], it is not a decision. The callback gets the update from
 // [Promise.Update].
 func (h *Handle) ReceiveUpdate(name string, settled func(*Promise)) *Promise {
-	h.checkUse("wait for an update")
+	h.AcceptUpdates(name)
 	x := h.x
 	p := &Promise{kind: updatePromise}
 	p.settled = func(p *Promise) {
@@ -110,6 +128,10 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 			x.refuse(&history.Failure{Type: history.FailureNoHandler, Message: noHandler("update", b.Name, x.updates.names).Error()})
 			return
 		}
+		if q.closed && !x.updates.stopped {
+			x.refuse(handlerHasEnded(b.Name))
+			return
+		}
 		if q.check != nil {
 			if failure := x.checkUpdate(q.check, b); failure != nil {
 				x.refuse(failure)
@@ -117,9 +139,10 @@ func (x *Execution) updateRequested(b *history.UpdateRequested) {
 			}
 		}
 	}
-	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total}
+	q := x.updateQueue(b.Name)
+	u := &Update{UpdateRequested: b, number: x.updates.arrivals.total, place: x.position, waited: q.handle == nil || !x.updates.handles()}
 	x.updates.arrivals.total++
-	x.deliver(x.updateQueue(b.Name), u)
+	x.deliver(q, u)
 }
 
 // checkUpdate returns why a check refuses an update, or nil. The check gets a goroutine of its own,
@@ -140,8 +163,11 @@ func (x *Execution) refuse(failure *history.Failure) {
 
 // handlerPromise returns a promise whose callback runs the handler of the queue.
 func (x *Execution) handlerPromise(q *queue) *Promise {
-	return &Promise{kind: updatePromise, queue: q, settled: func(p *Promise) {
+	return &Promise{kind: updatePromise, queue: q, handler: true, settled: func(p *Promise) {
 		u := p.Update()
+		if x.edition >= 2 && !(&Handle{x}).passesAgain(u) {
+			return
+		}
 		x.updates.open = append(x.updates.open, u)
 		x.inHandler = true
 		defer x.showTags(u.Tags)()
@@ -160,10 +186,15 @@ func (x *Execution) handlerPromise(q *queue) *Promise {
 	}}
 }
 
+// forHandler reports whether the promise runs a handler. Before edition 2, each one counts whose update has a handler.
+func (p *Promise) forHandler(x *Execution) bool {
+	return p.handler || x.edition < 2 && p.queue != nil && p.queue.handle != nil
+}
+
 // keepUnhandled takes back the updates whose handlers have not run yet.
 func (x *Execution) keepUnhandled() {
 	x.settled = slices.DeleteFunc(x.settled, func(p *Promise) bool {
-		if p.queue == nil || p.queue.handle == nil {
+		if !p.forHandler(x) {
 			return false
 		}
 		p.queue.undelivered--

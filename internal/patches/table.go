@@ -35,6 +35,7 @@ const (
 // The names of markers, or their beginnings.
 const (
 	Edition        = "reprise.edition: "
+	RefusedUpdate  = "reprise.refused-update: "
 	StartsAndSends = "reprise.start-and-send"
 	NotRecorded    = "reprise.not-recorded"
 	RefusedStart   = "reprise.refused-start: "
@@ -94,6 +95,7 @@ var Table = map[string]Row{
 	ShieldsSectionCalls:    {7, 2, "Shielded inside a critical section did not shield Do"},
 
 	Edition:        {7, 0, "the execution has an edition from 2 on; its number follows"},
+	RefusedUpdate:  {7, 0, "the check has refused an update that had waited; its number follows"},
 	StartsAndSends: {6, 0, "the first StartAndSend follows"},
 	NotRecorded:    {0, 0, "Recorded has said false for the step that follows"},
 	RefusedStart:   {0, 0, "the turn had no room for a step; the reason follows"},

@@ -1,0 +1,217 @@
+package reprise
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/internal/envelope"
+)
+
+// From edition 2 on, nothing outlives its block. A block that has succeeded first lets the work finish that has begun.
+// Then each block cancels the rest, and waits for it.
+
+// FinishLimit is how long a block that has succeeded waits for work that the code has not awaited. Then that is canceled,
+// and the status names it. Await work that takes longer.
+const FinishLimit = 10 * time.Minute
+
+// finishing is the state of a block that has succeeded, and waits for its work.
+type finishing struct {
+	// err ends waits for messages, and refuses new steps.
+	err   *CanceledError
+	until time.Time
+	// admitsAll is true until each coroutine has come to its next wait.
+	admitsAll bool
+}
+
+// runBlock calls the function of a new scope, and ends the scope.
+func (r *running) runBlock(s *scope, fn func() error) error {
+	b, ended := r.branch(), &CanceledError{Reason: "its scope has ended", origin: s.born}
+	outer, calls, goesOn := b.scope, r.calls, false
+	b.scope = s
+	defer func() { // after a panic, the block around it waits
+		if b.scope = outer; !goesOn {
+			s.cancel(ended)
+		}
+		s.exit()
+	}()
+	err := fn()
+	switch {
+	case !r.edition2():
+	case r.h.MayWait():
+		r.endBlock(s, err, ended, r.h.Wait)
+	case err == nil && s.err == nil: // the block of the update handler takes the work over
+		s.stopMessages(ended)
+		goesOn = true
+	}
+	if r.calls > calls+1 {
+		err = r.ofSeveralCalls(err)
+	}
+	return s.withCause(err)
+}
+
+// endBlock ends the work of a block whose function has returned err.
+func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(func() bool)) {
+	if s.err == nil && !s.isEmpty() && (err == nil || IsContinueAsNew(searchable(err))) {
+		s.finishing = &finishing{err: ended, until: r.h.Now().Add(FinishLimit), admitsAll: true}
+		if s.stopMessages(ended); len(s.inner) > 0 {
+			r.h.Yield(uint64(s.born))
+		}
+		s.finishing.admitsAll = false
+		if !r.letFinish(s, func() bool { return s.err == nil && s.worksFor(s) }) && s != r.root {
+			ended = tooSlow(s.born)
+		}
+	}
+	if s.cancel(ended); !s.isEmpty() {
+		wait(s.isEmpty)
+	}
+}
+
+// letFinish waits until there is no work, and no coroutine is about to start any. It returns false after [FinishLimit].
+func (r *running) letFinish(s *scope, works func() bool) (inTime bool) {
+	if !works() {
+		return true
+	}
+	inTime = true
+	limit := r.h.CreateNamedTimer("limit for unfinished work", r.h.Now().Add(FinishLimit), func(*engine.Promise) { inTime = false })
+	for inTime && works() {
+		r.h.Wait(func() bool { return !inTime || !works() })
+		r.h.Yield(uint64(s.born))
+	}
+	r.h.Cancel(limit, "")
+	return inTime
+}
+
+func tooSlow(origin moment) *CanceledError {
+	return &CanceledError{Reason: fmt.Sprintf("not done within %v after the end of its block", FinishLimit), origin: origin}
+}
+
+// stopMessages ends the handlers and the waits for messages.
+func (s *scope) stopMessages(err *CanceledError) {
+	s.removeHandlers()
+	for _, f := range byAge(s.pending) {
+		if f.message != nil {
+			f.endWithScope(err)
+		}
+	}
+	for _, inner := range byAge(s.inner) {
+		if !inner.isExempt() {
+			inner.stopMessages(err)
+		}
+	}
+}
+
+// isExempt reports whether the scope goes on as usual while a block around it finishes.
+func (s *scope) isExempt() bool { return s.shielded || s.section != nil }
+
+// finishingBlock returns the block that restricts the scope because it finishes, or nil.
+func (s *scope) finishingBlock() *scope {
+	if s = s.find(func(s *scope) bool { return s.finishing != nil || s.isExempt() }); s != nil && s.finishing != nil {
+		return s
+	}
+	return nil
+}
+
+// worksFor reports whether the scope has work that a finishing block waits for.
+func (s *scope) worksFor(block *scope) bool {
+	if s.branch != nil && s.branch.worksFor(block) {
+		return true
+	}
+	for f := range s.pending {
+		if f.call != nil {
+			return true
+		}
+	}
+	for inner := range s.inner {
+		if !inner.background && (inner.section != nil || inner.worksFor(block)) {
+			return true
+		}
+	}
+	return false
+}
+
+// worksFor reports whether the branch is between two steps of its work on a message.
+func (b *branch) worksFor(block *scope) bool {
+	switch f := b.awaits; {
+	case b.message < block.born:
+		return false
+	case f == nil:
+		return b.queues
+	case f.due.IsZero():
+		return f.call != nil
+	default:
+		return b.ownMessage > block.born && f.due.Before(block.finishing.until)
+	}
+}
+
+// whyNoMessage returns why the scope takes no message, or nil.
+func (s *scope) whyNoMessage() *CanceledError {
+	if block := s.finishingBlock(); s.err == nil && block != nil {
+		return block.finishing.err
+	}
+	return s.err
+}
+
+// whyNoStep returns why a branch must not start or send anything in the scope, or nil.
+func (s *scope) whyNoStep(b *branch) *CanceledError {
+	block := s.finishingBlock()
+	if s.err != nil || block == nil || block.finishing.admitsAll || b.message > block.born {
+		return s.err
+	}
+	if s.find(func(s *scope) bool { return s.background || s == block }) != block {
+		return nil
+	}
+	return block.finishing.err
+}
+
+// cutsShort reports whether a cancellation ends the wait of a finishing block around the scope.
+func (s *scope) cutsShort(err *CanceledError) bool {
+	block := s.finishingBlock()
+	return block != nil && err.origin <= block.born
+}
+
+// owesWork reports whether a cancellation from outside keeps the branch from the work of an accepted message.
+func (b *branch) owesWork(err *CanceledError) bool {
+	return b.update != "" && err.origin < b.ownMessage
+}
+
+// errReturned cancels what still runs when the orchestrator returns.
+var errReturned = &CanceledError{Reason: "the orchestrator has returned"}
+
+// toEnd calls the function of an orchestrator, and then ends its work.
+func toEnd[Out any](o *Orchestration, fn func() (Out, error)) (out Out, err error) {
+	defer func() { err = o.endCoroutines(err) }()
+	if out, err = fn(); o.edition2() {
+		o.returned = true
+		o.h.BeginEnd(o.logLatePanic)
+		o.endBlock(o.root, err, errReturned, o.h.WaitUnlessStuck)
+	}
+	return out, err
+}
+
+// endCoroutines cancels the coroutines that still run, and waits until they have ended. It
+// returns the error of the orchestrator: err, and what the coroutines could not undo.
+func (o *Orchestration) endCoroutines(err error) error {
+	o.h.EndCoroutines(func() {
+		o.returned = true
+		o.root.cancel(errReturned)
+	}, o.logLatePanic)
+	o.undoStragglers(err)
+	if o.root.finishing = nil; o.root.err == errReturned {
+		o.root.err = nil // the orchestration itself was not canceled
+	}
+	switch {
+	case o.notUndone == nil:
+		return err
+	case IsContinueAsNew(err):
+		return o.notUndone
+	default:
+		return errors.Join(err, o.notUndone)
+	}
+}
+
+func (o *Orchestration) logLatePanic(p *engine.CoroutinePanic) {
+	f := envelope.SealFailure(o.codec, (&PanicError{Value: p.Value, Stack: p.Stack}).failure())
+	o.Log().Error("coroutine panicked after the orchestrator had returned", "panic", f.Message, "stack", f.Stack)
+}

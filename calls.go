@@ -1,0 +1,166 @@
+package reprise
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
+)
+
+// From edition 2 on, a call returns what has happened. A cancellation only asks it to end, and its future is done when
+// the outcome is known, or when the grace is over.
+
+// WithGrace sets how long a run of edition 2 waits for an activity that was canceled or has timed out, and how long a
+// critical section may go on after a cancellation. The default is [DefaultGrace]. You may change it while runs are open.
+func WithGrace(d time.Duration) RegistryOption {
+	return func(r *Registry) {
+		if r.grace = d; d <= 0 {
+			r.errs = append(r.errs, fmt.Errorf("grace of %v; it must be above 0", d))
+		}
+	}
+}
+
+func (r *running) grace() time.Duration { return cmp.Or(r.registry.grace, DefaultGrace) }
+
+// newCall is [Orchestration.promise] for an activity, a sub-orchestration or an operation.
+func (o *Orchestration) newCall(what string) *future {
+	o = o.here()
+	o.calls++
+	b := o.branch()
+	refusal := o.scope.whyNoStep(b)
+	f := o.newFuture(what, refusal)
+	if f.trail.tells = o.edition2(); refusal == nil {
+		return f
+	}
+	if o.h.Corrected(patches.RefusedCallNeverBegan) {
+		f.trail.notBegun, f.trail.refused = true, true
+	}
+	if o.edition2() && (b.owesWork(refusal) || o.scope.cutsShort(refusal) && b.message > o.scope.finishingBlock().born) {
+		o.nameUnfinished(b, what)
+	}
+	return f
+}
+
+// requestEnd asks the call to end. No attempt follows.
+func (a *attempts) requestEnd(reason string) {
+	switch {
+	case a.failed || a.current == nil:
+	case a.waits:
+		a.o.h.Cancel(a.current, reason)
+		a.future.trail.notBegun = true
+		a.fail(nil)
+	case a.about.Kind == history.WaitsForActivity:
+		a.o.h.RequestTaskCancel(a.current, reason, cmp.Or(a.future.trail.grace, a.o.grace()))
+	case a.about.Kind == history.WaitsForChild:
+		a.o.h.RequestCancel(a.current, reason)
+	} // an operation runs anyway
+}
+
+// succeed ends the call with its result.
+func (a *attempts) succeed(result history.Payload) {
+	f := a.future
+	if f.call != nil && f.canceled != nil && !f.owed {
+		f.askForCheck(history.UnseenSuccess)
+		a.o.lateSuccesses = append(a.o.lateSuccesses, f)
+	}
+	f.settle(result, nil)
+}
+
+// fail ends the call with the error of its last attempt, which is nil if it was canceled between two. From edition 2 on,
+// it first waits for functions that run on, so that no cleanup or fallback runs beside them.
+func (a *attempts) fail(last error) {
+	f, t := a.future, &a.future.trail
+	if f.call == nil {
+		f.settle(nil, last)
+		return
+	}
+	a.failed = true
+	remote, _ := last.(*RemoteError)
+	aborted := f.canceled != nil && a.endedByRequest(remote)
+	if aborted && a.about.Kind == history.WaitsForActivity && !t.notBegun {
+		t.unclear = true
+		if remote.failure.Type == history.FailureOutcomeUnknown { // it has had its grace
+			t.last.open, t.outlasted = false, true
+		}
+	}
+	if t.follow(cmp.Or(t.grace, a.o.grace())); a.o.h.MayWait() || aborted {
+		t.watchAll(a.o)
+	}
+	t.whenEnded(func() { a.conclude(remote, aborted) })
+}
+
+// endedByRequest reports whether a canceled call has failed because of that. Libraries report a canceled context in many
+// ways. So the error of an activity is its real outcome only if it has one of the user's codes.
+func (a *attempts) endedByRequest(last *RemoteError) bool {
+	switch {
+	case last == nil:
+		return true
+	case a.about.Kind == history.WaitsForEntity:
+		return false
+	case a.about.Kind == history.WaitsForChild:
+		return errors.Is(last, ErrCanceled)
+	}
+	for part := range last.failure.All() {
+		if standardErrors[part.Code] != nil {
+			return true
+		}
+	}
+	return last.failure.Code == "" || last.failure.OutcomeUnclear()
+}
+
+// conclude settles the future of a call that has failed, and whose functions have ended.
+func (a *attempts) conclude(last *RemoteError, aborted bool) {
+	f, child := a.future, a.about.Kind == history.WaitsForChild
+	unknown := f.trail.unclear
+	if child { // it names its own steps, unless it was ended by force
+		unknown = last != nil && last.failure.Type == history.FailureTerminated
+	}
+	var err error = last
+	switch {
+	case aborted && child && last != nil:
+	case aborted && unknown && last != nil:
+		err = fmt.Errorf("%w; %w: %w", f.canceled, &unknownOutcome{f.what}, last)
+	case aborted && unknown:
+		err = fmt.Errorf("%w; %w", f.canceled, &unknownOutcome{f.what})
+	case aborted:
+		err = f.canceled
+	case unknown && !errors.Is(last, ErrOutcomeUnknown):
+		marked := *last.failure
+		marked.Inner = append(marked.Inner[:len(marked.Inner):len(marked.Inner)], &history.Failure{Code: ErrOutcomeUnknown.code, Message: ErrOutcomeUnknown.message})
+		err = last.inner(&marked)
+	case child && errors.Is(last, ErrCanceled) && errors.Is(last, ErrTimeout):
+		err = &timeoutError{last.Error(), last}
+	}
+	f.aborted = aborted
+	f.settle(nil, err)
+	if unknown {
+		f.askForCheck(history.OutcomeUnknown)
+	} else if aborted && f.owed {
+		f.askForCheck(history.Unfinished)
+	}
+}
+
+// unknownOutcome is [ErrOutcomeUnknown] with the name of the step.
+type unknownOutcome struct{ step string }
+
+// Error implements error.
+func (e *unknownOutcome) Error() string {
+	return history.StepToCheck{Step: e.step, Cause: history.OutcomeUnknown}.String()
+}
+
+// Unwrap is for errors.Is.
+func (*unknownOutcome) Unwrap() error { return ErrOutcomeUnknown }
+
+// ofSeveralCalls returns the error of a block in which other calls may have begun, although one has not.
+func (r *running) ofSeveralCalls(err error) error {
+	if c, ok := err.(*CanceledError); ok && c != nil && c.refusal != nil {
+		return c.refusal
+	}
+	if err != nil && r.edition2() {
+		return withoutNotBegun(err)
+	}
+	return err
+}

@@ -1,0 +1,89 @@
+package reprise
+
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
+)
+
+// From edition 2 on, the handler and the check of an update end with their scope. Then those of an outer scope apply again.
+
+// scoped has the functions that scopes have set for each update, the newest last.
+type scoped[F any] map[string][]scopedFunc[F]
+
+type scopedFunc[F any] struct {
+	scope *scope
+	fn    F
+}
+
+// set reports whether the scope had no function for the name.
+func (m *scoped[F]) set(name string, s *scope, fn F) (isNew bool) {
+	if *m == nil {
+		*m = scoped[F]{}
+	}
+	isNew = !slices.ContainsFunc((*m)[name], func(f scopedFunc[F]) bool { return f.scope == s })
+	m.remove(name, s)
+	(*m)[name] = append((*m)[name], scopedFunc[F]{s, fn})
+	return isNew
+}
+
+func (m scoped[F]) remove(name string, s *scope) {
+	m[name] = slices.DeleteFunc(m[name], func(f scopedFunc[F]) bool { return f.scope == s || f.scope.exited })
+}
+
+func (m scoped[F]) newest(name string) (fn F, ok bool) {
+	for _, f := range slices.Backward(m[name]) {
+		if !f.scope.exited {
+			return f.fn, true
+		}
+	}
+	return fn, false
+}
+
+func (o *Orchestration) checkUpdates(name string, check engine.ReadOnlyHandler) {
+	if !o.edition2() {
+		o.h.CheckUpdates(name, check)
+		return
+	}
+	o.h.CheckUpdates(name, func(input history.Payload) (history.Payload, *history.Failure) {
+		if check, ok := o.updateChecks.newest(name); ok {
+			return check(input)
+		}
+		return nil, nil
+	})
+	o.updateChecks.set(name, o.scope, check)
+}
+
+func (o *Orchestration) handleUpdates(name, what string, fn func(history.Payload) (history.Payload, *history.Failure)) {
+	handle := func(asked *engine.Update) {
+		b := o.newBranch(nil)
+		b.update = what
+		o.accept(b)
+		o.runBranch(b, func() {
+			result, failure := fn(asked.Input)
+			if failure == nil && b.refusedStep != nil { // a handler cannot await its step
+				result, failure = nil, FailureOf(o.codec, b.refusedStep)
+			}
+			o.h.Reply(asked, result, failure)
+		})
+	}
+	if o.h.HandleUpdates(name, handle); !o.edition2() {
+		return
+	}
+	if o.updateHandlers.set(name, o.scope, handle) {
+		o.scope.handlers = append(o.scope.handlers, func() { o.removeHandler(name) })
+	}
+	if o.scope.whyNoMessage() != nil {
+		o.scope.removeHandlers()
+	}
+}
+
+func (o *Orchestration) removeHandler(name string) {
+	o.updateHandlers.remove(name, o.scope)
+	if outer, ok := o.updateHandlers.newest(name); ok {
+		o.h.HandleUpdates(name, outer)
+	} else {
+		o.h.RemoveHandler(name)
+	}
+}

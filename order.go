@@ -1,0 +1,180 @@
+package reprise
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-run/reprise/engine"
+)
+
+// From edition 2 on, a message is taken only by code that reads it. So the future of a message is in the engine's line
+// only while code waits for it, and gives back what the code has not taken. Futures rank by their place in the history.
+
+// messageWait is the state of such a future.
+type messageWait struct {
+	// register puts the future into the line.
+	register func()
+	// listeners counts the waits for it.
+	listeners int
+	// looksUntil is the [engine.Handle.Waits] up to which Done looks into the inbox.
+	looksUntil int
+}
+
+// newMessage is [Orchestration.promise] for an event or an update.
+func (o *Orchestration) newMessage(what string) *future {
+	o = o.here()
+	return o.newFuture(what, o.scope.whyNoMessage())
+}
+
+// expect makes f the future of a message. register must set f.arrival.
+func (f *future) expect(register func()) {
+	f.cancel = func(reason string) {
+		if f.arrival != nil {
+			f.o.h.Cancel(f.arrival, reason)
+		}
+	}
+	if !f.o.edition2() {
+		register()
+		return
+	}
+	cancel := f.cancel
+	f.message = &messageWait{register: func() { f.cancel = cancel; register() }, looksUntil: f.o.h.Waits()}
+}
+
+// listen begins a wait for the messages among the futures.
+func listen(futures ...*future) {
+	for _, f := range futures {
+		if f.message == nil {
+			continue
+		}
+		if !f.done && f.arrival == nil {
+			f.message.register()
+		}
+		f.message.listeners++
+	}
+}
+
+// stopListening ends that wait.
+func stopListening(futures ...*future) {
+	for _, f := range slices.Backward(futures) {
+		if f.message == nil {
+			continue
+		}
+		switch f.message.listeners--; {
+		case f.message.listeners > 0 || f.arrival == nil:
+		case !f.done:
+			f.o.h.Cancel(f.arrival, "")
+			f.arrival = nil
+		case f.o.h.Return(f.arrival, engine.LostRace):
+			f.reopen()
+		}
+	}
+}
+
+func (f *future) reopen() { f.done, f.result, f.value, f.arrival = false, nil, nil, nil }
+
+// take is called before the code learns that a future is done. It returns false if the future had an update which its
+// check refuses now. The future then waits for the next one.
+func (f *future) take() bool {
+	switch {
+	case f.message == nil || f.err != nil || f.seen:
+	case f.o.h.Take(f.arrival):
+		f.seen = true
+		f.o.scope.remove(f)
+		f.o.accept(f.o.branch())
+	default:
+		f.reopen()
+		f.message.register()
+	}
+	return f.done
+}
+
+// isDone is [Future.Done].
+func (f *future) isDone() bool {
+	h := f.o.h
+	if h.ReadOnly() || !h.MayDecide() {
+		return f.done && (f.message == nil || f.seen || f.err != nil)
+	}
+	if f.message == nil && !f.aborted {
+		return f.done
+	}
+	asked := f.o.branch().condition
+	if asked == nil {
+		listen(f)
+		defer stopListening(f)
+	} else if !slices.Contains(*asked, f) {
+		listen(f)
+		*asked = append(*asked, f)
+	}
+	for {
+		switch {
+		case f.done:
+		case f.data && asked == nil && f.message.looksUntil == h.Waits():
+			h.Poll(f.arrival)
+		default:
+			h.Deliver(f.arrival)
+		}
+		if !f.done || f.take() {
+			return f.done
+		}
+	}
+}
+
+func byArrival(a, b *future) int {
+	return cmp.Or(cmp.Compare(a.position, b.position), cmp.Compare(a.order, b.order))
+}
+
+// first waits for the future that is first in the history, and takes it. If a cancellation comes before that, and no call
+// has a real outcome after all, it returns -1 and the cancellation.
+func (o *Orchestration) first(futures []*future) (winner int, err error) {
+	messages := slices.ContainsFunc(futures, func(f *future) bool { return f.message != nil })
+	if messages && o.scope.whyNoMessage() == nil {
+		listen(futures...)
+		defer stopListening(futures...)
+	}
+	for {
+		o.wait(func() bool {
+			stop := o.scope.err
+			if messages {
+				stop = o.scope.whyNoMessage()
+			}
+			if winner, err = rank(futures); winner < 0 && err == nil && stop != nil {
+				err = stop
+			}
+			return winner >= 0 || err != nil && !slices.ContainsFunc(futures, o.expectsOutcome)
+		})
+		if winner < 0 {
+			return winner, o.refuse(err)
+		}
+		if futures[winner].take() {
+			futures[winner].see()
+			return winner, nil
+		}
+	}
+}
+
+// expectsOutcome reports whether a call is about to end: it is canceled, or its block finishes.
+func (o *Orchestration) expectsOutcome(f *future) bool {
+	return f.call != nil && (f.ending || o.scope.err == nil && o.scope.finishingBlock() != nil)
+}
+
+// rank returns the winner among the futures that are done, or else -1 and the first cancellation, if there is one.
+func rank(futures []*future) (winner int, canceled error) {
+	var aborted *future
+	for _, f := range futures {
+		if f.aborted && (aborted == nil || byArrival(f, aborted) < 0) {
+			aborted = f
+		}
+	}
+	winner = -1
+	for i, f := range futures {
+		counts := f.done && !f.aborted && (aborted == nil || f.begun || byArrival(f, aborted) < 0)
+		if counts && (winner < 0 || byArrival(f, futures[winner]) < 0) {
+			winner = i
+		}
+	}
+	if winner < 0 && aborted != nil {
+		return winner, aborted.amongOthers(aborted.err)
+	}
+	return winner, nil
+}

@@ -1,0 +1,151 @@
+package reprise
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
+)
+
+// A saga is a block, too: it begins with its first step, and ends in Compensate. This file has what it does with the
+// work that is still going on then.
+
+// sagaFailure is the state of a saga from the beginning of its undo, until its function uses it again.
+type sagaFailure struct {
+	undo *Orchestration // of the scope in which the steps are undone
+	err  *CanceledError
+}
+
+// isStraggler reports whether the running code still works for the saga that has failed.
+func (s *Saga) isStraggler() bool {
+	if s.failure == nil {
+		return false
+	}
+	undo, b := s.failure.undo.scope, s.failure.undo.branch()
+	if !undo.exited {
+		return !b.scope.isIn(undo)
+	}
+	for b != nil && b.born > undo.born {
+		b = b.starter
+	}
+	return !undo.opener.stemsFrom(b)
+}
+
+// refusal returns the future of a step that the saga refuses because it has failed, or nil. Before edition 2, a coroutine
+// may use the saga again after its undo.
+func (s *Saga) refusal(o *Orchestration) *future {
+	if !s.isStraggler() || o.Canceled() != nil || s.failure.undo.scope.exited && !o.edition2() || !o.h.Corrected(patches.UndoRefusesSteps) {
+		return nil
+	}
+	f := o.newFuture("step", s.failure.err)
+	f.trail.notBegun, f.trail.refused, f.by.refusedStep = true, true, f.err
+	return f
+}
+
+// undoStragglers undoes what coroutines have added to sagas after their undo. err is that of the orchestrator.
+func (o *Orchestration) undoStragglers(err error) {
+	for _, s := range o.straggling {
+		if s.failure != nil && s.hasStragglers() && (o.edition2() || err != nil && !IsContinueAsNew(searchable(err))) && o.h.Corrected(patches.UndoRefusesSteps) {
+			o.notUndone = errors.Join(o.notUndone, o.Shielded(s.compensate))
+		}
+	}
+}
+
+func (s *Saga) hasStragglers() bool {
+	return slices.ContainsFunc(s.steps, func(step sagaStep) bool { return step.straggler })
+}
+
+// hasFunctions reports whether [Saga.Add] was used. The saga does not know what these functions undo, or wait for.
+func (s *Saga) hasFunctions() bool {
+	return slices.ContainsFunc(s.steps, func(step sagaStep) bool { return step.future == nil })
+}
+
+// pauseHandlers keeps updates from their handlers while a saga of the orchestrator's function ends: the function may have
+// returned already.
+func (o *Orchestration) pauseHandlers() (resume func()) {
+	if !o.edition2() || o.branch() != &o.main {
+		return func() {}
+	}
+	return o.h.PauseHandlers()
+}
+
+// finish waits for the pending steps of a saga that has succeeded.
+func (s *Saga) finish(o *Orchestration) {
+	runs := func(step sagaStep) bool {
+		return step.future != nil && !step.future.done && !step.future.o.scope.inBackground()
+	}
+	ended := 0 // steps before this one do not run
+	works := func() bool {
+		for ended < len(s.steps) && !runs(s.steps[ended]) {
+			ended++
+		}
+		return ended < len(s.steps)
+	}
+	if !works() || !o.h.MayWait() {
+		return
+	}
+	defer o.pauseHandlers()()
+	for _, step := range s.steps {
+		if runs(step) && !step.future.ending {
+			step.future.owed = true
+		}
+	}
+	if o.letFinish(o.here().scope, works) {
+		return
+	}
+	var slow []*future
+	for _, step := range s.steps {
+		if err := tooSlow(s.born); runs(step) {
+			slow, step.future.owed = append(slow, step.future), true
+			step.future.end(err, err.Reason)
+		}
+	}
+	o.join(slow)
+}
+
+// stopWork cancels the work of a saga that has failed, and waits for it. That is its steps, the coroutines that have made
+// these, and the calls and coroutines that its function has begun since the first step. o has the scope of the undo.
+func (s *Saga) stopWork(o *Orchestration) {
+	me, around, err := o.branch(), o.scope.parent, s.failure.err
+	var calls []*future
+	var scopes []*scope
+	for _, step := range s.steps {
+		if f := step.future; f != nil {
+			if calls = append(calls, f); !me.stemsFrom(f.by) {
+				scopes = append(scopes, f.by.home)
+			}
+		}
+	}
+	for _, f := range byAge(around.pending) {
+		if f.call != nil && f.by == me && f.born > s.born {
+			calls = append(calls, f)
+		}
+	}
+	for _, inner := range byAge(around.inner) {
+		if inner.opener == me && inner.born > s.born && !inner.background && (inner.branch != nil || inner.exited) {
+			scopes = append(scopes, inner)
+		}
+	}
+	scopes = slices.DeleteFunc(scopes, o.scope.isIn)
+	for _, inner := range scopes {
+		inner.cancelFromOutside(err)
+	}
+	for _, f := range calls {
+		f.end(err, err.Reason)
+	}
+	o.join(calls)
+	for _, inner := range scopes {
+		o.wait(inner.isOver)
+	}
+}
+
+// nameLateSuccesses names the calls without an undo that have outlasted the cancellation for which the saga is undone.
+func (s *Saga) nameLateSuccesses(o *Orchestration) {
+	for _, f := range o.lateSuccesses {
+		same := f.canceled == error(s.failure.err) || f.canceled == error(f.o.scope.err) && f.o.scope.isIn(o.scope.parent)
+		if same && f.step == nil && f.born > s.born {
+			f.askForCheck(history.UnseenSuccess)
+		}
+	}
+}

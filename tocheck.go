@@ -1,0 +1,105 @@
+package reprise
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// NoEffect says that an activity only reads. If its outcome stays unknown, as when it loses a race, the status does not ask
+// a person to check it. You may add the option while runs are open.
+func NoEffect() ActivityOption {
+	return activityOption(func(s *activityOptions) { s.noEffect = true })
+}
+
+// check is a step that the status names for a person.
+type check struct {
+	history.StepToCheck
+	withdraw func()
+	// namedBy are errors that name it already.
+	namedBy []error
+}
+
+// askForCheck names a step. namedBy is an error that does so, too, or nil.
+func (r *running) askForCheck(step history.StepToCheck, namedBy error) *check {
+	c := &check{StepToCheck: step, withdraw: r.h.AskForCheck(step)}
+	if namedBy != nil {
+		c.namedBy = []error{namedBy}
+	}
+	if r.checks == nil {
+		r.checks = make(map[*check]moment)
+	}
+	r.checks[c] = nextMoment()
+	return c
+}
+
+// askForCheck names the call of the future, unless that has no effect which matters.
+func (f *future) askForCheck(cause history.CheckCause) {
+	if f.withdrawCheck(); f.noEffect || f.step == nil && f.o.scope.inBackground() {
+		return
+	}
+	var namedBy error
+	if cause == history.OutcomeUnknown && f.aborted {
+		namedBy = f.err
+	}
+	f.check = f.o.askForCheck(history.StepToCheck{Step: f.what, TaskID: f.taskID, Cause: cause}, namedBy)
+}
+
+func (f *future) withdrawCheck() {
+	if f.check != nil {
+		f.check.withdraw()
+		delete(f.o.checks, f.check)
+		f.check = nil
+	}
+}
+
+// see notes that the code knows the outcome of the future.
+func (f *future) see() {
+	if !f.seen && f.check != nil && f.check.Cause == history.UnseenSuccess {
+		f.withdrawCheck()
+	}
+	if f.seen = true; f.aborted {
+		f.o.interrupt()
+	}
+}
+
+// maxNamedChecks bounds the steps that one error names.
+const maxNamedChecks = 10
+
+// withChecks adds the steps to err that a person must check, and that were named after a moment.
+func (r *running) withChecks(err error, since moment) error {
+	if len(r.checks) == 0 || err == nil {
+		return err
+	}
+	more, known := &checkError{}, searchable(err)
+	for _, c := range byAge(r.checks) {
+		if r.checks[c] > since && !slices.ContainsFunc(c.namedBy, func(e error) bool { return errors.Is(known, e) }) {
+			more.steps, c.namedBy = append(more.steps, c.StepToCheck), append(c.namedBy, more)
+		}
+	}
+	if more.steps == nil {
+		return err
+	}
+	return errors.Join(err, more)
+}
+
+// checkError names steps that a person must check.
+type checkError struct{ steps []history.StepToCheck }
+
+// Error implements error.
+func (e *checkError) Error() string {
+	var texts []string
+	for _, step := range e.steps[:min(len(e.steps), maxNamedChecks)] {
+		texts = append(texts, step.String())
+	}
+	if more := len(e.steps) - len(texts); more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more", more))
+	}
+	return "check by hand: " + strings.Join(texts, "; ")
+}
+
+// Unwrap tells the caller that the work may have had an effect, although it has failed.
+func (*checkError) Unwrap() error { return ErrOutcomeUnknown }
