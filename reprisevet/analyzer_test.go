@@ -30,6 +30,15 @@ func TestSamples(t *testing.T) {
 	t.Error("no sample imports package reprise")
 }
 
+func TestEdition2(t *testing.T) {
+	dose.FullOnly(t, "loads all dependencies of the samples from source")
+	a := ForEdition(0)
+	if err := a.Flags.Set("edition", "2"); err != nil {
+		t.Fatal(err)
+	}
+	analysistest.Run(withoutFacts{t}, "..", a, "./reprisevet/testdata/edition2")
+}
+
 // withoutFacts lets the samples state only their findings, and not the summary of each function.
 type withoutFacts struct{ t *testing.T }
 

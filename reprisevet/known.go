@@ -119,7 +119,7 @@ var (
 	// A durable call needs a value of one of these types.
 	durableTypes = names{reprisePath: "Orchestration OrchestrationCall Section Sender"}
 	// The order of these calls matters, although they have no parameter of the durableTypes.
-	durableMethods = names{reprisePath: "Orchestration.Timer Orchestration.Sleep* Orchestration.Wait* Orchestration.Go " +
+	durableMethods = names{reprisePath: "Orchestration.Timer Orchestration.Sleep* Orchestration.Wait* Orchestration.Go Orchestration.Background " +
 		"Orchestration.Within Orchestration.WithoutPlace Orchestration.Patched Orchestration.DeprecatePatch Orchestration.NewID " +
 		"Orchestration.Recorded Orchestration.Rand Orchestration.Cancel Saga.Add Asked.Reply"}
 	// The order of these calls does not matter, although they have such a parameter.

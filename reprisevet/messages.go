@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// kind is a way to break the rule of replay. Kinds are bits, so a kind can also be a set.
-type kind uint16
+// kind is a way to break the rule of replay, or a mistake that edition 2 looks for.
+// Kinds are bits, so a kind can also be a set.
+type kind uint32
 
 const (
 	clock kind = 1 << iota
@@ -25,6 +26,11 @@ const (
 	lock
 	global
 	smuggledContext
+	uncheckedSelect
+	droppedError
+	outerScope
+	unshieldedCleanup
+	otherError
 )
 
 // libraryKinds is what counts in a library. Its locks, channels and global variables nearly always
@@ -49,6 +55,12 @@ var wording = map[kind]struct{ problem, advice string }{
 	lock:            {"uses a lock", "use reprise.Mutex, reprise.WaitGroup or o.WaitUntil, or reprise.Critical between instances"},
 	global:          {"uses a global variable that changes", "use a local variable, the input, or a reprise.Entity for shared state"},
 	smuggledContext: {"uses a context.Context", "use o.Scope, o.Within or o.Canceled, or an activity, which gets its own context"},
+
+	uncheckedSelect:   {"takes a cancellation for a case", "use reprise.Race, and return its error"},
+	droppedError:      {"goes on after a wait that may have failed", "return the error, because a cancellation also ends the wait"},
+	outerScope:        {"uses the orchestration from outside a block", "use the parameter of the block's function"},
+	unshieldedCleanup: {"defers a step that a cancellation refuses", "call it in o.Shielded, or use a reprise.Saga"},
+	otherError:        {"hides its error from its saga", "pass the address of the function's named result"},
 }
 
 // hazard is something that an orchestrator must not do. Its fields are exported for encoding/gob.

@@ -123,3 +123,6 @@ func notReplayed(c *reprise.OrchestrationCall, r *reprise.Registry) {
 	began := c.Now()
 	shop.Age.Handle(c.Orchestration, func(int) (time.Duration, error) { return time.Since(began), nil })
 }
+
+// Only edition 2 reports this.
+func uncheckedSelect(o *reprise.Orchestration) int { return reprise.Select(o, o.Timer(1), o.Timer(2)) }
