@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/compound"
 	"github.com/reprise-run/reprise/internal/quietclock"
 )
 
@@ -47,12 +48,25 @@ type exchange struct {
 // [ErrBodyTooLarge], [reprise.ErrTimeout] after [Request.Total], [reprise.ErrCanceled], and
 // errors of an invalid request. If there was a response, Call returns it together with the
 // error.
+//
+// An error also is [reprise.ErrOutcomeUnknown] if the server may have acted in any attempt, so a saga undoes the
+// call. After an attempt without an answer, a last status of 409, 429 or 5xx is such an error, unless it is expected.
+// Neither holds for GET, HEAD, OPTIONS and TRACE, which only read.
 func Call(o *reprise.Orchestration, r Request) (Response, error) {
+	c := newCall(o)
+	resp, err := c.do(r)
+	return resp, c.conclude(err)
+}
+
+func newCall(o *reprise.Orchestration) *call { return &call{o: o, whole: compound.New(o)} }
+
+// do is [Call] without [call.conclude].
+func (c *call) do(r Request) (Response, error) {
 	r, u, err := r.complete()
 	if err != nil {
 		return Response{}, fmt.Errorf("durable HTTP: %w", err)
 	}
-	c := &call{o: o, request: r, url: u, deadline: quietclock.Now(o).Add(r.Total)}
+	c.request, c.url, c.deadline = r, u, quietclock.Now(c.o).Add(r.Total)
 	resp, err := c.run()
 	if err != nil {
 		return resp, fmt.Errorf("%s %s: %w", r.Method, shown(u), err)
@@ -63,10 +77,15 @@ func Call(o *reprise.Orchestration, r Request) (Response, error) {
 // Start is like [Call], but returns a future. A sub-orchestration makes the call. There is no
 // response together with an error; a *[StatusError] has the status.
 func Start(o *reprise.Orchestration, r Request) reprise.Future[Response] {
+	child := calling
 	if r.Limit != nil {
-		return limited.Start(o, r)
+		child = limited
 	}
-	return calling.Start(o, r)
+	f := child.Start(o, r)
+	if onlyReads(r.Method) {
+		compound.New(o).OnlyReads(f)
+	}
+	return f
 }
 
 // JSON sends a value as JSON and decodes the JSON of the response. The type [reprise.None]
@@ -87,14 +106,15 @@ func JSON[In, Out any](o *reprise.Orchestration, r Request, in In) (Out, error) 
 		r.Body = body
 		setDefault(r.Header, "Content-Type", "application/json")
 	}
-	resp, err := Call(o, r)
+	c := newCall(o)
+	resp, err := c.do(r)
 	if err == nil && len(r.ExpectStatus) == 0 && !resp.OK() {
 		err = unexpected(resp)
 	}
-	if _, none := any(out).(reprise.None); err != nil || none {
-		return out, err
+	if _, none := any(out).(reprise.None); err == nil && !none {
+		err = resp.Decode(&out)
 	}
-	return out, resp.Decode(&out)
+	return out, c.conclude(err)
 }
 
 func setDefault(h http.Header, name, value string) {
@@ -109,6 +129,9 @@ type call struct {
 	request  Request // with defaults
 	url      *url.URL
 	deadline time.Time
+	whole    compound.Call
+	// unanswered is true if an attempt may have reached the server, and got no response. Then mayHaveActed is, too.
+	unanswered, mayHaveActed bool
 }
 
 func (c *call) run() (Response, error) {
@@ -120,7 +143,7 @@ func (c *call) run() (Response, error) {
 	if err == nil && !r.Polling.Off && resp.Status == http.StatusAccepted && resp.Header.Get("Location") != "" {
 		resp, err = c.poll(resp)
 	}
-	if err == nil && len(r.ExpectStatus) > 0 && !slices.Contains(r.ExpectStatus, resp.Status) {
+	if err == nil && (len(r.ExpectStatus) > 0 && !slices.Contains(r.ExpectStatus, resp.Status) || c.hidesEarlierAttempt(resp)) {
 		err = unexpected(resp)
 	}
 	return resp, err
@@ -133,6 +156,9 @@ func (c *call) start(x exchange, poll bool) reprise.Future[Response] {
 	left := max(c.deadline.Sub(quietclock.Now(c.o)), time.Nanosecond)
 	x.Timeout = min(c.request.Timeout, left)
 	options := []reprise.ActivityOption{reprise.ScheduleToClose(left + moment)}
+	if onlyReads(x.Method) {
+		options = append(options, reprise.NoEffect())
+	}
 	if limit := c.request.Limit; limit != nil {
 		x.MaxHold, options = c.request.Retry.MaxInterval, append(options, limit.options(poll)...)
 	}
@@ -144,7 +170,7 @@ const moment = 5 * time.Second
 // exchange sends a request, and repeats it as the retry policy says.
 func (c *call) exchange(x exchange) (Response, error) {
 	for attempt := 1; ; attempt++ {
-		resp, err := responseOf(c.start(x, false).Await(c.o))
+		resp, err := c.attempt(x)
 		wait, again := c.request.Retry.next(attempt, resp, err, quietclock.Now(c.o))
 		if !again || !c.time(wait) {
 			return resp, err

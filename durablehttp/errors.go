@@ -26,7 +26,7 @@ func (*RefusedError) ErrorCode() string { return "reprise.http.refused" }
 
 // NetworkError means that there is no response: the host was not found, the connection failed
 // or broke, the token source failed, or the time was over. After a timeout, errors.Is also
-// finds [reprise.ErrTimeout]. The server may have received the request.
+// finds [reprise.ErrTimeout]. The server may have received the request; see [Call].
 type NetworkError struct {
 	Host     string
 	Reason   string

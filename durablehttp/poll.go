@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/patches"
 	"github.com/reprise-run/reprise/internal/quietclock"
 )
 
@@ -89,6 +90,9 @@ func (c *call) poll(resp Response) (Response, error) {
 		}
 		wait := p.wait(resp, quietclock.Now(c.o))
 		if polls == p.MaxPolls || !c.time(wait) {
+			if err := c.o.Canceled(); err != nil && c.whole.Corrected(patches.KnowsHTTPOutcome) {
+				return resp, err
+			}
 			return resp, c.unfinished(at, polls, errors.Join(reprise.ErrTimeout, lost))
 		}
 		if err := c.o.Sleep(wait); err != nil {

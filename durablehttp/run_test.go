@@ -33,8 +33,9 @@ type run struct {
 	closes   []time.Duration // of its requests: when they end, begun or not
 	holds    []time.Duration // of the limiter
 	tasks    []*history.TaskScheduled
-	level    int    // the format level
-	dated    []bool // of each task: a rewind knows that the clock was read before it
+	toCheck  []history.StepToCheck // at the end
+	level    int                   // the format level
+	dated    []bool                // of each task: a rewind knows that the clock was read before it
 }
 
 // play runs fn as an orchestrator on a node with the configuration.
@@ -84,6 +85,7 @@ func (r *run) execute(started *history.ExecutionStarted) *history.ExecutionCompl
 		unload(x)
 		recorded = append(append(recorded, events...), episode.Decided...)
 		if end := episode.Completion(); end != nil {
+			r.toCheck = episode.ToCheck
 			return end
 		}
 		for _, j := range episode.Jitter {

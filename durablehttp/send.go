@@ -45,14 +45,15 @@ func (s *sender) send(ctx context.Context, x exchange) (Response, error) {
 		return Response{}, s.failure(ctx, r, err)
 	}
 	client := http.Client{Transport: s.transport, CheckRedirect: s.checkRedirect(r.URL, x)}
-	resp, err := client.Do(r)
+	watched, marked := watchConnections(limited, x.Method) // not before: a token source has connections of its own
+	resp, err := client.Do(r.WithContext(watched))
 	if err != nil {
-		return Response{}, s.failure(ctx, r, err)
+		return Response{}, marked(s.failure(ctx, r, err))
 	}
 	defer resp.Body.Close()
 	body, err := s.read(resp)
 	if err != nil {
-		return Response{}, s.failure(ctx, resp.Request, err)
+		return Response{}, marked(s.failure(ctx, resp.Request, err))
 	}
 	resp.Header.Del("Set-Cookie")
 	roundRetryAfter(resp.Header)

@@ -30,6 +30,7 @@ const (
 	RefusedCallNeverBegan  = "reprise.refused-call-never-began"
 	UndoRefusesSteps       = "reprise.undo-refuses-steps"
 	ShieldsSectionCalls    = "reprise.shield-covers-section-calls"
+	KnowsHTTPOutcome       = "reprise.outcome-of-all-http-requests"
 )
 
 // The names of markers, or their beginnings.
@@ -93,6 +94,7 @@ var Table = map[string]Row{
 	RefusedCallNeverBegan:  {7, 2, "a call that a cancellation had refused lacked ErrNotBegun"},
 	UndoRefusesSteps:       {7, 2, "a step that began while its saga was undone stayed in force"},
 	ShieldsSectionCalls:    {7, 2, "Shielded inside a critical section did not shield Do"},
+	KnowsHTTPOutcome:       {7, 2, "the end of a durable HTTP call hid that the server may have acted"},
 
 	Edition:        {7, 0, "the execution has an edition from 2 on; its number follows"},
 	RefusedUpdate:  {7, 0, "the check has refused an update that had waited; its number follows"},

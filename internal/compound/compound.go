@@ -1,0 +1,17 @@
+package compound
+
+// Call is one such call. Its futures are of the type reprise.Awaitable.
+type Call interface {
+	// Corrected reports whether the execution has a correction of package patches.
+	Corrected(patch string) bool
+	// TakeOver is for the future of an attempt that is done. If its outcome is unknown, the status does not name it,
+	// because a later attempt may settle that. TakeOver reports whether the cluster has repeated a successful one.
+	TakeOver(future any) (repeated bool)
+	// OnlyReads is reprise.NoEffect for any future.
+	OnlyReads(future any)
+	// MayHaveActed returns err without reprise.ErrNotBegun. From edition 2 on, the status names the first attempt.
+	MayHaveActed(err error) error
+}
+
+// New begins a call in a *reprise.Orchestration. Package reprise sets it.
+var New func(orchestration any) Call
