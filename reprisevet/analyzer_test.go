@@ -80,7 +80,7 @@ func method(pkg *types.Package, owner, name string) (found types.Object) {
 
 // checkMethods makes the author of a new method of Orchestration decide whether it is durable.
 func checkMethods(t *testing.T, reprise *types.Package) {
-	anyOrder := strings.Fields(`Canceled DeleteTag ExecutionID HistoryLength InstanceID Log MessageTags Now Parent Scope
+	anyOrder := strings.Fields(`Canceled DeleteTag Edition ExecutionID HistoryLength InstanceID Log MessageTags Now Parent Scope
 		SetCustomStatus SetTag Shielded ShouldContinueAsNew Tags TaskHub Version WithTimerName`)
 	for m := range reprise.Scope().Lookup("Orchestration").Type().(*types.Named).Methods() {
 		if m.Exported() && isDurable(m) == slices.Contains(anyOrder, m.Name()) {

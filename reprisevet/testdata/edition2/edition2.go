@@ -90,7 +90,7 @@ func watchesItsResult(o *orch) (err error) {
 }
 
 func startsInMapOrder(o *orch, leases map[string]bool) {
-	for range leases { // want `order of a map`
-		o.Background(func(*orch) {})
+	for lease := range leases { // want `order of a map`
+		o.Background(func(o *orch) { o.Log().Info(lease) })
 	}
 }
