@@ -31,6 +31,8 @@ type file struct {
 	Format int `json:"repriseHistory"`
 	Origin
 	Events []json.RawMessage `json:"events,omitempty"`
+	// Marks are by the position of their event, from 1. Earlier releases ignore them.
+	Marks map[int]marks `json:"marks,omitempty"`
 }
 
 // ErrEmpty says that there is nothing to write.
@@ -44,7 +46,7 @@ func Write(to io.Writer, of Origin, events iter.Seq2[history.Event, error]) erro
 	}
 	w := bufio.NewWriter(to) // Flush returns its first error
 	fmt.Fprintf(w, `%s,"events":[`, head[:len(head)-1])
-	comma := ""
+	comma, position, marked := "", 0, make(map[int]marks)
 	for e, err := range events {
 		if err != nil {
 			return err
@@ -54,12 +56,25 @@ func Write(to io.Writer, of Origin, events iter.Seq2[history.Event, error]) erro
 			return err
 		}
 		fmt.Fprintf(w, "%s\n%s", comma, line)
-		comma = ","
+		comma, position = ",", position+1
+		if m, err := marksOf(e); err != nil {
+			return err
+		} else if m.Note != nil || m.Failures != nil {
+			marked[position] = m
+		}
 	}
 	if comma == "" {
 		return ErrEmpty
 	}
-	fmt.Fprint(w, "\n]}\n")
+	fmt.Fprint(w, "\n]")
+	if len(marked) > 0 {
+		text, err := json.Marshal(marked)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(w, `,"marks":%s`, text)
+	}
+	fmt.Fprint(w, "}\n")
 	return w.Flush()
 }
 
@@ -100,6 +115,9 @@ func Parse(data []byte) (Origin, []history.Event, error) {
 		err := protojson.Unmarshal(text, &m)
 		if err == nil {
 			events[i], err = wire.Event(&m)
+		}
+		if err == nil {
+			err = f.Marks[i+1].addTo(&events[i])
 		}
 		if err != nil {
 			return Origin{}, nil, fmt.Errorf("event %d: %w", i+1, err)

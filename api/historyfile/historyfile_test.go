@@ -72,6 +72,21 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
+func TestFileKeepsWhatAReplayNeeds(t *testing.T) {
+	events := []history.Event{
+		{Body: &history.TimerCreated{}, Extra: history.Note{Timer: "deadline"}.Extra()},
+		{ID: history.NoID, Body: &history.TaskFailed{Failure: &history.Failure{Inner: []*history.Failure{{Extra: []byte{0x98, 0xbb, 0x18, 0x01}}}}}},
+		{ID: history.NoID, Body: &history.SubOrchestrationInstanceCompleted{}, Extra: history.Note{Strays: make([]history.Stray, 1)}.Extra()},
+	}
+	file, err := write(Origin{}, events)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, again, err := Parse(file); err != nil || !reflect.DeepEqual(again, events) {
+		t.Errorf("%v\n%s", err, file)
+	}
+}
+
 func FuzzRoundTrip(f *testing.F) {
 	f.Add([]byte(golden))
 	f.Fuzz(func(t *testing.T, data []byte) {
