@@ -296,8 +296,7 @@ func (x *Execution) Run(arrived []history.Event) (history.Episode, error) {
 		}
 	}
 	if end := episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
-		episode.Carried, episode.Cancel = x.carriedEvents(arrived), x.unseenCancelRequest(arrived)
-		episode.CarriedUpdates = x.carriedUpdates()
+		x.carry(&episode, arrived)
 	} else if end != nil && x.level >= history.EffectsLevel {
 		left := x.unseenEvents(arrived)
 		episode.Buffered, episode.Untaken = len(left), untaken(left)
