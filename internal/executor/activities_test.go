@@ -217,3 +217,34 @@ func TestOutcomeInTimeCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestAttemptThatIsAskedToEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		function, result, code string
+		givenUp                bool
+	}{
+		"heeds":    {function: "heeds", code: "context.canceled"},
+		"ignores":  {function: "deaf", result: `"late"`},
+		"given up": {function: "deaf", code: "reprise.canceled", givenUp: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			ended := make(chan string, 1)
+			activities().Start(ctx, task(c.function), unheard, func(r contract.ActivityResult, returned <-chan struct{}) {
+				got := string(r.Result)
+				if r.Failure != nil {
+					got += r.Failure.Code
+				}
+				ended <- fmt.Sprint(got, " runs on: ", returned != nil)
+			})
+			giveUp := contract.AskToEnd(t.Context(), cancel, errNo)
+			if time.Sleep(time.Minute); c.givenUp {
+				giveUp(nil)
+			}
+			if got, want := <-ended, fmt.Sprint(c.result+c.code, " runs on: ", c.givenUp); got != want {
+				t.Errorf("%s: got %s, want %s", name, got, want)
+			}
+			time.Sleep(time.Hour)
+		})
+	}
+}

@@ -282,6 +282,7 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 	reprise.Bind(r, stuck, runStuck)
 	reprise.Bind(r, stubborn, l.workshop.work)
 	bindSchedules(r, l.timesheet)
+	bindParcels(r, func(ctx context.Context) { l.note(ctx, node, true) })
 	bindEndless(r, func(ctx context.Context) { l.note(ctx, node, true) })
 	reprise.Bind(r, hold, func(o *reprise.Orchestration, _ reprise.None) (reprise.None, error) {
 		o.Sleep(10_000 * time.Hour)

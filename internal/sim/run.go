@@ -284,6 +284,7 @@ func Run(o Options) Report {
 		{"bank", load.checkBank},
 		{"journals", load.checkJournals},
 		{"canceled", func() { load.checkCanceled(book) }},
+		{"parcels", func() { load.checkParcels(book) }},
 		{"books", load.checkBooks},
 		{"repaired", load.checkRepaired},
 		{"sealed", load.checkSealed},

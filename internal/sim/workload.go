@@ -63,6 +63,7 @@ type workload struct {
 	senders   []leader.InstanceRef
 	counted   map[int]*counting // by client
 	canceled  []cancelling
+	parcels   []leader.InstanceRef
 	books     []bookkeeping
 	stocks    []*stock
 	repaired  []repairing
@@ -162,6 +163,9 @@ func (c *client) run(ctx context.Context) {
 			c.free(ctx)
 		default:
 			c.readBack()
+			if c.managed.Load() {
+				c.recall()
+			}
 		}
 	}
 }
