@@ -55,7 +55,7 @@ func TestHostDeliversTheOutcomeOfACanceledActivity(t *testing.T) {
 					return 0, nil
 				})
 				n := start(t, r)
-				run, err := client.Start(t.Context(), n.Client(), graceOrder, "")
+				run, err := client.Run(t.Context(), n.Client(), graceOrder, "")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -125,7 +125,7 @@ func TestRewindAfterACanceledSibling(t *testing.T) {
 					}
 					return sibling.Await(o)
 				})
-				run, err := client.Start(t.Context(), start(t, r).Client(), graceOrder, "")
+				run, err := client.Run(t.Context(), start(t, r).Client(), graceOrder, "")
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -175,10 +175,8 @@ func (d *Dispatcher) functionsHere(ids []leader.AttemptID) []bool {
 	d.mu.Unlock()
 	w := d.runner
 	w.mu.Lock()
-	for id, a := range w.attempts {
-		if a.result == nil {
-			note(id)
-		}
+	for id := range w.attempts { // also with a result: a canceled activity waits for that
+		note(id)
 	}
 	for a := range w.runningOn {
 		note(a.task.Attempt)

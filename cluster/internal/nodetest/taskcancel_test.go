@@ -105,6 +105,8 @@ func TestWorkerOfAnotherSDKAnswersAfterACancellation(t *testing.T) {
 		w.cancelParcel(ref)
 		pass(5 * time.Second)
 		p.finish(item, `"shipped"`)
-		w.endsAs(ref, history.Completed, `"shipped"`)
+		if in := w.end("b", ref); in.Status != history.Completed || string(in.Output) != `"shipped"` {
+			t.Errorf("the run is %v with %s and %v", in.Status, in.Output, in.Failure)
+		}
 	})
 }
