@@ -50,16 +50,16 @@ func (f frame) operation(o *reprise.Orchestration, s Step) (r receipt, err error
 	switch {
 	case s.Do == Signal:
 		return "", op.Signal(o, ref, in)
-	case s.has(Locked) && !f.order(s.Path).steps.around(s.Path, Parallel, Race): // a section forbids other branches much
+	case s.has(Locked) && !f.order(s.Path).steps.around(s.Path, Parallel, Race) && !f.order(s.Path).program.has(leaving...): // a section forbids other branches much
 		err = reprise.Critical(o, reprise.Lock(ref), func(section *reprise.Section) error {
 			r, err = reprise.Do(section, ref, op, in)
 			return err
 		})
 		return r, err
 	case s.has(NoUndo, Peek):
-		return op.Call(o, ref, in)
+		return await(o, f, s, op.Start(o, ref, in))
 	}
-	return reprise.Step(o, f.saga.with(s), op.On(ref), operationOf[profile2](unbook).On(ref), in).Await(o)
+	return sagaStep(o, f, s, op.On(ref), operationOf[profile2](unbook).On(ref), in)
 }
 
 func (c code) bindAccount(r *reprise.Registry) {
@@ -86,6 +86,7 @@ func bindOperations[P any](c code, r *reprise.Registry) {
 		for i, e := range a.Entries {
 			a.Entries[i].Void = e.Void || e.Path == in.Path && e.Instance == in.Instance
 		}
+		c.order(in.Path).ledger.beginUndo(in.Instance, in.Path)
 		c.at(Undone, in.Path)
 		return "", nil
 	})

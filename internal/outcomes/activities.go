@@ -55,27 +55,30 @@ func (f frame) activity(o *reprise.Orchestration, s Step) (receipt, error) {
 		return f.bulkyActivity(o, s, in)
 	}
 	if s.has(Protobuf) {
-		m, err := callActivity(o, f.saga, s, actProtobuf, refund, in)
+		m, err := callActivity(o, f, s, actProtobuf, refund, in)
 		return receipt(m.GetFileByFilename()), err
 	}
-	return callActivity(o, f.saga, s, act, refund, in)
+	return callActivity(o, f, s, act, refund, in)
 }
 
-func callActivity[In, Out any](o *reprise.Orchestration, g *saga, s Step, a reprise.Activity[In, Out], back reprise.Activity[In, none], in In) (Out, error) {
+func callActivity[In, Out any](o *reprise.Orchestration, f frame, s Step, a reprise.Activity[In, Out], back reprise.Activity[In, none], in In) (Out, error) {
 	var opts []reprise.ActivityOption
-	for _, f := range s.With {
-		if opt := activityOption(s, f); opt != nil {
+	for _, option := range s.With {
+		if opt := activityOption(s, option); opt != nil {
 			opts = append(opts, opt)
 		}
 	}
 	if s.has(NoUndo, Check) {
-		return a.Call(o, in, opts...)
+		if f.callsPlainly(s) {
+			return a.Call(o, in, opts...)
+		}
+		return await(o, f, s, a.Start(o, in, opts...))
 	}
 	undo := back.With()
 	if s.has(LocalUndo) {
 		undo = back.With(reprise.Local())
 	}
-	return reprise.Step(o, g.with(s), a.With(opts...), undo, in).Await(o)
+	return sagaStep(o, f, s, a.With(opts...), undo, in)
 }
 
 func activityOption(s Step, f Feature) reprise.ActivityOption {
@@ -135,7 +138,7 @@ func (c code) act(ctx context.Context, in call) (r receipt, err error) {
 	if q == nil {
 		return "", errDead
 	}
-	defer func() { o.ledger.end(q, err) }()
+	defer func() { o.ledger.end(q, err, ctx.Err() != nil) }()
 	c.at(Began, s.Path)
 	if s.has(Heartbeat) {
 		if err := reprise.Heartbeat(ctx, s.Path); err != nil {
@@ -146,7 +149,8 @@ func (c code) act(ctx context.Context, in call) (r receipt, err error) {
 		return "", err
 	}
 	if s.has(Panics) && q.number == 1 {
-		panic("a bug in the activity")
+		err = errors.New("a bug in the activity") // for the ledger
+		panic(err.Error())
 	}
 	if s.has(Yields) {
 		select {
@@ -174,7 +178,9 @@ func (c code) act(ctx context.Context, in call) (r receipt, err error) {
 // serve is the service of a step, as its caller sees it.
 func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err error) {
 	first := q.number == 1
-	if s.has(Stubborn) {
+	if s.has(Lengthy) && first {
+		time.Sleep(longLag)
+	} else if s.has(Stubborn) {
 		time.Sleep(lag)
 	} else if ctx.Err() != nil {
 		return "", context.Cause(ctx)
@@ -211,7 +217,8 @@ func (c code) refund(ctx context.Context, in call) (err error) {
 	if q == nil {
 		return errDead
 	}
-	defer func() { o.ledger.end(q, err) }()
+	defer func() { o.ledger.end(q, err, ctx.Err() != nil) }()
+	o.ledger.beginUndo(q.instance, in.Path)
 	if o.steps[in.Path].has(UndoFails) && q.life == 0 {
 		return errRefused
 	}

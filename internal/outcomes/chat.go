@@ -156,9 +156,9 @@ func (o *order) query() error {
 		at, err := client.Query(o.ctx, o.client, o.currentRoot(), latest, none{})
 		switch {
 		case errors.Is(err, client.ErrNotFound) && o.program.has(Purged):
-		case errors.Is(err, client.ErrNoHandler) && o.program.has(Queued, Suspend, Cancel, Terminate):
-		case err != nil && o.program.has(CodecOutage): // a query does not wait for the codec
-		case errors.Is(err, client.ErrUnbound) && o.troublesSince(began.Add(-downtime)) != nil:
+		case errors.Is(err, client.ErrNoHandler) && o.program.has(Queued, Suspend, Stall, Cancel, Terminate):
+		case err != nil && queryFails.excuses(o.program.has(CodecOutage)):
+		case errors.Is(err, client.ErrUnbound) && queryFails.excuses(o.troublesSince(began.Add(-downtime)) != nil):
 		case err != nil:
 			o.complain(callsSucceed, "%v", err)
 		case at.Before(before):
@@ -187,7 +187,7 @@ func (j judge) chat() {
 		case s.err != nil && s.by == ByOutbox: // the status shows it, too, until its run is replaced
 			unsure = append(unsure, s.Path)
 		case n == 1 || s.err != nil || end.Status != history.Completed && end.seen[s.Path] != nil:
-		case !s.answered() && (s.Do == Raise || !j.program.reopens()): // it may have found no run
+		case noReceiver.excuses(!s.answered() && (s.Do == Raise || !j.program.reopens())):
 			unsure = append(unsure, s.Path)
 		default:
 			missing = append(missing, s.Path)

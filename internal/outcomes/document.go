@@ -42,7 +42,7 @@ func (f frame) bulkyActivity(o *reprise.Orchestration, s Step, in call) (receipt
 	if err != nil {
 		return "", err
 	}
-	return callActivity(o, f.saga, s, actBulky, refundBulky, reprise.Raw(append(head, document...)))
+	return callActivity(o, f, s, actBulky, refundBulky, reprise.Raw(append(head, document...)))
 }
 
 // withDocument lets an activity take a bulky input. If the document has changed, it fails with an error that no rule allows.

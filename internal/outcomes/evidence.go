@@ -25,7 +25,20 @@ type sight struct {
 	// SagaFailed says that the step belongs to a saga that has failed, and ToCheck that its error calls for a person.
 	SagaFailed bool `json:",omitempty"`
 	ToCheck    bool `json:",omitempty"`
+	// Saga is the path of its saga, Place its number there, and GivenUp the time at which that saga failed.
+	Saga      string    `json:",omitempty"`
+	Place     int       `json:",omitempty"`
+	GivenUp   time.Time `json:",omitzero"`
+	TakenBack bool      `json:",omitempty"`
+
+	From, To time.Time `json:",omitzero"`
+	Ended    int       `json:",omitempty"` // counts the steps of an execution as the code leaves them, from 1
+	Unseen   bool      `json:",omitempty"` // the code has not awaited its future
+	Canceled bool      `json:",omitempty"` // its scope was, at its end
 }
+
+// open reports whether the report lacks the outcome of a step of the interpreter.
+func (s *sight) open() bool { return s.Ended == 0 || s.Unseen }
 
 // cause is a set of things that code can find in an error.
 type cause uint
@@ -76,12 +89,14 @@ func (s *sight) is(c cause) bool { return s.Causes&c != 0 }
 
 // mayHaveActed reports whether the code must reckon with an effect.
 func (s *sight) mayHaveActed() bool {
-	return !s.is(failed) || s.is(unknownOutcome) || s.is(timedOut|canceled|terminated|panicked|badPayload) && !s.is(neverBegan)
+	return !s.is(failed) || s.Unseen || s.is(unknownOutcome) || s.is(timedOut|canceled|terminated|panicked|badPayload) && !s.is(neverBegan)
 }
 
 // evidence is all that the judge knows of a program that has ended. Each repair begins another life of the program.
 type evidence struct {
+	program      Program
 	steps        tree
+	canceled     time.Time // when the first cancellation was acknowledged
 	began, ended time.Time
 	repairs      []Feature
 	withRepeats  []int // the lives that began with a rewind which allowed repeats
@@ -92,15 +107,15 @@ type evidence struct {
 	effects    []effect // of services, and then those of booked
 	booked     []effect // of the entity
 	points     int
+	undoing    []stepOfRun
 	root       reprise.InstanceID
 	runs       map[reprise.InstanceID]run
 	replies    map[string][]receipt
 	undosShown int // in the history of the root, after a repair
 
 	// Only scenes have the rest.
-	program Program
-	sent    []sending
-	read    [2][]client.Item[receipt] // what each reader of the stream has
+	sent []sending
+	read [2][]client.Item[receipt] // what each reader of the stream has
 }
 
 // run is what callers are told about an instance.
@@ -115,9 +130,20 @@ type run struct {
 
 func (e *evidence) life() int { return len(e.repairs) }
 
+// descends reports whether an instance is another one, or below it.
+func (e *evidence) descends(id, from reprise.InstanceID) bool {
+	return id == from || id != "" && e.descends(e.runs[id].Parent, from)
+}
+
+// unreported reports whether a step may have ended after its execution had put the report into the input of the next.
+func (e *evidence) unreported(r run, path string) bool {
+	return e.steps.around(path, leaving...) && !slices.ContainsFunc(r.job.Steps, func(s Step) bool { return under(path, s.Path) })
+}
+
 // repeatsAllowed reports whether the operator has allowed repeats between two lives.
 func (e *evidence) repeatsAllowed(from, to int) bool {
-	return slices.ContainsFunc(e.withRepeats, func(life int) bool { return from < life && life <= to })
+	return operatorRepeat.excuses(slices.ContainsFunc(e.withRepeats, func(life int) bool { return from < life && life <= to })) ||
+		unprotected.excuses(from < to && slices.Contains(e.met, Edition0))
 }
 
 // gather brings the evidence up to date, and reports whether it could.
@@ -125,10 +151,11 @@ func (o *order) gather(e *evidence) bool {
 	o.mu.Lock()
 	purged := maps.Clone(o.purged)
 	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
+	e.canceled = o.canceled
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
-	e.troubles = o.troublesSince(e.began)
+	e.troubles, e.undoing = o.troublesSince(e.began), o.ledger.undoOrder()
 	problem := errors.Join(o.readAccount(e), o.readHistory(e))
 	before := e.runs
 	e.runs = map[reprise.InstanceID]run{}

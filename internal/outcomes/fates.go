@@ -71,13 +71,15 @@ func (o *order) strike(f Fate, path string, p *process) {
 	}
 	switch f.Do {
 	case Cancel:
-		ask(func() error { return client.Cancel(o.ctx, o.client, root) })
+		ask(func() error { return o.cancel(root) })
 	case Terminate:
 		ask(func() error { return o.client.Terminate(o.ctx, root, nil, client.Recursive()) })
-	case Suspend:
+	case Suspend, Stall:
 		ask(func() error {
 			err := o.client.Suspend(o.ctx, root, "")
-			pause(o.ctx, lag)
+			if pause(o.ctx, lag); f.Do == Stall {
+				pause(o.ctx, longLimit)
+			}
 			return errors.Join(err, o.client.Resume(o.ctx, root, ""))
 		})
 	case Read:
@@ -90,6 +92,17 @@ func (o *order) strike(f Fate, path string, p *process) {
 	default:
 		o.strikeHosts(f, p)
 	}
+}
+
+// cancel notes when the first cancellation was acknowledged.
+func (o *order) cancel(id reprise.InstanceID) error {
+	err := client.Cancel(o.ctx, o.client, id)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil && o.canceled.IsZero() {
+		o.canceled = time.Now()
+	}
+	return err
 }
 
 // beside makes a request in the background. The judge waits for it.
@@ -135,7 +148,9 @@ func (o *order) strikeHosts(f Fate, p *process) {
 		if o.workers == nil {
 			node = p.host
 		}
-		o.isolate(node)
+		o.isolate(node, Isolate, downtime)
+	case CutOff:
+		o.isolate(p.host, CutOff, (longLag+downtime)<<(f.N%2))
 	case Stop:
 		o.spawn(func() { o.restart(Stop, p.host) })
 	case Rolling:

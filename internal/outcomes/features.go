@@ -28,6 +28,23 @@ const (
 	Child    Feature = "Child"
 )
 
+// Kinds and options of steps that only careless programs have.
+const (
+	Silence    Feature = "Silence"    // waits for an objection, and takes its timeout for consent
+	Hasty      Feature = "Hasty"      // coroutines without a scope; the code goes on when the first has ended
+	FanIn      Feature = "FanIn"      // the same; it goes on at the first error, or when all have ended
+	Select     Feature = "Select"     // a race of futures, whose losers nobody looks at
+	Fallback   Feature = "Fallback"   // tries its steps until one succeeds
+	Handler    Feature = "Handler"    // the handler of an update starts its steps
+	Background Feature = "Background" // its steps run in the background
+
+	Forgotten Feature = "Forgotten" // nobody awaits the future
+	Impatient Feature = "Impatient" // the code waits with WithTimeout
+	TakenBack Feature = "TakenBack" // after an error, the code undoes this step alone
+	Scoped    Feature = "Scoped"
+	Shielded  Feature = "Shielded"
+)
+
 // Options of steps: what the code asks for.
 const (
 	Local           Feature = "Local"
@@ -69,16 +86,20 @@ const (
 	Hangs         Feature = "Hangs"         // it acts on the first request, and never answers
 	Slow          Feature = "Slow"          // it answers the first request late
 	Stubborn      Feature = "Stubborn"      // it acts late, even if the attempt was canceled
+	Lengthy       Feature = "Lengthy"       // the same for the first request, and later than a failover ends
 	UndoFails     Feature = "UndoFails"
 	UndoLost      Feature = "UndoLost" // it undoes the step, and the first answer is lost
 )
 
 // Scenes: programs whose code is fixed, and whose steps are mostly what callers do.
 const (
-	Chat  Feature = "Chat"  // messages to a run that ends when it is idle
-	Line  Feature = "Line"  // starts with one key of a queue
-	Rates Feature = "Rates" // releases that lower the rates of a limiter
-	Feed  Feature = "Feed"  // activities that write one stream
+	Chat      Feature = "Chat"      // messages to a run that ends when it is idle
+	Line      Feature = "Line"      // starts with one key of a queue
+	Rates     Feature = "Rates"     // releases that lower the rates of a limiter
+	Feed      Feature = "Feed"      // activities that write one stream
+	Ballot    Feature = "Ballot"    // a careless loop over messages of several names, with a deadline
+	Transfers Feature = "Transfers" // runs that contend for locks
+	Rush      Feature = "Rush"      // more calls than a limiter grants
 	// Session uses an entity that expires. All entities of the task hub do, so a case with sessions has no other programs.
 	Session Feature = "Session"
 )
@@ -90,6 +111,9 @@ const (
 	Raise        Feature = "Raise"
 	Start        Feature = "Start"
 	Write        Feature = "Write"
+	Grant        Feature = "Grant"
+	Revoke       Feature = "Revoke"
+	Claim        Feature = "Claim" // an update with a check
 )
 
 // Options of steps in scenes. A client sends a step, unless it names another sender.
@@ -107,6 +131,7 @@ const (
 	Timed    Feature = "Timed"    // it has a start time
 	Blank    Feature = "Blank"    // an event without data comes before it
 	Queried  Feature = "Queried"  // queries begin in the turn that ends or continues the chat after it
+	Stalled  Feature = "Stalled"  // a Stall begins before it
 	Purged   Feature = "Purged"   // its run is purged at the end; in a chat, the run before it
 )
 
@@ -120,6 +145,9 @@ const (
 	Belated        Feature = "Belated"     // the repairs come when all runs have ended
 	RefuseWhenFull Feature = "RefuseWhenFull"
 	TwoPlaces      Feature = "TwoPlaces"
+	Untidy         Feature = "Untidy" // the loop does not cancel the waits that have lost
+	Racing         Feature = "Racing" // it uses Race instead of First
+	Bursts         Feature = "Bursts"
 	RelayDies      Feature = "RelayDies" // while it delivers the first rows
 )
 
@@ -129,6 +157,7 @@ const (
 	CrashNode   Feature = "CrashNode" // of any node
 	Blackout    Feature = "Blackout"  // all nodes crash
 	Isolate     Feature = "Isolate"   // a node is cut off from the others
+	CutOff      Feature = "CutOff"    // the node or worker that runs the code is cut off for longer than any call takes
 	Stop        Feature = "Stop"      // a planned restart of the node or worker that runs the code
 	Rolling     Feature = "Rolling"   // a planned restart of all nodes
 	CodecFails  Feature = "CodecFails"
@@ -136,7 +165,8 @@ const (
 	Cancel      Feature = "Cancel"
 	Terminate   Feature = "Terminate"
 	Suspend     Feature = "Suspend"
-	Read        Feature = "Read" // callers read the entity
+	Stall       Feature = "Stall" // a suspension that outlasts the time limits, while messages pile up
+	Read        Feature = "Read"  // callers read the entity
 )
 
 // Repairs: what an operator does when the program has ended.
@@ -158,6 +188,17 @@ const (
 	Canary   Feature = "Canary"   // with Workers, and unless a step is Buggy: release 2 gets half of the runs
 )
 
+// Settings that say which rules apply. A case without them has edition 1.
+const (
+	Edition0 Feature = "Edition0"
+	Edition1 Feature = "Edition1"
+	Edition2 Feature = "Edition2"
+	Careless Feature = "Careless" // the programs rely on the four rules
+)
+
+// styles are taken in turns by consecutive seeds.
+var styles = []features{{Edition2}, {Edition2, Careless}, {Edition1}, {Edition2, Careless}, {Edition0}, {Edition2, Careless}, {Edition1}, {Edition2, Careless}}
+
 // role says where a feature stands in a case.
 type role int
 
@@ -171,6 +212,7 @@ const (
 	asScene
 	inScene
 	inFullTurn
+	asStyle
 )
 
 type features = []Feature
@@ -180,15 +222,24 @@ var (
 	activities = features{Charge, Debit, Mail, Check}
 	retriable  = features{Charge, Debit, Mail, Check, Child}
 	operations = features{Book, Award}
+	futures    = features{Charge, Debit, Mail, Check, Book, Award, Child, Sleep, Event}
+	editions   = features{Edition0, Edition1, Edition2}
+	// attemptLimits give an attempt up, whatever its function returns later.
+	attemptLimits = features{Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat}
+	// leaving go on while work of theirs still runs.
+	leaving = features{Hasty, FanIn, Select, Handler, Background, Forgotten}
+	// protected go wrong without the protections of edition 1.
+	protected = features{Buggy, Award, Twice, Dated}
 )
 
 // catalog has all features. Simple ones come first, because a case shrinks towards them.
 var catalog = []struct {
-	role    role
-	percent int // of the seeds that switch each feature on
-	all     features
-	on      features // the kinds of steps that take the option; nil: all
-	without features // options that rule it out
+	role     role
+	percent  int // of the seeds that switch each feature on
+	all      features
+	on       features // the kinds of steps that take the option; nil: all
+	without  features // options that rule it out
+	careless bool     // only careless programs have them
 }{
 	{role: asLeaf, percent: 100, all: features{Charge}},
 	{role: asLeaf, percent: 35, all: features{Fail, Check, Debit}},
@@ -235,6 +286,21 @@ var catalog = []struct {
 	{role: inFullTurn, percent: 8, all: features{Bulky}},
 
 	{role: asSetting, percent: 40, all: features{Canary}},
+
+	{role: asStyle, all: features{Edition0, Edition1, Edition2, Careless}},
+	{role: asFate, percent: 15, all: features{Stall, CutOff}},
+	{role: asOption, percent: 10, all: features{Lengthy}, on: services, without: features{Local, Stubborn}},
+	{role: asScene, percent: 30, all: features{Transfers, Rush}},
+	{role: inScene, percent: 100, all: features{Grant, Revoke, Claim, Stalled, Untidy, Racing, Bursts}},
+	{careless: true, role: asScene, percent: 60, all: features{Ballot}},
+	{careless: true, role: asLeaf, percent: 25, all: features{Silence}},
+	{careless: true, role: asBlock, percent: 35, all: features{Hasty, FanIn, Select, Fallback, Handler}},
+	{careless: true, role: asBlock, percent: 15, all: features{Background}},
+	{careless: true, role: asOption, percent: 30, all: features{Impatient}, on: futures},
+	{careless: true, role: asOption, percent: 25, all: features{Forgotten}, on: futures, without: features{Impatient}},
+	{careless: true, role: asOption, percent: 25, all: features{TakenBack}, on: features{Charge, Debit, Mail, Book, Award, Child}, without: features{NoUndo}},
+	{careless: true, role: asOption, percent: 25, all: features{Scoped}, without: features{Within}},
+	{careless: true, role: asOption, percent: 10, all: features{Shielded}, without: features{Within, Scoped}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.
@@ -244,7 +310,10 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
 	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
 		features{CancelOldest, RefuseWhenFull, TwoPlaces, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
-	Rates:   {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
-	Session: {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
-	Feed:    {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
+	Ballot:    {features{Grant, Revoke, Claim}, features{Slow, Stubborn, Stalled, AtEnd}, features{Untidy, Racing}, nil},
+	Transfers: {features{Start, Signal}, features{Slow, Within, Deadline}, nil, nil},
+	Rush:      {features{Start}, features{Busy}, features{Bursts}, nil},
+	Rates:     {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},
+	Session:   {features{Book, Signal, Peek}, features{AtEnd, Timed, Locked, AfterEnd, Large}, nil, nil},
+	Feed:      {features{Write}, features{Resumes, Slow, Deadline, Down, Busy, Timeout, Stubborn}, nil, features{Rewind}},
 }

@@ -130,4 +130,13 @@ func TestRareScenes(t *testing.T) {
 	}})
 }
 
+// The function runs on while its host is taken for dead. Neither its undo nor the next run of its queue may begin.
+func TestHostIsCutOffDuringACall(t *testing.T) {
+	cut := []Fate{{Do: CutOff, At: Began}}
+	for _, with := range []features{{Edition1}, {Edition2, Workers}} {
+		check(t, Case{With: with, Programs: []Program{{Steps: []Step{{Do: Charge, With: features{AtMostOnce, Lengthy}, Fates: cut}}}}})
+		check(t, Case{With: with, Programs: []Program{{Steps: []Step{{Do: Mail, With: features{Lengthy}, Fates: cut}, step(Fail)}}}})
+	}
+}
+
 func step(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }

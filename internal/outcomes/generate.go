@@ -28,9 +28,24 @@ type Generator struct {
 func NewGenerator(seed int, with, without []Feature) Generator {
 	g := Generator{seed: seed, on: map[role][]Feature{}}
 	dice := rand.New(rand.NewPCG(uint64(seed), 0))
+	style := styleOf(seed, with, without)
+	if unprotected.excuses(slices.Contains(style, Edition0)) {
+		without = slices.Concat(without, protected)
+	}
+	often := features{} // careless code goes wrong where steps take time, and are given up
+	if slices.Contains(style, Careless) {
+		often = features{Within, Slow, Stubborn, Caught, Cancel}
+	}
+	g.on[asSetting] = style
 	for _, row := range catalog {
 		for _, f := range row.all {
-			if dice.IntN(100) < row.percent && (row.percent == 100 || !slices.Contains(without, f)) || slices.Contains(with, f) {
+			percent := row.percent
+			if slices.Contains(often, f) {
+				percent *= 2
+			} else if row.careless && !slices.Contains(style, Careless) {
+				percent = 0
+			}
+			if dice.IntN(100) < percent && (percent == 100 || !slices.Contains(without, f)) || slices.Contains(with, f) {
 				g.on[row.role] = append(g.on[row.role], f)
 			} else if row.role == inScene || slices.Contains(without, f) {
 				g.off = append(g.off, f)
@@ -43,6 +58,25 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 	}
 	g.on[asScene] = slices.DeleteFunc(g.on[asScene], func(f Feature) bool { return f == Session })
 	return g
+}
+
+// styleOf returns the edition of a seed, and whether it is careless. Only with can join Careless to an earlier edition.
+func styleOf(seed int, with, without features) features {
+	careless := slices.Contains(with, Careless)
+	for _, row := range catalog {
+		careless = careless || row.careless && overlap(row.all, with)
+	}
+	edition := slices.IndexFunc(with, func(f Feature) bool { return slices.Contains(editions, f) })
+	if careless && edition >= 0 {
+		return features{with[edition], Careless}
+	}
+	for i := range styles {
+		s := styles[(seed+i)%len(styles)]
+		if !overlap(s, without) && (edition < 0 || s[0] == with[edition]) && (!careless || slices.Contains(s, Careless)) {
+			return slices.Clone(s)
+		}
+	}
+	return nil
 }
 
 // Case returns the case.
@@ -88,16 +122,26 @@ func (g Generator) fullTurn(t *rapid.T) Step {
 // step returns the generator of a step inside the given blocks.
 func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
 	kinds := slices.DeleteFunc(slices.Clone(g.on[asLeaf]), func(f Feature) bool {
-		return f == Continue && len(inside) > 0 && inside[len(inside)-1] != Child ||
-			(f == Event || f == Update) && slices.Contains(inside, Child) // callers know only the root
+		return f == Continue && len(inside) > 0 && inside[len(inside)-1] != Child
 	})
 	if len(inside) < maxDepth {
 		kinds = append(kinds, g.on[asBlock]...)
 	}
+	races := len(inside) > 0 && inside[len(inside)-1] == Select
+	kinds = slices.DeleteFunc(kinds, func(f Feature) bool {
+		return races && !slices.Contains(futures, f) ||
+			(f == Event || f == Update || f == Handler) && slices.Contains(inside, Child) // callers know only the root
+	})
 	return rapid.Custom(func(t *rapid.T) Step {
 		s := Step{Do: rapid.SampledFrom(kinds).Draw(t, "kind")}
-		s.With = g.options(t, s.Do)
-		s.Fates = g.fates(t, s)
+		if s.With = g.options(t, s.Do); races { // the Select does the waiting
+			s.With = slices.DeleteFunc(s.With, func(f Feature) bool {
+				return slices.Contains(features{Within, Scoped, Shielded, Impatient, Forgotten}, f)
+			})
+		}
+		if s.Fates = g.fates(t, s); s.cutOffInCall() {
+			s.With = fitting(s.Do, append(s.With, Lengthy))
+		}
 		if slices.Contains(g.on[asBlock], s.Do) {
 			s.Steps = rapid.SliceOfN(g.step(append(slices.Clone(inside), s.Do)), 1, 4).Draw(t, "steps")
 		}
@@ -120,13 +164,20 @@ func (g Generator) scene(number int, scene Feature) *rapid.Generator[Program] {
 	}
 	step := rapid.Custom(func(t *rapid.T) Step {
 		s := Step{Do: rapid.SampledFrom(on(parts.kinds)).Draw(t, "kind"), With: options(t, parts.options)}
-		s.Fates = g.fates(t, s)
+		if s.Fates = g.fates(t, s); s.cutOffInCall() {
+			s.With = append(s.With, Lengthy)
+		}
 		return s
 	})
 	return rapid.Custom(func(t *rapid.T) Program {
 		return Program{Number: number, Scene: scene, With: options(t, parts.whole),
 			Steps: rapid.SliceOfN(step, 2, 6).Draw(t, "steps"), Then: repairs(t, on(parts.repairs))}
 	})
+}
+
+// cutOffInCall reports whether the host of a step is cut off before the effect. That matters most if the call is long.
+func (s Step) cutOffInCall() bool {
+	return slices.ContainsFunc(s.Fates, func(f Fate) bool { return f.Do == CutOff && f.At == Began })
 }
 
 func (g Generator) options(t *rapid.T, kind Feature) features {
@@ -140,6 +191,9 @@ func (g Generator) fates(t *rapid.T, s Step) []Fate {
 			moments = []Moment{Acted, Reached, Passed, Began, Undone}
 		} else if s.has(RunAndRaise, RunAndUpdate, Raise, Start, Write) {
 			moments = []Moment{Acted, Sent, Reached, Passed, Began}
+		}
+		if f == CutOff && slices.Contains(moments, Began) {
+			moments = append([]Moment{Began, Began}, moments...)
 		}
 		return Fate{f, rapid.SampledFrom(moments).Draw(t, "moment"), rapid.IntRange(0, len(delays)-1).Draw(t, "n")}
 	})

@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/quietclock"
 )
 
 const (
 	attempts = 3
 	// A service that is Slow or Stubborn takes lag: more than shortLimit, and less than longLimit.
 	shortLimit, lag, longLimit = 700 * time.Millisecond, time.Second, 2 * time.Second
+	// longLag is the time of a Lengthy service.
+	longLag = 8 * time.Second
 )
 
 var (
@@ -40,25 +43,35 @@ type job struct {
 // frame is what the interpreter knows at a step.
 type frame struct {
 	code
-	seen report
-	saga *saga
-	last receipt // of the step before
+	*progress
+	saga   *saga
+	last   receipt  // of the step before
+	racers *[]racer // of the Select that the step is a case of
+}
+
+// progress is what the coroutines of an execution share.
+type progress struct {
+	seen     report
+	ended    int // steps
+	returned bool
 }
 
 // saga is a saga with the paths of its steps.
 type saga struct {
 	reprise.Saga
-	paths []string
+	path   string
+	paths  []string
+	failed bool
 }
 
 // interpret runs the steps of a job, and leaves its report as the custom status.
 func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 	c.order(j.Path).enrol(o.InstanceID(), o.Parent())
-	f := frame{code: c, seen: j.Seen}
+	f := frame{code: c, progress: &progress{seen: j.Seen}}
 	if f.seen == nil {
 		f.seen = report{}
 	}
-	kept, err := f.inSaga(o, func(f frame) ([]receipt, error) {
+	kept, err := f.inSaga(o, j.Path, func(f frame) ([]receipt, error) {
 		end := slices.IndexFunc(j.Steps, func(s Step) bool { return s.Do == Continue })
 		if end < 0 {
 			return f.sequence(o, j.Steps)
@@ -71,23 +84,26 @@ func (c code) interpret(o *reprise.Orchestration, j job) ([]receipt, error) {
 		f.at(Passed, j.Steps[end].Path)
 		return nil, interpret.ContinueAsNew(o, job{j.Path, j.Steps[end+1:], f.seen, append(j.Kept, kept...)})
 	})
-	if reprise.IsContinueAsNew(err) {
-		return nil, err
+	if f.returned = true; reprise.IsContinueAsNew(err) {
+		return nil, cmp.Or(f.seen.show(o), err) // it may still be canceled
 	}
 	f.seen.of(j.Path).end(err)
 	return append(j.Kept, kept...), cmp.Or(f.seen.show(o), err)
 }
 
-func (f frame) inSaga(o *reprise.Orchestration, body func(frame) ([]receipt, error)) (kept []receipt, err error) {
-	f.saga = &saga{}
+func (f frame) inSaga(o *reprise.Orchestration, path string, body func(frame) ([]receipt, error)) (kept []receipt, err error) {
+	f.saga = &saga{path: path}
+	var end time.Time
 	func() {
 		defer f.saga.Compensate(o, &err)
 		kept, err = body(f)
+		end = quietclock.Now(o)
 	}()
-	if err != nil && !reprise.IsContinueAsNew(err) {
+	if f.saga.failed = err != nil && !reprise.IsContinueAsNew(err); f.saga.failed {
 		_, named := errors.AsType[*reprise.CompensationError](err)
 		for _, path := range f.saga.paths {
-			f.seen.of(path).SagaFailed, f.seen.of(path).ToCheck = true, named
+			saw := f.seen.of(path)
+			saw.SagaFailed, saw.GivenUp, saw.ToCheck = true, end, saw.ToCheck || named
 		}
 	}
 	return kept, err
@@ -110,24 +126,46 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	if s.has(Buggy) && f.process.release == badRelease {
 		panic("a bug in the release")
 	}
-	if s.has(Within) {
-		err = o.Within(shortLimit, func(o *reprise.Orchestration) (err error) {
-			kept, err = f.do(o, s)
-			return err
-		})
-	} else {
+	f.seen.of(s.Path).From = quietclock.Now(o) // with o.Now, most rewinds would be refused
+	err = inScope(o, s, func(o *reprise.Orchestration) (err error) {
 		kept, err = f.do(o, s)
+		return err
+	})
+	if f.leave(o, s.Path, err); f.returned {
+		err = cmp.Or(f.seen.show(o), err)
 	}
-	f.seen.of(s.Path).end(err)
 	f.at(Passed, s.Path)
 	if err == nil {
-		f.checkRelease(string(o.InstanceID())+"/"+string(o.ExecutionID()), s)
+		if !f.seen.of(s.Path).Unseen {
+			f.checkRelease(string(o.InstanceID())+"/"+string(o.ExecutionID()), s)
+		}
 		return kept, nil
 	}
 	if s.has(Caught) {
 		return nil, nil
 	}
 	return nil, err
+}
+
+// inScope calls fn in the scope that the options of a step ask for.
+func inScope(o *reprise.Orchestration, s Step, fn func(*reprise.Orchestration) error) error {
+	switch {
+	case s.has(Within):
+		return o.Within(shortLimit, fn)
+	case s.has(Scoped):
+		return o.Scope(fn)
+	case s.has(Shielded):
+		return o.Shielded(fn)
+	}
+	return fn(o)
+}
+
+// leave notes the end of a step.
+func (f frame) leave(o *reprise.Orchestration, path string, err error) {
+	f.ended++
+	saw := f.seen.of(path)
+	saw.To, saw.Ended, saw.Canceled = quietclock.Now(o), f.ended, o.Canceled() != nil
+	saw.end(err)
 }
 
 // checkRelease is called after a step has succeeded. If that was an activity, the execution has a recorded turn.
@@ -152,7 +190,21 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	case Event, Update:
 		return f.keep(o, s, f.message)
 	case Sleep:
-		return nil, sleepByRelease(o, f.process.release)
+		_, err := await(o, f, s, timerByRelease(o, f.process.release))
+		return nil, err
+	case Silence:
+		return nil, silence(o)
+	case Hasty, FanIn:
+		return f.returnEarly(o, s)
+	case Select:
+		return f.selectFirst(o, s)
+	case Fallback:
+		return f.fallback(o, s)
+	case Handler:
+		return nil, f.handle(o, s)
+	case Background:
+		background(o, f.unawaited(s))
+		return nil, nil
 	case Fail:
 		return nil, errGivenUp
 	case Sequence:
@@ -160,7 +212,7 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	case Parallel, Race:
 		return f.parallel(o, s)
 	case Saga:
-		return f.inSaga(o, func(f frame) ([]receipt, error) { return f.sequence(o, s.Steps) })
+		return f.inSaga(o, s.Path, func(f frame) ([]receipt, error) { return f.sequence(o, s.Steps) })
 	case Child:
 		return f.child(o, s)
 	}
@@ -209,15 +261,9 @@ func (f frame) child(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	}
 	in := job{Path: s.Path, Steps: s.Steps}
 	if s.has(NoUndo) {
-		return interpret.Call(o, in, opts...)
+		return await(o, f, s, interpret.Start(o, in, opts...))
 	}
-	return reprise.Step(o, f.saga.with(s), interpret.With(opts...), recall, in).Await(o)
-}
-
-// with notes that a step belongs to the saga.
-func (g *saga) with(s Step) *reprise.Saga {
-	g.paths = append(g.paths, s.Path)
-	return &g.Saga
+	return sagaStep(o, f, s, interpret.With(opts...), recall, in)
 }
 
 func retries(s Step) reprise.Retries {
@@ -236,7 +282,7 @@ func updateOf(s Step) reprise.Update[receipt, receipt] {
 
 func (f frame) message(o *reprise.Orchestration, s Step) (receipt, error) {
 	if s.Do == Event {
-		return eventOf(s).Await(o)
+		return await(o, f, s, eventOf(s).Receive(o))
 	}
 	asked, err := updateOf(s).Receive(o).Await(o)
 	if err != nil {

@@ -28,11 +28,32 @@ const (
 
 // A saga ends whole or undone.
 const (
-	completedIsWhole Rule = "a run that completed has its effects in force"
-	failedIsUndone   Rule = "a saga that failed has no effect in force"
-	undoComesLast    Rule = "a step does not act after its undo"
-	undoStaysVisible Rule = "the history shows each undo, also after a rewind"
-	undoIsNeeded     Rule = "no undo runs for a step that cannot have acted"
+	completedIsWhole  Rule = "a run that completed has its effects in force"
+	failedIsUndone    Rule = "a saga that failed has no effect in force"
+	undoComesLast     Rule = "a step does not act after its undo"
+	undoStaysVisible  Rule = "the history shows each undo, also after a rewind"
+	undoIsNeeded      Rule = "no undo runs for a step that cannot have acted"
+	newestUndoneFirst Rule = "a saga undoes its newest step first"
+)
+
+// Timers, limiters, locks and cancellations.
+const (
+	timerKeepsTime  Rule = "a timer takes its time"
+	rateIsKept      Rule = "a limiter grants no more than its rate"
+	lockIsExclusive Rule = "a lock excludes others, and ends with its holder"
+	cancelArrives   Rule = "an acknowledged cancellation arrives"
+)
+
+// The four rules of edition 2, each with one that follows from it.
+const (
+	callTellsOutcome Rule = "a call returns what has happened"
+	doubtIsNamed     Rule = "the status names each step that a person must check"
+	blockWaits       Rule = "nothing outlives its block"
+	owedIsFinished   Rule = "after a success, begun calls and accepted messages finish"
+	takenInOrder     Rule = "messages are taken in the order of their arrival"
+	checkHolds       Rule = "an update passes its check when it is taken"
+	cancelHasScope   Rule = "a cancellation belongs to its scope"
+	sectionFinishes  Rule = "an entered section finishes"
 )
 
 // Messages, order, expiry and streams, which the scenes check.
@@ -74,12 +95,21 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j.eachSight(j.answers)
 	j.unknownEffects()
 	j.state()
-	if !slices.Contains(e.repairs, RewindKeep) { // the operator answers for what was undone
+	if !operatorKeeps.excuses(slices.Contains(e.repairs, RewindKeep)) {
 		j.whole()
 	}
 	j.eachSight(j.undone)
 	j.eachSight(j.needlessUndo)
 	j.visible()
+	j.holds()
+	if j.life() == 0 {
+		j.undoOrder()
+		j.eachSight(j.timer)
+		j.eachSight(j.cancellation)
+	}
+	if overlap(j.met, features{Edition2, Careless}) {
+		j.fourRules()
+	}
 }
 
 func (j judge) eachSight(rule func(run, Step, *sight)) {
@@ -111,7 +141,7 @@ func (j judge) repetitions() {
 			switch {
 			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
 			case a.life < b.life && (a.After != b.After || a.void && a.voided < b.life): // it follows another result, or is redone
-			case s.Do == Mail && a.key == b.key && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || j.repeatsAllowed(a.life, b.life)):
+			case atLeastOnce.excuses(s.Do == Mail && a.key == b.key) && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || j.repeatsAllowed(a.life, b.life)):
 			default:
 				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)
 			}
@@ -140,20 +170,24 @@ func (j judge) ends() {
 		switch end := r.seen[r.job.Path]; {
 		case r.Status == history.Terminated && slices.Contains(j.met, Terminate):
 		case end == nil && r.Status == history.Canceled && j.allowed(r.job.Path)&canceled != 0: // before it began
-		case end == nil || end.is(badPayload) || end.is(failed) == (r.Status == history.Completed):
+		case end == nil || end.is(badPayload&^j.allowedIn(r.job.Steps...)) || end.is(failed) == (r.Status == history.Completed):
 			j.complain(errorIsAskedFor, "%s is %v: %v", id, r.Status, reprise.ErrorOf(reprise.JSON, r.Failure))
 		}
 	}
 }
 
 func (j judge) cause(r run, s Step, saw *sight) {
-	allowed := j.allowed(s.Path)
-	for _, inner := range flat(s.Steps) {
-		allowed |= j.allowed(inner.Path)
-	}
+	allowed := j.allowedIn(s)
 	if saw.is((badPayload|panicked)&^allowed) || saw.is(failed) && !saw.is(allowed) {
 		j.complain(errorIsAskedFor, "%s of %s failed: %s", s.Path, r.ID, saw.Error)
 	}
+}
+
+func (j judge) allowedIn(steps ...Step) (all cause) {
+	for _, s := range flat(steps) {
+		all |= j.allowed(s.Path)
+	}
+	return all
 }
 
 // allowed returns the causes for which a step may fail.
@@ -166,19 +200,23 @@ func (j judge) allowed(path string) (all cause) {
 	}
 	allow(refused, s.has(Fail, Declined, Down, DeclinedLater, Twice))
 	startsLate := s.has(RetryWith) && s.has(ScheduleToStart) // a handler can use up its attempts before the first request
-	allow(passing, s.has(Busy, AnswerLost) && (!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || startsLate || j.troubles != nil))
-	allow(timedOut|canceled, j.steps.around(path, Within, Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat))
-	allow(canceled, j.steps.around(path, Race) || slices.Contains(j.met, Cancel))
+	allow(passing, s.has(Busy, AnswerLost) && askedFor.excuses(!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || startsLate || j.troubles != nil))
+	allow(timedOut|canceled, j.steps.around(path, Within, Impatient) || j.steps.around(path, attemptLimits...))
+	allow(canceled, j.steps.around(path, Race) || j.steps.around(path, leaving...) || slices.Contains(j.met, Cancel))
+	if all&canceled != 0 && slices.Contains(j.met, Edition2) { // a canceled call has no retry, and shows its last error
+		allow(passing, s.has(Busy, AnswerLost))
+		allow(badPayload, canceledCodec.excuses(s.has(activities...) && slices.Contains(j.met, CodecOutage)))
+	}
 	allow(panicked, s.has(Panics))
 	allow(terminated, slices.Contains(j.met, Terminate))
-	allow(unknownOutcome, s.has(AtMostOnce) && (j.troubles != nil || slices.Contains(j.met, CodecOutage)))
+	allow(unknownOutcome, askedFor.excuses(s.has(AtMostOnce)) && (j.troubles != nil || slices.Contains(j.met, CodecOutage)))
 	return all
 }
 
 func (j judge) success(r run, s Step, saw *sight) {
 	real := true
 	switch {
-	case saw.is(failed):
+	case saw.is(failed) || saw.open():
 	case s.has(services...) || s.has(operations...) || s.Do == Signal:
 		real = slices.ContainsFunc(j.effects, func(f effect) bool {
 			return f.Path == s.Path && f.part == 0 && (f.receipt == saw.Receipt || s.Do == Signal)
@@ -192,6 +230,9 @@ func (j judge) success(r run, s Step, saw *sight) {
 }
 
 func (j judge) answers(r run, s Step, saw *sight) {
+	if saw.open() {
+		return
+	}
 	for _, reply := range j.replies[s.Path] {
 		if reply != saw.Receipt {
 			j.complain(callersAreTold, "the caller of %s got %q, and the code replied %q", s.Path, reply, saw.Receipt)
@@ -208,7 +249,7 @@ func (j judge) answers(r run, s Step, saw *sight) {
 func (j judge) unknownEffects() {
 	for _, f := range j.effects {
 		r := j.runs[f.instance]
-		if saw := r.seen[f.Path]; f.life == j.life() && r.Status != history.Terminated && (saw == nil || !saw.mayHaveActed()) {
+		if saw := r.seen[f.Path]; f.life == j.life() && !byForce.excuses(r.Status == history.Terminated) && (saw == nil && !j.unreported(r, f.Path) || saw != nil && !saw.mayHaveActed()) {
 			j.complain(effectIsKnown, "%s exists, and %s saw %+v", f.receipt, f.instance, saw)
 		}
 	}
@@ -240,7 +281,7 @@ func (j judge) undoneByOthers(f effect) bool {
 }
 
 func (j judge) undone(r run, s Step, saw *sight) {
-	if !saw.SagaFailed || saw.ToCheck && s.has(UndoFails) {
+	if !saw.SagaFailed && (!saw.TakenBack || saw.open()) || namedForPerson.excuses(saw.ToCheck && s.has(UndoFails)) {
 		return
 	}
 	for _, f := range j.effects {
@@ -252,7 +293,7 @@ func (j judge) undone(r run, s Step, saw *sight) {
 		})
 		if !late {
 			j.complain(failedIsUndone, "%s is in force, and %s saw %+v", f.receipt, r.ID, saw)
-		} else if !j.crashed(f.from, f.at) { // nobody can wait for an attempt that is lost
+		} else if !pastGrace.excuses(outlastsGrace(f.from, f.at)) {
 			j.complain(undoComesLast, "%s came after the undo of %s, which saw %+v", f.receipt, s.Path, saw)
 		}
 	}
@@ -278,7 +319,7 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 		case q.Path != s.Path || q.instance != r.ID:
 		case q.undo:
 			undo = q.from
-		case s.has(Local) && q.attempt == attempt && slices.ContainsFunc(j.requests, j.isSlowLocal): // its outcome is lost
+		case countsAsBegun.excuses(s.has(Local) && q.attempt == attempt && slices.ContainsFunc(j.requests, j.isSlowLocal)):
 			return
 		case errors.Is(q.err, errRefused) || errors.Is(q.err, errBusy):
 			began, attempt = true, q.attempt
@@ -286,7 +327,7 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 			return
 		}
 	}
-	if undo.IsZero() || j.life() > 0 || j.crashed(j.began, undo) {
+	if undo.IsZero() || j.life() > 0 || countsAsBegun.excuses(j.hostLost(saw.From, undo)) {
 		return
 	}
 	waited := !began && s.has(Held) && undo.Before(j.began.Add(holdTime))
@@ -314,12 +355,5 @@ func (j judge) visible() {
 
 // startedAnew reports whether an operator has asked for new effects between two lives.
 func (j judge) startedAnew(from, to int) bool {
-	return from < to && overlap(j.repairs[from:to], features{Restart, Fork, ForkRedo})
-}
-
-// crashed reports whether a host had unplanned trouble between two times.
-func (j judge) crashed(from, to time.Time) bool {
-	return slices.ContainsFunc(j.troubles, func(t trouble) bool {
-		return t.fate != Stop && t.fate != Rolling && !t.from.After(to) && (t.to.IsZero() || t.to.After(from))
-	})
+	return operatorRepeat.excuses(from < to && overlap(j.repairs[from:to], features{Restart, Fork, ForkRedo}))
 }

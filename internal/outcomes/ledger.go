@@ -3,6 +3,7 @@
 package outcomes
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -26,11 +27,20 @@ type request struct {
 	life     int // the number of repairs before it
 	from, to time.Time
 	err      error
+	canceled bool // its context had ended when it returned
+}
+
+// stepOfRun is a step in one instance. The attempts of a child have the same paths.
+type stepOfRun struct {
+	instance reprise.InstanceID
+	path     string
 }
 
 func (q *request) receipt(part int) receipt {
 	return receipt(fmt.Sprint(q.Path, "#", q.number, "/", part))
 }
+
+func (q request) succeeded() bool { return q.err == nil || errors.Is(q.err, reprise.ErrPending) }
 
 // effect is something that a service or an entity has done.
 type effect struct {
@@ -48,7 +58,8 @@ type ledger struct {
 	life     int
 	requests []*request
 	effects  []effect
-	undos    []string // their keys
+	undos    []string    // their keys
+	undoing  []stepOfRun // in the order in which their undos first began
 	// owners has for each instance those that may undo its effects, too: its parent and its forks.
 	owners map[reprise.InstanceID][]reprise.InstanceID
 }
@@ -66,10 +77,10 @@ func (l *ledger) begin(q request) *request {
 	return &q
 }
 
-func (l *ledger) end(q *request, err error) {
+func (l *ledger) end(q *request, err error, canceled bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	q.to, q.err = time.Now(), err
+	q.to, q.err, q.canceled = time.Now(), err, canceled
 }
 
 // act has an effect. A service that honours keys answers a known key as it did before, whatever the input is.
@@ -81,6 +92,21 @@ func (l *ledger) act(q *request, part int, honoursKeys bool) receipt {
 	}
 	l.effects = append(l.effects, effect{request: *q, part: part, receipt: q.receipt(part), at: time.Now()})
 	return q.receipt(part)
+}
+
+//reprisevet:ignore no decision depends on it
+func (l *ledger) beginUndo(id reprise.InstanceID, path string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := (stepOfRun{id, path}); !slices.Contains(l.undoing, s) {
+		l.undoing = append(l.undoing, s)
+	}
+}
+
+func (l *ledger) undoOrder() []stepOfRun {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.undoing)
 }
 
 // undo takes back the effects that a step has had so far, once for each key.

@@ -133,7 +133,7 @@ func (j judge) line() {
 	for i, b := range j.requests {
 		running := map[reprise.InstanceID]bool{b.instance: true}
 		for _, a := range j.requests[:i] {
-			if a.to.After(b.from) && !j.crashed(a.from, a.to) { // nobody can wait for an attempt that is lost
+			if end, _ := j.endOf(a); end.After(b.from) && !placeGrace.excuses(outlastsGrace(a.from, b.from)) {
 				running[a.instance] = true
 			}
 		}

@@ -5,6 +5,7 @@ package outcomes
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
@@ -13,9 +14,23 @@ import (
 
 // Only this file uses API that release 0.4 lacks. Replace it to run the package on that release.
 
-func registryOptions() []reprise.RegistryOption {
+func registryOptions(with features) []reprise.RegistryOption {
+	switch {
+	case slices.Contains(with, Edition0):
+		return nil
+	case slices.Contains(with, Edition2):
+		return []reprise.RegistryOption{reprise.Edition(2)}
+	}
 	return []reprise.RegistryOption{reprise.Recommended()}
 }
+
+var (
+	race       = reprise.Race
+	background = (*reprise.Orchestration).Background
+	undoStep   = (*reprise.Saga).Undo
+)
+
+func stepsToCheck(in client.Instance) []history.StepToCheck { return in.ToCheck }
 
 func transient(err error) error { return reprise.Transient(err) }
 
@@ -78,11 +93,11 @@ func startAndSend(from *reprise.Orchestration, d reprise.Orchestrator[string, no
 	return reprise.StartAndSend(from, d, in, said, path, opts...)
 }
 
-// sleepByRelease waits for a named timer, whose duration the later releases change.
-func sleepByRelease(o *reprise.Orchestration, r release) error {
+// timerByRelease returns a named timer, whose duration the later releases change.
+func timerByRelease(o *reprise.Orchestration, r release) reprise.Future[none] {
 	d := lag / 2
 	if r != release1 {
 		d += lag / 20
 	}
-	return o.WithTimerName("pause").Sleep(d)
+	return o.WithTimerName("pause").Timer(d)
 }

@@ -35,6 +35,7 @@ type order struct {
 	root     reprise.InstanceID
 	come     map[string]bool // moments
 	met      []Feature
+	canceled time.Time
 	keys     keyService
 	replies  map[string][]receipt       // to the updates of the present life, by path
 	purged   map[reprise.InstanceID]run // the last status of each
@@ -69,7 +70,7 @@ func newOrder(r *trial, p Program) *order {
 // run starts the program, and has it judged whenever it has ended: at first, and after each repair.
 func (o *order) run() {
 	time.Sleep(time.Duration(o.program.Number) * stagger)
-	e := &evidence{steps: o.steps, began: time.Now()}
+	e := &evidence{program: o.program, steps: o.steps, began: time.Now()}
 	defer o.noteTroubles(e)
 	if o.program.Scene != "" {
 		o.play(e)
@@ -132,7 +133,7 @@ func (o *order) await() bool {
 	o.replies = map[string][]receipt{}
 	o.mu.Unlock()
 	for _, s := range o.steps {
-		if s.has(Event, Update) {
+		if s.has(Event, Update, Handler) {
 			callers.Go(func() { o.send(ctx, s) })
 		}
 	}
@@ -148,14 +149,15 @@ func (o *order) await() bool {
 		quiet := time.Now()
 		time.Sleep(longLimit) // signals, late attempts and delayed fates arrive
 		after, _, more := o.ledger.read()
-		if len(after) == len(before) && len(more) == len(ids) && o.asking.Load() == 0 && o.troublesSince(quiet) == nil && !o.accountIsBusy() {
+		runs := slices.ContainsFunc(after, func(q request) bool { return q.to.IsZero() })
+		if !runs && len(after) == len(before) && len(more) == len(ids) && o.asking.Load() == 0 && o.troublesSince(quiet) == nil && !o.accountIsBusy() {
 			return true
 		}
 	}
 }
 
 func (o *order) usesAccount() bool {
-	return overlap(o.program.features(), features{Book, Award, Signal})
+	return overlap(o.program.features(), features{Book, Award, Signal, Transfers})
 }
 
 func (o *order) accountIsBusy() bool {

@@ -137,7 +137,7 @@ type code struct {
 }
 
 func (r *trial) registry(p *process) *reprise.Registry {
-	registry := reprise.NewRegistry(append(registryOptions(), reprise.WithCodec(r.codec), reprise.WithLogger(r.log))...)
+	registry := reprise.NewRegistry(append(registryOptions(r.with), reprise.WithCodec(r.codec), reprise.WithLogger(r.log))...)
 	c := code{r, p}
 	reprise.Bind(registry, interpret, c.interpret)
 	c.bindActivities(registry)

@@ -58,6 +58,9 @@ func (c code) bindScenes(r *reprise.Registry) {
 	reprise.Bind(r, contender, reprise.NoOutput(c.contend))
 	reprise.Bind(r, limited, reprise.NoOutput(c.limited))
 	reprise.Bind(r, feed, reprise.NoOutput(c.feed))
+	reprise.Bind(r, ballot, reprise.NoOutput(c.ballot))
+	reprise.Bind(r, transfer, reprise.NoOutput(c.transfer))
+	reprise.Bind(r, rush, reprise.NoOutput(c.rush))
 	reprise.Bind(r, write, c.write)
 	reprise.Bind(r, holder, hold)
 	reprise.Bind(r, courier, func(o *reprise.Orchestration, paths []string) (none, error) {
@@ -75,13 +78,15 @@ func (c code) bindScenes(r *reprise.Registry) {
 
 // play runs a scene, and has it judged.
 func (o *order) play(e *evidence) {
-	e.program = o.program
 	for _, f := range append(features{o.program.Scene}, o.program.With...) {
 		o.meet(f)
 	}
 	ctx, cancel := context.WithTimeout(o.ctx, patience)
 	defer cancel()
-	scenes := map[Feature]func(context.Context, *evidence) error{Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession}
+	scenes := map[Feature]func(context.Context, *evidence) error{
+		Chat: o.playChat, Line: o.playLine, Rates: o.playRates, Feed: o.playFeed, Session: o.playSession,
+		Ballot: o.playBallot, Transfers: o.playTransfers, Rush: o.playRush,
+	}
 	if err := scenes[o.program.Scene](ctx, e); err != nil {
 		o.complain(callsSucceed, "%v", err)
 	}
@@ -101,7 +106,7 @@ func (o *order) settle(e *evidence, rules func(judge)) {
 
 // instanceOf returns the instance at which the fates of a step are aimed.
 func (o *order) instanceOf(path string) reprise.InstanceID {
-	if o.program.Scene == Line || o.program.Scene == Rates {
+	if slices.Contains(features{Line, Rates, Transfers, Rush}, o.program.Scene) {
 		return reprise.InstanceID(path)
 	}
 	return o.currentRoot()
@@ -330,7 +335,7 @@ func (r report) show(o *reprise.Orchestration) error {
 // crashes have cut activities off.
 func (j judge) sceneEnds(also func(run) bool) {
 	for _, q := range j.requests {
-		if errors.Is(q.err, errDead) && !j.crashed(q.from, q.to) {
+		if _, crashed := j.endOf(q); errors.Is(q.err, errDead) && !crashed {
 			j.complain(stopWaits, "%s has stopped during a request of %s", q.host, q.instance)
 		}
 	}

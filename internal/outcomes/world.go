@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,7 +68,9 @@ type host struct {
 	name    string
 	disk    *vfs.MemFS // nil for a worker
 	release release
-	process *process // nil while it is down
+	process *process     // nil while it is down
+	cuts    int          // fates that isolate it
+	missed  atomic.Int32 // those of them that gossip has noticed
 }
 
 // process is one life of a node or a worker. Go cannot kill its goroutines, so services ignore them when it is dead.
@@ -82,10 +85,16 @@ type process struct {
 
 	node    *cluster.Node
 	door    *bufconn.Listener
-	members cluster.Membership
+	members *gossip
 }
 
 func (p *process) dead() bool { return p.alive.Err() != nil }
+
+func (p *process) hangUp() {
+	for _, conn := range p.conns {
+		_ = conn.Close() // never fails
+	}
+}
 
 // trouble is a time in which a host was not well.
 type trouble struct {
@@ -175,7 +184,7 @@ func (w *world) start(h *host) {
 
 func (w *world) launchNode(p *process) (err error) {
 	name := p.host.name
-	p.members, p.door = w.roster.Process(), bufconn.Listen(64<<10)
+	p.members, p.door = &gossip{Membership: w.roster.Process(), self: p.host, nodes: w.nodes}, bufconn.Listen(64<<10)
 	cfg := cluster.Config{
 		Name: name, DataDir: "/data", APIAddr: name + ":4001", Partitions: 2, BootstrapExpect: nodeCount, Logger: w.log,
 		FS: p.host.disk, Network: w.network.Node(peer.NodeID(name)), Members: p.members, Program: "server",
@@ -249,7 +258,7 @@ func (w *world) connect(from *process) (*client.Client, error) {
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if to.dead() || from.dead() {
+		if to.dead() || from.dead() || from.host != nil && from.host.cuts > 0 {
 			return nil, errors.Join(net.ErrClosed, conn.Close())
 		}
 		to.conns, from.conns = append(to.conns, conn), append(from.conns, conn)
@@ -265,9 +274,7 @@ func (w *world) kill(p *process) bool {
 		return false
 	}
 	p.host.process = nil
-	for _, conn := range p.conns {
-		_ = conn.Close() // never fails
-	}
+	p.hangUp()
 	if p.node != nil {
 		w.network.Crash(peer.NodeID(p.host.name))
 		p.host.disk = p.host.disk.CrashClone(vfs.CrashCloneCfg{})
@@ -338,24 +345,39 @@ func (w *world) deploy(r release, hosts ...*host) {
 	w.restart(Stop, hosts...)
 }
 
-// isolate cuts a node off from the others for a while. Its code still reaches the services.
-func (w *world) isolate(h *host) {
-	cut := func(on bool) {
-		for _, other := range w.nodes {
-			if other != h {
-				w.network.Cut(peer.NodeID(h.name), peer.NodeID(other.name), on)
-				w.network.Cut(peer.NodeID(other.name), peer.NodeID(h.name), on)
-			}
-		}
-	}
-	over := w.troubled(Isolate, h)
-	cut(true)
+// isolate cuts a host off from the nodes for a while. Its code still reaches the services.
+func (w *world) isolate(h *host, fate Feature, d time.Duration) {
+	over := w.troubled(fate, h)
+	w.cut(h, 1)
 	w.spawn(func() {
 		defer over()
-		pause(w.ctx, downtime)
-		cut(false)
+		if pause(w.ctx, downtime); d > downtime {
+			w.miss(h, 1)
+			pause(w.ctx, d-downtime)
+			w.miss(h, -1)
+		}
+		w.cut(h, -1)
 		pause(w.ctx, downtime)
 	})
+}
+
+// cut changes the number of fates that isolate a host.
+func (w *world) cut(h *host, change int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	h.cuts += change
+	if h.disk == nil {
+		if h.process != nil && h.cuts > 0 {
+			h.process.hangUp()
+		}
+		return
+	}
+	for _, other := range w.nodes {
+		if on := h.cuts+other.cuts > 0; other != h {
+			w.network.Cut(peer.NodeID(h.name), peer.NodeID(other.name), on)
+			w.network.Cut(peer.NodeID(other.name), peer.NodeID(h.name), on)
+		}
+	}
 }
 
 // troubled notes the beginning of a trouble, and returns the function that notes its end.
