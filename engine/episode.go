@@ -162,7 +162,10 @@ func (x *Execution) finish(end *history.ExecutionCompleted) {
 	if use := x.firstForeignUse(); use != nil {
 		end = failed(use.failure())
 	}
-	if x.failOpenUpdates(end.Status) {
+	if !x.recordOverrun() {
+		return
+	}
+	if end = x.overrun.replace(end); x.failOpenUpdates(end.Status) {
 		x.complete(end)
 	}
 }

@@ -149,6 +149,7 @@ type Execution struct {
 	// refused is true once a start was refused.
 	refusal string
 	refused bool
+	overrun overrun
 
 	// replay has the recorded decisions while the execution is replayed.
 	replay replay

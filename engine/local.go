@@ -75,6 +75,8 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 		task.commitsFirst, x.pause.wanted = x.pause.wanted, false
 	}
 	x.nameLocal(task)
+	release := h.keepLocalInForce(task)
+	defer release()
 	run := task.LocalTaskRun
 	task.Announced = false
 	for !h.localEnds(task, &run) {

@@ -13,7 +13,7 @@ func (h *Handle) Publish(item history.Published) {
 // publish collects the items of an episode. Once they exceed [history.MaxStreamBytes], the leader fails the
 // execution, so further ones need no memory.
 func (x *Execution) publish(item history.Published) {
-	if x.publishedBytes <= history.MaxStreamBytes {
+	if x.publishedBytes <= history.MaxStreamBytes && !x.overrun.dropsItems() {
 		x.published = append(x.published, item)
 		x.publishedBytes += len(item.Value) + history.StreamItemOverhead
 		x.handed.now, x.handed.spare = x.handed.now+len(item.Value)+history.StreamItemOverhead, spareBytes

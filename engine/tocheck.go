@@ -2,6 +2,7 @@ package engine
 
 import (
 	"container/list"
+	"strconv"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -52,4 +53,22 @@ func (l *stepList) forEpisode(level int) []history.StepToCheck {
 		return nil
 	}
 	return l.oldest()
+}
+
+// KeepInForce notes a step that a saga would undo. If the execution is ended without its code before release is
+// called, a person must check the step. step is nil if it has no decisions.
+func (h *Handle) KeepInForce(step *SagaStep, what string) (release func()) {
+	named := history.StepToCheck{Step: what, TaskID: history.NoID, Cause: history.NotUndone}
+	if step != nil && len(step.tries) > 0 {
+		named.TaskID = step.tries[0]
+	}
+	return h.x.inForce.add(named)
+}
+
+// keepLocalInForce does that for a step whose first attempt runs inside [Handle.Do], where the episode may end.
+func (h *Handle) keepLocalInForce(task *LocalTask) (release func()) {
+	if step := h.x.current.purpose.does; step == nil || len(step.tries) > 0 {
+		return func() {}
+	}
+	return h.KeepInForce(nil, "activity "+strconv.Quote(task.Name))
 }

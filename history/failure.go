@@ -23,7 +23,7 @@ type Failure struct {
 	// Data is the value of a registered error type, encoded by the user's codec.
 	Data Payload `json:"data,omitempty"`
 	// MayHaveActed: an attempt before the one that failed may have had its effect, because
-	// it is not known how that attempt ended.
+	// it is not known how that attempt ended. It is also set if a full stream has replaced the outcome.
 	MayHaveActed bool `json:"mayHaveActed,omitempty"`
 	// Inner holds the wrapped errors. Joined errors have more than one.
 	Inner []*Failure `json:"inner,omitempty"`

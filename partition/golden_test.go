@@ -169,6 +169,7 @@ func stored() map[string][2][]byte {
 			named:   []history.StepToCheck{{Step: "ship", TaskID: 2, Cause: history.Unfinished}},
 			inForce: []history.StepToCheck{{Step: "book", TaskID: 3, Cause: history.NotUndone}}, lastNamed: at(1), listedDay: dateOf(at(1)),
 		}}).Encode()},
+		"overrun":     {anAddress.RecordKey(), (&Record{Name: "order", Overrun: &history.Failure{Type: history.FailureFlooded}, DroppedEvents: 2}).Encode()},
 		"check-day":   {anAddress.waitKey(&Record{Created: at(1)}, checkWait(dateOf(at(1)))), emptyValue},
 		"child-again": {anAddress.childKey(3), Child{Instance: "child", Execution: "00ff", Name: "pay", Unclear: "00aa"}.Encode()},
 		"adopted":     {anAddress.RecordKey(), (&Record{Name: "order", AdoptedInFirst: true}).Encode()},

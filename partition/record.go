@@ -146,6 +146,10 @@ type Record struct {
 	WasUnclear, FollowsUnclear bool
 	// Edition is the one that the history records; 0: none. It needs format level 7.
 	Edition int
+	// Overrun is the failure with which the run must end after its cleanup, because it has exceeded a limit.
+	// DroppedEvents counts the events that had no room since. Both need edition 2.
+	Overrun       *history.Failure
+	DroppedEvents int64
 
 	checks *checks // see tocheck.go; nil: there are none
 
@@ -165,7 +169,7 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -272,6 +276,8 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.FollowsUnclear)
 	checksField(c, &r.checks)
 	pack.Number(c, &r.Edition)
+	shared(c, &r.Overrun)
+	pack.Number(c, &r.DroppedEvents)
 }
 
 // RecordKey is the key of the instance's record.
@@ -363,6 +369,8 @@ func (r *Record) String() string {
 	}
 	l.number("to-check", int64(len(r.ToCheck())))
 	l.number("edition", int64(r.Edition))
+	l.flag("overrun", r.Overrun != nil)
+	l.number("dropped-events", r.DroppedEvents)
 	l.number("kept", r.Kept)
 	l.number("earlier", int64(len(r.Earlier)))
 	r.Place.describe(&l)

@@ -292,5 +292,5 @@ func (a *Activity) StreamRefusal(fence history.Fence) *history.Failure {
 	if !a.Writing.isOf(fence) || a.Writing.Refusal == "" {
 		return nil
 	}
-	return &history.Failure{Type: history.FailureStreamFull, NonRetriable: true, Message: a.Writing.Refusal}
+	return &history.Failure{Type: history.FailureStreamFull, NonRetriable: true, MayHaveActed: true, Message: a.Writing.Refusal}
 }

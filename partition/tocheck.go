@@ -49,15 +49,21 @@ func (c *checks) value() checks {
 
 // ToCheck returns the steps that a person must check. A last item counts those that are not listed.
 func (r *Record) ToCheck() []history.StepToCheck {
-	c := r.checks.value()
-	if !r.Status.Ended() {
-		c.inForce = nil
+	if r.checks == nil || r.Status.Ended() {
+		return r.ToCheckAtEnd()
 	}
-	return joinSteps(c.earlier, c.named, c.inForce)
+	return joinSteps(r.checks.earlier, r.checks.named)
 }
 
-// InForce returns the steps of sagas that stay if the instance is ended without its code.
-func (r *Record) InForce() []history.StepToCheck { return r.checks.value().inForce }
+// ToCheckAtEnd is [Record.ToCheck] with the steps of sagas that stay if the instance is ended without its code.
+func (r *Record) ToCheckAtEnd() []history.StepToCheck {
+	c := r.checks
+	if c == nil {
+		return nil
+	}
+	isNamed := func(step history.StepToCheck) bool { return step.More == 0 && slices.Contains(c.named, step) }
+	return joinSteps(c.earlier, c.named, slices.DeleteFunc(slices.Clone(c.inForce), isNamed))
+}
 
 // HeldSteps returns how many steps the record holds.
 func (r *Record) HeldSteps() int {

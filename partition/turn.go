@@ -319,7 +319,7 @@ func dropOutcome(s Store, a Address, r *Record, decision int32, waiting []*Inbox
 // endExecution deletes everything that an instance still has pending when it ends.
 func endExecution(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 	r.Awaits, r.Updates, r.Retries, r.bases = nil, nil, nil, nil
-	r.CancelRequested, r.CancelReason = time.Time{}, ""
+	r.CancelRequested, r.CancelReason, r.Overrun = time.Time{}, "", nil
 	r.Suspended, r.SuspendReason = time.Time{}, ""
 	if err := keepUntaken(s, a, r, t); err != nil {
 		return err

@@ -107,7 +107,7 @@ func reproduce(p *replay.Player, ctx context.Context, events []history.Event) er
 
 // failedByCluster reports whether an orchestration has failed because of a limit, not by a decision of its code.
 func failedByCluster(end history.Event, f *history.Failure) bool {
-	return end.ID == history.NoID || f != nil && (f.Type == history.FailureTooLarge || f.Type == history.FailureFlooded)
+	return end.ID == history.NoID || f != nil && (f.Type == history.FailureTooLarge || f.Type == history.FailureFlooded || f.Type == history.FailureStreamFull && f.Activity == nil)
 }
 
 // describeFailure returns a failure with its stacks, and with the inputs of the activities that have failed.

@@ -84,6 +84,8 @@ type EpisodeRequest struct {
 	// TooLarge is set if the episode has run before and was too large to record: it says why.
 	// The code must then panic when it starts something, so that it can undo earlier steps.
 	TooLarge string
+	// Overrun is the failure with which the run must end, because it has exceeded a limit. It needs edition 2.
+	Overrun *history.Failure
 	// LetFail is set if an operator wants the failure that has parked the instance.
 	LetFail bool
 	// Untried is set if the episode ends a pause, and its local attempt certainly has not begun anywhere. Whoever asks

@@ -40,6 +40,7 @@ const (
 	StartsAndSends = "reprise.start-and-send"
 	NotRecorded    = "reprise.not-recorded"
 	RefusedStart   = "reprise.refused-start: "
+	Overrun        = "reprise.overrun: "
 	RefusedByRates = "reprise.refused-by-rates: "
 	LocalBegins    = "reprise.local-begins: "
 	LooksFor       = "reprise.looks-for: "
@@ -101,6 +102,7 @@ var Table = map[string]Row{
 	StartsAndSends: {6, 0, "the first StartAndSend follows"},
 	NotRecorded:    {0, 0, "Recorded has said false for the step that follows"},
 	RefusedStart:   {0, 0, "the turn had no room for a step; the reason follows"},
+	Overrun:        {7, 0, "the run has exceeded a limit of events or streams; its failure follows"},
 	RefusedByRates: {6, 0, "the rates of a limiter did not allow a call; the reason follows"},
 	LocalBegins:    {6, 0, "the episode ends before a local activity; its name follows"},
 	LooksFor:       {6, 0, "the episode ends to fetch events; their name follows"},

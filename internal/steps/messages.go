@@ -55,8 +55,9 @@ type Request struct {
 
 	Arrived  []byte `msgpack:",omitempty"`
 	Fence    history.Fence
-	TooLarge string `msgpack:",omitempty"`
-	Level    int    `msgpack:",omitempty"`
+	TooLarge string           `msgpack:",omitempty"`
+	Level    int              `msgpack:",omitempty"`
+	Overrun  *history.Failure `msgpack:",omitempty"`
 
 	Query string          `msgpack:",omitempty"`
 	Input history.Payload // nil differs from empty

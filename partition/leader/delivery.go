@@ -142,6 +142,9 @@ func (dl *delivery) deliverEvent(in *loadedInstance, m *message) error {
 			Type: history.FailureFlooded, NonRetriable: true,
 			Message: fmt.Sprintf("orchestration %q has %s that it has not taken, and other orchestrations send it more", in.addr.ID, untakenNow),
 		}}
+		if in.cleansUp(nil) {
+			return dl.deliverToFlooded(in, m, end.Failure)
+		}
 		dl.stats.DroppedEvents++
 		if err := dl.episodes.endByServer(in, end, nil); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -174,7 +175,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
-		Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
+		Overrun: in.overrun(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 	}
 	in.tooLarge, in.justPaused = "", false
 	ep.offerHistory(in, j)
@@ -332,6 +333,14 @@ func (ep *episodes) finish(in *loadedInstance, j *job) error {
 	case isFull:
 		j.episode = full.episode()
 		ep.cfg.Executor.Forget(j.request.Key)
+	case j.err == nil && j.missesOverrun():
+		in.messages, in.tooLarge = append(j.messages, in.messages...), j.request.TooLarge
+		ep.cfg.Executor.Forget(j.request.Key)
+		ep.instances.requestTurn(in)
+		return nil
+	case errors.Is(j.err, errFlooded) && in.cleansUp(j.episode.Decided) && j.request.TooLarge == "":
+		in.newOverrun = cmp.Or(in.overrun(), failedFlooding(j.err).Completion().Failure)
+		return ep.record(in, j, errFlooded.Error()) // the signal must not be sent
 	case errors.Is(j.err, errFlooded):
 		j.episode = failedFlooding(j.err)
 		ep.cfg.Executor.Forget(j.request.Key)
@@ -370,7 +379,10 @@ func (ep *episodes) whyInvalid(in *loadedInstance, j *job) (why, err error) {
 	case err != nil:
 		return nil, err
 	}
-	if why, err := ep.whyNotPublished(in, j.episode.Published); why != nil || err != nil {
+	why, err = ep.whyNotPublished(in, j.episode.Published)
+	if full, ok := errors.AsType[streamFullError](why); ok && in.cleansUp(j.episode.Decided) {
+		in.newOverrun, j.episode.Published = full.failure(), nil
+	} else if why != nil || err != nil {
 		return why, err
 	}
 	return ep.backpressure.check(in, j.episode.Decided), nil

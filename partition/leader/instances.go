@@ -90,6 +90,8 @@ type loadedInstance struct {
 	// tooLarge is why the last turn could not be recorded although it had a single message; ""
 	// if it was. The next turn tells the code.
 	tooLarge string
+	// newOverrun is the [partition.Record].Overrun that is written with the next turn.
+	newOverrun *history.Failure
 	// suspendsSoon makes it rest before its next local attempt, because a suspension waits for that gap.
 	suspendsSoon bool
 	// timingOut are the events that the code waited for when a timer fired, until it waits again.

@@ -14,10 +14,12 @@ func (e streamFullError) Error() string { return string(e) }
 
 // episode is recorded in place of the one that has published too much.
 func (e streamFullError) episode() history.Episode {
-	return endEpisode(&history.ExecutionCompleted{
-		Status:  history.Failed,
-		Failure: &history.Failure{Type: history.FailureStreamFull, NonRetriable: true, Message: string(e)},
-	})
+	return endEpisode(&history.ExecutionCompleted{Status: history.Failed, Failure: e.failure()})
+}
+
+// failure makes the saga of a parent undo the run. The type alone does not, because histories have skipped such runs.
+func (e streamFullError) failure() *history.Failure {
+	return &history.Failure{Type: history.FailureStreamFull, NonRetriable: true, MayHaveActed: true, Message: string(e)}
 }
 
 // whyNotPublished says why the items of an episode cannot be recorded: a *[noRoomError] below the format level, or a

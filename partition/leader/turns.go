@@ -19,6 +19,7 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 		t.Episode.Jitter = nil
 	}
 	pending, key := in.record.Status == history.Pending, ep.instances.key(in)
+	nameSteps(in.record, t.Episode)
 	before := ep.state.open.size()
 	fx, err := ep.writeTurn(in, t, taken)
 	if err != nil {
@@ -38,6 +39,11 @@ func (ep *episodes) recordTurn(in *loadedInstance, t partition.Turn, taken []*me
 		n.began, n.ran = pending && !t.ByServer, !pending || !t.ByServer
 		n.state.setOutcome(t.Episode.Decided, true)
 		ep.state.open.notices = append(ep.state.open.notices, n)
+	}
+	if fx.Ended {
+		in.newOverrun = nil
+	} else if in.newOverrun != nil {
+		return ep.delivery.cancelForOverrun(in, in.newOverrun, 0)
 	}
 	return nil
 }

@@ -10,12 +10,12 @@ import (
 // addUntaken adds the events and updates that have arrived and that the code has not taken. Some are
 // in its history, others are stored until it runs. Those that it has skipped follow.
 func addUntaken(s partition.Reader, addr partition.Address, rec *partition.Record, in *Instance) error {
-	if rec.Status.Ended() && len(rec.Untaken) == 0 || rec.Buffered+rec.Stored == 0 {
+	if rec.DroppedEvents == 0 && (rec.Status.Ended() && len(rec.Untaken) == 0 || rec.Buffered+rec.Stored == 0) {
 		in.Untaken = rec.Skipped
 		return nil
 	}
 	in.Untaken = rec.Untaken
-	more := rec.Buffered - int64(len(rec.Untaken)) + rec.Stored
+	more := rec.Buffered - int64(len(rec.Untaken)) + rec.Stored + rec.DroppedEvents
 	var err error
 	if rec.Stored > 0 && len(in.Untaken) < history.MaxUntaken {
 		read, recalled := 0, false
