@@ -59,6 +59,9 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		if err = searchable(err); errors.As(err, &next) && next.overtaken(o.root) {
 			err, next = o.root.err, nil
 		}
+		if (err == nil || next != nil) && h.MustFail() {
+			err, next = errOverrun, nil
+		}
 		if next != nil {
 			h.ContinueAsNew(next.input, next.version)
 			return nil, nil

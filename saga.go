@@ -39,6 +39,8 @@ type Saga struct {
 	// panics is the number of panics that were in progress at the first step. If there are
 	// more in Compensate, the function that it belongs to panics.
 	panics int
+	// o is nil before the first [Step], because Add gets none.
+	o *Orchestration
 }
 
 // sagaStep is a step, or a function given to [Saga.Add].
@@ -49,6 +51,8 @@ type sagaStep struct {
 	undo   func(o *Orchestration) error
 	// straggler is true if it was added after the saga had failed.
 	straggler bool
+	// inForce takes the step out of those that a forced end names; nil if it has not been among them.
+	inForce func()
 }
 
 // Doer can be a step of a [Saga]: an [Activity], an [Orchestrator], or an [Action], which has options
@@ -136,7 +140,7 @@ func (s *Saga) add(step sagaStep) {
 		s.panics, s.born = engine.Panics(), nextMoment()
 	}
 	if f := step.future; f != nil {
-		f.saga, s.born = s, min(s.born, f.born)
+		f.saga, s.born, s.o = s, min(s.born, f.born), f.o
 		f.trail.follow(s.grace(f.o))
 	}
 	if s.isStraggler() {
@@ -146,7 +150,9 @@ func (s *Saga) add(step sagaStep) {
 	} else if s.failure != nil && s.failure.undo.scope.exited {
 		s.failure = nil
 	}
-	s.steps = append(s.steps, step)
+	if s.steps = append(s.steps, step); s.o != nil {
+		s.keepInForce(s.o)
+	}
 }
 
 func (s *Saga) grace(o *Orchestration) time.Duration {
@@ -219,6 +225,8 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 		}
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
+		} else {
+			releaseSteps(s.steps...)
 		}
 		return
 	}
@@ -287,11 +295,16 @@ func (o *Orchestration) succeeds(err *error) bool {
 		*err = o.root.err
 		return false
 	}
+	if next != nil && o.h.MustFail() {
+		*err = errOverrun
+		return false
+	}
 	return *err == nil || next != nil
 }
 
 func (s *Saga) compensate(o *Orchestration) error {
 	undoing := s.beginUndo(o)
+	s.keepInForce(o)
 	s.failure = &sagaFailure{o, &CanceledError{Reason: "its saga has failed", origin: o.scope.born}}
 	if !s.hasFunctions() {
 		defer o.pauseHandlers()()
@@ -333,9 +346,13 @@ func (s *Saga) undoSteps(o *Orchestration, undoing engine.Undoing, steps []sagaS
 	for i := len(steps) - 1; i >= 0; i-- {
 		if steps[i].future != nil && !steps[i].future.mayHaveActed() {
 			steps[i].future.withdrawCheck()
+			releaseSteps(steps[i])
 			continue
 		}
 		err := undoStep(o, undoing, steps[i])
+		if err == nil || o.edition2() { // which names the step itself
+			releaseSteps(steps[i])
+		}
 		if o.edition2() {
 			steps[i].nameIfUnsettled(o, err, failed)
 		}

@@ -13,9 +13,6 @@ func (h *Handle) AskForCheck(step history.StepToCheck) (withdraw func()) {
 	return h.x.toCheck.add(step)
 }
 
-// StepsToCheck returns the oldest of these steps. A last item counts the others. Do not change the result.
-func (h *Handle) StepsToCheck() []history.StepToCheck { return h.x.toCheck.oldest() }
-
 // stepList has steps in the order in which they were added. No method costs more if there are many.
 type stepList struct {
 	steps  *list.List            // of history.StepToCheck; nil before the first

@@ -61,8 +61,7 @@ func (r *Record) ToCheckAtEnd() []history.StepToCheck {
 	if c == nil {
 		return nil
 	}
-	isNamed := func(step history.StepToCheck) bool { return step.More == 0 && slices.Contains(c.named, step) }
-	return joinSteps(c.earlier, c.named, slices.DeleteFunc(slices.Clone(c.inForce), isNamed))
+	return joinSteps(c.earlier, c.named, c.inForce)
 }
 
 // HeldSteps returns how many steps the record holds.

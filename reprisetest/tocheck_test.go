@@ -1,0 +1,253 @@
+package reprisetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+var (
+	rentBoat   = reprise.NewActivity[int, reprise.None]("boat.rent")
+	returnBoat = reprise.NewActivity[int, reprise.None]("boat.return")
+	hailBoat   = reprise.NewActivity[int, reprise.None]("boat.hail")
+	boatTrip   = reprise.NewOrchestrator[int, reprise.None]("boat.trip")
+)
+
+// marina counts the boats that are rented. Boat 0 is refused, and hailing one never ends.
+func marina(edition int, trip func(*reprise.Orchestration, int) error) (*reprise.Registry, *atomic.Int32) {
+	r, rented := reprise.NewRegistry(reprise.Edition(edition)), new(atomic.Int32)
+	var keys sync.Map
+	reprise.Bind(r, rentBoat, reprise.NoOutput(func(ctx context.Context, boat int) error {
+		if boat == 0 {
+			return reprise.NonRetryable(errors.New("no such boat"))
+		}
+		if _, again := keys.LoadOrStore(reprise.Attempt
+attemptOf
+AttemptWithoutKey(ctx).Key, true); !again {
+			rented.Add(1)
+		}
+		return nil
+	}))
+	reprise.Bind(r, returnBoat, reprise.NoOutput(func(context.Context, int) error { rented.Add(-1); return nil }))
+	reprise.Bind(r, hailBoat, reprise.NoOutput(func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }))
+	reprise.Bind(r, boatTrip, reprise.NoOutput(trip))
+	return r, rented
+}
+
+func sail(t *testing.T, c *client.Client, in int) error {
+	t.Helper()
+	run, err := client.Run(t.Context(), c, boatTrip, in, client.WithID("trip"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = run.Result(t.Context())
+	return err
+}
+
+// stepsAtEnd returns the steps to check of the only instance, and compares what else tells of them.
+func stepsAtEnd(t *testing.T, c *client.Client) []history.StepToCheck {
+	t.Helper()
+	if _, err := c.Wait(t.Context(), "trip"); err != nil {
+		t.Fatal(err)
+	}
+	in, err := c.Status(t.Context(), "trip")
+	answer, whyErr := c.Why(t.Context(), "trip")
+	if err := errors.Join(err, whyErr); err != nil || !strings.Contains(fmt.Sprint(answer.Sentences), history.DescribeSteps(in.ToCheck)) {
+		t.Fatalf("why says %q of %v: %v", answer.Sentences, in.ToCheck, err)
+	}
+	wantListedToCheck(t, c, min(len(in.ToCheck), 1), len(in.ToCheck) > 0)
+	return in.ToCheck
+}
+
+func wantListedToCheck(t *testing.T, c *client.Client, want int, inOverview bool) {
+	t.Helper()
+	f := client.Filter{WaitsFor: "check"}
+	n, countErr := c.Count(t.Context(), f)
+	page, listErr := c.ListPage(t.Context(), f)
+	o, err := c.Overview(t.Context())
+	shown := slices.ContainsFunc(o.Troubles, func(t history.Trouble) bool { return t.Kind == history.TroubleToCheck && t.Count == 1 })
+	if err := errors.Join(countErr, listErr, err); err != nil || int(n) != want || len(page.Instances) != want || shown != inOverview {
+		t.Errorf("%d are counted and %d listed, want %d; the troubles are %+v; %v", n, len(page.Instances), want, o.Troubles, err)
+	}
+}
+
+func TestStepsToCheckOutliveTheirExecution(t *testing.T) {
+	r, _ := marina(2, func(o *reprise.Orchestration, hails int) error {
+		for range hails {
+			if _, err := reprise.WithTimeout(o, time.Second, hailBoat.Start(o, 1)); !errors.Is(err, reprise.ErrTimeout) {
+				return err
+			}
+		}
+		if hails > 1 {
+			return boatTrip.ContinueAsNew(o, 1)
+		}
+		return nil
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		const most = history.MaxToCheck
+		n := start(t, r)
+		c := n.Client()
+		if err := sail(t, c, most+2); err != nil {
+			t.Fatal(err)
+		}
+		n.Crash()
+		want := func(more int64) {
+			t.Helper()
+			s := stepsAtEnd(t, c)
+			if len(s) != most+2 || s[0].Execution == "" || s[most].String() != `the outcome of activity "boat.hail" is unknown` || s[most+1].More != more {
+				t.Errorf("got %v, want %d more", s, more)
+			}
+		}
+		want(2)
+		if _, err := c.Restart(t.Context(), "trip"); err != nil {
+			t.Fatal(err)
+		}
+		want(3)
+		if n.host == "n1" { // a worker does not rest
+			time.Sleep(8 * 24 * time.Hour)
+			wantListedToCheck(t, c, 1, false)
+		}
+		if _, err := c.Purge(t.Context(), "trip"); err != nil {
+			t.Fatal(err)
+		}
+		wantListedToCheck(t, c, 0, false)
+	})
+}
+
+func overfillStreams(o *reprise.Orchestration) (err error) {
+	for i := range history.MaxStreams + 1 {
+		err = errors.Join(err, reprise.NewStream[int](fmt.Sprint("s", i)).Publish(o, i))
+	}
+	return err
+}
+
+// Edition 2 undoes the step, and the earlier ones name it. A rewind with repaired code completes the run.
+func TestSagaWithOneStreamTooMany(t *testing.T) {
+	for _, c := range []struct {
+		edition int
+		then    string
+	}{{2, "waits"}, {2, "returns"}, {2, "continues"}, {2, "local"}, {0, "waits"}, {1, "local"}} {
+		t.Run(fmt.Sprint(c.edition, c.then), func(t *testing.T) {
+			bothWays(t, func(t *testing.T, start starter) {
+				var repaired atomic.Bool
+				r, rented := marina(c.edition, func(o *reprise.Orchestration, boat int) (err error) {
+					var saga reprise.Saga
+					defer saga.Compensate(o, &err)
+					rent := rentBoat.With()
+					if c.then == "local" {
+						rent = rentBoat.With(reprise.Local())
+					}
+					if _, err := reprise.Step(o, &saga, rent, returnBoat, boat).Await(o); err != nil {
+						return err
+					}
+					//reprisevet:ignore it stands for a deployment
+					if !repaired.Load() {
+						err = overfillStreams(o)
+					}
+					switch {
+					case err == nil && c.then == "waits":
+						return o.Sleep(time.Minute)
+					case err == nil && c.then == "continues":
+						return boatTrip.ContinueAsNew(o, boat)
+					}
+					return err
+				})
+				cl := start(t, r).Client()
+				err := sail(t, cl, 1)
+				want, undone := `activity "boat.rent" was not undone`, history.Undone("")
+				if c.edition == 2 {
+					want, undone = "", "redo"
+				}
+				if c.edition == 2 && c.then == "local" { // the last turn is repeated, as after a crash
+					want = `the outcome of activity "boat.rent" is unknown`
+				}
+				named := stepsAtEnd(t, cl)
+				if !errors.Is(err, reprise.ErrStreamFull) || errors.Is(err, reprise.ErrCanceled) || !strings.Contains(err.Error(), want) ||
+					history.DescribeSteps(named) != want || (rented.Load() == 0) != (c.edition == 2) {
+					t.Fatalf("%d boats are rented, and %v named: %v", rented.Load(), named, err)
+				}
+				if repaired.Store(true); c.then == "local" || c.then == "continues" {
+					return
+				}
+				if err := cl.RewindWith(t.Context(), "trip", client.RewindOptions{Undone: undone}); err != nil {
+					t.Fatal(err)
+				}
+				if in, err := cl.Wait(t.Context(), "trip"); err != nil || in.Status != history.Completed || rented.Load() != 1 || len(stepsAtEnd(t, cl)) > 0 {
+					t.Errorf("after the rewind, %d boats are rented: %+v, %v", rented.Load(), in, err)
+				}
+			})
+		})
+	}
+}
+
+func TestSagaUndoesStepWithFullStream(t *testing.T) {
+	chatty := reprise.NewActivity[int, reprise.None]("boat.chatty")
+	for edition := range 3 {
+		for _, step := range []reprise.Doer[int, reprise.None]{boatTrip, chatty} {
+			bothWays(t, func(t *testing.T, start starter) {
+				r, rented := marina(edition, func(o *reprise.Orchestration, depth int) (err error) {
+					if depth > 0 {
+						return overfillStreams(o)
+					}
+					var saga reprise.Saga
+					defer saga.Compensate(o, &err)
+					if err := reprise.NewStream[string]("log").Publish(o, "one stream"); err != nil {
+						return err
+					}
+					_, err = reprise.Step(o, &saga, step, returnBoat, 1).Await(o)
+					return err
+				})
+				reprise.Bind(r, chatty, reprise.NoOutput(func(ctx context.Context, _ int) (err error) {
+					for i := range history.MaxStreams {
+						err = errors.Join(err, reprise.NewStream[int](fmt.Sprint("s", i)).Write(ctx, i))
+					}
+					return err
+				}))
+				if err := sail(t, start(t, r).Client(), 0); !errors.Is(err, reprise.ErrStreamFull) || rented.Load() != -1 {
+					t.Errorf("edition %d has undone %T %d times: %v", edition, step, -rented.Load(), err)
+				}
+			})
+		}
+	}
+}
+
+func TestTerminationNamesTheStepsThatStay(t *testing.T) {
+	r, _ := marina(2, func(o *reprise.Orchestration, _ int) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		saga.Add("the deposit", func(*reprise.Orchestration) error { return nil })
+		for boat := range 3 { // the first fails, and the second is undone
+			step := reprise.Step(o, &saga, rentBoat, returnBoat, boat)
+			if _, err := step.Await(o); err == nil && boat == 1 {
+				if err := saga.Undo(o, step); err != nil {
+					return err
+				}
+			}
+		}
+		return o.WaitUntilCanceled()
+	})
+	bothWays(t, func(t *testing.T, start starter) {
+		c := start(t, r).Client()
+		if _, err := client.Run(t.Context(), c, boatTrip, 0, client.WithID("trip")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		wantListedToCheck(t, c, 0, false)
+		if err := c.Terminate(t.Context(), "trip", nil); err != nil {
+			t.Fatal(err)
+		}
+		if got := history.DescribeSteps(stepsAtEnd(t, c)); got != `the deposit was not undone; activity "boat.rent" was not undone` {
+			t.Error(got)
+		}
+	})
+}
