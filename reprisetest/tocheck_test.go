@@ -31,9 +31,7 @@ func marina(edition int, trip func(*reprise.Orchestration, int) error) (*reprise
 		if boat == 0 {
 			return reprise.NonRetryable(errors.New("no such boat"))
 		}
-		if _, again := keys.LoadOrStore(reprise.Attempt
-attemptOf
-AttemptWithoutKey(ctx).Key, true); !again {
+		if _, again := keys.LoadOrStore(reprise.Attempt(ctx).Key, true); !again {
 			rented.Add(1)
 		}
 		return nil
