@@ -89,6 +89,7 @@ func (s scene) run(level int) (all []history.Event, _ error) {
 	x := engine.New(code, engine.Identity{Hub: "default", Instance: "i", Execution: "00ff"})
 	x.SetFormatLevel(level)
 	x.RefuseStart(s.refusal)
+	x.SetOverrun(s.overrun)
 	x.SetLocalRunner(func(engine.LocalTask) (history.Payload, *history.Failure, error) { return nil, nil, nil })
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	next := append([]history.Body{&history.ExecutionStarted{Name: program.Name(), ExecutionID: "00ff"}}, s.messages...)

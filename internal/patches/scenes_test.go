@@ -26,6 +26,7 @@ type scene struct {
 	messages     []history.Body     // arrive behind the start
 	failures     []*history.Failure // of the first calls; the others succeed
 	refusal      string             // of the first start
+	overrun      *history.Failure
 }
 
 func (s scene) registry(options ...reprise.RegistryOption) *reprise.Registry {
@@ -158,7 +159,13 @@ var scenes = map[string]scene{
 		recorded := o.Recorded(charge)
 		return errors.Join(errorOf(charge.Call(o, 1)), show(o, recorded))
 	}},
-	patches.RefusedStart:   {marker: true, refusal: "too much", code: charges()},
+	patches.RefusedStart: {marker: true, refusal: "too much", code: charges()},
+	patches.Overrun: {
+		marker: true, recordedWith: []reprise.RegistryOption{reprise.Edition(2)}, overrun: &history.Failure{Type: history.FailureFlooded, Message: "too many"},
+		code: inSaga(func(o *reprise.Orchestration, saga *reprise.Saga) error {
+			return errorOf(reprise.Step(o, saga, charge, refund, 1).Await(o))
+		}),
+	},
 	patches.RefusedByRates: {marker: true, code: charges(reprise.Uses(reprise.NewLimiter("bank", reprise.Units(1, time.Second))), reprise.Cost(2))},
 	patches.LocalBegins: {marker: true, code: inSaga(func(o *reprise.Orchestration, saga *reprise.Saga) error {
 		return errorOf(reprise.Step(o, saga, charge.With(reprise.Local()), refund, 1).Await(o))
