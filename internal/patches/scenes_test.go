@@ -1,3 +1,4 @@
+//reprisevet:ignore these programs make mistakes on purpose
 package patches_test
 
 import (
@@ -10,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/durablehttp"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
 )
@@ -140,6 +142,10 @@ var scenes = map[string]scene{
 				}))
 			})
 		})
+	}},
+	patches.KnowsHTTPOutcome: {code: func(o *reprise.Orchestration) error { // the response is empty, so the call fails
+		_, err := durablehttp.JSON[int, int](o, durablehttp.Request{Method: "POST", URL: "http://127.0.0.1/charge"}, 1)
+		return show(o, errors.Is(err, reprise.ErrOutcomeUnknown))
 	}},
 
 	patches.Edition: {marker: true, recordedWith: []reprise.RegistryOption{reprise.Edition(2)}, code: func(o *reprise.Orchestration) error { return show(o, o.Edition()) }},
