@@ -30,6 +30,7 @@
 // [Explore] runs a test many times, with crashes, activities that run twice, delays, and
 // results in another order. If the test fails, it reports the seed and the faults that are
 // needed for that. Use it in place of synctest.Test; docs/develop/testing.md has an example.
+// With [AllFaults], it also cancels and stalls runs, fails steps, and loses their answers.
 //
 // # Several nodes
 //

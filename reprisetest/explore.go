@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,6 +40,9 @@ func MaxDelay(d time.Duration) ExploreOption { return func(e *explorer) { e.maxD
 //		…
 //	})
 //
+// [AllFaults] adds cancellations, failed steps, lost answers and stalls. Explore first tries each of
+// these alone at each step of the test. The seeds then mix them with the other faults.
+//
 // Each run has its own bubble of testing/synctest, so do not call Explore inside one. The
 // function must create all its state itself, and use only the t that it gets.
 //
@@ -64,6 +68,7 @@ type explorer struct {
 	test     func(testing.TB)
 	runs     int
 	maxDelay time.Duration
+	optional optionalFaults
 	usual    baseline
 }
 
@@ -77,8 +82,16 @@ func explore(t *testing.T, seed uint64, test func(testing.TB), opts ...ExploreOp
 	if e.runs < 1 || e.maxDelay < 0 {
 		return fmt.Sprintf("Runs is %d and MaxDelay is %v; want at least 1 and 0s", e.runs, e.maxDelay)
 	}
+	if e.optional.stall < 0 || e.optional.stall > maxStall {
+		return fmt.Sprintf("StallRuns is %v; want 0s to ten years", e.optional.stall)
+	}
 	if report := e.learn(); report != "" {
 		return report
+	}
+	for _, f := range e.singleFaults() {
+		if o := e.run(scripted([]fault{f})); o.failed {
+			return e.explain(seed, o)
+		}
 	}
 	for i := range uint64(e.runs) {
 		if o := e.run(seeded(seed+i, e.usual.attempts)); o.failed {
@@ -86,6 +99,23 @@ func explore(t *testing.T, seed uint64, test func(testing.TB), opts ...ExploreOp
 		}
 	}
 	return ""
+}
+
+// singleFaults returns each optional fault at each place of a run without faults. Of the stalls, it takes the longest.
+func (e *explorer) singleFaults() (all []fault) {
+	if e.optional == (optionalFaults{}) {
+		return nil
+	}
+	e.run(func(_ string, _ int, possible []fault) fault {
+		for _, f := range possible {
+			wanted := f.kind > stall || f.kind == stall && f.delay > e.optional.stall/2
+			if wanted && !slices.ContainsFunc(all, f.equal) {
+				all = append(all, f)
+			}
+		}
+		return fault{}
+	})
+	return all
 }
 
 // learn runs the test twice without faults. It returns a report if faults are of no use.

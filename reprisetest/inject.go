@@ -24,13 +24,14 @@ const (
 // injectorKey is the key of the injector in the context of a test.
 type injectorKey struct{}
 
-// injector injects the faults of one run. It only makes activities wait and nodes crash. The
+// injector injects the faults of one run. Without options, it only makes activities wait and nodes crash. The
 // node itself decides what runs again, with which key and fence, as it does in production.
 // It is safe for concurrent use.
 type injector struct {
 	plan     plan
 	usual    baseline
 	maxDelay time.Duration
+	optional optionalFaults
 	places   *places
 	gate     gate
 	overdue  *time.Timer // fires if the run hangs
@@ -38,13 +39,14 @@ type injector struct {
 	mu       sync.Mutex // guards the fields below
 	injected []fault
 	seen     baseline
-	running  int                            // how many functions of activities run now
+	running  int                            // how many functions of activities and own requests run now
 	tasks    map[string]leader.ActivityTask // by idempotency key; local activities have none
 	cutOff   map[string]context.Context     // attempts that wait for their double, by place
 }
 
 // attach sets the time limit of the run, and returns the registry that a node must run.
 func (in *injector) attach(n *Node) *reprise.Registry {
+	n.options.patience = max(n.options.patience, n.options.patience+maxFaults*in.optional.stall) // the sum may overflow
 	// A call that hangs fails before this limit, and can say more. The sum may overflow.
 	limit := 2*in.usual.took + n.options.patience + maxFaults*(in.maxDelay+downtime) + time.Hour
 	if in.usual.attempts > 0 && limit > 0 {
@@ -83,7 +85,7 @@ func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFun
 			return interrupted(ctx)
 		}
 	}
-	output, failure := in.call(ctx, fn, input)
+	output, failure := in.callDisturbed(ctx, n, f, fn, input)
 	double.Wait()
 	if f.kind == lateResult {
 		sleep(ctx, f.delay)
@@ -101,8 +103,24 @@ func peek(ctx context.Context) reprise.AttemptInfo { return reprise.Attempt(keyg
 func (in *injector) choose(ctx context.Context, place string) fault {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	a := peek(ctx)
+	var longest time.Duration // a local activity has no queue and no network to wait in
+	task, dispatched := in.tasks[a.Key]
+	if dispatched {
+		longest = in.longestDelay(task)
+	}
+	atMostOnce := task.Options != nil && task.Options.AtMostOnce
+	f := in.pick(place, append(possibleFaults(place, longest, atMostOnce), in.optionalAt(place, a, !dispatched, atMostOnce)...))
+	if f.kind == doubleRun {
+		in.cutOff[place] = ctx
+	}
+	return f
+}
+
+// pick asks the plan for one of the possible faults, and records it. It needs mu.
+func (in *injector) pick(place string, possible []fault) fault {
 	in.seen.attempts++
-	if len(in.injected) == maxFaults {
+	if len(in.injected) == maxFaults || len(possible) == 0 {
 		return fault{}
 	}
 	earlier := 0
@@ -111,17 +129,9 @@ func (in *injector) choose(ctx context.Context, place string) fault {
 			earlier++
 		}
 	}
-	var longest time.Duration // a local activity has no queue and no network to wait in
-	task, dispatched := in.tasks[peek(ctx).Key]
-	if dispatched {
-		longest = in.longestDelay(task)
-	}
-	f := in.plan(place, earlier, possibleFaults(place, longest, task.Options != nil && task.Options.AtMostOnce))
+	f := in.plan(place, earlier, possible)
 	if f.kind != noFault {
 		in.injected = append(in.injected, f)
-	}
-	if f.kind == doubleRun {
-		in.cutOff[place] = ctx
 	}
 	return f
 }
@@ -216,12 +226,12 @@ func (in *injector) around(next client.Handler) client.Handler {
 
 // starting begins the downtime of a node. It returns the function that lets the injector see
 // the episodes and attempts of the node's leader.
-func (in *injector) starting() func(*leader.Config) {
+func (in *injector) starting(n *Node) func(*leader.Config) {
 	in.gate.closeFor(downtime)
 	elected := time.Now().Add(electionTime)
 	return func(c *leader.Config) {
 		time.Sleep(time.Until(elected))
-		c.Executor, c.Dispatcher = gatedExecutor{c.Executor, in}, watchedDispatcher{c.Dispatcher, in}
+		c.Executor, c.Dispatcher = gatedExecutor{c.Executor, in, n}, watchedDispatcher{c.Dispatcher, in}
 		c.Limits.Episodes = 1 << 14 // episodes must wait at the gate, which knows their order
 	}
 }
@@ -230,6 +240,7 @@ func (in *injector) starting() func(*leader.Config) {
 type gatedExecutor struct {
 	leader.Executor
 	in *injector
+	n  *Node
 }
 
 // Episode implements [leader.Executor].
@@ -245,7 +256,11 @@ func (e gatedExecutor) Episode(ctx context.Context, req leader.EpisodeRequest) (
 		return history.Episode{}, ctx.Err()
 	}
 	e.in.places.addInstance(req.Key.Instance, start)
-	return e.Executor.Episode(ctx, req)
+	turn, err := e.Executor.Episode(ctx, req)
+	if err == nil && ctx.Err() == nil {
+		e.in.afterTurn(ctx, e.n, req, turn)
+	}
+	return turn, err
 }
 
 // watchedDispatcher tells the injector the options of activities.

@@ -265,7 +265,7 @@ func (n *Node) launch(h *host) error {
 		OnFatal: func(err error) { n.watchdog.fail(fmt.Errorf("the node has failed: %w", err)) },
 	}
 	if n.injector != nil {
-		starting := n.injector.starting()
+		starting := n.injector.starting(n)
 		cfg.TuneLeader = func(c *leader.Config) { tuneLeader(c); starting(c) }
 	}
 	code := n.registry

@@ -1,6 +1,7 @@
 package reprisetest
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -9,12 +10,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // baseline is what a test does without faults.
 type baseline struct {
 	texts    map[string]bool          // instance IDs and inputs
-	attempts int                      // of all activities
+	attempts int                      // of all activities, and the turns that can have a fault
 	longest  map[string]time.Duration // the longest attempt of each activity
 	took     time.Duration            // how long the whole test took
 }
@@ -37,8 +39,9 @@ type places struct {
 
 	mu    sync.Mutex // guards the fields below
 	texts map[string]bool
-	names map[any]string // by history.InstanceID or activityCall
-	count map[string]int // by name without its number
+	names map[any]string                            // by history.InstanceID, activityCall or turnKey
+	tops  map[history.InstanceID]history.InstanceID // the top-level run of each child
+	count map[string]int                            // by name without its number
 }
 
 // activityCall identifies an activity with all its attempts. The idempotency key is not enough:
@@ -46,7 +49,8 @@ type places struct {
 type activityCall struct{ key, name string }
 
 func newPlaces(stable map[string]bool) *places {
-	return &places{stable: stable, texts: map[string]bool{}, names: map[any]string{}, count: map[string]int{}}
+	return &places{stable: stable, texts: map[string]bool{}, names: map[any]string{}, count: map[string]int{},
+		tops: map[history.InstanceID]history.InstanceID{}}
 }
 
 // rank orders an instance at a [gate]. Children begin in the order in which they were started.
@@ -69,6 +73,42 @@ func (p *places) addInstance(id history.InstanceID, start *history.ExecutionStar
 	defer p.mu.Unlock()
 	what, within := p.describe(id, start)
 	p.name(id, what, within)
+	if parent := start.Parent; parent != nil && parent.Operation == "" {
+		p.tops[id] = cmp.Or(p.tops[parent.Instance], parent.Instance)
+	}
+}
+
+// top returns the top-level run above a child, or else the instance itself.
+func (p *places) top(id history.InstanceID) history.InstanceID {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.tops[id], id)
+}
+
+// turnKey identifies a turn, also if a crash repeats it.
+type turnKey struct {
+	instance  history.InstanceID
+	execution history.ExecutionID
+	number    int64
+	cause     string
+}
+
+// turn names a turn by its first message. Unlike its number, that seldom changes with other faults.
+func (p *places) turn(req leader.EpisodeRequest) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	cause := ""
+	if len(req.Arrived) > 1 {
+		body := req.Arrived[1].Body
+		cause = fmt.Sprint(" for ", body.Kind())
+		switch b := body.(type) {
+		case *history.EventRaised:
+			cause += p.ifStable(fmt.Sprintf(" %q", b.Name))
+		case *history.UpdateRequested:
+			cause += p.ifStable(fmt.Sprintf(" %q", b.Name))
+		}
+	}
+	return p.name(turnKey{req.Key.Instance, req.Key.Execution, req.Episodes, cause}, "the turn"+cause, p.names[req.Key.Instance])
 }
 
 // activity returns the name of an activity.

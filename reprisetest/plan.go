@@ -12,7 +12,7 @@ import (
 // maxFaults limits the faults of a run. So each run ends, and shrink can try all subsets.
 const maxFaults = 6
 
-// faultKind says what happens to an attempt. The mildest kind comes first.
+// faultKind says what happens to an attempt, or after a turn. The mildest kind comes first.
 type faultKind int
 
 const (
@@ -22,20 +22,51 @@ const (
 	crashBefore
 	crashAfter
 	doubleRun
+
+	// The kinds from here on need an option. Those after stall can change how a correct run ends.
+	stall
+	cancelAtWait
+	cancelBefore
+	cancelDuring
+	cancelAfter
+	failStep
+	loseAnswer
+	loseLastAnswer
 )
 
-// fault is something that happens to an attempt of an activity.
+// fault is something that happens to an attempt of an activity, or after a turn.
 type fault struct {
 	kind  faultKind
 	place string        // see [places]
-	delay time.Duration // of lateResult and lateStart
+	delay time.Duration // of lateResult, lateStart and stall
+	top   bool          // a cancellation is for the top-level run, not for the child that has the place
 	// milder are the milder faults that are possible in the same place, the mildest first.
 	milder []fault
 }
 
 // String returns a sentence for the report.
 func (f fault) String() string {
+	run := "The run"
+	if f.top {
+		run = "The top-level run"
+	}
 	switch f.kind {
+	case stall:
+		return fmt.Sprintf("The run stalls for %v after %s, so messages and timers pile up.", f.delay, f.place)
+	case cancelAtWait:
+		return fmt.Sprintf("%s is canceled after %s.", run, f.place)
+	case cancelBefore:
+		return fmt.Sprintf("%s is canceled just as %s begins.", run, f.place)
+	case cancelDuring:
+		return fmt.Sprintf("%s is canceled while %s runs.", run, f.place)
+	case cancelAfter:
+		return fmt.Sprintf("%s is canceled after %s has run, and before its result arrives.", run, f.place)
+	case failStep:
+		return fmt.Sprintf("The call of %s fails without an effect, and is not retried.", f.place)
+	case loseAnswer:
+		return fmt.Sprintf("The answer of %s is lost after it has run.", f.place)
+	case loseLastAnswer:
+		return fmt.Sprintf("The answer of %s is lost after it has run, and it is not retried.", f.place)
 	case lateResult:
 		return fmt.Sprintf("The result of %s arrives %v late, so others can overtake it.", f.place, f.delay)
 	case lateStart:
@@ -50,7 +81,7 @@ func (f fault) String() string {
 }
 
 func (f fault) equal(other fault) bool {
-	return f.kind == other.kind && f.place == other.place && f.delay == other.delay
+	return f.kind == other.kind && f.place == other.place && f.delay == other.delay && f.top == other.top
 }
 
 // possibleFaults returns the faults for a place, the mildest first.
@@ -59,16 +90,24 @@ func possibleFaults(place string, longest time.Duration, atMostOnce bool) (all [
 		all = append(all, fault{kind: kind, place: place, delay: delay, milder: all})
 	}
 	for _, kind := range []faultKind{lateResult, lateStart} {
-		for _, part := range []time.Duration{60, 6, 1} {
-			if delay := (longest / part).Round(time.Millisecond); delay > 0 {
-				add(kind, delay)
-			}
+		for _, delay := range lengths(longest) {
+			add(kind, delay)
 		}
 	}
 	add(crashBefore, 0)
 	add(crashAfter, 0)
 	if !atMostOnce {
 		add(doubleRun, 0)
+	}
+	return all
+}
+
+// lengths returns the times to try for a delay or a stall, the shortest first.
+func lengths(longest time.Duration) (all []time.Duration) {
+	for _, part := range []time.Duration{60, 6, 1} {
+		if d := (longest / part).Round(time.Millisecond); d > 0 {
+			all = append(all, d)
+		}
 	}
 	return all
 }

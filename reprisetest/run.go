@@ -29,7 +29,7 @@ func (o outcome) quote() string {
 // run runs the test once, in a bubble of its own.
 func (e *explorer) run(p plan) (o outcome) {
 	in := &injector{
-		plan: p, usual: e.usual, maxDelay: e.maxDelay, places: newPlaces(e.usual.texts),
+		plan: p, usual: e.usual, maxDelay: e.maxDelay, optional: e.optional, places: newPlaces(e.usual.texts),
 		seen:  baseline{longest: map[string]time.Duration{}},
 		tasks: map[string]leader.ActivityTask{}, cutOff: map[string]context.Context{},
 	}
