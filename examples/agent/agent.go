@@ -12,7 +12,7 @@ import (
 
 var (
 	Agent = reprise.NewOrchestrator[string, string]("agent")
-	Ask   = reprise.NewActivity[[]model.Message, model.Message]("agent.ask", reprise.Uses(Provider), retry, timeout)
+	Ask   = reprise.NewActivity[[]model.Message, model.Message]("agent.ask", reprise.NoEffect(), reprise.Uses(Provider), retry, timeout)
 
 	// Tools are what the model may call. Only those in Harmless run without an approval.
 	Tools    = map[string]reprise.Activity[string, string]{"find_order": FindOrder, "refund": Refund}
@@ -60,6 +60,9 @@ func agent(o *reprise.Orchestration, question string) (string, error) {
 		conversation = append(conversation, answer)
 		for _, call := range answer.Calls {
 			result, err := use(o, call)
+			if errors.Is(err, reprise.ErrCanceled) || errors.Is(err, reprise.ErrOutcomeUnknown) && !Harmless[call.Tool] {
+				return "", err // the model would take it for "nothing has happened"
+			}
 			if err != nil {
 				result = "Error: " + err.Error() // the model decides what to do about it
 			}
@@ -114,7 +117,7 @@ func ask(ctx context.Context, llm model.Client, conversation []model.Message) (m
 }
 
 func register(llm model.Client, s *shop) *reprise.Registry {
-	r := reprise.NewRegistry(reprise.Recommended())
+	r := reprise.NewRegistry(reprise.Edition(2))
 	reprise.Bind(r, Agent, agent)
 	reprise.Bind(r, Ask, func(ctx context.Context, c []model.Message) (model.Message, error) { return ask(ctx, llm, c) })
 	reprise.Bind(r, FindOrder, s.findOrder)

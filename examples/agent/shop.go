@@ -10,7 +10,7 @@ import (
 
 // The tools take the number of an order.
 var (
-	FindOrder = reprise.NewActivity[string, string]("shop.find_order", retry, timeout)
+	FindOrder = reprise.NewActivity[string, string]("shop.find_order", reprise.NoEffect(), retry, timeout)
 	Refund    = reprise.NewActivity[string, string]("shop.refund", retry, timeout)
 )
 

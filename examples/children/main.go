@@ -46,7 +46,7 @@ func rollout(o *reprise.Orchestration, r Release) (Report, error) {
 	if _, err := start(r.Regions[0]).Await(o); err != nil {
 		return Report{}, fmt.Errorf("first region, %s: %w", r.Regions[0], err)
 	}
-	report := Report{Installed: r.Regions[:1], Failed: map[string]string{}}
+	report := Report{Installed: []string{r.Regions[0]}, Failed: map[string]string{}}
 	rest := r.Regions[1:]
 	var deploys []reprise.Future[reprise.None]
 	for _, region := range rest {
@@ -58,6 +58,9 @@ func rollout(o *reprise.Orchestration, r Release) (Report, error) {
 			continue
 		}
 		report.Installed = append(report.Installed, rest[i])
+	}
+	if len(report.Failed) > 0 {
+		return report, o.Canceled() // nil, unless a cancellation has stopped these regions
 	}
 	return report, nil
 }

@@ -84,7 +84,7 @@ func TestWhenABatchGoes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var began time.Time
 				var got []string
-				r := reprise.NewRegistry()
+				r := reprise.NewRegistry(reprise.Edition(2))
 				bindInbox(r, func(_ context.Context, d Digest) error {
 					got = append(got, fmt.Sprintf("%s at %v", strings.Join(d.Items, ""), time.Since(began).Round(100*time.Millisecond)))
 					time.Sleep(10 * time.Second) // simulated work

@@ -29,7 +29,7 @@ type (
 
 var (
 	CountAll = reprise.NewOrchestrator[[]string, Totals]("fanout.count-all")
-	Count    = reprise.NewActivity[string, Counts]("fanout.count",
+	Count    = reprise.NewActivity[string, Counts]("fanout.count", reprise.NoEffect(),
 		reprise.Retry(5, 100*time.Millisecond), reprise.Timeout(10*time.Second))
 
 	ErrNoFile = reprise.NewError("fanout.no_file", "there is no such file")
@@ -55,7 +55,7 @@ func countAll(o *reprise.Orchestration, urls []string) (Totals, error) {
 			return total, err
 		}
 	}
-	return total, nil
+	return total, o.Canceled() // after a cancellation, the totals lack files
 }
 
 // count counts a file. NonRetryable marks errors for which another attempt would not help.

@@ -37,7 +37,7 @@ type (
 
 var (
 	Monitor = reprise.NewOrchestrator[Watch, Outcome]("monitor.job")
-	Poll    = reprise.NewActivity[string, Job]("monitor.poll", reprise.Retry(3, 100*time.Millisecond), reprise.Timeout(5*time.Second))
+	Poll    = reprise.NewActivity[string, Job]("monitor.poll", reprise.NoEffect(), reprise.Retry(3, 100*time.Millisecond), reprise.Timeout(5*time.Second))
 
 	ErrGaveUp = reprise.NewError("monitor.gave_up", "the job took too long")
 )

@@ -39,7 +39,11 @@ func shop(o *reprise.Orchestration, _ reprise.None) (cart Cart, err error) {
 	Contents.Handle(o, func(reprise.None) (Cart, error) { return cart, nil })
 	for {
 		put, remove, checkOut := Put.Receive(o), Remove.Receive(o), CheckOut.Receive(o)
-		switch reprise.Select(o, put, remove, checkOut, o.Timer(forgotten)) { // the other three waits end
+		first, err := reprise.Race(o, put, remove, checkOut, o.Timer(forgotten)) // the other three waits end
+		if err != nil {
+			return cart, err
+		}
+		switch first {
 		case 0:
 			item, err := put.Await(o)
 			if err != nil {

@@ -48,7 +48,7 @@ func book(o *reprise.Orchestration, trip Trip) (tickets Tickets, err error) {
 	if _, err = reprise.StepWithOutput(o, &saga, Charge, Refund, trip).Await(o); err != nil {
 		return tickets, fmt.Errorf("charge %s: %w", trip.Customer, err)
 	}
-	// A step that cannot be undone comes last.
+	// A step that cannot be undone comes last. If its outcome is unknown, the error names it for a person.
 	ticket, err := Issue.Call(o, trip)
 	if err != nil {
 		return tickets, fmt.Errorf("tickets to %s: %w", trip.City, err)

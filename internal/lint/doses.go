@@ -14,7 +14,7 @@ const (
 )
 
 // mayUseDose lists the packages that carry out the doses. They use internal/dose outside of tests.
-var mayUseDose = []string{dosePackage + "/...", heavyPackage}
+var mayUseDose = []string{dosePackage + "/...", heavyPackage, "internal/exploretest"}
 
 // DosedPackage is a package with tests that use internal/dose, or have the build tag long.
 type DosedPackage struct {

@@ -35,13 +35,13 @@ var layers = []layer{
 	{name: "service", on: "node worker", packages: "backup/... embedded/... reprisetest/... internal/roster internal/settings"},
 
 	{name: "analyzer", packages: "reprisevet/..."},
-	{name: "testing", on: "service", packages: `internal/certtest internal/compat internal/dose/... internal/heavy internal/lint
+	{name: "testing", on: "service", packages: `internal/certtest internal/compat internal/dose/... internal/exploretest internal/heavy internal/lint
 		internal/releases internal/slowdisk internal/testcluster internal/testworker internal/wiretest`},
 	{name: "cli", on: "service", packages: "cmd/reprise/internal/..."},
 	{name: "commands", on: "cli", apart: true, packages: `cmd/reprise/internal/admin/... cmd/reprise/internal/flow/...
 		cmd/reprise/internal/instances/... cmd/reprise/internal/nodes/...`},
 	{name: "examples", on: "testing", packages: "examples/..."},
-	{name: "programs", on: "analyzer commands examples", apart: true, packages: `bench/... cmd/... docs e2e/... tools/...
+	{name: "programs", on: "analyzer commands examples", apart: true, packages: `bench/... cmd/... docs/... e2e/... tools/...
 		internal/outcomes/... internal/sim/...`},
 }
 

@@ -24,7 +24,10 @@ func Main(m *testing.M, bind func(*reprise.Registry, outside.World)) {
 	testcluster.Main(map[string]func(){
 		"node": func() {
 			spec := testcluster.Self()
-			testcluster.RunNode(func(r *reprise.Registry) { bind(r, outside.World{URL: spec.Extra, Node: spec.Name}) })
+			testcluster.RunNode(func(r *reprise.Registry) {
+				reprise.Edition(2)(r)
+				bind(r, outside.World{URL: spec.Extra, Node: spec.Name})
+			})
 		},
 		"server": func() { testcluster.RunNode(func(*reprise.Registry) {}) },
 		"worker": func() { runWorker(bind) },

@@ -1,0 +1,2 @@
+// Package orders has the programs of docs/develop/outbox.md.
+package orders
