@@ -102,6 +102,40 @@ func TestUndoWaitsForAHostThatIsCutOff(t *testing.T) {
 	}
 }
 
+// The node is lost before the time limit cancels the step, or after that.
+func TestCallOfEdition2WaitsForANodeThatIsCutOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit  time.Duration
+		option reprise.ActivityOption
+	}{
+		"canceled, then lost": {time.Second, reprise.Timeout(time.Hour)},
+		"lost, then canceled": {5 * time.Second, reprise.Timeout(time.Hour)},
+		"at most once":        {time.Hour, reprise.AtMostOnce()},
+	} {
+		bubble(t, func(t *testing.T, w *testCluster) {
+			var book ledger
+			var began atomic.Bool
+			charge := reprise.NewActivity[int, int]("charge-card", reprise.OnNodes("node=c"), c.option)
+			w.configure, w.options = labelByName, []reprise.RegistryOption{reprise.Edition(2)}
+			w.bind = func(r *reprise.Registry, _ string) {
+				reprise.Bind(r, charge, slowFirstCharge(&book, &began, 10*time.Second))
+				reprise.Bind(r, reprise.NewOrchestrator[int, bool]("job"), func(o *reprise.Orchestration, _ int) (bool, error) {
+					_, err := reprise.WithTimeout(o, c.limit, charge.Start(o, 0))
+					return errors.Is(err, reprise.ErrOutcomeUnknown), nil
+				})
+			}
+			w.three()
+			ref := w.launch(w.nodes["a"], startOf("job", w.idLedBy("a", "x"), 0))
+			w.until("the card is being charged", began.Load)
+			defer w.cutOff("c")()
+			if unknown := string(w.end("a", ref).Output); unknown != "true" || len(book.read()) == 0 {
+				t.Errorf("%s: the call has returned after %q; its outcome is unknown: %s", name, book.read(), unknown)
+				pass(10 * time.Second)
+			}
+		})
+	}
+}
+
 func TestQueueWaitsForANodeThatIsCutOff(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testCluster) {
 		var book ledger
