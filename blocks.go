@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/envelope"
 )
 
@@ -13,7 +14,7 @@ import (
 // Then each block cancels the rest, and waits for it.
 
 // FinishLimit is how long a block that has succeeded waits for work that the code has not awaited. Then that is canceled,
-// and the status names it. Await work that takes longer.
+// and the status names it. There is no such limit for work that the code awaits.
 const FinishLimit = 10 * time.Minute
 
 // finishing is the state of a block that has succeeded, and waits for its work.
@@ -23,12 +24,13 @@ type finishing struct {
 	until time.Time
 	// admitsAll is true until each coroutine has come to its next wait.
 	admitsAll bool
+	continues bool // as new
 }
 
 // runBlock calls the function of a new scope, and ends the scope.
 func (r *running) runBlock(s *scope, fn func() error) error {
-	b, ended := r.branch(), &CanceledError{Reason: "its scope has ended", origin: s.born}
-	outer, calls, goesOn := b.scope, r.calls, false
+	b, ended := r.branch(), &CanceledError{Reason: "its scope has ended", scopeBorn: s.born}
+	outer, goesOn := b.scope, false
 	b.scope = s
 	defer func() { // after a panic, the block around it waits
 		if b.scope = outer; !goesOn {
@@ -41,11 +43,12 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 	case !r.edition2():
 	case r.h.MayWait():
 		r.endBlock(s, err, ended, r.h.Wait)
-	case err == nil && s.err == nil: // the block of the update handler takes the work over
+	case err == nil && s.err == nil: // an update handler cannot wait
 		s.stopMessages(ended)
+		r.h.Go(func() { r.endBlock(s, nil, ended, r.h.Wait) })
 		goesOn = true
 	}
-	if r.calls > calls+1 {
+	if s.calls > 1 {
 		err = r.ofSeveralCalls(err)
 	}
 	return s.withCause(err)
@@ -54,12 +57,12 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 // endBlock ends the work of a block whose function has returned err.
 func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(func() bool)) {
 	if s.err == nil && !s.isEmpty() && (err == nil || IsContinueAsNew(searchable(err))) {
-		s.finishing = &finishing{err: ended, until: r.h.Now().Add(FinishLimit), admitsAll: true}
+		s.finishing = &finishing{err: ended, until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
 		if s.stopMessages(ended); len(s.inner) > 0 {
 			r.h.Yield(uint64(s.born))
 		}
 		s.finishing.admitsAll = false
-		if !r.letFinish(s, func() bool { return s.err == nil && s.worksFor(s) }) && s != r.root {
+		if !r.letFinish(s, func() bool { return s.err == nil && s.worksFor(s) }) && ended != errReturned {
 			ended = tooSlow(s.born)
 		}
 	}
@@ -83,8 +86,8 @@ func (r *running) letFinish(s *scope, works func() bool) (inTime bool) {
 	return inTime
 }
 
-func tooSlow(origin moment) *CanceledError {
-	return &CanceledError{Reason: fmt.Sprintf("not done within %v after the end of its block", FinishLimit), origin: origin}
+func tooSlow(scopeBorn moment) *CanceledError {
+	return &CanceledError{Reason: fmt.Sprintf("not done within %v after the end of its block", FinishLimit), scopeBorn: scopeBorn}
 }
 
 // stopMessages ends the handlers and the waits for messages.
@@ -131,20 +134,6 @@ func (s *scope) worksFor(block *scope) bool {
 	return false
 }
 
-// worksFor reports whether the branch is between two steps of its work on a message.
-func (b *branch) worksFor(block *scope) bool {
-	switch f := b.awaits; {
-	case b.message < block.born:
-		return false
-	case f == nil:
-		return b.queues
-	case f.due.IsZero():
-		return f.call != nil
-	default:
-		return b.ownMessage > block.born && f.due.Before(block.finishing.until)
-	}
-}
-
 // whyNoMessage returns why the scope takes no message, or nil.
 func (s *scope) whyNoMessage() *CanceledError {
 	if block := s.finishingBlock(); s.err == nil && block != nil {
@@ -153,14 +142,21 @@ func (s *scope) whyNoMessage() *CanceledError {
 	return s.err
 }
 
+// canceledFor returns the cancellation of the scope, or nil. A block that finishes counts as canceled for a branch that
+// has got its error.
+func (s *scope) canceledFor(b *branch) *CanceledError {
+	if b.stopped != nil && b.stopped == s.whyNoMessage() {
+		return b.stopped
+	}
+	return s.err
+}
+
 // whyNoStep returns why a branch must not start or send anything in the scope, or nil.
 func (s *scope) whyNoStep(b *branch) *CanceledError {
 	block := s.finishingBlock()
-	if s.err != nil || block == nil || block.finishing.admitsAll || b.message > block.born {
-		return s.err
-	}
-	if s.find(func(s *scope) bool { return s.background || s == block }) != block {
-		return nil
+	if s.err != nil || block == nil || block.finishing.admitsAll || b.mayGoOn(block) ||
+		s.find(func(s *scope) bool { return s.background || s == block }) != block {
+		return s.canceledFor(b)
 	}
 	return block.finishing.err
 }
@@ -168,12 +164,7 @@ func (s *scope) whyNoStep(b *branch) *CanceledError {
 // cutsShort reports whether a cancellation ends the wait of a finishing block around the scope.
 func (s *scope) cutsShort(err *CanceledError) bool {
 	block := s.finishingBlock()
-	return block != nil && err.origin <= block.born
-}
-
-// owesWork reports whether a cancellation from outside keeps the branch from the work of an accepted message.
-func (b *branch) owesWork(err *CanceledError) bool {
-	return b.update != "" && err.origin < b.ownMessage
+	return block != nil && err.scopeBorn <= block.born
 }
 
 // errReturned cancels what still runs when the orchestrator returns.
@@ -182,10 +173,24 @@ var errReturned = &CanceledError{Reason: "the orchestrator has returned"}
 // toEnd calls the function of an orchestrator, and then ends its work.
 func toEnd[Out any](o *Orchestration, fn func() (Out, error)) (out Out, err error) {
 	defer func() { err = o.endCoroutines(err) }()
-	if out, err = fn(); o.edition2() {
-		o.returned = true
-		o.h.BeginEnd(o.logLatePanic)
-		o.endBlock(o.root, err, errReturned, o.h.WaitUnlessStuck)
+	if !o.edition2() {
+		return fn()
+	}
+	o.returned = false // an interceptor may call the function again, or in a scope of its own
+	o.h.TakeBackEnd()
+	out, err = fn()
+	o.returned = true
+	o.h.BeginEnd(o.logLatePanic)
+	o.endBlock(o.scope, err, errReturned, o.h.WaitUnlessStuck)
+	if s := o.scope; s != o.root && s.err == errReturned {
+		if s.finishing, s.err = nil, nil; !s.shielded {
+			s.err = s.parent.err
+		}
+	}
+	if err != nil && !IsContinueAsNew(searchable(err)) {
+		for _, f := range o.besideUndo {
+			f.askForCheck(history.UnseenSuccess)
+		}
 	}
 	return out, err
 }

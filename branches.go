@@ -1,10 +1,6 @@
 package reprise
 
-import (
-	"sync/atomic"
-
-	"github.com/reprise-run/reprise/history"
-)
+import "sync/atomic"
 
 // moment orders what an execution does. Only the order of two moments is the same on replay.
 type moment uint64
@@ -21,11 +17,7 @@ type branch struct {
 	// home is the scope in which it began, and scope is the innermost one that it has entered.
 	home, scope *scope
 
-	// message is when the newest message was accepted that the branch may work on: it has taken that itself, or was
-	// started or woken after that. ownMessage is the same for one that it has taken itself, or got from its handler.
-	message, ownMessage moment
-	// update names the update whose handler it is, or stems from.
-	update string
+	duty duty
 
 	// awaits is the future in whose Await it is. queues is true while it waits for a lock or a semaphore.
 	awaits *future
@@ -33,8 +25,14 @@ type branch struct {
 	// condition has the messages and the canceled futures for which the running condition of WaitUntil has asked; nil outside of one.
 	condition *[]*future
 
-	// interrupted is true once its code has got the cancellation of its home, and named once a person is told so.
-	interrupted, named bool
+	// stopped is the cancellation of its home, or the end of its block, once its code has got that.
+	stopped *CanceledError
+	// named is true if the status names one of its calls that such a cancellation has ended.
+	named bool
+	// succeededLate is true if one of its calls has succeeded in a canceled scope.
+	succeededLate bool
+	// undoes counts the sagas whose steps it is undoing.
+	undoes int
 	// refusedStep is the error of the last step that a failed saga has refused.
 	refusedStep error
 }
@@ -56,9 +54,8 @@ func (o *Orchestration) newBranch(starter *branch) *branch {
 		b.home.branch = b
 	}
 	if b.scope = b.home; starter != nil {
-		b.message, b.update = starter.message, starter.update
-		if b.update != "" {
-			b.ownMessage = starter.ownMessage
+		if b.duty = starter.duty; starter.stopped == b.home.whyNoMessage() {
+			b.stopped = starter.stopped
 		}
 	}
 	return b
@@ -86,29 +83,4 @@ func (b *branch) stemsFrom(other *branch) bool {
 	return b != nil
 }
 
-// accept notes that a branch has taken a message.
-func (r *running) accept(b *branch) {
-	r.lastMessage = nextMoment()
-	b.message, b.ownMessage = r.lastMessage, r.lastMessage
-}
-
-// mayHaveGotMessage is called when the running branch has got work through a channel or a variable.
-func (r *running) mayHaveGotMessage() { r.branch().message = r.lastMessage }
-
-// interrupt notes that the running branch gets a cancellation.
-func (r *running) interrupt() {
-	if b := r.branch(); b.home.err != nil && r.h.MayDecide() {
-		b.interrupted = true
-	}
-}
-
-// nameUnfinished tells a person that a branch could not finish its work on a message. It stopped at the step what.
-func (r *running) nameUnfinished(b *branch, what string) {
-	if b.named || b.home.inBackground() {
-		return
-	}
-	if b.named = true; b.update != "" {
-		what = "the work of " + b.update
-	}
-	r.askForCheck(history.StepToCheck{Step: what, TaskID: history.NoID, Cause: history.Unfinished}, nil)
-}
+func (b *branch) isHandler() bool { return b.starter == nil && b.born > 0 }

@@ -28,25 +28,27 @@ func (r *running) grace() time.Duration { return cmp.Or(r.registry.grace, Defaul
 // newCall is [Orchestration.promise] for an activity, a sub-orchestration or an operation.
 func (o *Orchestration) newCall(what string) *future {
 	o = o.here()
-	o.calls++
+	for s := o.scope; s != nil; s = s.parent {
+		s.calls++
+	}
 	b := o.branch()
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
+		f.cleanup = b.undoes > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {
-		f.trail.notBegun, f.trail.refused = true, true
+		// Older code may take the error for that of a whole function, whose earlier call has acted. It must ask AwaitEnd.
+		f.trail.notBegun, f.trail.refused = true, o.edition2() || !b.succeededLate
 	}
-	if o.edition2() && (b.owesWork(refusal) || o.scope.cutsShort(refusal) && b.message > o.scope.finishingBlock().born) {
-		o.nameUnfinished(b, what)
-	}
+	o.interrupt(refusal, startsStep)
 	return f
 }
 
 // requestEnd asks the call to end. No attempt follows.
 func (a *attempts) requestEnd(reason string) {
-	switch {
+	switch a.requested = a.o.h.Now(); {
 	case a.failed || a.current == nil:
 	case a.waits:
 		a.o.h.Cancel(a.current, reason)
@@ -64,7 +66,15 @@ func (a *attempts) succeed(result history.Payload) {
 	f := a.future
 	if f.call != nil && f.canceled != nil && !f.owed {
 		f.askForCheck(history.UnseenSuccess)
+	}
+	_, late := f.canceled.(*CanceledError)
+	late = !f.cleanup && (late || f.o.scope.inCanceled())
+	switch f.by.succeededLate = f.by.succeededLate || late; {
+	case f.call == nil || f.step != nil || f.noEffect:
+	case late:
 		a.o.lateSuccesses = append(a.o.lateSuccesses, f)
+	case a.o.main.undoes > 0 && !f.o.shielded():
+		a.o.besideUndo = append(a.o.besideUndo, f)
 	}
 	f.settle(result, nil)
 }
@@ -82,8 +92,9 @@ func (a *attempts) fail(last error) {
 	aborted := f.canceled != nil && a.endedByRequest(remote)
 	if aborted && a.about.Kind == history.WaitsForActivity && !t.notBegun {
 		t.unclear = true
-		if remote.failure.Type == history.FailureOutcomeUnknown { // it has had its grace
-			t.last.open, t.outlasted = false, true
+		if remote.failure.Type == history.FailureOutcomeUnknown { // its grace has begun with the request
+			t.last.left = a.requested
+			t.outlasted = !a.o.h.Now().Before(a.requested.Add(cmp.Or(t.grace, a.o.grace())))
 		}
 	}
 	if t.follow(cmp.Or(t.grace, a.o.grace())); a.o.h.MayWait() || aborted {
@@ -141,6 +152,7 @@ func (a *attempts) conclude(last *RemoteError, aborted bool) {
 	} else if aborted && f.owed {
 		f.askForCheck(history.Unfinished)
 	}
+	f.by.named = f.by.named || f.owed && f.check != nil
 }
 
 // unknownOutcome is [ErrOutcomeUnknown] with the name of the step.

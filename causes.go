@@ -16,7 +16,7 @@ func (r *running) cancelScope(s *scope, err *CanceledError) {
 		if s.err == nil || s.err == errReturned {
 			s.cause = err.cause
 		}
-		err.cause, err.origin = nil, s.born
+		err.cause, err.scopeBorn = nil, s.born
 	}
 	s.cancel(err)
 }

@@ -57,7 +57,7 @@ func (w *WaitGroup) Go(o *Orchestration, fn func(o *Orchestration)) {
 	w.running[scope]++
 	o.Go(func(o *Orchestration) {
 		defer func() {
-			w.interrupted = w.interrupted || o.branch().interrupted
+			w.interrupted = w.interrupted || o.branch().stopped != nil
 			if w.running[scope]--; w.running[scope] == 0 {
 				delete(w.running, scope)
 			}
@@ -71,20 +71,19 @@ func (w *WaitGroup) Go(o *Orchestration, fn func(o *Orchestration)) {
 // are canceled too, because they may have to clean up. From edition 2 on, it returns nil if all have
 // finished before the cancellation could stop them.
 func (w *WaitGroup) Wait(o *Orchestration) error {
-	b := o.branch()
-	interrupted := b.interrupted
-	err := o.waitUntil(func() bool { return len(w.running) == 0 })
+	if o.edition2() {
+		scope := o.here().scope
+		o.wait(func() bool { return len(w.running) == 0 || scope.err != nil && !w.cleansUp() })
+		if err := scope.whyNoMessage(); err != nil && (w.interrupted || len(w.running) > 0) {
+			return o.refuse(err, waits)
+		}
+		return nil
+	}
+	err := o.waitUntil(waits, func() bool { return len(w.running) == 0 })
 	if err != nil && w.cleansUp() && o.h.Corrected(patches.WaitsForCleanup) {
 		o.wait(func() bool { return !w.cleansUp() })
 	}
-	switch {
-	case !o.edition2() || len(w.running) > 0:
-		return err
-	case w.interrupted:
-		return o.Canceled()
-	}
-	b.interrupted = interrupted
-	return nil
+	return err
 }
 
 // cleansUp reports whether a coroutine still runs although it is canceled.
@@ -177,7 +176,7 @@ func (t *transfer[T]) take(v T) { t.value, t.done = v, true }
 // wait queues the transfer until it is done or the scope of o is canceled.
 func (t *transfer[T]) wait(o *Orchestration, queue *[]*transfer[T]) error {
 	*queue = append(*queue, t)
-	if err := o.waitUntil(func() bool { return t.done }); err != nil {
+	if err := o.waitUntil(seeksWork, func() bool { return t.done }); err != nil {
 		leave(queue, t)
 		return err
 	}
@@ -206,7 +205,7 @@ func (s *Semaphore) Acquire(o *Orchestration) error {
 	p := &pass{}
 	s.queue = append(s.queue, p)
 	defer o.branch().queue()()
-	if err := o.waitUntil(func() bool { return p.given }); err != nil {
+	if err := o.waitUntil(waits, func() bool { return p.given }); err != nil {
 		leave(&s.queue, p)
 		return err
 	}

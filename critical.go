@@ -55,6 +55,7 @@ func Critical(o *Orchestration, lock LockSet, fn func(s *Section) error, opts ..
 	o = o.here()
 	entered := o.newFuture(fmt.Sprintf("critical section over %v", lock), o.scope.whyNoStep(o.branch()))
 	if entered.done {
+		o.interrupt(entered.err, startsStep)
 		return entered.err
 	}
 	s := &Section{o: o, locked: lock.entities, entered: entered}

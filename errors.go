@@ -99,8 +99,8 @@ type CanceledError struct {
 	cause  error
 	// secret is true if Reason is the text of an error, and the codec encrypts those.
 	secret bool
-	// origin is the birth of the scope that was canceled first.
-	origin moment
+	// scopeBorn is the birth of the scope that was canceled first.
+	scopeBorn moment
 	// refusal is set in the error of a call that never began. It is the cancellation that has refused the call.
 	refusal *CanceledError
 }

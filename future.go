@@ -33,7 +33,7 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 	}
 	o.wait(func() bool { return f.f.done || o.scope.err != nil && !f.f.ending })
 	if !f.f.done {
-		return *new(T), o.refuse(o.scope.err)
+		return *new(T), o.refuse(o.scope.err, waits)
 	}
 	return f.outcome()
 }
@@ -42,7 +42,7 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 // orchestrator next has to wait, it finds the same events as [Event.TryReceive], and is a step like it.
 func (f Future[T]) Done() bool {
 	if f.f != nil && f.f.o.edition2() {
-		return f.f.isDone()
+		return f.f.tryTake()
 	}
 	if f.f != nil && !f.f.done && f.f.arrival != nil {
 		f.f.o.h.Refresh(f.f.arrival)
@@ -122,6 +122,8 @@ type future struct {
 	// askToEnd asks a sub-orchestration to end. It reports whether its outcome will still
 	// arrive. It is nil for everything else.
 	askToEnd func(reason string) bool
+	// isMessage is true if it waits for an event or an update.
+	isMessage bool
 	// data is true if the value is the data of an event.
 	data bool
 	// needsData is that of [Event.RequireData].
@@ -141,7 +143,7 @@ type future struct {
 	seen bool
 	// due is the time of a timer.
 	due time.Time
-	// shield is for [future.movesToShield].
+	// shield is for [future.moveToShield].
 	shield *scope
 
 	// From edition 2 on, message is set for an event or an update, and call while a call is not done.
@@ -149,6 +151,8 @@ type future struct {
 	call    *attempts
 	// owed is true if somebody relies on the call to finish, although no code may look at its outcome.
 	owed bool
+	// cleanup is true for an undo, and for a shielded call that began after a cancellation.
+	cleanup bool
 	// These name the call for a person; see [future.askForCheck].
 	check    *check
 	taskID   int32
@@ -164,15 +168,16 @@ type future struct {
 // already, and the caller must not make a decision for it.
 func (o *Orchestration) promise(what string) *future {
 	o = o.here()
-	return o.newFuture(what, o.scope.err)
+	return o.newFuture(what, o.scope.canceledFor(o.branch()))
 }
 
 // newFuture is [Orchestration.promise] with another reason to refuse the future, or nil.
 func (o *Orchestration) newFuture(what string, refusal *CanceledError) *future {
 	f := &future{o: o, what: what, born: nextMoment(), by: o.branch()}
 	if refusal != nil {
-		f.aborted = true
-		f.settle(nil, o.refuse(refusal))
+		o.h.Refuse()
+		f.canceled, f.aborted = refusal, true
+		f.settle(nil, refusal)
 	} else {
 		o.scope.add(f)
 	}
@@ -210,7 +215,7 @@ func (f *future) read() {
 // wait. The future then has the error err.
 func (f *future) giveBack(err error, patch string) {
 	if f.arrival != nil && f.o.h.Return(f.arrival, patch) {
-		f.result, f.value, f.err, f.aborted = nil, nil, err, true
+		f.result, f.value, f.err, f.canceled, f.aborted = nil, nil, err, err, true
 		f.o.scope.remove(f)
 	}
 }
@@ -219,13 +224,11 @@ func (f *future) giveBack(err error, patch string) {
 func (f *future) endWithScope(err *CanceledError) {
 	switch {
 	case !f.o.edition2():
-		if err == errReturned && f.askToEnd != nil || f.movesToShield() { // sub-orchestrations may outlive their parent
+		if err == errReturned && f.askToEnd != nil || f.moveToShield() { // sub-orchestrations may outlive their parent
 			return
 		}
 	case f.call != nil && !f.ending:
-		f.owed = f.owed || f.by.owesWork(err) || f.o.scope.cutsShort(err)
-	case f.call == nil && f.by.awaits == f && f.by.owesWork(err):
-		f.o.nameUnfinished(f.by, f.what)
+		f.owed = f.owed || f.by.losesWork(err, waits) || f.o.scope.cutsShort(err)
 	}
 	f.end(err, err.recordedReason())
 }

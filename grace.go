@@ -55,7 +55,7 @@ func (e *ofOtherStep) As(target any) bool { return errors.As(e.error, target) }
 // DefaultGrace is how long an orchestrator waits at most for an activity that was canceled or has timed out.
 const DefaultGrace = 30 * time.Second
 
-// AwaitEnd waits until the futures are done, and until the functions of their activities have returned or are lost.
+// AwaitEnd waits until the futures are done, and until the functions of their activities have ended.
 // Such a function may run on after a cancellation or a timeout, and cleanup should not run beside it. The grace limits
 // the wait for it, and counts from the cancellation or the timeout; 0 means [DefaultGrace].
 //
@@ -160,7 +160,7 @@ func (t *trail) watch(o *Orchestration, a *trailAttempt) {
 	ended := func(notBegun bool) {
 		t.awaited--
 		t.notBegun = t.notBegun || notBegun && a == &t.last
-		if t.outlasted = t.outlasted || !notBegun && !o.h.Now().Before(until); t.ended != nil {
+		if t.outlasted = t.outlasted || !notBegun && !o.h.ArrivedAt().Before(until); t.ended != nil {
 			t.whenEnded(t.ended)
 		}
 	}

@@ -41,25 +41,30 @@ func (m scoped[F]) newest(name string) (fn F, ok bool) {
 	return fn, false
 }
 
+// owner returns o for a handler or a check. These end with their block or section, and not with the coroutine that sets them.
+func (o *Orchestration) owner() *Orchestration {
+	return o.in(o.here().scope.find(func(s *scope) bool { return s.branch == nil }))
+}
+
 func (o *Orchestration) checkUpdates(name string, check engine.ReadOnlyHandler) {
 	if !o.edition2() {
 		o.h.CheckUpdates(name, check)
 		return
 	}
 	o.h.CheckUpdates(name, func(input history.Payload) (history.Payload, *history.Failure) {
-		if check, ok := o.updateChecks.newest(name); ok {
+		if check, ok := o.validators.newest(name); ok {
 			return check(input)
 		}
 		return nil, nil
 	})
-	o.updateChecks.set(name, o.scope, check)
+	o.validators.set(name, o.owner().scope, check)
 }
 
 func (o *Orchestration) handleUpdates(name, what string, fn func(history.Payload) (history.Payload, *history.Failure)) {
+	o = o.owner()
 	handle := func(asked *engine.Update) {
 		b := o.newBranch(nil)
-		b.update = what
-		o.accept(b)
+		o.accept(b, duty{message: what, update: true})
 		o.runBranch(b, func() {
 			result, failure := fn(asked.Input)
 			if failure == nil && b.refusedStep != nil { // a handler cannot await its step

@@ -69,7 +69,7 @@ func (e Event[T]) Receive(o *Orchestration) Future[T] {
 	if f.done {
 		return Future[T]{f}
 	}
-	f.expect(func() {
+	f.expect(e.name, func() {
 		f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
 		if e.skip {
 			skipInvalid[T](f, "data of "+f.what, e.needsData)
@@ -102,6 +102,7 @@ func lacksData[T any](c Codec, data history.Payload) bool {
 func (e Event[T]) TryReceive(o *Orchestration) (data T, ok bool, err error) {
 	next := e.Receive(o)
 	if next.f.done {
+		next.f.see()
 		return data, false, next.f.err
 	}
 	listen(next.f)
@@ -272,7 +273,7 @@ func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
 		return Future[Asked[In, Out]]{f}
 	}
 	o.h.AcceptUpdates(u.name)
-	f.expect(func() {
+	f.expect(u.name, func() {
 		f.arrival = o.h.ReceiveUpdate(u.name, func(p *engine.Promise) {
 			f.value = p.Update()
 			f.settle(p.Result, nil)

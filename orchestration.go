@@ -50,13 +50,14 @@ type running struct {
 	root *scope
 	// main is the branch of the orchestrator's own function.
 	main branch
-	// lastMessage is when the code has last taken an event or an update.
-	lastMessage    moment
+	// lastDuty is for the newest message that the code has taken.
+	lastDuty       duty
 	updateHandlers scoped[func(*engine.Update)]
-	updateChecks   scoped[engine.ReadOnlyHandler]
-	// calls counts the calls so far. lateSuccesses are those that have succeeded after their cancellation.
-	calls         int
+	validators     scoped[engine.ReadOnlyHandler]
+	// lateSuccesses are the calls without an undo that have succeeded after a cancellation of their scope or saga.
 	lateSuccesses []*future
+	// besideUndo are such calls that have succeeded while the orchestrator's own function was undoing a saga.
+	besideUndo []*future
 	// checks has the steps that a person must check.
 	checks map[*check]moment
 	// straggling has the sagas that got further steps after their undo had begun.
@@ -83,6 +84,7 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
 	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
+	root.opener = &o.main
 	if envelope.HidesErrors(r.codec) {
 		h.OnPanic(func(f *history.Failure) *history.Failure { return envelope.SealFailure(r.codec, f) })
 	}
@@ -197,7 +199,7 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 	b := o.branch()
 	var asked []*future
 	defer func() { stopListening(asked...) }()
-	err := o.waitUntil(func() (done bool) { // another coroutine may call it
+	err := o.waitUntil(seeksWork, func() (done bool) { // another coroutine may call it
 		b.condition = &asked
 		defer func() { b.condition = nil }()
 		o.h.AsBranch(b, func() { done = ready() })
@@ -205,21 +207,21 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 	})
 	if err == nil && o.edition2() { // a future that was canceled is done, too
 		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.err != error(ErrCanceled) }); i >= 0 {
-			return o.refuse(asked[i].err)
+			return o.refuse(asked[i].err, seeksWork)
 		}
 		o.mayHaveGotMessage()
 	}
 	return err
 }
 
-func (o *Orchestration) waitUntil(ready func() bool) error {
+func (o *Orchestration) waitUntil(at stage, ready func() bool) error {
 	scope, done := o.here().scope, false
 	o.wait(func() bool {
 		done = ready()
 		return done || scope.err != nil
 	})
 	if !done {
-		return o.refuse(scope.err)
+		return o.refuse(scope.err, at)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 // messageWait is the state of such a future.
 type messageWait struct {
+	name string
 	// register puts the future into the line.
 	register func()
 	// listeners counts the waits for it.
@@ -23,11 +24,13 @@ type messageWait struct {
 // newMessage is [Orchestration.promise] for an event or an update.
 func (o *Orchestration) newMessage(what string) *future {
 	o = o.here()
-	return o.newFuture(what, o.scope.whyNoMessage())
+	f := o.newFuture(what, o.scope.whyNoMessage())
+	f.isMessage = true
+	return f
 }
 
 // expect makes f the future of a message. register must set f.arrival.
-func (f *future) expect(register func()) {
+func (f *future) expect(name string, register func()) {
 	f.cancel = func(reason string) {
 		if f.arrival != nil {
 			f.o.h.Cancel(f.arrival, reason)
@@ -38,7 +41,7 @@ func (f *future) expect(register func()) {
 		return
 	}
 	cancel := f.cancel
-	f.message = &messageWait{register: func() { f.cancel = cancel; register() }, looksUntil: f.o.h.Waits()}
+	f.message = &messageWait{name: name, register: func() { f.cancel = cancel; register() }, looksUntil: f.o.h.Waits()}
 }
 
 // listen begins a wait for the messages among the futures.
@@ -81,7 +84,7 @@ func (f *future) take() bool {
 	case f.o.h.Take(f.arrival):
 		f.seen = true
 		f.o.scope.remove(f)
-		f.o.accept(f.o.branch())
+		f.o.accept(f.o.branch(), duty{message: f.what, update: !f.data, received: !f.data})
 	default:
 		f.reopen()
 		f.message.register()
@@ -89,13 +92,13 @@ func (f *future) take() bool {
 	return f.done
 }
 
-// isDone is [Future.Done].
-func (f *future) isDone() bool {
+// tryTake is [Future.Done].
+func (f *future) tryTake() bool {
 	h := f.o.h
 	if h.ReadOnly() || !h.MayDecide() {
-		return f.done && (f.message == nil || f.seen || f.err != nil)
+		return f.done || f.message != nil && h.ReadOnly() && h.HasWaiting(f.message.name, !f.data)
 	}
-	if f.message == nil && !f.aborted {
+	if !f.aborted && (f.message == nil || f.seen) {
 		return f.done
 	}
 	asked := f.o.branch().condition
@@ -127,30 +130,51 @@ func byArrival(a, b *future) int {
 // first waits for the future that is first in the history, and takes it. If a cancellation comes before that, and no call
 // has a real outcome after all, it returns -1 and the cancellation.
 func (o *Orchestration) first(futures []*future) (winner int, err error) {
-	messages := slices.ContainsFunc(futures, func(f *future) bool { return f.message != nil })
-	if messages && o.scope.whyNoMessage() == nil {
-		listen(futures...)
-		defer stopListening(futures...)
+	messages, at := onePerName(futures), waits
+	if messages != nil {
+		if at = seeksWork; o.scope.whyNoMessage() == nil {
+			listen(messages...)
+			defer stopListening(messages...)
+		}
 	}
-	for {
+	// The input of the next execution would not show a message that a coroutine takes after ContinueAsNew.
+	holds := messages != nil && o.branch() != &o.main && !o.shielded()
+	for yieldedAt := 0; ; {
 		o.wait(func() bool {
 			stop := o.scope.err
-			if messages {
+			if messages != nil {
 				stop = o.scope.whyNoMessage()
 			}
 			if winner, err = rank(futures); winner < 0 && err == nil && stop != nil {
 				err = stop
 			}
-			return winner >= 0 || err != nil && !slices.ContainsFunc(futures, o.expectsOutcome)
+			if winner >= 0 {
+				return !holds || !o.continues || stop != nil || !futures[winner].isMessage
+			}
+			return err != nil && !slices.ContainsFunc(futures, o.expectsOutcome)
 		})
 		if winner < 0 {
-			return winner, o.refuse(err)
+			return winner, o.refuse(err, at)
 		}
-		if futures[winner].take() {
-			futures[winner].see()
+		if f := futures[winner]; f.message != nil && !f.seen && f.position != yieldedAt {
+			yieldedAt = f.position
+			o.h.YieldToOlder(f.arrival)
+		} else if f.take() {
+			f.see()
 			return winner, nil
 		}
 	}
+}
+
+// onePerName returns the first future for each message. Only that can win.
+func onePerName(futures []*future) (messages []*future) {
+	names := map[string]bool{}
+	for _, f := range futures {
+		if f.isMessage && !names[f.what] {
+			names[f.what], messages = !f.done, append(messages, f)
+		}
+	}
+	return messages
 }
 
 // expectsOutcome reports whether a call is about to end: it is canceled, or its block finishes.

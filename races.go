@@ -147,7 +147,7 @@ func First(o *Orchestration, cases ...Awaitable) (int, error) {
 		return first >= 0 || o.scope.err != nil && !ending
 	})
 	if first < 0 {
-		return first, o.refuse(o.scope.err)
+		return first, o.refuse(o.scope.err, waits)
 	}
 	futures[first].read()
 	return first, nil

@@ -176,6 +176,8 @@ type attempts struct {
 	localTimeout time.Duration
 	// late is true if the future was canceled, and the outcome of the attempt still arrives.
 	late bool
+	// requested is when the call was asked to end.
+	requested time.Time
 	// failed is true once the last attempt has failed.
 	failed bool
 	// queueAge is that of the first attempt of a sub-orchestration that a queue has taken.

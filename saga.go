@@ -34,6 +34,7 @@ type Saga struct {
 
 	steps   []sagaStep
 	born    moment // of the first step
+	lastAdd moment
 	failure *sagaFailure
 	undoing int // counts the calls of Undo that have not returned
 	// panics is the number of panics that were in progress at the first step. If there are
@@ -89,9 +90,8 @@ type Undo[In, Out any] struct {
 	Done   bool
 }
 
-// Step starts a step and registers how to undo it. undo gets in, so if that has pointers, slices or
-// maps, do not change what is behind them. If a later release computes another in, undo gets the one
-// with which the step ran only with [Recommended].
+// Step starts a step and registers how to undo it. undo gets a copy of in, as it is now. From edition 1 on, that is
+// the input with which the step ran, even if a later release computes another.
 //
 // undo must accept that there may be nothing to undo. A step that failed with an ordinary
 // error is not undone. A step with an unknown outcome is: it timed out, was canceled or
@@ -133,6 +133,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 // Add registers a function that runs if the orchestration fails. what names it in errors.
 func (s *Saga) Add(what string, undo func(o *Orchestration) error) {
 	s.add(sagaStep{what: what, undo: undo})
+	s.lastAdd = nextMoment()
 }
 
 func (s *Saga) add(step sagaStep) {
@@ -219,10 +220,12 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 			*err = broken
 		}
 	}
-	if panicked == nil && !goesOn && o.succeeds(err) {
-		if s.failure = nil; *err == nil && o.edition2() && o.h.MayDecide() {
-			s.finish(o)
-		}
+	succeeds := func() bool { return panicked == nil && !goesOn && o.succeeds(err) }
+	if o.edition2() && o.h.MayDecide() && succeeds() {
+		s.finish(o)
+	}
+	if succeeds() {
+		s.failure = nil
 		if *err == nil && len(s.steps) > 0 && o.h.InProgram() {
 			o.kept = append(o.kept, s)
 		} else {
@@ -305,14 +308,16 @@ func (o *Orchestration) succeeds(err *error) bool {
 func (s *Saga) compensate(o *Orchestration) error {
 	undoing := s.beginUndo(o)
 	s.keepInForce(o)
-	s.failure = &sagaFailure{o, &CanceledError{Reason: "its saga has failed", origin: o.scope.born}}
+	s.failure = &sagaFailure{o, &CanceledError{Reason: "its saga has failed", scopeBorn: o.scope.born}}
 	if !s.hasFunctions() {
 		defer o.pauseHandlers()()
 	}
 	if o.edition2() {
-		if s.stopWork(o); !s.hasFunctions() {
-			s.nameLateSuccesses(o)
-		}
+		b := o.branch()
+		b.undoes++
+		defer func() { b.undoes-- }()
+		s.stopWork(o)
+		s.nameLateSuccesses(o)
 	}
 	if s.undoing > 0 {
 		o.wait(func() bool { return s.undoing == 0 })

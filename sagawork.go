@@ -72,6 +72,7 @@ func (o *Orchestration) pauseHandlers() (resume func()) {
 
 // finish waits for the pending steps of a saga that has succeeded.
 func (s *Saga) finish(o *Orchestration) {
+	defer s.nameUnseenFailures()
 	runs := func(step sagaStep) bool {
 		return step.future != nil && !step.future.done && !step.future.o.scope.inBackground()
 	}
@@ -140,12 +141,29 @@ func (s *Saga) stopWork(o *Orchestration) {
 	}
 }
 
-// nameLateSuccesses names the calls without an undo that have outlasted the cancellation for which the saga is undone.
+// worksSince reports whether the branch is the function of a saga, or a coroutine of that which is younger than the saga
+// or was canceled.
+func (b *branch) worksSince(function *branch, sagaBorn moment) bool {
+	return b == function || b.stemsFrom(function) && (b.born > sagaBorn || b.home.err != nil)
+}
+
+// nameLateSuccesses names the calls that have outlasted a cancellation, and stay in force while the steps before them are
+// undone. A function of [Saga.Add] counts as the undo of the calls before it.
 func (s *Saga) nameLateSuccesses(o *Orchestration) {
-	for _, f := range o.lateSuccesses {
-		same := f.canceled == error(s.failure.err) || f.canceled == error(f.o.scope.err) && f.o.scope.isIn(o.scope.parent)
-		if same && f.step == nil && f.born > s.born {
+	o.lateSuccesses = slices.DeleteFunc(o.lateSuccesses, func(f *future) bool {
+		own := f.born > s.born && f.by.worksSince(o.branch(), s.born)
+		if own && f.born > s.lastAdd && f.step == nil {
 			f.askForCheck(history.UnseenSuccess)
+		}
+		return own
+	})
+}
+
+// nameUnseenFailures names the steps that a saga lacks although it has succeeded, unless the code knows that.
+func (s *Saga) nameUnseenFailures() {
+	for _, step := range s.steps {
+		if f := step.future; f != nil && f.err != nil && !f.seen && f.check == nil && (f.canceled == nil || f.owed) {
+			f.askForCheck(history.UnseenFailure)
 		}
 	}
 }

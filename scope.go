@@ -28,14 +28,15 @@ import (
 // fn and returns the *[CanceledError].
 func (o *Orchestration) Scope(fn func(o *Orchestration) error) error {
 	if o = o.here(); o.scope.err != nil {
-		return o.refuse(o.scope.err)
+		return o.refuse(o.scope.err, waits)
 	}
 	s := newScope(o.scope, o.branch())
 	return o.runBlock(s, func() error { return fn(o.in(s)) })
 }
 
 // Within is like [Orchestration.Scope] with a deadline. After d, it cancels the scope. If fn then returns the
-// cancellation, Within returns [ErrTimeout].
+// cancellation, Within returns [ErrTimeout]. It returns nil if fn does, also if the deadline cancels work that fn has not
+// awaited.
 func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error) error {
 	var timer *engine.Promise
 	stop := func() {
@@ -83,8 +84,8 @@ func (o *Orchestration) Cancel(cause error) {
 
 // Canceled returns the *[CanceledError] if the scope of o is canceled, and nil otherwise.
 func (o *Orchestration) Canceled() error {
-	if err := o.here().scope.err; err != nil {
-		o.interrupt()
+	if err := o.here().scope.canceledFor(o.branch()); err != nil {
+		o.interrupt(err, seeksWork)
 		return err
 	}
 	return nil
@@ -93,15 +94,15 @@ func (o *Orchestration) Canceled() error {
 // maySend returns the *[CanceledError] if the running code must not send anything, and nil otherwise.
 func (o *Orchestration) maySend() error {
 	if err := o.here().scope.whyNoStep(o.branch()); err != nil {
-		o.interrupt()
+		o.interrupt(err, startsStep)
 		return err
 	}
 	return nil
 }
 
 // refuse returns a cancellation, for a step or a wait that fails because of it.
-func (r *running) refuse(err error) error {
+func (r *running) refuse(err error, at stage) error {
 	r.h.Refuse()
-	r.interrupt()
+	r.interrupt(err, at)
 	return err
 }

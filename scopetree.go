@@ -30,6 +30,8 @@ type scope struct {
 	// orchestrator has not looked at. inner has the scopes inside this one.
 	pending map[*future]moment
 	inner   map[*scope]moment
+	// calls counts those of the scope and of the scopes inside it.
+	calls int
 	// handlers remove the update handlers of the scope.
 	handlers []func()
 }
@@ -114,6 +116,9 @@ func (s *scope) isIn(outer *scope) bool {
 func (s *scope) inBackground() bool {
 	return s.find(func(s *scope) bool { return s.background }) != nil
 }
+
+// inCanceled reports whether the scope or one around it is canceled, also behind a shield or a section.
+func (s *scope) inCanceled() bool { return s.find(func(s *scope) bool { return s.err != nil }) != nil }
 
 func (s *scope) shield() *scope { return s.find(func(s *scope) bool { return s.shielded }) }
 

@@ -12,7 +12,7 @@ import (
 func (s *Section) run(fn func(*Section) error) error {
 	o := s.o
 	if err := o.scope.whyNoStep(o.branch()); err != nil {
-		return o.refuse(err)
+		return o.refuse(err, startsStep)
 	}
 	s.scope = o.scope.newPart(o.branch())
 	s.scope.section = s
@@ -66,8 +66,8 @@ func (s *Section) scopeOfCall() (o *Orchestration, shield *scope) {
 	return s.o, inner
 }
 
-// movesToShield reports whether a call escapes the cancellation of its scope; see [Section.scopeOfCall].
-func (f *future) movesToShield() bool {
+// moveToShield lets a call escape the cancellation of its scope if it can, and reports that; see [Section.scopeOfCall].
+func (f *future) moveToShield() bool {
 	if f.shield == nil || f.shield.err != nil || !f.o.h.Corrected(patches.ShieldsSectionCalls) {
 		return false
 	}

@@ -19,13 +19,14 @@ func NoEffect() ActivityOption {
 type check struct {
 	history.StepToCheck
 	withdraw func()
+	by       *branch // whose step it is
 	// namedBy are errors that name it already.
 	namedBy []error
 }
 
 // askForCheck names a step. namedBy is an error that does so, too, or nil.
 func (r *running) askForCheck(step history.StepToCheck, namedBy error) *check {
-	c := &check{StepToCheck: step, withdraw: r.h.AskForCheck(step)}
+	c := &check{StepToCheck: step, withdraw: r.h.AskForCheck(step), by: r.branch()}
 	if namedBy != nil {
 		c.namedBy = []error{namedBy}
 	}
@@ -46,6 +47,7 @@ func (f *future) askForCheck(cause history.CheckCause) {
 		namedBy = f.err
 	}
 	f.check = f.o.askForCheck(history.StepToCheck{Step: f.what, TaskID: f.taskID, Cause: cause}, namedBy)
+	f.check.by = f.by
 }
 
 func (f *future) withdrawCheck() {
@@ -58,25 +60,33 @@ func (f *future) withdrawCheck() {
 
 // see notes that the code knows the outcome of the future.
 func (f *future) see() {
-	if !f.seen && f.check != nil && f.check.Cause == history.UnseenSuccess {
+	if !f.seen && f.check != nil && (f.check.Cause == history.UnseenSuccess || f.check.Cause == history.UnseenFailure) {
 		f.withdrawCheck()
 	}
-	if f.seen = true; f.aborted {
-		f.o.interrupt()
+	if f.seen = true; f.aborted && f.isMessage {
+		f.o.interrupt(f.canceled, seeksWork)
+	} else if f.aborted {
+		f.o.interrupt(f.canceled, waits)
 	}
 }
 
 // maxNamedChecks bounds the steps that one error names.
 const maxNamedChecks = 10
 
-// withChecks adds the steps to err that a person must check, and that were named after a moment.
+// withChecks adds the steps to err that a person must check. A saga passes its beginning, and gets only its own.
 func (r *running) withChecks(err error, since moment) error {
 	if len(r.checks) == 0 || err == nil {
 		return err
 	}
 	more, known := &checkError{}, searchable(err)
-	for _, c := range byAge(r.checks) {
-		if r.checks[c] > since && !slices.ContainsFunc(c.namedBy, func(e error) bool { return errors.Is(known, e) }) {
+	own, me := map[*check]moment{}, r.branch()
+	for c, named := range r.checks {
+		if since == 0 || named > since && c.by.worksSince(me, since) {
+			own[c] = named
+		}
+	}
+	for _, c := range byAge(own) {
+		if !slices.ContainsFunc(c.namedBy, func(e error) bool { return errors.Is(known, e) }) {
 			more.steps, c.namedBy = append(more.steps, c.StepToCheck), append(c.namedBy, more)
 		}
 	}

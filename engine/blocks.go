@@ -50,6 +50,9 @@ func (h *Handle) BeginEnd(panicked func(*CoroutinePanic)) {
 	h.StopHandlers()
 }
 
+// TakeBackEnd undoes [Handle.BeginEnd].
+func (h *Handle) TakeBackEnd() { h.x.endPanicked, h.x.updates.stopped = nil, false }
+
 // WaitUnlessStuck is [Handle.Wait] for the program, but also returns if nothing could ever wake it.
 func (h *Handle) WaitUnlessStuck(ready func() bool) {
 	h.x.leavesStuck = true

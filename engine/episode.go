@@ -42,7 +42,7 @@ func (x *Execution) apply(e history.Event) {
 		x.fail(fmt.Errorf("%w: the decision %s is among the events that arrived", ErrMalformed, history.Describe(e)))
 		return
 	}
-	x.position++
+	x.position, x.arrivedAt = x.position+1, e.Time
 	switch b := e.Body.(type) {
 	case history.OrchestratorStarted:
 		x.now, x.notes.earlierReads = e.Time, len(x.notes.clockReads)

@@ -176,7 +176,8 @@ type Execution struct {
 	// applied counts the events of this episode that were applied.
 	applied int
 	// position is that of [Handle.Position].
-	position int
+	position  int
+	arrivedAt time.Time // see [Handle.ArrivedAt]
 	// work counts applied events, callbacks and switches into user code, for tests of the
 	// cost.
 	work int

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"math"
 	"strconv"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
@@ -13,11 +15,35 @@ func (h *Handle) Position() int { return h.x.position }
 // Position returns the [Handle.Position] of the event or update that the promise has received.
 func (p *Promise) Position() int { return p.got.position() }
 
+// ArrivedAt returns when the newest event has arrived. After a stall, that is long before [Handle.Now].
+func (h *Handle) ArrivedAt() time.Time { return h.x.arrivedAt }
+
 // Waits counts how often the code has had to wait.
 func (h *Handle) Waits() int { return h.x.waits }
 
 // Deliver runs the callback of a promise that has received an event or an update. No other code runs meanwhile.
 func (h *Handle) Deliver(p *Promise) { h.deliverTo(p) }
+
+// HasWaiting reports whether an event or an update of the name has arrived, and no promise has it.
+func (h *Handle) HasWaiting(name string, update bool) bool {
+	q := h.x.events.queues[history.EventName(name)]
+	if update {
+		q = h.x.updates.arrivals.queues[name]
+	}
+	return q != nil && len(q.arrived) > 0
+}
+
+// YieldToOlder lets other coroutines take the messages that have arrived before that of the promise.
+func (h *Handle) YieldToOlder(p *Promise) {
+	at := p.Position()
+	if len(h.x.coroutines) > 0 && h.MayWait() && (h.x.events.hasOlder(at) || h.x.updates.arrivals.hasOlder(at)) {
+		h.Yield(math.MaxUint64 - uint64(at))
+	}
+}
+
+func (all *arrivals) hasOlder(position int) bool {
+	return len(all.kept) > 0 && all.kept[0].position() < position || len(all.unread) > 0 && all.unread[0].Position() < position
+}
 
 // Take is [Handle.Read], but first checks an update again. It returns false if that is refused now; the promise is then
 // used up.
@@ -26,15 +52,15 @@ func (h *Handle) Take(p *Promise) bool {
 		return true
 	}
 	if u, ok := p.got.(*Update); ok {
-		return h.passesAgain(u)
+		return h.checkAgain(u)
 	}
 	h.x.noteTraced(p)
 	return true
 }
 
-// passesAgain repeats the check of an update that has waited, because the state may have changed. If that refuses it,
+// checkAgain repeats the check of an update that has waited, because the state may have changed. If that refuses it,
 // the history says so, and the caller gets the reason.
-func (h *Handle) passesAgain(u *Update) bool {
+func (h *Handle) checkAgain(u *Update) bool {
 	x, marker := h.x, patches.RefusedUpdate+strconv.Itoa(u.number+1)
 	var refusal *history.Failure
 	switch check := x.updateQueue(u.Name).check; {

@@ -165,7 +165,7 @@ func (x *Execution) refuse(failure *history.Failure) {
 func (x *Execution) handlerPromise(q *queue) *Promise {
 	return &Promise{kind: updatePromise, queue: q, handler: true, settled: func(p *Promise) {
 		u := p.Update()
-		if x.edition >= 2 && !(&Handle{x}).passesAgain(u) {
+		if x.edition >= 2 && !(&Handle{x}).checkAgain(u) {
 			return
 		}
 		x.updates.open = append(x.updates.open, u)

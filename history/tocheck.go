@@ -33,8 +33,10 @@ type CheckCause string
 const (
 	// OutcomeUnknown: the step may have acted, or may still do so.
 	OutcomeUnknown CheckCause = "outcome-unknown"
-	// UnseenSuccess: the step has succeeded after its cancellation, and the code has not looked at that.
+	// UnseenSuccess: the step has succeeded after a cancellation or a lost race, and the code has not dealt with that.
 	UnseenSuccess CheckCause = "unseen-success"
+	// UnseenFailure: the step of a saga has failed, and the saga has succeeded without a look at that.
+	UnseenFailure CheckCause = "unseen-failure"
 	// Unfinished: the work should have finished, but was canceled.
 	Unfinished CheckCause = "unfinished"
 	// NotUndone: the step may be in force, although its saga has failed.
@@ -53,7 +55,9 @@ func (s StepToCheck) String() string {
 	case OutcomeUnknown:
 		return "the outcome of " + s.Step + " is unknown"
 	case UnseenSuccess:
-		return s.Step + " succeeded after it was canceled"
+		return s.Step + " succeeded although it was no longer wanted"
+	case UnseenFailure:
+		return s.Step + " failed, but its saga has succeeded"
 	case Unfinished:
 		return s.Step + " was canceled before it had finished"
 	case NotUndone:

@@ -489,7 +489,7 @@ type StepToCheck struct {
 	Step  string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
 	// task_id is the number of its first decision, or -1.
 	TaskId int32 `protobuf:"varint,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	// cause is outcome-unknown, unseen-success, unfinished or not-undone.
+	// cause is outcome-unknown, unseen-success, unseen-failure, unfinished or not-undone.
 	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
 	// execution_id is set if the step is from before the instance continued as new or was restarted.
 	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`

@@ -13,7 +13,6 @@ func TestNothingOutlivesItsBlock(t *testing.T) {
 	inScope := func(fn func(*orch) error) func(*orch) error {
 		return func(o *orch) error { return say(o, "after:", kinds(o.Scope(fn))) }
 	}
-	const late = `activity "stubborn" succeeded after it was canceled`
 	tell(t, map[string]story{
 		"success": {
 			code: inScope(func(o *orch) error { Heeding.Start(o, "a"); o.Timer(day); return nil }),
@@ -71,7 +70,6 @@ func TestAcceptedMessagesFinish(t *testing.T) {
 	handles := func(work func(*orch)) func(*orch) error {
 		return continues(func(o *orch) { Pay.Handle(o, func(int) (none, error) { o.Go(work); return none{}, nil }) })
 	}
-	approves := func(t *testing.T, c *client.Client) { raise(t, c, "story", Approved, none{}) }
 	tell(t, map[string]story{
 		"of a handler": {
 			code:      handles(func(o *orch) { _ = errors.Join(steps(o, "a"), o.Sleep(5*time.Second), steps(o, "b")) }),
@@ -119,17 +117,6 @@ func TestAcceptedMessagesFinish(t *testing.T) {
 }
 
 func TestSagaEndsItsWork(t *testing.T) {
-	inSaga := func(fn func(*orch, *reprise.Saga) error) func(*orch) error {
-		return func(o *orch) (err error) {
-			var saga reprise.Saga
-			defer saga.Compensate(o, &err)
-			if _, err := reprise.Step(o, &saga, Quick, Undo, "pay").Await(o); err != nil {
-				return err
-			}
-			return fn(o, &saga)
-		}
-	}
-	const late = `activity "stubborn" succeeded after it was canceled`
 	tell(t, map[string]story{
 		"an unknown last call": {
 			code:      inSaga(func(o *orch, _ *reprise.Saga) error { return errorOf(Heeding.Call(o, "ship")) }),

@@ -4,6 +4,7 @@ package ordinary
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,4 +118,19 @@ func TestOldUndoGetsTheOutputOfAParallelStep(t *testing.T) {
 			return refunded.Call(o, none{})
 		}
 	}, nil)
+}
+
+func TestOldFunctionThatHasActedIsRefunded(t *testing.T) {
+	inEdition(t, 1, story{code: func(o *orch) error {
+		pay := func() error {
+			if err := o.Shielded(func(o *orch) error { return steps(o, "charge") }); err != nil {
+				return err
+			}
+			return steps(o, "receipt")
+		}
+		if err := pay(); err != nil && !errors.Is(err, reprise.ErrNotBegun) {
+			return say(o, "refund")
+		}
+		return nil
+	}, meanwhile: cancels, end: "Completed 10s", effects: "charge refund"}.run)
 }

@@ -119,3 +119,20 @@ func failAfter(o *orch, d time.Duration) error { return errors.Join(o.Sleep(d), 
 
 func cancels(t *testing.T, c *client.Client) { must(t, client.Cancel(t.Context(), c, "story")) }
 func pays(t *testing.T, c *client.Client)    { get(client.Update(t.Context(), c, "story", Pay, 70))(t) }
+
+// inSaga calls fn after a first step, "pay".
+func inSaga(fn func(*orch, *reprise.Saga) error) func(*orch) error {
+	return func(o *orch) (err error) {
+		var saga reprise.Saga
+		defer saga.Compensate(o, &err)
+		if _, err := reprise.Step(o, &saga, Quick, Undo, "pay").Await(o); err != nil {
+			return err
+		}
+		return fn(o, &saga)
+	}
+}
+
+func approves(t *testing.T, c *client.Client) { raise(t, c, "story", Approved, none{}) }
+
+// late is how the status names a late success of Stubborn.
+const late = `activity "stubborn" succeeded although it was no longer wanted`
