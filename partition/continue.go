@@ -76,6 +76,7 @@ func continueAsNew(s Store, a Address, r *Record, t Turn, end *history.Execution
 	next.FirstExecution, next.Ready, next.CustomStatus, next.Stored, next.Listing = r.StartedAs(), r.Ready, r.CustomStatus, stored, r.Listing
 	next.StoredBytes, next.counted, next.Place = r.StoredBytes, r.counted, r.Place
 	next.Streams, next.strays, next.BelowSaga, next.Earlier = r.Streams, r.strays, r.BelowSaga, earlier
+	next.repeated = r.repeated
 	next.FollowsUnclear = r.FollowsUnclear
 	next.Restarts, next.checks = r.Restarts, r.checksForNext()
 	if status == history.Pending || r.Parent != nil && r.Parent.Operation == "" { // it has not begun, or its parent waits for it

@@ -162,6 +162,7 @@ func stored() map[string][2][]byte {
 		"kept-beat":   {pieceKey(anAddress.keptProgressKey("fe/2"), 0), pieceValue(1, (&kept{TaskKey: "fe/2", Outcome: []byte("3")}).encode())},
 		"kept-events": {pieceKey(anAddress.untakenKey(), 0), pieceValue(1, (&kept{Outcome: history.EncodeEvents([]history.Event{event(&history.EventRaised{Name: "a"}), event(&history.EventRaised{Name: "b"})})}).encode())},
 		"releases":    {anAddress.RecordKey(), (&Record{Name: "order", Writer: 7, Caller: 8}).Encode()},
+		"ran-twice":   {anAddress.RecordKey(), (&Record{Name: "order", repeated: true}).Encode()},
 		"edition":     {anAddress.RecordKey(), (&Record{Name: "order", Edition: 2}).Encode()},
 		"unclear":     {anAddress.RecordKey(), (&Record{Name: "order", WasUnclear: true, FollowsUnclear: true}).Encode()},
 		"to-check": {anAddress.RecordKey(), (&Record{Name: "order", checks: &checks{

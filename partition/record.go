@@ -121,6 +121,8 @@ type Record struct {
 	UntriedIn uint64
 	// strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
 	strays *history.Strays
+	// repeated is set in a queue once an activity has succeeded while an earlier attempt may run. It needs format level 7.
+	repeated bool
 	// hasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
 	hasSaga, BelowSaga bool
 	// Look is the [history.Episode.Look] of the last turn. Looked are the earlier ones since the code has last waited.
@@ -169,7 +171,7 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -278,6 +280,7 @@ func (r *Record) fields(c *pack.Codec) {
 	pack.Number(c, &r.Edition)
 	shared(c, &r.Overrun)
 	pack.Number(c, &r.DroppedEvents)
+	c.Bool(&r.repeated)
 }
 
 // RecordKey is the key of the instance's record.

@@ -39,6 +39,7 @@ func noteStrays(a Address, r *Record, t Turn) error {
 		}
 		if len(more) > 0 {
 			r.strays = r.strays.With(t.Ended, more...)
+			r.repeated = r.repeated || r.Place != nil && e.Body.Kind() == history.KindTaskCompleted
 		}
 	}
 	return nil
@@ -90,14 +91,15 @@ func notePendingStrays(a Address, r *Record, t Turn) {
 }
 
 // straysInPlace returns the functions for which the next run of a queue waits, or nil. What a run has left behind on
-// purpose does not count: all of a run that simply completes, and the children of one that fails.
+// purpose does not count: all of a run that simply completes, and the children of one that fails. An attempt that was
+// repeated is not left on purpose, and neither is anything from edition 2 on.
 func straysInPlace(s Reader, a Address, r *Record, t Turn, end *history.ExecutionCompleted) (_ *history.Strays, err error) {
 	stopped := end.Status == history.Canceled || end.Status == history.Terminated || !r.CancelRequested.IsZero()
-	if !collectsStrays(r, t) || !stopped && end.Status != history.Failed {
+	if !collectsStrays(r, t) || !stopped && end.Status != history.Failed && !r.repeated && r.Edition < 2 {
 		return nil, nil
 	}
 	var pending []history.Stray
-	if r.Activities > 0 {
+	if r.Activities > 0 && (stopped || end.Status == history.Failed) {
 		pending = append(pending, history.Stray{Instance: a.ID})
 	}
 	if r.Children > 0 && recursiveTermination(t.Messages) != nil { // nobody knows what runs below them, or when they hear of it
