@@ -90,6 +90,9 @@ func (a *attempts) fail(last error) {
 	a.failed = true
 	remote, _ := last.(*RemoteError)
 	aborted := f.canceled != nil && a.endedByRequest(remote)
+	if aborted && remote != nil && remote.failure.Type == history.FailureNoKey { // its host could not read the input
+		t.notBegun = true
+	}
 	if aborted && a.about.Kind == history.WaitsForActivity && !t.notBegun {
 		t.unclear = true
 		if remote.failure.Type == history.FailureOutcomeUnknown { // its grace has begun with the request
@@ -119,7 +122,7 @@ func (a *attempts) endedByRequest(last *RemoteError) bool {
 			return true
 		}
 	}
-	return last.failure.Code == "" || last.failure.OutcomeUnclear()
+	return last.failure.Code == "" || last.failure.Type == history.FailureNoKey || last.failure.OutcomeUnclear()
 }
 
 // conclude settles the future of a call that has failed, and whose functions have ended.

@@ -145,7 +145,7 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 			if messages != nil {
 				stop = o.scope.whyNoMessage()
 			}
-			if winner, err = rank(futures); winner < 0 && err == nil && stop != nil {
+			if winner, err = rank(futures, messages != nil && stop != nil); winner < 0 && err == nil && stop != nil {
 				err = stop
 			}
 			if winner >= 0 {
@@ -183,7 +183,8 @@ func (o *Orchestration) expectsOutcome(f *future) bool {
 }
 
 // rank returns the winner among the futures that are done, or else -1 and the first cancellation, if there is one.
-func rank(futures []*future) (winner int, canceled error) {
+// If the scope is deaf to its messages, no timer wins: one of them may have come before it.
+func rank(futures []*future, deaf bool) (winner int, canceled error) {
 	var aborted *future
 	for _, f := range futures {
 		if f.aborted && (aborted == nil || byArrival(f, aborted) < 0) {
@@ -192,7 +193,7 @@ func rank(futures []*future) (winner int, canceled error) {
 	}
 	winner = -1
 	for i, f := range futures {
-		counts := f.done && !f.aborted && (aborted == nil || f.begun || byArrival(f, aborted) < 0)
+		counts := f.done && !f.aborted && (!deaf || f.due.IsZero()) && (aborted == nil || f.begun || byArrival(f, aborted) < 0)
 		if counts && (winner < 0 || byArrival(f, futures[winner]) < 0) {
 			winner = i
 		}

@@ -103,7 +103,7 @@ func (o *order) playFeed(ctx context.Context, e *evidence) error {
 }
 
 func (j judge) feed() {
-	j.sceneEnds(nil)
+	j.sceneEnds(j.canceledWhileBusy)
 	if !slices.EqualFunc(j.read[0], j.read[1], func(a, b client.Item[receipt]) bool { return a.Value == b.Value }) {
 		j.complain(streamFitsResult, "one reader has %v, and the other %v", j.read[0], j.read[1])
 	}

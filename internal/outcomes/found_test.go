@@ -136,7 +136,24 @@ func TestHostIsCutOffDuringACall(t *testing.T) {
 	for _, with := range []features{{Edition1}, {Edition2, Workers}} {
 		check(t, Case{With: with, Programs: []Program{{Steps: []Step{{Do: Charge, With: features{AtMostOnce, Lengthy}, Fates: cut}}}}})
 		check(t, Case{With: with, Programs: []Program{{Steps: []Step{{Do: Mail, With: features{Lengthy}, Fates: cut}, step(Fail)}}}})
+		check(t, Case{With: with, Programs: []Program{{Scene: Line, Steps: []Step{{Do: Start, With: features{Lengthy}, Fates: cut}, step(Start)}}}})
 	}
+}
+
+// A vote, the deadline and a cancellation arrive during a call that succeeds. The deadline must not win then.
+func TestDeadlineInACanceledScope(t *testing.T) {
+	first := Step{Do: Grant, With: features{Stubborn, Stalled}, Fates: []Fate{{Do: Cancel, At: Began}}}
+	check(t, Case{With: features{Edition2, Careless}, Programs: []Program{{Scene: Ballot, Steps: []Step{first, step(Revoke)}}}})
+}
+
+// The host cannot read the input of a call that is canceled meanwhile. The outage is not the outcome of that call.
+func TestCanceledCallWithAnUnreadInput(t *testing.T) {
+	c := Case{With: features{Edition2, Workers, FarApart}}
+	for n := range 6 { // one of these calls of the codec reads the input
+		loser := Step{Do: Charge, Fates: []Fate{{Do: CodecOutage, At: Reached, N: n}}}
+		c.Programs = append(c.Programs, Program{Number: n, Steps: []Step{{Do: Race, Steps: []Step{loser, step(Charge, Local)}}}})
+	}
+	check(t, c)
 }
 
 func step(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }

@@ -64,7 +64,7 @@ var bugs = []struct {
 	{"a block does not wait for what it has canceled", "blocks.go",
 		"wait(s.isEmpty)", "if !BUG { wait(s.isEmpty) }", []Rule{blockWaits}},
 	{"a finishing block refuses the work of an update", "blocks.go",
-		"b.message > block.born", "!BUG && b.message > block.born", []Rule{owedIsFinished}},
+		"|| b.mayGoOn(block) ||", "|| !BUG && b.mayGoOn(block) ||", []Rule{owedIsFinished}},
 	{"a deadline overtakes earlier messages", "future.go",
 		"f.position, f.order = f.arrival.Position(), 0", "if !BUG { f.position, f.order = f.arrival.Position(), 0 }", []Rule{takenInOrder}},
 	{"an update that has waited is not checked again", "engine/order.go",

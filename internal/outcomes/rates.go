@@ -66,7 +66,7 @@ func (o *order) playRates(ctx context.Context, e *evidence) error {
 		}
 	}
 	o.repairFirst(ctx, e)
-	if o.settle(e, func(j judge) { j.sceneEnds(nil) }); newest == 0 {
+	if o.settle(e, func(j judge) { j.sceneEnds(j.canceledWhileBusy) }); newest == 0 {
 		return nil
 	}
 	l, err := o.client.Limiters().Get(ctx, history.LimiterQuery{Limiter: o.limiter().Name()})

@@ -46,7 +46,7 @@ func (o *order) playRush(ctx context.Context, e *evidence) error {
 
 // rush counts requests. Each had its permit after the start of the program; in a healthy cluster, just before it came.
 func (j judge) rush() {
-	j.sceneEnds(nil)
+	j.sceneEnds(j.canceledWhileBusy)
 	for i, first := range j.requests {
 		for n, q := range j.requests[i:] {
 			since := first.from.Add(-prompt)

@@ -347,3 +347,8 @@ func (j judge) sceneEnds(also func(run) bool) {
 		}
 	}
 }
+
+// canceledWhileBusy reports whether a run has failed with the real outcome of a call, whose retry was canceled.
+func (j judge) canceledWhileBusy(r run) bool {
+	return slices.Contains(j.met, Edition2) && overlap(j.met, features{Cancel, Deadline}) && errors.Is(reprise.ErrorOf(reprise.JSON, r.Failure), errBusy)
+}
