@@ -44,7 +44,7 @@ func Take[T any](shared *Shared, v T, json bool) Of[T] {
 		return Of[T]{value: v}
 	}
 	own, c := v, copier{shared: shared}
-	c.detach(reflect.ValueOf(&own).Elem(), !json)
+	c.detachAll(reflect.ValueOf(&own).Elem(), !json)
 	runtime.KeepAlive(v) // or an address that was seen could be used again
 	return Of[T]{own, json, c.origins}
 }
@@ -61,7 +61,7 @@ func (s Of[T]) Value() T {
 		}
 	}
 	defer runtime.KeepAlive(s.value)
-	c.detach(reflect.ValueOf(&s.value).Elem(), !s.json)
+	c.detachAll(reflect.ValueOf(&s.value).Elem(), !s.json)
 	return s.value
 }
 
@@ -70,6 +70,9 @@ type copier struct {
 	shared  *Shared
 	seen    map[reference]reflect.Value
 	origins []origin
+	// inside has the structs that are fields of others. torn is true if one of them was copied alone.
+	inside map[reference]fieldOf
+	torn   bool
 	// These count what was copied or met so far.
 	bytes, pointers int
 }
@@ -133,6 +136,9 @@ func (c *copier) follow(v reflect.Value, hidden bool) reflect.Value {
 	if own, ok := c.seen[ref]; ok {
 		return own
 	}
+	if field, ok := c.inside[ref]; ok {
+		return addressOf(c.follow(field.outer, hidden), field.index)
+	}
 	if c.seen == nil {
 		c.seen = make(map[reference]reflect.Value)
 	}
@@ -160,7 +166,9 @@ func (c *copier) clone(v reflect.Value, ref reference) (own reflect.Value) {
 		bytes, pointers := c.bytes, c.pointers
 		own = reflect.New(t.Elem()).Convert(t)
 		c.seen[ref], c.bytes = own, c.bytes+size
-		own.Elem().Set(v.Elem())
+		if own.Elem().Set(v.Elem()); ref.hidden {
+			c.noteFields(v)
+		}
 		c.detach(own.Elem(), ref.hidden)
 		if ref.hidden && c.pointers == pointers && c.bytes-bytes < minPartBytes {
 			c.origins = append(c.origins, origin{reflect.ValueOf(v.Interface()), own})
