@@ -139,6 +139,11 @@ func (s *scope) whyNoMessage() *CanceledError {
 	if block := s.finishingBlock(); s.err == nil && block != nil {
 		return block.finishing.err
 	}
+	for in, coroutine := s, false; s.err == nil && in != nil && !in.isExempt(); in = in.parent {
+		if coroutine = coroutine || in.branch != nil; coroutine && in.continued {
+			return errReturned
+		}
+	}
 	return s.err
 }
 
@@ -176,7 +181,7 @@ func toEnd[Out any](o *Orchestration, fn func() (Out, error)) (out Out, err erro
 	if !o.edition2() {
 		return fn()
 	}
-	o.returned = false // an interceptor may call the function again, or in a scope of its own
+	o.returned, o.root.continued = false, false // an interceptor may call the function again, or in a scope of its own
 	o.h.TakeBackEnd()
 	out, err = fn()
 	o.returned = true

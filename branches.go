@@ -17,7 +17,7 @@ type branch struct {
 	// home is the scope in which it began, and scope is the innermost one that it has entered.
 	home, scope *scope
 
-	duty duty
+	duty *duty
 
 	// awaits is the future in whose Await it is. queues is true while it waits for a lock or a semaphore.
 	awaits *future
@@ -27,10 +27,10 @@ type branch struct {
 
 	// stopped is the cancellation of its home, or the end of its block, once its code has got that.
 	stopped *CanceledError
-	// named is true if the status names one of its calls that such a cancellation has ended.
+	// named is true if the status names the work that such a cancellation has ended.
 	named bool
-	// succeededLate is true if one of its calls has succeeded in a canceled scope.
-	succeededLate bool
+	// actedLate is true if one of its calls has succeeded in a canceled scope, or was given up there.
+	actedLate bool
 	// undoes counts the sagas whose steps it is undoing.
 	undoes int
 	// refusedStep is the error of the last step that a failed saga has refused.
@@ -48,7 +48,7 @@ func (r *running) branch() *branch {
 // newBranch returns a branch in the scope of o. From edition 2 on it has a part of that scope, so that a saga can cancel
 // it alone.
 func (o *Orchestration) newBranch(starter *branch) *branch {
-	b := &branch{born: nextMoment(), starter: starter, home: o.scope}
+	b := &branch{born: nextMoment(), starter: starter, home: o.scope, duty: noDuty}
 	if o.edition2() {
 		b.home = o.scope.newPart(starter)
 		b.home.branch = b

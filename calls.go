@@ -40,7 +40,7 @@ func (o *Orchestration) newCall(what string) *future {
 	}
 	if o.h.Corrected(patches.RefusedCallNeverBegan) {
 		// Older code may take the error for that of a whole function, whose earlier call has acted. It must ask AwaitEnd.
-		f.trail.notBegun, f.trail.refused = true, o.edition2() || !b.succeededLate
+		f.trail.notBegun, f.trail.refused = true, o.edition2() || !b.actedLate
 	}
 	o.interrupt(refusal, startsStep)
 	return f
@@ -69,7 +69,7 @@ func (a *attempts) succeed(result history.Payload) {
 	}
 	_, late := f.canceled.(*CanceledError)
 	late = !f.cleanup && (late || f.o.scope.inCanceled())
-	switch f.by.succeededLate = f.by.succeededLate || late; {
+	switch f.by.actedLate = f.by.actedLate || late; {
 	case f.call == nil || f.step != nil || f.noEffect:
 	case late:
 		a.o.lateSuccesses = append(a.o.lateSuccesses, f)

@@ -138,7 +138,7 @@ func (c *Channel[T]) Send(o *Orchestration, v T) error {
 // Receive waits for the next value. The error is [ErrClosed] if the channel is closed and
 // empty, or the *[CanceledError] of the scope of o.
 func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
-	defer o.mayHaveGotMessage()
+	defer o.seekWork()()
 	var v T
 	switch {
 	case len(c.buffer) > 0:

@@ -1,50 +1,63 @@
 package reprise
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // duty is an accepted message that a branch may work on. A block that finishes lets that work go on, or names it for a
 // person. A coroutine begins with the duty of its starter.
 type duty struct {
 	accepted moment // 0: there is no duty
 	message  string
-	// update is true if a caller gets a reply. received is true if the holder has the update from Receive.
-	update, received bool
+	update   bool
 	// holder has taken the message, or was woken after it.
 	holder *branch
+	// settled is true once the holder has waited for a result of its coroutines. The others have then lost their race.
+	settled bool
 }
+
+// noDuty never changes.
+var noDuty = &duty{}
 
 // accept notes that a branch has taken a message.
 func (r *running) accept(b *branch, d duty) {
 	d.accepted, d.holder = nextMoment(), b
-	if r.lastDuty = d; !b.wasGivenUpdate() {
-		b.duty = d
+	if r.lastDuty = d; !b.stemsFromHandler() {
+		b.duty = &d
 	}
 }
 
-// mayHaveGotMessage is called when the running branch has got work through a channel or a variable.
-func (r *running) mayHaveGotMessage() {
-	if b := r.branch(); r.lastDuty.accepted > max(b.born, b.duty.accepted) && !b.wasGivenUpdate() {
-		b.duty = r.lastDuty
-		b.duty.holder, b.duty.received = b, false
+// seekWork is called before the running branch waits for a channel or a condition, and woken after that. The branch then
+// works on the newest message, if that may have been handed to it.
+func (r *running) seekWork() (woken func()) {
+	b, waits := r.branch(), r.h.Waits()
+	return func() {
+		switch d := r.lastDuty; {
+		case !r.edition2() || b.stemsFromHandler():
+		case d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()):
+			d.holder, b.duty = b, &d
+		case b.duty.holder == b && r.h.Waits() != waits:
+			next := *b.duty
+			b.duty.settled, b.duty = true, &next
+		}
 	}
 }
 
-// wasGivenUpdate reports whether the branch was started for an update. All that it does belongs to that.
-func (b *branch) wasGivenUpdate() bool {
-	d := b.duty
-	return d.update && d.holder != b && (d.received || d.holder.isHandler())
-}
+// stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
+func (b *branch) stemsFromHandler() bool { return b.duty.holder != nil && b.duty.holder.isHandler() }
 
 // serves reports whether the branch certainly works on a message that the block has accepted. What the block's own
-// function has started after an event may as well be a reminder, or the loser of a race.
+// function has started after a message may as well be a reminder.
 func (b *branch) serves(block *scope) bool {
-	return b.duty.accepted > block.born && (b.duty.holder != block.opener || b.duty.received)
+	return b.duty.accepted > block.born && !b.duty.settled && b.duty.holder != block.opener
 }
 
-// mayGoOn reports whether the branch may start steps while the block finishes. At continue-as-new the run goes on, so in
-// doubt the branch does, too.
+// mayGoOn reports whether the branch may start steps while the block finishes. In doubt it may if a caller has got a reply,
+// or if the run goes on as new.
 func (b *branch) mayGoOn(block *scope) bool {
-	return b.serves(block) || b.duty.accepted > block.born && block.finishing.continues
+	return b.serves(block) || b.duty.accepted > block.born && !b.duty.settled && (b.duty.update || block.finishing.continues)
 }
 
 // worksFor reports whether the branch is between two steps of work that the finishing block waits for.
@@ -65,20 +78,29 @@ func (b *branch) worksFor(block *scope) bool {
 type stage uint8
 
 const (
-	seeksWork  stage = iota // it waits for a message, a channel or a condition
+	seeksWork  stage = iota // it waits for its next message, a channel or a condition
 	waits                   // for anything else
 	startsStep              // or sends something
 )
 
+// stageAt returns the stage of a wait for messages. Only one for the same kind as before begins the next round.
+func (b *branch) stageAt(messages ...*future) stage {
+	if b.duty.holder != b || slices.ContainsFunc(messages, func(f *future) bool { return f.what == b.duty.message }) {
+		return seeksWork
+	}
+	return waits
+}
+
 // losesWork reports whether a cancellation from outside keeps the branch from its work on a message.
 func (b *branch) losesWork(err *CanceledError, at stage) bool {
 	switch {
-	case min(b.born, b.duty.accepted) <= err.scopeBorn, at == seeksWork && b.duty.holder == b:
+	case min(b.born, b.duty.accepted) <= err.scopeBorn, at == seeksWork && !b.stemsFromHandler():
 		return false
 	case b.home.cutsShort(err):
-		return at == startsStep || b.mayGoOn(b.home.finishingBlock())
+		block := b.home.finishingBlock()
+		return at == startsStep || b.serves(block) || block.finishing.continues && b.mayGoOn(block)
 	}
-	return b.isHandler() || b.wasGivenUpdate()
+	return b.stemsFromHandler()
 }
 
 // interrupt notes that the running code gets a cancellation.
@@ -88,10 +110,11 @@ func (r *running) interrupt(cancellation error, at stage) {
 		return
 	}
 	b := r.branch()
-	if b.stopped != nil || err != b.home.whyNoMessage() {
+	if err != b.home.whyNoMessage() {
 		return
 	}
 	if b.stopped = err; b.losesWork(err, at) && !b.named && !b.home.inBackground() {
+		b.named = true
 		r.askForCheck(history.StepToCheck{Step: "the work of " + b.duty.message, TaskID: history.NoID, Cause: history.Unfinished}, nil)
 	}
 }

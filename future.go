@@ -255,6 +255,7 @@ func (f *future) end(err error, reason string) {
 	if f.cancel != nil {
 		f.cancel(reason)
 	}
+	f.by.actedLate = f.by.actedLate || f.begun && f.o.scope.err != nil
 	f.aborted = true
 	f.settle(nil, err)
 }

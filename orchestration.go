@@ -60,6 +60,8 @@ type running struct {
 	besideUndo []*future
 	// checks has the steps that a person must check.
 	checks map[*check]moment
+	// failed is true once the error of the run is final.
+	failed bool
 	// straggling has the sagas that got further steps after their undo had begun.
 	straggling []*Saga
 	// settled counts the futures that are done, to know their order.
@@ -83,7 +85,7 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	started := h.Started()
 	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
-	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
+	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root, duty: noDuty}}, scope: root}
 	root.opener = &o.main
 	if envelope.HidesErrors(r.codec) {
 		h.OnPanic(func(f *history.Failure) *history.Failure { return envelope.SealFailure(r.codec, f) })
@@ -197,6 +199,7 @@ func (o *Orchestration) wait(ready func() bool) { o.h.Wait(ready) }
 // [Orchestration.Within].
 func (o *Orchestration) WaitUntil(ready func() bool) error {
 	b := o.branch()
+	defer o.seekWork()()
 	var asked []*future
 	defer func() { stopListening(asked...) }()
 	err := o.waitUntil(seeksWork, func() (done bool) { // another coroutine may call it
@@ -206,10 +209,9 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 		return done
 	})
 	if err == nil && o.edition2() { // a future that was canceled is done, too
-		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.err != error(ErrCanceled) }); i >= 0 {
-			return o.refuse(asked[i].err, seeksWork)
+		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.canceled != error(ErrCanceled) }); i >= 0 {
+			return o.refuse(asked[i].canceled, seeksWork)
 		}
-		o.mayHaveGotMessage()
 	}
 	return err
 }

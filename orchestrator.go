@@ -327,6 +327,7 @@ func (d Orchestrator[In, Out]) ContinueAsNew(o *Orchestration, in In, opts ...Co
 		return fmt.Errorf("continue orchestration %q as new: %w", d.name, err)
 	}
 	if o.continues = true; o.edition2() {
+		o.root.continued = true
 		o.h.StopHandlers()
 	}
 	return next

@@ -84,7 +84,7 @@ func (f *future) take() bool {
 	case f.o.h.Take(f.arrival):
 		f.seen = true
 		f.o.scope.remove(f)
-		f.o.accept(f.o.branch(), duty{message: f.what, update: !f.data, received: !f.data})
+		f.o.accept(f.o.branch(), duty{message: f.what, update: !f.data})
 	default:
 		f.reopen()
 		f.message.register()
@@ -100,6 +100,9 @@ func (f *future) tryTake() bool {
 	}
 	if !f.aborted && (f.message == nil || f.seen) {
 		return f.done
+	}
+	if !f.aborted && f.o.branch().scope.whyNoMessage() == errReturned {
+		return false
 	}
 	asked := f.o.branch().condition
 	if asked == nil {
@@ -132,13 +135,11 @@ func byArrival(a, b *future) int {
 func (o *Orchestration) first(futures []*future) (winner int, err error) {
 	messages, at := onePerName(futures), waits
 	if messages != nil {
-		if at = seeksWork; o.scope.whyNoMessage() == nil {
+		if at = o.branch().stageAt(messages...); o.scope.whyNoMessage() == nil {
 			listen(messages...)
 			defer stopListening(messages...)
 		}
 	}
-	// The input of the next execution would not show a message that a coroutine takes after ContinueAsNew.
-	holds := messages != nil && o.branch() != &o.main && !o.shielded()
 	for yieldedAt := 0; ; {
 		o.wait(func() bool {
 			stop := o.scope.err
@@ -148,10 +149,7 @@ func (o *Orchestration) first(futures []*future) (winner int, err error) {
 			if winner, err = rank(futures, messages != nil && stop != nil); winner < 0 && err == nil && stop != nil {
 				err = stop
 			}
-			if winner >= 0 {
-				return !holds || !o.continues || stop != nil || !futures[winner].isMessage
-			}
-			return err != nil && !slices.ContainsFunc(futures, o.expectsOutcome)
+			return winner >= 0 || err != nil && !slices.ContainsFunc(futures, o.expectsOutcome)
 		})
 		if winner < 0 {
 			return winner, o.refuse(err, at)
@@ -179,7 +177,7 @@ func onePerName(futures []*future) (messages []*future) {
 
 // expectsOutcome reports whether a call is about to end: it is canceled, or its block finishes.
 func (o *Orchestration) expectsOutcome(f *future) bool {
-	return f.call != nil && (f.ending || o.scope.err == nil && o.scope.finishingBlock() != nil)
+	return f.call != nil && (f.ending || o.scope.err == nil && o.scope.whyNoMessage() != nil)
 }
 
 // rank returns the winner among the futures that are done, or else -1 and the first cancellation, if there is one.
@@ -193,7 +191,7 @@ func rank(futures []*future, deaf bool) (winner int, canceled error) {
 	}
 	winner = -1
 	for i, f := range futures {
-		counts := f.done && !f.aborted && (!deaf || f.due.IsZero()) && (aborted == nil || f.begun || byArrival(f, aborted) < 0)
+		counts := f.done && !f.aborted && (!deaf || f.due.IsZero() && (f.message == nil || f.seen)) && (aborted == nil || f.begun || byArrival(f, aborted) < 0)
 		if counts && (winner < 0 || byArrival(f, futures[winner]) < 0) {
 			winner = i
 		}

@@ -18,6 +18,8 @@ type scope struct {
 	section *Section
 
 	shielded, background bool
+	// continued is set in the outermost scope by ContinueAsNew. Its input would not show what coroutines take later.
+	continued bool
 	// exited is true once its function has returned.
 	exited bool
 	// finishing is set once its function has succeeded, while work is left.

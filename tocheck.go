@@ -64,7 +64,7 @@ func (f *future) see() {
 		f.withdrawCheck()
 	}
 	if f.seen = true; f.aborted && f.isMessage {
-		f.o.interrupt(f.canceled, seeksWork)
+		f.o.interrupt(f.canceled, f.o.branch().stageAt(f))
 	} else if f.aborted {
 		f.o.interrupt(f.canceled, waits)
 	}
@@ -75,10 +75,10 @@ const maxNamedChecks = 10
 
 // withChecks adds the steps to err that a person must check. A saga passes its beginning, and gets only its own.
 func (r *running) withChecks(err error, since moment) error {
-	if len(r.checks) == 0 || err == nil {
+	if r.failed = since == 0; len(r.checks) == 0 || err == nil {
 		return err
 	}
-	more, known := &checkError{}, searchable(err)
+	more, known := &checkError{run: r}, searchable(err)
 	own, me := map[*check]moment{}, r.branch()
 	for c, named := range r.checks {
 		if since == 0 || named > since && c.by.worksSince(me, since) {
@@ -97,7 +97,10 @@ func (r *running) withChecks(err error, since moment) error {
 }
 
 // checkError names steps that a person must check.
-type checkError struct{ steps []history.StepToCheck }
+type checkError struct {
+	steps []history.StepToCheck
+	run   *running
+}
 
 // Error implements error.
 func (e *checkError) Error() string {
@@ -111,5 +114,11 @@ func (e *checkError) Error() string {
 	return "check by hand: " + strings.Join(texts, "; ")
 }
 
-// Unwrap tells the caller that the work may have had an effect, although it has failed.
-func (*checkError) Unwrap() error { return ErrOutcomeUnknown }
+// Unwrap tells the caller of the run that it may have had an effect, although it has failed. The run's own code must not
+// branch on that: a release with [NoEffect] or another grace names other steps.
+func (e *checkError) Unwrap() error {
+	if e.run.failed {
+		return ErrOutcomeUnknown
+	}
+	return nil
+}

@@ -27,17 +27,6 @@ func TestRulesTogether(t *testing.T) {
 			_ = steps(o, "credit")
 		}
 	}
-	hotels := func(o *orch) error {
-		booked := false
-		o.Go(func(o *orch) { booked = steps(o, "book-ritz") == nil })
-		o.Go(func(o *orch) {
-			if errorOf(Deaf.Call(o, "ask-savoy")) == nil {
-				booked = steps(o, "book-savoy") == nil
-			}
-		})
-		return o.WaitUntil(func() bool { return booked })
-	}
-	const cut = `the work of update "pay" of an earlier execution was canceled before it had finished`
 	tell(t, map[string]story{
 		"fallback at the end": {code: func(o *orch) error {
 			o.Go(func(o *orch) {
@@ -75,7 +64,7 @@ func TestRulesTogether(t *testing.T) {
 			o.Go(paused)
 			asked.Reply(none{}, nil)
 			return continues(o)
-		}, meanwhile: pays, end: "Completed 26s", effects: "debit credit"},
+		}, meanwhile: pays, end: "Completed 11s", effects: "debit", toCheck: cut},
 		"worker with a pause": {code: func(o *orch) error {
 			work := reprise.NewChannel[int](9)
 			Pay.Handle(o, func(n int) (none, error) { return none{}, work.Send(o, n) })
