@@ -70,14 +70,16 @@ func TestOutcomeIsUnknownIfTheServerMayHaveActed(t *testing.T) {
 }
 
 func TestOutcomeIsNotHiddenByALaterResponse(t *testing.T) {
-	s := serve(t, broken, status(409, ""))
-	playEdition(t, 0, allowed(s), func(o *reprise.Orchestration) error {
-		var last *StatusError
-		if _, err := Start(o, Request{Method: "POST", URL: s.URL}).Await(o); !errors.Is(err, reprise.ErrOutcomeUnknown) || !errors.As(err, &last) {
-			t.Errorf("got %v", err)
-		}
-		return nil
-	})
+	for edition, code := range []int{409, 409, 401} {
+		s := serve(t, broken, status(code, ""))
+		playEdition(t, edition, allowed(s), func(o *reprise.Orchestration) error {
+			var last *StatusError
+			if _, err := Start(o, Request{Method: "POST", URL: s.URL}).Await(o); !errors.Is(err, reprise.ErrOutcomeUnknown) || !errors.As(err, &last) {
+				t.Errorf("got %v", err)
+			}
+			return nil
+		})
+	}
 }
 
 func TestOutcomeOfACanceledOperation(t *testing.T) {
