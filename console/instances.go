@@ -125,6 +125,8 @@ func (instances) Brief(in client.Instance) string {
 	switch {
 	case in.Failure != nil:
 		return history.BriefReason(in.Failure.Text())
+	case len(in.Causes) == 0 && len(in.ToCheck) > 0:
+		return history.BriefReason("to check: " + history.DescribeSteps(in.ToCheck))
 	case len(in.Causes) == 0:
 		return ""
 	}

@@ -75,7 +75,7 @@ func (a advisor) on(c history.Cause) []Advice {
 		return []Advice{{"Send the update, if it should have come by now", a.command("update", []string{string(a.id), c.Target}, "--data", "JSON")}}
 	case history.WaitsForTimer:
 		if c.State == history.StepRunsOn {
-			return []Advice{{Text: "Wait: the cleanup begins when the step has returned, at the latest at " + moment(c.Until)}}
+			return []Advice{{Text: "Wait: the orchestration goes on when the step has returned, at the latest at " + moment(c.Until)}}
 		}
 		return []Advice{{Text: "Wait: it continues by itself at " + moment(c.Until)}}
 	case history.WaitsForActivity:

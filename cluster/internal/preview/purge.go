@@ -4,15 +4,19 @@ import "github.com/reprise-run/reprise/history"
 
 // PurgeFacts are what the preview of a purge has found below an orchestration.
 type PurgeFacts struct {
-	Recursive   bool // the purge includes sub-orchestrations
-	Ended, Open int  // sub-orchestrations
-	Incomplete  bool // there are more than were counted
-	HasArchive  bool // the task hub has an archive
+	Recursive   bool                  // the purge includes sub-orchestrations
+	Ended, Open int                   // sub-orchestrations
+	Incomplete  bool                  // there are more than were counted
+	HasArchive  bool                  // the task hub has an archive
+	ToCheck     []history.StepToCheck // of the orchestration itself
 }
 
 // Purge returns the preview of a purge of an orchestration.
 func Purge(f PurgeFacts) history.Preview {
 	s := consequences{"It is deleted for good, with its input, result and history.", "A start with its ID then begins a new instance, even if it repeats an earlier start."}
+	if len(f.ToCheck) > 0 {
+		s = append(s, "Its steps to check are forgotten: "+history.DescribeSteps(f.ToCheck)+".")
+	}
 	if !f.Recursive {
 		s.add("If it has sub-orchestrations, they stay.")
 	}

@@ -42,3 +42,22 @@ func TestStatusShowsCauses(t *testing.T) {
 		t.Errorf("read again: %+v, %v", back.Causes, err)
 	}
 }
+
+func TestCompletedRunShowsItsStepsToCheck(t *testing.T) {
+	in := client.Instance{ID: "i", Status: history.Completed, ToCheck: []history.StepToCheck{{Step: "charge", TaskID: 3, Cause: history.NotUndone}, {More: 2}}}
+	var out bytes.Buffer
+	if err := printStatus(&cli.Program{Stdout: &out}, in); err != nil {
+		t.Fatal(err)
+	}
+	if err := json.NewEncoder(&out).Encode(statusJSON(in)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"charge was not undone (#3)\n", " 2 more\n", `"toCheck":[{"step":"charge","taskId":3,"cause":"not-undone"},`} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the status lacks %q:\n%s", want, &out)
+		}
+	}
+	if got := briefCause(in); got != "to check: charge was not undone; 2 more" {
+		t.Errorf("the list says %q", got)
+	}
+}

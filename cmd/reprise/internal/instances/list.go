@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/bulkrewind"
 	"github.com/reprise-run/reprise/internal/reason"
 )
@@ -194,6 +195,8 @@ func briefCause(in client.Instance) string {
 			text += fmt.Sprintf(", and %d more", more)
 		}
 		return text
+	case len(in.ToCheck) > 0:
+		return cli.Shown([]byte("to check: " + history.DescribeSteps(in.ToCheck)))
 	}
 	return "-"
 }

@@ -1,0 +1,52 @@
+//go:build long
+
+package console_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/console"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/reprisetest"
+)
+
+func TestOperatorSeesAStepThatOutlastsItsGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(r, step, func(context.Context, string) (string, error) { time.Sleep(time.Minute); return "", nil })
+		reprise.Bind(r, order, func(o *reprise.Orchestration, _ string) (string, error) {
+			_, err := reprise.Race(o, step.Start(o, ""), o.Timer(time.Second))
+			return "", err
+		})
+		c, mux := reprisetest.Start(t, r).Client(), http.NewServeMux()
+		mux.Handle("/admin/flows/", console.New(c))
+		s := &site{t, c.InTaskHub("shop"), mux}
+		_, err := client.Run(t.Context(), s.client, order, "", client.WithID("o1"))
+		s.must(err)
+
+		time.Sleep(10 * time.Second)
+		s.expect(s.ask(approval, nil), http.StatusOK, "canceled, waiting for its outcome until")
+		s.expect(s.ask("code?hub=shop", nil), http.StatusOK, `<td class="wide-only">2`)
+		answer, err := s.client.Why(t.Context(), "o1")
+		if s.must(err); !strings.Contains(answer.String(), "to report its outcome") || !strings.Contains(fmt.Sprint(answer.Advice), "reprise resolve o1 1") {
+			t.Error(answer)
+		}
+
+		time.Sleep(time.Minute)
+		s.expect(s.ask(approval, nil), http.StatusOK, "must check</h2><ul><li>the outcome of activity")
+		s.expect(s.ask("?hub=shop", nil), http.StatusOK, "person must check a step")
+		s.expect(s.ask("instances?hub=shop", nil), http.StatusOK, "to check: the outcome of activity")
+		purge, err := s.client.Preview(t.Context(), "o1", history.Change{Action: history.Purge})
+		if s.must(err); !strings.Contains(fmt.Sprint(purge.Consequences), "are forgotten: the outcome of activity") {
+			t.Error(purge.Consequences)
+		}
+	})
+}
