@@ -56,7 +56,9 @@ func (r *running) runBlock(s *scope, fn func() error) error {
 
 // endBlock ends the work of a block whose function has returned err.
 func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(func() bool)) {
-	if s.err == nil && !s.isEmpty() && (err == nil || IsContinueAsNew(searchable(err))) {
+	if err != nil && !IsContinueAsNew(searchable(err)) {
+		defer r.h.WindDown()()
+	} else if s.err == nil && !s.isEmpty() {
 		s.finishing = &finishing{err: ended, until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
 		if s.stopMessages(ended); len(s.inner) > 0 {
 			r.h.Yield(uint64(s.born))

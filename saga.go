@@ -236,8 +236,11 @@ func (s *Saga) Compensate(o *Orchestration, err *error) {
 	if len(s.steps) == 0 {
 		s.born = nextMoment()
 	}
-	born := s.born
+	born, woundDown := s.born, o.h.WindDown()
 	problem := o.Shielded(s.compensate)
+	if problem == nil && o.edition2() { // otherwise a rewind may be meant for the undo
+		woundDown()
+	}
 	if o.returned { // nobody looks at *err any more
 		o.notUndone = errors.Join(o.notUndone, problem)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -39,6 +40,8 @@ type notes struct {
 	acted          bool             // a step or a message was decided
 	inSaga         bool             // a saga has begun a step
 	queueAge       history.QueueAge // of the child that is being started
+	// gaveUp and woundDown are the positions of the episodes in which the last [Handle.WindDown] began and ended.
+	gaveUp, woundDown int64
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -58,9 +61,27 @@ func (h *Handle) ReadClock() time.Time {
 		h.x.kept.times.add(h.x.now)
 	}
 	if h.x.notes.guardsRewinds && !h.x.readOnly {
-		h.x.notes.unnotedRead = int64(h.x.historyEvents) + 1
+		h.x.notes.unnotedRead = h.x.episodePosition()
 	}
 	return h.x.now
+}
+
+func (x *Execution) episodePosition() int64 { return int64(x.historyEvents) + 1 }
+
+// WindDown says that code has failed, and only ends its work until done is called. If the run fails right then, a rewind
+// goes back to here. Blocks that fail one after the other count as one.
+func (h *Handle) WindDown() (done func()) {
+	x := h.x
+	began := cmp.Or(x.gaveUpEarlier(), x.episodePosition())
+	return func() { x.notes.gaveUp, x.notes.woundDown = began, x.episodePosition() }
+}
+
+// gaveUpEarlier returns [history.Note].GaveUp for an end in this episode.
+func (x *Execution) gaveUpEarlier() int64 {
+	if n := &x.notes; n.woundDown == x.episodePosition() && n.gaveUp < n.woundDown {
+		return n.gaveUp
+	}
+	return 0
 }
 
 // Do calls start, which starts a step of a saga.
@@ -112,7 +133,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes := !x.replay.active && x.level >= history.EffectsLevel
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: x.notes.guardsRewinds}.Extra()
+			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: x.notes.guardsRewinds, GaveUp: x.gaveUpEarlier()}.Extra()
 		}
 		return
 	}

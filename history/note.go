@@ -55,6 +55,9 @@ type Note struct {
 	// or message: that of the run, and that after a step has failed or was canceled. It also refuses a fork, for which
 	// the [OrchestratorStarted] of a first episode without a step has it, too.
 	Guarded bool
+	// GaveUp is set on a failed end if the code has failed in an earlier episode, and has only ended its work since. It is
+	// the position of that episode, like ClockRead. It needs [EditionLevel].
+	GaveUp int64
 
 	// The other fields are for [ExecutionRewound].
 
@@ -183,7 +186,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -212,6 +215,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pointer(c, &n.Begins)
 	pack.Text(c, &n.Unclear)
 	c.Bool(&n.Guarded)
+	pack.Number(c, &n.GaveUp)
 }
 
 // bodyField stores a body that may be nil.

@@ -40,6 +40,7 @@ func TestGoldenNotesOfEvents(t *testing.T) {
 		"a2bb181c0100dc0013c0c0a090009090c200c2c2c0c0c0a00000c29200c40135":     {Begins: &LocalNote{Input: Payload("5")}},
 		"a2bb181d0100dc0014c0c0a090009090c200c2c2c0c0c0a00000c2c0a430306161":   {Unclear: "00aa"},
 		"a2bb181a0100dc0015c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c3":         {Guarded: true},
+		"a2bb181b0100dc0016c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c205":       {GaveUp: 5},
 		"a2bb181e01009dc0c0a090009090c200c2c2c0c40d010091919511ff00c092a165c0": {With: &EventRaised{Name: "e"}},
 		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                       {Timer: "t"},
 	} {

@@ -14,7 +14,7 @@ type StepToCheck struct {
 	// TaskID is the ID of its first decision, or [NoID].
 	TaskID int32      `json:"taskId"`
 	Cause  CheckCause `json:"cause,omitempty"`
-	// Execution is set if the step is from before the instance continued as new or was restarted.
+	// Execution is set if the step is from before the instance continued as new, or was restarted or rewound.
 	Execution ExecutionID `json:"executionId,omitempty"`
 	// More is only set in the last item of a list, alone: so many more are not listed.
 	More int64 `json:"more,omitempty"`

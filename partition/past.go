@@ -20,6 +20,7 @@ type past struct {
 	end       *history.ExecutionCompleted
 	execution history.ExecutionID // the last one
 	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
+	gaveUp    int64               // see [history.Note]
 	// lacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
 	lacksRewind bool
 	hasEdition  bool // of 2 or later
@@ -210,6 +211,7 @@ func (p *past) addNote(e history.Event) error {
 	}
 	note, err := p.noteOf(e)
 	d.clockRead, p.guarded = note.ClockRead, p.guarded || note.Guarded
+	p.gaveUp = max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.addUndo(d, note.Undo)
 	}
@@ -351,18 +353,20 @@ func (p *past) settled(last int64) int64 {
 	rows := int64(len(p.rows))
 	begin := make([]int, rows+2) // how many more run when the code decides in an episode than in the one before
 	for _, d := range p.decisions {
-		if !d.isWork() {
+		from, end := d.row+1, rows
+		if b, ok := d.Body.(*history.TimerCreated); ok && b.Step != nil && p.hasEdition {
+			from = d.row // the code gets the failure only after this grace
+		} else if !d.isWork() {
 			continue
 		}
-		end := rows
 		switch {
 		case d.outcome != nil:
 			end = d.outcomeRow
 		case d.canceledRow >= 0:
 			end = d.canceledRow + 1
 		}
-		begin[d.row+1]++
-		begin[max(end, d.row+1)]--
+		begin[from]++
+		begin[max(end, from)]--
 	}
 	settled, running := int64(0), 0
 	for row := range last {
@@ -381,7 +385,7 @@ func (p *past) looksIn(row int64) bool { return history.Episode{Decided: p.rows[
 // failedAtOnce reports whether the instance was rewound before, and failed again before anything ran.
 // Then it did not help to go back so little.
 func (p *past) failedAtOnce() bool {
-	rewound, first := false, int64(len(p.rows)-1)
+	rewound, first := false, p.windsDownFrom()
 	for first > 0 && p.looksIn(first-1) {
 		first--
 	}

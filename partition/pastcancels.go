@@ -31,3 +31,24 @@ func (d *pastDecision) unknownOutcome(now time.Time) *InboxMessage {
 		Message: fmt.Sprintf("activity %q was canceled, and had no outcome before the rewind or the fork", d.name()),
 	}})}
 }
+
+// windsDownFrom returns the episode of [history.Note].GaveUp, or else the last one.
+func (p *past) windsDownFrom() int64 {
+	events := int64(0)
+	for row := range p.rows {
+		if events += int64(len(p.rows[row])); p.gaveUp > 0 && p.gaveUp <= events {
+			return int64(row)
+		}
+	}
+	return int64(len(p.rows) - 1)
+}
+
+// whyCleanedUp objects to a rewind if a step has run while the failed code ended its work. The code would forget that,
+// and go on without its lease, for example.
+func (w *rewinding) whyCleanedUp() string {
+	d, _ := w.lastAct()
+	if w.past.gaveUp == 0 || d == nil || !d.isWork() || d.awaited || d.row < w.past.windsDownFrom() {
+		return ""
+	}
+	return fmt.Sprintf("%q has run after the failure, perhaps to clean up; restore what it has undone, and add --allow-repeats", d.name())
+}

@@ -97,6 +97,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.keepDecisions(); err != nil {
 		return fx, err
 	}
+	w.keepChecks()
 	if err := w.shorten(); err != nil {
 		return fx, err
 	}
@@ -187,7 +188,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	w.keepSettled()
 	w.settleLocals()
 	if w.handled, w.unrepeatable = w.handledFailures(left), w.unrepeatableSteps(); objects {
-		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered(left)), w.whyUnrepeatable())
+		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered(left), w.whyCleanedUp()), w.whyUnrepeatable())
 	}
 	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
 		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)

@@ -18,7 +18,7 @@ const checksShownDays = 7
 // checks are the steps of an instance that concern a person. They need [history.EditionLevel]. Copies of a record share
 // them, so they are never changed in place.
 type checks struct {
-	// earlier are from before the instance continued as new or was restarted.
+	// earlier are from before the instance continued as new, or was restarted or rewound.
 	earlier []history.StepToCheck
 	// named and inForce are the ToCheck and InForce of the last [history.Episode] of the code.
 	named, inForce []history.StepToCheck
@@ -112,7 +112,12 @@ func (r *Record) checksForNext() *checks {
 	if r.checks == nil {
 		return nil
 	}
-	steps, room := r.ToCheck(), history.MaxToCheck
+	return &checks{earlier: r.asEarlier(r.ToCheck()), lastNamed: r.checks.lastNamed, listedDay: r.checks.listedDay}
+}
+
+// asEarlier marks and bounds steps for the next execution. It changes its argument.
+func (r *Record) asEarlier(steps []history.StepToCheck) []history.StepToCheck {
+	room := history.MaxToCheck
 	for i, step := range slices.Backward(steps) {
 		switch {
 		case step.More > 0:
@@ -122,7 +127,24 @@ func (r *Record) checksForNext() *checks {
 			steps[i].Execution, room = cmp.Or(step.Execution, r.Execution), room-1
 		}
 	}
-	return &checks{earlier: joinSteps(steps), lastNamed: r.checks.lastNamed, listedDay: r.checks.listedDay}
+	return joinSteps(steps)
+}
+
+// keepChecks keeps the named steps that are redone. They get new keys, so nothing settles what the old ones have done.
+func (w *rewinding) keepChecks() {
+	c := w.r.checks.value()
+	var redone, others []history.StepToCheck
+	for _, step := range c.named {
+		if d := w.past.decisions[step.TaskID]; step.More == 0 && d != nil && d.void {
+			redone = append(redone, step)
+		} else {
+			others = append(others, step)
+		}
+	}
+	if len(redone) > 0 {
+		c.earlier, c.named = w.r.asEarlier(joinSteps(c.earlier, redone)), others
+		w.r.checks = &c
+	}
 }
 
 // InheritChecks gives a new record the steps to check of the run that it restarts.

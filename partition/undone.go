@@ -84,8 +84,12 @@ func (p *past) rowOf(id int32) int64 {
 	}
 }
 
-// gaveUpIn returns the episode in which the code failed. That is the last one, unless it has only undone steps since.
-func (p *past) gaveUpIn() int64 {
+// gaveUpIn returns the episode in which the code failed. That is the last one, unless it has only ended its work
+// or undone steps since.
+func (p *past) gaveUpIn() int64 { return min(p.windsDownFrom(), p.undoesFrom()) }
+
+// undoesFrom returns the episode since which the code has only undone steps, or else the last one.
+func (p *past) undoesFrom() int64 {
 	last, atOnce := int64(len(p.rows)-1), p.failedAtOnce()
 	if len(p.undos) == 0 {
 		return last

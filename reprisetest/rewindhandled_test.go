@@ -123,7 +123,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 								reprise.Attempt(ctx)
 							} else if id := reprise.AttemptWithoutKey(ctx).Instance; in == "suspends" {
 								time.AfterFunc(2*time.Minute, func() {
-									if err := node.Resume(t.Context(), id, ""); err != nil {
+									if err := node.Resume(t.Context(), id, ""); err != nil && t.Context().Err() == nil { // the test may end before the answer
 										t.Error(err)
 									}
 								})
