@@ -1,8 +1,10 @@
 package ordinary
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -161,7 +163,17 @@ func TestRunAndRaiseLosesAndDoublesNothing(t *testing.T) {
 		t.Run(variant, func(t *testing.T) {
 			simulated(t, func(t *testing.T, r *registry) {
 				var posted ledger[string]
-				post, Chat := noting(r, "post", time.Second, &posted), reprise.NewOrchestrator[none, none]("chat")
+				var keys sync.Map // a crash may repeat an attempt
+				post := activity(r, "post", func(ctx context.Context, text string) (none, error) {
+					if err := spend(ctx, time.Second); err != nil {
+						return none{}, err
+					}
+					if _, again := keys.LoadOrStore(reprise.Attempt(ctx).Key, true); !again {
+						posted.add(text)
+					}
+					return none{}, nil
+				})
+				Chat := reprise.NewOrchestrator[none, none]("chat")
 				chat := func(o *orch, _ none) (none, error) {
 					for range 3 {
 						which, text, err := 0, "", error(nil)
