@@ -48,3 +48,34 @@ func TestWithin(t *testing.T) {
 		shipped(x, ok)
 	}, reprisetest.StallRuns(2*time.Hour))
 }
+
+var Renew = reprise.NewActivity[Order, none]("lease.renew")
+
+func shipWithLease(o *reprise.Orchestration, order Order) (none, error) {
+	work := func(o *reprise.Orchestration) error {
+		if err := o.Sleep(150 * time.Second); err != nil {
+			return err
+		}
+		_, err := Ship.Call(o, order)
+		return err
+	}
+	err := o.Scope(func(o *reprise.Orchestration) error {
+		o.Background(func(o *reprise.Orchestration) {
+			for o.Sleep(time.Minute) == nil {
+				if _, err := Renew.Call(o, order); err != nil {
+					o.Cancel(err)
+				}
+			}
+		})
+		return work(o)
+	})
+	return none{}, err
+}
+
+func TestKeepLease(t *testing.T) {
+	exploretest.Run(t, func(x *exploretest.Trial) {
+		exploretest.Effect(x, Renew, none{})
+		_, ok := exploretest.Execute(x, program(x, shipWithLease), lamp)
+		shipped(x, ok)
+	})
+}
