@@ -112,7 +112,8 @@ func (f frame) unawaited(s Step) func(*reprise.Orchestration) {
 	}
 }
 
-// handle sets a handler that answers at once, and leaves the steps to a coroutine. Nothing removes it.
+// handle sets a handler that answers at once, and leaves the steps to a coroutine. It waits a while for the update,
+// but not for the steps, and does not remove the handler.
 func (f frame) handle(o *reprise.Orchestration, s Step) error {
 	saw := f.seen.of(s.Path)
 	updateOf(s).Handle(o, func(receipt) (receipt, error) {
@@ -122,7 +123,11 @@ func (f frame) handle(o *reprise.Orchestration, s Step) error {
 		}
 		return saw.Receipt, nil
 	})
-	return o.Sleep(lag * 6 / 10)
+	err := o.Within(lag*6/10, func(o *reprise.Orchestration) error { return o.WaitUntil(func() bool { return saw.Receipt != "" }) })
+	if errors.Is(err, reprise.ErrTimeout) {
+		return nil
+	}
+	return err
 }
 
 // silence takes a timeout for consent.

@@ -310,7 +310,7 @@ var sceneParts = map[Feature]struct{ kinds, options, whole, repairs features }{
 		features{Lingers, Tidies, Continue, RelayDies, Polls, Queued, ByParent, ByOutbox}, features{Rewind}},
 	Line: {features{Start, RunAndRaise}, features{Stubborn, Retry, Timed, AfterEnd, Aside, Purged, Down, TakenID, ByParent, ByEntity, ByOutbox},
 		features{CancelOldest, RefuseWhenFull, TwoPlaces, RelayDies, ByParent, ByOutbox, ByEntity, CancelAside, Belated}, features{Rewind, Fork}},
-	Ballot:    {features{Grant, Revoke, Claim}, features{Slow, Stubborn, Stalled, AtEnd}, features{Untidy, Racing}, nil},
+	Ballot:    {features{Grant, Claim, Revoke, Claim}, features{Slow, Stubborn, Stalled, AtEnd}, features{Untidy, Racing}, nil},
 	Transfers: {features{Start, Signal}, features{Slow, Within, Deadline}, nil, nil},
 	Rush:      {features{Start}, features{Busy}, features{Bursts}, nil},
 	Rates:     {features{Start}, features{Down, Busy, Slow}, nil, features{Rewind, Fork}},

@@ -149,9 +149,9 @@ func TestDeadlineInACanceledScope(t *testing.T) {
 // The host cannot read the input of a call that is canceled meanwhile. The outage is not the outcome of that call.
 func TestCanceledCallWithAnUnreadInput(t *testing.T) {
 	c := Case{With: features{Edition2, Workers, FarApart}}
-	for n := range 6 { // one of these calls of the codec reads the input
-		loser := Step{Do: Charge, Fates: []Fate{{Do: CodecOutage, At: Reached, N: n}}}
-		c.Programs = append(c.Programs, Program{Number: n, Steps: []Step{{Do: Race, Steps: []Step{loser, step(Charge, Local)}}}})
+	for n := range 24 { // in some of them, the outage begins when the host reads the input
+		fates := []Fate{{Do: CodecOutage, At: Reached, N: n % 4}, {Do: Cancel, At: Reached}}
+		c.Programs = append(c.Programs, Program{Number: n, Steps: []Step{{Do: Charge, Fates: fates}}})
 	}
 	check(t, c)
 }

@@ -70,7 +70,7 @@ var bugs = []struct {
 	{"an update that has waited is not checked again", "engine/order.go",
 		"&& u.waited", "&& u.waited && !BUG", []Rule{checkHolds}},
 	{"inner code sees the timeout of its scope", "causes.go",
-		"err.cause, err.origin = nil, s.born", "err.cause, err.origin = nil, s.born; if BUG { err.cause = s.cause }", []Rule{cancelHasScope}},
+		"s.cancel(err)", "if BUG && r.edition2() { err.cause = s.cause }; s.cancel(err)", []Rule{cancelHasScope}},
 	{"a section has no grace", "sectionscope.go",
 		"h, late := s.o.h, *err", "if BUG { s.scope.cancel(err); return }; h, late := s.o.h, *err", []Rule{sectionFinishes}},
 }
