@@ -28,7 +28,7 @@ const (
 type plantedBug struct {
 	name, file, old, new string
 	breaks               []Rule
-	with features // each seed has these, because few ordinary ones meet the bug
+	with                 features // each seed has these, because few ordinary ones meet the bug
 }
 
 var bugs = []plantedBug{
@@ -108,8 +108,6 @@ func TestBugsFitTheSource(t *testing.T) { overlay(t) }
 // findBug runs seeds until one breaks a rule of the bug.
 func findBug(t *testing.T, name string) {
 	bug := bugs[slices.IndexFunc(bugs, func(b plantedBug) bool { return b.name == name })]
-		return count(bug.needs, func(f Feature) bool { return p.has(f) }) == len(bug.needs)
-	}
 	for seed := 1; seed <= seedsForABug; seed++ {
 		for _, p := range runCase(t, NewGenerator(seed, bug.with, nil).Case()).Problems {
 			if slices.Contains(bug.breaks, p.Rule) {
