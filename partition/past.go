@@ -386,6 +386,9 @@ func (p *past) looksIn(row int64) bool { return history.Episode{Decided: p.rows[
 // Then it did not help to go back so little.
 func (p *past) failedAtOnce() bool {
 	rewound, first := false, p.windsDownFrom()
+	if p.rewoundIn() > first { // that rewind was for an undo
+		return false
+	}
 	for first > 0 && p.looksIn(first-1) {
 		first--
 	}

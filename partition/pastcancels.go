@@ -46,9 +46,15 @@ func (p *past) windsDownFrom() int64 {
 // whyCleanedUp objects to a rewind if a step has run while the failed code ended its work. The code would forget that,
 // and go on without its lease, for example.
 func (w *rewinding) whyCleanedUp() string {
-	d, _ := w.lastAct()
-	if w.past.gaveUp == 0 || d == nil || !d.isWork() || d.awaited || d.row < w.past.windsDownFrom() {
+	if w.past.gaveUp == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%q has run after the failure, perhaps to clean up; restore what it has undone, and add --allow-repeats", d.name())
+	from := w.past.windsDownFrom()
+	for _, d := range w.inDecidedOrder() {
+		beforeFailure := d.row < from || d.awaited && d.askedRow == from
+		if !beforeFailure && d.mayHaveActed() && d.undo == nil && !d.void && !d.skipped {
+			return fmt.Sprintf("%q has run in or after the turn of the failure, perhaps to clean up; restore what it has undone, and add --allow-repeats", d.name())
+		}
+	}
+	return ""
 }

@@ -63,6 +63,15 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 			})
 			return b.failBeside(o, b.Book.Start(o, "lease"))
 		}},
+		"cleanup by a message": {choice: history.Undone("").AllowRepeats(), refusal: "to clean up", calls: "[late]", code: func(b badDay, o *orch) error {
+			o.Background(func(o *orch) {
+				_ = o.WaitUntilCanceled()
+				_ = o.Shielded(func(o *orch) error {
+					return reprise.NewEvent[none]("free").Send(o, "next", none{})
+				})
+			})
+			return b.failBeside(o, b.ship.Start(o, "late"))
+		}},
 		"timeout behind an own error": {calls: "[parcel]", code: func(b badDay, o *orch) error {
 			if _, err := b.ship.Call(o, "parcel", reprise.Timeout(time.Second)); err != nil {
 				return errors.New("not shipped")
@@ -111,4 +120,40 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARewindForAnUndoDoesNotWidenTheNextOne(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		b := badDay{agency: newAgency(r, 0), repaired: new(atomic.Bool)}
+		var up atomic.Bool
+		flaky := activity(r, "flaky", func(_ context.Context, what string) (none, error) {
+			if !up.Load() {
+				return none{}, reprise.NonRetryable(errors.New("no " + what))
+			}
+			b.calls.add(what)
+			return none{}, nil
+		})
+		order := orchestrator(r, "order", func(o *orch, _ none) (_ none, err error) {
+			if _, err := flaky.Call(o, "coupon"); errors.Is(err, reprise.ErrCanceled) {
+				return none{}, err
+			}
+			if err := o.Sleep(time.Second); err != nil {
+				return none{}, err
+			}
+			var saga reprise.Saga
+			defer saga.Compensate(o, &err)
+			return none{}, b.failBeside(o, reprise.Step(o, &saga, b.Book, flaky, "room"))
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(time.Minute)
+		up.Store(true)
+		must(t, c.Rewind(t.Context(), "a", ""))
+		time.Sleep(time.Minute)
+		b.repaired.Store(true)
+		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: history.RedoUndone}))
+		time.Sleep(time.Minute)
+		expect(t, "the run", describe(c, "a"), "Completed, 0 untaken")
+		expect(t, "calls", b.calls.all(), "[+room room +room]")
+	})
 }
