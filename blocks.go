@@ -79,7 +79,7 @@ func (r *running) letFinish(s *scope, works func() bool) (inTime bool) {
 		return true
 	}
 	inTime = true
-	limit := r.h.CreateNamedTimer("limit for unfinished work", r.h.Now().Add(FinishLimit), func(*engine.Promise) { inTime = false })
+	limit := r.h.CreateNamedTimer(history.FinishLimitTimer, r.h.Now().Add(FinishLimit), func(*engine.Promise) { inTime = false })
 	for inTime && works() {
 		r.h.Wait(func() bool { return !inTime || !works() })
 		r.h.Yield(uint64(s.born))

@@ -48,3 +48,11 @@ func releaseSteps(steps ...sagaStep) {
 		}
 	}
 }
+
+// keepInDoubt has a forced end name an activity that is in its grace. A saga names its own steps.
+func (a *attempts) keepInDoubt() {
+	if f := a.future; !a.inDoubt && !f.noEffect && f.step == nil && !f.o.scope.inBackground() {
+		a.inDoubt = true
+		f.waiters = append(f.waiters, a.o.h.KeepInDoubt(f.taskID, f.what))
+	}
+}

@@ -180,6 +180,8 @@ type attempts struct {
 	requested time.Time
 	// failed is true once the last attempt has failed.
 	failed bool
+	// inDoubt is true after [attempts.keepInDoubt].
+	inDoubt bool
 	// queueAge is that of the first attempt of a sub-orchestration that a queue has taken.
 	queueAge history.QueueAge
 }

@@ -37,7 +37,7 @@ func (s *Section) cancelAfterGrace(err *CanceledError) {
 	if late.Reason = fmt.Sprintf("the %s did not finish within its grace", s.entered.what); err.Reason != "" {
 		late.Reason = err.Reason + "; " + late.Reason
 	}
-	s.grace = h.CreateNamedTimer("grace of a critical section", h.Now().Add(s.o.grace()), func(*engine.Promise) {
+	s.grace = h.CreateNamedTimer(history.SectionGraceTimer, h.Now().Add(s.o.grace()), func(*engine.Promise) {
 		s.cut = s.scope.err == nil
 		s.scope.cancel(&late)
 	})

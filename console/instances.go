@@ -124,7 +124,7 @@ func (l instances) Actions() (all []history.Action) {
 func (instances) Brief(in client.Instance) string {
 	switch {
 	case in.Failure != nil:
-		return history.BriefReason(in.Failure.Text())
+		return history.BriefReason(history.JoinLines(in.Failure.Text()))
 	case len(in.Causes) == 0 && len(in.ToCheck) > 0:
 		return history.BriefReason("to check: " + history.DescribeSteps(in.ToCheck))
 	case len(in.Causes) == 0:

@@ -109,7 +109,7 @@ func awaited(c history.Cause) string {
 		return fmt.Sprintf("%v “%s”", c.Kind, c.Target)
 	case c.Kind == history.WaitsForQueue:
 		return fmt.Sprintf("a place in queue “%s”", c.Target)
-	case c.Kind == history.WaitsForTimer && c.State == history.CodeBacksOff:
+	case c.Kind == history.WaitsForTimer && (c.State == history.CodeBacksOff || c.State == history.WorkFinishes):
 		return c.Reason
 	case c.Kind == history.WaitsForTimer && c.State == history.StepRunsOn:
 		return c.Reason + " to return, or for the end of the grace"

@@ -312,7 +312,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 	unread, oldestUnread, left := x.unreadEvents()
 	return history.Episode{
 		Decided: x.decided, CustomStatus: x.status, Tags: x.tags, Awaits: x.events.awaitedNames(), Buffered: len(x.events.kept) + len(x.updates.arrivals.kept), Untaken: untaken(x.events.kept, x.updates.arrivals.kept),
-		Updates: x.updates.names, Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
+		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left,
 		ToCheck: x.toCheck.forEpisode(x.level), InForce: x.inForce.forEpisode(x.level),

@@ -35,7 +35,8 @@ func (h *Handle) RemoveHandler(name string) {
 	}
 	defer h.PauseHandlers()()
 	q := x.updateQueue(name)
-	q.handle, q.closed = nil, len(q.waiting) == 0
+	q.handle = nil
+	x.updates.setClosed(name, len(q.waiting) == 0)
 	for len(q.arrived) > 0 {
 		if u := q.takeOldest(); !x.handOver(q, u) {
 			h.reply(u.(*Update), nil, handlerHasEnded(name))

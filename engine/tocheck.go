@@ -62,7 +62,12 @@ func (h *Handle) KeepInForce(step *SagaStep, what string) (release func()) {
 	return h.x.inForce.add(named)
 }
 
-// keepLocalInForce does that for a step whose first attempt runs inside [Handle.Do], where the episode may end.
+// KeepInDoubt is like [Handle.KeepInForce] for a step whose outcome is unknown so far.
+func (h *Handle) KeepInDoubt(id int32, what string) (release func()) {
+	return h.x.inForce.add(history.StepToCheck{Step: what, TaskID: id, Cause: history.OutcomeUnknown})
+}
+
+// keepLocalInForce is [Handle.KeepInForce] for a step whose first attempt runs inside [Handle.Do], where the episode may end.
 func (h *Handle) keepLocalInForce(task *LocalTask) (release func()) {
 	if step := h.x.current.purpose.does; step == nil || len(step.tries) > 0 {
 		return func() {}

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -45,16 +44,33 @@ type updates struct {
 // name.
 func (x *Execution) updateQueue(name string) *queue {
 	q := x.updates.arrivals.queue(name)
-	if len(x.updates.names) < len(x.updates.arrivals.queues) {
-		x.updates.names = slices.Sorted(maps.Keys(x.updates.arrivals.queues))
-	}
+	x.updates.setClosed(name, q.closed)
 	return q
+}
+
+// setClosed says whether the updates of a name are refused. Episodes share the names, so these never change in place.
+func (u *updates) setClosed(name string, closed bool) {
+	u.arrivals.queue(name).closed = closed
+	switch i, listed := slices.BinarySearch(u.names, name); {
+	case closed && listed:
+		u.names = slices.Concat(u.names[:i], u.names[i+1:])
+	case !closed && !listed:
+		u.names = slices.Insert(slices.Clip(u.names), i, name)
+	}
+}
+
+// handledUpdates returns the names of the updates that the code can still take.
+func (x *Execution) handledUpdates() []string {
+	if x.endPanicked != nil && x.updates.stopped {
+		return x.updates.arrivals.awaitedNames()
+	}
+	return x.updates.names
 }
 
 // AcceptUpdates lets the updates of a name wait until the code takes them.
 func (h *Handle) AcceptUpdates(name string) {
 	if h.checkUse("wait for an update"); !h.x.unwinding {
-		h.x.updateQueue(name).closed = false
+		h.x.updates.setClosed(name, false)
 	}
 }
 
@@ -64,8 +80,8 @@ func (h *Handle) AcceptUpdates(name string) {
 // [Handle.ReceiveUpdate] was called for it.
 func (h *Handle) CheckUpdates(name string, check ReadOnlyHandler) {
 	if h.checkUse("check updates"); !h.x.unwinding {
-		q := h.x.updateQueue(name)
-		q.check, q.closed = check, false
+		h.x.updateQueue(name).check = check
+		h.x.updates.setClosed(name, false)
 	}
 }
 
@@ -77,7 +93,8 @@ func (h *Handle) HandleUpdates(name string, handle func(*Update)) {
 		return
 	}
 	q := h.x.updateQueue(name)
-	if q.handle, q.closed = handle, false; h.x.edition >= 2 {
+	h.x.updates.setClosed(name, false)
+	if q.handle = handle; h.x.edition >= 2 {
 		h.x.handleBacklog()
 		return
 	}

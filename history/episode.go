@@ -75,7 +75,7 @@ type Episode struct {
 	Left *LeftEvents
 	// Guarded gives a first episode [Note].Guarded if it has no step to carry that. It needs [EffectsLevel].
 	Guarded bool
-	// ToCheck are the oldest steps that a person must check. InForce are those that sagas would undo after a failure; they
+	// ToCheck are the oldest steps that a person must check. InForce are those in a grace, or that sagas would undo; they
 	// stay if the execution is ended without its code. Both need [EditionLevel], and are not changed in place.
 	ToCheck, InForce []StepToCheck
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node

@@ -26,6 +26,11 @@ func BriefReason(reason string) string {
 	return Shorten(strings.ToValidUTF8(reason, "\uFFFD"), 256)
 }
 
+// JoinLines returns the text of joined errors in one line.
+func JoinLines(text string) string {
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), "; ")
+}
+
 // Shorten returns text, or at most its first limit bytes and "…" if it is longer. It does
 // not cut a character in two.
 func Shorten(text string, limit int) string {

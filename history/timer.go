@@ -50,6 +50,15 @@ type AwaitedStep struct {
 // StepRunsOn is the state of a timer that is the grace of an [AwaitedStep]. The reason names the step.
 const StepRunsOn CauseState = "step-runs-on"
 
+// The names of the timers that cancel work when they fire. They are stored.
+const (
+	FinishLimitTimer  = "limit for unfinished work"
+	SectionGraceTimer = "grace of a critical section"
+)
+
+// WorkFinishes is the state of these timers. The reason names the work.
+const WorkFinishes CauseState = "work-finishes"
+
 // String names the functions for people.
 func (s *AwaitedStep) String() string {
 	if s.Child != "" {

@@ -60,7 +60,13 @@ func stepsAtEnd(t *testing.T, c *client.Client) []history.StepToCheck {
 	}
 	in, err := c.Status(t.Context(), "trip")
 	answer, whyErr := c.Why(t.Context(), "trip")
-	if err := errors.Join(err, whyErr); err != nil || !strings.Contains(fmt.Sprint(answer.Sentences), history.DescribeSteps(in.ToCheck)) {
+	numbered := slices.Clone(in.ToCheck)
+	for i, step := range numbered {
+		if step.TaskID != history.NoID {
+			numbered[i].Step += fmt.Sprintf(" (task %d)", step.TaskID)
+		}
+	}
+	if err := errors.Join(err, whyErr); err != nil || !strings.Contains(fmt.Sprint(answer.Sentences), history.DescribeSteps(numbered)) {
 		t.Fatalf("why says %q of %v: %v", answer.Sentences, in.ToCheck, err)
 	}
 	wantListedToCheck(t, c, min(len(in.ToCheck), 1), len(in.ToCheck) > 0)

@@ -67,7 +67,7 @@ func atRest(a advisor, f Facts) Answer {
 	}
 	ended := fmt.Sprintf("%s has ended: %v.", a.id, f.Status)
 	if f.Status == history.Canceled && f.Failure != nil {
-		return Answer{Sentences: []string{ended, fmt.Sprintf("The reason is %q.", history.BriefReason(f.Failure.Message))}}
+		return Answer{Sentences: []string{ended, fmt.Sprintf("The reason is %q.", history.BriefReason(history.JoinLines(f.Failure.Message)))}}
 	}
 	return Answer{Sentences: []string{ended}}
 }
@@ -88,6 +88,12 @@ func aboutSkipped(id history.InstanceID, all []history.Untaken) (sentences []str
 func aboutChecks(id history.InstanceID, steps []history.StepToCheck) []string {
 	if len(steps) == 0 {
 		return nil
+	}
+	steps = slices.Clone(steps)
+	for i, step := range steps {
+		if step.TaskID != history.NoID {
+			steps[i].Step += fmt.Sprintf(" (task %d)", step.TaskID)
+		}
 	}
 	return []string{fmt.Sprintf("Check what %s has done: %s.", id, history.DescribeSteps(steps))}
 }
@@ -277,7 +283,7 @@ func details(c history.Cause, f Facts) (all []string) {
 
 // failed says how an orchestration has failed, and names the first activity that caused it.
 func failed(id history.InstanceID, failure *history.Failure) []string {
-	all := []string{fmt.Sprintf("%s has failed: %q.", id, history.BriefReason(failure.Message))}
+	all := []string{fmt.Sprintf("%s has failed: %q.", id, history.BriefReason(history.JoinLines(failure.Message)))}
 	for f := range failure.All() {
 		if a := f.Activity; a != nil {
 			return append(all, fmt.Sprintf("The error comes from activity %q (task %d) of %s.", a.Name, a.TaskID, a.Instance))

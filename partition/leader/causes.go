@@ -65,6 +65,9 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		}
 	})
 	cs.describeGraces()
+	if cs.err == nil {
+		cs.err = partition.DescribeLimits(s, addr, rec, cs.all)
+	}
 	rd.addQueue(&cs, rec)
 	in.Causes = cs.all
 	for _, c := range cs.all {

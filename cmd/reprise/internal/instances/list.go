@@ -186,7 +186,7 @@ func tagsText(tags map[string]string) string {
 func briefCause(in client.Instance) string {
 	switch {
 	case in.Failure != nil:
-		return cli.Shown([]byte(in.Failure.Text()))
+		return cli.Shown([]byte(history.JoinLines(in.Failure.Text())))
 	case len(in.Causes) > 0 && reason.Code(in.Causes[0].Code) == reason.UnknownName: // it offers a similar name
 		return cli.Shown([]byte(in.Causes[0].Reason))
 	case len(in.Waiting) > 0:

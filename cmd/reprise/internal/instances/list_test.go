@@ -46,3 +46,10 @@ func TestListOffersASimilarName(t *testing.T) {
 		t.Errorf("the table shows %q", got)
 	}
 }
+
+func TestListKeepsJoinedErrorsApart(t *testing.T) {
+	got := briefCause(client.Instance{Failure: &history.Failure{Message: "a bug\ncheck by hand"}})
+	if want := "a bug; check by hand"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
