@@ -161,8 +161,7 @@ func (s *scope) canceledFor(b *branch) *CanceledError {
 // whyNoStep returns why a branch must not start or send anything in the scope, or nil.
 func (s *scope) whyNoStep(b *branch) *CanceledError {
 	block := s.finishingBlock()
-	if s.err != nil || block == nil || block.finishing.admitsAll || b.mayGoOn(block) ||
-		s.find(func(s *scope) bool { return s.background || s == block }) != block {
+	if s.err != nil || block == nil || block.finishing.admitsAll || b.mayGoOn(block) || s.inBackgroundOf(block) {
 		return s.canceledFor(b)
 	}
 	return block.finishing.err

@@ -17,7 +17,11 @@ type branch struct {
 	// home is the scope in which it began, and scope is the innermost one that it has entered.
 	home, scope *scope
 
-	duty *duty
+	duty duty
+	// called is true if it has begun a call for its duty.
+	called bool
+	// team is the one to which it belongs, and started the one that its next coroutine joins. Both may be nil.
+	team, started *team
 
 	// awaits is the future in whose Await it is. queues is true while it waits for a lock or a semaphore.
 	awaits *future
@@ -48,13 +52,16 @@ func (r *running) branch() *branch {
 // newBranch returns a branch in the scope of o. From edition 2 on it has a part of that scope, so that a saga can cancel
 // it alone.
 func (o *Orchestration) newBranch(starter *branch) *branch {
-	b := &branch{born: nextMoment(), starter: starter, home: o.scope, duty: noDuty}
+	b := &branch{born: nextMoment(), starter: starter, home: o.scope}
 	if o.edition2() {
 		b.home = o.scope.newPart(starter)
 		b.home.branch = b
 	}
 	if b.scope = b.home; starter != nil {
-		if b.duty = starter.duty; starter.stopped == b.home.whyNoMessage() {
+		if starter.started == nil {
+			starter.started = &team{}
+		}
+		if b.duty, b.team = starter.duty, starter.started; starter.stopped == b.home.whyNoMessage() {
 			b.stopped = starter.stopped
 		}
 	}
@@ -67,6 +74,7 @@ func (r *running) runBranch(b *branch, fn func()) {
 		defer b.home.exit()
 	}
 	r.h.AsBranch(b, fn)
+	b.giveResult()
 }
 
 // queue notes that the branch waits for a lock or a semaphore, until done is called.

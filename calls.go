@@ -35,6 +35,7 @@ func (o *Orchestration) newCall(what string) *future {
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
+		b.called = true
 		f.cleanup = b.undoes > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}

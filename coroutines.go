@@ -122,6 +122,7 @@ func NewChannel[T any](capacity int) *Channel[T] { return &Channel[T]{capacity: 
 // Send sends a value. If the buffer is full, it waits for a receiver. The error is
 // [ErrClosed], or the *[CanceledError] of the scope of o; then the value was not sent.
 func (c *Channel[T]) Send(o *Orchestration, v T) error {
+	o.branch().giveResult()
 	switch {
 	case c.closed:
 		return ErrClosed
@@ -138,7 +139,14 @@ func (c *Channel[T]) Send(o *Orchestration, v T) error {
 // Receive waits for the next value. The error is [ErrClosed] if the channel is closed and
 // empty, or the *[CanceledError] of the scope of o.
 func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
-	defer o.seekWork()()
+	v, err := c.receive(o)
+	if err == nil && o.edition2() && !o.h.ReadOnly() {
+		o.woken()
+	}
+	return v, err
+}
+
+func (c *Channel[T]) receive(o *Orchestration) (T, error) {
 	var v T
 	switch {
 	case len(c.buffer) > 0:

@@ -14,35 +14,55 @@ type duty struct {
 	update   bool
 	// holder has taken the message, or was woken after it.
 	holder *branch
-	// settled is true once the holder has waited for a result of its coroutines. The others have then lost their race.
-	settled bool
 }
 
-// noDuty never changes.
-var noDuty = &duty{}
+// team has the coroutines that a branch has started for one message.
+type team struct {
+	// hasResult is true once one of them has ended, or sent on a channel. decided is true once their starter has then
+	// passed a wait for a channel or a condition. Those that still run when the block ends have lost a race.
+	hasResult, decided bool
+}
 
 // accept notes that a branch has taken a message.
 func (r *running) accept(b *branch, d duty) {
 	d.accepted, d.holder = nextMoment(), b
-	if r.lastDuty = d; !b.stemsFromHandler() {
-		b.duty = &d
+	r.lastDuty = d
+	b.takeOn(d)
+}
+
+func (b *branch) takeOn(d duty) {
+	if !b.stemsFromHandler() {
+		d.holder = b
+		b.duty, b.started, b.called = d, nil, false
 	}
 }
 
-// seekWork is called before the running branch waits for a channel or a condition, and woken after that. The branch then
-// works on the newest message, if that may have been handed to it.
-func (r *running) seekWork() (woken func()) {
-	b, waits := r.branch(), r.h.Waits()
-	return func() {
-		switch d := r.lastDuty; {
-		case !r.edition2() || b.stemsFromHandler():
-		case d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()):
-			d.holder, b.duty = b, &d
-		case b.duty.holder == b && r.h.Waits() != waits:
-			next := *b.duty
-			b.duty.settled, b.duty = true, &next
+// woken is called when the running branch has passed a wait for a channel or a condition. It has got a result of its
+// coroutines, or the newest message may have been handed to it.
+func (r *running) woken() {
+	b := r.branch()
+	if b.started != nil && b.started.hasResult {
+		b.started.decided, b.started = true, nil
+	}
+	if d := r.lastDuty; d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()) {
+		b.takeOn(d)
+	}
+}
+
+func (b *branch) giveResult() {
+	if b.team != nil {
+		b.team.hasResult = true
+	}
+}
+
+// hasDutyIn reports whether the branch may work on a message that the block has accepted, and has lost no race.
+func (b *branch) hasDutyIn(block *scope) bool {
+	for up := b; up != b.duty.holder && up.team != nil; up = up.starter {
+		if up.team.decided {
+			return false
 		}
 	}
+	return b.duty.accepted > block.born
 }
 
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
@@ -51,13 +71,13 @@ func (b *branch) stemsFromHandler() bool { return b.duty.holder != nil && b.duty
 // serves reports whether the branch certainly works on a message that the block has accepted. What the block's own
 // function has started after a message may as well be a reminder.
 func (b *branch) serves(block *scope) bool {
-	return b.duty.accepted > block.born && !b.duty.settled && b.duty.holder != block.opener
+	return b.hasDutyIn(block) && b.duty.holder != block.opener
 }
 
 // mayGoOn reports whether the branch may start steps while the block finishes. In doubt it may if a caller has got a reply,
 // or if the run goes on as new.
 func (b *branch) mayGoOn(block *scope) bool {
-	return b.serves(block) || b.duty.accepted > block.born && !b.duty.settled && (b.duty.update || block.finishing.continues)
+	return b.serves(block) || b.hasDutyIn(block) && (b.duty.update || block.finishing.continues)
 }
 
 // worksFor reports whether the branch is between two steps of work that the finishing block waits for.
@@ -72,6 +92,14 @@ func (b *branch) worksFor(block *scope) bool {
 	default:
 		return b.serves(block) && f.due.Before(block.finishing.until)
 	}
+}
+
+// whyNoSleep returns why a finishing block around the scope ends a sleep of the branch at once, or nil.
+func (s *scope) whyNoSleep(b *branch) *CanceledError {
+	if block := s.finishingBlock(); block != nil && !b.serves(block) && !s.inBackgroundOf(block) {
+		return block.finishing.err
+	}
+	return nil
 }
 
 // stage is what a branch does when a cancellation reaches it.
@@ -94,11 +122,11 @@ func (b *branch) stageAt(messages ...*future) stage {
 // losesWork reports whether a cancellation from outside keeps the branch from its work on a message.
 func (b *branch) losesWork(err *CanceledError, at stage) bool {
 	switch {
-	case min(b.born, b.duty.accepted) <= err.scopeBorn, at == seeksWork && !b.stemsFromHandler():
+	case min(b.born, b.duty.accepted) <= err.scopeBorn, at == seeksWork && !b.stemsFromHandler() && (b.duty.holder == b || !b.called):
 		return false
 	case b.home.cutsShort(err):
 		block := b.home.finishingBlock()
-		return at == startsStep || b.serves(block) || block.finishing.continues && b.mayGoOn(block)
+		return at == startsStep || b.called || b.serves(block) || block.finishing.continues && b.mayGoOn(block)
 	}
 	return b.stemsFromHandler()
 }

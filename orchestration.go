@@ -85,7 +85,7 @@ func newOrchestration(h *engine.Handle, r *Registry) *Orchestration {
 	started := h.Started()
 	root := newScope(nil, nil)
 	codec := &codecs.Scope{Codec: r.codec, Execution: h, Custom: isCustom(r.codec)}
-	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root, duty: noDuty}}, scope: root}
+	o := &Orchestration{running: &running{h: h, codec: codec, registry: r, root: root, main: branch{home: root, scope: root}}, scope: root}
 	root.opener = &o.main
 	if envelope.HidesErrors(r.codec) {
 		h.OnPanic(func(f *history.Failure) *history.Failure { return envelope.SealFailure(r.codec, f) })
@@ -199,7 +199,6 @@ func (o *Orchestration) wait(ready func() bool) { o.h.Wait(ready) }
 // [Orchestration.Within].
 func (o *Orchestration) WaitUntil(ready func() bool) error {
 	b := o.branch()
-	defer o.seekWork()()
 	var asked []*future
 	defer func() { stopListening(asked...) }()
 	err := o.waitUntil(seeksWork, func() (done bool) { // another coroutine may call it
@@ -212,6 +211,7 @@ func (o *Orchestration) WaitUntil(ready func() bool) error {
 		if i := slices.IndexFunc(asked, func(f *future) bool { return f.aborted && f.canceled != error(ErrCanceled) }); i >= 0 {
 			return o.refuse(asked[i].canceled, seeksWork)
 		}
+		o.woken()
 	}
 	return err
 }

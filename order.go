@@ -101,8 +101,8 @@ func (f *future) tryTake() bool {
 	if !f.aborted && (f.message == nil || f.seen) {
 		return f.done
 	}
-	if !f.aborted && f.o.branch().scope.whyNoMessage() == errReturned {
-		return false
+	if s := f.o.branch().scope; !f.aborted && s.whyNoMessage() == errReturned {
+		f = f.o.in(s).newMessage(f.what) // a canceled one, as Await would find it
 	}
 	asked := f.o.branch().condition
 	if asked == nil {

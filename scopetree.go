@@ -119,6 +119,10 @@ func (s *scope) inBackground() bool {
 	return s.find(func(s *scope) bool { return s.background }) != nil
 }
 
+func (s *scope) inBackgroundOf(block *scope) bool {
+	return s.find(func(s *scope) bool { return s.background || s == block }) != block
+}
+
 // inCanceled reports whether the scope or one around it is canceled, also behind a shield or a section.
 func (s *scope) inCanceled() bool { return s.find(func(s *scope) bool { return s.err != nil }) != nil }
 

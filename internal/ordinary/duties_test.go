@@ -162,3 +162,62 @@ const cut = `the work of update "pay" of an earlier execution was canceled befor
 //
 //reprisevet:ignore the replay must differ from the first run
 func deployed(o *orch) bool { return time.Since(o.Now()) > 100*time.Second }
+
+func TestCoroutinesAfterAnUpdate(t *testing.T) {
+	const named, oneHotel = `the work of update "pay" was canceled before it had finished`, "book-ritz ask-savoy"
+	// after starts a coroutine when it has replied to an update, and then goes on with rest.
+	after := func(work, rest func(*orch) error) func(*orch) error {
+		return func(o *orch) error {
+			asked, err := Pay.Receive(o).Await(o)
+			if err != nil {
+				return err
+			}
+			asked.Reply(none{}, nil)
+			o.Go(func(o *orch) { _ = work(o) })
+			return rest(o)
+		}
+	}
+	transfer := func(between func(*orch) error) func(*orch) error {
+		return func(o *orch) error {
+			if err := errors.Join(steps(o, "debit"), between(o)); err != nil {
+				return err
+			}
+			return steps(o, "credit")
+		}
+	}
+	sleeps := func(d time.Duration) func(*orch) error { return func(o *orch) error { return o.Sleep(d) } }
+	nothing := func(*orch) error { return nil }
+	tell(t, map[string]story{
+		"two steps": {after(transfer(nothing), nothing), pays, "Completed 21s", "debit credit", ""},
+		"a pause":   {after(transfer(sleeps(time.Second)), nothing), pays, "Completed 11s", "debit", named},
+		"a confirmation": {after(transfer(func(o *orch) error { return errorOf(Approved.Await(o)) }), nothing),
+			pays, "Completed 11s", "debit", named},
+		"a race inside": {after(hotels, sleeps(20*time.Second)), pays, "Completed 1m1s", oneHotel, named},
+		"a reminder beside a call": {
+			code: after(func(o *orch) error {
+				if err := o.Sleep(30 * time.Second); err != nil {
+					return err
+				}
+				return steps(o, "late-fee")
+			}, func(o *orch) error { Deaf.Start(o, "mail"); return nil }),
+			meanwhile: pays, end: "Completed 1m1s", effects: "mail",
+		},
+		"another update during a race": {
+			code: func(o *orch) error {
+				paid := false
+				Pay.Handle(o, func(int) (none, error) { paid = true; return none{}, nil })
+				return errors.Join(o.WaitUntil(func() bool { return paid }), hotels(o))
+			},
+			meanwhile: func(t *testing.T, c *client.Client) { pays(t, c); pays(t, c) },
+			end:       "Completed 1m1s", effects: oneHotel, toCheck: named,
+		},
+		"a condition after ContinueAsNew": {
+			code: func(o *orch) error {
+				var group reprise.WaitGroup
+				group.Go(o, func(o *orch) { _ = o.WaitUntil(Approved.Receive(o).Done) })
+				return errors.Join(o.Sleep(time.Second), Story.ContinueAsNew(o, 1), group.Wait(o))
+			},
+			end: "Completed 1s",
+		},
+	})
+}
