@@ -35,14 +35,14 @@
 //   - Why an instance waits: causes.go, retrycauses.go, untaken.go, attempts.go, queuereports.go
 //   - Lists, counts and traces: list.go, lister.go, indexer.go, groups.go, overview.go, hubcounts.go, trends.go, recall.go,
 //     workload.go, workcounts.go, tracer.go
-//   - Instances in memory: instances.go, inbox.go, footprint.go, payloadcache.go, claims.go, memorylines.go,
+//   - Instances in memory: instances.go, inbox.go, arrivalorder.go, footprint.go, payloadcache.go, claims.go, memorylines.go,
 //     outputs.go
 //   - Whose turn is next: runnable.go, readylist.go, turnqueues.go, pace.go, workerlines.go
 //   - Running a turn: episodes.go, replays.go, turns.go, turnsize.go, untried.go
 //   - Parked instances: parking.go, trials.go, workers.go, stuck.go, abandonedepisodes.go, endsprocess.go,
 //     flowlevel.go
 //   - Activities: activities.go, scheduled.go, results.go, tokens.go, heartbeats.go, activitylimits.go,
-//     attemptrecords.go, abandoned.go, graces.go
+//     attemptrecords.go, abandoned.go, graces.go, taskcancel.go
 //   - Activities that wait: activityqueue.go, waitingqueues.go, diskqueues.go, servequeues.go,
 //     waitinginputs.go, heldactivities.go
 //   - Activities across crashes: activityrecovery.go, latesurvey.go, notbegun.go, atmostonce.go,
@@ -57,7 +57,7 @@
 //   - Owning a limiter: limiters.go, limitergrants.go, limiterturns.go, limiterstandby.go, limitersweep.go,
 //     limiterrequests.go
 //   - Streams: streampublish.go, streamwrites.go, tokenwrites.go, streamreads.go, streamtails.go
-//   - Overload: admission.go, overload.go, strain.go, backpressure.go, fullentities.go, hublimits.go,
+//   - Overload: admission.go, overload.go, strain.go, backpressure.go, overrun.go, fullentities.go, hublimits.go,
 //     space.go
 //   - Deletion: purge.go, purger.go, sweeper.go, retention.go, archives.go, expiry.go, emptyhub.go,
 //     hubdeletion.go
