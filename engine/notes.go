@@ -42,6 +42,9 @@ type notes struct {
 	queueAge       history.QueueAge // of the child that is being started
 	// gaveUp and woundDown are the positions of the episodes in which the last [Handle.WindDown] began and ended.
 	gaveUp, woundDown int64
+	// acts counts the steps and messages that are no undo. cleanedUp is the last episode that has ended a WindDown with any.
+	acts      int
+	cleanedUp int64
 	// missing are the notes that the history lacks, and missingBytes their size.
 	missing      history.Notes
 	missingBytes int
@@ -72,13 +75,17 @@ func (x *Execution) episodePosition() int64 { return int64(x.historyEvents) + 1 
 // goes back to here. Blocks that fail one after the other count as one.
 func (h *Handle) WindDown() (done func()) {
 	x := h.x
-	began := cmp.Or(x.gaveUpEarlier(), x.episodePosition())
-	return func() { x.notes.gaveUp, x.notes.woundDown = began, x.episodePosition() }
+	began, acts := cmp.Or(x.gaveUpAt(), x.episodePosition()), x.notes.acts
+	return func() {
+		if x.notes.gaveUp, x.notes.woundDown = began, x.episodePosition(); x.notes.acts > acts {
+			x.notes.cleanedUp = x.notes.woundDown
+		}
+	}
 }
 
-// gaveUpEarlier returns [history.Note].GaveUp for an end in this episode.
-func (x *Execution) gaveUpEarlier() int64 {
-	if n := &x.notes; n.woundDown == x.episodePosition() && n.gaveUp < n.woundDown {
+// gaveUpAt returns [history.Note].GaveUp for an end in this episode.
+func (x *Execution) gaveUpAt() int64 {
+	if n := &x.notes; n.woundDown == x.episodePosition() && (n.gaveUp < n.woundDown || n.cleanedUp == n.woundDown) {
 		return n.gaveUp
 	}
 	return 0
@@ -133,7 +140,7 @@ func (x *Execution) annotate(e *history.Event) {
 	writes := !x.replay.active && x.level >= history.EffectsLevel
 	if end, ok := e.Body.(*history.ExecutionCompleted); ok {
 		if writes && x.notes.missingBytes == 0 && end.Status != history.Completed && end.Status != history.ContinuedAsNew {
-			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: x.notes.guardsRewinds, GaveUp: x.gaveUpEarlier()}.Extra()
+			e.Extra = history.Note{ClockRead: x.notes.unnotedRead, Guarded: x.notes.guardsRewinds, GaveUp: x.gaveUpAt()}.Extra()
 		}
 		return
 	}
@@ -157,7 +164,9 @@ func (x *Execution) annotate(e *history.Event) {
 	task, _ := e.Body.(*history.TaskScheduled)
 	atMostOnce := task != nil && task.Options != nil && task.Options.AtMostOnce
 	clockRead, guarded := x.notes.unnotedRead, x.notes.guardsRewinds && (x.notes.unnotedFailure || p.undoes != nil || atMostOnce || !x.notes.acted)
-	x.notes.acted = true
+	if x.notes.acted = true; p.undoes == nil {
+		x.notes.acts++
+	}
 	if x.notes.unnotedRead, x.notes.unnotedFailure = 0, local && run.Failure != nil; !writes {
 		clockRead, guarded = 0, false
 	}

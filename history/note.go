@@ -55,8 +55,8 @@ type Note struct {
 	// or message: that of the run, and that after a step has failed or was canceled. It also refuses a fork, for which
 	// the [OrchestratorStarted] of a first episode without a step has it, too.
 	Guarded bool
-	// GaveUp is set on a failed end if the code has failed in an earlier episode, and has only ended its work since. It is
-	// the position of that episode, like ClockRead. It needs [EditionLevel].
+	// GaveUp is set on a failed end if the code has needed further episodes or steps to end its work. It is the position
+	// of the episode in which it failed, like ClockRead. It needs [EditionLevel].
 	GaveUp int64
 
 	// The other fields are for [ExecutionRewound].

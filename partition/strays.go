@@ -39,7 +39,13 @@ func noteStrays(a Address, r *Record, t Turn) error {
 		}
 		if len(more) > 0 {
 			r.strays = r.strays.With(t.Ended, more...)
-			r.repeated = r.repeated || r.Place != nil && e.Body.Kind() == history.KindTaskCompleted
+		}
+		if len(more) > 0 && r.Place != nil && e.Body.Kind() == history.KindTaskCompleted {
+			note, err := e.Note() // it has strays only from format level 7 on
+			if err != nil {
+				return err
+			}
+			r.repeated = r.repeated || len(note.Strays) > 0
 		}
 	}
 	return nil

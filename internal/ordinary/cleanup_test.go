@@ -1,0 +1,51 @@
+package ordinary
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+)
+
+func TestRewindForgetsNoCleanup(t *testing.T) {
+	for _, how := range []string{"message", "local", "activity"} {
+		t.Run(how, func(t *testing.T) {
+			simulated(t, func(t *testing.T, r *registry) {
+				effects := bindStory(r)
+				var repaired atomic.Bool
+				//reprisevet:ignore repaired stands for a new release
+				order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+					_ = steps(o, "lease")
+					o.Background(func(o *orch) {
+						_ = o.WaitUntilCanceled()
+						_ = o.Shielded(func(o *orch) error {
+							switch how {
+							case "local":
+								return errorOf(Undo.Call(o, "lease", reprise.Local()))
+							case "activity":
+								return errorOf(Undo.Call(o, "lease"))
+							}
+							return reprise.NewEvent[none]("free").Send(o, "next", none{})
+						})
+					})
+					if _ = o.Sleep(time.Second); !repaired.Load() {
+						return none{}, errors.New("a bug")
+					}
+					return none{}, steps(o, "write")
+				})
+				c := start(t, r)
+				run(t, c, order, "a", none{})
+				time.Sleep(time.Minute)
+				repaired.Store(true)
+				err := c.Rewind(t.Context(), "a", "")
+				time.Sleep(time.Minute)
+				if !errors.Is(err, client.ErrRefused) {
+					t.Errorf("got %v; the run is %s; effects %v", err, describe(c, "a"), effects.all())
+				}
+			})
+		})
+	}
+}
