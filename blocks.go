@@ -21,6 +21,7 @@ const FinishLimit = 10 * time.Minute
 type finishing struct {
 	// err ends waits for messages, and refuses new steps.
 	err   *CanceledError
+	since moment
 	until time.Time
 	// admitsAll is true until each coroutine has come to its next wait.
 	admitsAll bool
@@ -59,7 +60,7 @@ func (r *running) endBlock(s *scope, err error, ended *CanceledError, wait func(
 	if err != nil && !IsContinueAsNew(searchable(err)) {
 		defer r.h.WindDown()()
 	} else if s.err == nil && !s.isEmpty() {
-		s.finishing = &finishing{err: ended, until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
+		s.finishing = &finishing{err: ended, since: nextMoment(), until: r.h.Now().Add(FinishLimit), admitsAll: true, continues: err != nil}
 		if s.stopMessages(ended); len(s.inner) > 0 {
 			r.h.Yield(uint64(s.born))
 		}

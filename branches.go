@@ -20,8 +20,8 @@ type branch struct {
 	duty duty
 	// called is true if it has begun a call for its duty.
 	called bool
-	// team is the one to which it belongs, and started the one that its next coroutine joins. Both may be nil.
-	team, started *team
+	// watched is when it last asked a channel or a condition, and timerFired when one of its timers last fired.
+	watched, timerFired moment
 
 	// awaits is the future in whose Await it is. queues is true while it waits for a lock or a semaphore.
 	awaits *future
@@ -58,10 +58,7 @@ func (o *Orchestration) newBranch(starter *branch) *branch {
 		b.home.branch = b
 	}
 	if b.scope = b.home; starter != nil {
-		if starter.started == nil {
-			starter.started = &team{}
-		}
-		if b.duty, b.team = starter.duty, starter.started; starter.stopped == b.home.whyNoMessage() {
+		if b.duty = starter.duty; starter.stopped == b.home.whyNoMessage() {
 			b.stopped = starter.stopped
 		}
 	}
@@ -74,7 +71,6 @@ func (r *running) runBranch(b *branch, fn func()) {
 		defer b.home.exit()
 	}
 	r.h.AsBranch(b, fn)
-	b.giveResult()
 }
 
 // queue notes that the branch waits for a lock or a semaphore, until done is called.

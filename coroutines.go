@@ -122,7 +122,6 @@ func NewChannel[T any](capacity int) *Channel[T] { return &Channel[T]{capacity: 
 // Send sends a value. If the buffer is full, it waits for a receiver. The error is
 // [ErrClosed], or the *[CanceledError] of the scope of o; then the value was not sent.
 func (c *Channel[T]) Send(o *Orchestration, v T) error {
-	o.branch().giveResult()
 	switch {
 	case c.closed:
 		return ErrClosed
@@ -139,8 +138,9 @@ func (c *Channel[T]) Send(o *Orchestration, v T) error {
 // Receive waits for the next value. The error is [ErrClosed] if the channel is closed and
 // empty, or the *[CanceledError] of the scope of o.
 func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
+	o.branch().watched = nextMoment()
 	v, err := c.receive(o)
-	if err == nil && o.edition2() && !o.h.ReadOnly() {
+	if err == nil && o.edition2() {
 		o.woken()
 	}
 	return v, err

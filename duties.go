@@ -16,13 +16,6 @@ type duty struct {
 	holder *branch
 }
 
-// team has the coroutines that a branch has started for one message.
-type team struct {
-	// hasResult is true once one of them has ended, or sent on a channel. decided is true once their starter has then
-	// passed a wait for a channel or a condition. Those that still run when the block ends have lost a race.
-	hasResult, decided bool
-}
-
 // accept notes that a branch has taken a message.
 func (r *running) accept(b *branch, d duty) {
 	d.accepted, d.holder = nextMoment(), b
@@ -33,51 +26,49 @@ func (r *running) accept(b *branch, d duty) {
 func (b *branch) takeOn(d duty) {
 	if !b.stemsFromHandler() {
 		d.holder = b
-		b.duty, b.started, b.called = d, nil, false
+		b.duty, b.called = d, false
 	}
 }
 
-// woken is called when the running branch has passed a wait for a channel or a condition. It has got a result of its
-// coroutines, or the newest message may have been handed to it.
+// woken is called when the running branch has passed a wait for a channel or a condition. The newest message may have
+// been handed to it.
 func (r *running) woken() {
 	b := r.branch()
-	if b.started != nil && b.started.hasResult {
-		b.started.decided, b.started = true, nil
-	}
 	if d := r.lastDuty; d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()) {
 		b.takeOn(d)
 	}
 }
 
-func (b *branch) giveResult() {
-	if b.team != nil {
-		b.team.hasResult = true
-	}
-}
-
-// hasDutyIn reports whether the branch may work on a message that the block has accepted, and has lost no race.
-func (b *branch) hasDutyIn(block *scope) bool {
-	for up := b; up != b.duty.holder && up.team != nil; up = up.starter {
-		if up.team.decided {
-			return false
-		}
-	}
-	return b.duty.accepted > block.born
-}
-
 // stemsFromHandler reports whether the branch runs for the handler of an update. All that it does belongs to that.
 func (b *branch) stemsFromHandler() bool { return b.duty.holder != nil && b.duty.holder.isHandler() }
 
-// serves reports whether the branch certainly works on a message that the block has accepted. What the block's own
-// function has started after a message may as well be a reminder.
+// serves reports whether the branch works on a message that the block has accepted, without the block's own function.
+// That function cannot know of the work, so its return must not change it.
 func (b *branch) serves(block *scope) bool {
-	return b.hasDutyIn(block) && b.duty.holder != block.opener
+	return b.duty.accepted > block.born && b.duty.holder != block.opener
 }
 
-// mayGoOn reports whether the branch may start steps while the block finishes. In doubt it may if a caller has got a reply,
-// or if the run goes on as new.
+// mayGoOn reports whether the branch may start steps while the block finishes. What the block's own function has started
+// after a message may as well be a reminder, or the loser of a race. A refused step is named.
 func (b *branch) mayGoOn(block *scope) bool {
-	return b.serves(block) || b.hasDutyIn(block) && (b.duty.update || block.finishing.continues)
+	switch end := block.finishing; {
+	case b.serves(block):
+		return true
+	case b.duty.accepted < block.born || b.timerFired > end.since:
+		return false
+	case b.isWatchedBy(block.opener):
+		return b.duty.update && end.continues
+	default:
+		return b.duty.update || end.continues
+	}
+}
+
+// isWatchedBy reports whether a function has waited for a channel or a condition since it started the branch.
+func (b *branch) isWatchedBy(function *branch) bool {
+	for b != nil && b.starter != function {
+		b = b.starter
+	}
+	return b != nil && b.born < function.watched
 }
 
 // worksFor reports whether the branch is between two steps of work that the finishing block waits for.
@@ -92,14 +83,6 @@ func (b *branch) worksFor(block *scope) bool {
 	default:
 		return b.serves(block) && f.due.Before(block.finishing.until)
 	}
-}
-
-// whyNoSleep returns why a finishing block around the scope ends a sleep of the branch at once, or nil.
-func (s *scope) whyNoSleep(b *branch) *CanceledError {
-	if block := s.finishingBlock(); block != nil && !b.serves(block) && !s.inBackgroundOf(block) {
-		return block.finishing.err
-	}
-	return nil
 }
 
 // stage is what a branch does when a cancellation reaches it.
@@ -126,7 +109,7 @@ func (b *branch) losesWork(err *CanceledError, at stage) bool {
 		return false
 	case b.home.cutsShort(err):
 		block := b.home.finishingBlock()
-		return at == startsStep || b.called || b.serves(block) || block.finishing.continues && b.mayGoOn(block)
+		return at == startsStep || b.called || b.serves(block) || block.finishing.continues
 	}
 	return b.stemsFromHandler()
 }

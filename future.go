@@ -31,15 +31,9 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 		}
 		return f.outcome()
 	}
-	var stop *CanceledError
-	o.wait(func() bool {
-		if stop = o.scope.err; stop == nil && !f.f.due.IsZero() {
-			stop = o.scope.whyNoSleep(b)
-		}
-		return f.f.done || stop != nil && !f.f.ending
-	})
+	o.wait(func() bool { return f.f.done || o.scope.err != nil && !f.f.ending })
 	if !f.f.done {
-		return *new(T), o.refuse(stop, waits)
+		return *new(T), o.refuse(o.scope.err, waits)
 	}
 	return f.outcome()
 }

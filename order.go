@@ -101,10 +101,13 @@ func (f *future) tryTake() bool {
 	if !f.aborted && (f.message == nil || f.seen) {
 		return f.done
 	}
-	if s := f.o.branch().scope; !f.aborted && s.whyNoMessage() == errReturned {
-		f = f.o.in(s).newMessage(f.what) // a canceled one, as Await would find it
-	}
 	asked := f.o.branch().condition
+	if s := f.o.branch().scope; !f.aborted && s.whyNoMessage() == errReturned {
+		if asked == nil {
+			return false
+		}
+		f = f.o.in(s).newMessage(f.what) // a canceled one, which ends WaitUntil with its error
+	}
 	if asked == nil {
 		listen(f)
 		defer stopListening(f)

@@ -51,8 +51,8 @@ type exchange struct {
 //
 // An error also is [reprise.ErrOutcomeUnknown] if the server may have acted in any attempt, so a saga undoes the
 // call. After an attempt without an answer, a last status from 400 on is such an error, unless it is expected. Before
-// edition 2, only 409, 429 and 5xx are.
-// Neither holds for GET, HEAD, OPTIONS and TRACE, which only read.
+// edition 2, only 409, 429 and 5xx are. None of this applies to
+// GET, HEAD, OPTIONS and TRACE, which only read.
 func Call(o *reprise.Orchestration, r Request) (Response, error) {
 	c := newCall(o)
 	resp, err := c.do(r)

@@ -36,7 +36,7 @@ func LoseAnswers() ExploreOption { return func(e *explorer) { e.optional.lose = 
 
 // StallRuns makes [Explore] suspend a run at each of its waits, for up to the given time. Messages, results and timers
 // pile up meanwhile, as when no worker is there. Choose more than the deadlines that you want to test. With 0 there
-// are no stalls.
+// are no stalls. A stall ends by resuming the run, so leave it out of a test that suspends runs itself.
 func StallRuns(longest time.Duration) ExploreOption {
 	return func(e *explorer) { e.optional.stall, e.optional.stallSet = longest, true }
 }

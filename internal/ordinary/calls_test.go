@@ -3,6 +3,7 @@ package ordinary
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/reprise-run/reprise"
@@ -102,5 +103,17 @@ func TestACancellationBelongsToItsScope(t *testing.T) {
 			code: inSection("a", "b", "c", "d", "e"), meanwhile: cancels, end: "Canceled 40s canceled", effects: "a b c d",
 			toCheck: "the critical section over @purse@ann was canceled before it had finished",
 		},
+	})
+}
+
+func TestGraceOfTheRegistry(t *testing.T) {
+	if reprise.NewRegistry(reprise.WithGrace(0)).Err() == nil {
+		t.Error("a grace of 0 is accepted")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		story{
+			code:      func(o *orch) error { return errorOf(Deaf.Call(o, "a")) },
+			meanwhile: cancels, end: "Completed 1m0s", effects: "a",
+		}.run(t, reprise.NewRegistry(reprise.Edition(2), reprise.WithGrace(2*time.Minute)))
 	})
 }

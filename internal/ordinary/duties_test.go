@@ -192,7 +192,8 @@ func TestCoroutinesAfterAnUpdate(t *testing.T) {
 		"a pause":   {after(transfer(sleeps(time.Second)), nothing), pays, "Completed 11s", "debit", named},
 		"a confirmation": {after(transfer(func(o *orch) error { return errorOf(Approved.Await(o)) }), nothing),
 			pays, "Completed 11s", "debit", named},
-		"a race inside": {after(hotels, sleeps(20*time.Second)), pays, "Completed 1m1s", oneHotel, named},
+		"a race in its own scope": {after(func(o *orch) error { return o.Scope(hotels) }, sleeps(20*time.Second)),
+			pays, "Completed 1m1s", oneHotel, ""},
 		"a reminder beside a call": {
 			code: after(func(o *orch) error {
 				if err := o.Sleep(30 * time.Second); err != nil {
@@ -200,7 +201,7 @@ func TestCoroutinesAfterAnUpdate(t *testing.T) {
 				}
 				return steps(o, "late-fee")
 			}, func(o *orch) error { Deaf.Start(o, "mail"); return nil }),
-			meanwhile: pays, end: "Completed 1m1s", effects: "mail",
+			meanwhile: pays, end: "Completed 1m1s", effects: "mail", toCheck: named,
 		},
 		"another update during a race": {
 			code: func(o *orch) error {

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestFixedSeeds(t *testing.T) {
-	seeds := dose.Of(5, dose.Hunt(16, 34))
+	seeds := dose.Of(5, dose.Hunt(20, 34))
 	if pairs := hunt(t, 1, func(done int) bool { return done < seeds }); pairs[[2]Feature{Charge, Crash}] == 0 {
 		t.Error("no charge has met a crash")
 	}
