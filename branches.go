@@ -35,6 +35,8 @@ type branch struct {
 	named bool
 	// actedLate is true if one of its calls has succeeded in a canceled scope, or was given up there.
 	actedLate bool
+	// startsStep is true while it starts a step of a saga.
+	startsStep bool
 	// undoes counts the sagas whose steps it is undoing.
 	undoes int
 	// refusedStep is the error of the last step that a failed saga has refused.

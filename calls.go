@@ -35,7 +35,7 @@ func (o *Orchestration) newCall(what string) *future {
 	refusal := o.scope.whyNoStep(b)
 	f := o.newFuture(what, refusal)
 	if f.trail.tells = o.edition2(); refusal == nil {
-		b.called = true
+		b.called, f.hasUndo = true, b.startsStep
 		f.cleanup = b.undoes > 0 || o.shielded() && o.scope.inCanceled()
 		return f
 	}
@@ -72,7 +72,7 @@ func (a *attempts) succeed(result history.Payload) {
 	_, late := f.canceled.(*CanceledError)
 	late = !f.cleanup && (late || f.o.scope.inCanceled())
 	switch f.by.actedLate = f.by.actedLate || late; {
-	case f.call == nil || f.step != nil || f.noEffect:
+	case f.call == nil || f.hasUndo || f.noEffect:
 	case late:
 		a.o.lateSuccesses = append(a.o.lateSuccesses, f)
 	case a.o.main.undoes > 0 && !f.o.shielded():

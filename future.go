@@ -151,6 +151,8 @@ type future struct {
 	call    *attempts
 	// owed is true if somebody relies on the call to finish, although no code may look at its outcome.
 	owed bool
+	// hasUndo is true for a step of a saga. A local one is done before it gets its step and its saga.
+	hasUndo bool
 	// cleanup is true for an undo, and for a shielded call that began after a cancellation.
 	cleanup bool
 	// These name the call for a person; see [future.askForCheck].

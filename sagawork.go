@@ -152,7 +152,7 @@ func (b *branch) worksSince(function *branch, sagaBorn moment) bool {
 func (s *Saga) nameLateSuccesses(o *Orchestration) {
 	o.lateSuccesses = slices.DeleteFunc(o.lateSuccesses, func(f *future) bool {
 		own := f.born > s.born && f.by.worksSince(o.branch(), s.born)
-		if own && f.born > s.lastAdd && f.step == nil {
+		if own && f.born > s.lastAdd {
 			f.askForCheck(history.UnseenSuccess)
 		}
 		return own

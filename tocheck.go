@@ -39,7 +39,7 @@ func (r *running) askForCheck(step history.StepToCheck, namedBy error) *check {
 
 // askForCheck names the call of the future, unless that has no effect which matters.
 func (f *future) askForCheck(cause history.CheckCause) {
-	if f.withdrawCheck(); f.noEffect || f.step == nil && f.o.scope.inBackground() {
+	if f.withdrawCheck(); f.noEffect || !f.hasUndo && f.o.scope.inBackground() {
 		return
 	}
 	var namedBy error

@@ -152,6 +152,13 @@ func TestSagaEndsItsWork(t *testing.T) {
 			}),
 			end: "Failed 31s outcome_unknown+declined", effects: "pay -room -pay room", toCheck: `the outcome of activity "deaf" is unknown`,
 		},
+		"a local step in the background": {
+			code: inSaga(func(o *orch, saga *reprise.Saga) error {
+				o.Background(func(o *orch) { reprise.Step(o, saga, Unanswered.With(reprise.Local()), Undo, "room") })
+				return o.Sleep(time.Second)
+			}),
+			end: "Completed 1s", effects: "pay", toCheck: `the outcome of activity "unanswered" is unknown`,
+		},
 		"success waits for its steps": {
 			code: func(o *orch) error {
 				books := inSaga(func(o *orch, saga *reprise.Saga) error { reprise.Step(o, saga, Heeding, Undo, "room"); return nil })

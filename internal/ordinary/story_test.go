@@ -16,15 +16,16 @@ import (
 // The activities of a story write their input to its ledger after ten seconds. Heeding gives up if its context ends,
 // Vague then hides that error, Declining fails with a code, Deaf needs a minute, Endless a day, and Quick no time.
 var (
-	Stubborn  = reprise.NewActivity[string, none]("stubborn")
-	Heeding   = reprise.NewActivity[string, none]("heeding")
-	Vague     = reprise.NewActivity[string, none]("vague")
-	Declining = reprise.NewActivity[string, none]("declining")
-	Deaf      = reprise.NewActivity[string, none]("deaf")
-	Endless   = reprise.NewActivity[string, none]("endless")
-	Quick     = reprise.NewActivity[string, none]("quick")
-	Undo      = reprise.NewActivity[string, none]("undo")
-	Unbound   = reprise.NewActivity[string, none]("unbound")
+	Stubborn   = reprise.NewActivity[string, none]("stubborn")
+	Heeding    = reprise.NewActivity[string, none]("heeding")
+	Vague      = reprise.NewActivity[string, none]("vague")
+	Declining  = reprise.NewActivity[string, none]("declining")
+	Deaf       = reprise.NewActivity[string, none]("deaf")
+	Endless    = reprise.NewActivity[string, none]("endless")
+	Quick      = reprise.NewActivity[string, none]("quick")
+	Undo       = reprise.NewActivity[string, none]("undo")
+	Unanswered = reprise.NewActivity[string, none]("unanswered")
+	Unbound    = reprise.NewActivity[string, none]("unbound")
 
 	Story = reprise.NewOrchestrator[int, none]("story")
 	Pay   = reprise.NewUpdate[int, none]("pay")
@@ -85,6 +86,7 @@ func bindStory(r *registry) *ledger[string] {
 	reprise.Bind(r, Undo, func(_ context.Context, what string) (none, error) { effects.add("-" + what); return none{}, nil })
 	reprise.Bind(r, Vague, func(ctx context.Context, _ string) (none, error) { return none{}, fmt.Errorf("%v", spend(ctx, day)) })
 	reprise.Bind(r, Declining, func(context.Context, string) (none, error) { time.Sleep(10 * time.Second); return none{}, ErrDeclined })
+	reprise.Bind(r, Unanswered, func(context.Context, string) (none, error) { return none{}, reprise.ErrOutcomeUnknown })
 	return &effects
 }
 
