@@ -14,6 +14,8 @@ type account[Profile any] struct {
 	Entries []entry
 	Profile Profile
 	Padding string
+	// Undos has the places of its undos in the ledger. An operation that ran in a lost turn is not among them.
+	Undos []int `json:",omitempty"`
 }
 
 type (
@@ -86,7 +88,7 @@ func bindOperations[P any](c code, r *reprise.Registry) {
 		for i, e := range a.Entries {
 			a.Entries[i].Void = e.Void || e.Path == in.Path && e.Instance == in.Instance
 		}
-		c.order(in.Path).ledger.beginUndo(in.Instance, in.Path)
+		a.Undos = append(a.Undos, c.order(in.Path).ledger.beginUndo(undoStart{stepOfRun{in.Instance, in.Path}, true}))
 		c.at(Undone, in.Path)
 		return "", nil
 	})

@@ -218,7 +218,7 @@ func (c code) refund(ctx context.Context, in call) (err error) {
 		return errDead
 	}
 	defer func() { o.ledger.end(q, err, ctx.Err() != nil) }()
-	o.ledger.beginUndo(q.instance, in.Path)
+	o.ledger.beginUndo(undoStart{stepOfRun{q.instance, in.Path}, false})
 	if o.steps[in.Path].has(UndoFails) && q.life == 0 {
 		return errRefused
 	}

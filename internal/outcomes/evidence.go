@@ -155,7 +155,7 @@ func (o *order) gather(e *evidence) bool {
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()
-	e.troubles, e.undoing = o.troublesSince(e.began), o.ledger.undoOrder()
+	e.troubles, e.undoing = o.troublesSince(e.began), o.ledger.undoOrder(nil)
 	problem := errors.Join(o.readAccount(e), o.readHistory(e))
 	before := e.runs
 	e.runs = map[reprise.InstanceID]run{}
@@ -238,6 +238,7 @@ func (o *order) readAccount(e *evidence) error {
 	}
 	a, _, err := client.ReadEntity(o.ctx, o.client, accountOf(o.name))
 	o.note("the account has %v, and %d points", a.Entries, a.Profile.Points)
+	e.undoing = o.ledger.undoOrder(a.Undos)
 	before := e.booked
 	e.booked, e.points = nil, a.Profile.Points
 	for i, entry := range a.Entries {

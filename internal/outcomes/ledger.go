@@ -58,8 +58,8 @@ type ledger struct {
 	life     int
 	requests []*request
 	effects  []effect
-	undos    []string    // their keys
-	undoing  []stepOfRun // in the order in which their undos first began
+	undos    []string // their keys
+	undoing  []undoStart
 	// owners has for each instance those that may undo its effects, too: its parent and its forks.
 	owners map[reprise.InstanceID][]reprise.InstanceID
 }
@@ -94,19 +94,32 @@ func (l *ledger) act(q *request, part int, honoursKeys bool) receipt {
 	return q.receipt(part)
 }
 
-//reprisevet:ignore no decision depends on it
-func (l *ledger) beginUndo(id reprise.InstanceID, path string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s := (stepOfRun{id, path}); !slices.Contains(l.undoing, s) {
-		l.undoing = append(l.undoing, s)
-	}
+// undoStart is a call of the function that undoes a step.
+type undoStart struct {
+	stepOfRun
+	// operation is true for that of an entity, which has an effect only if its turn is committed.
+	operation bool
 }
 
-func (l *ledger) undoOrder() []stepOfRun {
+//reprisevet:ignore no decision depends on it
+func (l *ledger) beginUndo(u undoStart) (place int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.undoing)
+	l.undoing = append(l.undoing, u)
+	return len(l.undoing) - 1
+}
+
+// undoOrder returns the steps in the order in which their undos first began. committed has the places of the operations
+// that count.
+func (l *ledger) undoOrder(committed []int) (steps []stepOfRun) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for place, u := range l.undoing {
+		if (!u.operation || slices.Contains(committed, place)) && !slices.Contains(steps, u.stepOfRun) {
+			steps = append(steps, u.stepOfRun)
+		}
+	}
+	return steps
 }
 
 // undo takes back the effects that a step has had so far, once for each key.
