@@ -302,9 +302,12 @@ func marshals(t reflect.Type) bool {
 //	Release = reprise.NewActivity[string, reprise.None]("stock.release")
 //
 //	reprise.Bind(registry, Release, reprise.NoOutput(stock.Release)) // func(context.Context, string) error
+//
+//go:noinline
 func NoOutput[By, In any](fn func(By, In) error) func(By, In) (None, error) {
 	if fn == nil {
 		return nil // Bind refuses it
 	}
+	// If NoOutput were inlined, a stack would show this function as one of the user's; see [engine.Handle.InProgram].
 	return func(by By, in In) (None, error) { return None{}, fn(by, in) }
 }

@@ -301,7 +301,7 @@ func (o *Orchestration) succeeds(err *error) bool {
 		*err = o.root.err
 		return false
 	}
-	if next != nil && o.h.MustFail() {
+	if (next != nil || *err == nil && !o.shielded()) && o.h.MustFail() {
 		*err = errOverrun
 		return false
 	}

@@ -38,7 +38,7 @@ func marina(edition int, trip func(*reprise.Orchestration, int) error) (*reprise
 	}))
 	reprise.Bind(r, returnBoat, reprise.NoOutput(func(context.Context, int) error { rented.Add(-1); return nil }))
 	reprise.Bind(r, hailBoat, reprise.NoOutput(func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }))
-	reprise.Bind(r, boatTrip, reprise.NoOutput(trip))
+	reprise.Bind(r, boatTrip, func(o *reprise.Orchestration, boat int) (reprise.None, error) { return reprise.None{}, trip(o, boat) })
 	return r, rented
 }
 
