@@ -161,11 +161,15 @@ func (s *scope) canceledFor(b *branch) *CanceledError {
 
 // whyNoStep returns why a branch must not start or send anything in the scope, or nil.
 func (s *scope) whyNoStep(b *branch) *CanceledError {
-	block := s.finishingBlock()
-	if s.err != nil || block == nil || block.finishing.admitsAll || b.mayGoOn(block) || s.inBackgroundOf(block) {
-		return s.canceledFor(b)
+	for in := s; s.err == nil && in != nil; in = in.parent {
+		if end := in.finishing; end != nil && !end.admitsAll && !b.mayGoOn(in) {
+			return end.err
+		}
+		if in.isExempt() || in.background {
+			break
+		}
 	}
-	return block.finishing.err
+	return s.canceledFor(b)
 }
 
 // cutsShort reports whether a cancellation ends the wait of a finishing block around the scope.

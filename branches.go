@@ -20,7 +20,7 @@ type branch struct {
 	duty duty
 	// called is true if it has begun a call for its duty.
 	called bool
-	// watched is when it last asked a channel or a condition, and timerFired when one of its timers last fired.
+	// watched is when it last asked a channel or a condition, and timerFired when it last went on after a timer.
 	watched, timerFired moment
 
 	// awaits is the future in whose Await it is. queues is true while it waits for a lock or a semaphore.
@@ -60,7 +60,7 @@ func (o *Orchestration) newBranch(starter *branch) *branch {
 		b.home.branch = b
 	}
 	if b.scope = b.home; starter != nil {
-		if b.duty = starter.duty; starter.stopped == b.home.whyNoMessage() {
+		if b.duty, b.timerFired = starter.duty, starter.timerFired; starter.stopped == b.home.whyNoMessage() {
 			b.stopped = starter.stopped
 		}
 	}

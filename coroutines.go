@@ -138,9 +138,12 @@ func (c *Channel[T]) Send(o *Orchestration, v T) error {
 // Receive waits for the next value. The error is [ErrClosed] if the channel is closed and
 // empty, or the *[CanceledError] of the scope of o.
 func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
+	if !o.edition2() || o.h.ReadOnly() {
+		return c.receive(o)
+	}
 	o.branch().watched = nextMoment()
 	v, err := c.receive(o)
-	if err == nil && o.edition2() {
+	if err == nil {
 		o.woken()
 	}
 	return v, err

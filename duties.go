@@ -85,6 +85,12 @@ func (b *branch) worksFor(block *scope) bool {
 	}
 }
 
+// keepsAsleep reports whether a sleep of the branch ends only with the finishing block around the scope.
+func (s *scope) keepsAsleep(b *branch) bool {
+	block := s.finishingBlock()
+	return block != nil && !b.serves(block) && !s.inBackgroundOf(block)
+}
+
 // stage is what a branch does when a cancellation reaches it.
 type stage uint8
 

@@ -32,6 +32,9 @@ func (f Future[T]) Await(o *Orchestration) (T, error) {
 		return f.outcome()
 	}
 	o.wait(func() bool { return f.f.done || o.scope.err != nil && !f.f.ending })
+	if !f.f.due.IsZero() && !f.f.aborted && o.scope.keepsAsleep(b) {
+		return *new(T), o.waitUntil(waits, func() bool { return false })
+	}
 	if !f.f.done {
 		return *new(T), o.refuse(o.scope.err, waits)
 	}

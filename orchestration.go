@@ -147,10 +147,7 @@ func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
 	if f.done {
 		return Future[None]{f}
 	}
-	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
-		f.by.timerFired = nextMoment()
-		f.settle(nil, nil)
-	})
+	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) { f.settle(nil, nil) })
 	o.h.AllowJitter(p, jitter)
 	f.due = p.FireAt
 	f.cancel = func(reason string) { o.h.Cancel(p, reason) }
@@ -201,6 +198,7 @@ func (o *Orchestration) wait(ready func() bool) { o.h.Wait(ready) }
 // If the scope of o is canceled before that, WaitUntil returns the *[CanceledError]. For a timeout, call it in
 // [Orchestration.Within].
 func (o *Orchestration) WaitUntil(ready func() bool) error {
+	o.h.RefuseReadOnly("wait")
 	b := o.branch()
 	b.watched = nextMoment()
 	var asked []*future

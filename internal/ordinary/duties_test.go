@@ -201,7 +201,7 @@ func TestCoroutinesAfterAnUpdate(t *testing.T) {
 				}
 				return steps(o, "late-fee")
 			}, func(o *orch) error { Deaf.Start(o, "mail"); return nil }),
-			meanwhile: pays, end: "Completed 1m1s", effects: "mail", toCheck: named,
+			meanwhile: pays, end: "Completed 1m1s", effects: "mail",
 		},
 		"another update during a race": {
 			code: func(o *orch) error {

@@ -1,0 +1,54 @@
+package ordinary
+
+import (
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+)
+
+func TestTimersWhileABlockFinishes(t *testing.T) {
+	// besideMail replies to an update, calls setUp, and returns while a mail takes a minute.
+	besideMail := func(effects, toCheck string, setUp func(*orch)) story {
+		return story{func(o *orch) error {
+			asked, err := Pay.Receive(o).Await(o)
+			if err == nil {
+				asked.Reply(none{}, nil)
+				setUp(o)
+				Deaf.Start(o, "mail")
+			}
+			return err
+		}, pays, "Completed 1m1s", effects, toCheck}
+	}
+	fee := func(o *orch) { _ = steps(o, "late-fee") }
+	tell(t, map[string]story{
+		"a sleep does not end": besideMail("mail", "", func(o *orch) {
+			due := o.Timer(30 * time.Second)
+			o.Go(func(o *orch) {
+				if errorOf(due.Await(o)) == nil {
+					_ = say(o, "late-fee")
+				}
+			})
+		}),
+		"a timer wins a race": besideMail("mail", `the work of update "pay" was canceled before it had finished`, func(o *orch) {
+			o.Go(func(o *orch) {
+				if errorOf(reprise.Race(o, o.Timer(30*time.Second))) == nil {
+					o.Go(fee)
+				}
+			})
+		}),
+		"a timer that nobody awaits": besideMail("debit credit mail", "", func(o *orch) {
+			o.Go(func(o *orch) { o.Timer(5 * time.Second); _ = steps(o, "debit", "credit") })
+		}),
+		"an inner block admits no more": {
+			code: func(o *orch) error {
+				o.Go(func(o *orch) {
+					_ = steps(o, "ask")
+					_ = o.Scope(func(o *orch) error { o.Go(fee); return nil })
+				})
+				return nil
+			},
+			end: "Completed 10s", effects: "ask",
+		},
+	})
+}
