@@ -21,7 +21,7 @@ test: ## run the quick tests: unit tests, and a few of whole clusters
 	$(GO) test ./...
 
 test-long: ## run the full dose of each test that `make test` reduces or skips; ARGS go to go test
-	$(GO) run ./internal/dose/testlong $(value ARGS)
+	$(GO) run ./internal/testing/dose/testlong $(value ARGS)
 
 hunt: ## look for bugs with new seeds, large doses and the race detector; failures go to hunt-failures/
 	scripts/hunt.sh $(value ARGS)
@@ -30,7 +30,7 @@ proofs: TIME = 2h
 proofs: outcomes planted exact sim e2e-long aged life old-examples ## run the long proofs of a release; it takes hours, so add -k
 
 compat: ## compare API, commands, routes, metrics and forms with each release from 0.3 on
-	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/compat ./cmd/reprise
+	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/testing/compat ./cmd/reprise
 
 old-examples: ## run the examples of each release from 0.3 on, with their own tests, against this code
 	$(GO) test -count=1 -v -timeout 60m -tags=long -run TestExamplesOfEveryRelease ./e2e/olddata -examples
@@ -44,20 +44,20 @@ exact: ## simulate leaders with 20,000 seeds; each run repeats exactly
 # Many short lives are better than a long one. Ended instances are never purged, so a long
 # life would mostly copy and compact their state.
 sim: ## simulate faults: 60 clusters of five nodes for ten minutes each
-	$(GO) test -count=1 -timeout 4h -run TestSimulation -v -tags=long ./internal/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
+	$(GO) test -count=1 -timeout 4h -run TestSimulation -v -tags=long ./internal/testing/sim -sim.life=10m -sim.lives=60 -sim.nodes=5
 
 quiet: ## check that all work ends in 1,000 quiet clusters with little room
 	$(GO) test -count=1 -timeout 60m -tags=long -run TestQuietCluster ./cluster/internal/nodetest -quiet.seeds=1000
 
 planted: ## plant known bugs, and check that the simulation finds each
-	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/sim -sim.planted
+	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/testing/sim -sim.planted
 
 TIME ?= 10m
 outcomes: outcomes-planted ## run generated programs with new seeds for TIME; failures go to outcomes-failures/
-	$(GO) test -count=1 -timeout 0 -run TestHunt -v -tags=long ./internal/outcomes -outcomes.hunt=$(TIME) -outcomes.keep='$(CURDIR)/outcomes-failures' $(value ARGS)
+	$(GO) test -count=1 -timeout 0 -run TestHunt -v -tags=long ./internal/testing/outcomes -outcomes.hunt=$(TIME) -outcomes.keep='$(CURDIR)/outcomes-failures' $(value ARGS)
 
 outcomes-planted: ## plant bugs that give wrong effects, and check that generated programs find each
-	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/outcomes -outcomes.planted
+	$(GO) test -count=1 -timeout 60m -run TestPlantedBugs -v -tags=long ./internal/testing/outcomes -outcomes.planted
 
 fuzz: ## run each fuzz test for two minutes; ARGS are another time and a pattern for the names
 	scripts/fuzz.sh $(value ARGS)

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/rowpage"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // journaling is a [Source] that knows the changes between its cuts.

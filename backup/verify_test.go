@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // Whatever is damaged, nobody restores it unnoticed, and the user learns of an intact backup.

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var backedUpFlag = flag.Int("backedup", 0, "waiting orchestrations that BenchmarkBackup copies and restores; 0 skips it")

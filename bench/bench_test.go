@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/heavy"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/heavy"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var (

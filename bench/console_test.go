@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var consoleFlag = flag.Int("console", 0, "rounds of BenchmarkConsole; 0 skips it")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // BenchmarkEternal measures whether an orchestration that continues as new grows. It

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // reading has the totals of all processes at one moment.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // This file uses only what release 0.4 has too, so that bench/compare can add it to that build with -add.

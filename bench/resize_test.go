@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var resizedFlag = flag.Int("resized", 0, "waiting orchestrations with which BenchmarkResize doubles the partitions; 0 skips it")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var streamsFlag = flag.Int("streams", 300, "streams of W15")

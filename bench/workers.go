@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/testworker"
+	"github.com/reprise-run/reprise/internal/testing/testworker"
 )
 
 // No node binds these names, so they run on workers.

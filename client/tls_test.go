@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 )
 
 // If only one side uses TLS, the first round of attempts says so. The test would take an hour if the

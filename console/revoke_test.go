@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestAccess: a colleague gets the right to read, cannot do more, and loses it while the node runs.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/backup"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // acked returns the orders that are acknowledged so far.

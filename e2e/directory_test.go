@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestAddressesInUse: another node uses an address or the directory.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestInit follows the steps that "reprise init" prints. The nodes log all that they can, as JSON.

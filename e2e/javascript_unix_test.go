@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/e2e/javascript"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestJavaScriptExample: with "reprise up", examples/javascript prints what its README shows.

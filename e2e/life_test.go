@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	nodes "github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // TestLife does to one cluster what its operators do over the years. One client starts orders and transfers all the

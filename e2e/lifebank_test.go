@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // accountKeys are the accounts of the bank. Each begins at 0 and may be overdrawn, so the total is always 0.

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	nodes "github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/releases"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/releases"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 const (
@@ -37,7 +37,7 @@ func runLifeNode() {
 // oldLifeNode is the same role in an older release. It takes the process over before that release's TestMain runs.
 const oldLifeNode = `package e2e
 
-import "github.com/reprise-run/reprise/internal/testcluster"
+import "github.com/reprise-run/reprise/internal/testing/testcluster"
 
 func init() {
 	testcluster.Main(map[string]func(){%q: func() { testcluster.RunNode(bindOrdersAndBank) }})

@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/testcluster"
-	"github.com/reprise-run/reprise/internal/testworker"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testworker"
 	"github.com/reprise-run/reprise/worker"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/heavy"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/heavy"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 var (

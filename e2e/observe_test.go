@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestObserved: a node serves metrics, health and, with --pprof, profiles.

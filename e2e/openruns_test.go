@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // The waves have the same runs, whose IDs begin with the wave. They differ in when the bank answers.
@@ -52,7 +52,7 @@ const openStream = "p1 w1-before w1-after p2 w2!-before w2!-after p3"
 // oldOpenRunsNode takes the process over before the TestMain of the previous release runs.
 const oldOpenRunsNode = `package e2e
 
-import "github.com/reprise-run/reprise/internal/testcluster"
+import "github.com/reprise-run/reprise/internal/testing/testcluster"
 
 func init() {
 	testcluster.Main(map[string]func(){openRunsRole: func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) }})

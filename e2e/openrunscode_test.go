@@ -15,7 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	nodes "github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 

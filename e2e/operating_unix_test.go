@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestOperatingPage runs the commands of docs/operate/drills.md as they stand there: a disk is lost, a node

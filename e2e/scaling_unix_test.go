@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // switchNodes does what docs/deploy/scaling.md describes in words, because it depends on how nodes are deployed.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	nodes "github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // slowness is how much longer an fsync of a slow disk takes.

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/backup/azure"
 	"github.com/reprise-run/reprise/backup/storetest"
 	"github.com/reprise-run/reprise/e2e/javascript"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 const azuriteKey = "dGhlIGtleSBvZiBhIHRlc3Q="

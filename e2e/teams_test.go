@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 // TestTeams: two teams sign in to five nodes behind HAProxy. While they work, an operator follows the manual to remove

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/freeaddr"
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 // platform is a cluster as docs/deploy/setup.md makes it, with the world around it.

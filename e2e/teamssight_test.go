@@ -26,7 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 // answers are what a team has read, by request.

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/oidc"
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 	"github.com/reprise-run/reprise/worker"
 )
 

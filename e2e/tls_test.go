@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/certtest"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // settings returns the environment that makes a program use TLS files.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestUp: "reprise up" runs three nodes until Ctrl-C. A second start on the same directory

@@ -22,7 +22,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 	"github.com/reprise-run/reprise/schedule"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
-	"github.com/reprise-run/reprise/internal/certtest"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // As in Kubernetes, each certificate has only the DNS name of its node. A client that knows one name

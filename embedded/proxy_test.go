@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestOwnClientIgnoresHTTPSProxy(t *testing.T) {

@@ -27,9 +27,9 @@ import (
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/certtest"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestTerminationOfMany terminates an orchestration with its children. The messages to them must fit in

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // Each message is a result, and then a part of the next input. So twice the messages is the least that can be stored.

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // agent is an instance whose turns a test decides. It remembers the whole events, as a second opinion.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestRewindOfManyEvents rewinds an instance that has taken many events since its first failure. All of

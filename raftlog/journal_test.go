@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/journal"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // journaled is the state of group 1 at a position.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wiretest"
+	"github.com/reprise-run/reprise/internal/testing/wiretest"
 )
 
 var rewrite = flag.Bool("rewrite-golden", false, "rewrite the golden file; a changed file is a changed format")

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // A year of 100 schedules, with summer time, crashes, clocks that jump, pauses, backfills and stolen IDs. A

@@ -25,7 +25,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/worker"
 )
 

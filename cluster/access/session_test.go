@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 func pagesOf(c *Control) http.Handler {

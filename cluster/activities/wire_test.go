@@ -3,7 +3,7 @@ package activities
 import (
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/wiretest"
+	"github.com/reprise-run/reprise/internal/testing/wiretest"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 

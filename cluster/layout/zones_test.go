@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // inZones returns the zones of the nodes 1, 2, …: one letter each, or - for none.

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 func TestOnlyThreeEmptyListsMeanEverything(t *testing.T) {

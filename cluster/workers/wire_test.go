@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/wiretest"
+	"github.com/reprise-run/reprise/internal/testing/wiretest"
 )
 
 func TestWireNames(t *testing.T) {

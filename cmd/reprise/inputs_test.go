@@ -15,7 +15,7 @@ import (
 
 	"github.com/reprise-run/reprise/cmd/reprise/internal/instances"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // asPowerShell returns a text as the > of Windows PowerShell writes it.

@@ -27,8 +27,8 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/console"
 	"github.com/reprise-run/reprise/embedded"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestPayloadKeyFile(t *testing.T) {

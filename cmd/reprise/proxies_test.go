@@ -23,9 +23,9 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/certtest"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // TestDocumentedProxies runs the configurations of docs/deploy/proxies.md, with idle timeouts of a second.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/releases"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 var recordRelease = flag.Bool("record-release", false, "write the surface of this program to testdata/released.txt, as that of the newest release")

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/server"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 )
 
 // If only one side uses TLS, the command names the flags that repair it.

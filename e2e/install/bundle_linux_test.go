@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // runNPM installs the npm packages of a real build.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/settings"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestChartRenders(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/releases"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 const (

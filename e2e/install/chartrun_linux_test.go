@@ -15,8 +15,8 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/certtest"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 var threePods = []string{"orders-0", "orders-1", "orders-2"}

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/embedded"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestDist(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/heavy"
+	"github.com/reprise-run/reprise/internal/testing/heavy"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/embedded"
 	"github.com/reprise-run/reprise/encryption"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // A person drains a node and undoes that. The page of another node follows. Then they revoke a key.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/examples/agent/model"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // examples/agent is killed while it waits for an approval, and again in the middle of its answer. The model

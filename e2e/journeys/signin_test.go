@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/e2e/javascript"
 	"github.com/reprise-run/reprise/embedded"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // People sign in at a real provider, on another site. A load balancer gives each request to the next node.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // A person starts an orchestration, finds it in the list, and sees it in the charts of another node.

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
-	"github.com/reprise-run/reprise/internal/releases"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 // examplesCommit is the oldest commit whose programs must compile.

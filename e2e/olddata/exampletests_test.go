@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/releases"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 var examplesFlag = flag.Bool("examples", false, "run the tests of the examples of each release from 0.3 on")

@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/internal/dose"
-	"github.com/reprise-run/reprise/internal/releases"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 // TestOtherPartitionsForEveryRelease backs up the data of each release at its own format level, restores it into

@@ -6,7 +6,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/reprise-run/reprise/internal/testworker"
+	"github.com/reprise-run/reprise/internal/testing/testworker"
 )
 
 // WorkerOrder is the name of an orchestrator on a worker. It does what an order of the kind [Activity] does.

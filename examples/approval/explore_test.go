@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/examples/internal/outside"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // An answer in time counts, also if the run stalls until its time is over.

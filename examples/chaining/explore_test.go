@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/examples/internal/outside"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // Each step happens once, and only after the one before it.

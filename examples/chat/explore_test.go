@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/examples/internal/outside"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // Each message is posted once and in order, also if it is repeated or comes after the idle time.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/examples/internal/outside"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // Each round sweeps once, and the event ends the loop.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/examples/internal/outside"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // Each file is counted once, or listed with an error of its own.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // The key that the activity gives to the bank charges once.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/examples/internal/outside"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 // A trip is booked as a whole or undone, or the steps that stay are named.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/freeaddr"
-	"github.com/reprise-run/reprise/internal/heavy"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/heavy"
 )
 
 func TestMain(m *testing.M) { os.Exit(heavy.Run(m)) }

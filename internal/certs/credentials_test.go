@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/certs"
-	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 )
 
 // load reads the certificate of a node.

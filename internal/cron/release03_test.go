@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/cronexpr"
 
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // parse03 reads an expression as release 0.3 does: it turns ranges into lists, and leaves the rest to cronexpr.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/internal/oidc"
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 func TestCallersDoNotWaitForAnIssuerThatHangs(t *testing.T) {

@@ -3,7 +3,7 @@ package steps
 import (
 	"testing"
 
-	"github.com/reprise-run/reprise/internal/wiretest"
+	"github.com/reprise-run/reprise/internal/testing/wiretest"
 )
 
 func TestWireNames(t *testing.T) {

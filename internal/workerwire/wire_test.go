@@ -5,8 +5,8 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
+	"github.com/reprise-run/reprise/internal/testing/wiretest"
 	"github.com/reprise-run/reprise/internal/tether"
-	"github.com/reprise-run/reprise/internal/wiretest"
 )
 
 // Each message stands under the name of its method, so neither that nor a field can change unseen.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/memory"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // naiveQueue is a second opinion on the order: a line of fairness keys, each with its attempts.

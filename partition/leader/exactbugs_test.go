@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -25,7 +25,7 @@ type exactBug struct {
 	message      func(*world, *partition.OutboxMessage) // changes a message on its way
 }
 
-// TestExactPlantedBugs has the bugs of internal/sim, except those of disks and replicas.
+// TestExactPlantedBugs has the bugs of internal/testing/sim, except those of disks and replicas.
 func TestExactPlantedBugs(t *testing.T) {
 	dose.FullOnly(t, "needs many runs")
 	const set, del = pebble.InternalKeyKindSet, pebble.InternalKeyKindDelete

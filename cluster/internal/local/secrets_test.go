@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/gossip"
-	"github.com/reprise-run/reprise/internal/certtest"
+	"github.com/reprise-run/reprise/internal/testing/certtest"
 )
 
 // The log has one warning each four weeks, a week and a day before a certificate expires, and one error

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // testNames is a resolver: it maps names to IP addresses, with spaces between them.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/internal/dose"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // wantWarnings demands so many warnings of a node, all of them like the pattern.

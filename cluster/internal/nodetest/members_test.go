@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // countVoters returns how many replicas of a partition vote, and how many of them answer.

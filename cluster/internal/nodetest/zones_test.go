@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/layout"
-	"github.com/reprise-run/reprise/internal/dose"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 var fiveZones = map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "a", "n5": "b"}

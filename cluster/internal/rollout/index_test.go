@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/wiretest"
+	"github.com/reprise-run/reprise/internal/testing/wiretest"
 )
 
 func TestANameIsFreedAfterAMonthOrWithItsTaskHub(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 )
 
 var Runs = reprise.NewQueue("runs", reprise.PerKey(3), reprise.InAll(200))

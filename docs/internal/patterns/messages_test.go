@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/exploretest"
+	"github.com/reprise-run/reprise/internal/testing/exploretest"
 	"github.com/reprise-run/reprise/reprisetest"
 )
 

@@ -14,7 +14,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/e2e/olddata"
-	"github.com/reprise-run/reprise/internal/releases"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 func main() {

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/examples/internal/outside"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/heavy"
-	"github.com/reprise-run/reprise/internal/testcluster"
+	"github.com/reprise-run/reprise/internal/testing/heavy"
+	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
 // patience limits the waits of a test.

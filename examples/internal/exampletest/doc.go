@@ -1,7 +1,7 @@
 // Package exampletest runs an example on three node processes, so that a test can kill one
 // of them.
 //
-// The test binary is also the program of the nodes (see internal/testcluster):
+// The test binary is also the program of the nodes (see internal/testing/testcluster):
 //
 //	func TestMain(m *testing.M) { exampletest.Main(m, bind) }
 //

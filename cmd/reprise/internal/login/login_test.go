@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/oauth2"
 
-	"github.com/reprise-run/reprise/internal/oidc/oidctest"
+	"github.com/reprise-run/reprise/internal/testing/oidctest"
 )
 
 func check(t *testing.T, err error) {

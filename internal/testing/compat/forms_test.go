@@ -1,0 +1,203 @@
+package compat
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/releases"
+)
+
+// goldenFile matches the files that hold stored and sent forms. The tests beside each file check that the
+// code writes these forms.
+var goldenFile = regexp.MustCompile(`/testdata/(wire\.txt|golden\.txt|events\.[^/]*hex)$`)
+
+// TestReleasedFormsStay: each form of a release is still in its golden file. New forms need a new
+// format level, or nodes of that release would get them.
+func TestReleasedFormsStay(t *testing.T) {
+	dose.FullOnly(t, "needs the history of the repository")
+	withEachRelease(t, checkForms)
+}
+
+func checkForms(t *testing.T, r releases.Release, source string) {
+	lost, added, err := compareForms(os.DirFS(source), os.DirFS(root))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, form := range lost {
+		t.Errorf("a form of release %s has changed, or is gone: %s", r.Name, form)
+	}
+	if len(added) > 0 && (layout.Release == r.Name || layout.FormatLevel <= r.FormatLevel) {
+		t.Errorf("release %s lacks %d forms, for example %s\nRaise Release and FormatLevel in cluster/layout/release.go.", r.Name, len(added), added[0])
+	}
+}
+
+// compareForms returns the forms that only the released tree has, and those that only the present one has.
+func compareForms(released, present fs.FS) (lost, added []string, err error) {
+	before, err := formsIn(released)
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := formsIn(present)
+	return without(before, after), without(after, before), err
+}
+
+// without returns the elements of a that the sorted b lacks.
+func without(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(s string) bool {
+		_, found := slices.BinarySearch(b, s)
+		return found
+	})
+}
+
+// formsIn returns the forms of all golden files, sorted, each with the name of its file.
+func formsIn(tree fs.FS) (all []string, err error) {
+	err = walk(tree, func(name string) error {
+		if !goldenFile.MatchString(name) {
+			return nil
+		}
+		text, err := fs.ReadFile(tree, name)
+		if err != nil {
+			return err
+		}
+		forms, err := splitForms(name, strings.ReplaceAll(string(text), "\r\n", "\n"))
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		for _, form := range forms {
+			all = append(all, name+": "+form)
+		}
+		return nil
+	})
+	if err == nil && len(all) == 0 {
+		err = errors.New("there is no golden file")
+	}
+	slices.Sort(all)
+	return all, err
+}
+
+// walk calls fn with each file of a tree that belongs to the project.
+func walk(tree fs.FS, fn func(name string) error) error {
+	return fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case !d.IsDir():
+			return fn(name)
+		case name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules"):
+			return fs.SkipDir
+		}
+		return nil
+	})
+}
+
+// splitForms divides a golden file into parts that must stay as they are.
+func splitForms(name, text string) ([]string, error) {
+	switch {
+	case path.Ext(name) == ".hex":
+		return splitEvents(text)
+	case path.Base(name) == "wire.txt":
+		return strings.Split(strings.TrimSpace(text), "\n"), nil
+	case strings.HasPrefix(text, "{"):
+		return splitJSON(text)
+	}
+	return splitCases(text), nil
+}
+
+// splitEvents returns the version bytes of a list of events, and each event.
+func splitEvents(text string) ([]string, error) {
+	stored, err := hex.DecodeString(strings.TrimSpace(text))
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := history.EventOffsets(stored)
+	if err != nil {
+		return nil, err
+	}
+	forms := []string{fmt.Sprintf("version %x", stored[:2])}
+	for i := range len(offsets) - 1 {
+		forms = append(forms, fmt.Sprintf("event %x", stored[offsets[i]:offsets[i+1]]))
+	}
+	return forms, nil
+}
+
+var (
+	comment = regexp.MustCompile(`(?m)^#.*\n`)
+	hexLine = regexp.MustCompile(`(?m)^[0-9a-f]+$`)
+)
+
+// splitCases returns the name and the bytes of each case in a file of package datadriven. Descriptions for
+// people may change.
+func splitCases(text string) (forms []string) {
+	for block := range strings.SplitSeq(comment.ReplaceAllString(text, ""), "\n\n") {
+		if name, output, _ := strings.Cut(strings.TrimSpace(block), "\n"); name != "" {
+			forms = append(forms, name+" "+strings.Join(hexLine.FindAllString(output, -1), " "))
+		}
+	}
+	return forms
+}
+
+// splitJSON returns each plain value of a JSON document, with its path.
+func splitJSON(text string) (forms []string, err error) {
+	var visit func(at string, value any)
+	visit = func(at string, value any) {
+		switch value := value.(type) {
+		case map[string]any:
+			for name, below := range value {
+				visit(at+"."+name, below)
+			}
+		case []any:
+			for i, below := range value {
+				visit(fmt.Sprintf("%s[%d]", at, i), below)
+			}
+		default:
+			forms = append(forms, fmt.Sprintf("%s = %#v", at, value))
+		}
+	}
+	var document any
+	err = json.Unmarshal([]byte(text), &document)
+	visit("", document)
+	return forms, err
+}
+
+func TestFormsMayOnlyBeAdded(t *testing.T) {
+	events := func(ids ...int32) string {
+		var all []history.Event
+		for _, id := range ids {
+			all = append(all, history.Event{Body: &history.TaskCompleted{TaskID: id}})
+		}
+		return hex.EncodeToString(history.EncodeEvents(all))
+	}
+	for _, c := range []struct {
+		file, before, after string
+		lost, added         int
+	}{
+		{"wire.txt", "a.X\na.Z\n", "a.X\r\na.Y\r\na.Z\r\n", 0, 1},
+		{"wire.txt", "a.X\na.Z\n", "a.X\na.Y\n", 1, 1},
+		{"golden.txt", "row a\n----\n01\nold words\n", "# why\nrow b\n----\n02\n\nrow a\n----\n01\nnew words\n", 0, 1},
+		{"golden.txt", "row a\n----\n01\n", "row a\n----\n01\n02\n", 1, 1},
+		{"golden.txt", "row a\n----\n01\n\nrow b\n----\n02\n", "row a\n----\n02\n\nrow b\n----\n01\n", 2, 2},
+		{"golden.txt", `{"a": {"x": 1}}`, `{"a": {"x": 1, "y": [2]}}`, 0, 1},
+		{"golden.txt", `{"a": {"x": 1}}`, `{"a": {"x": "1"}}`, 1, 1},
+		{"events.v1.hex", events(1, 2), events(1, 2, 3), 0, 1},
+		{"events.v1.hex", events(1, 2), events(1, 3), 1, 1},
+	} {
+		tree := func(text string) fs.FS { return fstest.MapFS{"p/testdata/" + c.file: {Data: []byte(text)}} }
+		lost, added, err := compareForms(tree(c.before), tree(c.after))
+		if err != nil || len(lost) != c.lost || len(added) != c.added {
+			t.Errorf("from %q to %q: lost %q, added %q, %v; want %d and %d", c.before, c.after, lost, added, err, c.lost, c.added)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+)
+
+// layer is a group of packages. They may import each other, the layers on which it stands, and all below those.
+type layer struct {
+	name string
+	on   string // names of earlier layers
+	// packages are patterns: "." is the module's root, and "dir/..." is dir and all below it. The longest match counts.
+	packages string
+	// apart is set if the packages of one pattern must not import those of another.
+	apart bool
+}
+
+// layers go from the bottom to the top. A new package gets the layer of its folder, so this table seldom changes.
+var layers = []layer{
+	{name: "data", packages: `history schedule timeline why internal/codecs internal/cron internal/decision internal/delta internal/envelope internal/fakes
+		internal/freeze internal/goroutine internal/guard internal/pack internal/parse internal/patches internal/reason internal/stepnames internal/tagfilter`},
+	{name: "engine", on: "data", packages: "engine/..."},
+	{name: "partition", on: "data", packages: "partition/..."},
+
+	{name: "transport", packages: "internal/batchbuf internal/errno internal/idle internal/journal internal/memory internal/peer/..."},
+	{name: "log", on: "transport", packages: "raftlog/..."},
+	{name: "utilities", on: "data transport", packages: "internal/... cluster/layout"},
+	{name: "leader", on: "partition utilities", packages: "partition/leader/..."},
+	{name: "wire", on: "utilities", packages: "api/... internal/tether internal/wiretext internal/workerwire"},
+	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption replay"},
+	{name: "runtime", on: "authoring wire", packages: "internal/declared internal/executor internal/goworker internal/streambuf"},
+	{name: "client", on: "authoring wire", packages: "client/... console/... internal/bulkrewind otelreprise outbox/... preflight sse"},
+	{name: "worker", on: "client runtime", packages: "worker/..."},
+	{name: "node", on: "leader log runtime", packages: "cluster/..."},
+	{name: "service", on: "node worker", packages: "backup/... embedded/... reprisetest/... internal/roster internal/settings"},
+
+	{name: "analyzer", packages: "reprisevet/..."},
+	{name: "testing", on: "service", packages: "internal/testing/..."},
+	{name: "cli", on: "service", packages: "cmd/reprise/internal/..."},
+	{name: "commands", on: "cli", apart: true, packages: `cmd/reprise/internal/admin/... cmd/reprise/internal/flow/...
+		cmd/reprise/internal/instances/... cmd/reprise/internal/nodes/...`},
+	{name: "examples", on: "testing", packages: "examples/..."},
+	{name: "programs", on: "analyzer commands examples", apart: true, packages: `bench/... cmd/... docs/... e2e/... tools/...
+		internal/testing/outcomes/... internal/testing/sim/...`},
+}
+
+// layerOf returns the layer of a package, and the pattern that puts it there; nil if there is none.
+func layerOf(pkg string) (found *layer, pattern string) {
+	for i := range layers {
+		for p := range strings.FieldsSeq(layers[i].packages) {
+			if matchOne(p, pkg) && len(strings.TrimSuffix(p, "/...")) > len(strings.TrimSuffix(pattern, "/...")) {
+				found, pattern = &layers[i], p
+			}
+		}
+	}
+	return found, pattern
+}
+
+func (l *layer) isAbove(other *layer) bool {
+	return slices.ContainsFunc(layers, func(lower layer) bool {
+		return slices.Contains(strings.Fields(l.on), lower.name) && (lower.name == other.name || lower.isAbove(other))
+	})
+}
+
+// mayImport reports whether a file may import a package of this module. A test may also use the libraries above it.
+func mayImport(f *file, pkg string) bool {
+	own, ownPattern := layerOf(f.pkg)
+	switch other, pattern := layerOf(pkg); {
+	case other == nil:
+		return false
+	case other == own:
+		return !own.apart || pattern == ownPattern
+	default:
+		return f.test && !other.apart || own.isAbove(other)
+	}
+}

@@ -1,0 +1,155 @@
+//go:build long
+
+package outcomes
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var plant = flag.Bool("outcomes.planted", false, "run TestPlantedBugs")
+
+const (
+	// bugVariable names the bug that is on, in the build that has all of them.
+	bugVariable = "REPRISE_PLANTED_BUG"
+	// seedsForABug is how many seeds may pass before a bug counts as missed.
+	seedsForABug = 400
+)
+
+// plantedBug replaces a text in a file of the product. In the new text, BUG is true if that bug is on.
+type plantedBug struct {
+	name, file, old, new string
+	breaks               []Rule
+	with                 features // each seed has these, because few ordinary ones meet the bug
+}
+
+var bugs = []plantedBug{
+	{"a local activity gets its key before the commit", "engine/local.go",
+		"task.Uncommitted = !task.Announced", "task.Uncommitted = !BUG && !task.Announced", []Rule{keyHasOneCall, callActsOnce}, nil},
+	{"Once takes a lost answer for a failure", "outbox/once.go",
+		"committing = err == nil", "committing = err == nil && !BUG", []Rule{effectIsKnown}, nil},
+	{"an undo does not wait for its step", "saga.go",
+		"awaitEnd(o, s.grace(o), futures)", "if !BUG { awaitEnd(o, s.grace(o), futures) }", []Rule{undoComesLast}, nil},
+	{"a rewind keeps undone steps instead of redoing them", "client/rewind.go",
+		"req := &durabletask.RewindInstanceRequest{", "if BUG { o.Undone = history.KeepUndone }; req := &durabletask.RewindInstanceRequest{", []Rule{completedIsWhole}, nil},
+	{"one error of the codec is final", "internal/codecs/tries.go",
+		"for n := 1; n < tries", "for n := 1; !BUG && n < tries", []Rule{errorIsAskedFor}, nil},
+	{"an old release drops fields of an entity", "entitystate.go",
+		"refuseLoss() error {", "refuseLoss() error { if BUG { return nil }", []Rule{stateIsKept}, features{Award, Book, Crash, Edition1}},
+	{"an event is acknowledged during the last turn", "partition/leader/looks.go",
+		"must := in.hasLookedFor(name)", "if BUG { return false }; must := in.hasLookedFor(name)", []Rule{messageCountsOnce}, nil},
+	{"a displaced run comes back", "partition/queueowner.go",
+		"if displaced && !m.Returning {", "if displaced = displaced && !BUG; displaced && !m.Returning {", []Rule{laterIsLater, newestWins}, features{Line, CancelOldest}},
+	{"the items of a canceled call become final", "partition/streamresults.go",
+		"closeWriters(s, a, r, w, false)", "closeWriters(s, a, r, w, BUG)", []Rule{streamFitsResult}, features{Feed, Deadline, Edition1}},
+	{"timers fire early", "partition/leader/timers.go",
+		"ts.heap[0].timer.Due.After(ts.now) {", "ts.heap[0].timer.Due.After(ts.now) && !(BUG && ts.heap[0].timer.Due.Sub(ts.now) < 50*time.Millisecond) {", []Rule{timerKeepsTime}, nil},
+	{"a limiter grants a permit too many", "partition/limiterwindow.go",
+		"if a.calls <= 0 ||", "if a.calls < 0 || a.calls == 0 && !BUG ||", []Rule{rateIsKept}, nil},
+	{"a signal enters the section of another", "partition/leader/entityinbox.go",
+		"by := r.Entity.LockedBy\n", "by := r.Entity.LockedBy; if _, signal := body.(*history.EntityOperationSignaled); signal && by != nil && BUG { return true }\n", []Rule{lockIsExclusive}, nil},
+	{"a cancellation is acknowledged and dropped", "partition/leader/cancel.go",
+		"if !in.record.CancelRequested.IsZero() {", "if BUG || !in.record.CancelRequested.IsZero() {", []Rule{cancelArrives}, nil},
+	{"a saga undoes its oldest step first", "saga.go",
+		"for i := len(steps) - 1; i >= 0; i-- {", "if BUG { slices.Reverse(steps) }; for i := len(steps) - 1; i >= 0; i-- {", []Rule{newestUndoneFirst}, nil},
+	{"a canceled call hides its success", "calls.go",
+		"f.settle(result, nil)", "if BUG && f.canceled != nil { f.settle(nil, f.canceled) }; f.settle(result, nil)", []Rule{callTellsOutcome}, nil},
+	{"an unknown outcome is not named", "calls.go",
+		"f.askForCheck(history.OutcomeUnknown)", "if !BUG { f.askForCheck(history.OutcomeUnknown) }", []Rule{doubtIsNamed}, nil},
+	{"a block does not wait for what it has canceled", "blocks.go",
+		"wait(s.isEmpty)", "if !BUG { wait(s.isEmpty) }", []Rule{blockWaits}, nil},
+	{"a finishing block refuses the work of an update", "blocks.go",
+		"|| b.mayGoOn(block) ||", "|| !BUG && b.mayGoOn(block) ||", []Rule{owedIsFinished}, features{Handler}},
+	{"a deadline overtakes earlier messages", "future.go",
+		"f.position, f.order = f.arrival.Position(), 0", "if !BUG { f.position, f.order = f.arrival.Position(), 0 }", []Rule{takenInOrder}, nil},
+	{"an update that has waited is not checked again", "engine/order.go",
+		"&& u.waited", "&& u.waited && !BUG", []Rule{checkHolds}, nil},
+	{"inner code sees the timeout of its scope", "causes.go",
+		"s.cancel(err)", "if BUG && r.edition2() { err.cause = s.cause }; s.cancel(err)", []Rule{cancelHasScope}, nil},
+	{"a section has no grace", "sectionscope.go",
+		"h, late := s.o.h, *err", "if BUG { s.scope.cancel(err); return }; h, late := s.o.h, *err", []Rule{sectionFinishes}, nil},
+}
+
+// TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
+func TestPlantedBugs(t *testing.T) {
+	if name := os.Getenv(bugVariable); name != "" {
+		findBug(t, name)
+		return
+	}
+	if !*plant {
+		t.Skip("needs -outcomes.planted; see make outcomes")
+	}
+	program := filepath.Join(t.TempDir(), "planted.test")
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-tags=long", "-vet=off", "-overlay", overlay(t), "-o", program).CombinedOutput(); err != nil {
+		t.Fatalf("build with the bugs: %v\n%s", err, out)
+	}
+	for _, bug := range bugs {
+		t.Run(bug.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.run=^TestPlantedBugs$")
+			cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), bugVariable+"="+bug.name), t.Output(), t.Output()
+			if err := cmd.Run(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// TestBugsFitTheSource fails at once if a change has removed the place of a bug.
+func TestBugsFitTheSource(t *testing.T) { overlay(t) }
+
+// findBug runs seeds until one breaks a rule of the bug.
+func findBug(t *testing.T, name string) {
+	bug := bugs[slices.IndexFunc(bugs, func(b plantedBug) bool { return b.name == name })]
+	for seed := 1; seed <= seedsForABug; seed++ {
+		for _, p := range runCase(t, NewGenerator(seed, bug.with, nil).Case()).Problems {
+			if slices.Contains(bug.breaks, p.Rule) {
+				t.Logf("seed %d: %v", seed, p)
+				return
+			}
+		}
+	}
+	t.Errorf("%d seeds have missed the bug", seedsForABug)
+}
+
+// overlay writes copies of files with the bugs, and returns the file for the flag -overlay of the go command.
+func overlay(t *testing.T) string {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, copies := t.TempDir(), map[string]string{}
+	for i, bug := range bugs {
+		original, err := filepath.Abs(filepath.Join("..", "..", "..", bug.file))
+		must(err)
+		from, changed := copies[original]
+		if !changed {
+			from = original
+		}
+		source, err := os.ReadFile(from)
+		must(err)
+		if !changed {
+			source = regexp.MustCompile(`(?m)^package \w+`).ReplaceAll(source, []byte(`$0; import planted "os"`))
+		}
+		if n := strings.Count(string(source), bug.old); n != 1 {
+			t.Fatalf("%s has %q %d times; give the bug %q a new place", bug.file, bug.old, n, bug.name)
+		}
+		text := strings.ReplaceAll(bug.new, "BUG", fmt.Sprintf("(planted.Getenv(%q) == %q)", bugVariable, bug.name))
+		copies[original] = filepath.Join(dir, fmt.Sprint(i, ".go"))
+		must(os.WriteFile(copies[original], []byte(strings.Replace(string(source), bug.old, text, 1)), 0o644))
+	}
+	list, err := json.Marshal(map[string]any{"Replace": copies})
+	must(err)
+	name := filepath.Join(dir, "overlay.json")
+	must(os.WriteFile(name, list, 0o644))
+	return name
+}
