@@ -72,7 +72,7 @@ func bank(r *reprise.Registry) {
 }
 
 // operate runs an operation that was called.
-func (r *run) operate(t failer, e history.Event) history.Body {
+func (r *run) operate(t *testing.T, e history.Event) history.Body {
 	b := e.Body.(*history.EntityOperationCalled)
 	result := r.do(t, b.Target, b.Operation, b.Input)
 	if result.Failure != nil {
@@ -82,7 +82,7 @@ func (r *run) operate(t failer, e history.Event) history.Body {
 }
 
 // signal runs an operation that was signaled, and notes it.
-func (r *run) signal(t failer, e history.Event) {
+func (r *run) signal(t *testing.T, e history.Event) {
 	b := e.Body.(*history.EntityOperationSignaled)
 	text := fmt.Sprintf("%s %s %s", b.Target, b.Operation, b.Input)
 	if !b.ScheduledTime.IsZero() {
@@ -93,7 +93,7 @@ func (r *run) signal(t failer, e history.Event) {
 }
 
 // do runs an operation, and notes what it sends.
-func (r *run) do(t failer, id history.InstanceID, operation string, input history.Payload) history.OperationResult {
+func (r *run) do(t *testing.T, id history.InstanceID, operation string, input history.Payload) history.OperationResult {
 	t.Helper()
 	name, _ := id.Entity()
 	code, ok := r.registry.Entity(name)

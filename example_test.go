@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
+	"github.com/reprise-run/reprise/history"
 )
 
 // Clients, orchestrators and nodes share these declarations.
@@ -233,6 +236,60 @@ func ExampleOrchestrator_ContinueAsNew() {
 // execute runs an orchestration in this process and returns its output as JSON. In your own
 // tests, use package reprisetest.
 func execute(registry *reprise.Registry, name, input string) (string, error) {
-	end := (&run{registry: registry}).start(exampleFailure{}, name, input)
-	return string(end.Result), reprise.ErrorOf(reprise.JSON, end.Failure)
+	program, err := registry.OrchestratorOf(name, "")
+	if err := errors.Join(err, registry.Err()); err != nil {
+		return "", err
+	}
+	x := engine.New(program, engine.Identity{Hub: "default", Instance: "example"})
+	defer x.Close()
+	states := make(map[history.InstanceID]history.Payload)
+	start := &history.ExecutionStarted{Name: name, ExecutionID: "00ff", Input: history.Payload(input)}
+	due := []history.Event{{ID: history.NoID, Time: time.Now(), Body: start}}
+	for ; len(due) > 0; due = due[1:] {
+		slices.SortStableFunc(due, func(a, b history.Event) int { return a.Time.Compare(b.Time) })
+		now := due[0].Time
+		episode, err := x.Run([]history.Event{{ID: history.NoID, Time: now, Body: history.OrchestratorStarted{}}, due[0]})
+		if err != nil {
+			return "", err
+		}
+		if end := episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
+			return execute(registry, name, string(end.Result))
+		} else if end != nil {
+			return string(end.Result), reprise.ErrorOf(reprise.JSON, end.Failure)
+		}
+		for _, e := range episode.Decided {
+			if timer, ok := e.Body.(*history.TimerCreated); ok {
+				due = append(due, history.Event{ID: history.NoID, Time: timer.FireAt, Body: &history.TimerFired{TimerID: e.ID, FireAt: timer.FireAt}})
+			} else if outcome := perform(registry, states, e); outcome != nil {
+				due = append(due, history.Event{ID: history.NoID, Time: now, Body: outcome})
+			}
+		}
+	}
+	return "", errors.New("the orchestration waits for something that never comes")
+}
+
+// perform runs an activity or an operation once, or grants a lock. It returns nil for other decisions.
+func perform(registry *reprise.Registry, states map[history.InstanceID]history.Payload, e history.Event) history.Body {
+	switch b := e.Body.(type) {
+	case *history.TaskScheduled:
+		activity, _ := registry.Activity(b.Name)
+		result, failure := activity(reprise.ContextWithAttempt(context.Background(), reprise.AttemptInfo{Number: 1}), b.Input)
+		if failure != nil {
+			return &history.TaskFailed{TaskID: e.ID, Failure: failure}
+		}
+		return &history.TaskCompleted{TaskID: e.ID, Result: result}
+	case *history.EntityOperationCalled:
+		name, _ := b.Target.Entity()
+		code, _ := registry.Entity(name)
+		run := code.Begin(reprise.EntityInfo{Entity: b.Target}, states[b.Target])
+		run.Do(b.Operation, history.Trace{}, b.Input)
+		batch := run.Batch()
+		if states[b.Target] = batch.State; batch.Results[0].Failure != nil {
+			return &history.EntityOperationFailed{TaskID: e.ID, Failure: batch.Results[0].Failure}
+		}
+		return &history.EntityOperationCompleted{TaskID: e.ID, Result: batch.Results[0].Result}
+	case *history.EntityLockRequested:
+		return &history.EntityLockGranted{TaskID: e.ID}
+	}
+	return nil
 }

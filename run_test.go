@@ -26,22 +26,6 @@ var ask = reprise.NewActivity[string, reprise.None]("ask")
 // and the input as JSON.
 var tell = reprise.NewActivity[[2]string, reprise.None]("tell")
 
-// failer has the methods of testing.T that run needs. Examples have no testing.T.
-type failer interface {
-	Helper()
-	Fatal(args ...any)
-	Fatalf(format string, args ...any)
-}
-
-// exampleFailure makes an example fail by a panic.
-type exampleFailure struct{}
-
-func (exampleFailure) Helper() {}
-
-func (exampleFailure) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
-
-func (exampleFailure) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
-
 // run is a test cluster for one orchestration. It runs activities and sub-orchestrations
 // one after the other, and fires timers in simulated time.
 type run struct {
@@ -61,11 +45,11 @@ type run struct {
 	end      *history.ExecutionCompleted
 }
 
-func (r *run) start(t failer, name string, input string) *history.ExecutionCompleted {
+func (r *run) start(t *testing.T, name string, input string) *history.ExecutionCompleted {
 	return r.execute(t, &history.ExecutionStarted{Name: name, ExecutionID: "00ff", Input: history.Payload(input)}, "instance")
 }
 
-func (r *run) execute(t failer, started *history.ExecutionStarted, instance history.InstanceID) *history.ExecutionCompleted {
+func (r *run) execute(t *testing.T, started *history.ExecutionStarted, instance history.InstanceID) *history.ExecutionCompleted {
 	t.Helper()
 	name := started.Name
 	program, err := r.registry.OrchestratorOf(name, "")
@@ -182,7 +166,7 @@ func (r *run) execute(t failer, started *history.ExecutionStarted, instance hist
 
 // outcome returns the event that follows a decision. It runs activities and
 // sub-orchestrations.
-func (r *run) outcome(t failer, parent history.ExecutionID, e history.Event) history.Body {
+func (r *run) outcome(t *testing.T, parent history.ExecutionID, e history.Event) history.Body {
 	switch b := e.Body.(type) {
 	case *history.EventSent:
 		return &history.EventRaised{Name: b.Name, Input: b.Input}
@@ -217,7 +201,7 @@ func (r *run) outcome(t failer, parent history.ExecutionID, e history.Event) his
 	return &history.SubOrchestrationInstanceCompleted{TaskID: e.ID, Result: end.Result}
 }
 
-func (r *run) attempt(t failer, e history.Event) history.Body {
+func (r *run) attempt(t *testing.T, e history.Event) history.Body {
 	task := e.Body.(*history.TaskScheduled)
 	fn, ok := r.registry.Activity(task.Name)
 	if !ok {

@@ -1,23 +1,22 @@
-package reprise
+package reprise_test
 
 import (
 	"strings"
 	"testing"
+
+	"github.com/reprise-run/reprise"
 )
 
 func TestUsesOnceInEachList(t *testing.T) {
-	a, b := Uses(NewLimiter("a")), Uses(NewLimiter("b"))
-	twice := NewActivity[None, None]("twice", a, b).options
-	if err := twice.problem(); err == nil || !strings.Contains(err.Error(), `"a" and "b"`) {
-		t.Errorf("two limiters in a declaration: %v", err)
+	a, b := reprise.Uses(reprise.NewLimiter("a")), reprise.Uses(reprise.NewLimiter("b"))
+	if _, f := scheduledWith(t, reprise.NewActivity[int, int]("double", a, b)); f == nil || !strings.Contains(f.Message, `"a" and "b"`) {
+		t.Errorf("two limiters in a declaration: %v", f)
 	}
-	call := NewActivity[None, None]("once", a).options
-	call.apply([]ActivityOption{b})
-	if err := call.problem(); err != nil || call.use.limiter.name != "b" {
-		t.Errorf("a call with its own limiter uses %q: %v", call.use.limiter.name, err)
+	once := reprise.NewActivity[int, int]("double", a)
+	if task, f := scheduledWith(t, once, b); f != nil || task.Options.Limiter.Limiter != "b" {
+		t.Errorf("a call with its own limiter is %+v: %v", task, f)
 	}
-	call.apply([]ActivityOption{a, b})
-	if call.problem() == nil {
+	if _, f := scheduledWith(t, once, a, b); f == nil {
 		t.Error("two limiters in a call are accepted")
 	}
 }
