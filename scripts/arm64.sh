@@ -8,7 +8,7 @@ if ! command -v qemu-aarch64 >/dev/null; then
   echo "qemu-aarch64 is missing; on Debian, install the package qemu-user" >&2
   exit 2
 fi
-[ $# -gt 0 ] || set -- . ./engine/... ./history ./internal/goroutine ./internal/pack ./partition/... ./raftlog/... ./cluster/internal/nodetest
+[ $# -gt 0 ] || set -- . ./engine/... ./history ./internal/goroutine ./internal/pack ./internal/testing/authoring ./partition/... ./raftlog/... ./cluster/internal/nodetest
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
