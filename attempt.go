@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
-	"github.com/reprise-run/reprise/internal/keygate"
+	"github.com/reprise-run/reprise/internal/door"
 )
 
 // AttemptInfo describes the attempt that an activity function runs in.
@@ -66,7 +66,7 @@ type attemptKey struct{}
 // for that here. If their turn is lost meanwhile, Attempt ends the goroutine with [runtime.Goexit], and the activity
 // runs again. So call it first, or release locks with defer.
 func Attempt(ctx context.Context) AttemptInfo {
-	keygate.Pass(ctx)
+	door.PassKeyGate(ctx)
 	return attemptOf(ctx)
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
-	"github.com/reprise-run/reprise/internal/quietclock"
 	"github.com/reprise-run/reprise/internal/snapshot"
 )
 
@@ -124,8 +123,6 @@ func (o *Orchestration) TaskHub() history.TaskHub { return o.h.Identity().Hub }
 // Now returns the current time of the orchestration: the time of the partition's clock
 // when the latest events arrived. It is the same on replay.
 func (o *Orchestration) Now() time.Time { return o.h.ReadClock() }
-
-func init() { quietclock.Now = func(o any) time.Time { return o.(*Orchestration).h.Now() } }
 
 // SetCustomStatus sets a value that the status of the instance shows. Clients see it as
 // soon as the orchestrator waits. The error is a *[PayloadError].

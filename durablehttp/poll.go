@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/internal/door"
 	"github.com/reprise-run/reprise/internal/patches"
-	"github.com/reprise-run/reprise/internal/quietclock"
 )
 
 // Polling says how a call waits for an operation whose response is 202 with a Location. It
@@ -88,7 +88,7 @@ func (c *call) poll(resp Response) (Response, error) {
 		if next != nil {
 			at = next
 		}
-		wait := p.wait(resp, quietclock.Now(c.o))
+		wait := p.wait(resp, door.QuietNow(c.o))
 		if polls == p.MaxPolls || !c.time(wait) {
 			if err := c.o.Canceled(); err != nil && c.whole.Corrected(patches.KnowsHTTPOutcome) {
 				return resp, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/fakes"
+	"github.com/reprise-run/reprise/internal/door"
 )
 
 // Fake makes the node run fn for an activity, an orchestrator or an operation, in place of the function that the
@@ -21,7 +21,7 @@ import (
 // one function, the later one counts.
 func Fake[F any](d reprise.Descriptor[F], fn F) Option {
 	return func(o *options) {
-		o.fakes = append(o.fakes, func(r *reprise.Registry) { fakes.Replace(r, d, func() { reprise.Bind(r, d, fn) }) })
+		o.fakes = append(o.fakes, func(r *reprise.Registry) { door.Replace(r, d, func() { reprise.Bind(r, d, fn) }) })
 	}
 }
 
@@ -30,11 +30,11 @@ type fake func(*reprise.Registry)
 
 // faked returns a copy of the registry that has the fakes, and records its steps.
 func (n *Node) faked(registry *reprise.Registry) *reprise.Registry {
-	r := fakes.Copy(registry).(*reprise.Registry)
+	r := door.CopyRegistry(registry).(*reprise.Registry)
 	for _, replace := range n.options.fakes {
 		replace(r)
 	}
-	fakes.Observe(r, n.steps.add)
+	door.Observe(r, n.steps.add)
 	return r
 }
 
@@ -52,16 +52,16 @@ func (n *Node) Steps() (names []string) {
 // Inputs returns the inputs of the [Node.Steps] of an activity, or of an orchestrator in all its versions.
 func Inputs[C, In, Out any](n *Node, d reprise.Descriptor[func(C, In) (Out, error)]) []In {
 	n.t.Helper()
-	return inputs[In](n, fakes.StepOf(d))
+	return inputs[In](n, door.StepOf(d))
 }
 
 // OperationInputs is [Inputs] for an operation, on all entities of its kind.
 func OperationInputs[State, In, Out any](n *Node, op reprise.Operation[State, In, Out]) []In {
 	n.t.Helper()
-	return inputs[In](n, fakes.StepOf(op))
+	return inputs[In](n, door.StepOf(op))
 }
 
-func inputs[In any](n *Node, of fakes.Step) (all []In) {
+func inputs[In any](n *Node, of door.Step) (all []In) {
 	n.t.Helper()
 	for _, s := range n.recorded() {
 		if s.Step != of {
@@ -98,11 +98,11 @@ type steps struct {
 }
 
 type step struct {
-	fakes.Step
+	door.Step
 	input history.Payload
 }
 
-func (s *steps) add(of fakes.Step, input history.Payload) {
+func (s *steps) add(of door.Step, input history.Payload) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bytes += int64(stepBytes + len(input)); s.bytes > maxRecordBytes {

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/door"
 	"github.com/reprise-run/reprise/internal/guard"
-	"github.com/reprise-run/reprise/internal/keygate"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -97,7 +97,9 @@ func (in *injector) attempt(ctx context.Context, n *Node, fn reprise.ActivityFun
 }
 
 // peek returns the attempt without the commit that a local activity pays for its key, which would hide mistakes.
-func peek(ctx context.Context) reprise.AttemptInfo { return reprise.Attempt(keygate.With(ctx, nil)) }
+func peek(ctx context.Context) reprise.AttemptInfo {
+	return reprise.Attempt(door.WithKeyGate(ctx, nil))
+}
 
 // choose returns the fault of an attempt, and records it.
 func (in *injector) choose(ctx context.Context, place string) fault {

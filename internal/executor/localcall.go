@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/keygate"
+	"github.com/reprise-run/reprise/internal/door"
 )
 
 // maxKeyWait is how long a function waits for its key. It may hold a lock or a connection meanwhile, and the next
@@ -31,7 +31,7 @@ func (a *Activities) startLocal(ctx context.Context, task contract.ActivityTask,
 	ctx = context.WithoutCancel(ctx)
 	if gated {
 		c.asked, c.released = make(chan struct{}), make(chan struct{})
-		ctx = keygate.With(ctx, c.awaitKey)
+		ctx = door.WithKeyGate(ctx, c.awaitKey)
 	}
 	c.attempt.start(ctx, func(history.Payload) {}) // progress is useless, because nothing is recorded before the outcome
 	return c

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/internal/quietclock"
+	"github.com/reprise-run/reprise/internal/door"
 )
 
 const (
@@ -97,7 +97,7 @@ func (f frame) inSaga(o *reprise.Orchestration, path string, body func(frame) ([
 	func() {
 		defer f.saga.Compensate(o, &err)
 		kept, err = body(f)
-		end = quietclock.Now(o)
+		end = door.QuietNow(o)
 	}()
 	if f.saga.failed = err != nil && !reprise.IsContinueAsNew(err); f.saga.failed {
 		_, named := errors.AsType[*reprise.CompensationError](err)
@@ -126,7 +126,7 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	if s.has(Buggy) && f.process.release == badRelease {
 		panic("a bug in the release")
 	}
-	f.seen.of(s.Path).From = quietclock.Now(o) // with o.Now, most rewinds would be refused
+	f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
 	err = inScope(o, s, func(o *reprise.Orchestration) (err error) {
 		kept, err = f.do(o, s)
 		return err
@@ -164,7 +164,7 @@ func inScope(o *reprise.Orchestration, s Step, fn func(*reprise.Orchestration) e
 func (f frame) leave(o *reprise.Orchestration, path string, err error) {
 	f.ended++
 	saw := f.seen.of(path)
-	saw.To, saw.Ended, saw.Canceled = quietclock.Now(o), f.ended, o.Canceled() != nil
+	saw.To, saw.Ended, saw.Canceled = door.QuietNow(o), f.ended, o.Canceled() != nil
 	saw.end(err)
 }
 

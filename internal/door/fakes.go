@@ -1,4 +1,4 @@
-package fakes
+package door
 
 import "github.com/reprise-run/reprise/history"
 
@@ -8,10 +8,11 @@ type Step struct {
 	Name string
 }
 
-// Package reprise sets these functions. Each registry is a *reprise.Registry, and each descriptor a reprise.Descriptor.
+// With these functions, package reprisetest changes a copy of a registry.
+// Each registry is a *reprise.Registry, and each descriptor a reprise.Descriptor.
 var (
-	// Copy returns a registry in which functions can be replaced. It keeps the interceptors for them.
-	Copy func(registry any) any
+	// CopyRegistry returns a registry in which functions can be replaced. It keeps the interceptors for them.
+	CopyRegistry func(registry any) any
 	// Replace removes the function of a descriptor from a copy, if it has one. Then bind must bind another one.
 	Replace func(registry, descriptor any, bind func())
 	// Observe makes a copy call began whenever one of its functions begins, except on replay.

@@ -1,7 +1,9 @@
-package compound
+package door
 
-// Call is one such call. Its futures are of the type reprise.Awaitable.
-type Call interface {
+import "time"
+
+// CompoundCall gives several activities one outcome. Its futures are of the type reprise.Awaitable.
+type CompoundCall interface {
 	// Corrected reports whether the execution has a correction of package patches.
 	Corrected(patch string) bool
 	// TakeOver is for the future of an attempt that is done. If its outcome is unknown, the status does not name it,
@@ -13,5 +15,9 @@ type Call interface {
 	MayHaveActed(err error) error
 }
 
-// New begins a call in a *reprise.Orchestration. Package reprise sets it.
-var New func(orchestration any) Call
+// NewCompoundCall begins a call in a *reprise.Orchestration.
+var NewCompoundCall func(orchestration any) CompoundCall
+
+// QuietNow is Now of a *reprise.Orchestration, for a time that gets into no input. A rewind does not count it as a read of
+// the clock.
+var QuietNow func(orchestration any) time.Time

@@ -6,17 +6,22 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/fakes"
+	"github.com/reprise-run/reprise/internal/door"
 )
 
+// Other packages of this module reach the code of this file through package door.
+
 func init() {
-	fakes.Copy = func(r any) any { return r.(*Registry).copyForFakes() }
-	fakes.Replace = func(r, d any, bind func()) { d.(replaceable).replace(r.(*Registry), bind) }
-	fakes.Observe = func(r any, began func(fakes.Step, history.Payload)) { r.(*Registry).observe(began) }
-	fakes.StepOf = func(d any) fakes.Step { return d.(replaceable).fakedStep() }
+	door.QuietNow = func(o any) time.Time { return o.(*Orchestration).h.Now() }
+	door.NewCompoundCall = func(o any) door.CompoundCall { return &compoundCall{o: o.(*Orchestration)} }
+	door.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
+	door.Replace = func(r, d any, bind func()) { d.(replaceable).replace(r.(*Registry), bind) }
+	door.Observe = func(r any, began func(door.Step, history.Payload)) { r.(*Registry).observe(began) }
+	door.StepOf = func(d any) door.Step { return d.(replaceable).fakedStep() }
 }
 
 // copyForFakes returns a registry that shares nothing with r that a binding changes. Until a node gets it, only
@@ -38,7 +43,7 @@ func (r *Registry) copyForFakes() *Registry {
 // replaceable is each [Descriptor].
 type replaceable interface {
 	replace(r *Registry, bind func())
-	fakedStep() fakes.Step
+	fakedStep() door.Step
 }
 
 func (a Activity[In, Out]) replace(r *Registry, bind func()) {
@@ -68,34 +73,34 @@ func (p Operation[State, In, Out]) replace(r *Registry, bind func()) {
 	bind()
 }
 
-func (a Activity[In, Out]) fakedStep() fakes.Step {
-	return fakes.Step{Kind: history.ActivityWork, Name: a.name}
+func (a Activity[In, Out]) fakedStep() door.Step {
+	return door.Step{Kind: history.ActivityWork, Name: a.name}
 }
 
-func (d Orchestrator[In, Out]) fakedStep() fakes.Step {
-	return fakes.Step{Kind: history.OrchestratorWork, Name: d.name}
+func (d Orchestrator[In, Out]) fakedStep() door.Step {
+	return door.Step{Kind: history.OrchestratorWork, Name: d.name}
 }
 
-func (p Operation[State, In, Out]) fakedStep() fakes.Step {
+func (p Operation[State, In, Out]) fakedStep() door.Step {
 	return operationStep(p.entity.name, p.name)
 }
 
-func operationStep(entity, operation string) fakes.Step {
-	return fakes.Step{Kind: history.EntityWork, Name: strings.ToLower(entity + "@" + operation)}
+func operationStep(entity, operation string) door.Step {
+	return door.Step{Kind: history.EntityWork, Name: strings.ToLower(entity + "@" + operation)}
 }
 
 // observe wraps each function of a copy, outside of its interceptors.
-func (r *Registry) observe(began func(fakes.Step, history.Payload)) {
+func (r *Registry) observe(began func(door.Step, history.Payload)) {
 	for name, fn := range r.activities {
 		r.activities[name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
-			began(fakes.Step{Kind: history.ActivityWork, Name: cmp.Or(attemptOf(ctx).Name, name)}, input) // see [OtherActivities]
+			began(door.Step{Kind: history.ActivityWork, Name: cmp.Or(attemptOf(ctx).Name, name)}, input) // see [OtherActivities]
 			return fn(ctx, input)
 		}
 	}
 	observed := func(program engine.Program) engine.Program {
 		return func(h *engine.Handle) (history.Payload, *history.Failure) {
 			if !h.Quiet() {
-				began(fakes.Step{Kind: history.OrchestratorWork, Name: h.Started().Name}, h.Started().Input)
+				began(door.Step{Kind: history.OrchestratorWork, Name: h.Started().Name}, h.Started().Input)
 			}
 			return program(h)
 		}
@@ -116,4 +121,29 @@ func (r *Registry) observe(began func(fakes.Step, history.Payload)) {
 			}
 		}}, code.around...)
 	}
+}
+
+// compoundCall implements [door.CompoundCall].
+type compoundCall struct {
+	o     *Orchestration
+	first *future
+}
+
+func (c *compoundCall) Corrected(patch string) bool { return c.o.h.Corrected(patch) }
+
+func (c *compoundCall) TakeOver(attempt any) (repeated bool) {
+	f := attempt.(Awaitable).of(c.o)
+	if c.first = cmp.Or(c.first, f); f.check != nil && f.check.Cause == history.OutcomeUnknown {
+		f.withdrawCheck()
+	}
+	return f.err == nil && !f.trail.last.left.IsZero()
+}
+
+func (c *compoundCall) OnlyReads(f any) { f.(Awaitable).of(c.o).noEffect = true }
+
+func (c *compoundCall) MayHaveActed(err error) error {
+	if c.o.edition2() {
+		c.first.askForCheck(history.OutcomeUnknown)
+	}
+	return withoutNotBegun(err)
 }

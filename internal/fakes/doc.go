@@ -1,2 +1,0 @@
-// Package fakes lets package reprisetest change a copy of a registry, without a public method for that.
-package fakes
