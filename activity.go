@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
-	"github.com/reprise-run/reprise/internal/codecs"
 )
 
 // Activity declares an activity: its durable name, its input and output types, and its
@@ -313,7 +312,7 @@ func Local() ActivityOption {
 
 // beginLocal makes the attempts of an activity run inside the episode.
 func beginLocal[In any](o *Orchestration, all *attempts, name string, input history.Payload, first *engine.FirstInput, options activityOptions) {
-	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, First: first, Tags: o.inherit(nil), Timeout: options.timeout, Compare: inputsOf[In]{codecs.Unseen(o.codec)}}
+	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, First: first, Tags: o.inherit(nil), Timeout: options.timeout, Compare: comparerOf[In](o)}
 	all.next = options.retries.inCode(o)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++

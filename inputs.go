@@ -4,7 +4,9 @@ import (
 	"reflect"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/sameinput"
 )
 
 // Inputs describes the input types of the bound activities and orchestrators. By them, nodes keep a call away from
@@ -23,4 +25,20 @@ func describeInput[In any](r *Registry) string {
 		return inputs.Any
 	}
 	return inputs.Describe(reflect.TypeFor[In](), !isCustom(r.codec))
+}
+
+// compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
+func compareInput[In any](from Sender, decision history.Body) {
+	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
+		o.h.CompareInput(decision, comparerOf[In](o))
+	}
+}
+
+func comparerOf[In any](o *Orchestration) sameinput.Comparer {
+	c := sameinput.Comparer{In: reflect.TypeFor[In](), Codec: codecs.Unseen(o.codec), JSON: JSON}
+	switch any((*In)(nil)).(type) {
+	case *None, *Raw, *Outcome:
+		c.Uncoded = true
+	}
+	return c
 }

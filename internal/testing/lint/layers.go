@@ -27,7 +27,7 @@ var layers = []layer{
 	{name: "utilities", on: "data transport", packages: "internal/... cluster/layout"},
 	{name: "leader", on: "partition utilities", packages: "partition/leader/..."},
 	{name: "wire", on: "utilities", packages: "api/... internal/tether internal/wiretext internal/workerwire"},
-	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption replay"},
+	{name: "authoring", on: "engine utilities", packages: ". durablehttp encryption internal/sameinput replay"},
 	{name: "runtime", on: "authoring wire", packages: "internal/declared internal/executor internal/goworker internal/streambuf"},
 	{name: "client", on: "authoring wire", packages: "client/... console/... internal/bulkrewind otelreprise outbox/... preflight sse"},
 	{name: "worker", on: "client runtime", packages: "worker/..."},

@@ -1,4 +1,4 @@
-package reprise
+package authoring_test
 
 import (
 	"bytes"
@@ -10,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/sameinput"
 )
 
 // paddedCodec is JSON behind one byte that means nothing. It cannot read what begins with x.
@@ -36,9 +39,35 @@ func (r *ringValue) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, &r.N)
 }
 
-func wantSameInput[In any](t *testing.T, c Codec, a, b string, want bool) {
+// comparerOf returns what an orchestrator gives the engine to compare inputs of a type. It calls the codec directly, so
+// that no repeated call hides a failure.
+func comparerOf[In any](t *testing.T, c reprise.Codec) (comparer sameinput.Comparer) {
 	t.Helper()
-	inputs := inputsOf[In]{c}
+	program, err := with(func(o *reprise.Orchestration, _ int) (any, error) {
+		return reprise.NewActivity[In, reprise.None]("local", reprise.Local()).Call(o, *new(In))
+	})().OrchestratorOf("test", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := engine.New(program, engine.Identity{Hub: "default", Instance: "instance"})
+	defer unload(x)
+	x.SetLocalRunner(func(task engine.LocalTask) (history.Payload, *history.Failure, error) {
+		comparer = task.Compare.(sameinput.Comparer)
+		return nil, nil, nil
+	})
+	if _, err := x.Run([]history.Event{
+		{ID: history.NoID, Time: began, Body: history.OrchestratorStarted{}},
+		{ID: history.NoID, Time: began, Body: &history.ExecutionStarted{Name: "test", ExecutionID: "00ff"}},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	comparer.Codec = c
+	return comparer
+}
+
+func wantSameInput[In any](t *testing.T, c reprise.Codec, a, b string, want bool) {
+	t.Helper()
+	inputs := comparerOf[In](t, c)
 	x, okX, _ := inputs.Hash(history.Payload(a))
 	y, okY, _ := inputs.Hash(history.Payload(b))
 	equal, _ := inputs.Equal(history.Payload(a), history.Payload(b))
@@ -68,12 +97,12 @@ func TestInputsAreComparedByValue(t *testing.T) {
 	wantSameInput[map[time.Time]int](t, paddedCodec{}, `1{"2030-01-02T03:04:05+05:30":1}`, `2{"2030-01-02T03:04:05+05:30":1}`, true)
 	wantSameInput[*ringValue](t, paddedCodec{}, "17", "27", true)
 	wantSameInput[*ringValue](t, paddedCodec{}, "17", "28", false)
-	wantSameInput[Raw](t, paddedCodec{}, "17", "27", false)
+	wantSameInput[reprise.Raw](t, paddedCodec{}, "17", "27", false)
 
 	type pair struct{ A, B int }
-	wantSameInput[pair](t, JSON, `{"A":1}`, `{"A":1,"B":0}`, true)
-	wantSameInput[pair](t, JSON, `{"A":1,"B":0,"C":2}`, `{"A":1,"B":0}`, false)
-	wantSameInput[any](t, JSON, `9007199254740992`, `9007199254740993`, false)
+	wantSameInput[pair](t, reprise.JSON, `{"A":1}`, `{"A":1,"B":0}`, true)
+	wantSameInput[pair](t, reprise.JSON, `{"A":1,"B":0,"C":2}`, `{"A":1,"B":0}`, false)
+	wantSameInput[any](t, reprise.JSON, `9007199254740992`, `9007199254740993`, false)
 }
 
 // pickyGob panics if it gets another type than it expects, as a codec for generated messages may.
@@ -93,11 +122,11 @@ func TestInputWithNaN(t *testing.T) {
 
 func TestUnreadableInputIsNotAnotherType(t *testing.T) {
 	for _, c := range []struct {
-		codec      Codec
+		codec      reprise.Codec
 		payload    string
 		unreadable bool
-	}{{paddedCodec{}, `1"text"`, false}, {paddedCodec{}, `x7`, true}, {JSON, `"text"`, false}, {pickyGob{}, `7`, true}} {
-		if _, ok, err := (inputsOf[int]{c.codec}).Hash(history.Payload(c.payload)); ok || (err != nil) != c.unreadable {
+	}{{paddedCodec{}, `1"text"`, false}, {paddedCodec{}, `x7`, true}, {reprise.JSON, `"text"`, false}, {pickyGob{}, `7`, true}} {
+		if _, ok, err := comparerOf[int](t, c.codec).Hash(history.Payload(c.payload)); ok || (err != nil) != c.unreadable {
 			t.Errorf("%T, %s: %t, %v", c.codec, c.payload, ok, err)
 		}
 	}
@@ -119,7 +148,7 @@ func (c *flakyCodec) Decode(data []byte, v any) error {
 
 func TestOneFailureOfTheCodecIsNoDifference(t *testing.T) {
 	wantSameInput[int](t, &flakyCodec{}, "17", "27", true)
-	if _, err := (inputsOf[int]{&flakyCodec{}}).Equal(history.Payload("17"), history.Payload("27")); err == nil {
+	if _, err := comparerOf[int](t, &flakyCodec{}).Equal(history.Payload("17"), history.Payload("27")); err == nil {
 		t.Error("Equal hides the error of the codec")
 	}
 }

@@ -1,4 +1,4 @@
-package reprise
+package sameinput
 
 import (
 	"bytes"
@@ -20,9 +20,9 @@ const (
 )
 
 // Digest implements engine.LocalInput.
-func (c inputsOf[In]) Digest(p history.Payload, anySize bool) (history.Payload, engine.Inputs) {
-	keys, plain := envelope.Split(c.codec)
-	if !anySize && (len(p) <= maxLocalJSON || (plain != JSON || keys != nil) && len(p) <= maxLocalInput) {
+func (c Comparer) Digest(p history.Payload, anySize bool) (history.Payload, engine.Inputs) {
+	keys, plain := envelope.Split(c.Codec)
+	if !anySize && (len(p) <= maxLocalJSON || (plain != c.JSON || keys != nil) && len(p) <= maxLocalInput) {
 		return nil, nil
 	}
 	if keys != nil && p.Encrypted() {

@@ -1,84 +1,11 @@
-package reprise
+package sameinput
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/json"
-	"errors"
 	"hash/maphash"
 	"math"
 	"reflect"
-
-	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/codecs"
-	"github.com/reprise-run/reprise/internal/envelope"
-	"github.com/reprise-run/reprise/internal/guard"
-	"github.com/reprise-run/reprise/internal/oneof"
 )
-
-// compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
-func compareInput[In any](from Sender, decision history.Body) {
-	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
-		o.h.CompareInput(decision, inputsOf[In]{codecs.Unseen(o.codec)})
-	}
-}
-
-// inputsOf implements engine.Inputs. It decodes both payloads, so what a codec leaves out makes no difference.
-type inputsOf[In any] struct{ codec Codec }
-
-func (inputsOf[In]) Type() any { return reflect.TypeFor[In]() }
-
-func (c inputsOf[In]) Hash(p history.Payload) (hash uint64, ok bool, err error) {
-	var v In
-	switch any(&v).(type) {
-	case *None, *Raw, *Outcome: // the codec does not encode them
-		return 0, false, nil
-	}
-	if len(p) == 0 {
-		return 0, false, nil
-	}
-	err = c.decode(p, &v)
-	if err != nil && (codecs.Of(c.codec).Codec == JSON && !p.Encrypted() || c.decode(p, new(any)) == nil) {
-		// It has another type, unless the codec has only failed for a moment.
-		if v = *new(In); c.decode(p, &v) != nil {
-			return 0, false, nil
-		}
-	} else if err != nil {
-		return 0, false, err
-	}
-	return hashValue(reflect.ValueOf(&v).Elem(), hashDepth), true, nil
-}
-
-func (c inputsOf[In]) Equal(a, b history.Payload) (bool, error) {
-	var x, y In
-	err := cmp.Or(c.decode(a, &x), c.decode(b, &y))
-	return err == nil && comparison{}.equal(reflect.ValueOf(&x).Elem(), reflect.ValueOf(&y).Elem()), err
-}
-
-func (c inputsOf[In]) decode(p history.Payload, into any) (err error) {
-	defer func() {
-		if v := recover(); v != nil { // the codec may not expect the payload or the type
-			err = errors.New("panic: " + guard.Text(v))
-		}
-	}()
-	keys, plain := envelope.Split(c.codec)
-	if plain != JSON {
-		return c.codec.Decode(p, into)
-	}
-	if p, err = keys.Open(p); err != nil {
-		return err
-	}
-	return oneof.Unmarshal(p, into, unmarshalExactly)
-}
-
-// unmarshalExactly decodes JSON without a loss. The receiver may have another type. So a field or a digit that the
-// sender's type would lose is a difference.
-func unmarshalExactly(p []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(p))
-	d.UseNumber()
-	d.DisallowUnknownFields()
-	return d.Decode(into)
-}
 
 // hashDepth is how deep hashValue looks into a value. That also ends a cycle.
 const hashDepth = 10
@@ -203,14 +130,4 @@ func (c comparison) each(a, b reflect.Value, n int, part func(reflect.Value, int
 		}
 	}
 	return true
-}
-
-// Plain returns an input without the encryption of package encryption.
-func (c inputsOf[In]) Plain(p history.Payload) history.Payload {
-	if keys, _ := envelope.Split(c.codec); keys != nil && p.Encrypted() {
-		if plain, err := keys.Open(p); err == nil { // or it is a raw input that somebody else has encrypted
-			return plain
-		}
-	}
-	return p
 }

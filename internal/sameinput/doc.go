@@ -1,0 +1,2 @@
+// Package sameinput tells a rewind whether two encoded inputs have the same value, even if their bytes differ.
+package sameinput
