@@ -68,6 +68,7 @@ func TestDemo(t *testing.T) {
 	if ran != killed[2] || after[0] <= 0 || after[1] != killed[2] {
 		t.Errorf("%d of %d batches ran, %d after the takeover", ran, killed[2], after[0])
 	}
+	find(`Next, run this program with "up" instead of "demo": .*`)
 	if left, err := filepath.Glob(filepath.Join(temp, "*")); err != nil || len(left) > 0 {
 		t.Errorf("the demo left %v behind (%v)", left, err)
 	}

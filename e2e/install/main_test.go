@@ -66,7 +66,7 @@ func commitOf(t *testing.T, reprise string) string {
 // runDemo runs the demo as on a machine without Go. The program is reprise, or the args name it.
 func runDemo(t *testing.T, program string, args ...string) {
 	t.Helper()
-	contains(t, "the output of the demo", bare(t).run(t, program, append(args, "demo")...), "generating text", "killed node", "the results are identical")
+	contains(t, "the output of the demo", bare(t).run(t, program, append(args, "demo")...), "generating text", "killed node", "the most frequent: order (", "the results are identical")
 }
 
 func contains(t *testing.T, what, text string, parts ...string) {

@@ -32,6 +32,7 @@ const (
 	demoKillMin, demoKillMax = 30, 70
 	demoMinBatches           = 24
 	demoTop                  = 10
+	demoMinLetters           = 5 // in Go's sources, most shorter words are variables or parts of numbers
 	// demoPatience limits the start of the nodes, and the failover.
 	demoPatience = time.Minute
 	demoPoll     = 25 * time.Millisecond
@@ -60,7 +61,7 @@ The exit code is 0 only if the result is correct.`,
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 		defer stop()
 		if dir == "" {
-			return runDemo(ctx, p, goSources(ctx))
+			return runDemo(ctx, p, samples.WordCountInput{Dir: goSources(ctx), MinLetters: demoMinLetters})
 		}
 		dir, err := filepath.Abs(dir)
 		if err != nil {
@@ -71,7 +72,7 @@ The exit code is 0 only if the result is correct.`,
 		} else if !info.IsDir() {
 			return cli.Usage("--dir: %s is not a directory", dir)
 		}
-		return runDemo(ctx, p, dir)
+		return runDemo(ctx, p, samples.WordCountInput{Dir: dir})
 	}
 	return cmd
 }
@@ -87,10 +88,11 @@ type demo struct {
 	bar    cli.ProgressBar
 }
 
-// runDemo counts the words below dir. If dir is empty, it generates the files.
-func runDemo(ctx context.Context, p *cli.Program, dir string) (err error) {
+// runDemo counts the words below in.Dir. If that is empty, it generates the files.
+func runDemo(ctx context.Context, p *cli.Program, in samples.WordCountInput) (err error) {
 	top := demoTop
-	d := &demo{Program: p, input: samples.WordCountInput{Dir: dir, Top: &top}, bar: cli.NewProgressBar(p.Stdout)}
+	in.Top = &top
+	d := &demo{Program: p, input: in, bar: cli.NewProgressBar(p.Stdout)}
 	if d.temp, err = os.MkdirTemp("", "reprise-demo-"); err != nil {
 		return fmt.Errorf("make a temporary directory: %w", err)
 	}
@@ -102,7 +104,7 @@ func runDemo(ctx context.Context, p *cli.Program, dir string) (err error) {
 			cli.Printf(p.Stderr, "could not remove %s: %v\n", d.temp, removeErr)
 		}
 	}()
-	if dir == "" {
+	if in.Dir == "" {
 		d.bar.Say("generating text, because the sources of Go are not on this machine")
 		if d.input.Dir, err = generateText(d.temp); err != nil {
 			return fmt.Errorf("generate text: %w", err)
@@ -116,6 +118,9 @@ func runDemo(ctx context.Context, p *cli.Program, dir string) (err error) {
 		return err
 	}
 	d.bar.Say("counting the words of all files below %s", d.input.Dir)
+	if in.MinLetters > 0 {
+		d.bar.Say("only words of %d or more letters count", in.MinLetters)
+	}
 	takeover, err := d.killLeader(ctx)
 	if err != nil {
 		return err
@@ -130,7 +135,12 @@ func runDemo(ctx context.Context, p *cli.Program, dir string) (err error) {
 	if err := takeover.restarted(ctx); err != nil {
 		return err
 	}
-	return d.judge(ctx, got, takeover)
+	if err := d.judge(ctx, got, takeover); err != nil {
+		return err
+	}
+	d.bar.Say("\nNext, run this program with \"up\" instead of \"demo\": it starts a cluster with a web console.")
+	d.bar.Say("To write an orchestration of your own, follow docs/start/first-ten-minutes.md.")
+	return nil
 }
 
 // startCluster starts the nodes and waits until they serve.
@@ -313,7 +323,7 @@ func (d *demo) judge(ctx context.Context, got samples.WordCountOutput, t *takeov
 	d.bar.Say("%d files, %d words; the most frequent: %s", got.Files, got.Words, describeTop(got))
 	d.bar.Say("counting again in this process, one file after the other")
 	began := time.Now()
-	want, err := samples.CountSequentially(d.input.Dir, *d.input.Top)
+	want, err := samples.CountSequentially(d.input.Dir, *d.input.Top, d.input.MinLetters)
 	if err != nil {
 		return fmt.Errorf("count sequentially: %w", err)
 	}
@@ -351,10 +361,7 @@ func same(a, b samples.WordCountOutput) bool {
 
 func describeTop(out samples.WordCountOutput) string {
 	var words []string
-	for i, w := range out.Top {
-		if i == 3 {
-			break
-		}
+	for _, w := range out.Top[:min(3, len(out.Top))] {
 		words = append(words, fmt.Sprintf("%s (%d)", w.Word, w.Count))
 	}
 	return strings.Join(words, ", ")

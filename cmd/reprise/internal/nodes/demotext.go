@@ -12,11 +12,11 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/samples"
 )
 
-// The size of the generated text.
+// The size and the words of the generated text.
 const (
 	textFiles      = 5 * samples.Batches
 	textFileWords  = 4000
-	textVocabulary = 20000
+	textVocabulary = "order payment customer invoice parcel refund address receipt discount warehouse delivery reminder"
 )
 
 // goSources returns the directory with the sources of Go's standard library; empty if this machine
@@ -33,7 +33,7 @@ func goSources(ctx context.Context) string {
 	return dir
 }
 
-// generateText writes files of invented words to a new directory below parent, and returns its
+// generateText writes files of random words to a new directory below parent, and returns its
 // absolute path. The text is always the same. As in a language, a few words are frequent.
 func generateText(parent string) (string, error) {
 	dir, err := filepath.Abs(filepath.Join(parent, "text"))
@@ -43,25 +43,16 @@ func generateText(parent string) (string, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
-	ranks := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.1, 2, textVocabulary)
+	words := strings.Fields(textVocabulary)
+	ranks := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.1, 2, uint64(len(words)-1))
 	for file := range textFiles {
 		var text []byte
 		for range textFileWords {
-			text = append(appendWord(text, ranks.Uint64()), '\n')
+			text = fmt.Appendln(text, words[ranks.Uint64()])
 		}
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%03d.txt", file)), text, 0o600); err != nil {
 			return "", err
 		}
 	}
 	return dir, nil
-}
-
-// appendWord spells a number, with a syllable for each digit.
-func appendWord(text []byte, number uint64) []byte {
-	syllables := [...]string{"do", "re", "mi", "fa", "so", "la", "ti"}
-	const base = uint64(len(syllables))
-	if number >= base {
-		text = appendWord(text, number/base)
-	}
-	return append(text, syllables[number%base]...)
 }

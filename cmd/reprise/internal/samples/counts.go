@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Counts has the number of occurrences of each word.
@@ -41,13 +42,15 @@ func (c Counts) Add(text io.Reader) error {
 	}
 }
 
-// Output returns the totals with the most frequent words.
-func (c Counts) Output(files, top int) WordCountOutput {
+// Output returns the totals with the most frequent words. It leaves out words with fewer than minLetters.
+func (c Counts) Output(files, top, minLetters int) WordCountOutput {
 	all := make([]WordTotal, 0, len(c))
 	out := WordCountOutput{Files: files}
 	for word, n := range c {
-		all = append(all, WordTotal{word, n})
-		out.Words += n
+		if utf8.RuneCountInString(word) >= minLetters {
+			all = append(all, WordTotal{word, n})
+			out.Words += n
+		}
 	}
 	slices.SortFunc(all, func(a, b WordTotal) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Word, b.Word))

@@ -120,7 +120,7 @@ func split(files []file, batches int) [][]string {
 }
 
 // CountSequentially does the same as [WordCount] in a loop, for comparison.
-func CountSequentially(dir string, top int) (WordCountOutput, error) {
+func CountSequentially(dir string, top, minLetters int) (WordCountOutput, error) {
 	files, err := findFiles(dir)
 	if err != nil {
 		return WordCountOutput{}, err
@@ -131,5 +131,5 @@ func CountSequentially(dir string, top int) (WordCountOutput, error) {
 			return WordCountOutput{}, err
 		}
 	}
-	return counts.Output(len(files), top), nil
+	return counts.Output(len(files), top, minLetters), nil
 }

@@ -48,13 +48,20 @@ func TestWords(t *testing.T) {
 		if err := counts.Add(strings.NewReader(c.text)); err != nil {
 			t.Fatal(err)
 		}
-		got, err := json.Marshal(counts.Output(1, 2))
+		got, err := json.Marshal(counts.Output(1, 2, 0))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if string(got) != c.want {
 			t.Errorf("%q: %s, want %s", c.text, got, c.want)
 		}
+	}
+}
+
+func TestShortWordsDoNotCount(t *testing.T) {
+	got := Counts{"x": 9, "für": 5, "über": 2, "return": 1}.Output(1, 1, 4)
+	if got.Words != 3 || !slices.Equal(got.Top, []WordTotal{{"über", 2}}) {
+		t.Errorf("%+v, want 3 words, and über twice", got)
 	}
 }
 
@@ -135,8 +142,8 @@ func TestBatchesAgree(t *testing.T) {
 			}
 			files += len(batch)
 		}
-		got := totals.Output(files, 50)
-		sequential, err := CountSequentially(dir, 50)
+		got := totals.Output(files, 50, 0)
+		sequential, err := CountSequentially(dir, 50, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

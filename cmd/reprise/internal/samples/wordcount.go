@@ -26,9 +26,11 @@ const DefaultTop = 10
 type (
 	// WordCountInput is the input of [WordCount]. Every node must be able to read the
 	// directory. Top is the number of words in the output, by default [DefaultTop].
+	// Words with fewer letters than MinLetters do not count.
 	WordCountInput struct {
-		Dir string `json:"dir"`
-		Top *int   `json:"top,omitempty"`
+		Dir        string `json:"dir"`
+		Top        *int   `json:"top,omitempty"`
+		MinLetters int    `json:"minLetters,omitempty"`
 	}
 
 	// WordCountOutput is the output of [WordCount]. A word is a sequence of letters, in
@@ -104,5 +106,5 @@ func wordCount(o *reprise.Orchestration, in WordCountInput) (WordCountOutput, er
 			return WordCountOutput{}, err
 		}
 	}
-	return totals.Output(files, top), nil
+	return totals.Output(files, top, in.MinLetters), nil
 }
