@@ -204,11 +204,11 @@ func DemandBytes(b *history.TaskScheduled) int {
 }
 
 // ActivityKey is the key of a pending activity.
-func (a Address) ActivityKey(taskID int32) []byte { return a.numberedKey(TableActivities, taskID) }
+func (a Address) ActivityKey(taskID int32) []byte { return numberedKey(a, TableActivities, taskID) }
 
 // ActivityRange returns the bounds of the pending activities of an instance.
 func ActivityRange(a Address) (from, to []byte) {
-	from = a.key(TableActivities, 0)
+	from = instanceKey(a, TableActivities, 0)
 	return from, prefixEnd(from)
 }
 

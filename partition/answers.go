@@ -23,12 +23,12 @@ type Answer struct {
 func SetAnswer(s Store, a Address, form KeyForm, request string, sent time.Time, answer Answer) {
 	c := pack.NewRecord(48, pack.Count(3, answer.Purged > 0))
 	answer.fields(c)
-	s.Set(a.requestKey(TableAnswers, form, sent, request, 0), c.W.Bytes())
+	s.Set(requestKey(a, TableAnswers, form, sent, request, 0), c.W.Bytes())
 }
 
 // ReadAnswer returns the answer to a request, or nil if none is remembered.
 func ReadAnswer(r Reader, a Address, form KeyForm, request string, sent time.Time) (*Answer, error) {
-	value, err := r.Get(a.requestKey(TableAnswers, form, sent, request, 0))
+	value, err := r.Get(requestKey(a, TableAnswers, form, sent, request, 0))
 	if err != nil || value == nil {
 		return nil, err
 	}

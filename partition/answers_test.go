@@ -56,7 +56,7 @@ func TestPurgeFindsAllAnswers(t *testing.T) {
 	for i, a := range addresses {
 		others := 0
 		for key := range s.rows {
-			if !strings.Contains(key, a.path) {
+			if !strings.Contains(key, pathOf(a)) {
 				others++
 			}
 		}
@@ -69,7 +69,7 @@ func TestPurgeFindsAllAnswers(t *testing.T) {
 			t.Errorf("%s: newest request at %v, want %v: %v", a, newest, want, err)
 		}
 		for key, value := range s.rows {
-			if strings.Contains(key, a.path) {
+			if strings.Contains(key, pathOf(a)) {
 				t.Errorf("left of %s: %s", a, Describe([]byte(key), value))
 			}
 		}

@@ -184,16 +184,16 @@ func RecordHeartbeat(s Store, of Address, taskID int32, a *Activity, progress hi
 		armed = a.update(s, of, taskID, func() { a.OutsideDeadline, a.Progress = due, a.Progress || first })
 	}
 	if progress != nil {
-		s.Set(of.progressKey(taskID), encodeProgress(progress))
+		s.Set(progressKey(of, taskID), encodeProgress(progress))
 	}
 	return armed
 }
 
-func (a Address) progressKey(taskID int32) []byte { return a.numberedKey(TableProgress, taskID) }
+func progressKey(a Address, taskID int32) []byte { return numberedKey(a, TableProgress, taskID) }
 
 // ReadProgress returns the progress that attempts of a pending activity saved, or nil.
 func ReadProgress(r Reader, of Address, taskID int32) (history.Payload, error) {
-	value, err := r.Get(of.progressKey(taskID))
+	value, err := r.Get(progressKey(of, taskID))
 	if err != nil || value == nil {
 		return nil, err
 	}

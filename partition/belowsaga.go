@@ -62,9 +62,9 @@ func tellChildrenOfSaga(s Reader, a Address, r *Record, from history.SagaAbove) 
 			case !ok || b.Detached || b.Instance == a.ID || episode == from.Episode && e.ID < from.Decision:
 			case bytes < maxToldBytes:
 				bytes += toldBytes + len(a.Hub) + len(a.ID) + len(b.Instance)
-				sent = append(sent, a.messageTo(r, b.Instance, "", &history.SagaAbove{}))
+				sent = append(sent, messageTo(a, r, b.Instance, "", &history.SagaAbove{}))
 			default:
-				sent = append(sent, a.messageTo(r, a.ID, "", &history.SagaAbove{Episode: episode, Decision: e.ID}))
+				sent = append(sent, messageTo(a, r, a.ID, "", &history.SagaAbove{Episode: episode, Decision: e.ID}))
 				return false, nil
 			}
 		}

@@ -41,12 +41,12 @@ func (cl *Call) fields(c *pack.Codec) {
 	pack.Number(c, &cl.HeldIn) // written only if it is set
 }
 
-func (a Address) callKey(taskID int32) []byte { return a.numberedKey(TableCalls, taskID) }
+func callKey(a Address, taskID int32) []byte { return numberedKey(a, TableCalls, taskID) }
 
 // ReadCall returns the operation that a decision of an instance called, or nil if its outcome
 // is not awaited any more.
 func ReadCall(r Reader, a Address, taskID int32) (*Call, error) {
-	value, err := r.Get(a.callKey(taskID))
+	value, err := r.Get(callKey(a, taskID))
 	if err != nil || value == nil {
 		return nil, err
 	}
@@ -60,16 +60,16 @@ func ReadCalls(r Reader, a Address, fn func(taskID int32, c Call) bool) error {
 	return readNumbered(r, a, TableCalls, decodeCall, fn)
 }
 
-// decision names a decision of the present execution to other instances.
-func (a Address) decision(r *Record, taskID int32) *history.ParentInstance {
+// callerOf names a decision of the present execution to other instances.
+func callerOf(a Address, r *Record, taskID int32) *history.ParentInstance {
 	return &history.ParentInstance{Name: r.Name, Instance: a.ID, Execution: r.Execution, TaskID: taskID}
 }
 
 // signalMessage is the message for an operation without an answer.
-func (a Address) signalMessage(r *Record, b *history.EntityOperationSignaled) OutboxMessage {
+func signalMessage(a Address, r *Record, b *history.EntityOperationSignaled) OutboxMessage {
 	signal := *b
 	signal.Target = ""
-	return a.messageTo(r, b.Target, "", &signal)
+	return messageTo(a, r, b.Target, "", &signal)
 }
 
 // callEntity sends the call of an operation.
@@ -81,7 +81,7 @@ func callEntity(s Store, a Address, r *Record, taskID int32, b *history.EntityOp
 // holdCall notes a call that was decided in the given episode, for [sendHeldCalls].
 func holdCall(s Store, a Address, r *Record, taskID int32, b *history.EntityOperationCalled, episode int64) {
 	r.Calls++
-	s.Set(a.callKey(taskID), Call{b.Target, b.Operation, episode + 1}.Encode())
+	s.Set(callKey(a, taskID), Call{b.Target, b.Operation, episode + 1}.Encode())
 }
 
 // sendHeldCalls sends the calls that were held back, in the order of their decisions.
@@ -111,15 +111,15 @@ func sendHeldCalls(s Store, a Address, r *Record, fx *Effects) error {
 }
 
 func sendCall(s Store, a Address, r *Record, taskID int32, b *history.EntityOperationCalled, fx *Effects) {
-	s.Set(a.callKey(taskID), Call{Target: b.Target, Operation: b.Operation}.Encode())
+	s.Set(callKey(a, taskID), Call{Target: b.Target, Operation: b.Operation}.Encode())
 	call := *b
-	call.Target, call.Caller = "", a.decision(r, taskID)
-	fx.Sent = append(fx.Sent, a.messageTo(r, b.Target, "", &call))
+	call.Target, call.Caller = "", callerOf(a, r, taskID)
+	fx.Sent = append(fx.Sent, messageTo(a, r, b.Target, "", &call))
 }
 
 // removeCall deletes the row of an awaited call, if it is there.
 func removeCall(s Store, a Address, r *Record, taskID int32) error {
-	return removeNumbered(s, a.callKey(taskID), &r.Calls)
+	return removeNumbered(s, callKey(a, taskID), &r.Calls)
 }
 
 // cancelCall stops waiting for a call. The operation still runs, unless it has run.
@@ -146,7 +146,7 @@ func RefuseCall(a Address, to *history.ParentInstance, waiting, bytes int64) Out
 func releaseEntities(s Store, a Address, r *Record, fx *Effects) error {
 	if r.Calls > 0 {
 		r.Calls = 0
-		from := a.key(TableCalls, 0)
+		from := instanceKey(a, TableCalls, 0)
 		if err := deleteAll(s, from, prefixEnd(from)); err != nil {
 			return err
 		}

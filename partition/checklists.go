@@ -34,7 +34,7 @@ func (c *checker) checkLists(r Reader) error {
 		}
 		if meta.Indexing {
 			for _, t := range in.record.terms() {
-				want[string(in.addr.indexKey(in.record, t))] = int(history.SlotOf(in.addr.Hub, in.addr.ID)) < meta.IndexedSlots
+				want[string(indexKey(in.addr, in.record, t))] = int(history.SlotOf(in.addr.Hub, in.addr.ID)) < meta.IndexedSlots
 			}
 		}
 	}
@@ -82,15 +82,15 @@ func (in *foundRows) checkListing(r Reader, want map[string]bool) error {
 	if l := ListingOf(rec.ShownStatus(), rec.Listing.Stands()); l != rec.Listing {
 		in.bad("is listed as %#x, and should be as %#x", rec.Listing, l)
 	}
-	key := in.addr.listKey(rec, rec.Listing)
+	key := listKey(in.addr, rec, rec.Listing)
 	want[string(key)] = true
 	if rec.Status.Ended() {
-		want[string(in.addr.endedKey(rec))] = true
+		want[string(endedKey(in.addr, rec))] = true
 	}
 	if day := rec.checkDay(); day != rec.checks.value().listedDay {
 		in.bad("has steps to check of %q, and is listed for %q", day, rec.checks.listedDay)
 	} else if day != "" {
-		want[string(in.addr.waitKey(rec, checkWait(day)))] = true
+		want[string(waitKey(in.addr, rec, checkWait(day)))] = true
 	}
 	if !rec.Listing.Stands() {
 		return nil
@@ -111,7 +111,7 @@ func (in *foundRows) checkListing(r Reader, want map[string]bool) error {
 		in.bad("waits for %v, and is listed for %v", waits, said)
 	}
 	for _, w := range said {
-		want[string(in.addr.waitKey(rec, w))] = true
+		want[string(waitKey(in.addr, rec, w))] = true
 	}
 	return nil
 }
@@ -126,6 +126,6 @@ func (in *foundRows) countedSize() (key []byte, size int64) {
 	case rec.Listing == NotListed:
 		return nil, 0
 	default:
-		return TallyKey(in.addr.listKey(rec, rec.Listing)), rec.countedSize()
+		return TallyKey(listKey(in.addr, rec, rec.Listing)), rec.countedSize()
 	}
 }

@@ -47,14 +47,14 @@ func (in *foundRows) bad(format string, args ...any) {
 }
 
 func (c *checker) instance(a Address) *foundRows {
-	in := c.instances[a.path]
+	in := c.instances[pathOf(a)]
 	if in == nil {
 		in = &foundRows{
 			addr: a, activities: map[int32]*Activity{}, progress: map[int32]history.Payload{}, timersOf: map[int32]time.Time{},
 			children: map[int32]Child{}, calls: map[int32]Call{}, sections: map[int32]*Section{}, timers: map[Timer]bool{},
 			histories: map[history.ExecutionID]int{}, signals: map[int32]bool{}, states: map[uint64]stateRow{},
 		}
-		c.instances[a.path] = in
+		c.instances[pathOf(a)] = in
 	}
 	return in
 }
@@ -159,7 +159,7 @@ func (c *checker) readKept(key, _ []byte) error {
 	if err == nil && firstPiece(key) {
 		in := c.instance(a)
 		in.kept++
-		in.leftProgress = in.leftProgress || bytes.HasPrefix(key, a.keptProgressKey(""))
+		in.leftProgress = in.leftProgress || bytes.HasPrefix(key, keptProgressKey(a, ""))
 	}
 	return err
 }
@@ -183,7 +183,7 @@ func (c *checker) readListed(key, _ []byte) error {
 func (c *checker) readState(key, _ []byte) error {
 	a, rest, err := ParseAddress(key)
 	first := err == nil && firstPiece(key)
-	if first || err == nil && c.instances[a.path] != nil {
+	if first || err == nil && c.instances[pathOf(a)] != nil {
 		number, states := binary.BigEndian.Uint64(rest), c.instance(a).states
 		row := states[number]
 		row.pieces++

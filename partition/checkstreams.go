@@ -31,10 +31,10 @@ func (c *checker) checkStreams(r Reader) error {
 			if err != nil {
 				return false, err
 			}
-			st := found[a.path+name]
+			st := found[pathOf(a)+name]
 			if st == nil {
 				st = &foundStream{of: c.instance(a), name: name, writers: map[int64]streamWriter{}, stored: map[int64]int64{}, began: map[int64]int64{}, retracted: map[int64]int64{}}
-				found[a.path+name] = st
+				found[pathOf(a)+name] = st
 			}
 			return true, st.read(t, number, value)
 		})
@@ -66,7 +66,7 @@ func (c *checker) checkStreams(r Reader) error {
 				continue
 			}
 			for _, name := range a.Writing.Streams {
-				if st := found[in.addr.path+name]; st == nil || !st.writers[a.Writing.Task].Open {
+				if st := found[pathOf(in.addr)+name]; st == nil || !st.writers[a.Writing.Task].Open {
 					in.bad("activity %d is no open writer of stream %q", id, name)
 				}
 			}

@@ -57,12 +57,12 @@ func (ch *Child) fields(c *pack.Codec) {
 	pack.Text(c, &ch.Unclear)
 }
 
-func (a Address) childKey(taskID int32) []byte { return a.numberedKey(TableChildren, taskID) }
+func childKey(a Address, taskID int32) []byte { return numberedKey(a, TableChildren, taskID) }
 
 // ReadChild returns the child that a decision of an instance started, or nil if its end is
 // not awaited any more.
 func ReadChild(r Reader, a Address, taskID int32) (*Child, error) {
-	value, err := r.Get(a.childKey(taskID))
+	value, err := r.Get(childKey(a, taskID))
 	if err != nil || value == nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func startChild(s Store, a Address, r *Record, e history.Event, episode int64, f
 		child.HeldIn = episode + 1
 		r.HeldChildren++
 	}
-	s.Set(a.childKey(taskID), child.Encode())
+	s.Set(childKey(a, taskID), child.Encode())
 	r.Children++
 	note, err := e.Note()
 	if child.HeldIn == 0 && err == nil {
@@ -119,17 +119,17 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	}
 	switch {
 	case b.TellEnd != "":
-		started.Parent = a.decision(r, taskID)
+		started.Parent = callerOf(a, r, taskID)
 		started.Parent.Operation = b.TellEnd
 	case !b.Detached:
-		started.Parent = a.decision(r, taskID)
+		started.Parent = callerOf(a, r, taskID)
 		started.Parent.Depth, started.Parent.Places = r.depth()+1, r.placesAbove()
 		if started.Parent.Depth > history.MaxDepth {
 			fx.Sent = append(fx.Sent, tooDeep(a, r, child, taskID))
 			return
 		}
 		if err := decision.CheckQueueTags(b.Tags); err != nil && b.Queue == nil && fx.again == nil {
-			fx.Sent = append(fx.Sent, a.childFailure(r, taskID, child.Execution, notQueued(child.Instance, err)))
+			fx.Sent = append(fx.Sent, childFailure(a, r, taskID, child.Execution, notQueued(child.Instance, err)))
 			return
 		}
 	}
@@ -141,8 +141,8 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 	if fx.again != nil { // the child may exist
 		start, note.Undone = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone
 	}
-	m := a.messageTo(r, child.Instance, child.Execution, start)
-	m.again = fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID })
+	m := messageTo(a, r, child.Instance, child.Execution, start)
+	setAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
 	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" {
 		m.Event.Extra = note.Extra()
 	}
@@ -152,22 +152,22 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 // tooDeep is the message that an instance sends to itself instead of starting a child that
 // would nest too deep.
 func tooDeep(a Address, r *Record, child Child, taskID int32) OutboxMessage {
-	return a.childFailure(r, taskID, child.Execution, &history.Failure{
+	return childFailure(a, r, taskID, child.Execution, &history.Failure{
 		Type: history.FailureTooDeep, NonRetriable: true,
 		Message: fmt.Sprintf("sub-orchestration %q was not started: it would be nested %d deep; at most %d are allowed", child.Name, r.depth()+1, history.MaxDepth),
 	})
 }
 
 // childFailure is the message with which an instance tells itself that a child will not run.
-func (a Address) childFailure(r *Record, taskID int32, child history.ExecutionID, f *history.Failure) OutboxMessage {
-	m := a.messageTo(r, a.ID, r.Execution, &history.SubOrchestrationInstanceFailed{TaskID: taskID, Failure: f})
+func childFailure(a Address, r *Record, taskID int32, child history.ExecutionID, f *history.Failure) OutboxMessage {
+	m := messageTo(a, r, a.ID, r.Execution, &history.SubOrchestrationInstanceFailed{TaskID: taskID, Failure: f})
 	m.FromExecution = child
 	return m
 }
 
 // removeChild deletes the row of an awaited child, if it is there.
 func removeChild(s Store, a Address, r *Record, taskID int32) error {
-	return removeNumbered(s, a.childKey(taskID), &r.Children)
+	return removeNumbered(s, childKey(a, taskID), &r.Children)
 }
 
 // cancelChild terminates an awaited child with its own children. If the child has ended, its
@@ -181,7 +181,7 @@ func cancelChild(s Store, a Address, r *Record, taskID int32, waiting []*InboxMe
 		if child.HeldIn != 0 {
 			r.HeldChildren--
 		}
-		fx.Sent = append(fx.Sent, a.messageTo(r, child.Instance, child.Execution, &history.ExecutionTerminated{Recurse: true}))
+		fx.Sent = append(fx.Sent, messageTo(a, r, child.Instance, child.Execution, &history.ExecutionTerminated{Recurse: true}))
 		if err := removeChild(s, a, r, taskID); err != nil {
 			return err
 		}
@@ -203,19 +203,19 @@ func askChildToEnd(s Store, a Address, r *Record, b *history.SubOrchestrationIns
 	}
 	switch {
 	case child.HeldIn == 0:
-		fx.Sent = append(fx.Sent, a.messageTo(r, child.Instance, child.Execution, &history.ExecutionCancelRequested{Reason: b.Reason}))
+		fx.Sent = append(fx.Sent, messageTo(a, r, child.Instance, child.Execution, &history.ExecutionCancelRequested{Reason: b.Reason}))
 	case child.Ending: // the first request counts
 	case r.AwaitsPlace() && !ending[child.Instance]: // it has begun before the rewind
 		child.Reason = history.Shorten(b.Reason, maxHeldReasonBytes)
 	default:
 		child.HeldIn = 0
 		r.HeldChildren--
-		fx.Sent = append(fx.Sent, a.childFailure(r, b.TaskID, child.Execution, &history.Failure{
+		fx.Sent = append(fx.Sent, childFailure(a, r, b.TaskID, child.Execution, &history.Failure{
 			Type: history.FailureCanceled, Message: fmt.Sprintf("orchestration %q was canceled before it began", child.Instance),
 		}))
 	}
 	child.Ending = true
-	s.Set(a.childKey(b.TaskID), child.Encode())
+	s.Set(childKey(a, b.TaskID), child.Encode())
 	r.EndingChildren = true
 	if fx.ending != nil {
 		fx.ending[child.Instance] = true
@@ -233,7 +233,7 @@ func abandonChildren(s Store, a Address, r *Record, terminate *history.Execution
 	if terminate != nil {
 		terminate = withBriefReason(terminate, r.Children)
 		err := ReadChildren(s, a, func(_ int32, c Child) bool {
-			fx.Sent = append(fx.Sent, a.messageTo(r, c.Instance, c.Execution, terminate))
+			fx.Sent = append(fx.Sent, messageTo(a, r, c.Instance, c.Execution, terminate))
 			return true
 		})
 		if err != nil {
@@ -241,7 +241,7 @@ func abandonChildren(s Store, a Address, r *Record, terminate *history.Execution
 		}
 	}
 	r.Children = 0
-	from := a.key(TableChildren, 0)
+	from := instanceKey(a, TableChildren, 0)
 	return deleteAll(s, from, prefixEnd(from))
 }
 
@@ -292,7 +292,7 @@ func tellParent(a Address, r *Record, end *history.ExecutionCompleted, fx *Effec
 		}
 		body = &history.SubOrchestrationInstanceFailed{TaskID: p.TaskID, Failure: failure}
 	}
-	m := a.messageTo(r, p.Instance, p.Execution, body)
+	m := messageTo(a, r, p.Instance, p.Execution, body)
 	m.FromExecution = r.StartedAs()
 	if r.strays != nil && p.Operation == "" {
 		note.Strays = r.strays.All

@@ -205,7 +205,7 @@ func carriedLimit(ep history.Episode) int {
 func CarriedInlineBytes(a Address, ep history.Episode) int {
 	const overhead = 64 // of a row, besides its key, its marker's key and its payload
 	each, sum := carriedLimit(ep), 0
-	row := 2*len(a.inboxKey(0)) + overhead
+	row := 2*len(inboxKey(a, 0)) + overhead
 	for _, e := range ep.Carried {
 		sum += min(len(e.Input), each) + len(e.Name) + e.Trace.Bytes() + history.TagBytes(e.Tags) + row
 	}

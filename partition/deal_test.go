@@ -183,7 +183,7 @@ func TestDealRefusesDamage(t *testing.T) {
 		"comes after 255":         func(s *mapStore) { s.Delete(pieceKey(outboxKey(1, 2, 256), 0)) },
 		"lacks a piece":           func(s *mapStore) { s.Delete(pieceKey(outboxKey(1, 2, 257), 2)) },
 		"does not know the table": func(s *mapStore) { s.rows[string(tableKey(1, 200, 0))] = emptyValue },
-		"does not belong":         func(s *mapStore) { s.Set(NewAddress(1, "default", idIn("x", 2, 2)).readyKey(), emptyValue) },
+		"does not belong":         func(s *mapStore) { s.Set(readyKey(NewAddress(1, "default", idIn("x", 2, 2))), emptyValue) },
 	} {
 		s := twoWithMessages()
 		damage(s)
@@ -217,7 +217,7 @@ func FuzzDealRow(f *testing.F) {
 func TestDealUnfinishedRows(t *testing.T) {
 	s := newMapStore()
 	a := NewAddress(1, "default", idIn("a", 3, 3))
-	for _, row := range [][]byte{a.inboxKey(1), a.historyKey("x", 0), replyKey(a.updateKey(ByMinute, at(0), "r")), replyKey(a.updateKey(ByTime, at(0), "r"))} {
+	for _, row := range [][]byte{inboxKey(a, 1), historyKey(a, "x", 0), replyKey(updateKey(a, ByMinute, at(0), "r")), replyKey(updateKey(a, ByTime, at(0), "r"))} {
 		setRow(onlyAhead{s}, row, make([]byte, 2*rowBytes))
 	}
 	dealt, _ := mustDeal(t, s, 1, 3)
@@ -314,7 +314,7 @@ func TestDealManyLists(t *testing.T) {
 	for i := range 3 * maxDealtTallies {
 		a := NewAddress(1, "default", history.InstanceID(fmt.Sprint(i)))
 		r := &Record{Name: fmt.Sprint("name-", i%(maxDealtTallies+1)), Listing: ListingOf(history.Completed, false), Bytes: 10}
-		s.rows[string(a.RecordKey())], s.rows[string(a.listKey(r, r.Listing))] = r.Encode(), emptyValue
+		s.rows[string(a.RecordKey())], s.rows[string(listKey(a, r, r.Listing))] = r.Encode(), emptyValue
 	}
 	dealt, _, err := tryDeal(s, 1, 2)
 	var sum Tally

@@ -29,8 +29,7 @@ func describe(key, value []byte) (string, error) {
 	case TableMeta:
 		return describeMeta(value)
 	case TableTimers:
-		timer, err := ParseTimer(key)
-		return fmt.Sprintf("timers %s %s %s #%d", clockText(timer.Due), timer.Address, timer.Kind, timer.ID), err
+		return describeTimer(key)
 	case TableParked:
 		return describeParked(key, value)
 	case TableAnswers:

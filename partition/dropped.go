@@ -32,7 +32,7 @@ func droppedPrefix(partition uint32, hub history.TaskHub, id history.InstanceID)
 	return append(tableKey(partition, tableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
 }
 
-func (a Address) droppedKey() []byte { return append(droppedPrefix(a.Partition, a.Hub, a.ID), 0) }
+func droppedKey(a Address) []byte { return append(droppedPrefix(a.Partition, a.Hub, a.ID), 0) }
 
 // NoteDropped records that an older release has dropped fields of an entity's state.
 func NoteDropped(s Store, a Address, reason string, now time.Time) error {
@@ -48,7 +48,7 @@ func NoteDropped(s Store, a Address, reason string, now time.Time) error {
 	sum.count, sum.last, sum.reason, sum.example = sum.count+1, now, reason, a.ID
 	c := pack.NewRecord(32+len(reason)+len(a.ID), 5)
 	sum.fields(c)
-	s.Set(row.droppedKey(), c.W.Bytes())
+	s.Set(droppedKey(row), c.W.Bytes())
 	return nil
 }
 

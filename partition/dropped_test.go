@@ -24,7 +24,7 @@ func TestGoldenDropped(t *testing.T) {
 		t.Errorf("read %+v, %v", read, err)
 	}
 	datadriven.RunTest(t, "testdata/dropped.golden.txt", func(*testing.T, *datadriven.TestData) string {
-		key := a.droppedKey()
+		key := droppedKey(a)
 		return fmt.Sprintf("%x\n%x\n%s\n%x\n", key, s.rows[string(key)], Describe(key, s.rows[string(key)]), r.Encode())
 	})
 	for after, want := range map[time.Duration]int{droppedShown: 1, droppedShown + time.Hour: 0} {

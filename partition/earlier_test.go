@@ -112,7 +112,7 @@ func TestChoiceOfVersionIsNotKept(t *testing.T) {
 	g.verify()
 
 	lost := g.r.Earlier[1]
-	delete(g.s.rows, string(pieceKey(anAddress.historyKey(lost.ID, 0), 0)))
+	delete(g.s.rows, string(pieceKey(historyKey(anAddress, lost.ID, 0), 0)))
 	g.r.Earlier = g.r.Earlier[1:]
 	must(t, writeRecord(g.s, anAddress, g.r))
 	found, err := g.check()

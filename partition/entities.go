@@ -103,13 +103,13 @@ func writeEntity(s Store, a Address, r *Record) {
 	}
 	if e := r.Entity; e.Listed { // otherwise it had no rows
 		e.Listed = false
-		s.Delete(a.entityKey())
+		s.Delete(entityKey(a))
 		s.Delete(a.RecordKey())
 	}
 }
 
-func (a Address) stateKey(number uint64) []byte {
-	return binary.BigEndian.AppendUint64(a.key(TableEntityStates, 8+2), number)
+func stateKey(a Address, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(instanceKey(a, TableEntityStates, 8+2), number)
 }
 
 // ReadState returns the state of an entity, or nil if it has none.
@@ -119,7 +119,7 @@ func ReadState(r Reader, a Address, rec *Record) (history.Payload, error) {
 	}
 	state := history.Payload{}
 	for n := range rec.Entity.Pieces {
-		value, err := r.Get(pieceKey(a.stateKey(rec.Entity.State), n))
+		value, err := r.Get(pieceKey(stateKey(a, rec.Entity.State), n))
 		if err == nil && len(value) < rowHeader {
 			err = fmt.Errorf("%w: piece %d of %d has %d bytes", pack.ErrMalformed, n, rec.Entity.Pieces, len(value))
 		}
@@ -138,14 +138,14 @@ func setState(s Store, a Address, e *Entity, state history.Payload) {
 	case state == nil:
 		e.State, e.Pieces = 0, 0
 	case old != 0 && pieces == 1 && len(state) <= rowBytes:
-		setRow(s, a.stateKey(old), state) // overwrites the old state
+		setRow(s, stateKey(a, old), state) // overwrites the old state
 		return
 	default:
 		e.LastState++
 		e.State = e.LastState
-		e.Pieces = setRow(s, a.stateKey(e.State), state)
+		e.Pieces = setRow(s, stateKey(a, e.State), state)
 	}
 	if old != 0 {
-		deleteRow(s, a.stateKey(old), pieces)
+		deleteRow(s, stateKey(a, old), pieces)
 	}
 }

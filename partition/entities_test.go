@@ -83,32 +83,32 @@ func TestCheckFindsEntities(t *testing.T) {
 		finds   string
 		breakIt func(s *mapStore)
 	}{
-		"lost call":          {"operation 0 is awaited and has no row", func(s *mapStore) { s.Delete(anAddress.callKey(0)) }},
-		"call of nothing":    {"has 2 awaited operations, the record says 1", func(s *mapStore) { s.Set(anAddress.callKey(9), Call{}.Encode()) }},
+		"lost call":          {"operation 0 is awaited and has no row", func(s *mapStore) { s.Delete(callKey(anAddress, 0)) }},
+		"call of nothing":    {"has 2 awaited operations, the record says 1", func(s *mapStore) { s.Set(callKey(anAddress, 9), Call{}.Encode()) }},
 		"wrong calls":        {"has 1 awaited operations, the record says 2", change(func(r *Record) { r.Calls++ })},
 		"call after its end": {"has ended and still has pending rows: 0 activities, 0 timers, 0 children, 1 operations", change(func(r *Record) { r.Status = history.Completed })},
-		"lost section":       {"critical section 1 was not left and has no row", func(s *mapStore) { s.Delete(anAddress.sectionKey(1)) }},
+		"lost section":       {"critical section 1 was not left and has no row", func(s *mapStore) { s.Delete(sectionKey(anAddress, 1)) }},
 		"section of nothing": {"critical section 9 has a row and nothing awaits it", func(s *mapStore) {
-			s.Set(anAddress.sectionKey(9), (&Section{LockSet: []history.InstanceID{"@a@b"}}).Encode())
+			s.Set(sectionKey(anAddress, 9), (&Section{LockSet: []history.InstanceID{"@a@b"}}).Encode())
 		}},
 		"wrong sections": {"has 1 critical sections, the record says 0", change(func(r *Record) { r.Sections-- })},
 		"section not entered": {"was entered: true, its row says false", func(s *mapStore) {
-			s.Set(anAddress.sectionKey(1), (&Section{LockSet: []history.InstanceID{"@a@b"}}).Encode())
+			s.Set(sectionKey(anAddress, 1), (&Section{LockSet: []history.InstanceID{"@a@b"}}).Encode())
 		}},
 		"section entered without a grant": {"was entered: false, its row says true", func(s *mapStore) {
 			c := *r
 			messages, _ := ReadInbox(s, anAddress)
-			deleteRow(s, anAddress.inboxKey(messages[0].Number), messages[0].Pieces)
+			deleteRow(s, inboxKey(anAddress, messages[0].Number), messages[0].Pieces)
 			c.Stored--
 			c.Ready = false
-			s.Delete(anAddress.readyKey())
+			s.Delete(readyKey(anAddress))
 			s.Set(anAddress.RecordKey(), c.Encode())
 		}},
-		"not in the list":   {"list of entities: false, the record says true", func(s *mapStore) { s.Delete(anEntity.entityKey()) }},
-		"in the list alone": {"has rows but no record", func(s *mapStore) { s.Set(NewAddress(7, "default", "@a@b").entityKey(), emptyValue) }},
-		"lost state":        {"its state 1 is missing", func(s *mapStore) { deleteRow(s, anEntity.stateKey(e.Entity.State), 1) }},
-		"old state":         {"has state 77 of 1 pieces, the record says 1 of 1", func(s *mapStore) { setRow(s, anEntity.stateKey(77), []byte("1")) }},
-		"lost signal":       {"has 0 scheduled operations, the record says 1", func(s *mapStore) { deleteRow(s, anEntity.signalKey(0), 1) }},
+		"not in the list":   {"list of entities: false, the record says true", func(s *mapStore) { s.Delete(entityKey(anEntity)) }},
+		"in the list alone": {"has rows but no record", func(s *mapStore) { s.Set(entityKey(NewAddress(7, "default", "@a@b")), emptyValue) }},
+		"lost state":        {"its state 1 is missing", func(s *mapStore) { deleteRow(s, stateKey(anEntity, e.Entity.State), 1) }},
+		"old state":         {"has state 77 of 1 pieces, the record says 1 of 1", func(s *mapStore) { setRow(s, stateKey(anEntity, 77), []byte("1")) }},
+		"lost signal":       {"has 0 scheduled operations, the record says 1", func(s *mapStore) { deleteRow(s, signalKey(anEntity, 0), 1) }},
 		"lost signal timer": {"has 1 scheduled operations and 0 timers for them", func(s *mapStore) { s.Delete(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 0}.Key()) }},
 		"signal timer alone": {"the signal timer 9 due 00:00:50.000 belongs to nothing", func(s *mapStore) {
 			s.Set(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 9}.Key(), emptyValue)
@@ -120,10 +120,10 @@ func TestCheckFindsEntities(t *testing.T) {
 			a := NewAddress(7, "default", "@a@b")
 			c := NewEntityRecord(a, "life", nil, at(0))
 			c.Entity.Listed = true
-			s.Set(a.entityKey(), emptyValue)
+			s.Set(entityKey(a), emptyValue)
 			s.Set(a.RecordKey(), c.Encode())
 		}},
-		"rows of an entity at an instance": {"is not an entity and has rows of one", func(s *mapStore) { setRow(s, anAddress.stateKey(1), []byte("1")) }},
+		"rows of an entity at an instance": {"is not an entity and has rows of one", func(s *mapStore) { setRow(s, stateKey(anAddress, 1), []byte("1")) }},
 	}
 	for name, test := range tests {
 		s := sound.clone()
@@ -212,7 +212,7 @@ func TestValidateSections(t *testing.T) {
 		return history.Event{ID: id, Body: &history.EntityUnlockSent{TaskID: section}}
 	}
 	s := newMapStore()
-	s.Set(anAddress.sectionKey(1), (&Section{LockSet: []history.InstanceID{a, b}, Acquired: 1}).Encode())
+	s.Set(sectionKey(anAddress, 1), (&Section{LockSet: []history.InstanceID{a, b}, Acquired: 1}).Encode())
 	granted := []*InboxMessage{{Event: event(&history.EntityLockGranted{TaskID: 1})}}
 	tests := []struct {
 		what     string

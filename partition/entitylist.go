@@ -16,7 +16,7 @@ func entityPrefix(partition uint32, hub history.TaskHub, extra int) []byte {
 	return append(key, 0)
 }
 
-func (a Address) entityKey() []byte {
+func entityKey(a Address) []byte {
 	key := entityPrefix(a.Partition, a.Hub, len(a.ID)+1)
 	key = append(key, a.ID...)
 	return append(key, 0)
@@ -52,6 +52,6 @@ func ListEntities(r Reader, partition uint32, hub history.TaskHub, prefix, behin
 func addToList(s Store, a Address, r *Record) {
 	if !r.Entity.Listed {
 		r.Entity.Listed = true
-		s.Set(a.entityKey(), emptyValue)
+		s.Set(entityKey(a), emptyValue)
 	}
 }

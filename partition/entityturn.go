@@ -56,7 +56,7 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 	r.Updated, r.Entity.Modified = t.Began, t.Began
 	for i, m := range t.Messages {
 		if call, ok := m.Event.Body.(*history.EntityOperationCalled); ok && call.Caller != nil {
-			fx.Sent = append(fx.Sent, a.replyMessage(r, call.Caller, t.Batch.Results[i]))
+			fx.Sent = append(fx.Sent, replyMessage(a, r, call.Caller, t.Batch.Results[i]))
 		}
 		if reply := ReplyToClient(m.Event.Body, t.Batch.Results[i]); reply != nil {
 			if err := RecordReply(s, a, ByMinute, r.StartedAs(), reply, false); err != nil {
@@ -88,18 +88,18 @@ func ApplyEntityTurn(s Store, a Address, r *Record, t EntityTurn) (fx Effects, e
 }
 
 // replyMessage sends a caller the outcome of its operation.
-func (a Address) replyMessage(r *Record, to *history.ParentInstance, result history.OperationResult) OutboxMessage {
+func replyMessage(a Address, r *Record, to *history.ParentInstance, result history.OperationResult) OutboxMessage {
 	var body history.Body = &history.EntityOperationCompleted{TaskID: to.TaskID, Result: result.Result}
 	if result.Failure != nil {
 		body = &history.EntityOperationFailed{TaskID: to.TaskID, Failure: result.Failure}
 	}
-	return a.messageTo(r, to.Instance, to.Execution, body)
+	return messageTo(a, r, to.Instance, to.Execution, body)
 }
 
 // acceptCall remembers that the call of a client waits in the inbox. Such a call is remembered like an [Update].
 func acceptCall(s Store, a Address, r *Record, call *history.EntityOperationCalled) {
 	if call.Request != "" {
-		setUpdate(s, a.updateKey(ByMinute, call.Sent, call.Request), Update{FirstExecution: r.StartedAs()})
+		setUpdate(s, updateKey(a, ByMinute, call.Sent, call.Request), Update{FirstExecution: r.StartedAs()})
 	}
 }
 
@@ -121,7 +121,7 @@ func LockEntity(s Store, a Address, r *Record, request *InboxMessage, now time.T
 	}
 	r.Entity.LockedBy, r.LockedSince, r.Updated = holder, now, now
 	writeEntity(s, a, r)
-	return a.messageTo(r, holder.Instance, holder.Execution, &history.EntityLockGranted{TaskID: holder.TaskID}), nil
+	return messageTo(a, r, holder.Instance, holder.Execution, &history.EntityLockGranted{TaskID: holder.TaskID}), nil
 }
 
 // UnlockEntity records that an entity was released. If the sender of the release does not hold

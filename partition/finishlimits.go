@@ -35,7 +35,7 @@ func DescribeLimits(s Reader, a Address, r *Record, causes []history.Cause) erro
 	}
 	h, read := HistoryReader{Address: a, Execution: r.StoredAs()}, 0
 	for n := r.Episodes - 1; n >= max(r.Episodes-limitSearchEpisodes, 0) && len(timers) > 0 && read < limitSearchBytes; n-- {
-		row, err := readRow(s, a.historyKey(h.Execution, n))
+		row, err := readRow(s, historyKey(a, h.Execution, n))
 		if err != nil {
 			return err
 		}

@@ -177,13 +177,13 @@ func (f *Fork) pause(now time.Time) time.Duration {
 // Write writes the fork. The record is new and not written yet. The caller carries out the effects, and
 // then gives the instance a turn.
 func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, err error) {
-	marker := unfinishedKey(a.Partition, a.historyPrefix(r.Execution))
+	marker := unfinishedKey(a.Partition, historyPrefix(a, r.Execution))
 	s.WriteAhead(marker, []byte{rowVersion, rowFlags})
 	for i, row := range f.Rows {
-		setRow(allAhead{s}, a.historyKey(r.Execution, int64(i)), row)
+		setRow(allAhead{s}, historyKey(a, r.Execution, int64(i)), row)
 	}
 	for _, row := range f.Payloads {
-		setRow(allAhead{s}, a.payloadKey(r.Execution, payloadID(row.ID)), row.Data)
+		setRow(allAhead{s}, payloadKey(a, r.Execution, payloadID(row.ID)), row.Data)
 	}
 	r.Bytes, r.Saved, r.SavedSent = f.size.bytes, f.size.saved, f.size.savedSent
 	s.Delete(marker)

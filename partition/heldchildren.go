@@ -70,11 +70,11 @@ func startHeldChildren(s Store, a Address, r *Record, again *kept, fx *Effects) 
 		}
 		sendStart(a, r, h.taskID, h.child, b, note.QueueAge, fx)
 		if h.child.Ending {
-			fx.Sent = append(fx.Sent, a.messageTo(r, h.child.Instance, h.child.Execution, &history.ExecutionCancelRequested{Reason: h.child.Reason}))
+			fx.Sent = append(fx.Sent, messageTo(a, r, h.child.Instance, h.child.Execution, &history.ExecutionCancelRequested{Reason: h.child.Reason}))
 		}
 		h.child.HeldIn, h.child.Reason = 0, ""
 		r.HeldChildren--
-		s.Set(a.childKey(h.taskID), h.child.Encode())
+		s.Set(childKey(a, h.taskID), h.child.Encode())
 	}
 	return nil
 }

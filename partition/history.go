@@ -11,13 +11,13 @@ import (
 )
 
 // historyKey is the key of a row of history, without the number of its piece.
-func (a Address) historyKey(e history.ExecutionID, episode int64) []byte {
-	return binary.BigEndian.AppendUint64(a.historyPrefix(e), uint64(episode))
+func historyKey(a Address, e history.ExecutionID, episode int64) []byte {
+	return binary.BigEndian.AppendUint64(historyPrefix(a, e), uint64(episode))
 }
 
 // historyPrefix is the beginning of the keys of an execution's history. It has room for the rest.
-func (a Address) historyPrefix(e history.ExecutionID) []byte {
-	return append(append(a.key(TableHistory, len(e)+1+8+2), e...), 0)
+func historyPrefix(a Address, e history.ExecutionID) []byte {
+	return append(append(instanceKey(a, TableHistory, len(e)+1+8+2), e...), 0)
 }
 
 // ReadHistory calls fn with the recorded episodes from ≤ episode < to of an execution, until fn
@@ -38,7 +38,7 @@ func ReadHistory(r Reader, a Address, e history.ExecutionID, from, to int64, fn 
 
 // scanEpisodes calls fn with the rows of the episodes from ≤ episode < to, until it returns false.
 func scanEpisodes(r Reader, a Address, e history.ExecutionID, from, to int64, fn func(episode int64, row []byte) (bool, error)) error {
-	return scanRows(r, a.historyKey(e, from), a.historyKey(e, to), func(row, data []byte, _ int) (bool, error) {
+	return scanRows(r, historyKey(a, e, from), historyKey(a, e, to), func(row, data []byte, _ int) (bool, error) {
 		return fn(int64(binary.BigEndian.Uint64(row[len(row)-8:])), data)
 	})
 }
@@ -50,7 +50,7 @@ func ReadEpisode(r Reader, a Address, e history.ExecutionID, episode int64) ([]h
 
 // Episode returns the events of one recorded episode, or nil if there is no such row.
 func (h *HistoryReader) Episode(r Reader, episode int64) ([]history.Event, error) {
-	data, err := readRow(r, h.Address.historyKey(h.Execution, episode))
+	data, err := readRow(r, historyKey(h.Address, h.Execution, episode))
 	if err != nil || data == nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ type taskSpan struct {
 // ReadTasks returns the TaskScheduled events of one recorded episode by ID, and their index.
 func ReadTasks(r Reader, a Address, e history.ExecutionID, episode int64) (map[int32]*history.TaskScheduled, *TaskIndex, error) {
 	x := &TaskIndex{address: a, execution: e, episode: episode}
-	data, err := readRow(r, a.historyKey(e, episode))
+	data, err := readRow(r, historyKey(a, e, episode))
 	if err != nil || data == nil {
 		return nil, x, err
 	}
@@ -121,7 +121,7 @@ func (x *TaskIndex) Read(r Reader, taskID int32) (*history.TaskScheduled, error)
 	if !found {
 		return nil, nil
 	}
-	data, err := readPart(r, x.address.historyKey(x.execution, x.episode), x.length, int(x.tasks[i].from), int(x.tasks[i].to))
+	data, err := readPart(r, historyKey(x.address, x.execution, x.episode), x.length, int(x.tasks[i].from), int(x.tasks[i].to))
 	if err != nil {
 		return nil, err
 	}
@@ -148,16 +148,16 @@ func (x *TaskIndex) Read(r Reader, taskID int32) (*history.TaskScheduled, error)
 // cutHistory deletes the episodes of a history from one on, with their payloads.
 func cutHistory(s Store, a Address, r *Record, from int64) error {
 	e := r.StoredAs()
-	if err := deleteAll(s, a.historyKey(e, from), a.historyKey(e, r.Episodes)); err != nil {
+	if err := deleteAll(s, historyKey(a, e, from), historyKey(a, e, r.Episodes)); err != nil {
 		return err
 	}
-	return deleteAll(s, a.payloadKey(e, firstPayload(from)), a.payloadKey(e, firstPayload(r.Episodes)))
+	return deleteAll(s, payloadKey(a, e, firstPayload(from)), payloadKey(a, e, firstPayload(r.Episodes)))
 }
 
 // deleteHistory deletes the history of an instance. It reads no large payloads: their episodes name their keys.
 func deleteHistory(s Store, a Address, r *Record) error {
 	e := r.StoredAs()
-	from := a.historyPrefix(e)
+	from := historyPrefix(a, e)
 	most := singleDeletes(s, from)
 	type row struct {
 		key    []byte
@@ -166,7 +166,7 @@ func deleteHistory(s Store, a Address, r *Record) error {
 	var episodes, payloads []row
 	var read, stored int
 	for episode := range r.Episodes {
-		key := a.historyKey(e, episode)
+		key := historyKey(a, e, episode)
 		data, err := readRowUpTo(s, key, rangeBytes) // older releases kept all payloads in it
 		if errors.Is(err, errLongRow) {
 			s.DeleteRange(from, prefixEnd(from))
@@ -182,7 +182,7 @@ func deleteHistory(s Store, a Address, r *Record) error {
 		episodes, read = append(episodes, row{key, len(data)}), read+len(data)
 		for _, ref := range refs {
 			if ref.stored > 0 {
-				payloads, stored = append(payloads, row{a.payloadKey(e, ref.id), ref.stored}), stored+ref.stored
+				payloads, stored = append(payloads, row{payloadKey(a, e, ref.id), ref.stored}), stored+ref.stored
 			}
 		}
 		if int(r.Episodes)+len(payloads)+stored/pieceBytes > most || read > rangeBytes {

@@ -122,7 +122,7 @@ func storeMessage(s Store, a Address, r *Record, m *InboxMessage, number uint64,
 	m.Number = number
 	r.Stored++
 	addStored(r, payloadBytes(m))
-	m.Pieces = setRowWithin(s, a.inboxKey(number), history.EncodeEvents([]history.Event{m.Event}), inline)
+	m.Pieces = setRowWithin(s, inboxKey(a, number), history.EncodeEvents([]history.Event{m.Event}), inline)
 }
 
 // noteArrival remembers updates, calls of clients and requests to end as soon as they are in the
@@ -143,8 +143,8 @@ func noteArrival(s Store, a Address, r *Record, m *InboxMessage) {
 func payloadBytes(m *InboxMessage) int64 { return int64(m.PayloadBytes()) }
 
 // inboxKey is the key of a row of the inbox, without the number of its piece.
-func (a Address) inboxKey(number uint64) []byte {
-	return binary.BigEndian.AppendUint64(a.key(TableInbox, 8+2), number)
+func inboxKey(a Address, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(instanceKey(a, TableInbox, 8+2), number)
 }
 
 // ReadInbox returns the stored messages of an instance, oldest first.
@@ -159,7 +159,7 @@ func ReadInbox(r Reader, a Address) ([]*InboxMessage, error) {
 
 // ScanInbox calls fn with the stored messages of an instance, in order, until it returns false.
 func ScanInbox(r Reader, a Address, fn func(*InboxMessage) bool) error {
-	from := a.key(TableInbox, 0)
+	from := instanceKey(a, TableInbox, 0)
 	err := scanRows(r, from, prefixEnd(from), func(row, data []byte, pieces int) (bool, error) {
 		event, err := decodeEvent(data)
 		if err != nil {
@@ -178,7 +178,7 @@ func ScanInbox(r Reader, a Address, fn func(*InboxMessage) bool) error {
 func clearInbox(s Store, a Address, r *Record) error {
 	for _, numbers := range [][2]uint64{{0, middleNumber / 2}, {middleNumber - uint64(r.Prepended), r.NextMessage}} {
 		if numbers[0] < numbers[1] {
-			if err := deleteAll(s, a.inboxKey(numbers[0]), a.inboxKey(min(numbers[1], r.NextMessage))); err != nil {
+			if err := deleteAll(s, inboxKey(a, numbers[0]), inboxKey(a, min(numbers[1], r.NextMessage))); err != nil {
 				return err
 			}
 		}
@@ -192,7 +192,7 @@ func clearInbox(s Store, a Address, r *Record) error {
 // that wait for it, such as the pending activity of a TaskCompleted.
 func deleteSource(s Store, a Address, r *Record, m *InboxMessage) error {
 	if m.Number != 0 {
-		deleteRow(s, a.inboxKey(m.Number), m.Pieces)
+		deleteRow(s, inboxKey(a, m.Number), m.Pieces)
 		r.Stored--
 		addStored(r, -payloadBytes(m))
 		return nil

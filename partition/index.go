@@ -58,7 +58,7 @@ func (t term) prefix(partition uint32, hub history.TaskHub, extra int) []byte {
 	return append(append(append(key, hub...), 0), t[:]...)
 }
 
-func (a Address) indexKey(r *Record, t term) []byte {
+func indexKey(a Address, r *Record, t term) []byte {
 	return r.position(a).appendNewest(t.prefix(a.Partition, a.Hub, 9+len(a.ID)))
 }
 
@@ -75,12 +75,12 @@ func parseIndexKey(key []byte) (_ history.TaskHub, t term, p Position, err error
 func reindex(s Store, a Address, r *Record, from, to []term) {
 	for _, t := range from {
 		if !slices.Contains(to, t) {
-			s.Delete(a.indexKey(r, t))
+			s.Delete(indexKey(a, r, t))
 		}
 	}
 	for _, t := range to {
 		if !slices.Contains(from, t) {
-			s.Set(a.indexKey(r, t), emptyValue)
+			s.Set(indexKey(a, r, t), emptyValue)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func Backfill(s Store, from []byte, maxBytes int) (next []byte, slots int, err e
 		}
 		maxBytes -= len(key) + len(value)
 		for _, t := range rec.terms() {
-			row := a.indexKey(rec, t)
+			row := indexKey(a, rec, t)
 			rows, maxBytes = append(rows, row), maxBytes-len(row)
 		}
 		return true, nil

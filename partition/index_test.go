@@ -51,7 +51,7 @@ func (s *indexedStore) add(i int, status history.Status, parent history.Instance
 		r.Parent = &history.ParentInstance{Instance: parent}
 	}
 	s.must(writeRecord(s, a, r))
-	key := TallyKey(a.listKey(r, r.Listing))
+	key := TallyKey(listKey(a, r, r.Listing))
 	tally, err := DecodeTally(s.rows[string(key)])
 	s.must(err)
 	tally.Rows++
@@ -177,7 +177,7 @@ func TestCheckOfTheIndex(t *testing.T) {
 	finds("lacks index", true)
 	s.indexed(int(history.SlotOf(a.Hub, a.ID)))
 	finds("index", false)
-	s.Set(a.indexKey(r, parentTerm("q")), emptyValue)
+	s.Set(indexKey(a, r, parentTerm("q")), emptyValue)
 	finds("belongs to index", true)
 }
 
@@ -192,7 +192,7 @@ func TestJoinOfAPartialIndex(t *testing.T) {
 func TestGoldenIndex(t *testing.T) {
 	s := newIndexedStore(t)
 	a, r := s.add(1, history.Completed, "p", map[string]string{"customer": "42"})
-	s.Set(a.indexKey(r, manyTags), emptyValue)
+	s.Set(indexKey(a, r, manyTags), emptyValue)
 	datadriven.RunTest(t, "testdata/index.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range append(s.indexKeys(), string(MetaKey(7))) {
 			text += fmt.Sprintf("%x\n%x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))

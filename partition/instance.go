@@ -117,20 +117,20 @@ func setReady(s Store, a Address, r *Record) {
 	switch {
 	case ready == r.Ready:
 	case ready:
-		s.Set(a.readyKey(), emptyValue)
+		s.Set(readyKey(a), emptyValue)
 	default:
-		s.Delete(a.readyKey())
+		s.Delete(readyKey(a))
 	}
 	r.Ready = ready
 }
 
-func (a Address) readyKey() []byte { return a.key(TableReady, 0) }
+func readyKey(a Address) []byte { return instanceKey(a, TableReady, 0) }
 
-func (a Address) customStatusKey() []byte { return a.key(TableCustomStatus, 2) }
+func customStatusKey(a Address) []byte { return instanceKey(a, TableCustomStatus, 2) }
 
 // ReadCustomStatus returns the custom status of an instance, or nil.
 func ReadCustomStatus(r Reader, a Address) (history.Payload, error) {
-	return readRow(r, a.customStatusKey())
+	return readRow(r, customStatusKey(a))
 }
 
 // setCustomStatus writes the custom status if it changed. It is never split in pieces, so
@@ -140,7 +140,7 @@ func setCustomStatus(s Store, a Address, r *Record, status history.Payload) erro
 		deleteCustomStatus(s, a, r)
 		return nil
 	}
-	key, size := pieceKey(a.customStatusKey(), 0), uint64(len(status))+1
+	key, size := pieceKey(customStatusKey(a), 0), uint64(len(status))+1
 	if size == r.CustomStatus {
 		old, err := s.Get(key)
 		if err != nil || len(old) >= rowHeader && bytes.Equal(old[rowHeader:], status) {
@@ -155,6 +155,6 @@ func setCustomStatus(s Store, a Address, r *Record, status history.Payload) erro
 func deleteCustomStatus(s Store, a Address, r *Record) {
 	if r.CustomStatus != 0 {
 		r.CustomStatus = 0
-		s.Delete(pieceKey(a.customStatusKey(), 0))
+		s.Delete(pieceKey(customStatusKey(a), 0))
 	}
 }

@@ -48,7 +48,7 @@ func setRetries(s Store, a Address, r *Record, retries []history.CodeRetry) erro
 		if retry.Due.IsZero() {
 			continue
 		}
-		value, err := s.Get(a.timerOfKey(retry.Decision))
+		value, err := s.Get(timerOfKey(a, retry.Decision))
 		if err == nil && value != nil {
 			r.Retries[i].Due, err = decodeDue(value)
 		}

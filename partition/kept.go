@@ -235,7 +235,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 // keepLate keeps an outcome that the history does not get.
 func keepLate(s Store, a Address, r *Record, outcome history.Event, inline int) error {
 	id, _ := history.OutcomeOf(outcome.Body)
-	return keep(s, r, keptKey(a.keptPrefix(lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{outcome})}, inline)
+	return keep(s, r, keptKey(keptPrefix(a, lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{outcome})}, inline)
 }
 
 // keepItemsForRewind is called before a turn cancels an activity. If [keepForRewind] will keep its result, the activity
@@ -271,6 +271,6 @@ func forgetKept(s Store, a Address, r *Record) error {
 		return nil
 	}
 	r.Kept = 0
-	from, progress := a.key(TableKept, 0), a.key(TableProgress, 0)
+	from, progress := instanceKey(a, TableKept, 0), instanceKey(a, TableProgress, 0)
 	return errors.Join(deleteAll(s, from, prefixEnd(from)), deleteAll(s, progress, prefixEnd(progress)))
 }

@@ -83,7 +83,7 @@ func TestExecutorNamesKeptDecisions(t *testing.T) {
 func TestKeptDecisionWithoutInput(t *testing.T) {
 	s, r := rewoundCharges(t, WholeInputs, "a")
 	outcome := history.EncodeEvents([]history.Event{event(&history.TaskCompleted{TaskID: 7, Result: history.Payload("old")})})
-	if err := keep(s, r, keptKey(anAddress.keptPrefix(0xac718f9dccd26a7f), 7), kept{Outcome: outcome}, rowBytes); err != nil {
+	if err := keep(s, r, keptKey(keptPrefix(anAddress, 0xac718f9dccd26a7f), 7), kept{Outcome: outcome}, rowBytes); err != nil {
 		t.Fatal(err)
 	}
 	wantResults(t, s, r, history.Episode{Decided: []history.Event{charge(1, "b")}, Compared: true}, "old")

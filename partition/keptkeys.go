@@ -21,24 +21,27 @@ import (
 const (
 	lateGroup     = 0
 	untakenGroup  = 2
-	intentGroup   = 4
+	intentGroup   = keptIntents
 	progressGroup = 6
 	triesEnd      = 1 << 48
 )
 
-// keptPrefix is what the keys of a group begin with.
-func (a Address) keptPrefix(group uint64) []byte {
-	return binary.BigEndian.AppendUint64(a.key(TableKept, 8+8+4+2), group)
+// keptIntents is the first group of [TableKept] that has decisions.
+const keptIntents = 4
+
+// keptPrefix is what the keys of a group of [TableKept] begin with.
+func keptPrefix(a Address, group uint64) []byte {
+	return binary.BigEndian.AppendUint64(instanceKey(a, TableKept, 8+8+4+2), group)
 }
 
 // intentPrefix is what the keys of the decisions with an intent begin with.
-func (a Address) intentPrefix(i history.Intent) []byte {
-	return binary.BigEndian.AppendUint64(a.keptPrefix(intentGroup), hashOf(i.Kind, string(i.Target), i.Name))
+func intentPrefix(a Address, i history.Intent) []byte {
+	return binary.BigEndian.AppendUint64(keptPrefix(a, intentGroup), hashOf(i.Kind, string(i.Target), i.Name))
 }
 
 // triesPrefix is what the keys begin with that an execution has for the tries of its activities.
-func (a Address) triesPrefix(e history.ExecutionID) []byte {
-	return a.keptPrefix(xxhash.Sum64String(string(e))%triesEnd&^1 | 8)
+func triesPrefix(a Address, e history.ExecutionID) []byte {
+	return keptPrefix(a, xxhash.Sum64String(string(e))%triesEnd&^1|8)
 }
 
 // keptKey returns the key of a row, without the number of its piece.

@@ -70,5 +70,5 @@ func (w *rewinding) keptLocal(c *localCall) (prefix []byte, k kept) {
 	if c.last.hasResult() || c.last.settled {
 		k.Outcome = history.EncodeEvents([]history.Event{{ID: c.last.ID, Time: c.last.Time, Body: c.last.Body}})
 	}
-	return w.a.intentPrefix(k.Intent), k
+	return intentPrefix(w.a, k.Intent), k
 }

@@ -18,18 +18,18 @@ const maxMovedProgressBytes = 4 << 20
 
 // keptProgressKey is the key of the row whose Outcome is the progress for an [Activity].TaskKey. The row for "" stands
 // for all progress that was not moved yet.
-func (a Address) keptProgressKey(taskKey string) []byte {
-	return keptKey(binary.BigEndian.AppendUint64(a.keptPrefix(progressGroup), hashOf(history.KindTaskScheduled, taskKey)), 0)
+func keptProgressKey(a Address, taskKey string) []byte {
+	return keptKey(binary.BigEndian.AppendUint64(keptPrefix(a, progressGroup), hashOf(history.KindTaskScheduled, taskKey)), 0)
 }
 
 // leaveProgress deletes the progress of an activity that ends, unless a rewind may need it. The code may never get a
 // success, and then the items that were kept at heartbeats must not be written again.
 func leaveProgress(s Store, a Address, r *Record, taskID int32, x *Activity) error {
 	if !x.Resumes || r.Status == history.Completed {
-		s.Delete(a.progressKey(taskID))
+		s.Delete(progressKey(a, taskID))
 		return nil
 	}
-	return keep(s, r, a.keptProgressKey(""), kept{}, rowBytes)
+	return keep(s, r, keptProgressKey(a, ""), kept{}, rowBytes)
 }
 
 // leftProgress is the progress that the activities of an ended instance have left.
@@ -66,14 +66,14 @@ func (w *rewinding) moveProgress() error {
 		return nil
 	}
 	for _, id := range w.progress.rows {
-		w.Delete(w.a.progressKey(id))
+		w.Delete(progressKey(w.a, id))
 	}
 	for _, key := range slices.Sorted(maps.Keys(w.progress.byKey)) {
-		if err := keep(w, w.r, w.a.keptProgressKey(key), kept{TaskKey: key, Outcome: w.progress.byKey[key]}, rowBytes); err != nil {
+		if err := keep(w, w.r, keptProgressKey(w.a, key), kept{TaskKey: key, Outcome: w.progress.byKey[key]}, rowBytes); err != nil {
 			return err
 		}
 	}
-	return deleteKept(w, w.r, w.a.keptProgressKey(""))
+	return deleteKept(w, w.r, keptProgressKey(w.a, ""))
 }
 
 // resumeProgress gives an activity the progress that a rewind has moved. The caller writes its row.
@@ -81,12 +81,12 @@ func resumeProgress(s Store, a Address, r *Record, taskID int32, x *Activity) er
 	if r.Kept == 0 || x.TaskKey == "" {
 		return nil
 	}
-	key := a.keptProgressKey(x.TaskKey)
+	key := keptProgressKey(a, x.TaskKey)
 	k, err := readKept(s, key)
 	if err != nil || k == nil || k.TaskKey != x.TaskKey {
 		return err
 	}
 	x.Progress, x.Resumes = true, true
-	s.Set(a.progressKey(taskID), encodeProgress(k.Outcome))
+	s.Set(progressKey(a, taskID), encodeProgress(k.Outcome))
 	return deleteKept(s, r, key)
 }

@@ -16,8 +16,8 @@ import (
 
 // ReadKept returns the kept decisions of an instance that have their input.
 func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
-	table := a.key(TableKept, 0)
-	err = scanRows(r, a.keptPrefix(intentGroup), prefixEnd(table), func(key, value []byte, _ int) (bool, error) {
+	table := instanceKey(a, TableKept, 0)
+	err = scanRows(r, keptPrefix(a, intentGroup), prefixEnd(table), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
 		if err == nil && k.hasInput() {
 			all = append(all, history.KeptDecision{
@@ -36,7 +36,7 @@ func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 
 // KeptRange returns the range of the keys that [ReadKept] reads.
 func (a Address) KeptRange() (from, to []byte) {
-	return a.keptPrefix(intentGroup), prefixEnd(a.key(TableKept, 0))
+	return keptPrefix(a, keptIntents), prefixEnd(instanceKey(a, TableKept, 0))
 }
 
 // keptSearch finds the kept decisions that the decisions of one turn repeat.
@@ -65,8 +65,8 @@ func newKeptSearch(s Store, a Address, r *Record, ep history.Episode) (*keptSear
 		f.repeats[repeat.ID] = repeat.Ref
 	}
 	var err error
-	if f.hashed, err = hasRows(s, a.keptPrefix(triesEnd), prefixEnd(a.key(TableKept, 0))); err == nil && !f.compared {
-		f.whole, err = hasRows(s, a.keptPrefix(intentGroup), a.keptPrefix(intentGroup+1))
+	if f.hashed, err = hasRows(s, keptPrefix(a, triesEnd), prefixEnd(instanceKey(a, TableKept, 0))); err == nil && !f.compared {
+		f.whole, err = hasRows(s, keptPrefix(a, intentGroup), keptPrefix(a, intentGroup+1))
 	}
 	return f, err
 }
@@ -84,7 +84,7 @@ func hasRows(r Reader, from, to []byte) (found bool, err error) {
 func (f *keptSearch) take(e history.Event, began time.Time) (*kept, error) {
 	if ref, ok := f.repeats[e.ID]; ok {
 		intent, _ := history.IntentOf(e.Body)
-		return f.takeIf(append(f.a.key(TableKept, len(ref)), ref...), func(k *kept) bool {
+		return f.takeIf(append(instanceKey(f.a, TableKept, len(ref)), ref...), func(k *kept) bool {
 			if run, ok := e.Body.(*history.LocalTaskRun); ok {
 				intent = history.LocalIntent(run.Name, string(k.Intent.Target))
 			}
@@ -116,7 +116,7 @@ func (f *keptSearch) takeHashed(e history.Event, began time.Time, withInput bool
 	}
 	var row []byte
 	var best *kept
-	prefix := f.a.keptPrefix(same)
+	prefix := keptPrefix(f.a, same)
 	err := scanRows(f.s, prefix, prefixEnd(prefix), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
 		if err == nil && (withInput || !k.hasInput()) && (best == nil || keptID(key) == e.ID) {
@@ -137,7 +137,7 @@ func (f *keptSearch) takeEqual(e history.Event) (*kept, error) {
 	if !ok {
 		return nil, nil
 	}
-	input, prefix := history.PayloadOf(e.Body), f.a.intentPrefix(intent)
+	input, prefix := history.PayloadOf(e.Body), intentPrefix(f.a, intent)
 	equal := func(k *kept) bool { return k.Intent == intent && bytes.Equal(k.Input, input) }
 	if k, err := f.takeIf(keptKey(prefix, e.ID), equal); k != nil || err != nil {
 		return k, err

@@ -116,6 +116,9 @@ func NewAddress(partition uint32, hub history.TaskHub, id history.InstanceID) Ad
 // String returns "hub/instance".
 func (a Address) String() string { return string(a.Hub) + "/" + string(a.ID) }
 
+// pathOf returns the bytes that name the instance in keys.
+func pathOf(a Address) string { return a.path }
+
 // tableKey begins a key of a table, with room for extra more bytes.
 func tableKey(partition uint32, t Table, extra int) []byte {
 	key := make([]byte, 0, tableHeader+extra)
@@ -123,8 +126,8 @@ func tableKey(partition uint32, t Table, extra int) []byte {
 	return append(key, byte(t))
 }
 
-// key begins a key of the instance's rows, with room for extra more bytes.
-func (a Address) key(t Table, extra int) []byte {
+// instanceKey begins a key of the instance's rows, with room for extra more bytes.
+func instanceKey(a Address, t Table, extra int) []byte {
 	return append(tableKey(a.Partition, t, len(a.path)+extra), a.path...)
 }
 
@@ -225,8 +228,8 @@ func ParseAddress(key []byte) (Address, []byte, error) {
 
 // numberedKey is the key of a row that an instance has for one of its decisions, or for
 // another number.
-func (a Address) numberedKey(t Table, number int32) []byte {
-	return binary.BigEndian.AppendUint32(a.key(t, 4), uint32(number))
+func numberedKey(a Address, t Table, number int32) []byte {
+	return binary.BigEndian.AppendUint32(instanceKey(a, t, 4), uint32(number))
 }
 
 // parseNumberedKey reads a key that numberedKey made.

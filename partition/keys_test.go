@@ -17,7 +17,7 @@ func TestKeysReadBack(t *testing.T) {
 		}
 	}
 	p := Parked{Cause: Unbound, Name: "a name", Version: "3"}
-	if a, got, err := ParseParkedKey(anAddress.parkedKey(p)); err != nil || a != anAddress || got != p {
+	if a, got, err := ParseParkedKey(parkedKey(anAddress, p)); err != nil || a != anAddress || got != p {
 		t.Errorf("parked key reads back as %v %v %v", a, got, err)
 	}
 	if a, id, err := ParseActivityKey(anAddress.ActivityKey(9)); err != nil || a != anAddress || id != 9 {

@@ -30,7 +30,7 @@ func KeepLateReply(s Store, a Address, r *Record, m *InboxMessage) error {
 // another one may have its ID by now.
 func KeepEarlierReply(s Store, a Address, r *Record, m *InboxMessage, caller history.ExecutionID) error {
 	id, _ := history.OutcomeOf(m.Event.Body)
-	key := keptKey(a.keptPrefix(lateGroup), id)
+	key := keptKey(keptPrefix(a, lateGroup), id)
 	if there, err := readKept(s, key); err != nil || there != nil || !r.hasRoomFor(m) {
 		return err
 	}
@@ -87,7 +87,7 @@ func (w *rewinding) whyUnanswered() string {
 
 // forgetLate deletes the late outcomes. Replies to calls that stay canceled are left for a rewind that goes further back.
 func (w *rewinding) forgetLate() error {
-	prefix := w.a.keptPrefix(lateGroup)
+	prefix := keptPrefix(w.a, lateGroup)
 	used := slices.DeleteFunc(slices.Sorted(maps.Keys(w.late)), func(id int32) bool {
 		d := w.past.decisions[id]
 		return d != nil && d.Body.Kind() == history.KindEntityOperationCalled && d.row < w.cut && !d.isOpen(w.cut)

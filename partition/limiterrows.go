@@ -22,12 +22,12 @@ func LimiterName(a Address) string {
 }
 
 func limiterKeyKey(a Address, key string) []byte {
-	return append(append(a.key(TableLimiterKeys, len(key)+1), key...), 0)
+	return append(append(instanceKey(a, TableLimiterKeys, len(key)+1), key...), 0)
 }
 
 // ReadLimiter returns a limiter. If it has no row, its Version is 0.
 func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
-	value, err := r.Get(a.key(TableLimiters, 0))
+	value, err := r.Get(instanceKey(a, TableLimiters, 0))
 	if err == nil && value != nil {
 		l, err = decodeLimiter(value)
 	}
@@ -41,13 +41,13 @@ func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
 func WriteLimiter(s Store, a Address, l Limiter) {
 	c := pack.NewRecord(96, pack.Count(12, l.replaced[0] != 0, l.replaced[1] != 0, l.replaced[2] != 0, l.replaced[3] != 0, !l.redeclared.IsZero()))
 	l.fields(c)
-	s.Set(a.key(TableLimiters, 0), c.W.Bytes())
+	s.Set(instanceKey(a, TableLimiters, 0), c.W.Bytes())
 }
 
 // DeleteLimiter deletes a limiter with its keys.
 func DeleteLimiter(s Store, a Address) error {
-	s.Delete(a.key(TableLimiters, 0))
-	from := a.key(TableLimiterKeys, 0)
+	s.Delete(instanceKey(a, TableLimiters, 0))
+	from := instanceKey(a, TableLimiterKeys, 0)
 	return deleteAll(s, from, prefixEnd(from))
 }
 
@@ -93,7 +93,7 @@ func DeleteLimiterKey(s Store, a Address, key string) { s.Delete(limiterKeyKey(a
 
 // LimiterKeysRange returns the bounds of the rows of a limiter's keys, from one key on.
 func LimiterKeysRange(a Address, first string) (from, to []byte) {
-	return limiterKeyKey(a, first), prefixEnd(a.key(TableLimiterKeys, 0))
+	return limiterKeyKey(a, first), prefixEnd(instanceKey(a, TableLimiterKeys, 0))
 }
 
 // ParseLimiterKey reads a row of [TableLimiterKeys]. With a nil value it reads the key alone.

@@ -131,13 +131,13 @@ func parseList(b []byte) (l List, rest []byte, err error) {
 
 func (r *Record) position(a Address) Position { return Position{r.Created, a.ID} }
 
-func (a Address) listKey(r *Record, l Listing) []byte {
+func listKey(a Address, r *Record, l Listing) []byte {
 	list := List{a.Hub, r.Name, l}
 	return r.position(a).appendNewest(list.prefix(a.Partition, 9+len(a.ID)))
 }
 
 // endedKey is the key of an ended instance in the list by the time of the end.
-func (a Address) endedKey(r *Record) []byte {
+func endedKey(a Address, r *Record) []byte {
 	key := tableKey(a.Partition, TableEnded, len(a.Hub)+8+len(a.ID)+2)
 	key = append(append(key, a.Hub...), 0)
 	key = appendTime(key, r.Completed)
@@ -163,7 +163,7 @@ func writeRecord(s Store, a Address, r *Record) error {
 // countSize makes the list of an instance count its size as it is now.
 func countSize(s Store, a Address, r *Record) {
 	if size := r.countedSize(); size != r.counted {
-		s.AddSize(TallyKey(a.listKey(r, r.Listing)), size-r.counted)
+		s.AddSize(TallyKey(listKey(a, r, r.Listing)), size-r.counted)
 		r.counted = size
 	}
 }
@@ -177,9 +177,9 @@ func list(s Store, a Address, r *Record, to Listing) error {
 		return err
 	}
 	r.Listing = to
-	s.Set(a.listKey(r, to), emptyValue)
+	s.Set(listKey(a, r, to), emptyValue)
 	if to.Status().Ended() {
-		s.Set(a.endedKey(r), []byte{emptyValue[0], emptyValue[1], byte(to.Status())})
+		s.Set(endedKey(a, r), []byte{emptyValue[0], emptyValue[1], byte(to.Status())})
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func unlist(s Store, a Address, r *Record) error {
 	if r.Listing == NotListed || r.Listing == ToBeListed {
 		return nil
 	}
-	key := a.listKey(r, r.Listing)
+	key := listKey(a, r, r.Listing)
 	if r.Listing.Stands() {
 		value, err := s.Get(key)
 		if err != nil {
@@ -201,7 +201,7 @@ func unlist(s Store, a Address, r *Record) error {
 			return fmt.Errorf("read what %s waited for: %w", a, err)
 		}
 		for _, w := range waits {
-			s.Delete(a.waitKey(r, w))
+			s.Delete(waitKey(a, r, w))
 		}
 	}
 	s.Delete(key)
@@ -210,7 +210,7 @@ func unlist(s Store, a Address, r *Record) error {
 		r.counted = 0
 	}
 	if r.Listing.Status().Ended() {
-		s.Delete(a.endedKey(r))
+		s.Delete(endedKey(a, r))
 	}
 	r.Listing = ToBeListed
 	return nil
@@ -227,9 +227,9 @@ func Settle(s Store, a Address, r *Record) error {
 		return err
 	}
 	r.Listing = ListingOf(r.ShownStatus(), true)
-	s.Set(a.listKey(r, r.Listing), encodeWaits(waits))
+	s.Set(listKey(a, r, r.Listing), encodeWaits(waits))
 	for _, w := range waits {
-		s.Set(a.waitKey(r, w), emptyValue)
+		s.Set(waitKey(a, r, w), emptyValue)
 	}
 	countSize(s, a, r)
 	s.Set(a.RecordKey(), r.Encode())

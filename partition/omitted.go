@@ -64,7 +64,7 @@ func RestorePayload(r Reader, a Address, m *InboxMessage) error {
 	if m.omitted == 0 {
 		return nil
 	}
-	data, err := readRow(r, a.inboxKey(m.Number))
+	data, err := readRow(r, inboxKey(a, m.Number))
 	if err == nil && data == nil {
 		err = fmt.Errorf("message %d is missing", m.Number)
 	}

@@ -24,11 +24,17 @@ type OutboxMessage struct {
 	Cut   uint64
 	Event history.Event
 
-	again bool // not stored: the start is a retry, or was decided before a rewind or a fork
+	again bool // not stored
 }
 
+// setAgain notes whether the start in a message is a retry, or was decided before a rewind or a fork.
+func setAgain(m *OutboxMessage, again bool) { m.again = again }
+
+// isAgain returns what [setAgain] has noted.
+func isAgain(m *OutboxMessage) bool { return m.again }
+
 // messageTo returns a message from an instance's present execution.
-func (a Address) messageTo(r *Record, to history.InstanceID, execution history.ExecutionID, body history.Body) OutboxMessage {
+func messageTo(a Address, r *Record, to history.InstanceID, execution history.ExecutionID, body history.Body) OutboxMessage {
 	return OutboxMessage{
 		Hub: a.Hub, From: a.ID, FromExecution: r.Execution, To: to, ToExecution: execution,
 		Event: history.Event{ID: history.NoID, Time: r.Updated, Body: body},

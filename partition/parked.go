@@ -128,7 +128,7 @@ func Park(s Store, a Address, r *Record, p Parked, tried []string, waiting []*In
 	disarmStart(s, a, r)
 	r.Parked = p
 	r.Updated = now
-	s.Set(a.parkedKey(p), encodeTried(tried))
+	s.Set(parkedKey(a, p), encodeTried(tried))
 	setReady(s, a, r)
 	return StoreMessages(s, a, r, waiting)
 }
@@ -158,7 +158,7 @@ func DecodeTried(value []byte) (programs []string, err error) {
 
 // ReadTried returns the programs whose code could not continue a parked instance.
 func ReadTried(r Reader, a Address, p Parked) ([]string, error) {
-	value, err := r.Get(a.parkedKey(p))
+	value, err := r.Get(parkedKey(a, p))
 	if err != nil {
 		return nil, err
 	}
@@ -173,15 +173,15 @@ func Unpark(s Store, a Address, r *Record) error {
 
 func unpark(s Store, a Address, r *Record) {
 	if r.Parked.Cause != NotParked {
-		s.Delete(a.parkedKey(r.Parked))
+		s.Delete(parkedKey(a, r.Parked))
 		r.Parked = Parked{}
 	}
 }
 
 // parkedKey is the key of a parked instance: cause, name, version, address.
-func (a Address) parkedKey(p Parked) []byte {
+func parkedKey(a Address, p Parked) []byte {
 	key := parkedPrefix(a.Partition, p)
-	return append(key, a.path...)
+	return append(key, pathOf(a)...)
 }
 
 func parkedPrefix(partition uint32, p Parked) []byte {

@@ -321,7 +321,7 @@ func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn
 		if id.episode() == w.episode { // the store does not have it yet
 			return w.rows[(id-firstPayload(w.episode))/2].Data, nil
 		}
-		return readRow(s, a.payloadKey(r.StoredAs(), id))
+		return readRow(s, payloadKey(a, r.StoredAs(), id))
 	}
 	row, data, err := w.encode(events)
 	if err != nil {
@@ -329,7 +329,7 @@ func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn
 	}
 	fx.Row, fx.Payloads, r.bases = data, w.rows, w.bases
 	writePayloads(s, a, r.StoredAs(), w.rows)
-	setRow(s, a.historyKey(r.StoredAs(), r.Episodes), data)
+	setRow(s, historyKey(a, r.StoredAs(), r.Episodes), data)
 	size := r.historySize()
 	size.add(row)
 	r.setHistorySize(size)

@@ -65,7 +65,7 @@ type payloadReader struct {
 }
 
 func storedPayloads(r Reader, a Address, e history.ExecutionID) func(payloadID) ([]byte, error) {
-	return func(id payloadID) ([]byte, error) { return readRow(r, a.payloadKey(e, id)) }
+	return func(id payloadID) ([]byte, error) { return readRow(r, payloadKey(a, e, id)) }
 }
 
 // read returns a payload, and adds it to the cache.
@@ -198,7 +198,7 @@ func (h *HistoryReader) fill(r Reader, row episodeRow) (size int, err error) {
 		if row := h.unapplied[id]; row != nil {
 			return row, nil
 		}
-		return readRow(r, h.Address.payloadKey(h.Execution, id))
+		return readRow(r, payloadKey(h.Address, h.Execution, id))
 	}}
 	for _, ref := range wanted {
 		p, err := payloads.read(ref)

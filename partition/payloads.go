@@ -36,8 +36,8 @@ func (id payloadID) String() string {
 	return fmt.Sprintf("payload %d.%d", id.episode(), id&(1<<episodeShift-1)>>1)
 }
 
-func (a Address) payloadKey(e history.ExecutionID, id payloadID) []byte {
-	return binary.BigEndian.AppendUint64(a.historyPrefix(e), uint64(id))
+func payloadKey(a Address, e history.ExecutionID, id payloadID) []byte {
+	return binary.BigEndian.AppendUint64(historyPrefix(a, e), uint64(id))
 }
 
 // PayloadRow is the row of a large payload. A difference begins with the ID of its base, in 8 bytes.
@@ -145,17 +145,17 @@ func (r *Record) ReplayBytes() int64 { return r.Bytes + r.Saved - r.SavedSent }
 func writePayloads(s Store, a Address, e history.ExecutionID, rows []PayloadRow) {
 	size := 0
 	for _, row := range rows {
-		size += len(row.Data) + len(a.path) + len(e)
+		size += len(row.Data) + len(pathOf(a)) + len(e)
 	}
 	to := s
 	if size > rowBytes {
-		key := a.payloadKey(e, payloadID(rows[0].ID))
+		key := payloadKey(a, e, payloadID(rows[0].ID))
 		marker := unfinishedKey(a.Partition, key[:len(key)-episodeShift/8])
 		s.WriteAhead(marker, []byte{rowVersion, rowFlags})
 		defer s.Delete(marker)
 		to = allAhead{s}
 	}
 	for _, row := range rows {
-		setRow(to, a.payloadKey(e, payloadID(row.ID)), row.Data)
+		setRow(to, payloadKey(a, e, payloadID(row.ID)), row.Data)
 	}
 }

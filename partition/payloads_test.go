@@ -410,7 +410,7 @@ func TestDamagedPayloads(t *testing.T) {
 	g := shortConversation(t)
 	want := history.EncodeEvents(g.want[2])
 	for _, id := range []payloadID{firstPayload(0), firstPayload(1) | 1, firstPayload(2) | 1} {
-		key := string(pieceKey(anAddress.payloadKey("x1", id), 0))
+		key := string(pieceKey(payloadKey(anAddress, "x1", id), 0))
 		row := g.s.rows[key]
 		for i := rowHeader; i < len(row); i++ {
 			for _, bit := range []byte{1, 0x80} {
@@ -430,7 +430,7 @@ func TestDamagedPayloads(t *testing.T) {
 		}
 		g.s.rows[key] = row
 	}
-	setRow(g.s, anAddress.payloadKey("x1", firstPayload(2)+2), []byte("stray"))
+	setRow(g.s, payloadKey(anAddress, "x1", firstPayload(2)+2), []byte("stray"))
 	if v, err := g.check(); len(v) != 1 {
 		t.Errorf("the check finds %v for a row without an event: %v", v, err)
 	}

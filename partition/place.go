@@ -179,7 +179,7 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	}
 	note.Asked = true
 	m.Event.Extra = note.Extra()
-	again := rewinds || m.again || note.QueueAge != 0
+	again := rewinds || isAgain(m) || note.QueueAge != 0
 	return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
 		Op: history.QueueAsk, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To,
 		MayRefuse: !rewinds, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,

@@ -45,7 +45,7 @@ func EmptyEntity(s Store, a Address, r *Record) error {
 		return fmt.Errorf("empty %s: %w", a, err)
 	}
 	var timers [][]byte
-	from := a.key(TableSignals, 0)
+	from := instanceKey(a, TableSignals, 0)
 	err := scanRows(s, from, prefixEnd(from), func(row, data []byte, _ int) (bool, error) {
 		_, id, err := parseNumberedKey(row)
 		if err != nil {

@@ -98,3 +98,11 @@ func (s *planner) DeleteRange(from, to []byte) {
 func (s *planner) AddSize(key []byte, bytes int64) {
 	s.plan.sizes = append(s.plan.sizes, sizeChange{key, bytes})
 }
+
+// A plan has time to delete rows one by one, until its keys have plannedBytes.
+const plannedBytes = 128 << 10
+
+// SingleDeletes serves [singleDeletes].
+func (s *planner) SingleDeletes(prefix []byte) int {
+	return (plannedBytes - s.plan.bytes) / (len(prefix) + 16)
+}

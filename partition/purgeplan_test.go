@@ -45,7 +45,7 @@ func TestPlanReadsNoPayloads(t *testing.T) {
 func TestPlanSkipsLongEpisode(t *testing.T) {
 	g := newAgent(t, new(PayloadCache), nil, call(nil))
 	g.turn(nil, &history.ExecutionCompleted{Status: history.Completed})
-	setRow(g.s, anAddress.historyKey(g.r.StoredAs(), 0), make([]byte, 2*rangeBytes))
+	setRow(g.s, historyKey(anAddress, g.r.StoredAs(), 0), make([]byte, 2*rangeBytes))
 	reader := &countingReader{Reader: g.s}
 	plan, err := newBatch().Plan(reader, anAddress, g.r, time.Time{})
 	must(t, err)

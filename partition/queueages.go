@@ -25,7 +25,7 @@ func (f *floorRow) fields(c *pack.Codec) { pack.Number(c, &f.age) }
 
 // floorKey is that of a floor that was noted at a time.
 func (k queueKeys) floorKey(at history.QueueAge, key string) []byte {
-	return appendText(binary.BigEndian.AppendUint64(k.owner.key(tableQueueFloors, 9+len(key)), uint64(at/floorPeriod)), key)
+	return appendText(binary.BigEndian.AppendUint64(instanceKey(k.owner, tableQueueFloors, 9+len(key)), uint64(at/floorPeriod)), key)
 }
 
 // advanceAge makes lastAge a new one.

@@ -64,7 +64,7 @@ func (b *bookingRow) fields(c *pack.Codec) {
 }
 
 func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []byte {
-	row := appendText(k.owner.key(tableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
+	row := appendText(instanceKey(k.owner, tableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
 	return append(appendText(binary.BigEndian.AppendUint64(row, uint64(at)), t.instance), t.run...)
 }
 

@@ -106,7 +106,7 @@ func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, erro
 
 func deleteQueue(s Store, a QueueAddress) error {
 	for _, t := range queueTables {
-		from := a.keys().owner.key(t, 0)
+		from := instanceKey(a.keys().owner, t, 0)
 		if err := deleteAll(s, from, prefixEnd(from)); err != nil {
 			return fmt.Errorf("delete queue %s: %w", a, err)
 		}

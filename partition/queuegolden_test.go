@@ -25,9 +25,9 @@ func TestGoldenQueues(t *testing.T) {
 			Ticket: history.Ticket{Run: "fd", Number: 300}, State: PlaceAsked, Decision: 4, Since: at(1), Until: at(2), Rewound: true, Reason: "fixed",
 		},
 	}
-	rows[string(anAddress.key(TableInstances, 0))] = run.Encode()
-	rows[string(anAddress.callKey(5))] = Call{Target: "@account@a", Operation: "withdraw", HeldIn: 2}.Encode()
-	rows[string(anAddress.childKey(6))] = Child{Instance: "kid", Execution: "01ff", Name: "kid", Ending: true, HeldIn: 2, Reason: "late"}.Encode()
+	rows[string(instanceKey(anAddress, TableInstances, 0))] = run.Encode()
+	rows[string(callKey(anAddress, 5))] = Call{Target: "@account@a", Operation: "withdraw", HeldIn: 2}.Encode()
+	rows[string(childKey(anAddress, 6))] = Child{Instance: "kid", Execution: "01ff", Name: "kid", Ending: true, HeldIn: 2, Reason: "late"}.Encode()
 	datadriven.RunTest(t, "testdata/queues.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(rows)) {
 			text += fmt.Sprintf("%x\n%x\n%s\n", key, rows[key], Describe([]byte(key), rows[key]))

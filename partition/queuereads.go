@@ -137,7 +137,7 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 		}
 	case !q.hasRoom():
 		state, p.Limit = history.QueueAllFull, l.InAll
-		prefix := append(q.owner.key(TableQueueOrder, 1), byte(standsHolding))
+		prefix := append(instanceKey(q.owner, TableQueueOrder, 1), byte(standsHolding))
 		holders, err = q.holdersIn(prefix, prefixEnd(prefix), q.holding)
 	}
 	var ended []history.InstanceID

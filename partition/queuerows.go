@@ -51,23 +51,23 @@ func parseQueueKey(key []byte) (QueueAddress, []byte, error) {
 
 func appendText[T ~string](key []byte, text T) []byte { return append(append(key, text...), 0) }
 
-func (k queueKeys) queueKey() []byte { return k.owner.key(TableQueues, 0) }
+func (k queueKeys) queueKey() []byte { return instanceKey(k.owner, TableQueues, 0) }
 
 func (k queueKeys) keyKey(key string) []byte {
-	return appendText(k.owner.key(TableQueueKeys, len(key)+1), key)
+	return appendText(instanceKey(k.owner, TableQueueKeys, len(key)+1), key)
 }
 
 func (k queueKeys) ticketKey(key string, t ticketName) []byte {
-	row := k.owner.key(TableTickets, len(key)+len(t.instance)+len(t.run)+2)
+	row := instanceKey(k.owner, TableTickets, len(key)+len(t.instance)+len(t.run)+2)
 	return append(appendText(appendText(row, key), t.instance), t.run...)
 }
 
 func (k queueKeys) orderPrefix(s queueStanding, key string) []byte {
-	return appendText(append(k.owner.key(TableQueueOrder, len(key)+2), byte(s)), key)
+	return appendText(append(instanceKey(k.owner, TableQueueOrder, len(key)+2), byte(s)), key)
 }
 
 func (k queueKeys) turnPrefix(s queueStanding) []byte {
-	return append(k.owner.key(TableQueueTurns, 1), byte(s))
+	return append(instanceKey(k.owner, TableQueueTurns, 1), byte(s))
 }
 
 // queueStanding says in which line of its key a run stands. The numbers are stored.
@@ -411,7 +411,7 @@ func (q *storedQueue) readKey(name string) (k *queueKeyRow, err error) {
 
 // scanKeys calls fn with the keys from a name on, until it returns false.
 func (q *storedQueue) scanKeys(from string, fn func(*queueKeyRow) bool) error {
-	prefix := q.owner.key(TableQueueKeys, 0)
+	prefix := instanceKey(q.owner, TableQueueKeys, 0)
 	return Scan(q.reader, q.keyKey(from), prefixEnd(prefix), func(key, value []byte) (bool, error) {
 		k := &queueKeyRow{name: string(key[len(prefix) : len(key)-1]), stored: true}
 		err := decodeQueueRecord(value, k)

@@ -32,16 +32,16 @@ func receiptsOfDay(partition, day uint32) []byte {
 }
 
 // receiptName returns the end of a receipt's key.
-func (a Address) receiptName(request string) []byte {
-	hash := sha256.Sum256([]byte(a.path + request))
-	return append([]byte(a.path[:2]), hash[:receiptHashBytes]...)
+func receiptName(a Address, request string) []byte {
+	hash := sha256.Sum256([]byte(pathOf(a) + request))
+	return append([]byte(pathOf(a)[:2]), hash[:receiptHashBytes]...)
 }
 
 // SetReceipt stores the receipt for a request at the time now.
 func SetReceipt(s Store, a Address, request string, now time.Time, r Receipt) {
 	c := pack.NewRecord(56, 4)
 	r.fields(c)
-	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), a.receiptName(request)...), c.W.Bytes())
+	s.Set(append(receiptsOfDay(a.Partition, max(dayOf(now), dayOf(r.Sent))), receiptName(a, request)...), c.W.Bytes())
 }
 
 // ReadReceipt returns the receipt that answers a request, or nil. It looks into the days from since to until.
@@ -49,7 +49,7 @@ func SetReceipt(s Store, a Address, request string, now time.Time, r Receipt) {
 // A success answers each copy of the request. A refusal answers those that were not first sent later. So a copy
 // that was delayed cannot contradict the refusal, but the sender can try again.
 func ReadReceipt(r Reader, a Address, request string, sent, since, until time.Time) (found *Receipt, err error) {
-	name := a.receiptName(request)
+	name := receiptName(a, request)
 	for day := dayOf(since); day <= dayOf(until); day++ {
 		value, err := r.Get(append(receiptsOfDay(a.Partition, day), name...))
 		if err != nil {
@@ -94,7 +94,7 @@ func (x *Receipt) fields(c *pack.Codec) {
 	c.Bool(&x.Started)
 }
 
-// parseReceiptKey returns the day of a receipt, and what [Address.receiptName] has returned.
+// parseReceiptKey returns the day of a receipt, and what [receiptName] has returned.
 func parseReceiptKey(key []byte) (day uint32, name []byte, err error) {
 	if want := tableHeader + dayBytes + 2 + receiptHashBytes; len(key) != want {
 		return 0, nil, fmt.Errorf("key has %d bytes, not %d", len(key), want)

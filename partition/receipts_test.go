@@ -67,7 +67,7 @@ func TestCheckOfReceipts(t *testing.T) {
 	if v, err := Check(sound, 7); err != nil || len(v) > 0 {
 		t.Fatalf("the sound state: %v, %v", v, err)
 	}
-	key := func(n int) []byte { return append(receiptsOfDay(7, dayOf(day(n))), anAddress.receiptName("r")...) }
+	key := func(n int) []byte { return append(receiptsOfDay(7, dayOf(day(n))), receiptName(anAddress, "r")...) }
 	success, _ := sound.Get(key(1))
 	for want, breakIt := range map[string]func(*mapStore){
 		"had succeeded before": func(s *mapStore) { answer(s, "r", 2, 0) },

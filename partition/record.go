@@ -284,7 +284,7 @@ func (r *Record) fields(c *pack.Codec) {
 }
 
 // RecordKey is the key of the instance's record.
-func (a Address) RecordKey() []byte { return a.key(TableInstances, 0) }
+func (a Address) RecordKey() []byte { return instanceKey(a, TableInstances, 0) }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
 func ReadRecord(r Reader, a Address) (*Record, error) {

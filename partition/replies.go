@@ -85,18 +85,18 @@ func repliesOfDay(partition, day uint32) []byte {
 	return binary.BigEndian.AppendUint32(tableKey(partition, tableReplies, dayBytes), day)
 }
 
-func (a Address) repliesKey(day uint32) []byte {
-	return append(repliesOfDay(a.Partition, day), a.path...)
+func repliesKey(a Address, day uint32) []byte {
+	return append(repliesOfDay(a.Partition, day), pathOf(a)...)
 }
 
-func (a Address) keptReplyKey(request string, sent time.Time) []byte {
-	return append(appendTime(a.repliesKey(dayOf(sent)), sent), request...)
+func keptReplyKey(a Address, request string, sent time.Time) []byte {
+	return append(appendTime(repliesKey(a, dayOf(sent)), sent), request...)
 }
 
 // ExpectReply notes that an update with a message ID was accepted. That tells a reply that never came from one that
 // was purged.
 func ExpectReply(s Store, a Address, request string, sent time.Time) error {
-	key := a.keptReplyKey(request, sent)
+	key := keptReplyKey(a, request, sent)
 	_, found, err := readKeptReply(s, key)
 	if err == nil && !found {
 		s.Set(key, keptReply{}.encode())
@@ -115,7 +115,7 @@ func readFinalReply(r Reader, key []byte) (k keptReply, final bool, err error) {
 
 // keepFirstReply stores the reply to an update with a message ID, or why there is no room for it.
 func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool) (err error) {
-	key := a.keptReplyKey(u.Request, u.Sent)
+	key := keptReplyKey(a, u.Request, u.Sent)
 	old, final, err := readFinalReply(s, key)
 	if err != nil || final {
 		return err
@@ -146,7 +146,7 @@ func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool
 
 // countReply adds a size to the counts of a day, or says why there is no room for it.
 func countReply(s Store, a Address, day uint32, size int) (noRoom string, _ error) {
-	own, _, err1 := readKeptReply(s, a.repliesKey(day))
+	own, _, err1 := readKeptReply(s, repliesKey(a, day))
 	all, _, err2 := readKeptReply(s, repliesOfDay(a.Partition, day))
 	switch own.bytes, all.bytes = own.bytes+size, all.bytes+size; {
 	case err1 != nil || err2 != nil:
@@ -156,7 +156,7 @@ func countReply(s Store, a Address, day uint32, size int) (noRoom string, _ erro
 	case all.bytes > maxPartitionReplyBytes && size > 0:
 		return fmt.Sprintf("a partition keeps at most %d bytes of replies a day", maxPartitionReplyBytes), nil
 	}
-	s.Set(a.repliesKey(day), own.encode())
+	s.Set(repliesKey(a, day), own.encode())
 	s.Set(repliesOfDay(a.Partition, day), all.encode())
 	return "", nil
 }
@@ -170,7 +170,7 @@ func replyGone(why string) *history.Failure {
 
 // ReadUpdateByReceipt is [ReadUpdate] for an update that has left a receipt. It never returns nil without an error.
 func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) (*Update, error) {
-	key, u := a.keptReplyKey(request, receipt.Sent), &Update{FirstExecution: receipt.Execution}
+	key, u := keptReplyKey(a, request, receipt.Sent), &Update{FirstExecution: receipt.Execution}
 	switch k, found, err := readKeptReply(r, key); {
 	case err != nil:
 		return nil, err
@@ -255,7 +255,7 @@ func (w *rewinding) markSeenUpdates() error {
 		}
 	}
 	for _, u := range seen {
-		key := w.a.keptReplyKey(u.Request, u.Sent)
+		key := keptReplyKey(w.a, u.Request, u.Sent)
 		if k, found, err := readKeptReply(w, key); err != nil {
 			return err
 		} else if found && len(k.event) == 0 {
@@ -272,7 +272,7 @@ func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, s
 	if !IsMessageRequest(u.Request) {
 		return nil
 	}
-	k, final, err := readFinalReply(s, a.keptReplyKey(u.Request, u.Sent))
+	k, final, err := readFinalReply(s, keptReplyKey(a, u.Request, u.Sent))
 	if err != nil || final {
 		return err
 	}
@@ -288,13 +288,13 @@ func FreeMessageID(s Store, a Address, u *history.UpdateRequested, code uint8, s
 
 func deleteReceipts(s Store, a Address, u *history.UpdateRequested, until time.Time) {
 	for day := dayOf(u.Sent); day <= dayOf(until); day++ {
-		s.Delete(append(receiptsOfDay(a.Partition, day), a.receiptName(u.Request)...))
+		s.Delete(append(receiptsOfDay(a.Partition, day), receiptName(a, u.Request)...))
 	}
 }
 
 // withdrawReceipt is the part of [WithdrawUpdate] for a message ID.
 func withdrawReceipt(s Store, a Address, u *history.UpdateRequested, until time.Time) (bool, error) {
-	key := a.keptReplyKey(u.Request, u.Sent)
+	key := keptReplyKey(a, u.Request, u.Sent)
 	if k, found, err := readKeptReply(s, key); !found || len(k.event) > 0 || k.seen {
 		return false, err
 	}
@@ -319,11 +319,11 @@ func PurgeReplies(s Store, a Address) error {
 			return err
 		}
 		day := binary.BigEndian.Uint32(first[tableHeader:])
-		own, counted, err := readKeptReply(s, a.repliesKey(day))
+		own, counted, err := readKeptReply(s, repliesKey(a, day))
 		if counted {
 			_, err = countReply(s, a, day, -own.bytes)
 		}
-		if err := errors.Join(err, deleteAll(s, a.repliesKey(day), prefixEnd(a.repliesKey(day)))); err != nil {
+		if err := errors.Join(err, deleteAll(s, repliesKey(a, day), prefixEnd(repliesKey(a, day)))); err != nil {
 			return err
 		}
 		from = repliesOfDay(a.Partition, day+1)

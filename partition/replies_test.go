@@ -26,7 +26,7 @@ func keepReplyOf(t *testing.T, s Store, a Address, id string, sent time.Time, si
 
 func TestKeptRepliesAreBounded(t *testing.T) {
 	s, tomorrow, other := newMapStore(), at(1).Add(24*time.Hour), NewAddress(anAddress.Partition, "default", "other")
-	s.Set(anAddress.repliesKey(dayOf(at(1))), keptReply{bytes: maxInstanceReplyBytes}.encode())
+	s.Set(repliesKey(anAddress, dayOf(at(1))), keptReply{bytes: maxInstanceReplyBytes}.encode())
 	s.Set(repliesOfDay(other.Partition, dayOf(at(1))), keptReply{bytes: maxPartitionReplyBytes - 1000}.encode())
 	for i, c := range []struct {
 		of   Address
@@ -79,7 +79,7 @@ func TestGoldenReplies(t *testing.T) {
 	if err := ExpectReply(s, anAddress, MessageRequest(history.KindUpdateRequested, "u", "open"), at(2)); err != nil {
 		t.Fatal(err)
 	}
-	s.Set(anAddress.keptReplyKey(messageMark+"seen", at(4)), keptReply{seen: true}.encode())
+	s.Set(keptReplyKey(anAddress, messageMark+"seen", at(4)), keptReply{seen: true}.encode())
 	datadriven.RunTest(t, "testdata/replies.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range slices.Sorted(maps.Keys(s.rows)) {
 			text += fmt.Sprintf("%x\n%.320x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))

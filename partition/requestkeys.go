@@ -48,12 +48,12 @@ func appendMinute(key []byte, t time.Time) []byte {
 
 // requestKey is the key of what is remembered of a request to an instance, with room for extra more
 // bytes.
-func (a Address) requestKey(t Table, form KeyForm, sent time.Time, request string, extra int) []byte {
-	key := tableKey(a.Partition, t, minuteBytes+timeBytes+len(a.path)+len(request)+extra)
+func requestKey(a Address, t Table, form KeyForm, sent time.Time, request string, extra int) []byte {
+	key := tableKey(a.Partition, t, minuteBytes+timeBytes+len(pathOf(a))+len(request)+extra)
 	if form == ByTime {
-		key = append(appendTime(key, sent), a.path...)
+		key = append(appendTime(key, sent), pathOf(a)...)
 	} else {
-		key = append(appendMinute(key, sent), a.path...)
+		key = append(appendMinute(key, sent), pathOf(a)...)
 		key = appendTime(key, sent)
 	}
 	return append(key, request...)
@@ -103,7 +103,7 @@ func forgetRequestsTo(s Store, a Address, t Table, since time.Time) (newest time
 		if minute == nil || err != nil {
 			return newest, err
 		}
-		from, found := slices.Concat(minute, []byte(a.path)), false
+		from, found := slices.Concat(minute, []byte(pathOf(a))), false
 		err = Scan(s, from, prefixEnd(from), func(key, _ []byte) (bool, error) {
 			_, sent, _, err := parseRequestKey(key)
 			newest, found = sent, true

@@ -88,10 +88,10 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := w.forgetLate(); err != nil {
 		return fx, err
 	}
-	if err := forgetGroup(s, r, a.triesPrefix(r.Execution), w.shared); err != nil {
+	if err := forgetGroup(s, r, triesPrefix(a, r.Execution), w.shared); err != nil {
 		return fx, err
 	}
-	if err := forgetGroup(s, r, a.keptPrefix(untakenGroup), w.untakenRows); err != nil {
+	if err := forgetGroup(s, r, keptPrefix(a, untakenGroup), w.untakenRows); err != nil {
 		return fx, err
 	}
 	if err := w.keepDecisions(); err != nil {
@@ -144,7 +144,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err := w.check(left); err != nil {
 		return w, err
 	}
-	late, err := readKeptByID(s, r, a.keptPrefix(lateGroup))
+	late, err := readKeptByID(s, r, keptPrefix(a, lateGroup))
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 			d.outcome, d.outcomeRow = &outcome, r.Episodes
 		}
 	}
-	shared, err := readKeptByID(s, r, a.triesPrefix(r.Execution))
+	shared, err := readKeptByID(s, r, triesPrefix(a, r.Execution))
 	if err != nil {
 		return nil, err
 	}
@@ -330,15 +330,15 @@ func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
 		if !w.hashed || done && (t.last == nil || t.last.hasResult() || d.outcome != t.result) {
 			return nil, k
 		}
-		return w.a.keptPrefix(same), k
+		return keptPrefix(w.a, same), k
 	}
 	if intent, ok := history.IntentOf(d.Body); ok {
 		k.Intent, k.Input = intent, history.PayloadOf(d.Body)
 		if !w.hashed {
-			return w.a.intentPrefix(intent), k
+			return intentPrefix(w.a, intent), k
 		}
 	}
-	return w.a.keptPrefix(same), k
+	return keptPrefix(w.a, same), k
 }
 
 // taskKey returns the [Activity].TaskKey for an activity that runs again; for others it returns "".

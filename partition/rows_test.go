@@ -39,7 +39,7 @@ func TestLongRows(t *testing.T) {
 			}
 		}
 		if len(half.rows) > 0 {
-			half.WriteAhead(unfinishedKey(7, anAddress.inboxKey(middleNumber+1)), []byte{1, 0})
+			half.WriteAhead(unfinishedKey(7, inboxKey(anAddress, middleNumber+1)), []byte{1, 0})
 		}
 		if err := DeleteOrphans(half, 7); err != nil || len(half.rows) > 0 {
 			t.Errorf("%d: %d rows are left after DeleteOrphans, %v", size, len(half.rows), err)

@@ -71,7 +71,7 @@ func parkedFor(cause ParkCause, site string) func(Store, Address, *Record) {
 	return func(s Store, a Address, r *Record) {
 		e := history.NondeterminismError{Recorded: `#0 TaskScheduled "a" input=` + string(a.ID), Site: site}
 		r.Parked = Parked{Cause: cause, Name: r.Name, Version: r.Version, Reason: e.Error()}
-		s.Set(a.parkedKey(r.Parked), emptyValue)
+		s.Set(parkedKey(a, r.Parked), emptyValue)
 	}
 }
 

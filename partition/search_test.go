@@ -18,8 +18,8 @@ func TestSearchWithManyNames(t *testing.T) {
 		r := NewRecord(&history.ExecutionStarted{Name: "order-" + string(id), ExecutionID: "x"}, at(float64(i*37%all)))
 		r.Status, r.Listing = history.Completed, ListingOf(history.Completed, false)
 		s.Set(a.RecordKey(), r.Encode())
-		s.Set(a.listKey(r, r.Listing), nil)
-		s.Set(TallyKey(a.listKey(r, r.Listing)), Tally{Rows: 1}.Encode())
+		s.Set(listKey(a, r, r.Listing), nil)
+		s.Set(TallyKey(listKey(a, r, r.Listing)), Tally{Rows: 1}.Encode())
 	}
 	q := Search{Partition: 7, Hub: "default", MaxRows: 8}
 	var lists sources
@@ -64,9 +64,9 @@ func TestSearchReadsInParts(t *testing.T) {
 		r := NewRecord(&history.ExecutionStarted{Name: "report", ExecutionID: "x"}, at(float64(i)))
 		r.Status, r.Listing, r.Episodes = history.Failed, ListingOf(history.Failed, false), 1
 		s.Set(a.RecordKey(), r.Encode())
-		s.Set(a.listKey(r, r.Listing), nil)
-		s.Set(TallyKey(a.listKey(r, r.Listing)), Tally{Rows: all}.Encode())
-		setRow(s, a.historyKey("x", 0), row)
+		s.Set(listKey(a, r, r.Listing), nil)
+		s.Set(TallyKey(listKey(a, r, r.Listing)), Tally{Rows: all}.Encode())
+		setRow(s, historyKey(a, "x", 0), row)
 	}
 	counted := int64(0)
 	q := Search{Partition: 7, Hub: "default", MaxRows: 1000}
@@ -101,8 +101,8 @@ func TestSearchKeepsRecordsApart(t *testing.T) {
 		r := NewRecord(&history.ExecutionStarted{Name: "order", ExecutionID: "x"}, at(0))
 		r.Status, r.Listing, r.Tags = history.Completed, ListingOf(history.Completed, false), tags
 		s.Set(a.RecordKey(), r.Encode())
-		s.Set(a.listKey(r, r.Listing), nil)
-		s.Set(TallyKey(a.listKey(r, r.Listing)), Tally{Rows: int64(len(want))}.Encode())
+		s.Set(listKey(a, r, r.Listing), nil)
+		s.Set(TallyKey(listKey(a, r, r.Listing)), Tally{Rows: int64(len(want))}.Encode())
 	}
 	var got []map[string]string
 	_, err := Search{Partition: 7, Hub: "default", MaxRows: 10}.Find(s, func(_ Address, r *Record) (bool, error) {

@@ -46,12 +46,12 @@ func (x *Section) fields(c *pack.Codec) {
 	c.Bool(&x.Entered)
 }
 
-func (a Address) sectionKey(taskID int32) []byte { return a.numberedKey(TableSections, taskID) }
+func sectionKey(a Address, taskID int32) []byte { return numberedKey(a, TableSections, taskID) }
 
 // ReadSection returns the critical section that a decision of an instance asked for, or nil if
 // it was left.
 func ReadSection(r Reader, a Address, taskID int32) (*Section, error) {
-	value, err := r.Get(a.sectionKey(taskID))
+	value, err := r.Get(sectionKey(a, taskID))
 	if err != nil || value == nil {
 		return nil, err
 	}
@@ -129,21 +129,21 @@ func openSections(s Reader, a Address, r *Record, taken []*InboxMessage) (map[in
 
 // requestLock begins to wait for a critical section: it asks the first entity for its lock.
 func requestLock(s Store, a Address, r *Record, taskID int32, b *history.EntityLockRequested, fx *Effects) {
-	s.Set(a.sectionKey(taskID), (&Section{LockSet: b.LockSet}).Encode())
+	s.Set(sectionKey(a, taskID), (&Section{LockSet: b.LockSet}).Encode())
 	r.Sections++
-	fx.Sent = append(fx.Sent, a.lockRequest(r, b.LockSet[0], taskID))
+	fx.Sent = append(fx.Sent, lockRequest(a, r, b.LockSet[0], taskID))
 }
 
-func (a Address) lockRequest(r *Record, entity history.InstanceID, taskID int32) OutboxMessage {
-	return a.messageTo(r, entity, "", &history.EntityLockRequested{Holder: a.decision(r, taskID)})
+func lockRequest(a Address, r *Record, entity history.InstanceID, taskID int32) OutboxMessage {
+	return messageTo(a, r, entity, "", &history.EntityLockRequested{Holder: callerOf(a, r, taskID)})
 }
 
 // LockNext records that another entity of a section is locked, but not yet the last one. It
 // returns the message that asks the next one for its lock.
 func LockNext(s Store, a Address, r *Record, taskID int32, x *Section) (OutboxMessage, error) {
 	x.Acquired++
-	s.Set(a.sectionKey(taskID), x.Encode())
-	request := a.lockRequest(r, x.LockSet[x.Acquired], taskID)
+	s.Set(sectionKey(a, taskID), x.Encode())
+	request := lockRequest(a, r, x.LockSet[x.Acquired], taskID)
 	if !r.Listing.Stands() {
 		return request, nil
 	}
@@ -155,7 +155,7 @@ func enterSection(s Store, a Address, taskID int32) error {
 	x, err := ReadSection(s, a, taskID)
 	if err == nil && x != nil && !x.Entered {
 		x.Acquired, x.Entered = len(x.LockSet), true
-		s.Set(a.sectionKey(taskID), x.Encode())
+		s.Set(sectionKey(a, taskID), x.Encode())
 	}
 	return err
 }
@@ -167,10 +167,10 @@ func releaseLock(s Store, a Address, r *Record, taskID int32, waiting []*InboxMe
 	if err != nil || x == nil {
 		return err
 	}
-	s.Delete(a.sectionKey(taskID))
+	s.Delete(sectionKey(a, taskID))
 	r.Sections--
 	for _, id := range x.LockSet[:min(x.Acquired+1, len(x.LockSet))] {
-		fx.Sent = append(fx.Sent, a.messageTo(r, id, "", &history.EntityUnlockSent{TaskID: taskID, Holder: a.decision(r, taskID)}))
+		fx.Sent = append(fx.Sent, messageTo(a, r, id, "", &history.EntityUnlockSent{TaskID: taskID, Holder: callerOf(a, r, taskID)}))
 	}
 	return dropOutcome(s, a, r, taskID, waiting, fx)
 }

@@ -15,7 +15,7 @@ type Signal struct {
 }
 
 // signalKey is the key of a scheduled operation, without the number of its piece.
-func (a Address) signalKey(id int32) []byte { return a.numberedKey(TableSignals, id) }
+func signalKey(a Address, id int32) []byte { return numberedKey(a, TableSignals, id) }
 
 // ScheduleSignal stores an operation of an entity until it is due.
 func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, error) {
@@ -27,7 +27,7 @@ func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, erro
 	r.Entity.NextSignal++
 	r.Entity.Scheduled++
 	r.ScheduledBytes += payloadBytes(m)
-	setRow(s, a.signalKey(t.ID), history.EncodeEvents([]history.Event{m.Event}))
+	setRow(s, signalKey(a, t.ID), history.EncodeEvents([]history.Event{m.Event}))
 	armTimer(s, t)
 	writeEntity(s, a, r)
 	return t, nil
@@ -36,7 +36,7 @@ func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, erro
 // ReadSignal returns a scheduled operation as a message, or nil if there is none with that ID.
 func ReadSignal(r Reader, a Address, id int32, due time.Time) (*InboxMessage, error) {
 	var m *InboxMessage
-	from := a.signalKey(id)
+	from := signalKey(a, id)
 	err := scanRows(r, from, prefixEnd(from), func(_, data []byte, pieces int) (bool, error) {
 		event, err := decodeEvent(data)
 		if err == nil {
@@ -53,7 +53,7 @@ func ReadSignal(r Reader, a Address, id int32, due time.Time) (*InboxMessage, er
 // ScanSignals calls fn with the scheduled operations of an entity, in the order of their IDs, until it returns
 // false.
 func ScanSignals(r Reader, a Address, fn func(history.Event) bool) error {
-	from := a.key(TableSignals, 0)
+	from := instanceKey(a, TableSignals, 0)
 	err := scanRows(r, from, prefixEnd(from), func(_, data []byte, _ int) (bool, error) {
 		event, err := decodeEvent(data)
 		return err == nil && fn(event), err
@@ -66,7 +66,7 @@ func ScanSignals(r Reader, a Address, fn func(history.Event) bool) error {
 
 // removeSignal deletes the rows of a scheduled operation that has become a message.
 func removeSignal(s Store, a Address, r *Record, m *InboxMessage) {
-	deleteRow(s, a.signalKey(m.Signal.ID), m.Pieces)
+	deleteRow(s, signalKey(a, m.Signal.ID), m.Pieces)
 	s.Delete(Timer{Due: m.Signal.Due, Address: a, Kind: SignalTimer, ID: m.Signal.ID}.Key())
 	r.Entity.Scheduled--
 	r.ScheduledBytes = max(r.ScheduledBytes-payloadBytes(m), 0) // records of older versions do not count it

@@ -49,7 +49,7 @@ func addStored(r *Record, n int64) {
 
 // appendHistory writes the next row of an instance's history.
 func appendHistory(s Store, a Address, r *Record, row []byte) {
-	setRow(s, a.historyKey(r.StoredAs(), r.Episodes), row)
+	setRow(s, historyKey(a, r.StoredAs(), r.Episodes), row)
 	if r.Listing != NotListed {
 		r.Bytes += int64(len(row))
 	}
@@ -67,7 +67,7 @@ func (r *Record) setHistorySize(size historySize) {
 // measureHistory reads the history of an instance to learn its size.
 func measureHistory(s Reader, a Address, r *Record) error {
 	size := int64(0)
-	err := Scan(s, a.historyKey(r.StoredAs(), 0), a.payloadKey(r.StoredAs(), firstPayload(r.Episodes)), func(_, value []byte) (bool, error) {
+	err := Scan(s, historyKey(a, r.StoredAs(), 0), payloadKey(a, r.StoredAs(), firstPayload(r.Episodes)), func(_, value []byte) (bool, error) {
 		size += int64(len(value) - rowHeader)
 		return true, nil
 	})

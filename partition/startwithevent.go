@@ -15,7 +15,7 @@ func sendEvent(s Store, a Address, r *Record, e history.Event, fx *Effects) erro
 	raised := &history.EventRaised{Name: sent.Name, Input: sent.Input, Trace: sent.Trace, Tags: sent.Tags}
 	child, err := StartOfEvent(e)
 	if child == nil {
-		fx.Sent = append(fx.Sent, a.messageTo(r, sent.Instance, "", raised))
+		fx.Sent = append(fx.Sent, messageTo(a, r, sent.Instance, "", raised))
 		return err
 	}
 	if err := startChild(s, a, r, history.Event{ID: e.ID, Body: child}, r.Episodes, fx); err != nil {

@@ -36,7 +36,7 @@ var emptyValue = []byte{pack.Version, pack.Flags}
 // readNumbered calls fn with the rows of an instance in a table of numbered keys, in the order
 // of the numbers, until it returns false.
 func readNumbered[T any](r Reader, a Address, t Table, decode func(value []byte) (T, error), fn func(int32, T) bool) error {
-	from := a.key(t, 0)
+	from := instanceKey(a, t, 0)
 	return Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
 		row, err := decode(value)
 		if err != nil {
@@ -88,17 +88,16 @@ func Scan(r Reader, from, to []byte, fn func(key, value []byte) (bool, error)) e
 }
 
 // Range tombstones make later reads slow, so they must be rare. Rows are deleted as a range only if they are more than
-// rangeLimit, or have more than rangeBytes. A plan has time to read more: until its keys have plannedBytes.
+// rangeLimit, or have more than rangeBytes.
 const (
-	rangeLimit   = 64
-	rangeBytes   = 1 << 20
-	plannedBytes = 128 << 10
+	rangeLimit = 64
+	rangeBytes = 1 << 20
 )
 
-// singleDeletes returns how many rows with a prefix are deleted one by one.
+// singleDeletes returns how many rows with a prefix are deleted one by one. A store with such a method may raise it.
 func singleDeletes(s Store, prefix []byte) int {
-	if p, ok := s.(*planner); ok {
-		return max((plannedBytes-p.plan.bytes)/(len(prefix)+16), rangeLimit)
+	if p, ok := s.(interface{ SingleDeletes(prefix []byte) int }); ok {
+		return max(p.SingleDeletes(prefix), rangeLimit)
 	}
 	return rangeLimit
 }

@@ -63,7 +63,7 @@ func hashStored(s Reader, a Address, r *Record, stream string, task, from, to in
 		return nil, false, err
 	}
 	for at, read := st.Rows-1, 0; at >= max(st.Rows-maxComparedRows, 0) && read < maxComparedBytes; at-- {
-		value, err := s.Get(a.streamKey(TableStreamItems, stream, at))
+		value, err := s.Get(streamKey(a, TableStreamItems, stream, at))
 		if err != nil {
 			return nil, false, err
 		}

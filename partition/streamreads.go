@@ -80,7 +80,7 @@ func ReadStream(r Reader, a Address, stream string, after history.StreamCursor, 
 		return StreamPage{}, errNotFinal
 	}
 	p := pageReader{writer: writerReader(r, a, stream), finalOnly: finalOnly, start: start, at: start, found: after == ""}
-	from, to := a.streamKey(TableStreamItems, stream, start.position), prefixEnd(a.streamPrefix(TableStreamItems, stream))
+	from, to := streamKey(a, TableStreamItems, stream, start.position), prefixEnd(streamPrefix(a, TableStreamItems, stream))
 	err = Scan(r, from, to, func(key, value []byte) (bool, error) {
 		return p.take(int64(binary.BigEndian.Uint64(key[len(key)-8:])), value)
 	})
@@ -177,7 +177,7 @@ func (p *pageReader) page(after history.StreamCursor) StreamPage {
 
 // ReadStreams describes the streams of an instance, by name.
 func ReadStreams(r Reader, a Address) (all []history.StreamInfo, err error) {
-	from := a.key(TableStreams, 0)
+	from := instanceKey(a, TableStreams, 0)
 	err = Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
 		h, err := decodeStreamHead(value)
 		name := string(key[len(from) : len(key)-1])

@@ -77,7 +77,7 @@ func retractOpen(s Store, a Address, r *Record) error {
 		return nil
 	}
 	var open []Writing
-	from := a.key(TableStreamWriters, 0)
+	from := instanceKey(a, TableStreamWriters, 0)
 	err := Scan(s, from, prefixEnd(from), func(key, value []byte) (bool, error) {
 		writer, err := decodeStreamWriter(value)
 		if err != nil || !writer.Open {
@@ -106,7 +106,7 @@ func readRetracted(s Reader, a Address, stream string, task int64) (x retractedI
 	if err != nil || w.Final == w.Stored || w.Repeated {
 		return x, err
 	}
-	from, to := a.streamKey(TableStreamItems, stream, w.Began), prefixEnd(a.streamPrefix(TableStreamItems, stream))
+	from, to := streamKey(a, TableStreamItems, stream, w.Began), prefixEnd(streamPrefix(a, TableStreamItems, stream))
 	err = Scan(s, from, to, func(_, value []byte) (bool, error) {
 		row, err := decodeStreamRow(value)
 		x.scanned += len(value)
@@ -140,8 +140,8 @@ func appendAgain(s Store, a Address, r *Record, w *Writing) error {
 		x.writer.Repeated, r.Streams.LastTask = true, task
 		st.addItems(s, a, task, 0, x.Items)
 		st.WrittenBytes += int64(x.Bytes())
-		s.Set(a.streamKey(TableStreamWriters, name, w.Task), x.writer.encode())
-		s.Set(a.streamKey(TableStreamWriters, name, task), again.encode())
+		s.Set(streamKey(a, TableStreamWriters, name, w.Task), x.writer.encode())
+		s.Set(streamKey(a, TableStreamWriters, name, task), again.encode())
 		st.save(s, a, r)
 	}
 	return nil

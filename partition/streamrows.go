@@ -135,7 +135,7 @@ func decodeStreamWriter(value []byte) (w streamWriter, err error) {
 
 // readStreamWriter reads a writer that must exist.
 func readStreamWriter(r Reader, a Address, stream string, task int64) (streamWriter, error) {
-	value, err := r.Get(a.streamKey(TableStreamWriters, stream, task))
+	value, err := r.Get(streamKey(a, TableStreamWriters, stream, task))
 	if err != nil {
 		return streamWriter{}, err
 	}
@@ -193,13 +193,13 @@ func decodeStreamRow(value []byte) (row streamRow, err error) {
 }
 
 // streamPrefix begins the keys of a stream in a table. In [TableStreams], it is the whole key.
-func (a Address) streamPrefix(t Table, stream string) []byte {
-	return append(append(a.key(t, len(stream)+1+8), stream...), 0)
+func streamPrefix(a Address, t Table, stream string) []byte {
+	return append(append(instanceKey(a, t, len(stream)+1+8), stream...), 0)
 }
 
 // streamKey is the key of a writer by its task, or of a row by its position.
-func (a Address) streamKey(t Table, stream string, number int64) []byte {
-	return binary.BigEndian.AppendUint64(a.streamPrefix(t, stream), uint64(number))
+func streamKey(a Address, t Table, stream string, number int64) []byte {
+	return binary.BigEndian.AppendUint64(streamPrefix(a, t, stream), uint64(number))
 }
 
 // parseStreamKey reads a key of one of the three tables of streams.

@@ -28,12 +28,12 @@ func loadStream(s Reader, a Address, r *Record, name string) (st openStream, err
 	st.name = name
 	var value []byte
 	if r.Streams.Count > 0 { // otherwise, the rows may be those of the instance that this one replaces
-		if value, err = s.Get(a.streamPrefix(TableStreams, name)); err != nil {
+		if value, err = s.Get(streamPrefix(a, TableStreams, name)); err != nil {
 			return st, err
 		}
 	}
 	if value == nil {
-		st.Stamp = int64(xxhash.Sum64String(a.path+string(r.Execution)+"\x00"+name) >> 1)
+		st.Stamp = int64(xxhash.Sum64String(pathOf(a)+string(r.Execution)+"\x00"+name) >> 1)
 		return st, nil
 	}
 	st.streamHead, err = decodeStreamHead(value)
@@ -48,7 +48,7 @@ func (st *openStream) save(s Store, a Address, r *Record) {
 	}
 	r.Streams.Bytes += st.size() - st.counted
 	st.exists, st.counted = true, st.size()
-	s.Set(a.streamPrefix(TableStreams, st.name), st.encode())
+	s.Set(streamPrefix(a, TableStreams, st.name), st.encode())
 }
 
 // addItems appends items of a task. first is the index of the first one.
@@ -66,7 +66,7 @@ func (st *openStream) addItems(s Store, a Address, task, first int64, items []hi
 
 func (st *openStream) addRow(s Store, a Address, row streamRow) {
 	row.Stamp = row.stampAfter(st.Stamp)
-	s.Set(a.streamKey(TableStreamItems, st.name, st.Rows), row.encode())
+	s.Set(streamKey(a, TableStreamItems, st.name, st.Rows), row.encode())
 	st.Rows, st.Stamp = st.Rows+1, row.Stamp
 }
 
@@ -178,7 +178,7 @@ func PublishedBytes(a Address, published []history.Published) int {
 		size += len(p.Value) + history.StreamItemOverhead
 	}
 	rows := size/streamRowBytes + 2*min(len(published), history.MaxStreams)
-	return size + rows*(len(a.path)+history.MaxQueueNameBytes+96)
+	return size + rows*(len(pathOf(a))+history.MaxQueueNameBytes+96)
 }
 
 // deleteStreams deletes all streams of an instance.
@@ -187,7 +187,7 @@ func deleteStreams(s Store, a Address, r *Record) error {
 		return nil
 	}
 	for _, t := range [...]Table{TableStreams, TableStreamItems, TableStreamWriters} {
-		from := a.key(t, 0)
+		from := instanceKey(a, t, 0)
 		if t == TableStreamItems && r.Streams.Bytes > rangeBytes {
 			s.DeleteRange(from, prefixEnd(from))
 		} else if err := deleteAll(s, from, prefixEnd(from)); err != nil {

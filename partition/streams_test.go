@@ -119,15 +119,15 @@ func TestGoldenStreams(t *testing.T) {
 }
 
 func TestCheckFindsDamagedStreams(t *testing.T) {
-	row := func(position int64) []byte { return anAddress.streamKey(TableStreamItems, "s", position) }
+	row := func(position int64) []byte { return streamKey(anAddress, TableStreamItems, "s", position) }
 	for finds, breakIt := range map[string]func(*writingInstance){
 		"row 1 is missing":               func(in *writingInstance) { in.Delete(row(1)) },
 		"task 2 has a retraction: false": func(in *writingInstance) { in.Delete(row(3)) },
 		"row 2 does not fit its stamp": func(in *writingInstance) {
 			in.Set(row(2), (&streamRow{Task: 2, Items: []history.Payload{{1}}}).encode())
 		},
-		"task 1 has items, and is no writer": func(in *writingInstance) { in.Delete(anAddress.streamKey(TableStreamWriters, "s", 1)) },
-		"its own row says <nil>":             func(in *writingInstance) { in.Delete(anAddress.streamPrefix(TableStreams, "s")) },
+		"task 1 has items, and is no writer": func(in *writingInstance) { in.Delete(streamKey(anAddress, TableStreamWriters, "s", 1)) },
+		"its own row says <nil>":             func(in *writingInstance) { in.Delete(streamPrefix(anAddress, TableStreams, "s")) },
 		"belongs to no pending activity":     func(in *writingInstance) { in.Delete(anAddress.ActivityKey(0)) },
 		"its streams add up to": func(in *writingInstance) {
 			in.r.Streams.Open++
@@ -219,7 +219,7 @@ func TestTailsAgreeWithTheStore(t *testing.T) {
 			stored, _ := readStreamWriter(in, anAddress, "s", 2) // at first, there is none
 			in.write(0, nil, itemsOf("s", stored.Stored, 0, "a", "b"))
 		}
-		key := string(anAddress.streamKey(TableStreamItems, "s", position))
+		key := string(streamKey(anAddress, TableStreamItems, "s", position))
 		var err error
 		if tail, _, err = tail.With(in, key, in.rows[key]); err != nil || tail.Bytes() > tailBytes {
 			t.Fatalf("step %d: a tail of %d bytes, %v", i, tail.Bytes(), err)
@@ -279,7 +279,7 @@ func TestOvertakenCheckpointsAreIgnored(t *testing.T) {
 func TestLongStreamsCountAndGo(t *testing.T) {
 	in := newWritingInstance(t, 1)
 	size := func() int64 {
-		tally, err := DecodeTally(in.rows[string(TallyKey(anAddress.listKey(in.r, in.r.Listing)))])
+		tally, err := DecodeTally(in.rows[string(TallyKey(listKey(anAddress, in.r, in.r.Listing)))])
 		if err != nil {
 			t.Fatal(err)
 		}

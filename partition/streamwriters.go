@@ -202,7 +202,7 @@ func (p *pendingWrite) store(s Store, a Address, r *Record, row *Activity, check
 	if keeps {
 		p.writer.Final = p.Keep
 	}
-	s.Set(a.streamKey(TableStreamWriters, p.Stream, writing.Task), p.writer.encode())
+	s.Set(streamKey(a, TableStreamWriters, p.Stream, writing.Task), p.writer.encode())
 	p.stream.save(s, a, r)
 }
 
@@ -211,7 +211,7 @@ func saveProgress(s Store, a Address, taskID int32, row *Activity, progress hist
 	if !row.Progress {
 		row.update(s, a, taskID, func() { row.Progress = true })
 	}
-	s.Set(a.progressKey(taskID), encodeProgress(progress))
+	s.Set(progressKey(a, taskID), encodeProgress(progress))
 }
 
 // writeStreamUse writes a record of which only Streams has changed. So the instance stays in its list.
@@ -264,7 +264,7 @@ func closeWriters(s Store, a Address, r *Record, w *Writing, keep bool) error {
 		writer.Open = false
 		st.Open--
 		r.Streams.Open--
-		s.Set(a.streamKey(TableStreamWriters, name, w.Task), writer.encode())
+		s.Set(streamKey(a, TableStreamWriters, name, w.Task), writer.encode())
 		st.save(s, a, r)
 	}
 	return nil

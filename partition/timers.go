@@ -90,6 +90,13 @@ func ParseTimer(key []byte) (Timer, error) {
 	return t, nil
 }
 
+// describeTimer returns one line about the key of a timer's row, for people.
+func describeTimer(key []byte) (string, error) {
+	t, err := ParseTimer(key)
+	return fmt.Sprintf("timers %s %s %s #%d", clockText(t.Due), t.Address, t.Kind, t.ID), err
+}
+
+// armTimer writes the row of a timer.
 func armTimer(s Store, t Timer) { s.Set(t.Key(), timerValue(t.Step)) }
 
 // createTimer arms a timer of the orchestrator.
@@ -100,7 +107,7 @@ func createTimer(s Store, a Address, r *Record, id int32, b *history.TimerCreate
 		timer.Due = normalTime(timer.Due.Add(time.Millisecond - 1).Truncate(time.Millisecond))
 	}
 	armTimer(s, timer)
-	s.Set(a.timerOfKey(id), encodeDue(timer.Due))
+	s.Set(timerOfKey(a, id), encodeDue(timer.Due))
 	r.Timers++
 	fx.Armed = append(fx.Armed, timer)
 }
@@ -115,7 +122,7 @@ func cancelTimer(s Store, a Address, r *Record, timerID int32, waiting []*InboxM
 
 // removeTimer deletes a timer of the orchestrator, if it is there.
 func removeTimer(s Store, a Address, r *Record, timerID int32) error {
-	key := a.timerOfKey(timerID)
+	key := timerOfKey(a, timerID)
 	value, err := s.Get(key)
 	if err != nil || value == nil {
 		return err
@@ -131,7 +138,7 @@ func removeTimer(s Store, a Address, r *Record, timerID int32) error {
 }
 
 // timerOfKey is the key of the row by which an instance finds its timer.
-func (a Address) timerOfKey(timerID int32) []byte { return a.numberedKey(TableTimersOf, timerID) }
+func timerOfKey(a Address, timerID int32) []byte { return numberedKey(a, TableTimersOf, timerID) }
 
 func encodeDue(due time.Time) []byte {
 	c := pack.NewRecord(16, 1)

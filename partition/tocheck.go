@@ -175,10 +175,10 @@ func listChecks(s Store, a Address, r *Record, day string) {
 	}
 	if old := r.checks.listedDay; old != day {
 		if old != "" {
-			s.Delete(a.waitKey(r, checkWait(old)))
+			s.Delete(waitKey(a, r, checkWait(old)))
 		}
 		if day != "" {
-			s.Set(a.waitKey(r, checkWait(day)), emptyValue)
+			s.Set(waitKey(a, r, checkWait(day)), emptyValue)
 		}
 		r.checks = new(*r.checks)
 		r.checks.listedDay = day

@@ -118,7 +118,7 @@ func (w *rewinding) keepTries() error {
 		} else if t.failure != nil {
 			k.Outcome = history.EncodeEvents([]history.Event{*t.failure})
 		}
-		if err := keep(w, w.r, keptKey(w.a.triesPrefix(w.r.Execution), t.first.ID), k, briefCarried); err != nil {
+		if err := keep(w, w.r, keptKey(triesPrefix(w.a, w.r.Execution), t.first.ID), k, briefCarried); err != nil {
 			return err
 		}
 	}
@@ -156,7 +156,7 @@ func (p *past) withWholeTime(d *pastDecision, b *history.TaskScheduled) *history
 // continueTries returns what a try gets: from its own kept decision, which may be nil, or from the earlier tries
 // of its activity. It notes the key for later ones.
 func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskScheduled, own *kept) (*kept, error) {
-	key := keptKey(a.triesPrefix(r.Execution), id-b.SinceFirst)
+	key := keptKey(triesPrefix(a, r.Execution), id-b.SinceFirst)
 	if b.SinceFirst > 0 {
 		shared, err := readKept(s, key)
 		switch {

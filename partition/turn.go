@@ -250,7 +250,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		return startChild(s, a, r, e, r.Episodes, fx)
 	case *history.SubOrchestrationInstanceCanceled:
 		if body.Instance != "" {
-			fx.Sent = append(fx.Sent, a.messageTo(r, body.Instance, "", &history.ExecutionCancelRequested{Reason: body.Reason}))
+			fx.Sent = append(fx.Sent, messageTo(a, r, body.Instance, "", &history.ExecutionCancelRequested{Reason: body.Reason}))
 			return nil
 		}
 		if body.Request {
@@ -263,7 +263,7 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 		fx.Replied = append(fx.Replied, body)
 		return RecordReply(s, a, r.keyForm(), r.StartedAs(), body, false)
 	case *history.EntityOperationSignaled:
-		fx.Sent = append(fx.Sent, a.signalMessage(r, body))
+		fx.Sent = append(fx.Sent, signalMessage(a, r, body))
 	case *history.EntityOperationCalled:
 		callEntity(s, a, r, e.ID, body, fx)
 	case *history.EntityOperationCanceled:

@@ -116,7 +116,7 @@ func keepUntaken(s Store, a Address, r *Record, t Turn) error {
 	if len(events) == 0 {
 		return nil
 	}
-	return keep(s, r, a.untakenKey(), kept{Outcome: history.EncodeEvents(events)}, briefCarried)
+	return keep(s, r, untakenKey(a), kept{Outcome: history.EncodeEvents(events)}, briefCarried)
 }
 
 // reserveUntaken counts an event of an ended instance, and reports whether it is to be kept for a rewind.
@@ -134,7 +134,7 @@ func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
 	u, _ := history.UntakenOf(e)
 	r.AddUntaken(u)
 	if r.reserveUntaken(u.Bytes + len(e.Extra)) {
-		key := keptKey(a.keptPrefix(untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
+		key := keptKey(keptPrefix(a, untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
 		if err := keep(s, r, key, kept{Outcome: history.EncodeEvents([]history.Event{e})}, briefCarried); err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
 
 // readUntaken returns the events that are kept for a rewind, and the number of their rows.
 func readUntaken(s Reader, a Address) (all []history.Event, rows int, err error) {
-	prefix := a.keptPrefix(untakenGroup)
+	prefix := keptPrefix(a, untakenGroup)
 	err = scanRows(s, prefix, prefixEnd(prefix), func(_, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(slices.Clone(value))
 		if err != nil {
@@ -157,4 +157,4 @@ func readUntaken(s Reader, a Address) (all []history.Event, rows int, err error)
 	return all, rows, err
 }
 
-func (a Address) untakenKey() []byte { return keptKey(a.keptPrefix(untakenGroup), 0) }
+func untakenKey(a Address) []byte { return keptKey(keptPrefix(a, untakenGroup), 0) }

@@ -23,8 +23,8 @@ type Update struct {
 }
 
 // updateKey is the key of a remembered update.
-func (a Address) updateKey(form KeyForm, sent time.Time, request string) []byte {
-	return append(a.requestKey(TableUpdates, form, sent, request, 2), 0)
+func updateKey(a Address, form KeyForm, sent time.Time, request string) []byte {
+	return append(requestKey(a, TableUpdates, form, sent, request, 2), 0)
 }
 
 // replyKey is the key of the row with the reply. It follows the update's.
@@ -32,14 +32,14 @@ func replyKey(update []byte) []byte { return append(update[:len(update):len(upda
 
 // acceptUpdate remembers that an update is recorded, or waits in the inbox.
 func acceptUpdate(s Store, a Address, r *Record, u *history.UpdateRequested) {
-	setUpdate(s, a.updateKey(r.keyForm(), u.Sent, u.Request), Update{FirstExecution: r.StartedAs()})
+	setUpdate(s, updateKey(a, r.keyForm(), u.Sent, u.Request), Update{FirstExecution: r.StartedAs()})
 }
 
 // RecordReply remembers the reply to an update. first is the first execution of the instance.
 func RecordReply(s Store, a Address, form KeyForm, first history.ExecutionID, u *history.UpdateCompleted, refused bool) error {
-	key := a.updateKey(form, u.Sent, u.Request)
+	key := updateKey(a, form, u.Sent, u.Request)
 	if form == ByMinute { // but the update may have been accepted before format level 3
-		byTime := a.updateKey(ByTime, u.Sent, u.Request)
+		byTime := updateKey(a, ByTime, u.Sent, u.Request)
 		accepted, err := s.Get(byTime)
 		if err != nil {
 			return fmt.Errorf("record the reply to update %q of %s: %w", u.Request, a, err)
@@ -78,7 +78,7 @@ func RefuseUpdate(s Store, a Address, r *Record, m *InboxMessage, failure *histo
 // only if the request has an answer besides, which those with a start or a message ID have, and has not started
 // the run. until is as for [ReadReceipt].
 func WithdrawUpdate(s Store, a Address, u *history.UpdateRequested, until time.Time) (bool, error) {
-	key := a.updateKey(ByMinute, u.Sent, u.Request)
+	key := updateKey(a, ByMinute, u.Sent, u.Request)
 	if reply, err := s.Get(pieceKey(replyKey(key), 0)); err != nil || reply != nil { // from before a rewind
 		return false, err
 	}
@@ -90,19 +90,19 @@ func WithdrawUpdate(s Store, a Address, u *history.UpdateRequested, until time.T
 		if answer, err := ReadAnswer(s, a, ByMinute, u.Request, u.Sent); answer == nil || answer.Started {
 			return false, err
 		}
-		s.Delete(a.requestKey(TableAnswers, ByMinute, u.Sent, u.Request, 0))
+		s.Delete(requestKey(a, TableAnswers, ByMinute, u.Sent, u.Request, 0))
 	}
 	s.Delete(key)
-	s.Delete(a.updateKey(ByTime, u.Sent, u.Request))
+	s.Delete(updateKey(a, ByTime, u.Sent, u.Request))
 	return true, nil
 }
 
 // ReadUpdate returns what is remembered of an update, or nil.
 func ReadUpdate(r Reader, a Address, request string, sent time.Time) (*Update, error) {
-	key := a.updateKey(ByTime, sent, request) // first, because the reply stands where the update was accepted
+	key := updateKey(a, ByTime, sent, request) // first, because the reply stands where the update was accepted
 	value, err := r.Get(key)
 	if err == nil && value == nil {
-		key = a.updateKey(ByMinute, sent, request)
+		key = updateKey(a, ByMinute, sent, request)
 		value, err = r.Get(key)
 	}
 	if err != nil || value == nil {

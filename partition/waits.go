@@ -102,7 +102,7 @@ func waitPrefix(partition uint32, hub history.TaskHub, w history.Wait, extra int
 	return append(append(key, w.Target...), 0)
 }
 
-func (a Address) waitKey(r *Record, w history.Wait) []byte {
+func waitKey(a Address, r *Record, w history.Wait) []byte {
 	return r.position(a).appendNewest(waitPrefix(a.Partition, a.Hub, w, 9+len(a.ID)))
 }
 
