@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Activity is the row of a pending activity.
@@ -137,20 +138,20 @@ func (a *Activity) fields(c *pack.Codec) {
 	c.Time(&a.First)
 	c.Time(&a.NextAttempt)
 	pack.Text(c, &a.LastFailure)
-	shared(c, &a.Retry)
-	fenceField(c, &a.LastFailed)
+	rows.ValueField(c, &a.Retry)
+	rows.FenceField(c, &a.LastFailed)
 	// The short form ends here.
-	shared(c, &a.Options)
-	fenceField(c, &a.Outside)
+	rows.ValueField(c, &a.Options)
+	rows.FenceField(c, &a.Outside)
 	c.Time(&a.OutsideDeadline)
 	c.Time(&a.OutsideLimit)
-	fenceField(c, &a.MayHaveBegun)
+	rows.FenceField(c, &a.MayHaveBegun)
 	c.Time(&a.StartBy)
 	c.Time(&a.CloseBy)
 	c.Bool(&a.Progress)
 	c.Bool(&a.MayHaveActed)
 	pack.Text(c, &a.TaskKey)
-	values(c, &a.Attempts)
+	rows.ValuesField(c, &a.Attempts)
 	a.Losses.fields(c)
 	writingFields(c, &a.Writing)
 	pack.Number(c, &a.WaitedIn)
@@ -203,22 +204,19 @@ func DemandBytes(b *history.TaskScheduled) int {
 	return n
 }
 
-// ActivityKey is the key of a pending activity.
-func (a Address) ActivityKey(taskID int32) []byte { return numberedKey(a, TableActivities, taskID) }
-
 // ActivityRange returns the bounds of the pending activities of an instance.
 func ActivityRange(a Address) (from, to []byte) {
-	from = instanceKey(a, TableActivities, 0)
-	return from, prefixEnd(from)
+	from = rows.Key(a, TableActivities, 0)
+	return from, rows.PrefixEnd(from)
 }
 
 // ParseActivityKey returns to which instance and decision a pending activity belongs.
-func ParseActivityKey(key []byte) (Address, int32, error) { return parseNumberedKey(key) }
+func ParseActivityKey(key []byte) (Address, int32, error) { return rows.ParseNumberedKey(key) }
 
 // ReadActivities calls fn with the pending activities of an instance in the
 // order of their IDs until it returns false.
 func ReadActivities(r Reader, a Address, fn func(taskID int32, activity *Activity) bool) error {
-	return readNumbered(r, a, TableActivities, DecodeActivity, fn)
+	return rows.ReadNumbered(r, a, TableActivities, DecodeActivity, fn)
 }
 
 // Timers returns the timers of a pending activity.
@@ -252,10 +250,10 @@ func (a *Activity) setLimits(from time.Time) {
 	}
 	a.StartBy = time.Time{}
 	if d := a.Options.ScheduleToStart; d > 0 {
-		a.StartBy = normalTime(from.Add(d))
+		a.StartBy = rows.NormalTime(from.Add(d))
 	}
 	if d := a.Options.ScheduleToClose; d > 0 && a.CloseBy.IsZero() {
-		a.CloseBy = normalTime(from.Add(d))
+		a.CloseBy = rows.NormalTime(from.Add(d))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Answer is the answer to a request with an identity. It is remembered, so that a repeated
@@ -57,7 +58,7 @@ func (x *Answer) fields(c *pack.Codec) {
 // last minute. The same entry must write a partition clock from which requests of that time are refused.
 func ForgetAnswers(s Store, partition uint32, before time.Time) error {
 	for _, old := range olderRequests(partition, TableAnswers, before) {
-		if err := deleteAll(s, old[0], old[1]); err != nil {
+		if err := rows.DeleteAll(s, old[0], old[1]); err != nil {
 			return err
 		}
 	}

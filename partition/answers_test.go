@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func TestAnswersAreForgottenByAge(t *testing.T) {
@@ -56,7 +57,7 @@ func TestPurgeFindsAllAnswers(t *testing.T) {
 	for i, a := range addresses {
 		others := 0
 		for key := range s.rows {
-			if !strings.Contains(key, pathOf(a)) {
+			if !strings.Contains(key, rows.Path(a)) {
 				others++
 			}
 		}
@@ -69,7 +70,7 @@ func TestPurgeFindsAllAnswers(t *testing.T) {
 			t.Errorf("%s: newest request at %v, want %v: %v", a, newest, want, err)
 		}
 		for key, value := range s.rows {
-			if strings.Contains(key, pathOf(a)) {
+			if strings.Contains(key, rows.Path(a)) {
 				t.Errorf("left of %s: %s", a, Describe([]byte(key), value))
 			}
 		}

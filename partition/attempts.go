@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // scheduleActivity writes a pending activity that a turn has decided.
@@ -38,7 +39,7 @@ func scheduleFrom(s Store, a Address, r *Record, taskID int32, b *history.TaskSc
 	activity.setCaller(caller)
 	s.Set(a.ActivityKey(taskID), activity.Encode())
 	for _, timer := range activity.Timers(a, taskID) {
-		armTimer(s, timer)
+		rows.ArmTimer(s, timer)
 		fx.Armed = append(fx.Armed, timer)
 	}
 	r.Activities++
@@ -110,7 +111,7 @@ func (a *Activity) update(s Store, of Address, taskID int32, change func()) (arm
 	s.Set(of.ActivityKey(taskID), a.Encode())
 	for _, t := range now {
 		if !containsTimer(before, t) {
-			armTimer(s, t)
+			rows.ArmTimer(s, t)
 			armed = append(armed, t)
 		}
 	}
@@ -155,7 +156,7 @@ func RecordMayHaveActed(s Store, of Address, taskID int32, a *Activity) {
 func RecordOutside(s Store, of Address, taskID int32, a *Activity, fence history.Fence, limit, now time.Time) []Timer {
 	return a.update(s, of, taskID, func() {
 		a.Outside, a.MayHaveBegun = fence, history.Fence{}
-		a.OutsideLimit = normalTime(limit)
+		a.OutsideLimit = rows.NormalTime(limit)
 		a.OutsideDeadline = a.outsideDeadline(now)
 		a.StartBy = time.Time{} // it has begun
 	})
@@ -165,7 +166,7 @@ func RecordOutside(s Store, of Address, taskID int32, a *Activity, fence history
 func (a *Activity) outsideDeadline(now time.Time) time.Time {
 	due := a.OutsideLimit
 	if a.Options != nil && a.Options.HeartbeatTimeout > 0 {
-		if silent := normalTime(now.Add(a.Options.HeartbeatTimeout)); due.IsZero() || silent.Before(due) {
+		if silent := rows.NormalTime(now.Add(a.Options.HeartbeatTimeout)); due.IsZero() || silent.Before(due) {
 			due = silent
 		}
 	}
@@ -189,7 +190,7 @@ func RecordHeartbeat(s Store, of Address, taskID int32, a *Activity, progress hi
 	return armed
 }
 
-func progressKey(a Address, taskID int32) []byte { return numberedKey(a, TableProgress, taskID) }
+func progressKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableProgress, taskID) }
 
 // ReadProgress returns the progress that attempts of a pending activity saved, or nil.
 func ReadProgress(r Reader, of Address, taskID int32) (history.Payload, error) {

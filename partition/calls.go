@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Call is a called operation of an entity whose outcome an execution waits for.
@@ -41,7 +42,7 @@ func (cl *Call) fields(c *pack.Codec) {
 	pack.Number(c, &cl.HeldIn) // written only if it is set
 }
 
-func callKey(a Address, taskID int32) []byte { return numberedKey(a, TableCalls, taskID) }
+func callKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableCalls, taskID) }
 
 // ReadCall returns the operation that a decision of an instance called, or nil if its outcome
 // is not awaited any more.
@@ -57,7 +58,7 @@ func ReadCall(r Reader, a Address, taskID int32) (*Call, error) {
 // ReadCalls calls fn with the awaited operations of an instance in the order of
 // their decisions until it returns false.
 func ReadCalls(r Reader, a Address, fn func(taskID int32, c Call) bool) error {
-	return readNumbered(r, a, TableCalls, decodeCall, fn)
+	return rows.ReadNumbered(r, a, TableCalls, decodeCall, fn)
 }
 
 // callerOf names a decision of the present execution to other instances.
@@ -146,8 +147,8 @@ func RefuseCall(a Address, to *history.ParentInstance, waiting, bytes int64) Out
 func releaseEntities(s Store, a Address, r *Record, fx *Effects) error {
 	if r.Calls > 0 {
 		r.Calls = 0
-		from := instanceKey(a, TableCalls, 0)
-		if err := deleteAll(s, from, prefixEnd(from)); err != nil {
+		from := rows.Key(a, TableCalls, 0)
+		if err := rows.DeleteAll(s, from, rows.PrefixEnd(from)); err != nil {
 			return err
 		}
 	}

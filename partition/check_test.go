@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // TestCheckFinds breaks a correct state in many ways. Check must find each of them.
@@ -30,13 +31,13 @@ func TestCheckFinds(t *testing.T) {
 		"lost timer":             {"the timer timer 2 due 00:00:10.000 is not in the table", func(s *mapStore) { s.Delete(Timer{Due: at(10), Address: anAddress, Kind: UserTimer, ID: 2}.Key()) }},
 		"lost timer of instance": {"timer 2 is awaited and not armed", func(s *mapStore) { s.Delete(timerOfKey(anAddress, 2)) }},
 		"lost retry timer":       {"the retry timer 0 due 00:00:05.000 is not in the table", func(s *mapStore) { s.Delete(Timer{Due: at(5), Address: anAddress, Kind: RetryTimer, ID: 0}.Key()) }},
-		"lost message":           {"has 0 stored messages, the record says 1", func(s *mapStore) { s.Delete(pieceKey(inboxKey(anAddress, middleNumber+1), 0)) }},
-		"lost episode":           {"0 episodes and 0 events, the record says 1 and 6", func(s *mapStore) { s.Delete(pieceKey(historyKey(anAddress, "x1", 0), 0)) }},
+		"lost message":           {"has 0 stored messages, the record says 1", func(s *mapStore) { s.Delete(rows.PieceKey(inboxKey(anAddress, middleNumber+1), 0)) }},
+		"lost episode":           {"0 episodes and 0 events, the record says 1 and 6", func(s *mapStore) { s.Delete(rows.PieceKey(historyKey(anAddress, "x1", 0), 0)) }},
 		"not ready":              {"ready list: false, the record says true", func(s *mapStore) { s.Delete(readyKey(anAddress)) }},
 		"timer of nothing": {"the timer timer 2 due 00:00:09.000 belongs to nothing", func(s *mapStore) {
-			s.Set(Timer{Due: at(9), Address: anAddress, Kind: UserTimer, ID: 2}.Key(), emptyValue)
+			s.Set(Timer{Due: at(9), Address: anAddress, Kind: UserTimer, ID: 2}.Key(), rows.EmptyValue)
 		}},
-		"parked by row only":    {"the record says not-parked", func(s *mapStore) { s.Set(parkedKey(anAddress, Parked{Cause: Unbound, Name: "x"}), emptyValue) }},
+		"parked by row only":    {"the record says not-parked", func(s *mapStore) { s.Set(parkedKey(anAddress, Parked{Cause: Unbound, Name: "x"}), rows.EmptyValue) }},
 		"parked by record only": {"parked rows [], the record says unbound", change(func(r *Record) { r.Parked = Parked{Cause: Unbound, Name: "x"} })},
 		"ended with rows":       {"has ended and still has pending rows: 2 activities, 2 timers", change(func(r *Record) { r.Status = history.Completed })},
 		"wrong events":          {"1 episodes and 6 events, the record says 1 and 7", change(func(r *Record) { r.Events++ })},
@@ -66,20 +67,20 @@ func TestCheckFinds(t *testing.T) {
 		}},
 		"progress of nothing": {"progress of activity 9, which is not pending", func(s *mapStore) { s.Set(progressKey(anAddress, 9), []byte{1, 0, 0x91, 0xc0}) }},
 		"an outside timer of nothing": {"the outside timer 1 due 00:00:09.000 belongs to nothing", func(s *mapStore) {
-			s.Set(Timer{Due: at(9), Address: anAddress, Kind: OutsideTimer, ID: 1}.Key(), emptyValue)
+			s.Set(Timer{Due: at(9), Address: anAddress, Kind: OutsideTimer, ID: 1}.Key(), rows.EmptyValue)
 		}},
 		"history of an execution before": {"history of execution x0, which is gone", func(s *mapStore) {
-			setRow(s, historyKey(anAddress, "x0", 0), nil)
+			rows.Set(s, historyKey(anAddress, "x0", 0), nil)
 		}},
 		"a message without an instance": {"has rows but no record", func(s *mapStore) {
-			setRow(s, inboxKey(NewAddress(7, "default", "nobody"), middleNumber+1), nil)
+			rows.Set(s, inboxKey(NewAddress(7, "default", "nobody"), middleNumber+1), nil)
 		}},
 		"a child held for nothing":     {"child 9 is held back", func(s *mapStore) { s.Set(childKey(anAddress, 9), Child{HeldIn: 1}.Encode()) }},
 		"a custom status that is gone": {"has a custom status: true, the record says false", change(func(r *Record) { r.CustomStatus = 0 })},
 		"an orphan piece of a reply": {"a piece without its row: updates", func(s *mapStore) {
-			s.Set(pieceKey(replyKey(updateKey(anAddress, ByTime, at(0), "r1")), 1), pieceValue(2, nil))
+			s.Set(rows.PieceKey(replyKey(updateKey(anAddress, ByTime, at(0), "r1")), 1), rows.PieceValue(2, nil))
 		}},
-		"an orphan piece": {"a piece without its row: history", func(s *mapStore) { s.Set(pieceKey(historyKey(anAddress, "x1", 0), 1), pieceValue(1, nil)) }},
+		"an orphan piece": {"a piece without its row: history", func(s *mapStore) { s.Set(rows.PieceKey(historyKey(anAddress, "x1", 0), 1), rows.PieceValue(1, nil)) }},
 		"waits for nothing": {"waits for nothing", func(s *mapStore) {
 			a := NewAddress(7, "default", "idle")
 			c := &Record{Execution: "x9", Status: history.Running, LastID: history.NoID, NextMessage: 1}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // checkFailedSignals verifies the failed signals of all task hubs.
@@ -44,7 +45,7 @@ func (c *checker) checkFailedLog(r Reader, hub history.TaskHub) error {
 	}
 	var signals, bytes int64
 	from := log.key(failedSignalRow)
-	err = Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	err = Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		number := binary.BigEndian.Uint64(key[len(from):])
 		f, err := decodeFailedSignal(value)
 		if l := listed[number]; err == nil && (l.entity != f.Entity || l.bytes != int64(len(value)) || !l.time.Equal(f.Time)) {

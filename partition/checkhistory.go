@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // historyCheck follows the events of an execution in their order.
@@ -139,7 +140,7 @@ func (h *historyCheck) arrived(e history.Event, stored bool) {
 		return // the section stays open until it is left
 	case *history.TimerFired:
 		if e.Time.Before(body.FireAt) {
-			h.bad("timer %d fired at %s, before it was due at %s", id, clockText(e.Time), clockText(body.FireAt))
+			h.bad("timer %d fired at %s, before it was due at %s", id, rows.ClockText(e.Time), rows.ClockText(body.FireAt))
 		}
 	}
 	delete(h.open, id)

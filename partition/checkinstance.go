@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // check verifies the rows of one instance.
@@ -148,7 +149,7 @@ func (in *foundRows) checkTimers() {
 		}
 	}
 	if in.record.StartArmed {
-		want[Timer{Due: normalTime(in.record.ScheduledStart), Address: in.addr, Kind: StartTimer, ID: 0}] = true
+		want[Timer{Due: rows.NormalTime(in.record.ScheduledStart), Address: in.addr, Kind: StartTimer, ID: 0}] = true
 	}
 	if p := in.record.Place; p != nil && !p.Until.IsZero() {
 		want[p.timer(in.addr)] = true
@@ -160,12 +161,12 @@ func (in *foundRows) checkTimers() {
 	}
 	for t := range want {
 		if !in.timers[t] {
-			in.bad("the %s timer %d due %s is not in the table", t.Kind, t.ID, clockText(t.Due))
+			in.bad("the %s timer %d due %s is not in the table", t.Kind, t.ID, rows.ClockText(t.Due))
 		}
 	}
 	for t := range in.timers {
 		if !want[t] {
-			in.bad("the %s timer %d due %s belongs to nothing", t.Kind, t.ID, clockText(t.Due))
+			in.bad("the %s timer %d due %s belongs to nothing", t.Kind, t.ID, rows.ClockText(t.Due))
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // checkLanes looks for gaps in the lanes to other partitions. The partition's lane to itself may
@@ -65,7 +67,7 @@ func (c *checker) readUnfinished(r Reader) error {
 	c.unfinished = make(map[string]bool)
 	from, to := TableRange(c.partition, TableUnfinished)
 	return r.Scan(from, to, func(key, _ []byte) bool {
-		c.unfinished[string(key[tableHeader:])] = true
+		c.unfinished[string(key[rows.TableHeader:])] = true
 		return true
 	})
 }
@@ -92,7 +94,7 @@ func (c *checker) checkPiecesOf(r Reader, table Table) error {
 		of, n := key[:len(key)-2], int(binary.BigEndian.Uint16(key[len(key)-2:]))
 		if n == 0 {
 			row, pieces = bytes.Clone(of), int(binary.BigEndian.Uint16(value[2:]))
-		} else if (!bytes.Equal(of, row) || n >= pieces) && !c.unfinished[string(of[tableHeader-1:])] {
+		} else if (!bytes.Equal(of, row) || n >= pieces) && !c.unfinished[string(of[rows.TableHeader-1:])] {
 			c.bad("a piece without its row: %s", Describe(key, nil))
 		}
 		return true

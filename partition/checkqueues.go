@@ -4,11 +4,12 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // checkQueues verifies the queues that the partition owns.
 func (c *checker) checkQueues(r Reader) error {
-	rows := make(map[Table]int64) // that the queues account for
+	counted := make(map[Table]int64) // that the queues account for
 	var queues []QueueAddress
 	err := ScanQueues(r, QueueAddress{Partition: c.partition}, func(q ListedQueue) bool {
 		queues = append(queues, q.Address)
@@ -20,7 +21,7 @@ func (c *checker) checkQueues(r Reader) error {
 	for _, a := range queues {
 		q, err := readQueue(r, a)
 		if err == nil {
-			err = c.checkQueue(q, rows)
+			err = c.checkQueue(q, counted)
 		}
 		if err != nil {
 			return fmt.Errorf("check queue %s: %w", a, err)
@@ -29,14 +30,14 @@ func (c *checker) checkQueues(r Reader) error {
 	if c.queueGraces != 0 {
 		c.bad("queues have %d timers more than their tickets count", c.queueGraces)
 	}
-	for _, t := range []Table{TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueBookings} {
+	for _, t := range []Table{TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueBookings} {
 		found := int64(0)
 		from, to := TableRange(c.partition, t)
 		if err := r.Scan(from, to, func(_, _ []byte) bool { found++; return true }); err != nil {
 			return err
 		}
-		if found != rows[t] {
-			c.bad("table %s has %d rows, the queues count %d", t, found, rows[t])
+		if found != counted[t] {
+			c.bad("table %s has %d rows, the queues count %d", t, found, counted[t])
 		}
 	}
 	return nil
@@ -47,7 +48,7 @@ func rowsOfQueue(q *queueRow) map[Table]int64 {
 	runs := q.holding + q.waiting + q.aside
 	return map[Table]int64{
 		TableQueueKeys: q.keys, TableTickets: runs, TableQueueOrder: runs, TableQueueTurns: q.turns[standsReturning].count + q.turns[standsNew].count,
-		tableQueueBookings: q.booked,
+		rows.TableQueueBookings: q.booked,
 	}
 }
 

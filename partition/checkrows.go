@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // foundRows are the rows that were found of one instance. The instance need not have a record: rows
@@ -47,14 +48,14 @@ func (in *foundRows) bad(format string, args ...any) {
 }
 
 func (c *checker) instance(a Address) *foundRows {
-	in := c.instances[pathOf(a)]
+	in := c.instances[rows.Path(a)]
 	if in == nil {
 		in = &foundRows{
 			addr: a, activities: map[int32]*Activity{}, progress: map[int32]history.Payload{}, timersOf: map[int32]time.Time{},
 			children: map[int32]Child{}, calls: map[int32]Call{}, sections: map[int32]*Section{}, timers: map[Timer]bool{},
 			histories: map[history.ExecutionID]int{}, signals: map[int32]bool{}, states: map[uint64]stateRow{},
 		}
-		c.instances[pathOf(a)] = in
+		c.instances[rows.Path(a)] = in
 	}
 	return in
 }
@@ -93,13 +94,13 @@ func (c *checker) readTables(r Reader) error {
 }
 
 // rowsOf returns the function that reads a table with numbered keys.
-func rowsOf[T any](c *checker, decode func([]byte) (T, error), rows func(*foundRows) map[int32]T) func(key, value []byte) error {
+func rowsOf[T any](c *checker, decode func([]byte) (T, error), mapOf func(*foundRows) map[int32]T) func(key, value []byte) error {
 	return func(key, value []byte) error {
-		a, id, err := parseNumberedKey(key)
+		a, id, err := rows.ParseNumberedKey(key)
 		if err != nil {
 			return err
 		}
-		rows(c.instance(a))[id], err = decode(value)
+		mapOf(c.instance(a))[id], err = decode(value)
 		return err
 	}
 }
@@ -120,13 +121,13 @@ func (c *checker) readHistory(key, _ []byte) error {
 	if err != nil || !firstPiece(key) {
 		return err
 	}
-	if all := key[:len(key)-8-2]; c.unfinished[string(all[tableHeader-1:])] { // of a fork without a record
+	if all := key[:len(key)-8-2]; c.unfinished[string(all[rows.TableHeader-1:])] { // of a fork without a record
 		return nil
 	}
-	if c.unfinished[string(key[tableHeader-1:len(key)-episodeShift/8-2])] { // a payload of an episode without a row
+	if c.unfinished[string(key[rows.TableHeader-1:len(key)-episodeShift/8-2])] { // a payload of an episode without a row
 		return nil
 	}
-	execution, number, err := cutText(rest)
+	execution, number, err := rows.CutText(rest)
 	if err != nil {
 		return err
 	}
@@ -183,7 +184,7 @@ func (c *checker) readListed(key, _ []byte) error {
 func (c *checker) readState(key, _ []byte) error {
 	a, rest, err := ParseAddress(key)
 	first := err == nil && firstPiece(key)
-	if first || err == nil && c.instances[pathOf(a)] != nil {
+	if first || err == nil && c.instances[rows.Path(a)] != nil {
 		number, states := binary.BigEndian.Uint64(rest), c.instance(a).states
 		row := states[number]
 		row.pieces++

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // foundStream is what was found of one stream.
@@ -31,10 +32,10 @@ func (c *checker) checkStreams(r Reader) error {
 			if err != nil {
 				return false, err
 			}
-			st := found[pathOf(a)+name]
+			st := found[rows.Path(a)+name]
 			if st == nil {
 				st = &foundStream{of: c.instance(a), name: name, writers: map[int64]streamWriter{}, stored: map[int64]int64{}, began: map[int64]int64{}, retracted: map[int64]int64{}}
-				found[pathOf(a)+name] = st
+				found[rows.Path(a)+name] = st
 			}
 			return true, st.read(t, number, value)
 		})
@@ -66,7 +67,7 @@ func (c *checker) checkStreams(r Reader) error {
 				continue
 			}
 			for _, name := range a.Writing.Streams {
-				if st := found[pathOf(in.addr)+name]; st == nil || !st.writers[a.Writing.Task].Open {
+				if st := found[rows.Path(in.addr)+name]; st == nil || !st.writers[a.Writing.Task].Open {
 					in.bad("activity %d is no open writer of stream %q", id, name)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/decision"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Child is a sub-orchestration whose end an execution waits for.
@@ -57,7 +58,7 @@ func (ch *Child) fields(c *pack.Codec) {
 	pack.Text(c, &ch.Unclear)
 }
 
-func childKey(a Address, taskID int32) []byte { return numberedKey(a, TableChildren, taskID) }
+func childKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableChildren, taskID) }
 
 // ReadChild returns the child that a decision of an instance started, or nil if its end is
 // not awaited any more.
@@ -73,7 +74,7 @@ func ReadChild(r Reader, a Address, taskID int32) (*Child, error) {
 // ReadChildren calls fn with the awaited children of an instance in the order of
 // their decisions until it returns false.
 func ReadChildren(r Reader, a Address, fn func(taskID int32, c Child) bool) error {
-	return readNumbered(r, a, TableChildren, decodeChild, fn)
+	return rows.ReadNumbered(r, a, TableChildren, decodeChild, fn)
 }
 
 // startChild starts a child that was decided in the given episode, or holds it back.
@@ -142,7 +143,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		start, note.Undone = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
-	setAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
+	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
 	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" {
 		m.Event.Extra = note.Extra()
 	}
@@ -241,8 +242,8 @@ func abandonChildren(s Store, a Address, r *Record, terminate *history.Execution
 		}
 	}
 	r.Children = 0
-	from := instanceKey(a, TableChildren, 0)
-	return deleteAll(s, from, prefixEnd(from))
+	from := rows.Key(a, TableChildren, 0)
+	return rows.DeleteAll(s, from, rows.PrefixEnd(from))
 }
 
 // maxReasonsBytes bounds the reasons that the children of one orchestration get. All of them

@@ -1,6 +1,10 @@
 package partition
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
 
 // Clock is the partition's clock. It shows the leader's wall clock, but never runs backward. While
 // the wall clock is behind, it advances at half the speed of the leader's monotonic clock until
@@ -9,7 +13,7 @@ type Clock struct{ found, last time.Time }
 
 // NewClock returns a clock that continues from the last value in the log.
 func NewClock(last time.Time) Clock {
-	last = normalTime(last)
+	last = rows.NormalTime(last)
 	return Clock{found: last, last: last}
 }
 
@@ -22,7 +26,7 @@ func (c *Clock) Now() time.Time { return c.last }
 // Advance advances the clock and returns the time. wall is the wall clock, elapsed the time since
 // the last call by the monotonic clock.
 func (c *Clock) Advance(wall time.Time, elapsed time.Duration) time.Time {
-	wall = normalTime(wall)
+	wall = rows.NormalTime(wall)
 	if !wall.Before(c.last) {
 		c.last = wall
 		return c.last

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // applyContinued records a turn after which the instance continues as new. Decisions that
@@ -197,7 +198,7 @@ func carriedLimit(ep history.Episode) int {
 	if sum > littleCarried {
 		return briefCarried
 	}
-	return rowBytes
+	return rows.UnsplitBytes
 }
 
 // CarriedInlineBytes returns how many bytes the carried events and updates of an episode take in the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // entrySize counts the bytes of the entry itself, without what is written ahead.
@@ -113,7 +114,7 @@ func TestContinueBeforeOlderNumbers(t *testing.T) {
 	s := newMapStore()
 	r := NewRecord(&history.ExecutionStarted{Name: "n", ExecutionID: "x1"}, at(0))
 	for i, b := range []history.Body{&history.ExecutionStarted{Name: "n", ExecutionID: "x1"}, raised("one", 1), raised("two", 300<<10)} {
-		setRow(s, inboxKey(anAddress, uint64(i)+1), history.EncodeEvents([]history.Event{event(b)}))
+		rows.Set(s, inboxKey(anAddress, uint64(i)+1), history.EncodeEvents([]history.Event{event(b)}))
 	}
 	r.NextMessage, r.Stored = 4, 3
 	if err := StoreMessages(s, anAddress, r, []*InboxMessage{{Event: event(raised("three", 1))}}); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A restore can deal the rows of a consistent cut out to other partitions. That takes two passes, so that no pass
@@ -66,7 +67,7 @@ func (d *Deal) Dealer(partition uint32, pile Pile) *Dealer {
 
 // Row deals out a row. Rows must come in the order of their keys, as [RestoreRow] has left them.
 func (d *Dealer) Row(key, value []byte) error {
-	if len(key) < tableHeader || binary.BigEndian.Uint32(key) != d.partition || bytes.Compare(key, d.last) <= 0 {
+	if len(key) < rows.TableHeader || binary.BigEndian.Uint32(key) != d.partition || bytes.Compare(key, d.last) <= 0 {
 		return fmt.Errorf("row %x cannot follow %x in partition %d", key, d.last, d.partition)
 	}
 	d.last = append(d.last[:0], key...)
@@ -135,7 +136,7 @@ func (d *Dealer) heirOf(slot history.Slot) (uint32, error) {
 }
 
 func (d *Dealer) keyIn(partition uint32, key []byte) []byte {
-	d.moved = append(binary.BigEndian.AppendUint32(d.moved[:0], partition), key[tableHeader-1:]...)
+	d.moved = append(binary.BigEndian.AppendUint32(d.moved[:0], partition), key[rows.TableHeader-1:]...)
 	return d.moved
 }
 

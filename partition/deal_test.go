@@ -15,12 +15,22 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // partition/leader/exactdeal_test.go deals out states that leaders have written. These tests have the rare rows.
 
+func namedTables() (all []Table) {
+	for number := range 256 {
+		if t := Table(number); !strings.HasPrefix(t.String(), "table-") {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
 func TestEveryTableIsDealtOut(t *testing.T) {
-	file, err := parser.ParseFile(gotoken.NewFileSet(), "keys.go", nil, 0)
+	file, err := parser.ParseFile(gotoken.NewFileSet(), "internal/rows/keys.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,8 +46,8 @@ func TestEveryTableIsDealtOut(t *testing.T) {
 		}
 		tables++
 	}
-	if tables != len(tableNames) {
-		t.Errorf("keys.go declares %d tables and names %d", tables, len(tableNames))
+	if named := len(namedTables()); tables != named {
+		t.Errorf("keys.go declares %d tables and names %d", tables, named)
 	}
 }
 
@@ -80,7 +90,7 @@ func tryDeal(old *mapStore, from, to int) (dealt *mapStore, dropped int64, err e
 	for p := uint32(1); p <= uint32(from); p++ {
 		d, e := deal.Dealer(p, pile), NewLaneEnds(p)
 		ends = append(ends, e)
-		err := Scan(old, tableKey(p, 0, 0), tableKey(p+1, 0, 0), func(key, value []byte) (bool, error) {
+		err := Scan(old, rows.TableKey(p, 0, 0), rows.TableKey(p+1, 0, 0), func(key, value []byte) (bool, error) {
 			return true, errors.Join(d.Row(key, value), e.Add(key, value))
 		})
 		if err := errors.Join(err, d.Close()); err != nil {
@@ -132,12 +142,12 @@ func twoWithMessages() *mapStore {
 	WriteOutbox(s, 1, 1, 3, eventTo(a, b, "own-1", 0))
 	WriteOutbox(s, 1, 1, 9, eventTo(a, b, "own-2", 0))
 	SetOutLane(s, 1, 1, OutLane{Next: 12})
-	WriteOutbox(s, 1, 2, 254, eventTo(a, c, "recorded", 3*rowBytes))
+	WriteOutbox(s, 1, 2, 254, eventTo(a, c, "recorded", 3*rows.UnsplitBytes))
 	WriteOutbox(s, 1, 2, 255, eventTo(a, c, "first", 0))
 	WriteOutbox(s, 1, 2, 256, eventTo(b, d, "other", 0))
-	WriteOutbox(s, 1, 2, 257, eventTo(a, c, "long", 3*rowBytes))
+	WriteOutbox(s, 1, 2, 257, eventTo(a, c, "long", 3*rows.UnsplitBytes))
 	WriteOutbox(s, 1, 2, 258, eventTo(a, c, "last", 0))
-	WriteOutbox(onlyAhead{s}, 1, 2, 259, eventTo(a, c, "uncommitted", 3*rowBytes))
+	WriteOutbox(onlyAhead{s}, 1, 2, 259, eventTo(a, c, "uncommitted", 3*rows.UnsplitBytes))
 	SetOutLane(s, 1, 2, OutLane{Next: 259})
 	SetInLane(s, 2, 1, InLane{Received: 254})
 	return s
@@ -180,10 +190,10 @@ func TestDealMessages(t *testing.T) {
 
 func TestDealRefusesDamage(t *testing.T) {
 	for want, damage := range map[string]func(*mapStore){
-		"comes after 255":         func(s *mapStore) { s.Delete(pieceKey(outboxKey(1, 2, 256), 0)) },
-		"lacks a piece":           func(s *mapStore) { s.Delete(pieceKey(outboxKey(1, 2, 257), 2)) },
-		"does not know the table": func(s *mapStore) { s.rows[string(tableKey(1, 200, 0))] = emptyValue },
-		"does not belong":         func(s *mapStore) { s.Set(readyKey(NewAddress(1, "default", idIn("x", 2, 2))), emptyValue) },
+		"comes after 255":         func(s *mapStore) { s.Delete(rows.PieceKey(outboxKey(1, 2, 256), 0)) },
+		"lacks a piece":           func(s *mapStore) { s.Delete(rows.PieceKey(outboxKey(1, 2, 257), 2)) },
+		"does not know the table": func(s *mapStore) { s.rows[string(rows.TableKey(1, 200, 0))] = rows.EmptyValue },
+		"does not belong":         func(s *mapStore) { s.Set(readyKey(NewAddress(1, "default", idIn("x", 2, 2))), rows.EmptyValue) },
 	} {
 		s := twoWithMessages()
 		damage(s)
@@ -194,21 +204,21 @@ func TestDealRefusesDamage(t *testing.T) {
 }
 
 func FuzzDealRow(f *testing.F) {
-	for table := range tableNames {
+	for _, table := range namedTables() {
 		for _, rest := range []string{"", "\x00", "\x80abcdefgh", "hub\x00\x01", "hub\x00\x02abcdefgh", "\x14\x14", "hub\x00name\x00"} {
-			f.Add(byte(table), []byte(rest), emptyValue)
+			f.Add(byte(table), []byte(rest), rows.EmptyValue)
 		}
 	}
 	deal := NewDeal(evenly(1), evenly(3))
 	f.Fuzz(func(t *testing.T, table byte, rest, value []byte) {
 		pile := slicePile{}
 		d := deal.Dealer(1, pile)
-		if errors.Join(d.Row(append(tableKey(1, Table(table), 0), rest...), value), d.Close()) != nil {
+		if errors.Join(d.Row(append(rows.TableKey(1, Table(table), 0), rest...), value), d.Close()) != nil {
 			return
 		}
-		for p, rows := range pile {
-			if len(rows) == 0 || !bytes.HasPrefix(rows[0][0], tableKey(p, 0, 0)[:4]) {
-				t.Errorf("partition %d gets %x", p, rows)
+		for p, dealt := range pile {
+			if len(dealt) == 0 || !bytes.HasPrefix(dealt[0][0], rows.TableKey(p, 0, 0)[:4]) {
+				t.Errorf("partition %d gets %x", p, dealt)
 			}
 		}
 	})
@@ -218,7 +228,7 @@ func TestDealUnfinishedRows(t *testing.T) {
 	s := newMapStore()
 	a := NewAddress(1, "default", idIn("a", 3, 3))
 	for _, row := range [][]byte{inboxKey(a, 1), historyKey(a, "x", 0), replyKey(updateKey(a, ByMinute, at(0), "r")), replyKey(updateKey(a, ByTime, at(0), "r"))} {
-		setRow(onlyAhead{s}, row, make([]byte, 2*rowBytes))
+		rows.Set(onlyAhead{s}, row, make([]byte, 2*rows.UnsplitBytes))
 	}
 	dealt, _ := mustDeal(t, s, 1, 3)
 	if len(dealt.rows) != len(s.rows) {
@@ -314,7 +324,7 @@ func TestDealManyLists(t *testing.T) {
 	for i := range 3 * maxDealtTallies {
 		a := NewAddress(1, "default", history.InstanceID(fmt.Sprint(i)))
 		r := &Record{Name: fmt.Sprint("name-", i%(maxDealtTallies+1)), Listing: ListingOf(history.Completed, false), Bytes: 10}
-		s.rows[string(a.RecordKey())], s.rows[string(listKey(a, r, r.Listing))] = r.Encode(), emptyValue
+		s.rows[string(a.RecordKey())], s.rows[string(listKey(a, r, r.Listing))] = r.Encode(), rows.EmptyValue
 	}
 	dealt, _, err := tryDeal(s, 1, 2)
 	var sum Tally

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Failed signals get new numbers, by the time when they failed. If several logs become one, the oldest signals go that
@@ -22,7 +23,7 @@ const piledSignalRow = failedEntityRow - 1
 type failedDealer struct{ newest time.Time }
 
 func (d *Dealer) dealFailed(key, value []byte) error {
-	name, rest, err := cutText(key[tableHeader:])
+	name, rest, err := rows.CutText(key[rows.TableHeader:])
 	hub := history.TaskHub(name)
 	switch {
 	case err != nil:
@@ -58,7 +59,7 @@ func (d *Dealer) dealFailedSignal(hub history.TaskHub, number, value []byte) err
 		d.failed.newest = f.Time
 	}
 	key := append(failedPrefix(to, hub), piledSignalRow)
-	for _, b := range append(binary.BigEndian.AppendUint32(appendTime(nil, d.failed.newest), d.partition), number...) {
+	for _, b := range append(binary.BigEndian.AppendUint32(rows.AppendTime(nil, d.failed.newest), d.partition), number...) {
 		key = append(key, ^b)
 	}
 	return d.pile.Insert(to, key, value)
@@ -82,7 +83,7 @@ type gatheredSignal struct {
 func gatherFailed(g *Gatherer) tableGatherer { return &failedGatherer{Gatherer: g} }
 
 func (g *failedGatherer) row(key, value []byte) error {
-	hub, rest, err := cutText(key[tableHeader:])
+	hub, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil {
 		return err
 	}

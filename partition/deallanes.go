@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // All lanes begin anew. A message that its receiver had recorded is dropped. Any other enters the lane from the new
@@ -19,11 +20,11 @@ import (
 // receiver, the old number and the number of the piece.
 
 // outboxKeyBytes is the length of the key of a piece of a message.
-const outboxKeyBytes = tableHeader + 4 + 8 + 2
+const outboxKeyBytes = rows.TableHeader + 4 + 8 + 2
 
 // outboxDealer puts the messages of an old partition together.
 type outboxDealer struct {
-	rows   rowReader
+	rows   rows.Joiner
 	pieces [][]byte // of the present row
 	to     uint32   // the lane of the newest message
 	number uint64
@@ -43,13 +44,13 @@ func (d *Dealer) dealMessage(key, value []byte) error {
 		return nil // of a message that was never committed
 	}
 	o.pieces = append(o.pieces, bytes.Clone(value))
-	row, data, _, err := o.rows.add(key, value)
+	row, data, _, err := o.rows.Add(key, value)
 	if err != nil || row == nil {
 		return err
 	}
 	pieces := o.pieces
 	o.pieces = nil
-	to, number := binary.BigEndian.Uint32(row[tableHeader:]), binary.BigEndian.Uint64(row[tableHeader+4:])
+	to, number := binary.BigEndian.Uint32(row[rows.TableHeader:]), binary.BigEndian.Uint64(row[rows.TableHeader+4:])
 	if to == o.to && to != d.partition && number != o.number+1 { // the new numbers would hide the gap
 		return fmt.Errorf("message %d to partition %d comes after %d", number, to, o.number)
 	}
@@ -62,10 +63,10 @@ func (d *Dealer) dealMessage(key, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("message from %q: %w", m.From, err)
 	}
-	piled := binary.BigEndian.AppendUint32(tableKey(sender, TableOutbox, 0), d.deal.to[m.Slot()])
-	piled = append(binary.BigEndian.AppendUint32(piled, d.partition), row[tableHeader:]...)
+	piled := binary.BigEndian.AppendUint32(rows.TableKey(sender, TableOutbox, 0), d.deal.to[m.Slot()])
+	piled = append(binary.BigEndian.AppendUint32(piled, d.partition), row[rows.TableHeader:]...)
 	for n, piece := range pieces {
-		if err := d.pile.Insert(sender, pieceKey(piled, n), piece); err != nil {
+		if err := d.pile.Insert(sender, rows.PieceKey(piled, n), piece); err != nil {
 			return err
 		}
 	}
@@ -75,7 +76,7 @@ func (d *Dealer) dealMessage(key, value []byte) error {
 // endRow reports a message that has its first piece, but not all others.
 func (o *outboxDealer) endRow() error {
 	if o.pieces != nil {
-		return fmt.Errorf("message %x lacks a piece", o.rows.row)
+		return fmt.Errorf("message %x lacks a piece", o.rows.Row)
 	}
 	return nil
 }
@@ -94,7 +95,7 @@ type gatheredLane struct {
 func gatherOutbox(g *Gatherer) tableGatherer { return &outboxGatherer{Gatherer: g} }
 
 func (o *outboxGatherer) row(key, value []byte) error {
-	b := key[tableHeader:]
+	b := key[rows.TableHeader:]
 	to, oldFrom, oldTo := binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), binary.BigEndian.Uint32(b[8:])
 	oldNumber, piece := binary.BigEndian.Uint64(b[12:]), int(binary.BigEndian.Uint16(b[20:]))
 	receiver := o.ends[oldTo]
@@ -112,7 +113,7 @@ func (o *outboxGatherer) row(key, value []byte) error {
 	if piece == 0 {
 		lane.last++
 	}
-	return o.emit(pieceKey(outboxKey(o.partition, to, lane.last), piece), value)
+	return o.emit(rows.PieceKey(outboxKey(o.partition, to, lane.last), piece), value)
 }
 
 // end writes the table of lanes, which is the next one.

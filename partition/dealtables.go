@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // dealing says how the rows of a table get into other partitions.
@@ -27,7 +28,7 @@ func dealingOf(t Table) dealing {
 	case TableHistory, TableInbox, TableActivities, TableProgress, TableKept, TableTimersOf, TableCustomStatus,
 		TableChildren, TableEntityStates, TableCalls, TableSections, TableSignals, TableReady,
 		TableStreams, TableStreamItems, TableStreamWriters,
-		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueFloors, tableQueueBookings, // under the slot of the queue's name
+		TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings, // under the slot of the queue's name
 		TableLimiters, TableLimiterKeys, TablePurged:
 		return dealing{slot: slotAtFront}
 	case TableTimers:
@@ -49,11 +50,11 @@ func dealingOf(t Table) dealing {
 		return dealing{deal: (*Dealer).copyToHeirs, gather: joinWith(joinMeta)}
 	case TableAnswers:
 		return dealing{slot: slotOfRequest, deal: (*Dealer).dealAnswer, gather: joinWith(keepFirst)}
-	case tableReplies:
+	case rows.TableReplies:
 		return dealing{slot: slotOfReceipt, deal: (*Dealer).dealReply, gather: joinWith(joinReplyCounts)}
 	case TableUnfinished:
 		return dealing{deal: (*Dealer).dealMarker}
-	case tableDropped:
+	case rows.TableDropped:
 		return dealing{slot: slotOfEntity}
 	case TableFailedSignals:
 		return dealing{deal: (*Dealer).dealFailed, gather: gatherFailed}
@@ -79,10 +80,10 @@ func dropRow(*Dealer, []byte, []byte) error { return nil }
 
 // slotBehind reads a slot that stands some bytes behind the table.
 func slotBehind(key []byte, bytes int) (history.Slot, error) {
-	if len(key) < tableHeader+bytes+2 {
-		return 0, errShortKey
+	if len(key) < rows.TableHeader+bytes+2 {
+		return 0, rows.ErrShortKey
 	}
-	return history.Slot(binary.BigEndian.Uint16(key[tableHeader+bytes:])), nil
+	return history.Slot(binary.BigEndian.Uint16(key[rows.TableHeader+bytes:])), nil
 }
 
 func slotAtFront(key []byte) (history.Slot, error)   { return slotBehind(key, 0) }
@@ -115,11 +116,11 @@ func slotOfWait(key []byte) (history.Slot, error) {
 }
 
 func slotOfEnded(key []byte) (history.Slot, error) {
-	hub, rest, err := cutText(key[tableHeader:])
+	hub, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil || len(rest) < timeBytes {
-		return 0, errShortKey
+		return 0, rows.ErrShortKey
 	}
-	id, _, err := cutText(rest[timeBytes:])
+	id, _, err := rows.CutText(rest[timeBytes:])
 	return history.SlotOf(history.TaskHub(hub), history.InstanceID(id)), err
 }
 
@@ -156,7 +157,7 @@ func keepFirst(a, _ []byte) ([]byte, error) { return a, nil }
 
 // dealReply gives the count of a day to every heir. It is then too high, until the day is over.
 func (d *Dealer) dealReply(key, value []byte) error {
-	if len(key) == tableHeader+dayBytes {
+	if len(key) == rows.TableHeader+dayBytes {
 		return d.copyToHeirs(key, value)
 	}
 	_, err := d.move(key, value)
@@ -171,10 +172,10 @@ func joinReplyCounts(a, b []byte) ([]byte, error) {
 
 // dealMarker lets the marker of an unfinished row follow the pieces, which the new leader then deletes.
 func (d *Dealer) dealMarker(key, value []byte) error {
-	if len(key) == tableHeader {
-		return errShortKey
+	if len(key) == rows.TableHeader {
+		return rows.ErrShortKey
 	}
-	row := append(binary.BigEndian.AppendUint32(nil, d.partition), key[tableHeader:]...)
+	row := append(binary.BigEndian.AppendUint32(nil, d.partition), key[rows.TableHeader:]...)
 	if TableOf(row) == TableOutbox { // only whole messages are dealt out
 		return nil
 	}

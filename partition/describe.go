@@ -2,11 +2,11 @@ package partition
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Describe returns one line about a row for people: its key and what its value means. Events
@@ -19,22 +19,20 @@ func Describe(key, value []byte) string {
 	return text
 }
 
-var errShortKey = errors.New("key is too short")
-
 func describe(key, value []byte) (string, error) {
-	if len(key) < tableHeader {
-		return "", errShortKey
+	if len(key) < rows.TableHeader {
+		return "", rows.ErrShortKey
 	}
-	switch t := Table(key[tableHeader-1]); t {
+	switch t := Table(key[rows.TableHeader-1]); t {
 	case TableMeta:
 		return describeMeta(value)
 	case TableTimers:
-		return describeTimer(key)
+		return rows.DescribeTimer(key)
 	case TableParked:
 		return describeParked(key, value)
 	case TableAnswers:
 		return describeAnswer(key, value)
-	case tableReplies:
+	case rows.TableReplies:
 		return describeKeptReply(key, value)
 	case TableReceipts:
 		return describeReceipt(key, value)
@@ -59,11 +57,11 @@ func describe(key, value []byte) (string, error) {
 		return describeTally(key, value)
 	case TablePurged:
 		return describePurged(key, value)
-	case tableDropped:
+	case rows.TableDropped:
 		return describeDropped(key, value)
 	case TableFailedSignals:
 		return describeFailed(key, value)
-	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueFloors, tableQueueBookings:
+	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings:
 		return describeQueueRow(t, key, value)
 	case TableStreams, TableStreamItems, TableStreamWriters:
 		return describeStreamRow(t, key, value)
@@ -72,10 +70,10 @@ func describe(key, value []byte) (string, error) {
 	case TableLimiterKeys:
 		return describeLimiterKey(key, value)
 	case TableUnfinished:
-		return fmt.Sprintf("unfinished %q", key[tableHeader:]), nil
+		return fmt.Sprintf("unfinished %q", key[rows.TableHeader:]), nil
 	case TableRestored:
 		at, err := decodeDue(value)
-		return "restored " + clockText(at), err
+		return "restored " + rows.ClockText(at), err
 	default:
 		return describeInstanceRow(t, key, value)
 	}
@@ -83,7 +81,7 @@ func describe(key, value []byte) (string, error) {
 
 func describeMeta(value []byte) (string, error) {
 	m, err := DecodeMeta(value)
-	text := "meta clock=" + clockText(m.Clock)
+	text := "meta clock=" + rows.ClockText(m.Clock)
 	if m.Cut != 0 {
 		text += fmt.Sprintf(" cut=%d", m.Cut)
 	}
@@ -97,23 +95,23 @@ func describeMeta(value []byte) (string, error) {
 }
 
 func describeLane(key, value []byte) (string, error) {
-	if len(key) != tableHeader+5 {
-		return "", fmt.Errorf("key has %d bytes, not %d", len(key), tableHeader+5)
+	if len(key) != rows.TableHeader+5 {
+		return "", fmt.Errorf("key has %d bytes, not %d", len(key), rows.TableHeader+5)
 	}
 	direction, label := "to", "next"
-	if key[tableHeader] == inward {
+	if key[rows.TableHeader] == inward {
 		direction, label = "from", "received"
 	}
 	n, err := decodeLane(value)
-	return fmt.Sprintf("lanes %s %d: %s=%d", direction, binary.BigEndian.Uint32(key[tableHeader+1:]), label, n), err
+	return fmt.Sprintf("lanes %s %d: %s=%d", direction, binary.BigEndian.Uint32(key[rows.TableHeader+1:]), label, n), err
 }
 
 func describeOutboxRow(key, value []byte) (string, error) {
-	if len(key) != tableHeader+14 {
-		return "", fmt.Errorf("key has %d bytes, not %d", len(key), tableHeader+14)
+	if len(key) != rows.TableHeader+14 {
+		return "", fmt.Errorf("key has %d bytes, not %d", len(key), rows.TableHeader+14)
 	}
-	text := fmt.Sprintf("outbox to %d number", binary.BigEndian.Uint32(key[tableHeader:]))
-	text, data, err := describeLongRow(text, key[tableHeader+4:], value)
+	text := fmt.Sprintf("outbox to %d number", binary.BigEndian.Uint32(key[rows.TableHeader:]))
+	text, data, err := describeLongRow(text, key[rows.TableHeader+4:], value)
 	if data == nil || err != nil {
 		return text, err
 	}
@@ -145,7 +143,7 @@ func describeAnswer(key, value []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := fmt.Sprintf("answers %s %s %s", clockText(sent), a, request)
+	text := fmt.Sprintf("answers %s %s %s", rows.ClockText(sent), a, request)
 	if value == nil {
 		return text, nil
 	}
@@ -164,7 +162,7 @@ func describeUpdate(key, value []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := fmt.Sprintf("updates %s %s %s", clockText(sent), a, request)
+	text := fmt.Sprintf("updates %s %s %s", rows.ClockText(sent), a, request)
 	switch {
 	case len(reply) > 0:
 		return describeReply(text, reply, value)
@@ -191,10 +189,10 @@ func describeReply(text string, piece, value []byte) (string, error) {
 	if len(piece) != 3 || piece[1] != 0 || piece[2] != 0 {
 		return text + fmt.Sprintf(" piece %x", piece[1:]), nil
 	}
-	if len(value) < rowHeader {
+	if len(value) < rows.PieceHeader {
 		return text, nil
 	}
-	u, err := decodeReply(value[rowHeader:])
+	u, err := decodeReply(value[rows.PieceHeader:])
 	if err != nil {
 		return fmt.Sprintf("%s, %d bytes", text, len(value)), nil // one of several pieces
 	}
@@ -210,7 +208,7 @@ func describeInstanceRow(t Table, key, value []byte) (string, error) {
 	text := fmt.Sprintf("%s %s", t, a)
 	switch t {
 	case TableHistory:
-		execution, number, err := cutText(rest)
+		execution, number, err := rows.CutText(rest)
 		if err != nil {
 			return "", err
 		}
@@ -269,7 +267,7 @@ func describeValue(t Table, value []byte) (string, error) {
 		return string(progress), err
 	case TableTimersOf:
 		due, err := decodeDue(value)
-		return clockText(due), err
+		return rows.ClockText(due), err
 	case TableChildren:
 		c, err := decodeChild(value)
 		l := line{}
@@ -290,7 +288,7 @@ func describeValue(t Table, value []byte) (string, error) {
 		}
 		return fmt.Sprintf("%q locked=%d", x.LockSet, x.Acquired), nil
 	case TableCustomStatus:
-		return string(value[min(rowHeader, len(value)):]), nil
+		return string(value[min(rows.PieceHeader, len(value)):]), nil
 	}
 	return "", nil
 }
@@ -300,7 +298,7 @@ func describeKept(text string, piece, value []byte) (string, error) {
 	if value == nil || binary.BigEndian.Uint16(piece) > 0 || binary.BigEndian.Uint16(value[2:]) > 1 {
 		return text, nil
 	}
-	k, err := decodeKept(value[rowHeader:])
+	k, err := decodeKept(value[rows.PieceHeader:])
 	switch {
 	case err != nil:
 		return "", err
@@ -342,12 +340,12 @@ func describePayloadRow(text string, number, value []byte) string {
 	if text += " " + id.String(); piece > 0 {
 		text += fmt.Sprintf(" piece %d", piece)
 	}
-	if len(value) < rowHeader {
+	if len(value) < rows.PieceHeader {
 		return text
 	}
-	text += fmt.Sprintf(": %d bytes", len(value)-rowHeader)
-	if id.isDiff() && piece == 0 && len(value) >= rowHeader+8 {
-		text += ", differs from " + payloadID(binary.BigEndian.Uint64(value[rowHeader:])).String()
+	text += fmt.Sprintf(": %d bytes", len(value)-rows.PieceHeader)
+	if id.isDiff() && piece == 0 && len(value) >= rows.PieceHeader+8 {
+		text += ", differs from " + payloadID(binary.BigEndian.Uint64(value[rows.PieceHeader:])).String()
 	}
 	return text
 }
@@ -356,13 +354,13 @@ func describePayloadRow(text string, number, value []byte) string {
 // is not split.
 func describeLongRow(text string, number, value []byte) (_ string, data []byte, err error) {
 	text, err = describeNumber(text, number)
-	if err != nil || len(value) < rowHeader {
+	if err != nil || len(value) < rows.PieceHeader {
 		return text, nil, err
 	}
 	if pieces := binary.BigEndian.Uint16(value[2:]); pieces > 1 {
-		return fmt.Sprintf("%s: one of %d pieces, %d bytes", text, pieces, len(value)-rowHeader), nil, nil
+		return fmt.Sprintf("%s: one of %d pieces, %d bytes", text, pieces, len(value)-rows.PieceHeader), nil, nil
 	}
-	return text, value[rowHeader:], nil
+	return text, value[rows.PieceHeader:], nil
 }
 
 // describeNumber describes the end of the key of a row that may be split: its number and that of
@@ -391,10 +389,10 @@ func describeState(text string, number, value []byte) (string, error) {
 	const shown = 64
 	text, err := describeNumber(text, number)
 	switch {
-	case err != nil || len(value) < rowHeader:
+	case err != nil || len(value) < rows.PieceHeader:
 		return text, err
-	case len(value) > rowHeader+shown:
-		return fmt.Sprintf("%s: %d bytes", text, len(value)-rowHeader), nil
+	case len(value) > rows.PieceHeader+shown:
+		return fmt.Sprintf("%s: %d bytes", text, len(value)-rows.PieceHeader), nil
 	}
-	return fmt.Sprintf("%s: %s", text, value[rowHeader:]), nil
+	return fmt.Sprintf("%s: %s", text, value[rows.PieceHeader:]), nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func (s queueStanding) String() string {
@@ -31,28 +32,28 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 	t := TableOf(key)
 	if t == TableQueueOrder || t == TableQueueTurns {
 		if len(rest) < 9 {
-			return n, errShortKey
+			return n, rows.ErrShortKey
 		}
 		n.stands, n.number, rest = queueStanding(rest[0]), binary.BigEndian.Uint64(rest[len(rest)-8:]), rest[1:len(rest)-8]
 	}
-	if t == tableQueueFloors {
+	if t == rows.TableQueueFloors {
 		if len(rest) < 8 {
-			return n, errShortKey
+			return n, rows.ErrShortKey
 		}
 		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
 	if t != TableQueues && t != TableQueueTurns {
-		n.key, rest, err = cutText(rest)
+		n.key, rest, err = rows.CutText(rest)
 	}
-	if t == tableQueueBookings && err == nil {
+	if t == rows.TableQueueBookings && err == nil {
 		if len(rest) < 8 {
-			return n, errShortKey
+			return n, rows.ErrShortKey
 		}
 		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
-	if (t == TableTickets || t == tableQueueBookings) && err == nil {
+	if (t == TableTickets || t == rows.TableQueueBookings) && err == nil {
 		var instance string
-		instance, rest, err = cutText(rest)
+		instance, rest, err = rows.CutText(rest)
 		n.ticket, rest = ticketName{history.InstanceID(instance), history.ExecutionID(rest)}, nil
 	}
 	if err == nil && len(rest) > 0 {
@@ -80,9 +81,9 @@ func describeQueueRow(t Table, key, value []byte) (string, error) {
 		text, row = fmt.Sprintf("%s %q %s", text, n.key, n.ticket.describe()), &ticketRow{}
 	case TableQueueOrder:
 		text, row = fmt.Sprintf("%s %q %s #%d", text, n.key, n.stands, n.number), &ticketName{}
-	case tableQueueFloors:
+	case rows.TableQueueFloors:
 		text, row = fmt.Sprintf("%s %q period=%d", text, n.key, n.number), &floorRow{}
-	case tableQueueBookings:
+	case rows.TableQueueBookings:
 		text, row = fmt.Sprintf("%s %q age=%d %s", text, n.key, n.number, n.ticket.describe()), &bookingRow{}
 	default:
 		text, row = fmt.Sprintf("%s %s #%d", text, n.stands, n.number), &turnRow{}
@@ -136,7 +137,7 @@ func describeQueueSettings(s history.QueueSettings) (text string) {
 }
 
 func (t *ticketRow) describe() string {
-	text := fmt.Sprintf("number=%d %s #%d since=%s", t.number, t.stands, t.position, clockText(t.since))
+	text := fmt.Sprintf("number=%d %s #%d since=%s", t.number, t.stands, t.position, rows.ClockText(t.since))
 	if t.evicted {
 		text += " evicted"
 	}

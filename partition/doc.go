@@ -12,8 +12,7 @@
 //
 // # State
 //
-// Every key begins with the partition and a table byte. Keys of an instance's rows continue with slot,
-// task hub and instance ID. In tables that are sorted by time or by cause, that comes first, so that
+// Package internal/rows makes the keys. In tables that are sorted by time or by cause, that comes before the instance, so that
 // "due next" is one scan. The tables:
 //
 //	meta        the partition's clock and counts

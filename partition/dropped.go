@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // droppedShown is for how long the overview shows that fields were dropped.
@@ -29,7 +30,7 @@ func (d *dropped) fields(c *pack.Codec) {
 }
 
 func droppedPrefix(partition uint32, hub history.TaskHub, id history.InstanceID) []byte {
-	return append(tableKey(partition, tableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
+	return append(rows.TableKey(partition, rows.TableDropped, len(hub)+len(id)+2), string(hub)+"\x00"+string(id)...)
 }
 
 func droppedKey(a Address) []byte { return append(droppedPrefix(a.Partition, a.Hub, a.ID), 0) }
@@ -53,12 +54,12 @@ func NoteDropped(s Store, a Address, reason string, now time.Time) error {
 }
 
 // DeleteDropped deletes what [NoteDropped] has recorded in a task hub, and returns the number of rows.
-func DeleteDropped(s Store, partition uint32, hub history.TaskHub) (rows int, err error) {
+func DeleteDropped(s Store, partition uint32, hub history.TaskHub) (deleted int, err error) {
 	prefix := droppedPrefix(partition, hub, "")
-	if err := scanDropped(s, prefix, func(Address, dropped) { rows++ }); err != nil || rows == 0 {
+	if err := scanDropped(s, prefix, func(Address, dropped) { deleted++ }); err != nil || deleted == 0 {
 		return 0, err
 	}
-	return rows, deleteAll(s, prefix, prefixEnd(prefix))
+	return deleted, rows.DeleteAll(s, prefix, rows.PrefixEnd(prefix))
 }
 
 func (f *finder) findDropped() error {
@@ -73,7 +74,7 @@ func (f *finder) findDropped() error {
 }
 
 func (c *checker) checkDropped(r Reader) error {
-	return scanDropped(r, tableKey(c.partition, tableDropped, 0), func(a Address, d dropped) {
+	return scanDropped(r, rows.TableKey(c.partition, rows.TableDropped, 0), func(a Address, d dropped) {
 		if !a.ID.IsEntity() || d.count < 1 {
 			c.bad("%s has %d states with dropped fields", a, d.count)
 		}
@@ -82,11 +83,11 @@ func (c *checker) checkDropped(r Reader) error {
 
 func describeDropped(key, value []byte) (string, error) {
 	a, d, err := decodeDropped(key, value)
-	return fmt.Sprintf("dropped %s count=%d last=%s %q", a, d.count, clockText(d.last), d.reason), err
+	return fmt.Sprintf("dropped %s count=%d last=%s %q", a, d.count, rows.ClockText(d.last), d.reason), err
 }
 
 func scanDropped(r Reader, prefix []byte, fn func(Address, dropped)) error {
-	return Scan(r, prefix, prefixEnd(prefix), func(key, value []byte) (bool, error) {
+	return Scan(r, prefix, rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
 		a, d, err := decodeDropped(key, value)
 		if err != nil {
 			return false, fmt.Errorf("read which fields were dropped: %w", err)

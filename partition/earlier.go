@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // If the task hub keeps executions, a continue-as-new leaves the history where it is, adds the last episode, and lists
@@ -97,24 +98,6 @@ func earlierBytes(all []Earlier) (n int64) {
 	return n
 }
 
-// items reads or writes a list whose items have the given fields.
-func items[T any](c *pack.Codec, v *[]T, fields func(*T, *pack.Codec)) {
-	switch {
-	case !c.Next():
-	case c.W != nil:
-		c.W.Array(len(*v))
-		for i := range *v {
-			fields(&(*v)[i], &pack.Codec{W: c.W})
-		}
-	default:
-		for n := c.R.Array(); n > 0 && c.R.Err() == nil; n-- {
-			var item T
-			fields(&item, &pack.Codec{R: c.R})
-			*v = append(*v, item)
-		}
-	}
-}
-
 func (e *Earlier) fields(c *pack.Codec) {
 	c.Array(10)
 	pack.Text(c, &e.ID)
@@ -124,7 +107,7 @@ func (e *Earlier) fields(c *pack.Codec) {
 	for _, n := range [...]*int64{&e.Events, &e.Bytes, &e.episodes, &e.saved, &e.savedSent} {
 		pack.Number(c, n)
 	}
-	items(c, &e.carried, func(u *history.Untaken, c *pack.Codec) {
+	rows.ItemsField(c, &e.carried, func(u *history.Untaken, c *pack.Codec) {
 		c.Array(3)
 		pack.Text(c, &u.Name)
 		c.Bool(&u.Update)

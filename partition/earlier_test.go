@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // continueAs ends the execution, and lets the next one begin. It returns the whole history of the old one.
@@ -112,7 +113,7 @@ func TestChoiceOfVersionIsNotKept(t *testing.T) {
 	g.verify()
 
 	lost := g.r.Earlier[1]
-	delete(g.s.rows, string(pieceKey(historyKey(anAddress, lost.ID, 0), 0)))
+	delete(g.s.rows, string(rows.PieceKey(historyKey(anAddress, lost.ID, 0), 0)))
 	g.r.Earlier = g.r.Earlier[1:]
 	must(t, writeRecord(g.s, anAddress, g.r))
 	found, err := g.check()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Entity is the part of an entity's record that orchestrations do not have.
@@ -34,12 +35,12 @@ type Entity struct {
 
 // entityFields writes or reads the entity's part of a record. It is nil for orchestrations.
 func entityFields(c *pack.Codec, v **Entity) {
-	nested(c, *v != nil, 8, func() {
+	rows.NestedField(c, *v != nil, 8, func() {
 		if *v == nil {
 			*v = &Entity{}
 		}
 		e := *v
-		shared(c, &e.LockedBy)
+		rows.ValueField(c, &e.LockedBy)
 		c.Time(&e.Modified)
 		pack.Number(c, &e.State)
 		pack.Number(c, &e.Pieces)
@@ -109,7 +110,7 @@ func writeEntity(s Store, a Address, r *Record) {
 }
 
 func stateKey(a Address, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(instanceKey(a, TableEntityStates, 8+2), number)
+	return binary.BigEndian.AppendUint64(rows.Key(a, TableEntityStates, 8+2), number)
 }
 
 // ReadState returns the state of an entity, or nil if it has none.
@@ -119,14 +120,14 @@ func ReadState(r Reader, a Address, rec *Record) (history.Payload, error) {
 	}
 	state := history.Payload{}
 	for n := range rec.Entity.Pieces {
-		value, err := r.Get(pieceKey(stateKey(a, rec.Entity.State), n))
-		if err == nil && len(value) < rowHeader {
+		value, err := r.Get(rows.PieceKey(stateKey(a, rec.Entity.State), n))
+		if err == nil && len(value) < rows.PieceHeader {
 			err = fmt.Errorf("%w: piece %d of %d has %d bytes", pack.ErrMalformed, n, rec.Entity.Pieces, len(value))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the state of %s: %w", a, err)
 		}
-		state = append(state, value[rowHeader:]...)
+		state = append(state, value[rows.PieceHeader:]...)
 	}
 	return state, nil
 }
@@ -137,15 +138,15 @@ func setState(s Store, a Address, e *Entity, state history.Payload) {
 	switch {
 	case state == nil:
 		e.State, e.Pieces = 0, 0
-	case old != 0 && pieces == 1 && len(state) <= rowBytes:
-		setRow(s, stateKey(a, old), state) // overwrites the old state
+	case old != 0 && pieces == 1 && len(state) <= rows.UnsplitBytes:
+		rows.Set(s, stateKey(a, old), state) // overwrites the old state
 		return
 	default:
 		e.LastState++
 		e.State = e.LastState
-		e.Pieces = setRow(s, stateKey(a, e.State), state)
+		e.Pieces = rows.Set(s, stateKey(a, e.State), state)
 	}
 	if old != 0 {
-		deleteRow(s, stateKey(a, old), pieces)
+		rows.Delete(s, stateKey(a, old), pieces)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 var aHolder = &history.ParentInstance{Name: "shop.pay", Instance: "order-1", Execution: "x1", TaskID: 1}
@@ -98,20 +99,20 @@ func TestCheckFindsEntities(t *testing.T) {
 		"section entered without a grant": {"was entered: false, its row says true", func(s *mapStore) {
 			c := *r
 			messages, _ := ReadInbox(s, anAddress)
-			deleteRow(s, inboxKey(anAddress, messages[0].Number), messages[0].Pieces)
+			rows.Delete(s, inboxKey(anAddress, messages[0].Number), messages[0].Pieces)
 			c.Stored--
 			c.Ready = false
 			s.Delete(readyKey(anAddress))
 			s.Set(anAddress.RecordKey(), c.Encode())
 		}},
 		"not in the list":   {"list of entities: false, the record says true", func(s *mapStore) { s.Delete(entityKey(anEntity)) }},
-		"in the list alone": {"has rows but no record", func(s *mapStore) { s.Set(entityKey(NewAddress(7, "default", "@a@b")), emptyValue) }},
-		"lost state":        {"its state 1 is missing", func(s *mapStore) { deleteRow(s, stateKey(anEntity, e.Entity.State), 1) }},
-		"old state":         {"has state 77 of 1 pieces, the record says 1 of 1", func(s *mapStore) { setRow(s, stateKey(anEntity, 77), []byte("1")) }},
-		"lost signal":       {"has 0 scheduled operations, the record says 1", func(s *mapStore) { deleteRow(s, signalKey(anEntity, 0), 1) }},
+		"in the list alone": {"has rows but no record", func(s *mapStore) { s.Set(entityKey(NewAddress(7, "default", "@a@b")), rows.EmptyValue) }},
+		"lost state":        {"its state 1 is missing", func(s *mapStore) { rows.Delete(s, stateKey(anEntity, e.Entity.State), 1) }},
+		"old state":         {"has state 77 of 1 pieces, the record says 1 of 1", func(s *mapStore) { rows.Set(s, stateKey(anEntity, 77), []byte("1")) }},
+		"lost signal":       {"has 0 scheduled operations, the record says 1", func(s *mapStore) { rows.Delete(s, signalKey(anEntity, 0), 1) }},
 		"lost signal timer": {"has 1 scheduled operations and 0 timers for them", func(s *mapStore) { s.Delete(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 0}.Key()) }},
 		"signal timer alone": {"the signal timer 9 due 00:00:50.000 belongs to nothing", func(s *mapStore) {
-			s.Set(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 9}.Key(), emptyValue)
+			s.Set(Timer{Due: at(50), Address: anEntity, Kind: SignalTimer, ID: 9}.Key(), rows.EmptyValue)
 		}},
 		"wrong signals":         {"has 1 scheduled operations, the record says 2", entity(func(_ *Record, e *Entity) { e.Scheduled++ })},
 		"no entity":             {"is an entity by its ID: true, by its record: false", entity(func(r *Record, _ *Entity) { r.Entity = nil })},
@@ -120,10 +121,10 @@ func TestCheckFindsEntities(t *testing.T) {
 			a := NewAddress(7, "default", "@a@b")
 			c := NewEntityRecord(a, "life", nil, at(0))
 			c.Entity.Listed = true
-			s.Set(entityKey(a), emptyValue)
+			s.Set(entityKey(a), rows.EmptyValue)
 			s.Set(a.RecordKey(), c.Encode())
 		}},
-		"rows of an entity at an instance": {"is not an entity and has rows of one", func(s *mapStore) { setRow(s, stateKey(anAddress, 1), []byte("1")) }},
+		"rows of an entity at an instance": {"is not an entity and has rows of one", func(s *mapStore) { rows.Set(s, stateKey(anAddress, 1), []byte("1")) }},
 	}
 	for name, test := range tests {
 		s := sound.clone()
@@ -190,7 +191,7 @@ func TestEntityGoes(t *testing.T) {
 		t.Errorf("%s, effects %+v, %v", e, fx, err)
 	}
 	for k := range s.rows {
-		if a, _, err := ParseAddress([]byte(k)); err == nil && a == anEntity || Table(k[tableHeader-1]) == TableEntities {
+		if a, _, err := ParseAddress([]byte(k)); err == nil && a == anEntity || Table(k[rows.TableHeader-1]) == TableEntities {
 			t.Errorf("left over: %s", Describe([]byte(k), s.rows[k]))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The entities of a task hub are listed by the order of their IDs, which the keys of their
@@ -11,7 +12,7 @@ import (
 
 // entityPrefix begins the keys of the list of entities of a task hub.
 func entityPrefix(partition uint32, hub history.TaskHub, extra int) []byte {
-	key := tableKey(partition, TableEntities, len(hub)+1+extra)
+	key := rows.TableKey(partition, TableEntities, len(hub)+1+extra)
 	key = append(key, hub...)
 	return append(key, 0)
 }
@@ -23,11 +24,11 @@ func entityKey(a Address) []byte {
 }
 
 func parseEntityKey(key []byte) (Address, error) {
-	hub, rest, err := cutText(key[tableHeader:])
+	hub, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil {
 		return Address{}, err
 	}
-	id, _, err := cutText(rest)
+	id, _, err := rows.CutText(rest)
 	return NewAddress(binary.BigEndian.Uint32(key), history.TaskHub(hub), history.InstanceID(id)), err
 }
 
@@ -35,7 +36,7 @@ func parseEntityKey(key []byte) (Address, error) {
 // returns false. Their IDs begin with prefix and come after behind.
 func ListEntities(r Reader, partition uint32, hub history.TaskHub, prefix, behind history.InstanceID, fn func(Address) (bool, error)) error {
 	from := append(entityPrefix(partition, hub, len(prefix)), prefix...)
-	to := prefixEnd(from)
+	to := rows.PrefixEnd(from)
 	if behind != "" {
 		from = append(append(entityPrefix(partition, hub, len(behind)+1), behind...), 1)
 	}
@@ -52,6 +53,6 @@ func ListEntities(r Reader, partition uint32, hub history.TaskHub, prefix, behin
 func addToList(s Store, a Address, r *Record) {
 	if !r.Entity.Listed {
 		r.Entity.Listed = true
-		s.Set(entityKey(a), emptyValue)
+		s.Set(entityKey(a), rows.EmptyValue)
 	}
 }

@@ -1,6 +1,9 @@
 package partition
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
 
 // Entities have no history and no local activities. So two causes have another meaning for them, and
 // leaders of all releases try such entities again when other code arrives.
@@ -24,7 +27,7 @@ func (p Parked) AwaitsRelease() bool {
 func ParkedEntitiesRange(partition uint32, cause ParkCause) (from, to []byte) {
 	from, _ = ParkedRange(partition, cause)
 	from = append(from, '@')
-	return from, prefixEnd(from)
+	return from, rows.PrefixEnd(from)
 }
 
 // DropState deletes the state of a parked entity, and makes the entity ready for the operations that wait.

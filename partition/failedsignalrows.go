@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The keys of [TableFailedSignals] continue with the task hub and one of these bytes.
@@ -39,7 +40,7 @@ type keptSignal struct {
 }
 
 func failedPrefix(partition uint32, hub history.TaskHub) []byte {
-	return append(append(tableKey(partition, TableFailedSignals, len(hub)+1), hub...), 0)
+	return append(append(rows.TableKey(partition, TableFailedSignals, len(hub)+1), hub...), 0)
 }
 
 func (l *failedLog) key(row byte) []byte { return append(slices.Clip(l.prefix), row) }
@@ -114,9 +115,9 @@ func (l *failedLog) readEntity(r Reader, id history.InstanceID) (*failedEntity, 
 // scanEntities calls fn until it returns false. The IDs begin with prefix and come after behind.
 func (l *failedLog) scanEntities(r Reader, prefix, behind history.InstanceID, fn func(history.InstanceID, *failedEntity) (bool, error)) error {
 	from := append(l.key(failedEntityRow), prefix...)
-	to := prefixEnd(from)
+	to := rows.PrefixEnd(from)
 	if behind >= prefix && behind != "" {
-		from = prefixEnd(l.entityKey(behind))
+		from = rows.PrefixEnd(l.entityKey(behind))
 	}
 	if string(from) >= string(to) {
 		return nil
@@ -201,11 +202,11 @@ func failedSignalFields(c *pack.Codec, f *history.FailedSignal) {
 	c.Time(&f.Time)
 	pack.Binary(c, &f.Input)
 	pack.Number(c, &f.InputBytes)
-	shared(c, &f.Failure)
+	rows.ValueField(c, &f.Failure)
 }
 
 func describeFailed(key, value []byte) (string, error) {
-	hub, rest, err := cutText(key[tableHeader:])
+	hub, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil {
 		return "", err
 	}
@@ -232,7 +233,7 @@ func describeFailed(key, value []byte) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%s: %s %s %q input-bytes=%d %s", text, clockText(f.Time), f.Entity, f.Operation, f.InputBytes, FailureText(f.Failure)), nil
+		return fmt.Sprintf("%s: %s %s %q input-bytes=%d %s", text, rows.ClockText(f.Time), f.Entity, f.Operation, f.InputBytes, FailureText(f.Failure)), nil
 	}
 	return "", fmt.Errorf("key ends with %q", rest)
 }

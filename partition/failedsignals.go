@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Failed signals stand apart from the rows of their entity: an entity whose first signal fails has none. Each task
@@ -37,7 +38,7 @@ func KeepFailedSignals(s Store, a Address, failed []history.FailedSignal) error 
 		f.Input = f.Input[:min(len(f.Input), history.MaxFailedInputBytes)]
 		value := encodeFailedSignal(f)
 		s.Set(log.signalKey(log.next), value)
-		of.kept = append(of.kept, keptSignal{log.next, int64(len(value)), normalTime(f.Time)})
+		of.kept = append(of.kept, keptSignal{log.next, int64(len(value)), rows.NormalTime(f.Time)})
 		of.count++
 		log.next++
 		log.signals++
@@ -109,7 +110,7 @@ func DeleteFailedSignals(s Store, partition uint32, hub history.TaskHub) (bool, 
 	if err != nil || log.signals == 0 {
 		return false, err
 	}
-	return true, deleteAll(s, log.prefix, prefixEnd(log.prefix))
+	return true, rows.DeleteAll(s, log.prefix, rows.PrefixEnd(log.prefix))
 }
 
 // ExpireFailedSignals deletes some signals of a task hub that failed up to a time. It returns when the oldest of

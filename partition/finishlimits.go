@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Only the history has the name of a timer. A status searches at most so much of its end.
@@ -35,7 +36,7 @@ func DescribeLimits(s Reader, a Address, r *Record, causes []history.Cause) erro
 	}
 	h, read := HistoryReader{Address: a, Execution: r.StoredAs()}, 0
 	for n := r.Episodes - 1; n >= max(r.Episodes-limitSearchEpisodes, 0) && len(timers) > 0 && read < limitSearchBytes; n-- {
-		row, err := readRow(s, historyKey(a, h.Execution, n))
+		row, err := rows.Read(s, historyKey(a, h.Execution, n))
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A fork is a new instance that begins with a copy of another one's history. What the code waited for
@@ -177,13 +178,13 @@ func (f *Fork) pause(now time.Time) time.Duration {
 // Write writes the fork. The record is new and not written yet. The caller carries out the effects, and
 // then gives the instance a turn.
 func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, err error) {
-	marker := unfinishedKey(a.Partition, historyPrefix(a, r.Execution))
-	s.WriteAhead(marker, []byte{rowVersion, rowFlags})
+	marker := rows.UnfinishedKey(a.Partition, historyPrefix(a, r.Execution))
+	s.WriteAhead(marker, []byte{rows.Version, rows.Flags})
 	for i, row := range f.Rows {
-		setRow(allAhead{s}, historyKey(a, r.Execution, int64(i)), row)
+		rows.Set(allAhead{s}, historyKey(a, r.Execution, int64(i)), row)
 	}
 	for _, row := range f.Payloads {
-		setRow(allAhead{s}, payloadKey(a, r.Execution, payloadID(row.ID)), row.Data)
+		rows.Set(allAhead{s}, payloadKey(a, r.Execution, payloadID(row.ID)), row.Data)
 	}
 	r.Bytes, r.Saved, r.SavedSent = f.size.bytes, f.size.saved, f.size.savedSent
 	s.Delete(marker)
@@ -197,7 +198,7 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 		r.CancelRequested, r.CancelReason = f.cancel.Time, f.cancel.Body.(*history.ExecutionCancelRequested).Reason
 	}
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
-	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rowBytes)
+	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rows.UnsplitBytes)
 	f.past.fork(r.Episodes, r.Execution)
 	w := rewinding{Store: s, a: a, r: r, past: f.past, way: way{cut: r.Episodes}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
 	if err := w.resume(&fx); err != nil {

@@ -1,12 +1,10 @@
 package partition
 
 import (
-	"fmt"
 	"math"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/pack"
 )
 
 // A grace is a timer with a [history.AwaitedStep]. The step is the value of the timer's row, so a new leader finds it
@@ -20,36 +18,6 @@ func startTimer(s Store, a Address, r *Record, id int32, b *history.TimerCreated
 		return
 	}
 	createTimer(s, a, r, id, withJitter(a, r, id, b, t.Episode.Jitter), fx)
-}
-
-// timerValue returns the value of a timer's row. step may be nil.
-func timerValue(step *history.AwaitedStep) []byte {
-	if step == nil {
-		return emptyValue
-	}
-	c := pack.NewRecord(16+len(step.Name)+len(step.Child), 4)
-	awaitedFields(c, step)
-	return c.W.Bytes()
-}
-
-// DecodeAwaited reads the value of a timer's row. It returns nil if the timer is no grace.
-func DecodeAwaited(value []byte) (*history.AwaitedStep, error) {
-	if len(value) <= len(emptyValue) {
-		return nil, nil
-	}
-	step, c := &history.AwaitedStep{}, pack.OpenRecord(value)
-	awaitedFields(c, step)
-	if err := c.Close(); err != nil {
-		return nil, fmt.Errorf("decode the step of a timer: %w", err)
-	}
-	return step, nil
-}
-
-func awaitedFields(c *pack.Codec, step *history.AwaitedStep) {
-	pack.Number(c, &step.TaskID)
-	pack.Text(c, &step.Name)
-	pack.Text(c, &step.Child)
-	c.Bool(&step.Local)
 }
 
 // noteGrace notes it if the outcome of a decision says that a canceled activity never began.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // historyKey is the key of a row of history, without the number of its piece.
@@ -17,7 +18,7 @@ func historyKey(a Address, e history.ExecutionID, episode int64) []byte {
 
 // historyPrefix is the beginning of the keys of an execution's history. It has room for the rest.
 func historyPrefix(a Address, e history.ExecutionID) []byte {
-	return append(append(instanceKey(a, TableHistory, len(e)+1+8+2), e...), 0)
+	return append(append(rows.Key(a, TableHistory, len(e)+1+8+2), e...), 0)
 }
 
 // ReadHistory calls fn with the recorded episodes from ≤ episode < to of an execution, until fn
@@ -38,7 +39,7 @@ func ReadHistory(r Reader, a Address, e history.ExecutionID, from, to int64, fn 
 
 // scanEpisodes calls fn with the rows of the episodes from ≤ episode < to, until it returns false.
 func scanEpisodes(r Reader, a Address, e history.ExecutionID, from, to int64, fn func(episode int64, row []byte) (bool, error)) error {
-	return scanRows(r, historyKey(a, e, from), historyKey(a, e, to), func(row, data []byte, _ int) (bool, error) {
+	return rows.ScanWhole(r, historyKey(a, e, from), historyKey(a, e, to), func(row, data []byte, _ int) (bool, error) {
 		return fn(int64(binary.BigEndian.Uint64(row[len(row)-8:])), data)
 	})
 }
@@ -50,7 +51,7 @@ func ReadEpisode(r Reader, a Address, e history.ExecutionID, episode int64) ([]h
 
 // Episode returns the events of one recorded episode, or nil if there is no such row.
 func (h *HistoryReader) Episode(r Reader, episode int64) ([]history.Event, error) {
-	data, err := readRow(r, historyKey(h.Address, h.Execution, episode))
+	data, err := rows.Read(r, historyKey(h.Address, h.Execution, episode))
 	if err != nil || data == nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ type taskSpan struct {
 // ReadTasks returns the TaskScheduled events of one recorded episode by ID, and their index.
 func ReadTasks(r Reader, a Address, e history.ExecutionID, episode int64) (map[int32]*history.TaskScheduled, *TaskIndex, error) {
 	x := &TaskIndex{address: a, execution: e, episode: episode}
-	data, err := readRow(r, historyKey(a, e, episode))
+	data, err := rows.Read(r, historyKey(a, e, episode))
 	if err != nil || data == nil {
 		return nil, x, err
 	}
@@ -121,7 +122,7 @@ func (x *TaskIndex) Read(r Reader, taskID int32) (*history.TaskScheduled, error)
 	if !found {
 		return nil, nil
 	}
-	data, err := readPart(r, historyKey(x.address, x.execution, x.episode), x.length, int(x.tasks[i].from), int(x.tasks[i].to))
+	data, err := rows.ReadPart(r, historyKey(x.address, x.execution, x.episode), x.length, int(x.tasks[i].from), int(x.tasks[i].to))
 	if err != nil {
 		return nil, err
 	}
@@ -148,17 +149,17 @@ func (x *TaskIndex) Read(r Reader, taskID int32) (*history.TaskScheduled, error)
 // cutHistory deletes the episodes of a history from one on, with their payloads.
 func cutHistory(s Store, a Address, r *Record, from int64) error {
 	e := r.StoredAs()
-	if err := deleteAll(s, historyKey(a, e, from), historyKey(a, e, r.Episodes)); err != nil {
+	if err := rows.DeleteAll(s, historyKey(a, e, from), historyKey(a, e, r.Episodes)); err != nil {
 		return err
 	}
-	return deleteAll(s, payloadKey(a, e, firstPayload(from)), payloadKey(a, e, firstPayload(r.Episodes)))
+	return rows.DeleteAll(s, payloadKey(a, e, firstPayload(from)), payloadKey(a, e, firstPayload(r.Episodes)))
 }
 
 // deleteHistory deletes the history of an instance. It reads no large payloads: their episodes name their keys.
 func deleteHistory(s Store, a Address, r *Record) error {
 	e := r.StoredAs()
 	from := historyPrefix(a, e)
-	most := singleDeletes(s, from)
+	most := rows.SingleDeletes(s, from)
 	type row struct {
 		key    []byte
 		length int
@@ -167,9 +168,9 @@ func deleteHistory(s Store, a Address, r *Record) error {
 	var read, stored int
 	for episode := range r.Episodes {
 		key := historyKey(a, e, episode)
-		data, err := readRowUpTo(s, key, rangeBytes) // older releases kept all payloads in it
-		if errors.Is(err, errLongRow) {
-			s.DeleteRange(from, prefixEnd(from))
+		data, err := rows.ReadUpTo(s, key, rows.RangeBytes) // older releases kept all payloads in it
+		if errors.Is(err, rows.ErrTooLong) {
+			s.DeleteRange(from, rows.PrefixEnd(from))
 			return nil
 		}
 		if err != nil {
@@ -177,7 +178,7 @@ func deleteHistory(s Store, a Address, r *Record) error {
 		}
 		refs, _, err := cutRefs(data)
 		if err != nil { // a damaged history can be purged, too
-			return deleteAll(s, from, prefixEnd(from))
+			return rows.DeleteAll(s, from, rows.PrefixEnd(from))
 		}
 		episodes, read = append(episodes, row{key, len(data)}), read+len(data)
 		for _, ref := range refs {
@@ -185,16 +186,16 @@ func deleteHistory(s Store, a Address, r *Record) error {
 				payloads, stored = append(payloads, row{payloadKey(a, e, ref.id), ref.stored}), stored+ref.stored
 			}
 		}
-		if int(r.Episodes)+len(payloads)+stored/pieceBytes > most || read > rangeBytes {
-			s.DeleteRange(from, prefixEnd(from))
+		if int(r.Episodes)+len(payloads)+stored/rows.PieceBytes > most || read > rows.RangeBytes {
+			s.DeleteRange(from, rows.PrefixEnd(from))
 			return nil
 		}
 	}
 	if int64(read+stored) != r.Bytes { // older releases did not count, so nothing proves that these are all rows
-		return deleteAll(s, from, prefixEnd(from))
+		return rows.DeleteAll(s, from, rows.PrefixEnd(from))
 	}
 	for _, row := range append(episodes, payloads...) {
-		deleteRow(s, row.key, piecesOf(row.length))
+		rows.Delete(s, row.key, rows.PiecesOf(row.length))
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package partition
 
-import "github.com/reprise-run/reprise/history"
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
 
 // NextEndedHub returns the task hub after another one that has ended instances; "" if there is none.
 // The empty name comes before all.
@@ -8,7 +11,7 @@ func NextEndedHub(r Reader, partition uint32, after history.TaskHub) (next histo
 	// The list of ended instances begins with the traces of all that were purged. Its counts have none.
 	from, to := TallyRange(partition)
 	if after != "" {
-		from = prefixEnd(tallyPrefix(partition, TableListed, after))
+		from = rows.PrefixEnd(tallyPrefix(partition, TableListed, after))
 	}
 	err = Scan(r, from, to, func(key, _ []byte) (bool, error) {
 		l, err := ParseTallyKey(key)
@@ -29,10 +32,10 @@ func NextEntityHub(r Reader, partition uint32, after history.TaskHub) (history.T
 func nextHub(r Reader, partition uint32, table Table, after history.TaskHub) (next history.TaskHub, err error) {
 	from, to := TableRange(partition, table)
 	if after != "" {
-		from = prefixEnd(append(append(from, after...), 0))
+		from = rows.PrefixEnd(append(append(from, after...), 0))
 	}
 	err = Scan(r, from, to, func(key, _ []byte) (bool, error) {
-		hub, _, err := cutText(key[tableHeader:])
+		hub, _, err := rows.CutText(key[rows.TableHeader:])
 		next = history.TaskHub(hub)
 		return false, err
 	})

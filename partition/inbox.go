@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // InboxMessage is a message that has arrived for an instance. It waits in the memory of the
@@ -97,7 +98,7 @@ func StoreMessages(s Store, a Address, r *Record, messages []*InboxMessage) erro
 		if err := deleteSource(s, a, r, m); err != nil {
 			return err
 		}
-		storeMessage(s, a, r, m, r.nextNumber(), rowBytes)
+		storeMessage(s, a, r, m, r.nextNumber(), rows.UnsplitBytes)
 	}
 	setReady(s, a, r)
 	if r.Entity != nil {
@@ -122,7 +123,7 @@ func storeMessage(s Store, a Address, r *Record, m *InboxMessage, number uint64,
 	m.Number = number
 	r.Stored++
 	addStored(r, payloadBytes(m))
-	m.Pieces = setRowWithin(s, inboxKey(a, number), history.EncodeEvents([]history.Event{m.Event}), inline)
+	m.Pieces = rows.SetWithin(s, inboxKey(a, number), history.EncodeEvents([]history.Event{m.Event}), inline)
 }
 
 // noteArrival remembers updates, calls of clients and requests to end as soon as they are in the
@@ -144,7 +145,7 @@ func payloadBytes(m *InboxMessage) int64 { return int64(m.PayloadBytes()) }
 
 // inboxKey is the key of a row of the inbox, without the number of its piece.
 func inboxKey(a Address, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(instanceKey(a, TableInbox, 8+2), number)
+	return binary.BigEndian.AppendUint64(rows.Key(a, TableInbox, 8+2), number)
 }
 
 // ReadInbox returns the stored messages of an instance, oldest first.
@@ -159,9 +160,9 @@ func ReadInbox(r Reader, a Address) ([]*InboxMessage, error) {
 
 // ScanInbox calls fn with the stored messages of an instance, in order, until it returns false.
 func ScanInbox(r Reader, a Address, fn func(*InboxMessage) bool) error {
-	from := instanceKey(a, TableInbox, 0)
-	err := scanRows(r, from, prefixEnd(from), func(row, data []byte, pieces int) (bool, error) {
-		event, err := decodeEvent(data)
+	from := rows.Key(a, TableInbox, 0)
+	err := rows.ScanWhole(r, from, rows.PrefixEnd(from), func(row, data []byte, pieces int) (bool, error) {
+		event, err := rows.DecodeEvent(data)
 		if err != nil {
 			return false, err
 		}
@@ -178,7 +179,7 @@ func ScanInbox(r Reader, a Address, fn func(*InboxMessage) bool) error {
 func clearInbox(s Store, a Address, r *Record) error {
 	for _, numbers := range [][2]uint64{{0, middleNumber / 2}, {middleNumber - uint64(r.Prepended), r.NextMessage}} {
 		if numbers[0] < numbers[1] {
-			if err := deleteAll(s, inboxKey(a, numbers[0]), inboxKey(a, min(numbers[1], r.NextMessage))); err != nil {
+			if err := rows.DeleteAll(s, inboxKey(a, numbers[0]), inboxKey(a, min(numbers[1], r.NextMessage))); err != nil {
 				return err
 			}
 		}
@@ -192,7 +193,7 @@ func clearInbox(s Store, a Address, r *Record) error {
 // that wait for it, such as the pending activity of a TaskCompleted.
 func deleteSource(s Store, a Address, r *Record, m *InboxMessage) error {
 	if m.Number != 0 {
-		deleteRow(s, inboxKey(a, m.Number), m.Pieces)
+		rows.Delete(s, inboxKey(a, m.Number), m.Pieces)
 		r.Stored--
 		addStored(r, -payloadBytes(m))
 		return nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The index has a row for the parent and for each tag of a listed orchestration. The key has the task hub, the term
@@ -54,7 +55,7 @@ func (r *Record) terms() (all []term) {
 }
 
 func (t term) prefix(partition uint32, hub history.TaskHub, extra int) []byte {
-	key := tableKey(partition, TableIndex, len(hub)+1+len(t)+extra)
+	key := rows.TableKey(partition, TableIndex, len(hub)+1+len(t)+extra)
 	return append(append(append(key, hub...), 0), t[:]...)
 }
 
@@ -63,9 +64,9 @@ func indexKey(a Address, r *Record, t term) []byte {
 }
 
 func parseIndexKey(key []byte) (_ history.TaskHub, t term, p Position, err error) {
-	hub, rest, err := cutText(key[tableHeader:])
+	hub, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil || len(rest) < len(t) {
-		return "", t, p, errShortKey
+		return "", t, p, rows.ErrShortKey
 	}
 	p, err = parseNewest(rest[len(t):])
 	return history.TaskHub(hub), term(rest), p, err
@@ -80,7 +81,7 @@ func reindex(s Store, a Address, r *Record, from, to []term) {
 	}
 	for _, t := range to {
 		if !slices.Contains(from, t) {
-			s.Set(indexKey(a, r, t), emptyValue)
+			s.Set(indexKey(a, r, t), rows.EmptyValue)
 		}
 	}
 }
@@ -98,9 +99,9 @@ func setTags(s Store, a Address, r *Record, tags map[string]string) {
 // Backfill adds a page of stored instances to the index, from a key of [SlotStart] or of the page before. It reads
 // and writes about maxBytes. It returns the key of the next page, and [Meta].IndexedSlots.
 func Backfill(s Store, from []byte, maxBytes int) (next []byte, slots int, err error) {
-	var rows [][]byte
+	var keys [][]byte
 	rec := new(Record)
-	err = Scan(s, from, prefixEnd(from[:tableHeader]), func(key, value []byte) (bool, error) {
+	err = Scan(s, from, rows.PrefixEnd(from[:rows.TableHeader]), func(key, value []byte) (bool, error) {
 		if maxBytes <= 0 {
 			next = bytes.Clone(key)
 			return false, nil
@@ -115,15 +116,15 @@ func Backfill(s Store, from []byte, maxBytes int) (next []byte, slots int, err e
 		maxBytes -= len(key) + len(value)
 		for _, t := range rec.terms() {
 			row := indexKey(a, rec, t)
-			rows, maxBytes = append(rows, row), maxBytes-len(row)
+			keys, maxBytes = append(keys, row), maxBytes-len(row)
 		}
 		return true, nil
 	})
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, row := range rows {
-		s.Set(row, emptyValue)
+	for _, row := range keys {
+		s.Set(row, rows.EmptyValue)
 	}
 	if next == nil {
 		return nil, history.Slots, nil
@@ -134,7 +135,7 @@ func Backfill(s Store, from []byte, maxBytes int) (next []byte, slots int, err e
 
 // SlotStart returns the key at which the records of a slot begin.
 func SlotStart(partition uint32, slot int) []byte {
-	return binary.BigEndian.AppendUint16(tableKey(partition, TableInstances, 2), uint16(slot))
+	return binary.BigEndian.AppendUint16(rows.TableKey(partition, TableInstances, 2), uint16(slot))
 }
 
 func slotOfIndexed(key []byte) (history.Slot, error) {
@@ -144,5 +145,5 @@ func slotOfIndexed(key []byte) (history.Slot, error) {
 
 func describeIndexed(key []byte) (string, error) {
 	hub, t, p, err := parseIndexKey(key)
-	return fmt.Sprintf("index %s %x %s %s", hub, t[:4], clockText(p.Created), p.ID), err
+	return fmt.Sprintf("index %s %x %s %s", hub, t[:4], rows.ClockText(p.Created), p.ID), err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/tagfilter"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // indexedStore has a complete index. It keeps the lengths of lists, and counts the records that are read.
@@ -177,7 +178,7 @@ func TestCheckOfTheIndex(t *testing.T) {
 	finds("lacks index", true)
 	s.indexed(int(history.SlotOf(a.Hub, a.ID)))
 	finds("index", false)
-	s.Set(indexKey(a, r, parentTerm("q")), emptyValue)
+	s.Set(indexKey(a, r, parentTerm("q")), rows.EmptyValue)
 	finds("belongs to index", true)
 }
 
@@ -192,7 +193,7 @@ func TestJoinOfAPartialIndex(t *testing.T) {
 func TestGoldenIndex(t *testing.T) {
 	s := newIndexedStore(t)
 	a, r := s.add(1, history.Completed, "p", map[string]string{"customer": "42"})
-	s.Set(indexKey(a, r, manyTags), emptyValue)
+	s.Set(indexKey(a, r, manyTags), rows.EmptyValue)
 	datadriven.RunTest(t, "testdata/index.golden.txt", func(*testing.T, *datadriven.TestData) (text string) {
 		for _, key := range append(s.indexKeys(), string(MetaKey(7))) {
 			text += fmt.Sprintf("%x\n%x\n%s\n", key, s.rows[key], Describe([]byte(key), s.rows[key]))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // NewRecord returns the record of a new instance. It does not write it.
@@ -34,7 +35,7 @@ func NewRecord(started *history.ExecutionStarted, now time.Time) *Record {
 // ScheduleStart stores a scheduled start and arms its timer.
 func ScheduleStart(s Store, a Address, r *Record, start *InboxMessage) (Timer, error) {
 	t := Timer{Due: r.ScheduledStart, Address: a, Kind: StartTimer}
-	armTimer(s, t)
+	rows.ArmTimer(s, t)
 	r.StartArmed = true
 	return t, StoreMessages(s, a, r, []*InboxMessage{start})
 }
@@ -117,20 +118,20 @@ func setReady(s Store, a Address, r *Record) {
 	switch {
 	case ready == r.Ready:
 	case ready:
-		s.Set(readyKey(a), emptyValue)
+		s.Set(readyKey(a), rows.EmptyValue)
 	default:
 		s.Delete(readyKey(a))
 	}
 	r.Ready = ready
 }
 
-func readyKey(a Address) []byte { return instanceKey(a, TableReady, 0) }
+func readyKey(a Address) []byte { return rows.Key(a, TableReady, 0) }
 
-func customStatusKey(a Address) []byte { return instanceKey(a, TableCustomStatus, 2) }
+func customStatusKey(a Address) []byte { return rows.Key(a, TableCustomStatus, 2) }
 
 // ReadCustomStatus returns the custom status of an instance, or nil.
 func ReadCustomStatus(r Reader, a Address) (history.Payload, error) {
-	return readRow(r, customStatusKey(a))
+	return rows.Read(r, customStatusKey(a))
 }
 
 // setCustomStatus writes the custom status if it changed. It is never split in pieces, so
@@ -140,21 +141,48 @@ func setCustomStatus(s Store, a Address, r *Record, status history.Payload) erro
 		deleteCustomStatus(s, a, r)
 		return nil
 	}
-	key, size := pieceKey(customStatusKey(a), 0), uint64(len(status))+1
+	key, size := rows.PieceKey(customStatusKey(a), 0), uint64(len(status))+1
 	if size == r.CustomStatus {
 		old, err := s.Get(key)
-		if err != nil || len(old) >= rowHeader && bytes.Equal(old[rowHeader:], status) {
+		if err != nil || len(old) >= rows.PieceHeader && bytes.Equal(old[rows.PieceHeader:], status) {
 			return err
 		}
 	}
 	r.CustomStatus = size
-	s.Set(key, pieceValue(1, status))
+	s.Set(key, rows.PieceValue(1, status))
 	return nil
 }
 
 func deleteCustomStatus(s Store, a Address, r *Record) {
 	if r.CustomStatus != 0 {
 		r.CustomStatus = 0
-		s.Delete(pieceKey(customStatusKey(a), 0))
+		s.Delete(rows.PieceKey(customStatusKey(a), 0))
 	}
+}
+
+// removeNumbered deletes a row, if it is there, and counts it off.
+func removeNumbered(s Store, key []byte, count *int64) error {
+	value, err := s.Get(key)
+	if err == nil && value != nil {
+		s.Delete(key)
+		*count--
+	}
+	return err
+}
+
+// removeAll calls remove with the numbers of all rows that read finds.
+func removeAll[T any](s Store, a Address, r *Record,
+	read func(Reader, Address, func(int32, T) bool) error, remove func(Store, Address, *Record, int32) error,
+) error {
+	var numbers []int32
+	err := read(s, a, func(number int32, _ T) bool {
+		numbers = append(numbers, number)
+		return true
+	})
+	for _, number := range numbers {
+		if err == nil {
+			err = remove(s, a, r, number)
+		}
+	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // jitterOf returns a time from 0 to below most. It looks random, but depends only on what waits: a decision of an
@@ -28,7 +29,7 @@ func (x *Activity) AddJitter(a Address, taskID int32, now, next time.Time) time.
 	if !x.CloseBy.IsZero() {
 		most = min(most, x.CloseBy.Sub(next)/2)
 	}
-	return normalTime(next.Add(jitterOf(a, x.Execution, taskID, x.Attempt, most)))
+	return rows.NormalTime(next.Add(jitterOf(a, x.Execution, taskID, x.Attempt, most)))
 }
 
 // withJitter returns a new timer of an episode as it is armed.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // When an instance is rewound, its history loses its end. What was decided there may have had its
@@ -79,14 +80,14 @@ func (k *kept) fields(c *pack.Codec) {
 
 // keep writes a row, which may exist.
 func keep(s Store, r *Record, key []byte, k kept, inline int) error {
-	there, err := s.Get(pieceKey(key, 0))
+	there, err := s.Get(rows.PieceKey(key, 0))
 	if err != nil {
 		return err
 	}
 	if there == nil {
 		r.Kept++
 	}
-	setRowWithin(s, key, k.encode(), inline)
+	rows.SetWithin(s, key, k.encode(), inline)
 	return nil
 }
 
@@ -95,7 +96,7 @@ func keep(s Store, r *Record, key []byte, k kept, inline int) error {
 func keepBeside(s Store, r *Record, prefix []byte, id int32, k kept, inline int) error {
 	for ; ; id += maxPastEvents {
 		key := keptKey(prefix, id)
-		switch there, err := s.Get(pieceKey(key, 0)); {
+		switch there, err := s.Get(rows.PieceKey(key, 0)); {
 		case err != nil:
 			return err
 		case there == nil:
@@ -106,7 +107,7 @@ func keepBeside(s Store, r *Record, prefix []byte, id int32, k kept, inline int)
 
 // readKept returns a row, or nil.
 func readKept(r Reader, key []byte) (*kept, error) {
-	value, err := readRow(r, key)
+	value, err := rows.Read(r, key)
 	if err != nil || value == nil {
 		return nil, err
 	}
@@ -119,7 +120,7 @@ func readKeptByID(s Reader, r *Record, prefix []byte) (map[int32]*kept, error) {
 		return nil, nil
 	}
 	all := make(map[int32]*kept)
-	err := scanRows(s, prefix, prefixEnd(prefix), func(key, value []byte, _ int) (_ bool, err error) {
+	err := rows.ScanWhole(s, prefix, rows.PrefixEnd(prefix), func(key, value []byte, _ int) (_ bool, err error) {
 		all[keptID(key)], err = decodeKept(value)
 		return true, err
 	})
@@ -128,11 +129,11 @@ func readKeptByID(s Reader, r *Record, prefix []byte) (map[int32]*kept, error) {
 
 // deleteKept deletes a row that exists.
 func deleteKept(s Store, r *Record, key []byte) error {
-	first, err := s.Get(pieceKey(key, 0))
+	first, err := s.Get(rows.PieceKey(key, 0))
 	if err != nil {
 		return err
 	}
-	deleteRow(s, key, int(binary.BigEndian.Uint16(first[2:])))
+	rows.Delete(s, key, int(binary.BigEndian.Uint16(first[2:])))
 	r.Kept--
 	return nil
 }
@@ -153,7 +154,7 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 		return false, err
 	}
 	if len(fx.again.Outcome) > 0 {
-		outcome, err := decodeEvent(fx.again.Outcome)
+		outcome, err := rows.DecodeEvent(fx.again.Outcome)
 		if err != nil {
 			return false, err
 		}
@@ -235,7 +236,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 // keepLate keeps an outcome that the history does not get.
 func keepLate(s Store, a Address, r *Record, outcome history.Event, inline int) error {
 	id, _ := history.OutcomeOf(outcome.Body)
-	return keep(s, r, keptKey(keptPrefix(a, lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{outcome})}, inline)
+	return keep(s, r, keptKey(rows.KeptPrefix(a, lateGroup), id), kept{Outcome: history.EncodeEvents([]history.Event{outcome})}, inline)
 }
 
 // keepItemsForRewind is called before a turn cancels an activity. If [keepForRewind] will keep its result, the activity
@@ -262,7 +263,7 @@ func forgetGroup(s Store, r *Record, prefix []byte, n int) error {
 		return nil
 	}
 	r.Kept -= int64(n)
-	return deleteAll(s, prefix, prefixEnd(prefix))
+	return rows.DeleteAll(s, prefix, rows.PrefixEnd(prefix))
 }
 
 // forgetKept deletes what an instance has kept.
@@ -271,6 +272,6 @@ func forgetKept(s Store, a Address, r *Record) error {
 		return nil
 	}
 	r.Kept = 0
-	from, progress := instanceKey(a, TableKept, 0), instanceKey(a, TableProgress, 0)
-	return errors.Join(deleteAll(s, from, prefixEnd(from)), deleteAll(s, progress, prefixEnd(progress)))
+	from, progress := rows.Key(a, TableKept, 0), rows.Key(a, TableProgress, 0)
+	return errors.Join(rows.DeleteAll(s, from, rows.PrefixEnd(from)), rows.DeleteAll(s, progress, rows.PrefixEnd(progress)))
 }

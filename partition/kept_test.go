@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func charge(id int32, input string) history.Event {
@@ -83,7 +84,7 @@ func TestExecutorNamesKeptDecisions(t *testing.T) {
 func TestKeptDecisionWithoutInput(t *testing.T) {
 	s, r := rewoundCharges(t, WholeInputs, "a")
 	outcome := history.EncodeEvents([]history.Event{event(&history.TaskCompleted{TaskID: 7, Result: history.Payload("old")})})
-	if err := keep(s, r, keptKey(keptPrefix(anAddress, 0xac718f9dccd26a7f), 7), kept{Outcome: outcome}, rowBytes); err != nil {
+	if err := keep(s, r, keptKey(rows.KeptPrefix(anAddress, 0xac718f9dccd26a7f), 7), kept{Outcome: outcome}, rows.UnsplitBytes); err != nil {
 		t.Fatal(err)
 	}
 	wantResults(t, s, r, history.Episode{Decided: []history.Event{charge(1, "b")}, Compared: true}, "old")

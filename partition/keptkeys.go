@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Behind the instance, a key of [TableKept] has a group in eight bytes. It ends with the ID of a decision.
@@ -21,27 +22,19 @@ import (
 const (
 	lateGroup     = 0
 	untakenGroup  = 2
-	intentGroup   = keptIntents
+	intentGroup   = rows.KeptIntents
 	progressGroup = 6
 	triesEnd      = 1 << 48
 )
 
-// keptIntents is the first group of [TableKept] that has decisions.
-const keptIntents = 4
-
-// keptPrefix is what the keys of a group of [TableKept] begin with.
-func keptPrefix(a Address, group uint64) []byte {
-	return binary.BigEndian.AppendUint64(instanceKey(a, TableKept, 8+8+4+2), group)
-}
-
 // intentPrefix is what the keys of the decisions with an intent begin with.
 func intentPrefix(a Address, i history.Intent) []byte {
-	return binary.BigEndian.AppendUint64(keptPrefix(a, intentGroup), hashOf(i.Kind, string(i.Target), i.Name))
+	return binary.BigEndian.AppendUint64(rows.KeptPrefix(a, intentGroup), rows.Hash(i.Kind, string(i.Target), i.Name))
 }
 
 // triesPrefix is what the keys begin with that an execution has for the tries of its activities.
 func triesPrefix(a Address, e history.ExecutionID) []byte {
-	return keptPrefix(a, xxhash.Sum64String(string(e))%triesEnd&^1|8)
+	return rows.KeptPrefix(a, xxhash.Sum64String(string(e))%triesEnd&^1|8)
 }
 
 // keptKey returns the key of a row, without the number of its piece.
@@ -55,25 +48,14 @@ func keptID(key []byte) int32 { return int32(binary.BigEndian.Uint32(key[len(key
 // of the decision. It returns false for decisions that have no effect outside of the instance.
 func sameness(body history.Body, began time.Time) (uint64, bool) {
 	if b, ok := body.(*history.TimerCreated); ok {
-		return hashOf(b.Kind(), b.FireAt.Sub(began).String()) | 1, b.Step == nil // a grace is for one attempt
+		return rows.Hash(b.Kind(), b.FireAt.Sub(began).String()) | 1, b.Step == nil // a grace is for one attempt
 	}
 	i, ok := history.IntentOf(body)
 	switch {
 	case !ok:
 		return 0, false
 	case i.Kind == history.KindTaskScheduled:
-		return hashOf(i.Kind, i.Name, string(history.PayloadOf(body))) | 1, true
+		return rows.Hash(i.Kind, i.Name, string(history.PayloadOf(body))) | 1, true
 	}
-	return hashOf(i.Kind, string(i.Target), i.Name, string(history.PayloadOf(body))) | 1, true
-}
-
-// hashOf is stored in keys, so it must never change.
-func hashOf(kind history.Kind, parts ...string) uint64 {
-	d := xxhash.New() // its writes never fail
-	_, _ = d.Write([]byte{byte(kind)})
-	for _, p := range parts {
-		_, _ = d.Write(binary.BigEndian.AppendUint64(nil, uint64(len(p))))
-		_, _ = d.WriteString(p)
-	}
-	return d.Sum64()
+	return rows.Hash(i.Kind, string(i.Target), i.Name, string(history.PayloadOf(body))) | 1, true
 }

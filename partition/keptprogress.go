@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A rewound activity that has kept items at heartbeats goes on from its progress, because they are final. So the row
@@ -19,7 +20,7 @@ const maxMovedProgressBytes = 4 << 20
 // keptProgressKey is the key of the row whose Outcome is the progress for an [Activity].TaskKey. The row for "" stands
 // for all progress that was not moved yet.
 func keptProgressKey(a Address, taskKey string) []byte {
-	return keptKey(binary.BigEndian.AppendUint64(keptPrefix(a, progressGroup), hashOf(history.KindTaskScheduled, taskKey)), 0)
+	return keptKey(binary.BigEndian.AppendUint64(rows.KeptPrefix(a, progressGroup), rows.Hash(history.KindTaskScheduled, taskKey)), 0)
 }
 
 // leaveProgress deletes the progress of an activity that ends, unless a rewind may need it. The code may never get a
@@ -29,7 +30,7 @@ func leaveProgress(s Store, a Address, r *Record, taskID int32, x *Activity) err
 		s.Delete(progressKey(a, taskID))
 		return nil
 	}
-	return keep(s, r, keptProgressKey(a, ""), kept{}, rowBytes)
+	return keep(s, r, keptProgressKey(a, ""), kept{}, rows.UnsplitBytes)
 }
 
 // leftProgress is the progress that the activities of an ended instance have left.
@@ -42,7 +43,7 @@ type leftProgress struct {
 func (w *rewinding) findProgress(s Reader, allowRepeats bool) error {
 	p, bytes, dropped := &w.progress, 0, false
 	p.byKey = make(map[string]history.Payload)
-	err := readNumbered(s, w.a, TableProgress, decodeProgress, func(id int32, progress history.Payload) bool {
+	err := rows.ReadNumbered(s, w.a, TableProgress, decodeProgress, func(id int32, progress history.Payload) bool {
 		p.rows = append(p.rows, id)
 		if d := w.past.decisions[id]; d != nil && d.tries != nil && d.tries.result == nil && !d.void {
 			if sum := bytes + len(progress) - len(p.byKey[d.tries.key]); sum <= maxMovedProgressBytes {
@@ -69,7 +70,7 @@ func (w *rewinding) moveProgress() error {
 		w.Delete(progressKey(w.a, id))
 	}
 	for _, key := range slices.Sorted(maps.Keys(w.progress.byKey)) {
-		if err := keep(w, w.r, keptProgressKey(w.a, key), kept{TaskKey: key, Outcome: w.progress.byKey[key]}, rowBytes); err != nil {
+		if err := keep(w, w.r, keptProgressKey(w.a, key), kept{TaskKey: key, Outcome: w.progress.byKey[key]}, rows.UnsplitBytes); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Only the user's code can tell whether two inputs have the same value, because a codec may encode a value
@@ -16,8 +17,8 @@ import (
 
 // ReadKept returns the kept decisions of an instance that have their input.
 func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
-	table := instanceKey(a, TableKept, 0)
-	err = scanRows(r, keptPrefix(a, intentGroup), prefixEnd(table), func(key, value []byte, _ int) (bool, error) {
+	table := rows.Key(a, TableKept, 0)
+	err = rows.ScanWhole(r, rows.KeptPrefix(a, intentGroup), rows.PrefixEnd(table), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
 		if err == nil && k.hasInput() {
 			all = append(all, history.KeptDecision{
@@ -32,11 +33,6 @@ func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 		return true, err
 	})
 	return all, err
-}
-
-// KeptRange returns the range of the keys that [ReadKept] reads.
-func (a Address) KeptRange() (from, to []byte) {
-	return keptPrefix(a, keptIntents), prefixEnd(instanceKey(a, TableKept, 0))
 }
 
 // keptSearch finds the kept decisions that the decisions of one turn repeat.
@@ -65,8 +61,8 @@ func newKeptSearch(s Store, a Address, r *Record, ep history.Episode) (*keptSear
 		f.repeats[repeat.ID] = repeat.Ref
 	}
 	var err error
-	if f.hashed, err = hasRows(s, keptPrefix(a, triesEnd), prefixEnd(instanceKey(a, TableKept, 0))); err == nil && !f.compared {
-		f.whole, err = hasRows(s, keptPrefix(a, intentGroup), keptPrefix(a, intentGroup+1))
+	if f.hashed, err = hasRows(s, rows.KeptPrefix(a, triesEnd), rows.PrefixEnd(rows.Key(a, TableKept, 0))); err == nil && !f.compared {
+		f.whole, err = hasRows(s, rows.KeptPrefix(a, intentGroup), rows.KeptPrefix(a, intentGroup+1))
 	}
 	return f, err
 }
@@ -84,7 +80,7 @@ func hasRows(r Reader, from, to []byte) (found bool, err error) {
 func (f *keptSearch) take(e history.Event, began time.Time) (*kept, error) {
 	if ref, ok := f.repeats[e.ID]; ok {
 		intent, _ := history.IntentOf(e.Body)
-		return f.takeIf(append(instanceKey(f.a, TableKept, len(ref)), ref...), func(k *kept) bool {
+		return f.takeIf(append(rows.Key(f.a, TableKept, len(ref)), ref...), func(k *kept) bool {
 			if run, ok := e.Body.(*history.LocalTaskRun); ok {
 				intent = history.LocalIntent(run.Name, string(k.Intent.Target))
 			}
@@ -116,8 +112,8 @@ func (f *keptSearch) takeHashed(e history.Event, began time.Time, withInput bool
 	}
 	var row []byte
 	var best *kept
-	prefix := keptPrefix(f.a, same)
-	err := scanRows(f.s, prefix, prefixEnd(prefix), func(key, value []byte, _ int) (bool, error) {
+	prefix := rows.KeptPrefix(f.a, same)
+	err := rows.ScanWhole(f.s, prefix, rows.PrefixEnd(prefix), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
 		if err == nil && (withInput || !k.hasInput()) && (best == nil || keptID(key) == e.ID) {
 			row, best = slices.Clone(key), k
@@ -149,7 +145,7 @@ func (f *keptSearch) takeEqual(e history.Event) (*kept, error) {
 	}
 	for hash := xxhash.Sum64(input); ; {
 		if len(scan.seen[hash]) == 0 {
-			if err := scan.advance(f.s, prefixEnd(prefix), hash); err != nil || len(scan.seen[hash]) == 0 {
+			if err := scan.advance(f.s, rows.PrefixEnd(prefix), hash); err != nil || len(scan.seen[hash]) == 0 {
 				return nil, err
 			}
 		}
@@ -168,7 +164,7 @@ func (scan *intentScan) advance(r Reader, to []byte, wanted uint64) error {
 		return nil
 	}
 	scan.next = nil
-	return scanRows(r, from, to, func(key, value []byte, _ int) (bool, error) {
+	return rows.ScanWhole(r, from, to, func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
 		if err != nil {
 			return false, err
@@ -176,7 +172,7 @@ func (scan *intentScan) advance(r Reader, to []byte, wanted uint64) error {
 		hash := xxhash.Sum64(k.Input)
 		scan.seen[hash] = append(scan.seen[hash], slices.Clone(key))
 		if hash == wanted {
-			scan.next = prefixEnd(key)
+			scan.next = rows.PrefixEnd(key)
 		}
 		return hash != wanted, nil
 	})

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // LaneEnds says how far a partition is with its lanes to and from others. With those of all
@@ -23,14 +25,14 @@ func NewLaneEnds(partition uint32) *LaneEnds {
 
 // Add takes a row of the partition. Rows come in the order of their keys.
 func (e *LaneEnds) Add(key, value []byte) error {
-	if len(key) < tableHeader {
-		return errShortKey
+	if len(key) < rows.TableHeader {
+		return rows.ErrShortKey
 	}
-	rest := key[tableHeader:]
-	switch Table(key[tableHeader-1]) {
+	rest := key[rows.TableHeader:]
+	switch Table(key[rows.TableHeader-1]) {
 	case TableOutbox:
 		if len(rest) < 12 {
-			return errShortKey
+			return rows.ErrShortKey
 		}
 		to := binary.BigEndian.Uint32(rest)
 		if e.kept[to] == 0 {
@@ -38,7 +40,7 @@ func (e *LaneEnds) Add(key, value []byte) error {
 		}
 	case TableLanes:
 		if len(rest) != 5 {
-			return errShortKey
+			return rows.ErrShortKey
 		}
 		n, err := decodeLane(value)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // TestCheckLaneEnds compares the lanes of two partitions, 1 and 2. Partition 1 has sent messages 1
@@ -41,7 +42,7 @@ func TestCheckLaneEnds(t *testing.T) {
 		t.Error("the receiver is missing")
 	}
 	for _, n := range []uint64{3, 4} {
-		deleteRow(sender, outboxKey(1, 2, n), 1)
+		rows.Delete(sender, outboxKey(1, 2, n), 1)
 	}
 	for received, ok := range map[uint64]bool{3: false, 4: true} {
 		receiver := newMapStore()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // OutLane says how far a lane to another partition is. Next is the number of the next message,
@@ -22,7 +23,7 @@ const (
 )
 
 func laneKey(partition uint32, direction byte, other uint32) []byte {
-	key := append(tableKey(partition, TableLanes, 5), direction)
+	key := append(rows.TableKey(partition, TableLanes, 5), direction)
 	return binary.BigEndian.AppendUint32(key, other)
 }
 
@@ -66,8 +67,8 @@ func ReadInLane(r Reader, partition, from uint32) (InLane, error) {
 // is one of them.
 func ReadOutLanes(r Reader, partition uint32) (map[uint32]OutLane, error) {
 	lanes := make(map[uint32]OutLane)
-	from := append(tableKey(partition, TableLanes, 1), outward)
-	err := Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	from := append(rows.TableKey(partition, TableLanes, 1), outward)
+	err := Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		n, err := decodeLane(value)
 		lanes[binary.BigEndian.Uint32(key[len(key)-4:])] = OutLane{n}
 		return true, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // An entity carries out a call even if the caller has stopped waiting, and a call has no key. So the caller keeps the
@@ -20,7 +21,7 @@ func (r *Record) MayRepeat() bool { return r.Kept > 0 && r.HistoryOf != "" }
 
 // KeepLateReply keeps the reply of an entity for which the present execution does not wait any more.
 func KeepLateReply(s Store, a Address, r *Record, m *InboxMessage) error {
-	if err := keepReply(s, a, r, m, rowBytes); err != nil {
+	if err := keepReply(s, a, r, m, rows.UnsplitBytes); err != nil {
 		return err
 	}
 	return writeRecord(s, a, r)
@@ -30,7 +31,7 @@ func KeepLateReply(s Store, a Address, r *Record, m *InboxMessage) error {
 // another one may have its ID by now.
 func KeepEarlierReply(s Store, a Address, r *Record, m *InboxMessage, caller history.ExecutionID) error {
 	id, _ := history.OutcomeOf(m.Event.Body)
-	key := keptKey(keptPrefix(a, lateGroup), id)
+	key := keptKey(rows.KeptPrefix(a, lateGroup), id)
 	if there, err := readKept(s, key); err != nil || there != nil || !r.hasRoomFor(m) {
 		return err
 	}
@@ -38,7 +39,7 @@ func KeepEarlierReply(s Store, a Address, r *Record, m *InboxMessage, caller his
 		return err
 	}
 	k := kept{Outcome: history.EncodeEvents([]history.Event{m.Event}), TaskKey: history.TaskKey(caller, id)}
-	if err := keep(s, r, key, k, rowBytes); err != nil {
+	if err := keep(s, r, key, k, rows.UnsplitBytes); err != nil {
 		return err
 	}
 	return writeRecord(s, a, r)
@@ -87,7 +88,7 @@ func (w *rewinding) whyUnanswered() string {
 
 // forgetLate deletes the late outcomes. Replies to calls that stay canceled are left for a rewind that goes further back.
 func (w *rewinding) forgetLate() error {
-	prefix := keptPrefix(w.a, lateGroup)
+	prefix := rows.KeptPrefix(w.a, lateGroup)
 	used := slices.DeleteFunc(slices.Sorted(maps.Keys(w.late)), func(id int32) bool {
 		d := w.past.decisions[id]
 		return d != nil && d.Body.Kind() == history.KindEntityOperationCalled && d.row < w.cut && !d.isOpen(w.cut)

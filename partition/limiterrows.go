@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A limiter's row in [TableLimiters] has the address of [history.LimiterOwner] as its key. In [TableLimiterKeys], the
@@ -22,12 +23,12 @@ func LimiterName(a Address) string {
 }
 
 func limiterKeyKey(a Address, key string) []byte {
-	return append(append(instanceKey(a, TableLimiterKeys, len(key)+1), key...), 0)
+	return append(append(rows.Key(a, TableLimiterKeys, len(key)+1), key...), 0)
 }
 
 // ReadLimiter returns a limiter. If it has no row, its Version is 0.
 func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
-	value, err := r.Get(instanceKey(a, TableLimiters, 0))
+	value, err := r.Get(rows.Key(a, TableLimiters, 0))
 	if err == nil && value != nil {
 		l, err = decodeLimiter(value)
 	}
@@ -41,14 +42,14 @@ func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
 func WriteLimiter(s Store, a Address, l Limiter) {
 	c := pack.NewRecord(96, pack.Count(12, l.replaced[0] != 0, l.replaced[1] != 0, l.replaced[2] != 0, l.replaced[3] != 0, !l.redeclared.IsZero()))
 	l.fields(c)
-	s.Set(instanceKey(a, TableLimiters, 0), c.W.Bytes())
+	s.Set(rows.Key(a, TableLimiters, 0), c.W.Bytes())
 }
 
 // DeleteLimiter deletes a limiter with its keys.
 func DeleteLimiter(s Store, a Address) error {
-	s.Delete(instanceKey(a, TableLimiters, 0))
-	from := instanceKey(a, TableLimiterKeys, 0)
-	return deleteAll(s, from, prefixEnd(from))
+	s.Delete(rows.Key(a, TableLimiters, 0))
+	from := rows.Key(a, TableLimiterKeys, 0)
+	return rows.DeleteAll(s, from, rows.PrefixEnd(from))
 }
 
 // ScanLimiters calls fn with the limiters of a task hub, in no useful order, until it returns false.
@@ -93,14 +94,14 @@ func DeleteLimiterKey(s Store, a Address, key string) { s.Delete(limiterKeyKey(a
 
 // LimiterKeysRange returns the bounds of the rows of a limiter's keys, from one key on.
 func LimiterKeysRange(a Address, first string) (from, to []byte) {
-	return limiterKeyKey(a, first), prefixEnd(instanceKey(a, TableLimiterKeys, 0))
+	return limiterKeyKey(a, first), rows.PrefixEnd(rows.Key(a, TableLimiterKeys, 0))
 }
 
 // ParseLimiterKey reads a row of [TableLimiterKeys]. With a nil value it reads the key alone.
 func ParseLimiterKey(rowKey, value []byte) (a Address, key string, k LimiterKey, err error) {
 	a, rest, err := ParseAddress(rowKey)
 	if err == nil {
-		key, _, err = cutText(rest)
+		key, _, err = rows.CutText(rest)
 	}
 	if err == nil && value != nil {
 		k, err = decodeLimiterKey(value)
@@ -167,7 +168,7 @@ func holdFields(c *pack.Codec, h *history.Hold) {
 
 // optionalFields is an array with the fields of a value, or nil.
 func optionalFields[T any](c *pack.Codec, v **T, fields int, list func(*pack.Codec, *T)) {
-	nested(c, *v != nil, fields, func() {
+	rows.NestedField(c, *v != nil, fields, func() {
 		if *v == nil {
 			*v = new(T)
 		}
@@ -239,7 +240,7 @@ func holdText(h *history.Hold) string {
 	case h.Until.IsZero():
 		return fmt.Sprintf(" held %q", h.Reason)
 	}
-	return fmt.Sprintf(" held-until=%s by=%q %q", clockText(h.Until), h.Instance, h.Reason)
+	return fmt.Sprintf(" held-until=%s by=%q %q", rows.ClockText(h.Until), h.Instance, h.Reason)
 }
 
 // checkLimiters verifies that each key has a limiter, and that its windows are in order.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Limiter is the row of a limiter.
@@ -41,7 +42,7 @@ type LimiterKey struct {
 
 // Declare takes the rates of an activity, unless a later one has declared its own. It reports whether the row has changed.
 func (l *Limiter) Declare(r history.Rates, scheduled, now time.Time) bool {
-	if scheduled = normalTime(scheduled); !scheduled.After(l.DeclaredAt) {
+	if scheduled = rows.NormalTime(scheduled); !scheduled.After(l.DeclaredAt) {
 		return false
 	}
 	if r != l.Declared || l.Version == 0 {
@@ -57,7 +58,7 @@ const rollbackAfter = time.Minute
 // DeclareInOrder is [Limiter.Declare], except that an old release cannot raise the rates of a newer one that is in use.
 // It needs [history.EffectsLevel].
 func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool {
-	since := normalTime(scheduled).Sub(l.DeclaredAt)
+	since := rows.NormalTime(scheduled).Sub(l.DeclaredAt)
 	if since <= 0 || r == l.Declared || l.DeclaredAt.IsZero() {
 		return l.Declare(r, scheduled, now)
 	}
@@ -67,7 +68,7 @@ func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool
 	}
 	// Earlier rates soon after a change come from the release that is being replaced.
 	rollsOut := earlier && now.Sub(l.redeclared) < rollbackAfter
-	l.redeclared = normalTime(now)
+	l.redeclared = rows.NormalTime(now)
 	if last := hashOfRates(l.Declared); !rollsOut && !slices.Contains(l.replaced[:], last) {
 		copy(l.replaced[1:], l.replaced[:])
 		l.replaced[0] = last
@@ -77,7 +78,7 @@ func (l *Limiter) DeclareInOrder(r history.Rates, scheduled, now time.Time) bool
 
 // hashOfRates is stored, so it must never change. It is not 0.
 func hashOfRates(r history.Rates) int64 {
-	return int64(hashOf(0, fmt.Sprintf("%d %d %d %d %d", r.Calls.Amount, r.Calls.Window, r.Units.Amount, r.Units.Window, r.Burst))>>1 | 1)
+	return int64(rows.Hash(0, fmt.Sprintf("%d %d %d %d %d", r.Calls.Amount, r.Calls.Window, r.Units.Amount, r.Units.Window, r.Burst))>>1 | 1)
 }
 
 func allowsMore(q, than history.Quota) bool {
@@ -125,7 +126,7 @@ func withAgeOfRates(e history.Event) history.Event {
 }
 
 // newVersion uses the time, so that a limiter that was deleted repeats no version.
-func (l *Limiter) newVersion(now time.Time) { l.Version = max(l.Version+1, nanos(now)) }
+func (l *Limiter) newVersion(now time.Time) { l.Version = max(l.Version+1, rows.Nanos(now)) }
 
 // Change carries out what an operator wants, except for a deletion. k is nil unless the change is for a key.
 func (l *Limiter) Change(k *LimiterKey, c history.LimiterChange, now time.Time) {
@@ -145,7 +146,7 @@ func (l *Limiter) Change(k *LimiterKey, c history.LimiterChange, now time.Time) 
 		}
 	case c.Hold:
 		if *hold = (&history.Hold{Reason: c.Reason}); c.HoldFor > 0 {
-			(*hold).Until = normalTime(now.Add(c.HoldFor))
+			(*hold).Until = rows.NormalTime(now.Add(c.HoldFor))
 		}
 		if k != nil {
 			k.opened = l.opened

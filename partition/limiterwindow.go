@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // window remembers what a key of a limiter has granted in the last window of a quota, oldest first.
@@ -43,13 +44,13 @@ func (s span) longer(q history.Quota, now time.Time) history.Quota {
 // note notes that a quota applies now.
 func (s *span) note(q history.Quota, now time.Time) {
 	if q.Amount > 0 && s.longer(q, now) == q {
-		*s = span{q.Window, normalTime(now.Add(q.Window))}
+		*s = span{q.Window, rows.NormalTime(now.Add(q.Window))}
 	}
 }
 
 // sameCell reports whether two grants share a bucket. Those that the quota no longer counts have the cells of the span.
 func (s span) sameCell(q history.Quota, now time.Time, earlier, later int64) bool {
-	if q.Amount == 0 || later <= nanos(now)-int64(q.Window) {
+	if q.Amount == 0 || later <= rows.Nanos(now)-int64(q.Window) {
 		q = s.longer(q, now)
 	}
 	cell := max(int64(q.Window)/windowCells, 1)
@@ -61,7 +62,7 @@ func (w window) live(q history.Quota, now time.Time) window {
 	if q.Amount == 0 {
 		return nil
 	}
-	for len(w) > 0 && w[0].at <= nanos(now)-int64(q.Window) {
+	for len(w) > 0 && w[0].at <= rows.Nanos(now)-int64(q.Window) {
 		w = w[1:]
 	}
 	return w
@@ -81,10 +82,10 @@ func (w window) with(q history.Quota, s span, now, at time.Time, amount int64) w
 		return w
 	}
 	i := len(w)
-	for i > 0 && w[i-1].at > nanos(at) {
+	for i > 0 && w[i-1].at > rows.Nanos(at) {
 		i--
 	}
-	all := slices.Concat(w[:i], window{{nanos(at), min(amount, maxBucket)}}, w[i:])
+	all := slices.Concat(w[:i], window{{rows.Nanos(at), min(amount, maxBucket)}}, w[i:])
 	merged := all[:1]
 	for _, b := range all[1:] {
 		if last := &merged[len(merged)-1]; s.sameCell(q, now, last.at, b.at) {
@@ -99,8 +100,8 @@ func (w window) with(q history.Quota, s span, now, at time.Time, amount int64) w
 // without returns a window in which less was granted at a time. If that no longer counts, nothing changes.
 func (w window) without(q history.Quota, s span, now, at time.Time, amount int64) window {
 	w = w.live(s.longer(q, now), now)
-	i := slices.IndexFunc(w, func(b bucket) bool { return b.at >= nanos(at) })
-	if i < 0 || !s.sameCell(q, now, nanos(at), w[i].at) {
+	i := slices.IndexFunc(w, func(b bucket) bool { return b.at >= rows.Nanos(at) })
+	if i < 0 || !s.sameCell(q, now, rows.Nanos(at), w[i].at) {
 		return w
 	}
 	if w = slices.Clone(w); w[i].amount <= amount {
@@ -115,7 +116,7 @@ func (w window) fitsAt(q history.Quota, now time.Time, amount int64) time.Time {
 	w = w.live(q, now)
 	at := now
 	for sum := w.sum(); len(w) > 0 && sum+amount > q.Amount; w = w[1:] {
-		sum, at = sum-w[0].amount, fromNanos(w[0].at).Add(q.Window)
+		sum, at = sum-w[0].amount, rows.FromNanos(w[0].at).Add(q.Window)
 	}
 	return at
 }
@@ -125,7 +126,7 @@ func (w window) emptyAt(q history.Quota, s span) time.Time {
 	if len(w) == 0 {
 		return time.Time{}
 	}
-	return latest(fromNanos(w[len(w)-1].at).Add(q.Window), s.until)
+	return latest(rows.FromNanos(w[len(w)-1].at).Add(q.Window), s.until)
 }
 
 // Permits are spread evenly: each has a slot, one interval after that of the one before. A slot that has passed

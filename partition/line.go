@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // line collects the words of a description. Its methods leave out what is not set.
@@ -30,8 +32,6 @@ func (l *line) flag(name string, set bool) {
 
 func (l *line) time(label string, t time.Time) {
 	if !t.IsZero() {
-		l.add("%s=%s", label, clockText(t))
+		l.add("%s=%s", label, rows.ClockText(t))
 	}
 }
-
-func clockText(t time.Time) string { return t.UTC().Format("15:04:05.000") }

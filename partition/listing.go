@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Each orchestration has a row in the list of its task hub, name and status, newest first. So the
@@ -90,7 +91,7 @@ func (p Position) Compare(q Position) int {
 
 // appendNewest appends a position to a key.
 func (p Position) appendNewest(key []byte) []byte {
-	key = binary.BigEndian.AppendUint64(key, ^(uint64(nanos(p.Created)) ^ 1<<63))
+	key = binary.BigEndian.AppendUint64(key, ^(uint64(rows.Nanos(p.Created)) ^ 1<<63))
 	key = append(key, p.ID...)
 	return append(key, 0)
 }
@@ -99,27 +100,27 @@ func parseNewest(b []byte) (Position, error) {
 	if len(b) < 10 {
 		return Position{}, fmt.Errorf("%d bytes are too short for a position in a list", len(b))
 	}
-	id, rest, err := cutText(b[8:])
+	id, rest, err := rows.CutText(b[8:])
 	if err == nil && len(rest) > 0 {
 		err = fmt.Errorf("%d bytes behind a position in a list", len(rest))
 	}
-	return Position{fromNanos(int64(^binary.BigEndian.Uint64(b) ^ 1<<63)), history.InstanceID(id)}, err
+	return Position{rows.FromNanos(int64(^binary.BigEndian.Uint64(b) ^ 1<<63)), history.InstanceID(id)}, err
 }
 
 // prefix begins the keys of a list.
 func (l List) prefix(partition uint32, extra int) []byte {
-	key := tableKey(partition, TableListed, len(l.Hub)+len(l.Name)+3+extra)
+	key := rows.TableKey(partition, TableListed, len(l.Hub)+len(l.Name)+3+extra)
 	key = append(append(key, l.Hub...), 0)
 	key = append(append(key, l.Name...), 0)
 	return append(key, byte(l.Listing))
 }
 
 func parseList(b []byte) (l List, rest []byte, err error) {
-	hub, rest, err := cutText(b)
+	hub, rest, err := rows.CutText(b)
 	if err != nil {
 		return l, nil, err
 	}
-	name, rest, err := cutText(rest)
+	name, rest, err := rows.CutText(rest)
 	if err == nil && len(rest) == 0 {
 		err = fmt.Errorf("key %q has no listing", b)
 	}
@@ -138,9 +139,9 @@ func listKey(a Address, r *Record, l Listing) []byte {
 
 // endedKey is the key of an ended instance in the list by the time of the end.
 func endedKey(a Address, r *Record) []byte {
-	key := tableKey(a.Partition, TableEnded, len(a.Hub)+8+len(a.ID)+2)
+	key := rows.TableKey(a.Partition, TableEnded, len(a.Hub)+8+len(a.ID)+2)
 	key = append(append(key, a.Hub...), 0)
-	key = appendTime(key, r.Completed)
+	key = rows.AppendTime(key, r.Completed)
 	return append(append(key, a.ID...), 0)
 }
 
@@ -177,9 +178,9 @@ func list(s Store, a Address, r *Record, to Listing) error {
 		return err
 	}
 	r.Listing = to
-	s.Set(listKey(a, r, to), emptyValue)
+	s.Set(listKey(a, r, to), rows.EmptyValue)
 	if to.Status().Ended() {
-		s.Set(endedKey(a, r), []byte{emptyValue[0], emptyValue[1], byte(to.Status())})
+		s.Set(endedKey(a, r), []byte{rows.EmptyValue[0], rows.EmptyValue[1], byte(to.Status())})
 	}
 	return nil
 }
@@ -229,7 +230,7 @@ func Settle(s Store, a Address, r *Record) error {
 	r.Listing = ListingOf(r.ShownStatus(), true)
 	s.Set(listKey(a, r, r.Listing), encodeWaits(waits))
 	for _, w := range waits {
-		s.Set(waitKey(a, r, w), emptyValue)
+		s.Set(waitKey(a, r, w), rows.EmptyValue)
 	}
 	countSize(s, a, r)
 	s.Set(a.RecordKey(), r.Encode())
@@ -253,7 +254,7 @@ func ListRange(partition uint32, l List, after Position) (from, to []byte) {
 
 // rangeAfter returns the bounds of the keys that have a prefix, and then a position after p.
 func (p Position) rangeAfter(prefix []byte) (from, to []byte) {
-	from, to = prefix, prefixEnd(prefix)
+	from, to = prefix, rows.PrefixEnd(prefix)
 	if p != (Position{}) {
 		from = append(p.appendNewest(from), 0)
 	}
@@ -262,7 +263,7 @@ func (p Position) rangeAfter(prefix []byte) (from, to []byte) {
 
 // ParseListKey reads a key of a list.
 func ParseListKey(key []byte) (List, Position, error) {
-	l, rest, err := parseList(key[tableHeader:])
+	l, rest, err := parseList(key[rows.TableHeader:])
 	if err != nil {
 		return l, Position{}, err
 	}
@@ -281,26 +282,26 @@ type Ended struct {
 // first one first, until it returns false. after is the last one that the caller knows; its zero value
 // is the beginning. The zero time is no bound.
 func ReadEnded(r Reader, partition uint32, hub history.TaskHub, from, to time.Time, after Ended, fn func(Ended) (bool, error)) error {
-	prefix := append(append(tableKey(partition, TableEnded, len(hub)+9), hub...), 0)
-	first, last := prefix, prefixEnd(prefix)
+	prefix := append(append(rows.TableKey(partition, TableEnded, len(hub)+9), hub...), 0)
+	first, last := prefix, rows.PrefixEnd(prefix)
 	if !from.IsZero() {
-		first = appendTime(append([]byte(nil), prefix...), from)
+		first = rows.AppendTime(append([]byte(nil), prefix...), from)
 	}
 	if !to.IsZero() {
-		last = appendTime(append([]byte(nil), prefix...), to)
+		last = rows.AppendTime(append([]byte(nil), prefix...), to)
 	}
 	if after.ID != "" {
-		first = append(append(appendTime(append([]byte(nil), prefix...), after.Completed), after.ID...), 1)
+		first = append(append(rows.AppendTime(append([]byte(nil), prefix...), after.Completed), after.ID...), 1)
 	}
 	return Scan(r, first, last, func(key, value []byte) (bool, error) {
 		rest := key[len(prefix):]
 		if len(rest) < 10 || len(value) < 3 {
 			return false, fmt.Errorf("row %q of the ended instances is too short", key)
 		}
-		id, _, err := cutText(rest[8:])
+		id, _, err := rows.CutText(rest[8:])
 		if err != nil {
 			return false, err
 		}
-		return fn(Ended{NewAddress(partition, hub, history.InstanceID(id)), timeOfKey(rest), history.Status(value[2])})
+		return fn(Ended{NewAddress(partition, hub, history.InstanceID(id)), rows.TimeOfKey(rest), history.Status(value[2])})
 	})
 }

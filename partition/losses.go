@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Losses say how far an attempt is suspected of ending its process. Package internal/suspicion has the levels.
@@ -47,7 +48,7 @@ func RecordLosses(s Store, of Address, taskID int32, a *Activity) {
 // attempt. It returns the timers that were armed.
 func RecordHeld(s Store, of Address, taskID int32, a *Activity, until time.Time) []Timer {
 	return a.update(s, of, taskID, func() {
-		a.NextAttempt, a.MayHaveActed = normalTime(until), true
+		a.NextAttempt, a.MayHaveActed = rows.NormalTime(until), true
 		a.setLimits(until)
 	})
 }

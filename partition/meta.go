@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Meta is the partition's own record.
@@ -29,7 +30,7 @@ type Meta struct {
 }
 
 // MetaKey is the key of the partition's own record.
-func MetaKey(partition uint32) []byte { return tableKey(partition, TableMeta, 0) }
+func MetaKey(partition uint32) []byte { return rows.TableKey(partition, TableMeta, 0) }
 
 // Encode returns the stored form.
 func (m Meta) Encode() []byte {
@@ -98,14 +99,14 @@ func (c *Counts) addParked(cause int, n int64) {
 
 // Add adds n if the key is a row of one of the counted tables.
 func (c *Counts) Add(key []byte, n int64) {
-	if len(key) <= tableHeader {
+	if len(key) <= rows.TableHeader {
 		return
 	}
-	switch Table(key[tableHeader-1]) {
+	switch Table(key[rows.TableHeader-1]) {
 	case TableTimers:
 		c.Timers += n
 	case TableParked:
-		c.addParked(int(key[tableHeader]), n)
+		c.addParked(int(key[rows.TableHeader]), n)
 	}
 }
 

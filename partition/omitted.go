@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A turn must know all messages that wait, but needs only the payloads of those that it takes. So a stored message
@@ -64,13 +65,13 @@ func RestorePayload(r Reader, a Address, m *InboxMessage) error {
 	if m.omitted == 0 {
 		return nil
 	}
-	data, err := readRow(r, inboxKey(a, m.Number))
+	data, err := rows.Read(r, inboxKey(a, m.Number))
 	if err == nil && data == nil {
 		err = fmt.Errorf("message %d is missing", m.Number)
 	}
 	var stored history.Event
 	if err == nil {
-		stored, err = decodeEvent(data)
+		stored, err = rows.DecodeEvent(data)
 	}
 	if err != nil {
 		return fmt.Errorf("read inbox of %s: %w", a, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // ParkCause says why an instance cannot run on until something changes. The numbers are
@@ -72,7 +73,7 @@ func (p *Parked) fields(c *pack.Codec) {
 	if p.Why.Code != "" {
 		fields = withCode
 	}
-	nested(c, p.Cause != NotParked, fields, func() {
+	rows.NestedField(c, p.Cause != NotParked, fields, func() {
 		pack.Number(c, &p.Cause)
 		pack.Text(c, &p.Name)
 		pack.Text(c, &p.Version)
@@ -135,7 +136,7 @@ func Park(s Store, a Address, r *Record, p Parked, tried []string, waiting []*In
 
 func encodeTried(programs []string) []byte {
 	if len(programs) == 0 {
-		return emptyValue
+		return rows.EmptyValue
 	}
 	c := pack.NewRecord(8+40*len(programs), 1)
 	pack.Texts(c, &programs)
@@ -145,7 +146,7 @@ func encodeTried(programs []string) []byte {
 // DecodeTried reads the row of a parked instance: the programs whose code could not continue it.
 // Earlier versions did not record them.
 func DecodeTried(value []byte) (programs []string, err error) {
-	if len(value) <= len(emptyValue) {
+	if len(value) <= len(rows.EmptyValue) {
 		return nil, nil
 	}
 	c := pack.OpenRecord(value)
@@ -181,11 +182,11 @@ func unpark(s Store, a Address, r *Record) {
 // parkedKey is the key of a parked instance: cause, name, version, address.
 func parkedKey(a Address, p Parked) []byte {
 	key := parkedPrefix(a.Partition, p)
-	return append(key, pathOf(a)...)
+	return append(key, rows.Path(a)...)
 }
 
 func parkedPrefix(partition uint32, p Parked) []byte {
-	key := tableKey(partition, TableParked, 1+len(p.Name)+1+len(p.Version)+1+64)
+	key := rows.TableKey(partition, TableParked, 1+len(p.Name)+1+len(p.Version)+1+64)
 	key = append(key, byte(p.Cause))
 	key = append(key, p.Name...)
 	key = append(key, 0)
@@ -195,32 +196,32 @@ func parkedPrefix(partition uint32, p Parked) []byte {
 
 // ParkedRange returns the bounds of the instances that are parked for a cause.
 func ParkedRange(partition uint32, cause ParkCause) (from, to []byte) {
-	from = append(tableKey(partition, TableParked, 1), byte(cause))
-	return from, prefixEnd(from)
+	from = append(rows.TableKey(partition, TableParked, 1), byte(cause))
+	return from, rows.PrefixEnd(from)
 }
 
 // ParkedNameRange returns the bounds of the instances that are parked for the same cause,
 // name and version.
 func ParkedNameRange(partition uint32, p Parked) (from, to []byte) {
 	from = parkedPrefix(partition, p)
-	return from, prefixEnd(from)
+	return from, rows.PrefixEnd(from)
 }
 
 // ParseParkedKey returns which instance is parked, and why. The Reason is only in the
 // instance's record.
 func ParseParkedKey(key []byte) (a Address, p Parked, err error) {
-	if len(key) < tableHeader+1 {
+	if len(key) < rows.TableHeader+1 {
 		return a, p, fmt.Errorf("key %q is too short for a parked instance", key)
 	}
-	p.Cause = ParkCause(key[tableHeader])
-	rest := key[tableHeader+1:]
-	if p.Name, rest, err = cutText(rest); err != nil {
+	p.Cause = ParkCause(key[rows.TableHeader])
+	rest := key[rows.TableHeader+1:]
+	if p.Name, rest, err = rows.CutText(rest); err != nil {
 		return a, p, err
 	}
-	if p.Version, rest, err = cutText(rest); err != nil {
+	if p.Version, rest, err = rows.CutText(rest); err != nil {
 		return a, p, err
 	}
-	a, _, err = parseAddress(binary.BigEndian.Uint32(key), rest)
+	a, _, err = rows.CutAddress(binary.BigEndian.Uint32(key), rest)
 	return a, p, err
 }
 

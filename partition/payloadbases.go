@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/delta"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The record of an instance lists a few of its payloads as bases for the next ones, each with a sketch. So a payload
@@ -321,7 +322,7 @@ func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn
 		if id.episode() == w.episode { // the store does not have it yet
 			return w.rows[(id-firstPayload(w.episode))/2].Data, nil
 		}
-		return readRow(s, payloadKey(a, r.StoredAs(), id))
+		return rows.Read(s, payloadKey(a, r.StoredAs(), id))
 	}
 	row, data, err := w.encode(events)
 	if err != nil {
@@ -329,7 +330,7 @@ func recordEpisode(s Store, a Address, r *Record, events []history.Event, t Turn
 	}
 	fx.Row, fx.Payloads, r.bases = data, w.rows, w.bases
 	writePayloads(s, a, r.StoredAs(), w.rows)
-	setRow(s, historyKey(a, r.StoredAs(), r.Episodes), data)
+	rows.Set(s, historyKey(a, r.StoredAs(), r.Episodes), data)
 	size := r.historySize()
 	size.add(row)
 	r.setHistorySize(size)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/delta"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // PayloadCache has a few whole payloads of one instance. It only saves reads, so its owner may drop it at any time.
@@ -65,7 +66,7 @@ type payloadReader struct {
 }
 
 func storedPayloads(r Reader, a Address, e history.ExecutionID) func(payloadID) ([]byte, error) {
-	return func(id payloadID) ([]byte, error) { return readRow(r, payloadKey(a, e, id)) }
+	return func(id payloadID) ([]byte, error) { return rows.Read(r, payloadKey(a, e, id)) }
 }
 
 // read returns a payload, and adds it to the cache.
@@ -198,7 +199,7 @@ func (h *HistoryReader) fill(r Reader, row episodeRow) (size int, err error) {
 		if row := h.unapplied[id]; row != nil {
 			return row, nil
 		}
-		return readRow(r, payloadKey(h.Address, h.Execution, id))
+		return rows.Read(r, payloadKey(h.Address, h.Execution, id))
 	}}
 	for _, ref := range wanted {
 		p, err := payloads.read(ref)

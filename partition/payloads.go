@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A large payload is not in the row of its episode. It has a row of its own, which is either whole or a difference
@@ -85,7 +86,7 @@ func cutRefs(row []byte) (refs []payloadRef, events []byte, err error) {
 	for n, last := c.R.Array(), -1; n > 0 && c.R.Err() == nil; n-- {
 		c.Array(5)
 		ref := payloadRef{int(c.R.Int()), payloadID(c.R.Int()) | payloadBit, int(c.R.Int()), int(c.R.Int()), uint64(c.R.Int())}
-		if ref.event <= last || ref.size <= 0 || ref.size > maxRowBytes || ref.stored < 0 || ref.stored > ref.size {
+		if ref.event <= last || ref.size <= 0 || ref.size > rows.MaxBytes || ref.stored < 0 || ref.stored > ref.size {
 			c.R.Fail("invalid reference")
 		}
 		refs, last = append(refs, ref), ref.event
@@ -142,20 +143,20 @@ func (r *Record) WholeBytes() int64 { return r.Bytes + r.Saved }
 func (r *Record) ReplayBytes() int64 { return r.Bytes + r.Saved - r.SavedSent }
 
 // writePayloads writes the rows of an episode's payloads. As with a long row, few bytes are in the entry itself.
-func writePayloads(s Store, a Address, e history.ExecutionID, rows []PayloadRow) {
+func writePayloads(s Store, a Address, e history.ExecutionID, payloads []PayloadRow) {
 	size := 0
-	for _, row := range rows {
-		size += len(row.Data) + len(pathOf(a)) + len(e)
+	for _, row := range payloads {
+		size += len(row.Data) + len(rows.Path(a)) + len(e)
 	}
 	to := s
-	if size > rowBytes {
-		key := payloadKey(a, e, payloadID(rows[0].ID))
-		marker := unfinishedKey(a.Partition, key[:len(key)-episodeShift/8])
-		s.WriteAhead(marker, []byte{rowVersion, rowFlags})
+	if size > rows.UnsplitBytes {
+		key := payloadKey(a, e, payloadID(payloads[0].ID))
+		marker := rows.UnfinishedKey(a.Partition, key[:len(key)-episodeShift/8])
+		s.WriteAhead(marker, []byte{rows.Version, rows.Flags})
 		defer s.Delete(marker)
 		to = allAhead{s}
 	}
-	for _, row := range rows {
-		setRow(to, payloadKey(a, e, payloadID(row.ID)), row.Data)
+	for _, row := range payloads {
+		rows.Set(to, payloadKey(a, e, payloadID(row.ID)), row.Data)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // agent is an instance whose turns a test decides. It remembers the whole events, as a second opinion.
@@ -220,7 +221,7 @@ func vary(rng *rand.Rand, earlier []history.Payload) history.Payload {
 	case 0:
 		return words(rng, 10+rng.IntN(2*largePayloadBytes))
 	case 1:
-		return words(rng, []int{largePayloadBytes - 1, largePayloadBytes, 20_000, 20_000, rowBytes + 1}[rng.IntN(5)])
+		return words(rng, []int{largePayloadBytes - 1, largePayloadBytes, 20_000, 20_000, rows.UnsplitBytes + 1}[rng.IntN(5)])
 	case 2, 3:
 		return b
 	case 4, 5:
@@ -410,9 +411,9 @@ func TestDamagedPayloads(t *testing.T) {
 	g := shortConversation(t)
 	want := history.EncodeEvents(g.want[2])
 	for _, id := range []payloadID{firstPayload(0), firstPayload(1) | 1, firstPayload(2) | 1} {
-		key := string(pieceKey(payloadKey(anAddress, "x1", id), 0))
+		key := string(rows.PieceKey(payloadKey(anAddress, "x1", id), 0))
 		row := g.s.rows[key]
-		for i := rowHeader; i < len(row); i++ {
+		for i := rows.PieceHeader; i < len(row); i++ {
 			for _, bit := range []byte{1, 0x80} {
 				row[i] ^= bit
 				if events, err := ReadEpisode(g.s, anAddress, "x1", 2); err == nil && !bytes.Equal(history.EncodeEvents(events), want) {
@@ -430,7 +431,7 @@ func TestDamagedPayloads(t *testing.T) {
 		}
 		g.s.rows[key] = row
 	}
-	setRow(g.s, payloadKey(anAddress, "x1", firstPayload(2)+2), []byte("stray"))
+	rows.Set(g.s, payloadKey(anAddress, "x1", firstPayload(2)+2), []byte("stray"))
 	if v, err := g.check(); len(v) != 1 {
 		t.Errorf("the check finds %v for a row without an event: %v", v, err)
 	}
@@ -448,7 +449,7 @@ func TestPayloadsOfALostTurn(t *testing.T) {
 	g, rng := shortConversation(t), rand.New(rand.NewPCG(1, 1))
 	before, r := g.s.clone(), *g.r
 	apply(t, aheadOnly{g.s}, &r, Turn{Began: at(0), Payloads: g.cache, Episode: history.Episode{Decided: []history.Event{
-		{ID: 3, Body: call(words(rng, 5000))}, {ID: 4, Body: call(words(rng, 2*rowBytes))},
+		{ID: 3, Body: call(words(rng, 5000))}, {ID: 4, Body: call(words(rng, 2*rows.UnsplitBytes))},
 	}}})
 	if v, err := g.check(); err != nil || len(v) > 0 || len(g.s.rows) < len(before.rows)+5 {
 		t.Errorf("%d rows went ahead: %v %v", len(g.s.rows)-len(before.rows), v, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A run in a queue asks the queue's owner for a place, and has no turn before the grant. The entry that ends it sends
@@ -68,14 +69,14 @@ func placeFields(c *pack.Codec, v **Place) {
 	if p := *v; p != nil && (p.Age != 0 || p.away || p.Displaced) {
 		n = 14
 	}
-	nested(c, *v != nil, n, func() {
+	rows.NestedField(c, *v != nil, n, func() {
 		if *v == nil {
 			*v = new(Place)
 		}
 		p := *v
 		pack.Text(c, &p.Entry.Queue)
 		pack.Text(c, &p.Entry.Key)
-		shared(c, &p.Entry.Limits)
+		rows.ValueField(c, &p.Entry.Limits)
 		pack.Text(c, &p.Ticket.Run)
 		pack.Number(c, &p.Ticket.Number)
 		pack.Number(c, &p.State)
@@ -179,7 +180,7 @@ func AskAhead(m *OutboxMessage, now time.Time) (*OutboxMessage, error) {
 	}
 	note.Asked = true
 	m.Event.Extra = note.Extra()
-	again := rewinds || isAgain(m) || note.QueueAge != 0
+	again := rewinds || rows.IsAgain(m) || note.QueueAge != 0
 	return new(MessageToQueue(Address{Hub: m.Hub, ID: m.From}, &history.QueueMessage{
 		Op: history.QueueAsk, Entry: *started.Queue, Ticket: history.Ticket{Run: started.ExecutionID}, For: m.To,
 		MayRefuse: !rewinds, Tentative: true, Age: note.QueueAge, Again: again, OldLimits: again,
@@ -201,9 +202,9 @@ func EnterQueue(s Store, a Address, r *Record, answer *history.QueueMessage, now
 // armDeadline arms the deadline of a run that has not begun. Later, its code has a timer for that.
 func armDeadline(s Store, a Address, r *Record, fx *Effects) {
 	if !r.Deadline.IsZero() {
-		r.Place.Until = normalTime(r.Deadline)
+		r.Place.Until = rows.NormalTime(r.Deadline)
 		t := r.Place.timer(a)
-		armTimer(s, t)
+		rows.ArmTimer(s, t)
 		fx.Armed = append(fx.Armed, t)
 	}
 }

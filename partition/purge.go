@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A purge deletes an instance with the answers to its requests. So nothing remembers that a request was
@@ -45,17 +46,17 @@ func EmptyEntity(s Store, a Address, r *Record) error {
 		return fmt.Errorf("empty %s: %w", a, err)
 	}
 	var timers [][]byte
-	from := instanceKey(a, TableSignals, 0)
-	err := scanRows(s, from, prefixEnd(from), func(row, data []byte, _ int) (bool, error) {
-		_, id, err := parseNumberedKey(row)
+	from := rows.Key(a, TableSignals, 0)
+	err := rows.ScanWhole(s, from, rows.PrefixEnd(from), func(row, data []byte, _ int) (bool, error) {
+		_, id, err := rows.ParseNumberedKey(row)
 		if err != nil {
 			return false, err
 		}
-		event, err := decodeEvent(data)
+		event, err := rows.DecodeEvent(data)
 		if err != nil {
 			return false, err
 		}
-		due := normalTime(event.Body.(*history.EntityOperationSignaled).ScheduledTime)
+		due := rows.NormalTime(event.Body.(*history.EntityOperationSignaled).ScheduledTime)
 		timers = append(timers, Timer{Due: due, Address: a, Kind: SignalTimer, ID: id}.Key())
 		return true, nil
 	})
@@ -63,7 +64,7 @@ func EmptyEntity(s Store, a Address, r *Record) error {
 		s.Delete(timer)
 	}
 	if err == nil {
-		err = deleteAll(s, from, prefixEnd(from))
+		err = rows.DeleteAll(s, from, rows.PrefixEnd(from))
 	}
 	if err != nil {
 		return fmt.Errorf("delete the scheduled operations of %s: %w", a, err)
@@ -87,7 +88,7 @@ func forgetRequests(s Store, a Address, since time.Time) (newest time.Time, err 
 }
 
 func purgedKey(partition uint32, slot history.Slot) []byte {
-	return binary.BigEndian.AppendUint16(tableKey(partition, TablePurged, 2), uint16(slot))
+	return binary.BigEndian.AppendUint16(rows.TableKey(partition, TablePurged, 2), uint16(slot))
 }
 
 // SetPurged writes until when the requests were first sent whose answers were purged in a slot. The zero
@@ -113,21 +114,21 @@ func ReadPurged(r Reader, partition uint32) (map[history.Slot]time.Time, error) 
 }
 
 func parsePurged(key, value []byte) (slot history.Slot, sent time.Time, err error) {
-	if len(key) != tableHeader+2 {
-		return 0, sent, errShortKey
+	if len(key) != rows.TableHeader+2 {
+		return 0, sent, rows.ErrShortKey
 	}
 	sent, err = decodeDue(value)
-	return history.Slot(binary.BigEndian.Uint16(key[tableHeader:])), sent, err
+	return history.Slot(binary.BigEndian.Uint16(key[rows.TableHeader:])), sent, err
 }
 
 func describePurged(key, value []byte) (string, error) {
-	if len(key) != tableHeader+2 {
-		return "", errShortKey
+	if len(key) != rows.TableHeader+2 {
+		return "", rows.ErrShortKey
 	}
-	text := fmt.Sprintf("purged slot %d", binary.BigEndian.Uint16(key[tableHeader:]))
+	text := fmt.Sprintf("purged slot %d", binary.BigEndian.Uint16(key[rows.TableHeader:]))
 	if value == nil {
 		return text, nil
 	}
 	_, sent, err := parsePurged(key, value)
-	return text + ": " + clockText(sent), err
+	return text + ": " + rows.ClockText(sent), err
 }

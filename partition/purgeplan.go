@@ -102,7 +102,7 @@ func (s *planner) AddSize(key []byte, bytes int64) {
 // A plan has time to delete rows one by one, until its keys have plannedBytes.
 const plannedBytes = 128 << 10
 
-// SingleDeletes serves [singleDeletes].
+// SingleDeletes serves [rows.SingleDeletes].
 func (s *planner) SingleDeletes(prefix []byte) int {
 	return (plannedBytes - s.plan.bytes) / (len(prefix) + 16)
 }

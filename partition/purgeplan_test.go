@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func TestPlanReadsNoPayloads(t *testing.T) {
-	for _, c := range []struct{ steps, bytes, ranges int }{{5, 20_000, 0}, {2, rowBytes + 1, 0}, {100, 3000, 0}, {1500, 2100, 1}} {
+	for _, c := range []struct{ steps, bytes, ranges int }{{5, 20_000, 0}, {2, rows.UnsplitBytes + 1, 0}, {100, 3000, 0}, {1500, 2100, 1}} {
 		random := rand.NewChaCha8([32]byte{})
 		next := func() history.Payload {
 			p := make([]byte, c.bytes)
@@ -45,11 +46,11 @@ func TestPlanReadsNoPayloads(t *testing.T) {
 func TestPlanSkipsLongEpisode(t *testing.T) {
 	g := newAgent(t, new(PayloadCache), nil, call(nil))
 	g.turn(nil, &history.ExecutionCompleted{Status: history.Completed})
-	setRow(g.s, historyKey(anAddress, g.r.StoredAs(), 0), make([]byte, 2*rangeBytes))
+	rows.Set(g.s, historyKey(anAddress, g.r.StoredAs(), 0), make([]byte, 2*rows.RangeBytes))
 	reader := &countingReader{Reader: g.s}
 	plan, err := newBatch().Plan(reader, anAddress, g.r, time.Time{})
 	must(t, err)
-	if plan.Apply(g.s, g.r); reader.bytes > rowBytes || len(g.s.rows) > 0 {
+	if plan.Apply(g.s, g.r); reader.bytes > rows.UnsplitBytes || len(g.s.rows) > 0 {
 		t.Errorf("read %d bytes, and left %d rows", reader.bytes, len(g.s.rows))
 	}
 }
@@ -61,7 +62,7 @@ type wideScans struct {
 }
 
 func (w *wideScans) Scan(from, to []byte, fn func(key, value []byte) bool) error {
-	if len(to) <= tableHeader+minuteBytes {
+	if len(to) <= rows.TableHeader+minuteBytes {
 		w.count++
 	}
 	return w.Reader.Scan(from, to, fn)

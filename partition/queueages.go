@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // In a queue that cancels, the newest runs of a key stay. A run displaces others only when its start is confirmed.
@@ -25,7 +26,7 @@ func (f *floorRow) fields(c *pack.Codec) { pack.Number(c, &f.age) }
 
 // floorKey is that of a floor that was noted at a time.
 func (k queueKeys) floorKey(at history.QueueAge, key string) []byte {
-	return appendText(binary.BigEndian.AppendUint64(instanceKey(k.owner, tableQueueFloors, 9+len(key)), uint64(at/floorPeriod)), key)
+	return appendText(binary.BigEndian.AppendUint64(rows.Key(k.owner, rows.TableQueueFloors, 9+len(key)), uint64(at/floorPeriod)), key)
 }
 
 // advanceAge makes lastAge a new one.
@@ -35,7 +36,7 @@ func (o *queueOwner) advanceAge() error {
 	if was == 0 || was/floorPeriod == o.lastAge/floorPeriod {
 		return nil
 	}
-	return deleteAll(o.store, o.floorKey(0, ""), o.floorKey(o.lastAge-floorPeriod, ""))
+	return rows.DeleteAll(o.store, o.floorKey(0, ""), o.floorKey(o.lastAge-floorPeriod, ""))
 }
 
 func (o *queueOwner) readFloor(key string) (history.QueueAge, error) {

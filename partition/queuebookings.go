@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A run with a start time asks for its place at that time, but its partition may be late. So it books when it is
@@ -64,7 +65,7 @@ func (b *bookingRow) fields(c *pack.Codec) {
 }
 
 func (k queueKeys) bookingKey(key string, at history.QueueAge, t ticketName) []byte {
-	row := appendText(instanceKey(k.owner, tableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
+	row := appendText(rows.Key(k.owner, rows.TableQueueBookings, len(key)+len(t.instance)+len(t.run)+10), key)
 	return append(appendText(binary.BigEndian.AppendUint64(row, uint64(at)), t.instance), t.run...)
 }
 

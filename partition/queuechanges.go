@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The reasons why [ChangeQueue] does nothing.
@@ -84,7 +85,7 @@ func changeQueueSettings(s *history.QueueSettings, c history.QueueChange) {
 	}
 }
 
-var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, tableQueueFloors, tableQueueBookings}
+var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings}
 
 // DeleteIdleQueues deletes some queues of a task hub that have no runs, and returns how many.
 func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, error) {
@@ -106,8 +107,8 @@ func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, erro
 
 func deleteQueue(s Store, a QueueAddress) error {
 	for _, t := range queueTables {
-		from := instanceKey(a.keys().owner, t, 0)
-		if err := deleteAll(s, from, prefixEnd(from)); err != nil {
+		from := rows.Key(a.keys().owner, t, 0)
+		if err := rows.DeleteAll(s, from, rows.PrefixEnd(from)); err != nil {
 			return fmt.Errorf("delete queue %s: %w", a, err)
 		}
 	}

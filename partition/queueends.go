@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A run and its place do not end at the same moment.
@@ -154,9 +155,9 @@ func (o *queueOwner) awaitStrays(k *queueKeyRow, id history.InstanceID, stands q
 		if err := o.advanceAge(); err != nil {
 			return err
 		}
-		timer := Timer{Due: normalTime(o.now.Add(history.QueueGrace - s.Age)), Address: o.owner, Kind: QueueTimer, ID: int32(o.lastAge & (1<<31 - 1))}
+		timer := Timer{Due: rows.NormalTime(o.now.Add(history.QueueGrace - s.Age)), Address: o.owner, Kind: QueueTimer, ID: int32(o.lastAge & (1<<31 - 1))}
 		timer.Step = &history.AwaitedStep{Name: k.name + "\x00" + string(id) + "\x00" + string(t.run), Child: s.Instance, Local: s.Instance == ""}
-		armTimer(o.store, timer)
+		rows.ArmTimer(o.store, timer)
 		o.armed = append(o.armed, timer)
 		t.graces++
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // ListedQueue is what [ScanQueues] finds.
@@ -24,7 +25,7 @@ type ListedQueue struct {
 func ScanQueues(r Reader, after QueueAddress, fn func(ListedQueue) bool) error {
 	from, to := TableRange(after.Partition, TableQueues)
 	if after.Name != "" {
-		from = prefixEnd(after.keys().queueKey())
+		from = rows.PrefixEnd(after.keys().queueKey())
 	}
 	return Scan(r, from, to, func(key, value []byte) (bool, error) {
 		var q queueRow
@@ -137,8 +138,8 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 		}
 	case !q.hasRoom():
 		state, p.Limit = history.QueueAllFull, l.InAll
-		prefix := append(instanceKey(q.owner, TableQueueOrder, 1), byte(standsHolding))
-		holders, err = q.holdersIn(prefix, prefixEnd(prefix), q.holding)
+		prefix := append(rows.Key(q.owner, TableQueueOrder, 1), byte(standsHolding))
+		holders, err = q.holdersIn(prefix, rows.PrefixEnd(prefix), q.holding)
 	}
 	var ended []history.InstanceID
 	for _, h := range holders {
@@ -155,7 +156,7 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 // waitingTicket returns a ticket with which an instance waits, or nil.
 func (q *storedQueue) waitingTicket(key string, id history.InstanceID) (found *ticketRow, err error) {
 	from := q.ticketKey(key, ticketName{instance: id})
-	err = Scan(q.reader, from, prefixEnd(from), func(_, value []byte) (bool, error) {
+	err = Scan(q.reader, from, rows.PrefixEnd(from), func(_, value []byte) (bool, error) {
 		t := &ticketRow{}
 		err := decodeQueueRecord(value, t)
 		if t.stands < standsHolding {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The keys of a queue's rows begin like those of an instance with the ID [history.QueueOwner]. They continue with:
@@ -51,23 +52,23 @@ func parseQueueKey(key []byte) (QueueAddress, []byte, error) {
 
 func appendText[T ~string](key []byte, text T) []byte { return append(append(key, text...), 0) }
 
-func (k queueKeys) queueKey() []byte { return instanceKey(k.owner, TableQueues, 0) }
+func (k queueKeys) queueKey() []byte { return rows.Key(k.owner, TableQueues, 0) }
 
 func (k queueKeys) keyKey(key string) []byte {
-	return appendText(instanceKey(k.owner, TableQueueKeys, len(key)+1), key)
+	return appendText(rows.Key(k.owner, TableQueueKeys, len(key)+1), key)
 }
 
 func (k queueKeys) ticketKey(key string, t ticketName) []byte {
-	row := instanceKey(k.owner, TableTickets, len(key)+len(t.instance)+len(t.run)+2)
+	row := rows.Key(k.owner, TableTickets, len(key)+len(t.instance)+len(t.run)+2)
 	return append(appendText(appendText(row, key), t.instance), t.run...)
 }
 
 func (k queueKeys) orderPrefix(s queueStanding, key string) []byte {
-	return appendText(append(instanceKey(k.owner, TableQueueOrder, len(key)+2), byte(s)), key)
+	return appendText(append(rows.Key(k.owner, TableQueueOrder, len(key)+2), byte(s)), key)
 }
 
 func (k queueKeys) turnPrefix(s queueStanding) []byte {
-	return append(instanceKey(k.owner, TableQueueTurns, 1), byte(s))
+	return append(rows.Key(k.owner, TableQueueTurns, 1), byte(s))
 }
 
 // queueStanding says in which line of its key a run stands. The numbers are stored.
@@ -141,7 +142,7 @@ func (l *queueLine) front(r Reader, prefix []byte) ([]byte, error) {
 }
 
 func (l *queueLine) fields(c *pack.Codec) {
-	nested(c, l.count > 0, 4, func() { // an empty line begins again at 0
+	rows.NestedField(c, l.count > 0, 4, func() { // an empty line begins again at 0
 		pack.Number(c, &l.first)
 		pack.Number(c, &l.next)
 		pack.Number(c, &l.count)
@@ -204,7 +205,7 @@ func (q *queueRow) fieldCount() int {
 }
 
 func (q *queueRow) fields(c *pack.Codec) {
-	nested(c, q.declared != nil, 4, func() {
+	rows.NestedField(c, q.declared != nil, 4, func() {
 		if q.declared == nil {
 			q.declared = &history.QueueLimits{}
 		}
@@ -231,7 +232,7 @@ func (q *queueRow) fields(c *pack.Codec) {
 
 // queueSettingsField stores a limit that is not set as -1.
 func queueSettingsField(c *pack.Codec, s *history.QueueSettings) {
-	nested(c, *s != history.QueueSettings{}, 4, func() {
+	rows.NestedField(c, *s != history.QueueSettings{}, 4, func() {
 		for _, limit := range []**int{&s.PerKey, &s.InAll, &s.MaxWaiting} {
 			n := limitOr(*limit, -1)
 			if pack.Number(c, &n); c.R != nil && n >= 0 {
@@ -286,7 +287,7 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 		k.lines[i].fields(c)
 	}
 	pack.Number(c, &k.evicted)
-	nested(c, k.hasTurn, 2, func() {
+	rows.NestedField(c, k.hasTurn, 2, func() {
 		k.hasTurn = true
 		pack.Number(c, &k.turnIn)
 		pack.Number(c, &k.turn)
@@ -300,7 +301,7 @@ func (k *queueKeyRow) fields(c *pack.Codec) {
 	pack.Number(c, &k.echoes)
 	pack.Number(c, &k.covered)
 	pack.Number(c, &k.starters)
-	items(c, &k.floors, (*pendingFloor).fields)
+	rows.ItemsField(c, &k.floors, (*pendingFloor).fields)
 	if c.R != nil && k.turnIn >= standsHolding {
 		c.R.Fail("a key has a turn in a line that does not exist")
 	}
@@ -411,8 +412,8 @@ func (q *storedQueue) readKey(name string) (k *queueKeyRow, err error) {
 
 // scanKeys calls fn with the keys from a name on, until it returns false.
 func (q *storedQueue) scanKeys(from string, fn func(*queueKeyRow) bool) error {
-	prefix := instanceKey(q.owner, TableQueueKeys, 0)
-	return Scan(q.reader, q.keyKey(from), prefixEnd(prefix), func(key, value []byte) (bool, error) {
+	prefix := rows.Key(q.owner, TableQueueKeys, 0)
+	return Scan(q.reader, q.keyKey(from), rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
 		k := &queueKeyRow{name: string(key[len(prefix) : len(key)-1]), stored: true}
 		err := decodeQueueRecord(value, k)
 		return err == nil && fn(k), err

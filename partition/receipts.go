@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The key of a receipt continues with a day, the slot of the instance, and a hash of task hub, instance and
@@ -28,13 +29,13 @@ const (
 func dayOf(t time.Time) uint32 { return uint32(min(max(t.Unix()/(24*60*60), 0), 1<<31-1)) }
 
 func receiptsOfDay(partition, day uint32) []byte {
-	return binary.BigEndian.AppendUint32(tableKey(partition, TableReceipts, dayBytes+2+receiptHashBytes), day)
+	return binary.BigEndian.AppendUint32(rows.TableKey(partition, TableReceipts, dayBytes+2+receiptHashBytes), day)
 }
 
 // receiptName returns the end of a receipt's key.
 func receiptName(a Address, request string) []byte {
-	hash := sha256.Sum256([]byte(pathOf(a) + request))
-	return append([]byte(pathOf(a)[:2]), hash[:receiptHashBytes]...)
+	hash := sha256.Sum256([]byte(rows.Path(a) + request))
+	return append([]byte(rows.Path(a)[:2]), hash[:receiptHashBytes]...)
 }
 
 // SetReceipt stores the receipt for a request at the time now.
@@ -74,10 +75,10 @@ func ReadReceipt(r Reader, a Address, request string, sent, since, until time.Ti
 // ForgetReceipts deletes the receipts and replies of the days that ended before a time. The same entry must write a partition
 // clock from which requests of that time are refused.
 func ForgetReceipts(s Store, partition uint32, before time.Time) error {
-	if err := deleteAll(s, repliesOfDay(partition, 0), repliesOfDay(partition, dayOf(before))); err != nil {
+	if err := rows.DeleteAll(s, repliesOfDay(partition, 0), repliesOfDay(partition, dayOf(before))); err != nil {
 		return err
 	}
-	return deleteAll(s, receiptsOfDay(partition, 0), receiptsOfDay(partition, dayOf(before)))
+	return rows.DeleteAll(s, receiptsOfDay(partition, 0), receiptsOfDay(partition, dayOf(before)))
 }
 
 func decodeReceipt(value []byte) (*Receipt, error) {
@@ -96,10 +97,10 @@ func (x *Receipt) fields(c *pack.Codec) {
 
 // parseReceiptKey returns the day of a receipt, and what [receiptName] has returned.
 func parseReceiptKey(key []byte) (day uint32, name []byte, err error) {
-	if want := tableHeader + dayBytes + 2 + receiptHashBytes; len(key) != want {
+	if want := rows.TableHeader + dayBytes + 2 + receiptHashBytes; len(key) != want {
 		return 0, nil, fmt.Errorf("key has %d bytes, not %d", len(key), want)
 	}
-	return binary.BigEndian.Uint32(key[tableHeader:]), key[tableHeader+dayBytes:], nil
+	return binary.BigEndian.Uint32(key[rows.TableHeader:]), key[rows.TableHeader+dayBytes:], nil
 }
 
 // checkReceipts verifies the receipts. A request may succeed again when its first receipt is out of sight.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Record is the record of an instance. It is small: input and output are in the history.
@@ -219,10 +220,10 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Bool(&r.StartArmed)
 	r.Parked.fields(c)
 	pack.Number(c, &r.CustomStatus)
-	tagsField(c, &r.Tags)
+	rows.TagsField(c, &r.Tags)
 	pack.Text(c, &r.Trace.Parent)
 	pack.Number(c, &r.Children)
-	shared(c, &r.Parent)
+	rows.ValueField(c, &r.Parent)
 	pack.Texts(c, &r.Awaits)
 	pack.Number(c, &r.Buffered)
 	pack.Text(c, &r.FirstExecution)
@@ -246,45 +247,42 @@ func (r *Record) fields(c *pack.Codec) {
 	c.Time(&r.Suspended)
 	pack.Text(c, &r.SuspendReason)
 	pack.Text(c, &r.HistoryOf)
-	values(c, &r.Untaken)
+	rows.ValuesField(c, &r.Untaken)
 	pack.Number(c, &r.Kept)
 	c.Time(&r.LockedSince)
-	shared(c, &r.Worker)
-	values(c, &r.Retries)
-	values(c, &r.Skipped)
+	rows.ValueField(c, &r.Worker)
+	rows.ValuesField(c, &r.Retries)
+	rows.ValuesField(c, &r.Skipped)
 	pack.Number(c, &r.BufferedBytes)
 	placeFields(c, &r.Place)
 	pack.Number(c, &r.Saved)
 	pack.Number(c, &r.SavedSent)
-	items(c, &r.bases, (*payloadBase).fields)
+	rows.ItemsField(c, &r.bases, (*payloadBase).fields)
 	r.Streams.fields(c)
 	pack.Number(c, &r.Writer)
 	pack.Text(c, &r.Undone)
 	c.Bool(&r.LetFail)
 	pack.Number(c, &r.UntriedIn)
-	shared(c, &r.strays)
+	rows.ValueField(c, &r.strays)
 	c.Bool(&r.hasSaga)
 	c.Bool(&r.BelowSaga)
 	pack.Text(c, &r.Look)
 	pack.Texts(c, &r.Looked)
-	values(c, &r.Restarts)
+	rows.ValuesField(c, &r.Restarts)
 	pack.Number(c, &r.Unread)
-	values(c, &r.OldestUnread)
+	rows.ValuesField(c, &r.OldestUnread)
 	pack.Number(c, &r.unlistedUpdates)
 	pack.Number(c, &r.Caller)
-	items(c, &r.Earlier, (*Earlier).fields)
+	rows.ItemsField(c, &r.Earlier, (*Earlier).fields)
 	c.Bool(&r.AdoptedInFirst)
 	c.Bool(&r.WasUnclear)
 	c.Bool(&r.FollowsUnclear)
 	checksField(c, &r.checks)
 	pack.Number(c, &r.Edition)
-	shared(c, &r.Overrun)
+	rows.ValueField(c, &r.Overrun)
 	pack.Number(c, &r.DroppedEvents)
 	c.Bool(&r.repeated)
 }
-
-// RecordKey is the key of the instance's record.
-func (a Address) RecordKey() []byte { return instanceKey(a, TableInstances, 0) }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
 func ReadRecord(r Reader, a Address) (*Record, error) {

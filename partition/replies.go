@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The reply to an update with a message ID stays as long as its receipt. But it has data of users, so its key names
@@ -38,7 +39,7 @@ func MessageRequest(kind history.Kind, name, id string) string {
 // IsMessageRequest reports whether [MessageRequest] has made a request ID.
 func IsMessageRequest(request string) bool { return strings.HasPrefix(request, messageMark) }
 
-// keptReply is a row of [tableReplies].
+// keptReply is a row of [rows.TableReplies].
 type keptReply struct {
 	event   []byte // empty: there is no reply yet
 	refused bool
@@ -82,15 +83,15 @@ func readKeptReply(r Reader, key []byte) (k keptReply, found bool, err error) {
 }
 
 func repliesOfDay(partition, day uint32) []byte {
-	return binary.BigEndian.AppendUint32(tableKey(partition, tableReplies, dayBytes), day)
+	return binary.BigEndian.AppendUint32(rows.TableKey(partition, rows.TableReplies, dayBytes), day)
 }
 
 func repliesKey(a Address, day uint32) []byte {
-	return append(repliesOfDay(a.Partition, day), pathOf(a)...)
+	return append(repliesOfDay(a.Partition, day), rows.Path(a)...)
 }
 
 func keptReplyKey(a Address, request string, sent time.Time) []byte {
-	return append(appendTime(repliesKey(a, dayOf(sent)), sent), request...)
+	return append(rows.AppendTime(repliesKey(a, dayOf(sent)), sent), request...)
 }
 
 // ExpectReply notes that an update with a message ID was accepted. That tells a reply that never came from one that
@@ -123,8 +124,8 @@ func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool
 	k, reply, noRoom := keptReply{refused: refused}, &history.UpdateCompleted{Result: u.Result, Failure: u.Failure}, ""
 	k.seen = old.seen || len(old.event) > 0 && !old.refused
 	switch size := len(u.Result) + u.Failure.Bytes(); {
-	case u.Failure != nil && size > rowBytes: // pieces cannot be replaced in one entry
-		noRoom = fmt.Sprintf("it was an error of %d bytes, and at most %d are kept", size, rowBytes)
+	case u.Failure != nil && size > rows.UnsplitBytes: // pieces cannot be replaced in one entry
+		noRoom = fmt.Sprintf("it was an error of %d bytes, and at most %d are kept", size, rows.UnsplitBytes)
 	case size > smallReplyBytes && (u.Failure == nil || u.Failure.Type != history.FailureNoHandler):
 		noRoom, err = countReply(s, a, dayOf(u.Sent), size)
 	case size > smallReplyBytes: // it may be repeated without end
@@ -135,8 +136,8 @@ func keepFirstReply(s Store, a Address, u *history.UpdateCompleted, refused bool
 		return err
 	case noRoom != "":
 		reply.Result, reply.Failure = nil, replyGone(noRoom)
-	case len(u.Result) > rowBytes:
-		setRow(s, replyKey(key), u.Result)
+	case len(u.Result) > rows.UnsplitBytes:
+		rows.Set(s, replyKey(key), u.Result)
 		reply.Result, k.bytes = nil, len(u.Result)
 	}
 	k.event = history.EncodeEvents([]history.Event{{ID: history.NoID, Body: reply}})
@@ -181,7 +182,7 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 	default:
 		reply, err := decodeReply(k.event)
 		if err == nil && k.bytes > 0 {
-			reply.Result, err = readRow(r, replyKey(key))
+			reply.Result, err = rows.Read(r, replyKey(key))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the kept reply to update %q of %s: %w", request, a, err)
@@ -308,7 +309,7 @@ func withdrawReceipt(s Store, a Address, u *history.UpdateRequested, until time.
 
 // PurgeReplies deletes the kept replies of an instance. It looks once into each day that has any.
 func PurgeReplies(s Store, a Address) error {
-	from, end := TableRange(a.Partition, tableReplies)
+	from, end := TableRange(a.Partition, rows.TableReplies)
 	for {
 		var first []byte
 		err := s.Scan(from, end, func(key, _ []byte) bool {
@@ -318,12 +319,12 @@ func PurgeReplies(s Store, a Address) error {
 		if err != nil || first == nil {
 			return err
 		}
-		day := binary.BigEndian.Uint32(first[tableHeader:])
+		day := binary.BigEndian.Uint32(first[rows.TableHeader:])
 		own, counted, err := readKeptReply(s, repliesKey(a, day))
 		if counted {
 			_, err = countReply(s, a, day, -own.bytes)
 		}
-		if err := errors.Join(err, deleteAll(s, repliesKey(a, day), prefixEnd(repliesKey(a, day)))); err != nil {
+		if err := errors.Join(err, rows.DeleteAll(s, repliesKey(a, day), rows.PrefixEnd(repliesKey(a, day)))); err != nil {
 			return err
 		}
 		from = repliesOfDay(a.Partition, day+1)
@@ -331,7 +332,7 @@ func PurgeReplies(s Store, a Address) error {
 }
 
 func (c *checker) checkReplies(r Reader) error {
-	from, to := TableRange(c.partition, tableReplies)
+	from, to := TableRange(c.partition, rows.TableReplies)
 	return Scan(r, from, to, func(key, value []byte) (bool, error) {
 		_, err := describeKeptReply(key, value)
 		return true, err
@@ -339,19 +340,19 @@ func (c *checker) checkReplies(r Reader) error {
 }
 
 func describeKeptReply(key, value []byte) (string, error) {
-	if len(key) < tableHeader+dayBytes {
-		return "", errShortKey
+	if len(key) < rows.TableHeader+dayBytes {
+		return "", rows.ErrShortKey
 	}
-	if len(key) == tableHeader+dayBytes {
+	if len(key) == rows.TableHeader+dayBytes {
 		k, err := decodeKeptReply(value)
 		return fmt.Sprintf("replies bytes=%d", k.bytes), err
 	}
-	a, rest, err := parseAddress(binary.BigEndian.Uint32(key), key[tableHeader+dayBytes:])
+	a, rest, err := rows.CutAddress(binary.BigEndian.Uint32(key), key[rows.TableHeader+dayBytes:])
 	if err != nil {
 		return "", err
 	}
 	if n := len(rest) - 3; n > timeBytes && rest[n] == 1 { // see [replyKey]
-		return fmt.Sprintf("replies %s %s %s piece %d", a, clockText(timeOfKey(rest)), rest[timeBytes:n], binary.BigEndian.Uint16(rest[n+1:])), nil
+		return fmt.Sprintf("replies %s %s %s piece %d", a, rows.ClockText(rows.TimeOfKey(rest)), rest[timeBytes:n], binary.BigEndian.Uint16(rest[n+1:])), nil
 	}
 	k, err := decodeKeptReply(value)
 	if len(rest) < timeBytes {
@@ -360,5 +361,5 @@ func describeKeptReply(key, value []byte) (string, error) {
 	if err == nil && len(k.event) > 0 {
 		_, err = decodeReply(k.event)
 	}
-	return fmt.Sprintf("replies %s %s %s done=%t refused=%t", a, clockText(timeOfKey(rest)), rest[timeBytes:], len(k.event) > 0, k.refused), err
+	return fmt.Sprintf("replies %s %s %s done=%t refused=%t", a, rows.ClockText(rows.TimeOfKey(rest)), rest[timeBytes:], len(k.event) > 0, k.refused), err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func keepReplyOf(t *testing.T, s Store, a Address, id string, sent time.Time, size int) *Update {
@@ -36,8 +37,8 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 	}{
 		{anAddress, at(1), smallReplyBytes + 1, false},
 		{anAddress, at(1), smallReplyBytes, true},
-		{anAddress, tomorrow, rowBytes, true},
-		{anAddress, tomorrow, rowBytes + 1, true},
+		{anAddress, tomorrow, rows.UnsplitBytes, true},
+		{anAddress, tomorrow, rows.UnsplitBytes + 1, true},
 		{other, at(1), 600, true},
 		{other, at(1), 600, false},
 	} {
@@ -62,11 +63,11 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 func TestDealReplies(t *testing.T) {
 	s := newMapStore()
 	for p := range uint32(2) {
-		keepReplyOf(t, s, NewAddress(p+1, "default", idIn("a", p+1, 2)), "m", at(1), rowBytes+1)
+		keepReplyOf(t, s, NewAddress(p+1, "default", idIn("a", p+1, 2)), "m", at(1), rows.UnsplitBytes+1)
 	}
 	dealt, _ := mustDeal(t, s, 2, 1)
 	u := keepReplyOf(t, dealt, NewAddress(1, "default", idIn("a", 2, 2)), "m", at(1), 0)
-	if all, _, err := readKeptReply(dealt, repliesOfDay(1, dayOf(at(1)))); err != nil || len(u.Result) != rowBytes+1 || all.bytes != 2*len(u.Result) {
+	if all, _, err := readKeptReply(dealt, repliesOfDay(1, dayOf(at(1)))); err != nil || len(u.Result) != rows.UnsplitBytes+1 || all.bytes != 2*len(u.Result) {
 		t.Errorf("the reply has %d bytes, and the day %d; %v", len(u.Result), all.bytes, err)
 	}
 }
@@ -75,7 +76,7 @@ func TestDealReplies(t *testing.T) {
 func TestGoldenReplies(t *testing.T) {
 	s := newMapStore()
 	keepReplyOf(t, s, anAddress, "counted", at(1), smallReplyBytes+1)
-	keepReplyOf(t, s, anAddress, "pieces", at(3), rowBytes+1)
+	keepReplyOf(t, s, anAddress, "pieces", at(3), rows.UnsplitBytes+1)
 	if err := ExpectReply(s, anAddress, MessageRequest(history.KindUpdateRequested, "u", "open"), at(2)); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // What is remembered of requests has keys that begin with the minute in which the request was first
@@ -49,34 +51,34 @@ func appendMinute(key []byte, t time.Time) []byte {
 // requestKey is the key of what is remembered of a request to an instance, with room for extra more
 // bytes.
 func requestKey(a Address, t Table, form KeyForm, sent time.Time, request string, extra int) []byte {
-	key := tableKey(a.Partition, t, minuteBytes+timeBytes+len(pathOf(a))+len(request)+extra)
+	key := rows.TableKey(a.Partition, t, minuteBytes+timeBytes+len(rows.Path(a))+len(request)+extra)
 	if form == ByTime {
-		key = append(appendTime(key, sent), pathOf(a)...)
+		key = append(rows.AppendTime(key, sent), rows.Path(a)...)
 	} else {
-		key = append(appendMinute(key, sent), pathOf(a)...)
-		key = appendTime(key, sent)
+		key = append(appendMinute(key, sent), rows.Path(a)...)
+		key = rows.AppendTime(key, sent)
 	}
 	return append(key, request...)
 }
 
 // parseRequestKey reads a key that requestKey made. rest begins with the request.
 func parseRequestKey(key []byte) (a Address, sent time.Time, rest []byte, err error) {
-	if len(key) < tableHeader+timeBytes {
-		return a, sent, nil, errShortKey
+	if len(key) < rows.TableHeader+timeBytes {
+		return a, sent, nil, rows.ErrShortKey
 	}
-	partition, b := binary.BigEndian.Uint32(key), key[tableHeader:]
+	partition, b := binary.BigEndian.Uint32(key), key[rows.TableHeader:]
 	if b[0]&0x80 != 0 {
-		a, rest, err = parseAddress(partition, b[timeBytes:])
-		return a, timeOfKey(b), rest, err
+		a, rest, err = rows.CutAddress(partition, b[timeBytes:])
+		return a, rows.TimeOfKey(b), rest, err
 	}
-	a, rest, err = parseAddress(partition, b[minuteBytes:])
+	a, rest, err = rows.CutAddress(partition, b[minuteBytes:])
 	if err == nil && len(rest) < timeBytes {
-		err = fmt.Errorf("%w: it has no time behind the instance", errShortKey)
+		err = fmt.Errorf("%w: it has no time behind the instance", rows.ErrShortKey)
 	}
 	if err != nil {
 		return a, sent, nil, err
 	}
-	return a, timeOfKey(rest), rest[timeBytes:], nil
+	return a, rows.TimeOfKey(rest), rest[timeBytes:], nil
 }
 
 // olderRequests returns the ranges of keys of requests that were first sent before a time. Those of the
@@ -86,7 +88,7 @@ func olderRequests(partition uint32, t Table, before time.Time) (ranges [2][2][]
 	byTime := append(bytes.Clone(from), 0x80)
 	return [2][2][]byte{
 		{from, appendMinute(bytes.Clone(from), before)},
-		{byTime, appendTime(bytes.Clone(from), before)},
+		{byTime, rows.AppendTime(bytes.Clone(from), before)},
 	}
 }
 
@@ -94,7 +96,7 @@ func olderRequests(partition uint32, t Table, before time.Time) (ranges [2][2][]
 // time. It returns when the newest of them was first sent; zero: there were none.
 func forgetRequestsTo(s Store, a Address, t Table, since time.Time) (newest time.Time, err error) {
 	table, _ := TableRange(a.Partition, t)
-	for minute := appendMinute(bytes.Clone(table), since); ; minute = prefixEnd(minute) {
+	for minute := appendMinute(bytes.Clone(table), since); ; minute = rows.PrefixEnd(minute) {
 		if p, ok := s.(*planner); ok {
 			minute, err = p.batch.usedMinute(s, minute)
 		} else {
@@ -103,14 +105,14 @@ func forgetRequestsTo(s Store, a Address, t Table, since time.Time) (newest time
 		if minute == nil || err != nil {
 			return newest, err
 		}
-		from, found := slices.Concat(minute, []byte(pathOf(a))), false
-		err = Scan(s, from, prefixEnd(from), func(key, _ []byte) (bool, error) {
+		from, found := slices.Concat(minute, []byte(rows.Path(a))), false
+		err = Scan(s, from, rows.PrefixEnd(from), func(key, _ []byte) (bool, error) {
 			_, sent, _, err := parseRequestKey(key)
 			newest, found = sent, true
 			return true, err
 		})
 		if found && err == nil {
-			err = deleteAll(s, from, prefixEnd(from))
+			err = rows.DeleteAll(s, from, rows.PrefixEnd(from))
 		}
 		if err != nil {
 			return newest, err
@@ -121,8 +123,8 @@ func forgetRequestsTo(s Store, a Address, t Table, since time.Time) (newest time
 // usedMinute returns the prefix of the first minute that has rows, from a key on; nil: its table has none.
 // It passes all deleted rows on its way, which are many during retention.
 func usedMinute(r Reader, from []byte) (minute []byte, err error) {
-	err = r.Scan(from, append(bytes.Clone(from[:tableHeader]), 0x80), func(key, _ []byte) bool {
-		minute = bytes.Clone(key[:tableHeader+minuteBytes])
+	err = r.Scan(from, append(bytes.Clone(from[:rows.TableHeader]), 0x80), func(key, _ []byte) bool {
+		minute = bytes.Clone(key[:rows.TableHeader+minuteBytes])
 		return false
 	})
 	return minute, err

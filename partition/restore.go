@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A backup is a cut through a cluster that went on afterwards, and may still run. A new cluster
@@ -15,10 +16,10 @@ import (
 // RestoreRow returns the value of a row from a backup as a new cluster needs it, or false if the
 // new cluster must not have the row.
 func RestoreRow(key, value []byte) (_ []byte, keep bool, err error) {
-	if len(key) < tableHeader {
-		return nil, false, errShortKey
+	if len(key) < rows.TableHeader {
+		return nil, false, rows.ErrShortKey
 	}
-	switch Table(key[tableHeader-1]) {
+	switch Table(key[rows.TableHeader-1]) {
 	case TableMeta:
 		m, err := DecodeMeta(value)
 		m.Counts = nil // timers will be missing; the leader counts them again
@@ -42,7 +43,7 @@ func RestoreRow(key, value []byte) (_ []byte, keep bool, err error) {
 // ContinueRow is [RestoreRow] for the backup of a frozen cluster that has done nothing since. That cluster has begun
 // no attempt and taken no token after the cut, so activities and their timers stay as they are.
 func ContinueRow(key, value []byte) (_ []byte, keep bool, err error) {
-	if len(key) >= tableHeader && (TableOf(key) == TableActivities || TableOf(key) == TableTimers) {
+	if len(key) >= rows.TableHeader && (TableOf(key) == TableActivities || TableOf(key) == TableTimers) {
 		return value, true, nil
 	}
 	return RestoreRow(key, value)
@@ -83,7 +84,7 @@ func (r Restoration) Row(partition uint32) (key, value []byte) {
 	c := pack.NewRecord(24, pack.Count(1, r.Seamless()))
 	c.Time(&r.At)
 	c.Time(&r.AnswersSince)
-	return tableKey(partition, TableRestored, 0), c.W.Bytes()
+	return rows.TableKey(partition, TableRestored, 0), c.W.Bytes()
 }
 
 // DecodeRestoration reads the value of [Restoration.Row].
@@ -97,7 +98,7 @@ func DecodeRestoration(value []byte) (r Restoration, err error) {
 
 // ReadRestoration returns the restoration of a partition.
 func ReadRestoration(r Reader, partition uint32) (Restoration, error) {
-	value, err := r.Get(tableKey(partition, TableRestored, 0))
+	value, err := r.Get(rows.TableKey(partition, TableRestored, 0))
 	if err != nil || value == nil {
 		return Restoration{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // RetryAt returns when the next attempt of a pending activity begins after one has failed, or
@@ -38,7 +39,7 @@ func ScheduleRetry(s Store, a Address, taskID int32, activity *Activity, next ti
 // armed.
 func EndBackoff(s Store, a Address, taskID int32, activity *Activity, now time.Time) []Timer {
 	return activity.update(s, a, taskID, func() {
-		activity.NextAttempt = normalTime(now)
+		activity.NextAttempt = rows.NormalTime(now)
 		if n := len(activity.Attempts); n > 0 {
 			activity.Attempts[n-1].Retry = activity.NextAttempt
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/stepnames"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // An instance is rewound in three steps. Its history loses the end, from the episode on in which the
@@ -91,7 +92,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	if err := forgetGroup(s, r, triesPrefix(a, r.Execution), w.shared); err != nil {
 		return fx, err
 	}
-	if err := forgetGroup(s, r, keptPrefix(a, untakenGroup), w.untakenRows); err != nil {
+	if err := forgetGroup(s, r, rows.KeptPrefix(a, untakenGroup), w.untakenRows); err != nil {
 		return fx, err
 	}
 	if err := w.keepDecisions(); err != nil {
@@ -144,12 +145,12 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err := w.check(left); err != nil {
 		return w, err
 	}
-	late, err := readKeptByID(s, r, keptPrefix(a, lateGroup))
+	late, err := readKeptByID(s, r, rows.KeptPrefix(a, lateGroup))
 	if err != nil {
 		return nil, err
 	}
 	for id, k := range late {
-		outcome, err := decodeEvent(k.Outcome)
+		outcome, err := rows.DecodeEvent(k.Outcome)
 		if err != nil {
 			return nil, err
 		}
@@ -285,7 +286,7 @@ func (w *rewinding) inDecidedOrder() []*pastDecision { return w.past.inDecidedOr
 
 // keepDecisions keeps the decisions that the history loses.
 func (w *rewinding) keepDecisions() error {
-	inline := rowBytes
+	inline := rows.UnsplitBytes
 	if lost := slices.Concat(w.past.rows[w.cut:]...); copiedBytes(lost) > littleCarried {
 		inline = min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
 	}
@@ -330,7 +331,7 @@ func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
 		if !w.hashed || done && (t.last == nil || t.last.hasResult() || d.outcome != t.result) {
 			return nil, k
 		}
-		return keptPrefix(w.a, same), k
+		return rows.KeptPrefix(w.a, same), k
 	}
 	if intent, ok := history.IntentOf(d.Body); ok {
 		k.Intent, k.Input = intent, history.PayloadOf(d.Body)
@@ -338,7 +339,7 @@ func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
 			return intentPrefix(w.a, intent), k
 		}
 	}
-	return keptPrefix(w.a, same), k
+	return rows.KeptPrefix(w.a, same), k
 }
 
 // taskKey returns the [Activity].TaskKey for an activity that runs again; for others it returns "".
@@ -428,7 +429,7 @@ func (w *rewinding) returnMessages() {
 		}
 	}
 	messages = append(messages, w.untaken...)
-	inline := rowBytes
+	inline := rows.UnsplitBytes
 	if copiedBytes(messages) > littleCarried {
 		inline = briefCarried
 	}
@@ -470,13 +471,13 @@ func (w *rewinding) resume(fx *Effects) error {
 			}
 		}
 		if w.staysCanceled(d) {
-			storeMessage(w, w.a, w.r, d.unknownOutcome(w.now), w.r.nextNumber(), rowBytes)
+			storeMessage(w, w.a, w.r, d.unknownOutcome(w.now), w.r.nextNumber(), rows.UnsplitBytes)
 		}
 		if !w.isResumed(d) {
 			continue
 		}
 		if failure := refusedCall(w.r, d.Event); failure != nil {
-			storeMessage(w, w.a, w.r, failure, w.r.nextNumber(), rowBytes)
+			storeMessage(w, w.a, w.r, failure, w.r.nextNumber(), rows.UnsplitBytes)
 			continue
 		}
 		if !w.forked {

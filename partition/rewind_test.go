@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // TestRewindOfManyEvents rewinds an instance that has taken many events since its first failure. All of
@@ -64,7 +65,7 @@ func TestResultsCopiedAtTheEnd(t *testing.T) {
 		}
 		kept := 0
 		for key, value := range s.rows {
-			if Table(key[tableHeader-1]) == TableKept {
+			if Table(key[rows.TableHeader-1]) == TableKept {
 				kept += len(value)
 			}
 		}

@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func TestLongRows(t *testing.T) {
-	for _, size := range []int{rowBytes, rowBytes + 1, 3*pieceBytes - 40, 16 << 20} {
+	for _, size := range []int{rows.UnsplitBytes, rows.UnsplitBytes + 1, 3*rows.PieceBytes - 40, 16 << 20} {
 		s := newMapStore()
 		started := &history.ExecutionStarted{Name: "n", ExecutionID: "x1", Input: make(history.Payload, size)}
 		r := NewRecord(started, at(0))
@@ -39,7 +40,7 @@ func TestLongRows(t *testing.T) {
 			}
 		}
 		if len(half.rows) > 0 {
-			half.WriteAhead(unfinishedKey(7, inboxKey(anAddress, middleNumber+1)), []byte{1, 0})
+			half.WriteAhead(rows.UnfinishedKey(7, inboxKey(anAddress, middleNumber+1)), []byte{1, 0})
 		}
 		if err := DeleteOrphans(half, 7); err != nil || len(half.rows) > 0 {
 			t.Errorf("%d: %d rows are left after DeleteOrphans, %v", size, len(half.rows), err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The bounds of a [Sample].
@@ -63,9 +64,9 @@ func share[G any](records int, groups []G, size func(G) int64, fn func(g G, most
 
 // pick returns up to limit instances of a list, or of those that wait for the same. The first is the
 // newest. The others are the oldest within reach, because instances in trouble stay longest.
-func pick(r Reader, prefix []byte, rows int64, limit int) (ids []history.InstanceID, err error) {
-	left := min(rows, int64(limit*keysPerRecord)) // the end of the range is slow to find; see [source]
-	err = Scan(r, prefix, prefixEnd(prefix), func(key, _ []byte) (bool, error) {
+func pick(r Reader, prefix []byte, count int64, limit int) (ids []history.InstanceID, err error) {
+	left := min(count, int64(limit*keysPerRecord)) // the end of the range is slow to find; see [source]
+	err = Scan(r, prefix, rows.PrefixEnd(prefix), func(key, _ []byte) (bool, error) {
 		if left--; len(ids) > 0 && left >= int64(limit-1) {
 			return true, nil
 		}

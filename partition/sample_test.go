@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // crowd is a partition with more instances than a sample reads. It counts its lists, as a leader does, and
@@ -71,7 +72,7 @@ func parkedFor(cause ParkCause, site string) func(Store, Address, *Record) {
 	return func(s Store, a Address, r *Record) {
 		e := history.NondeterminismError{Recorded: `#0 TaskScheduled "a" input=` + string(a.ID), Site: site}
 		r.Parked = Parked{Cause: cause, Name: r.Name, Version: r.Version, Reason: e.Error()}
-		s.Set(parkedKey(a, r.Parked), emptyValue)
+		s.Set(parkedKey(a, r.Parked), rows.EmptyValue)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // TestSearchWithManyNames: somebody made the names of orchestrations from data, so each has a list of its
@@ -66,7 +67,7 @@ func TestSearchReadsInParts(t *testing.T) {
 		s.Set(a.RecordKey(), r.Encode())
 		s.Set(listKey(a, r, r.Listing), nil)
 		s.Set(TallyKey(listKey(a, r, r.Listing)), Tally{Rows: all}.Encode())
-		setRow(s, historyKey(a, "x", 0), row)
+		rows.Set(s, historyKey(a, "x", 0), row)
 	}
 	counted := int64(0)
 	q := Search{Partition: 7, Hub: "default", MaxRows: 1000}

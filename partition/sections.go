@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Section is a critical section that an execution waits for, or is in. The partition locks
@@ -46,7 +47,7 @@ func (x *Section) fields(c *pack.Codec) {
 	c.Bool(&x.Entered)
 }
 
-func sectionKey(a Address, taskID int32) []byte { return numberedKey(a, TableSections, taskID) }
+func sectionKey(a Address, taskID int32) []byte { return rows.NumberedKey(a, TableSections, taskID) }
 
 // ReadSection returns the critical section that a decision of an instance asked for, or nil if
 // it was left.
@@ -61,7 +62,7 @@ func ReadSection(r Reader, a Address, taskID int32) (*Section, error) {
 // ReadSections calls fn with the critical sections of an instance in the order of
 // their decisions until it returns false.
 func ReadSections(r Reader, a Address, fn func(taskID int32, c *Section) bool) error {
-	return readNumbered(r, a, TableSections, decodeSection, fn)
+	return rows.ReadNumbered(r, a, TableSections, decodeSection, fn)
 }
 
 // ValidateSections reports why the decisions of a valid episode break the rules of critical

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // NewestSentStart returns when an instance has last sent the start of a child that is still in the outbox;
@@ -12,7 +13,7 @@ import (
 // outbox is recorded by its receiver.
 func NewestSentStart(r Reader, a Address, until time.Time) (newest time.Time, err error) {
 	from, to := TableRange(a.Partition, TableOutbox)
-	err = scanRows(r, from, to, func(_, data []byte, _ int) (bool, error) {
+	err = rows.ScanWhole(r, from, to, func(_, data []byte, _ int) (bool, error) {
 		m, err := DecodeOutboxMessage(data)
 		if err != nil {
 			return false, err

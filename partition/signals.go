@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Signal names a scheduled operation of an entity. It has a row of its own until it is due by
@@ -15,7 +16,7 @@ type Signal struct {
 }
 
 // signalKey is the key of a scheduled operation, without the number of its piece.
-func signalKey(a Address, id int32) []byte { return numberedKey(a, TableSignals, id) }
+func signalKey(a Address, id int32) []byte { return rows.NumberedKey(a, TableSignals, id) }
 
 // ScheduleSignal stores an operation of an entity until it is due.
 func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, error) {
@@ -23,12 +24,12 @@ func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, erro
 		return Timer{}, err
 	}
 	body := m.Event.Body.(*history.EntityOperationSignaled)
-	t := Timer{Due: normalTime(body.ScheduledTime), Address: a, Kind: SignalTimer, ID: r.Entity.NextSignal}
+	t := Timer{Due: rows.NormalTime(body.ScheduledTime), Address: a, Kind: SignalTimer, ID: r.Entity.NextSignal}
 	r.Entity.NextSignal++
 	r.Entity.Scheduled++
 	r.ScheduledBytes += payloadBytes(m)
-	setRow(s, signalKey(a, t.ID), history.EncodeEvents([]history.Event{m.Event}))
-	armTimer(s, t)
+	rows.Set(s, signalKey(a, t.ID), history.EncodeEvents([]history.Event{m.Event}))
+	rows.ArmTimer(s, t)
 	writeEntity(s, a, r)
 	return t, nil
 }
@@ -37,8 +38,8 @@ func ScheduleSignal(s Store, a Address, r *Record, m *InboxMessage) (Timer, erro
 func ReadSignal(r Reader, a Address, id int32, due time.Time) (*InboxMessage, error) {
 	var m *InboxMessage
 	from := signalKey(a, id)
-	err := scanRows(r, from, prefixEnd(from), func(_, data []byte, pieces int) (bool, error) {
-		event, err := decodeEvent(data)
+	err := rows.ScanWhole(r, from, rows.PrefixEnd(from), func(_, data []byte, pieces int) (bool, error) {
+		event, err := rows.DecodeEvent(data)
 		if err == nil {
 			m = &InboxMessage{Event: event, Signal: &Signal{id, due}, Pieces: pieces}
 		}
@@ -53,9 +54,9 @@ func ReadSignal(r Reader, a Address, id int32, due time.Time) (*InboxMessage, er
 // ScanSignals calls fn with the scheduled operations of an entity, in the order of their IDs, until it returns
 // false.
 func ScanSignals(r Reader, a Address, fn func(history.Event) bool) error {
-	from := instanceKey(a, TableSignals, 0)
-	err := scanRows(r, from, prefixEnd(from), func(_, data []byte, _ int) (bool, error) {
-		event, err := decodeEvent(data)
+	from := rows.Key(a, TableSignals, 0)
+	err := rows.ScanWhole(r, from, rows.PrefixEnd(from), func(_, data []byte, _ int) (bool, error) {
+		event, err := rows.DecodeEvent(data)
 		return err == nil && fn(event), err
 	})
 	if err != nil {
@@ -66,7 +67,7 @@ func ScanSignals(r Reader, a Address, fn func(history.Event) bool) error {
 
 // removeSignal deletes the rows of a scheduled operation that has become a message.
 func removeSignal(s Store, a Address, r *Record, m *InboxMessage) {
-	deleteRow(s, signalKey(a, m.Signal.ID), m.Pieces)
+	rows.Delete(s, signalKey(a, m.Signal.ID), m.Pieces)
 	s.Delete(Timer{Due: m.Signal.Due, Address: a, Kind: SignalTimer, ID: m.Signal.ID}.Key())
 	r.Entity.Scheduled--
 	r.ScheduledBytes = max(r.ScheduledBytes-payloadBytes(m), 0) // records of older versions do not count it

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The record of an orchestration has the size of its histories, its streams and the payloads in its inbox, that of an
@@ -49,7 +50,7 @@ func addStored(r *Record, n int64) {
 
 // appendHistory writes the next row of an instance's history.
 func appendHistory(s Store, a Address, r *Record, row []byte) {
-	setRow(s, historyKey(a, r.StoredAs(), r.Episodes), row)
+	rows.Set(s, historyKey(a, r.StoredAs(), r.Episodes), row)
 	if r.Listing != NotListed {
 		r.Bytes += int64(len(row))
 	}
@@ -68,7 +69,7 @@ func (r *Record) setHistorySize(size historySize) {
 func measureHistory(s Reader, a Address, r *Record) error {
 	size := int64(0)
 	err := Scan(s, historyKey(a, r.StoredAs(), 0), payloadKey(a, r.StoredAs(), firstPayload(r.Episodes)), func(_, value []byte) (bool, error) {
-		size += int64(len(value) - rowHeader)
+		size += int64(len(value) - rows.PieceHeader)
 		return true, nil
 	})
 	if err != nil {
@@ -81,8 +82,8 @@ func measureHistory(s Reader, a Address, r *Record) error {
 // ReadStateSizes calls fn with the size of all states of entities in a task hub. The empty hub stands for all.
 func ReadStateSizes(r Reader, partition uint32, hub history.TaskHub, fn func(history.TaskHub, int64)) error {
 	from := tallyPrefix(partition, TableEntityStates, hub)
-	return Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
-		name, _, err := cutText(key[tableHeader+1:])
+	return Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
+		name, _, err := rows.CutText(key[rows.TableHeader+1:])
 		if err != nil {
 			return false, err
 		}

@@ -3,15 +3,16 @@ package partition
 import (
 	"bytes"
 	"fmt"
-	"sort"
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/memrows"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // mapStore is a store in memory that records what was written.
 type mapStore struct {
-	rows  map[string][]byte
+	rows  memrows.Store
 	trace []string
 }
 
@@ -20,19 +21,7 @@ func newMapStore() *mapStore { return &mapStore{rows: map[string][]byte{}} }
 func (m *mapStore) Get(key []byte) ([]byte, error) { return m.rows[string(key)], nil }
 
 func (m *mapStore) Scan(from, to []byte, fn func(key, value []byte) bool) error {
-	var keys []string
-	for k := range m.rows {
-		if k >= string(from) && k < string(to) {
-			keys = append(keys, k)
-		}
-	}
-	sort.Strings(keys)
-	for _, k := range keys {
-		if !fn([]byte(k), m.rows[k]) {
-			return nil
-		}
-	}
-	return nil
+	return m.rows.Scan(from, to, fn)
 }
 
 func (m *mapStore) Set(key, value []byte) {
@@ -46,12 +35,8 @@ func (m *mapStore) Delete(key []byte) {
 }
 
 func (m *mapStore) DeleteRange(from, to []byte) {
-	for k := range m.rows {
-		if k >= string(from) && k < string(to) {
-			delete(m.rows, k)
-		}
-	}
-	m.note("- range of %s", Table(from[tableHeader-1]))
+	m.rows.DeleteRange(from, to)
+	m.note("- range of %s", Table(from[rows.TableHeader-1]))
 }
 
 func (m *mapStore) AddSize(key []byte, bytes int64) {

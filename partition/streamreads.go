@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // ErrCursor says that a cursor is no place in the stream.
@@ -80,7 +81,7 @@ func ReadStream(r Reader, a Address, stream string, after history.StreamCursor, 
 		return StreamPage{}, errNotFinal
 	}
 	p := pageReader{writer: writerReader(r, a, stream), finalOnly: finalOnly, start: start, at: start, found: after == ""}
-	from, to := streamKey(a, TableStreamItems, stream, start.position), prefixEnd(streamPrefix(a, TableStreamItems, stream))
+	from, to := streamKey(a, TableStreamItems, stream, start.position), rows.PrefixEnd(streamPrefix(a, TableStreamItems, stream))
 	err = Scan(r, from, to, func(key, value []byte) (bool, error) {
 		return p.take(int64(binary.BigEndian.Uint64(key[len(key)-8:])), value)
 	})
@@ -177,8 +178,8 @@ func (p *pageReader) page(after history.StreamCursor) StreamPage {
 
 // ReadStreams describes the streams of an instance, by name.
 func ReadStreams(r Reader, a Address) (all []history.StreamInfo, err error) {
-	from := instanceKey(a, TableStreams, 0)
-	err = Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	from := rows.Key(a, TableStreams, 0)
+	err = Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		h, err := decodeStreamHead(value)
 		name := string(key[len(from) : len(key)-1])
 		all = append(all, history.StreamInfo{Name: name, Items: h.Items, Bytes: h.WrittenBytes + h.PublishedBytes, OpenWriters: h.Open})

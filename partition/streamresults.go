@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // From format level 6 on, the result of an attempt names its writers in a [history.WriterNote]. They stay open until a
@@ -77,8 +78,8 @@ func retractOpen(s Store, a Address, r *Record) error {
 		return nil
 	}
 	var open []Writing
-	from := instanceKey(a, TableStreamWriters, 0)
-	err := Scan(s, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	from := rows.Key(a, TableStreamWriters, 0)
+	err := Scan(s, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		writer, err := decodeStreamWriter(value)
 		if err != nil || !writer.Open {
 			return true, err
@@ -106,7 +107,7 @@ func readRetracted(s Reader, a Address, stream string, task int64) (x retractedI
 	if err != nil || w.Final == w.Stored || w.Repeated {
 		return x, err
 	}
-	from, to := streamKey(a, TableStreamItems, stream, w.Began), prefixEnd(streamPrefix(a, TableStreamItems, stream))
+	from, to := streamKey(a, TableStreamItems, stream, w.Began), rows.PrefixEnd(streamPrefix(a, TableStreamItems, stream))
 	err = Scan(s, from, to, func(_, value []byte) (bool, error) {
 		row, err := decodeStreamRow(value)
 		x.scanned += len(value)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // StreamUse is what the record of an instance says about its streams.
@@ -22,7 +23,7 @@ type StreamUse struct {
 const streamSizeStep = 1 << 10
 
 func (u *StreamUse) fields(c *pack.Codec) {
-	nested(c, true, 4, func() {
+	rows.NestedField(c, true, 4, func() {
 		pack.Number(c, &u.Count)
 		pack.Number(c, &u.Bytes)
 		pack.Number(c, &u.LastTask)
@@ -46,12 +47,12 @@ type Writing struct {
 }
 
 func writingFields(c *pack.Codec, v **Writing) {
-	nested(c, *v != nil, 7, func() {
+	rows.NestedField(c, *v != nil, 7, func() {
 		if *v == nil {
 			*v = new(Writing)
 		}
 		w := *v
-		fenceField(c, &w.Fence)
+		rows.FenceField(c, &w.Fence)
 		pack.Number(c, &w.Task)
 		pack.Texts(c, &w.Streams)
 		c.Bool(&w.Checkpoints)
@@ -194,7 +195,7 @@ func decodeStreamRow(value []byte) (row streamRow, err error) {
 
 // streamPrefix begins the keys of a stream in a table. In [TableStreams], it is the whole key.
 func streamPrefix(a Address, t Table, stream string) []byte {
-	return append(append(instanceKey(a, t, len(stream)+1+8), stream...), 0)
+	return append(append(rows.Key(a, t, len(stream)+1+8), stream...), 0)
 }
 
 // streamKey is the key of a writer by its task, or of a row by its position.
@@ -206,7 +207,7 @@ func streamKey(a Address, t Table, stream string, number int64) []byte {
 func parseStreamKey(key []byte) (a Address, stream string, number int64, err error) {
 	a, rest, err := ParseAddress(key)
 	if err == nil {
-		stream, rest, err = cutText(rest)
+		stream, rest, err = rows.CutText(rest)
 	}
 	switch {
 	case err != nil || TableOf(key) == TableStreams && len(rest) == 0:

@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A stream is a log of rows that is only appended to. streamwriters.go has what attempts write, streamreads.go
@@ -33,7 +34,7 @@ func loadStream(s Reader, a Address, r *Record, name string) (st openStream, err
 		}
 	}
 	if value == nil {
-		st.Stamp = int64(xxhash.Sum64String(pathOf(a)+string(r.Execution)+"\x00"+name) >> 1)
+		st.Stamp = int64(xxhash.Sum64String(rows.Path(a)+string(r.Execution)+"\x00"+name) >> 1)
 		return st, nil
 	}
 	st.streamHead, err = decodeStreamHead(value)
@@ -177,8 +178,8 @@ func PublishedBytes(a Address, published []history.Published) int {
 	for _, p := range published {
 		size += len(p.Value) + history.StreamItemOverhead
 	}
-	rows := size/streamRowBytes + 2*min(len(published), history.MaxStreams)
-	return size + rows*(len(pathOf(a))+history.MaxQueueNameBytes+96)
+	count := size/streamRowBytes + 2*min(len(published), history.MaxStreams)
+	return size + count*(len(rows.Path(a))+history.MaxQueueNameBytes+96)
 }
 
 // deleteStreams deletes all streams of an instance.
@@ -187,10 +188,10 @@ func deleteStreams(s Store, a Address, r *Record) error {
 		return nil
 	}
 	for _, t := range [...]Table{TableStreams, TableStreamItems, TableStreamWriters} {
-		from := instanceKey(a, t, 0)
-		if t == TableStreamItems && r.Streams.Bytes > rangeBytes {
-			s.DeleteRange(from, prefixEnd(from))
-		} else if err := deleteAll(s, from, prefixEnd(from)); err != nil {
+		from := rows.Key(a, t, 0)
+		if t == TableStreamItems && r.Streams.Bytes > rows.RangeBytes {
+			s.DeleteRange(from, rows.PrefixEnd(from))
+		} else if err := rows.DeleteAll(s, from, rows.PrefixEnd(from)); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // A tail has at most so many rows and bytes. That is enough for a reader that keeps up.
@@ -33,7 +34,7 @@ func (row *tailRow) bytes() int { return cap(row.value) + len(row.activity) + 64
 // StreamOfItems returns the stream to which a row of [TableStreamItems] belongs.
 func StreamOfItems(key string) (owner Owner, stream string) {
 	owner, _ = ownerOf(key)
-	return owner, key[tableHeader+len(owner) : len(key)-9]
+	return owner, key[rows.TableHeader+len(owner) : len(key)-9]
 }
 
 // With returns the tail after the next row of [TableStreamItems], and how many items that has. r reads its writer.
@@ -47,7 +48,7 @@ func (t StreamTail) With(r Reader, key string, value []byte) (_ StreamTail, item
 	number := writerKey[len(key)-8:]
 	next := tailRow{position: int64(binary.BigEndian.Uint64(number)), value: value}
 	if row.Task != 0 {
-		writerKey[tableHeader-1] = byte(TableStreamWriters)
+		writerKey[rows.TableHeader-1] = byte(TableStreamWriters)
 		binary.BigEndian.PutUint64(number, uint64(row.Task))
 		value, err := r.Get(writerKey)
 		if err != nil {

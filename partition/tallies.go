@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // The rows of lists are counted, each list by itself. A count is a row of its own, which an entry only
@@ -22,19 +23,19 @@ func TallyKey(row []byte) []byte {
 		return nil
 	}
 	key := make([]byte, 0, n+1)
-	key = append(append(key, row[:tableHeader-1]...), byte(TableTallies))
-	return append(key, row[tableHeader-1:n]...)
+	key = append(append(key, row[:rows.TableHeader-1]...), byte(TableTallies))
+	return append(key, row[rows.TableHeader-1:n]...)
 }
 
 // listLength returns how long the beginning of a row's key is that all rows of the same list share.
 // It returns 0 if the row is in no list.
 func listLength(row []byte) int {
-	if len(row) <= tableHeader {
+	if len(row) <= rows.TableHeader {
 		return 0
 	}
-	n := tableHeader
+	n := rows.TableHeader
 	text := func() { n += bytes.IndexByte(row[n:], 0) + 1 }
-	switch Table(row[tableHeader-1]) {
+	switch Table(row[rows.TableHeader-1]) {
 	case TableListed: // task hub, name, listing
 		text()
 		text()
@@ -51,16 +52,18 @@ func listLength(row []byte) int {
 
 // CountsMoving reports whether a count is that of a list of moving instances; see [Settle].
 func CountsMoving(key []byte) bool {
-	return Table(key[tableHeader]) == TableListed && Listing(key[len(key)-1]).Moves()
+	return Table(key[rows.TableHeader]) == TableListed && Listing(key[len(key)-1]).Moves()
 }
 
 // CountsEnded reports whether a count is that of a list of ended instances.
 func CountsEnded(key []byte) bool {
-	return Table(key[tableHeader]) == TableListed && Listing(key[len(key)-1]).Status().Ended()
+	return Table(key[rows.TableHeader]) == TableListed && Listing(key[len(key)-1]).Status().Ended()
 }
 
 // CountsOpen reports whether a count is that of a list of instances that have not ended.
-func CountsOpen(key []byte) bool { return Table(key[tableHeader]) == TableListed && !CountsEnded(key) }
+func CountsOpen(key []byte) bool {
+	return Table(key[rows.TableHeader]) == TableListed && !CountsEnded(key)
+}
 
 // Plus returns the sum of two counts.
 func (t Tally) Plus(u Tally) Tally { return Tally{t.Rows + u.Rows, t.Bytes + u.Bytes} }
@@ -89,7 +92,7 @@ func (t *Tally) fields(c *pack.Codec) {
 
 // tallyPrefix begins the keys of the counts of a task hub. The empty hub stands for all.
 func tallyPrefix(partition uint32, of Table, hub history.TaskHub) []byte {
-	key := append(tableKey(partition, TableTallies, len(hub)+2), byte(of))
+	key := append(rows.TableKey(partition, TableTallies, len(hub)+2), byte(of))
 	if hub == "" {
 		return key
 	}
@@ -99,12 +102,12 @@ func tallyPrefix(partition uint32, of Table, hub history.TaskHub) []byte {
 // TallyRange returns the range of the counts of a partition's lists of instances.
 func TallyRange(partition uint32) (from, to []byte) {
 	from = tallyPrefix(partition, TableListed, "")
-	return from, prefixEnd(from)
+	return from, rows.PrefixEnd(from)
 }
 
 // ParseTallyKey returns the list to which a count belongs.
 func ParseTallyKey(key []byte) (List, error) {
-	l, _, err := parseList(key[tableHeader+1:])
+	l, _, err := parseList(key[rows.TableHeader+1:])
 	return l, err
 }
 
@@ -112,7 +115,7 @@ func ParseTallyKey(key []byte) (List, error) {
 // false. The empty hub stands for all.
 func ReadTallies(r Reader, partition uint32, hub history.TaskHub, fn func(List, Tally) (bool, error)) error {
 	from := tallyPrefix(partition, TableListed, hub)
-	return Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	return Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		l, err := ParseTallyKey(key)
 		if err != nil {
 			return false, err
@@ -129,12 +132,12 @@ func ReadTallies(r Reader, partition uint32, hub history.TaskHub, fn func(List, 
 // how many, until it returns false.
 func ReadWaitTallies(r Reader, partition uint32, hub history.TaskHub, fn func(history.Wait, int64) (bool, error)) error {
 	from := tallyPrefix(partition, TableWaits, hub)
-	return Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	return Scan(r, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		rest := key[len(from):]
 		if len(rest) == 0 {
 			return false, fmt.Errorf("key %q has no kind", key)
 		}
-		target, _, err := cutText(rest[1:])
+		target, _, err := rows.CutText(rest[1:])
 		if err != nil {
 			return false, err
 		}

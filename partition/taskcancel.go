@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // maxAskedBytes bounds the rows that one turn writes again in full. Further ones lose what is only for people, so that
@@ -25,7 +26,7 @@ func askActivityToEnd(s Store, a Address, b *history.TaskCancelRequested, now ti
 	}
 	fx.Armed = append(fx.Armed, row.update(s, a, b.TaskID, func() {
 		row.Canceled, row.CancelReason = true, history.BriefReason(b.Reason)
-		row.NextAttempt, row.StartBy, row.CloseBy = time.Time{}, time.Time{}, normalTime(now.Add(b.Grace))
+		row.NextAttempt, row.StartBy, row.CloseBy = time.Time{}, time.Time{}, rows.NormalTime(now.Add(b.Grace))
 		if fx.askedBytes += len(value) + len(row.CancelReason); fx.askedBytes > maxAskedBytes {
 			row.CancelReason, row.LastFailure, row.Attempts, row.Retry = "", "", nil, nil
 		}
@@ -44,5 +45,5 @@ func (a *Activity) GraceTimer(of Address, taskID int32) Timer {
 
 // ExtendGrace moves the end of a canceled activity's grace. It returns the timers that were armed.
 func ExtendGrace(s Store, of Address, taskID int32, a *Activity, until time.Time) []Timer {
-	return a.update(s, of, taskID, func() { a.CloseBy = normalTime(until) })
+	return a.update(s, of, taskID, func() { a.CloseBy = rows.NormalTime(until) })
 }

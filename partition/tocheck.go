@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // An instance with steps to check has a row in [TableWaits], also while it moves and after its end. The target of that
@@ -27,13 +28,13 @@ type checks struct {
 }
 
 func checksField(c *pack.Codec, v **checks) {
-	nested(c, *v != nil, 5, func() {
+	rows.NestedField(c, *v != nil, 5, func() {
 		if *v == nil {
 			*v = new(checks)
 		}
-		values(c, &(*v).earlier)
-		values(c, &(*v).named)
-		values(c, &(*v).inForce)
+		rows.ValuesField(c, &(*v).earlier)
+		rows.ValuesField(c, &(*v).named)
+		rows.ValuesField(c, &(*v).inForce)
 		c.Time(&(*v).lastNamed)
 		pack.Text(c, &(*v).listedDay)
 	})
@@ -178,7 +179,7 @@ func listChecks(s Store, a Address, r *Record, day string) {
 			s.Delete(waitKey(a, r, checkWait(old)))
 		}
 		if day != "" {
-			s.Set(waitKey(a, r, checkWait(day)), emptyValue)
+			s.Set(waitKey(a, r, checkWait(day)), rows.EmptyValue)
 		}
 		r.checks = new(*r.checks)
 		r.checks.listedDay = day
@@ -191,8 +192,8 @@ func listChecks(s Store, a Address, r *Record, day string) {
 // readCheckDays calls fn with the days from the given one on that have rows, oldest first.
 func readCheckDays(r Reader, partition uint32, hub history.TaskHub, from string, fn func(countedWait) error) error {
 	prefix := append(tallyPrefix(partition, TableWaits, hub), byte(history.WaitsForCheck))
-	return Scan(r, slices.Concat(prefix, []byte(from)), prefixEnd(prefix), func(key, value []byte) (bool, error) {
-		day, _, err := cutText(key[len(prefix):])
+	return Scan(r, slices.Concat(prefix, []byte(from)), rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
+		day, _, err := rows.CutText(key[len(prefix):])
 		if err != nil {
 			return false, err
 		}

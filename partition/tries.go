@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/stepnames"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // If the code retries an activity, each try is a decision. For a rewind they are one step: it has one idempotency
@@ -86,7 +87,7 @@ func (t *tries) inherit(k *kept) error {
 	if len(k.Outcome) == 0 {
 		return nil
 	}
-	result, err := decodeEvent(k.Outcome)
+	result, err := rows.DecodeEvent(k.Outcome)
 	if succeeded(result.Body) {
 		t.result = &result
 	}
@@ -164,7 +165,7 @@ func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskSched
 			return nil, err
 		case shared == nil:
 		case len(shared.Outcome) > 0:
-			if outcome, err := decodeEvent(shared.Outcome); err != nil || !succeeded(outcome.Body) {
+			if outcome, err := rows.DecodeEvent(shared.Outcome); err != nil || !succeeded(outcome.Body) {
 				return shared, err // more tries may follow
 			}
 			return shared, deleteKept(s, r, key)
@@ -175,7 +176,7 @@ func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskSched
 	if own == nil || len(own.Outcome) > 0 && own.TaskKey == "" { // a settled failure has both
 		return own, nil
 	}
-	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome}, rowBytes)
+	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome}, rows.UnsplitBytes)
 }
 
 // unrepeatableSteps returns the activities that run again although they are to run at most once, and may have acted.

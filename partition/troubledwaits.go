@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // longWait is how long an orchestration may wait for an entity, or for the second attempt of an activity,
@@ -66,11 +67,11 @@ func (f *finder) leaveOut(n int64) { f.found.Unchecked = max(f.found.Unchecked, 
 func (f *finder) waits(kind history.WaitKind) (waits []countedWait, all bool, err error) {
 	from := append(tallyPrefix(f.Partition, TableWaits, f.Hub), byte(kind))
 	all = true
-	err = Scan(f.state, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+	err = Scan(f.state, from, rows.PrefixEnd(from), func(key, value []byte) (bool, error) {
 		if all = len(waits) < maxSampledTargets; !all {
 			return false, nil
 		}
-		target, _, err := cutText(key[len(from):])
+		target, _, err := rows.CutText(key[len(from):])
 		if err != nil {
 			return false, err
 		}

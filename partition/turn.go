@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Turn is what [ApplyTurn] records: one step of an instance.
@@ -173,11 +174,11 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		}
 	}
 	for _, m := range fx.Returned {
-		storeMessage(s, a, r, m, r.nextNumber(), rowBytes)
+		storeMessage(s, a, r, m, r.nextNumber(), rows.UnsplitBytes)
 	}
 	if r.noteLooks(t.Episode); t.Episode.Paused() {
 		fx.EndOfPause = &InboxMessage{Event: arrivedEvent(t.Began, history.OrchestratorStarted{})}
-		storeFirst(s, a, r, []*InboxMessage{fx.EndOfPause}, rowBytes)
+		storeFirst(s, a, r, []*InboxMessage{fx.EndOfPause}, rows.UnsplitBytes)
 	}
 	setReady(s, a, r)
 	return fx, writeRecord(s, a, r)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // running returns a store with one instance that waits for an activity, a retry and a timer, and has
@@ -61,7 +62,7 @@ func TestEndLeavesNothing(t *testing.T) {
 		t.Errorf("%v %v", v, err)
 	}
 	for k := range s.rows {
-		switch table := Table(k[tableHeader-1]); table {
+		switch table := Table(k[rows.TableHeader-1]); table {
 		case TableInstances, TableHistory, TableCustomStatus:
 		default:
 			t.Errorf("left over: %s", Describe([]byte(k), s.rows[k]))

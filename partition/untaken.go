@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // An instance that ends keeps maxUntakenBytes of the events in its inbox, and of later ones, for a rewind. Each counts
@@ -134,7 +135,7 @@ func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
 	u, _ := history.UntakenOf(e)
 	r.AddUntaken(u)
 	if r.reserveUntaken(u.Bytes + len(e.Extra)) {
-		key := keptKey(keptPrefix(a, untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
+		key := keptKey(rows.KeptPrefix(a, untakenGroup), int32(r.BufferedBytes)) // which only grows, so the rows are in order
 		if err := keep(s, r, key, kept{Outcome: history.EncodeEvents([]history.Event{e})}, briefCarried); err != nil {
 			return err
 		}
@@ -143,18 +144,18 @@ func KeepLateEvent(s Store, a Address, r *Record, e history.Event) error {
 }
 
 // readUntaken returns the events that are kept for a rewind, and the number of their rows.
-func readUntaken(s Reader, a Address) (all []history.Event, rows int, err error) {
-	prefix := keptPrefix(a, untakenGroup)
-	err = scanRows(s, prefix, prefixEnd(prefix), func(_, value []byte, _ int) (bool, error) {
+func readUntaken(s Reader, a Address) (all []history.Event, count int, err error) {
+	prefix := rows.KeptPrefix(a, untakenGroup)
+	err = rows.ScanWhole(s, prefix, rows.PrefixEnd(prefix), func(_, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(slices.Clone(value))
 		if err != nil {
 			return false, err
 		}
 		events, err := history.DecodeEvents(k.Outcome)
-		all, rows = append(all, events...), rows+1
+		all, count = append(all, events...), count+1
 		return true, err
 	})
-	return all, rows, err
+	return all, count, err
 }
 
-func untakenKey(a Address) []byte { return keptKey(keptPrefix(a, untakenGroup), 0) }
+func untakenKey(a Address) []byte { return keptKey(rows.KeptPrefix(a, untakenGroup), 0) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // Update is what is remembered of an update, by the identity of its request. It is remembered
@@ -49,7 +50,7 @@ func RecordReply(s Store, a Address, form KeyForm, first history.ExecutionID, u 
 		}
 	}
 	setUpdate(s, key, Update{FirstExecution: first, Done: true, Refused: refused})
-	setRow(s, replyKey(key), history.EncodeEvents([]history.Event{{ID: history.NoID, Body: u}}))
+	rows.Set(s, replyKey(key), history.EncodeEvents([]history.Event{{ID: history.NoID, Body: u}}))
 	if IsMessageRequest(u.Request) {
 		return keepFirstReply(s, a, u, refused)
 	}
@@ -79,7 +80,7 @@ func RefuseUpdate(s Store, a Address, r *Record, m *InboxMessage, failure *histo
 // the run. until is as for [ReadReceipt].
 func WithdrawUpdate(s Store, a Address, u *history.UpdateRequested, until time.Time) (bool, error) {
 	key := updateKey(a, ByMinute, u.Sent, u.Request)
-	if reply, err := s.Get(pieceKey(replyKey(key), 0)); err != nil || reply != nil { // from before a rewind
+	if reply, err := s.Get(rows.PieceKey(replyKey(key), 0)); err != nil || reply != nil { // from before a rewind
 		return false, err
 	}
 	if IsMessageRequest(u.Request) {
@@ -119,7 +120,7 @@ func ReadUpdate(r Reader, a Address, request string, sent time.Time) (*Update, e
 }
 
 func readReply(r Reader, update []byte, u *Update) error {
-	data, err := readRow(r, replyKey(update))
+	data, err := rows.Read(r, replyKey(update))
 	if err != nil || data == nil {
 		return err
 	}
@@ -144,7 +145,7 @@ func (u *Update) fields(c *pack.Codec) {
 }
 
 func decodeReply(data []byte) (*history.UpdateCompleted, error) {
-	e, err := decodeEvent(data)
+	e, err := rows.DecodeEvent(data)
 	if err != nil {
 		return nil, err
 	}
@@ -182,12 +183,12 @@ func ForgetUpdates(s Store, from, to []byte) (next []byte, err error) {
 		if r == nil || r.Status.Ended() || r.Entity == nil && !r.IsExecution(u.instance) {
 			continue
 		}
-		if err := deleteAll(s, from, u.key); err != nil {
+		if err := rows.DeleteAll(s, from, u.key); err != nil {
 			return nil, err
 		}
 		from = append(u.key, 0)
 	}
-	return next, deleteAll(s, from, to)
+	return next, rows.DeleteAll(s, from, to)
 }
 
 // openUpdate is an update without a reply.
@@ -225,6 +226,6 @@ func parseUpdateKey(key []byte) (a Address, sent time.Time, request string, repl
 	if err != nil {
 		return a, sent, "", nil, err
 	}
-	request, reply, err = cutText(rest)
+	request, reply, err = rows.CutText(rest)
 	return a, sent, request, reply, err
 }

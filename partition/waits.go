@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // maxWaitRows is how many rows of a kind [ReadWaits] reads. An instance that waits for more activities
@@ -96,7 +97,7 @@ func decodeWaits(value []byte) (waits []history.Wait, err error) {
 
 // waitPrefix begins the keys of the instances that wait for the same.
 func waitPrefix(partition uint32, hub history.TaskHub, w history.Wait, extra int) []byte {
-	key := tableKey(partition, TableWaits, len(hub)+1+1+len(w.Target)+1+extra)
+	key := rows.TableKey(partition, TableWaits, len(hub)+1+1+len(w.Target)+1+extra)
 	key = append(append(key, hub...), 0)
 	key = append(key, byte(w.Kind))
 	return append(append(key, w.Target...), 0)
@@ -110,7 +111,7 @@ func waitKey(a Address, r *Record, w history.Wait) []byte {
 // position. The zero position is the beginning.
 func WaitRange(partition uint32, hub history.TaskHub, w history.Wait, after Position) (from, to []byte) {
 	from = waitPrefix(partition, hub, w, 0)
-	to = prefixEnd(from)
+	to = rows.PrefixEnd(from)
 	if after != (Position{}) {
 		from = append(after.appendNewest(from), 0)
 	}
@@ -119,14 +120,14 @@ func WaitRange(partition uint32, hub history.TaskHub, w history.Wait, after Posi
 
 // ParseWaitKey reads the key of an instance that waits for something.
 func ParseWaitKey(key []byte) (hub history.TaskHub, w history.Wait, p Position, err error) {
-	text, rest, err := cutText(key[tableHeader:])
+	text, rest, err := rows.CutText(key[rows.TableHeader:])
 	if err != nil {
 		return "", w, p, err
 	}
 	if len(rest) == 0 {
 		return "", w, p, fmt.Errorf("key %q has no kind", key)
 	}
-	target, after, err := cutText(rest[1:])
+	target, after, err := rows.CutText(rest[1:])
 	if err != nil {
 		return "", w, p, err
 	}

@@ -53,6 +53,7 @@ func checkAPI(t *testing.T, r releases.Release, source string) {
 		changes := run(t, root, apidiff, "-allow-internal", "-incompatible", exported, module+"/"+home)
 		report += removedName.ReplaceAllString(changes, "")
 	}
+	report = checkRooms(t, r, source).shorten(report)
 	programs := strings.Fields(run(t, source, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
 	for _, change := range breaking(report, programs) {
 		t.Errorf("breaks programs of release %s: %s", r.Name, change)

@@ -7,7 +7,7 @@ import (
 )
 
 // purePackages must be deterministic: the same input gives the same output.
-var purePackages = []string{"engine/...", "internal/cron", "internal/decision", "internal/stepnames", "internal/tagfilter", "internal/delta", "partition", "schedule", "timeline"}
+var purePackages = []string{"engine/...", "internal/cron", "internal/decision", "internal/stepnames", "internal/tagfilter", "internal/delta", "partition", "partition/internal/...", "schedule", "timeline"}
 
 // impureImports are forbidden in the pure core, with the reason.
 var impureImports = map[string]string{

@@ -1,4 +1,4 @@
-package partition
+package rows
 
 import (
 	"encoding/binary"
@@ -30,47 +30,20 @@ type Store interface {
 	WriteAhead(key, value []byte)
 }
 
-// emptyValue is the value of rows whose key says everything.
-var emptyValue = []byte{pack.Version, pack.Flags}
+// EmptyValue is the value of rows whose key says everything.
+var EmptyValue = []byte{pack.Version, pack.Flags}
 
-// readNumbered calls fn with the rows of an instance in a table of numbered keys, in the order
+// ReadNumbered calls fn with the rows of an instance in a table of numbered keys, in the order
 // of the numbers, until it returns false.
-func readNumbered[T any](r Reader, a Address, t Table, decode func(value []byte) (T, error), fn func(int32, T) bool) error {
-	from := instanceKey(a, t, 0)
-	return Scan(r, from, prefixEnd(from), func(key, value []byte) (bool, error) {
+func ReadNumbered[T any](r Reader, a Address, t Table, decode func(value []byte) (T, error), fn func(int32, T) bool) error {
+	from := Key(a, t, 0)
+	return Scan(r, from, PrefixEnd(from), func(key, value []byte) (bool, error) {
 		row, err := decode(value)
 		if err != nil {
 			return false, err
 		}
 		return fn(int32(binary.BigEndian.Uint32(key[len(key)-4:])), row), nil
 	})
-}
-
-// removeNumbered deletes a row, if it is there, and counts it off.
-func removeNumbered(s Store, key []byte, count *int64) error {
-	value, err := s.Get(key)
-	if err == nil && value != nil {
-		s.Delete(key)
-		*count--
-	}
-	return err
-}
-
-// removeAll calls remove with the numbers of all rows that read finds.
-func removeAll[T any](s Store, a Address, r *Record,
-	read func(Reader, Address, func(int32, T) bool) error, remove func(Store, Address, *Record, int32) error,
-) error {
-	var numbers []int32
-	err := read(s, a, func(number int32, _ T) bool {
-		numbers = append(numbers, number)
-		return true
-	})
-	for _, number := range numbers {
-		if err == nil {
-			err = remove(s, a, r, number)
-		}
-	}
-	return err
 }
 
 // Scan is [Reader].Scan for functions that may fail. It ends at the first error and returns it.
@@ -88,24 +61,24 @@ func Scan(r Reader, from, to []byte, fn func(key, value []byte) (bool, error)) e
 }
 
 // Range tombstones make later reads slow, so they must be rare. Rows are deleted as a range only if they are more than
-// rangeLimit, or have more than rangeBytes.
+// rangeLimit, or have more than RangeBytes.
 const (
 	rangeLimit = 64
-	rangeBytes = 1 << 20
+	RangeBytes = 1 << 20
 )
 
-// singleDeletes returns how many rows with a prefix are deleted one by one. A store with such a method may raise it.
-func singleDeletes(s Store, prefix []byte) int {
+// SingleDeletes returns how many rows with a prefix are deleted one by one. A store with such a method may raise it.
+func SingleDeletes(s Store, prefix []byte) int {
 	if p, ok := s.(interface{ SingleDeletes(prefix []byte) int }); ok {
 		return max(p.SingleDeletes(prefix), rangeLimit)
 	}
 	return rangeLimit
 }
 
-// deleteAll deletes the rows from ≤ key < to.
-func deleteAll(s Store, from, to []byte) error {
+// DeleteAll deletes the rows from ≤ key < to.
+func DeleteAll(s Store, from, to []byte) error {
 	var keys [][]byte
-	most := singleDeletes(s, from)
+	most := SingleDeletes(s, from)
 	err := s.Scan(from, to, func(key, _ []byte) bool {
 		keys = append(keys, append([]byte(nil), key...))
 		return len(keys) <= most

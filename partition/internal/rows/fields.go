@@ -1,4 +1,4 @@
-package partition
+package rows
 
 import (
 	"fmt"
@@ -9,13 +9,14 @@ import (
 	"github.com/reprise-run/reprise/internal/pack"
 )
 
-func fenceField(c *pack.Codec, v *history.Fence) {
+// FenceField is two numbers.
+func FenceField(c *pack.Codec, v *history.Fence) {
 	pack.Number(c, &v.Epoch)
 	pack.Number(c, &v.N)
 }
 
-// tagsField is an array of names and values, sorted by name, or nil if there are none.
-func tagsField(c *pack.Codec, v *map[string]string) {
+// TagsField is an array of names and values, sorted by name, or nil if there are none.
+func TagsField(c *pack.Codec, v *map[string]string) {
 	switch {
 	case !c.Next():
 	case c.W != nil && len(*v) == 0:
@@ -39,8 +40,8 @@ func tagsField(c *pack.Codec, v *map[string]string) {
 	}
 }
 
-// shared is a value of package history, or nil.
-func shared[T any, P history.Value[T]](c *pack.Codec, v *P) {
+// ValueField is a value of package history, or nil.
+func ValueField[T any, P history.Value[T]](c *pack.Codec, v *P) {
 	switch {
 	case !c.Next():
 	case c.W != nil:
@@ -50,8 +51,8 @@ func shared[T any, P history.Value[T]](c *pack.Codec, v *P) {
 	}
 }
 
-// values is an array of values of package history.
-func values[T any, P history.Value[T]](c *pack.Codec, v *[]T) {
+// ValuesField is an array of values of package history.
+func ValuesField[T any, P history.Value[T]](c *pack.Codec, v *[]T) {
 	switch {
 	case !c.Next():
 	case c.W != nil:
@@ -68,10 +69,10 @@ func values[T any, P history.Value[T]](c *pack.Codec, v *[]T) {
 	}
 }
 
-// nested is an array that has the given number of fields, or nil. list writes or reads these
+// NestedField is an array that has the given number of fields, or nil. list writes or reads these
 // fields. When writing, present says whether to write the array or nil. When reading, it may also have
 // one of the numbers in known.
-func nested(c *pack.Codec, present bool, fields int, list func(), known ...int) {
+func NestedField(c *pack.Codec, present bool, fields int, list func(), known ...int) {
 	if !c.Next() {
 		return
 	}
@@ -90,4 +91,22 @@ func nested(c *pack.Codec, present bool, fields int, list func(), known ...int) 
 		list()
 	}
 	c.Left = left
+}
+
+// ItemsField reads or writes a list whose items have the given fields.
+func ItemsField[T any](c *pack.Codec, v *[]T, fields func(*T, *pack.Codec)) {
+	switch {
+	case !c.Next():
+	case c.W != nil:
+		c.W.Array(len(*v))
+		for i := range *v {
+			fields(&(*v)[i], &pack.Codec{W: c.W})
+		}
+	default:
+		for n := c.R.Array(); n > 0 && c.R.Err() == nil; n-- {
+			var item T
+			fields(&item, &pack.Codec{R: c.R})
+			*v = append(*v, item)
+		}
+	}
 }

@@ -1,0 +1,2 @@
+// Package memrows keeps rows in a map, for tests of package partition and its parts.
+package memrows
