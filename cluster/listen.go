@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/gossip"
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/skew"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/certs"
 	"github.com/reprise-run/reprise/internal/errno"
@@ -19,7 +18,7 @@ import (
 )
 
 // openNetwork makes the node's network, unless the configuration has one.
-func (n *Node) openNetwork(guard *skew.Guard) error {
+func (n *Node) openNetwork(guard *skewGuard) error {
 	if n.cfg.Network != nil {
 		n.net = n.cfg.Network
 		return nil
@@ -38,7 +37,7 @@ func (n *Node) openNetwork(guard *skew.Guard) error {
 	}
 	cfg.Answers = n.memory.Answers
 	t := peer.NewTCP(cfg)
-	n.net = skew.Network{TCP: t, Guard: guard}
+	n.net = guardedNetwork{TCP: t, Guard: guard}
 	n.closers = append(n.closers, t)
 	return nil
 }
@@ -58,7 +57,7 @@ func (n *Node) resolve(name peer.NodeID) (string, bool) {
 }
 
 // openMembership makes the node's membership, unless the configuration has one.
-func (n *Node) openMembership(guard *skew.Guard) error {
+func (n *Node) openMembership(guard *skewGuard) error {
 	if n.cfg.Members != nil {
 		n.members = local.NewMembers(n.self, n.cfg.Members)
 		n.advertise(n.cfg.advertised(n.addrs.gossip, n.cfg.AdvertiseGossipAddr, ""))

@@ -31,11 +31,9 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/inspect"
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/meters"
-	"github.com/reprise-run/reprise/cluster/internal/misread"
 	"github.com/reprise-run/reprise/cluster/internal/news"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/internal/skew"
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/cluster/remotecode"
@@ -77,7 +75,7 @@ type Node struct {
 	rpc     *rpc.Endpoint
 
 	members     *local.Members
-	skew        *skew.Guard
+	skew        *skewGuard
 	gossip      *gossip.Gossip // nil: cfg.Members
 	layouts     *local.Layouts
 	replicas    *local.Replicas
@@ -203,7 +201,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 		return fmt.Errorf("%w: bootstrap-expect is %d, but there is no node to join; give the gossip addresses of the other nodes", ErrConfig, n.cfg.BootstrapExpect)
 	}
 	n.openGuard()
-	n.skew = &skew.Guard{Self: n.self, Level: n.cfg.FormatLevel, Log: n.log}
+	n.skew = &skewGuard{Self: n.self, Level: n.cfg.FormatLevel, Log: n.log}
 	if err := errors.Join(n.openNetwork(n.skew), n.openMembership(n.skew)); err != nil {
 		return err
 	}
@@ -275,7 +273,7 @@ func (n *Node) start(ctx context.Context, checked []string) (err error) {
 	}
 	n.tasks.Go(func() { n.feed.Run(n.ctx) })
 	n.tasks.Go(func() { n.declareSchedules(n.ctx) })
-	n.tasks.Go(func() { misread.Corrector{Node: n, Hubs: n.hubNames, Layouts: n.layouts, Log: n.log}.Run(n.ctx) })
+	n.tasks.Go(func() { n.correctSchedules(n.ctx) })
 	n.tasks.Go(func() { n.control.CompleteFreezes(n.ctx) })
 	n.tasks.Go(func() { n.goIndex.Run(n.ctx) })
 	n.tasks.Go(n.calls.Run)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/cluster/gossip"
-	"github.com/reprise-run/reprise/cluster/internal/skew"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -40,7 +39,7 @@ func TestStartBesideDistantRelease(t *testing.T) {
 		for i, level := range c.others {
 			all = append(all, Member{Name: peer.NodeID(fmt.Sprint("n", i)), FormatLevel: level})
 		}
-		g := &skew.Guard{Membership: &fixedMembers{all: all}, Self: "self", Level: 6, Log: slog.New(slog.DiscardHandler)}
+		g := &skewGuard{Membership: &fixedMembers{all: all}, Self: "self", Level: 6, Log: slog.New(slog.DiscardHandler)}
 		err := g.Start(t.Context(), all[0], nil, nil)
 		if (err == nil) != c.starts || err != nil && !errors.Is(err, ErrConfig) || len(g.Members()) != c.sees {
 			t.Errorf("%+v: %v, and it sees %d members", c, err, len(g.Members()))
@@ -106,7 +105,7 @@ func TestDistantReleaseIsRefusedUntilItsUpgrade(t *testing.T) {
 func TestDistantReleaseGetsNoDetour(t *testing.T) {
 	log, names := slog.New(slog.DiscardHandler), []peer.NodeID{"old", "middle", "new"}
 	members := &fixedMembers{all: []Member{{Name: "old"}}}
-	guard := &skew.Guard{Membership: members, Self: "new", Level: 6, Log: log}
+	guard := &skewGuard{Membership: members, Self: "new", Level: 6, Log: log}
 	relays, addrs := make(map[peer.NodeID]*peer.Relay), make(map[peer.NodeID]string)
 	for _, name := range names {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -119,7 +118,7 @@ func TestDistantReleaseGetsNoDetour(t *testing.T) {
 		defer tcp.Close()
 		var network peer.Network = tcp
 		if name == "new" {
-			network = skew.Network{TCP: tcp, Guard: guard}
+			network = guardedNetwork{TCP: tcp, Guard: guard}
 		}
 		addrs[name], relays[name] = listener.Addr().String(), peer.NewRelay(network, func() []peer.NodeID { return names }, log)
 		relays[name].Handle("ping", func(_ peer.NodeID, _ []byte, answer func([]byte, error)) { answer(nil, nil) })

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/internal/revocation"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -76,4 +75,4 @@ type Started interface {
 
 var _ Backend = (*cluster.Node)(nil)
 
-var _ revocation.Backend = (*cluster.Node)(nil)
+var _ revoker = (*cluster.Node)(nil)

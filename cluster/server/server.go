@@ -21,7 +21,6 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/internal/revocation"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/oidc"
 )
@@ -142,7 +141,7 @@ func New(b Backend, c Config) *Server {
 	reprisev1.RegisterListServiceServer(services, &listService{backend: b})
 	reprisev1.RegisterOverviewServiceServer(services, &overviewService{backend: b})
 	reprisev1.RegisterTimelineServiceServer(services, &timelineService{backend: b})
-	reprisev1.RegisterRevocationServiceServer(services, revocation.Service(b))
+	reprisev1.RegisterRevocationServiceServer(services, newRevocationService(b))
 	reprisev1.RegisterDrainServiceServer(services, &drainService{backend: b})
 	reprisev1.RegisterCompactServiceServer(services, &compactService{backend: b})
 	reprisev1.RegisterJobServiceServer(services, &jobService{backend: b})

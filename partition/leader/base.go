@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
-	"github.com/reprise-run/reprise/partition/leader/internal/tempo"
 )
 
 // base is what all parts of the loop share: the settings, the clocks, the state, and the
@@ -34,7 +33,7 @@ type base struct {
 	state     view
 	inFlight  []*entry // proposed and not applied, oldest first
 	gathering gathering
-	tempo     tempo.Tempo
+	tempo     tempo
 	cut       uint64                // the number of the newest cut in which the partition has taken part
 	nextCut   uint64                // the one in which it is about to take part; 0: none
 	restored  partition.Restoration // from a backup; zero: it was not
@@ -82,7 +81,7 @@ func newBase(cfg Config) *base {
 		logger: cfg.Logger.With("partition", cfg.Partition, "epoch", cfg.Log.Epoch()),
 		epoch:  cfg.Log.Epoch(),
 		inputs: newInputQueue(cfg.Limits),
-		tempo:  tempo.New(cfg.Limits.StoreAfter),
+		tempo:  newTempo(cfg.Limits.StoreAfter),
 	}
 	b.state = view{
 		View: state.NewView(cfg.Log.State(), cfg.Partition, cfg.Memory.LeaderCache), open: &entry{}, maxAhead: 4 * cfg.Limits.EntryBytes,

@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/internal/peer"
-	"github.com/reprise-run/reprise/internal/testing/slowdisk"
 )
 
 // Hardware says how fast links and disks are while they have no fault. With the zero value, a message takes
@@ -33,7 +32,7 @@ func (h Hardware) link() peer.Fault {
 }
 
 func (h Hardware) disk(fs vfs.FS) vfs.FS {
-	slow := slowdisk.New(fs)
+	slow := newSlowDisk(fs)
 	slow.Reads.SetDelay(h.Read)
 	return slow
 }

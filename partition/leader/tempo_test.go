@@ -1,4 +1,4 @@
-package tempo
+package leader
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func TestSpacing(t *testing.T) {
 		"far, with slow disks":  {75 * ms, 60 * ms, 15 * ms, 0},
 		"far, on a narrow link": {200 * ms, 60 * ms, 0, 0},
 	} {
-		tempo := New(20 * ms)
+		tempo := newTempo(20 * ms)
 		tempo.Committed(62*ms, 60*ms) // what was before does not matter for long
 		for range 200 {
 			tempo.Committed(c.commit, c.roundTrip)
@@ -37,7 +37,7 @@ func TestPatience(t *testing.T) {
 		"slow code":         {2 * ms, time.Second, 20 * ms},
 		"a disk that hangs": {time.Second, ms, 200 * ms},
 	} {
-		tempo := New(20 * ms)
+		tempo := newTempo(20 * ms)
 		for range 500 {
 			tempo.Committed(c.commit, 0)
 			tempo.EpisodeEnded(c.episode)
@@ -49,7 +49,7 @@ func TestPatience(t *testing.T) {
 }
 
 func TestPatienceCoversUnevenEpisodes(t *testing.T) {
-	tempo := New(20 * ms)
+	tempo := newTempo(20 * ms)
 	for i := range 100 {
 		tempo.EpisodeEnded(time.Duration(5+i%5*10) * ms)
 	}

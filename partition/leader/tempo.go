@@ -1,4 +1,4 @@
-package tempo
+package leader
 
 import "time"
 
@@ -8,22 +8,22 @@ const (
 	// farForSmall is how many times longer than the rest of a commit the round trip must be, before entries overlap that
 	// could still grow. They keep the disks busy, so each commit then waits for the fsync of another.
 	farForSmall = 8
-	// maxPatience bounds [Tempo.Patience], as a multiple of the least one.
+	// maxPatience bounds [tempo.Patience], as a multiple of the least one.
 	maxPatience = 10
 )
 
-// Tempo knows how long commits and episodes usually take.
-type Tempo struct {
+// tempo derives the waits of a leader from how long its commits and episodes usually take.
+type tempo struct {
 	least              time.Duration // patience
 	commit, roundTrip  time.Duration
 	episode, deviation time.Duration
 }
 
-// New returns a tempo that knows nothing yet. least is the shortest patience.
-func New(least time.Duration) Tempo { return Tempo{least: least} }
+// newTempo returns a tempo that knows nothing yet. least is the shortest patience.
+func newTempo(least time.Duration) tempo { return tempo{least: least} }
 
 // Committed notes how long a commit took. roundTrip is the time of the network in it; 0 if that is not known.
-func (t *Tempo) Committed(took, roundTrip time.Duration) {
+func (t *tempo) Committed(took, roundTrip time.Duration) {
 	if t.commit == 0 || took < t.commit {
 		t.commit = took
 	}
@@ -35,14 +35,14 @@ func (t *Tempo) Committed(took, roundTrip time.Duration) {
 //
 // Apart from the round trip, a commit is work for disks, links and processors. Entries that came faster would only wait
 // for these. If they do wait, commits take longer, and the spacing grows.
-func (t *Tempo) Spacing(full bool) (time.Duration, bool) {
+func (t *tempo) Spacing(full bool) (time.Duration, bool) {
 	work := t.commit - t.roundTrip
 	spacing := max(work, leastSpacing)
 	return spacing, t.roundTrip >= spacing && (full || t.roundTrip >= farForSmall*work)
 }
 
 // EpisodeEnded notes how long an episode took, with the way to its host and back. Slow code says nothing about others.
-func (t *Tempo) EpisodeEnded(took time.Duration) {
+func (t *tempo) EpisodeEnded(took time.Duration) {
 	if took < maxPatience*t.least {
 		t.deviation += ((took - t.episode).Abs() - t.deviation) / 16
 		t.episode += (took - t.episode) / 16
@@ -51,6 +51,6 @@ func (t *Tempo) EpisodeEnded(took time.Duration) {
 
 // Patience returns how long a message may wait in memory for its turn. That turn may have to wait for a commit, and
 // then needs an episode. To store the message meanwhile would take it through the log twice.
-func (t *Tempo) Patience() time.Duration {
+func (t *tempo) Patience() time.Duration {
 	return min(max(t.commit+t.episode+4*t.deviation, t.least), maxPatience*t.least)
 }

@@ -1,4 +1,4 @@
-package skew
+package cluster
 
 import (
 	"context"
@@ -12,8 +12,12 @@ import (
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
-// Guard is a membership without the refused nodes. It is safe for concurrent use once its fields are set.
-type Guard struct {
+// skewGuard is a membership without the nodes that are more than one release away. Only consecutive releases are
+// tested together. It is safe for concurrent use once its fields are set.
+//
+// It compares the newest format levels that the programs know, because all releases tell them in gossip. The level
+// of the cluster does not count, so a cluster can skip releases while all its nodes are stopped.
+type skewGuard struct {
 	local.Membership
 	Self  peer.NodeID
 	Level int // the newest format level that this program knows
@@ -25,7 +29,7 @@ type Guard struct {
 
 // Start returns an ErrConfig if it meets a refused node. The exception is a member of a cluster that also meets
 // a node that fits: one forgotten node must not keep the others from restarting.
-func (g *Guard) Start(ctx context.Context, self gossip.Member, seeds []string, changed func()) error {
+func (g *skewGuard) Start(ctx context.Context, self gossip.Member, seeds []string, changed func()) error {
 	if err := g.Membership.Start(ctx, self, seeds, changed); err != nil {
 		return err
 	}
@@ -42,7 +46,7 @@ func (g *Guard) Start(ctx context.Context, self gossip.Member, seeds []string, c
 
 // Members judges the members, and leaves out the refused ones. A node without a cluster still sees them.
 // Otherwise it might create a second cluster beside theirs.
-func (g *Guard) Members() []gossip.Member {
+func (g *skewGuard) Members() []gossip.Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := g.Membership.Members()
@@ -66,7 +70,7 @@ func (g *Guard) Members() []gossip.Member {
 }
 
 // Warnings has a line for each refused node that gossip knows. Such a node looks dead otherwise.
-func (g *Guard) Warnings() (text string) {
+func (g *skewGuard) Warnings() (text string) {
 	if g.Membership == nil { // the configuration has a membership of its own
 		return ""
 	}
@@ -78,11 +82,11 @@ func (g *Guard) Warnings() (text string) {
 	return text
 }
 
-func (g *Guard) distant(m gossip.Member) bool {
+func (g *skewGuard) distant(m gossip.Member) bool {
 	return m.FormatLevel < g.Level-1 || m.FormatLevel > g.Level+1
 }
 
-func (g *Guard) check(m gossip.Member) error {
+func (g *skewGuard) check(m gossip.Member) error {
 	if !g.distant(m) {
 		return nil
 	}
@@ -90,14 +94,14 @@ func (g *Guard) check(m gossip.Member) error {
 		"upgrade one release at a time, or stop all nodes and then start all with the newer release", g.Self, m.Name, g.Level, m.FormatLevel)
 }
 
-// Network exchanges no requests with refused nodes. Raft does not ask gossip, so hiding them is not enough.
-type Network struct {
+// guardedNetwork exchanges no requests with refused nodes. Raft does not ask gossip, so hiding them is not enough.
+type guardedNetwork struct {
 	*peer.TCP
-	Guard *Guard
+	Guard *skewGuard
 }
 
 // Refusal implements [peer.Refuser].
-func (n Network) Refusal(node peer.NodeID) error {
+func (n guardedNetwork) Refusal(node peer.NodeID) error {
 	if err, ok := n.Guard.refused.Load(node); ok {
 		return fmt.Errorf("%w: %w", peer.ErrRefused, err.(error))
 	}
@@ -105,7 +109,7 @@ func (n Network) Refusal(node peer.NodeID) error {
 }
 
 // Handle implements [peer.Network].
-func (n Network) Handle(method peer.Method, h peer.Handler) {
+func (n guardedNetwork) Handle(method peer.Method, h peer.Handler) {
 	n.TCP.Handle(method, func(from peer.NodeID, body []byte, answer func([]byte, error)) {
 		if err := n.Refusal(from); err != nil {
 			answer(nil, err)
@@ -116,7 +120,7 @@ func (n Network) Handle(method peer.Method, h peer.Handler) {
 }
 
 // Request implements [peer.Network].
-func (n Network) Request(ctx context.Context, to peer.NodeID, method peer.Method, class peer.Class, body []byte, done func([]byte, error)) {
+func (n guardedNetwork) Request(ctx context.Context, to peer.NodeID, method peer.Method, class peer.Class, body []byte, done func([]byte, error)) {
 	if err := n.Refusal(to); err != nil {
 		done(nil, fmt.Errorf("%w: %w", peer.ErrUnreachable, err))
 		return

@@ -1,4 +1,4 @@
-package revocation
+package server
 
 import (
 	"context"
@@ -13,34 +13,35 @@ import (
 	"github.com/reprise-run/reprise/internal/certs"
 )
 
-// Backend has the methods of a node that the service calls.
-type Backend interface {
+// revoker has the methods of a node that the service calls.
+type revoker interface {
 	RevokeNode(ctx context.Context, name string, force bool) (untold []string, pending bool, err error)
 	RevokeCertificate(ctx context.Context, t certs.Target, undo bool) (untold []string, err error)
 	Revocations(ctx context.Context) (certs.Revoked, error)
 }
 
-type service struct {
+// revocationService revokes certificates. Package certs says what a revocation refuses, and package control commits it.
+type revocationService struct {
 	reprisev1.UnimplementedRevocationServiceServer
-	backend Backend
+	backend revoker
 }
 
-// Service returns the service of a server's backend. If that is no [Backend], all calls fail as unimplemented.
-func Service(backend any) reprisev1.RevocationServiceServer {
-	if b, ok := backend.(Backend); ok {
-		return service{backend: b}
+// newRevocationService returns the service of a server's backend. If that is no [revoker], all calls fail as unimplemented.
+func newRevocationService(backend any) reprisev1.RevocationServiceServer {
+	if b, ok := backend.(revoker); ok {
+		return revocationService{backend: b}
 	}
 	return reprisev1.UnimplementedRevocationServiceServer{}
 }
 
 // RevokeNode removes a node, and revokes its certificates.
-func (s service) RevokeNode(ctx context.Context, m *reprisev1.RevokeNodeRequest) (*reprisev1.RevokeNodeResponse, error) {
+func (s revocationService) RevokeNode(ctx context.Context, m *reprisev1.RevokeNodeRequest) (*reprisev1.RevokeNodeResponse, error) {
 	untold, pending, err := s.backend.RevokeNode(ctx, m.GetName(), m.GetForce())
 	return &reprisev1.RevokeNodeResponse{Untold: untold, Pending: pending}, err
 }
 
 // RevokeCertificate revokes a key, or accepts a certificate.
-func (s service) RevokeCertificate(ctx context.Context, m *reprisev1.RevokeCertificateRequest) (*reprisev1.RevokeCertificateResponse, error) {
+func (s revocationService) RevokeCertificate(ctx context.Context, m *reprisev1.RevokeCertificateRequest) (*reprisev1.RevokeCertificateResponse, error) {
 	t := certs.Target{Key: m.GetKey(), Subject: m.GetSubject(), Node: m.GetNode()}
 	if from := m.GetNotBefore(); from != nil {
 		if err := from.CheckValid(); err != nil { // JSON has no form for it
@@ -53,7 +54,7 @@ func (s service) RevokeCertificate(ctx context.Context, m *reprisev1.RevokeCerti
 }
 
 // ListRevocations returns the revoked nodes and keys.
-func (s service) ListRevocations(ctx context.Context, _ *reprisev1.ListRevocationsRequest) (*reprisev1.ListRevocationsResponse, error) {
+func (s revocationService) ListRevocations(ctx context.Context, _ *reprisev1.ListRevocationsRequest) (*reprisev1.ListRevocationsResponse, error) {
 	r, err := s.backend.Revocations(ctx)
 	var all []*reprisev1.Revocation
 	for _, name := range slices.Sorted(maps.Keys(r.Nodes)) {
