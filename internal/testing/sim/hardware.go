@@ -31,11 +31,7 @@ func (h Hardware) link() peer.Fault {
 	return link
 }
 
-func (h Hardware) disk(fs vfs.FS) vfs.FS {
-	slow := newSlowDisk(fs)
-	slow.Reads.SetDelay(h.Read)
-	return slow
-}
+func (h Hardware) disk(fs vfs.FS) vfs.FS { return &slowDisk{fs, h.Read} }
 
 // equip sets the hardware. Call it before the nodes start.
 func (w *World) equip(h Hardware) {
