@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ func tree(t *testing.T, files ...string) *Tree {
 	return load(t, fsys)
 }
 
-func load(t *testing.T, fsys fstest.MapFS) *Tree {
+func load(t *testing.T, fsys fs.FS) *Tree {
 	t.Helper()
 	tree, err := Load(fsys)
 	if err != nil {
