@@ -21,7 +21,9 @@ import (
 //
 // Attempts may run one after the other on the same goroutine. So the function must undo
 // runtime.LockOSThread before it returns. To change a thread for good, start a goroutine.
-type Activity[In, Out any] struct {
+type Activity[In, Out any] struct{ plain activity }
+
+type activity struct {
 	name    string
 	what    string // names it in errors
 	options activityOptions
@@ -30,49 +32,57 @@ type Activity[In, Out any] struct {
 // NewActivity declares an activity. The options apply to every call; options of a call
 // override them.
 func NewActivity[In, Out any](name string, opts ...ActivityOption) Activity[In, Out] {
-	a := Activity[In, Out]{name: name, what: fmt.Sprintf("activity %q", name)}
+	return Activity[In, Out]{newActivity(name, opts)}
+}
+
+func newActivity(name string, opts []ActivityOption) activity {
+	a := activity{name: name, what: fmt.Sprintf("activity %q", name)}
 	a.options.apply(opts)
 	return a
 }
 
 // Name returns the durable name.
-func (a Activity[In, Out]) Name() string { return a.name }
+func (a Activity[In, Out]) Name() string { return a.plain.name }
 
 // Start schedules the activity and returns a future of its output. Options override those
 // of [NewActivity].
 func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption) Future[Out] {
-	options := a.options
+	return Future[Out]{a.plain.start(o, in, reflect.TypeFor[In](), opts)}
+}
+
+func (a *activity) start(o *Orchestration, in any, inType reflect.Type, opts []ActivityOption) *future {
+	name, options := a.name, a.options
 	options.apply(opts)
-	o.registry.defaults.complete(a.name, &options)
+	o.registry.defaults.complete(name, &options)
 	f := o.newCall(a.what)
 	if f.noEffect = options.noEffect; f.done {
-		return Future[Out]{f}
+		return f
 	}
 	input, err := EncodePayload(o.codec, "input of "+f.what, in)
-	problem := errors.Join(checkName(a.name), options.problem())
+	problem := errors.Join(checkName(name), options.problem())
 	if problem == nil && err == nil {
-		problem = o.h.CheckRates(a.name, options.use.recorded(), options.use.ratesProblem())
+		problem = o.h.CheckRates(name, options.use.recorded(), options.use.ratesProblem())
 	}
 	if problem != nil {
 		err = fmt.Errorf("start %s: %w", f.what, problem)
 	}
 	if err != nil {
 		f.settle(nil, err)
-		return Future[Out]{f}
+		return f
 	}
-	all := &attempts{o: o, future: f, next: options.retries.byHandler(o), about: history.CodeRetry{Kind: history.WaitsForActivity, Name: a.name}}
+	all := &attempts{o: o, future: f, next: options.retries.byHandler(o), about: history.CodeRetry{Kind: history.WaitsForActivity, Name: name}}
 	if all.next != nil && options.task.AtMostOnce {
 		all.next = all.next.atMostOnce(o)
 	}
 	var first, last *engine.Promise
 	var progress history.Payload
-	tags, recorded := o.inherit(nil), o.firstInput(a.name, all.next != nil || options.local)
+	tags, recorded := o.inherit(nil), o.firstInput(name, all.next != nil || options.local)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task := &history.TaskScheduled{
-			Name: a.name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
+			Name: name, Input: input, Retry: options.retries.policy, Timeout: options.timeout, Options: options.taskOptions(), Tags: maps.Clone(tags),
 		}
 		if o.h.Recall(task, recorded); first == nil {
-			compareInput[In](o, task)
+			compareInput(o, task, inType)
 			first = o.h.Schedule(task, settled)
 			last, all.total = first, first.ScheduleToClose
 		} else {
@@ -86,7 +96,7 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 			}
 			last = o.h.ScheduleAgain(first, task, settled)
 		}
-		f.trail.began(history.AwaitedStep{TaskID: last.ID(), Name: a.name})
+		f.trail.began(history.AwaitedStep{TaskID: last.ID(), Name: name})
 		return last
 	}
 	if limit, beat := options.timeout, options.task.HeartbeatTimeout; options.retries.policy != nil && !options.local {
@@ -94,10 +104,10 @@ func (a Activity[In, Out]) Start(o *Orchestration, in In, opts ...ActivityOption
 	}
 	if options.local {
 		all.localTimeout = options.timeout
-		beginLocal[In](o, all, a.name, input, recorded, options)
+		beginLocal(o, all, name, inType, input, recorded, options)
 	}
 	all.start()
-	return Future[Out]{f}
+	return f
 }
 
 // Call runs the activity and waits for its output; see [Activity.Start].
@@ -107,14 +117,18 @@ func (a Activity[In, Out]) Call(o *Orchestration, in In, opts ...ActivityOption)
 
 // bind implements [Descriptor].
 func (a Activity[In, Out]) bind(r *Registry, fn func(context.Context, In) (Out, error)) error {
+	return a.plain.bind(r, functionOf(fn))
+}
+
+func (a *activity) bind(r *Registry, fn function[context.Context]) error {
 	_, taken := r.activities[a.name]
-	if err := checkBinding[In, Out](r, "activity", a.name, fn == nil, taken); err != nil {
+	if err := checkBinding(r, "activity", a.name, fn, taken); err != nil {
 		return err
 	}
 	if err := cmp.Or(a.options.problem(), a.options.use.ratesProblem()); err != nil {
 		return fmt.Errorf("bind activity %q: %w", a.name, err)
 	}
-	r.inputs.Activities[a.name] = describeInput[In](r)
+	r.inputs.Activities[a.name] = describeInput(r, fn.in)
 	run := intercepted(r.aroundActivities, activityOverPayloads(r, fmt.Sprintf("activity %q", a.name), fn))
 	r.activities[a.name] = func(ctx context.Context, input history.Payload) (history.Payload, *history.Failure) {
 		var output history.Payload
@@ -311,8 +325,8 @@ func Local() ActivityOption {
 }
 
 // beginLocal makes the attempts of an activity run inside the episode.
-func beginLocal[In any](o *Orchestration, all *attempts, name string, input history.Payload, first *engine.FirstInput, options activityOptions) {
-	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, First: first, Tags: o.inherit(nil), Timeout: options.timeout, Compare: comparerOf[In](o)}
+func beginLocal(o *Orchestration, all *attempts, name string, inType reflect.Type, input history.Payload, first *engine.FirstInput, options activityOptions) {
+	task := &engine.LocalTask{LocalTaskRun: history.LocalTaskRun{Name: name}, Input: input, First: first, Tags: o.inherit(nil), Timeout: options.timeout, Compare: comparerOf(o, inType)}
 	all.next = options.retries.inCode(o)
 	all.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		task.Attempt++

@@ -182,7 +182,7 @@ func (s *scope) cutsShort(err *CanceledError) bool {
 var errReturned = &CanceledError{Reason: "the orchestrator has returned"}
 
 // toEnd calls the function of an orchestrator, and then ends its work.
-func toEnd[Out any](o *Orchestration, fn func() (Out, error)) (out Out, err error) {
+func toEnd(o *Orchestration, fn func() (any, error)) (out any, err error) {
 	defer func() { err = o.endCoroutines(err) }()
 	if !o.edition2() {
 		return fn()

@@ -89,18 +89,19 @@ func (*PayloadError) ErrorCode() string { return "reprise.payload" }
 // ErrTooLarge says that a payload exceeds [history.MaxPayloadBytes].
 var ErrTooLarge = NewError("reprise.too_large", "payload is too large")
 
-// overPayloads turns a typed function into one that takes and returns payloads. what names
+// overPayloads turns the call of a [function] into one that takes and returns payloads. what names
 // the function in errors. A payload error is not retried, because it would occur again.
-func overPayloads[By, In, Out any](c Codec, what string, fields *fieldCheck, fn func(By, In) (Out, error)) func(By, history.Payload) (history.Payload, error) {
+func overPayloads[By any](c Codec, what string, fields *fieldCheck, newInput func() any, fn func(By, any) (any, error)) func(By, history.Payload) (history.Payload, error) {
 	inputName, outputName := "input of "+what, "output of "+what
 	return func(by By, input history.Payload) (history.Payload, error) {
 		c := c
 		if from, ok := any(by).(Sender); ok {
 			c = from.payloads()
 		}
-		in, err := DecodePayload[In](c, inputName, input)
+		in := newInput()
+		err := decodePayload(c, inputName, input, in)
 		if err == nil && fields.appliesTo(by) {
-			if _, err = fields.loss(input, in, false); err != nil {
+			if _, err = fields.loss(input, valueAt(in), false); err != nil {
 				codecs.Of(c).Park("read the input", errors.Unwrap(err))
 			}
 		}
@@ -159,10 +160,17 @@ func encodePayload(s codecs.Scope, what string, v any) (history.Payload, error) 
 // the value in errors. The error is a *[PayloadError].
 func DecodePayload[T any](c Codec, what string, p history.Payload) (T, error) {
 	var v T
-	if p == nil {
-		return v, nil
+	if err := decodePayload(c, what, p, &v); err != nil {
+		return *new(T), err
 	}
-	switch v := any(&v).(type) {
+	return v, nil
+}
+
+func decodePayload(c Codec, what string, p history.Payload, into any) error {
+	if p == nil {
+		return nil
+	}
+	switch v := into.(type) {
 	case *None:
 	case *Raw:
 		*v = slices.Clone(Raw(p)) // the caller may change it, and replay needs p
@@ -173,14 +181,14 @@ func DecodePayload[T any](c Codec, what string, p history.Payload) (T, error) {
 			err = json.Unmarshal(plain, v)
 		}
 		if err != nil {
-			return *new(T), &PayloadError{what, fmt.Errorf("decode %T: %w", *v, err)}
+			return &PayloadError{what, fmt.Errorf("decode %T: %w", *v, err)}
 		}
 	default:
 		if err := decodeValue(codecs.Of(c), what, p, v); err != nil {
-			return *new(T), &PayloadError{what, fmt.Errorf("decode %T: %w", *new(T), err)}
+			return &PayloadError{what, fmt.Errorf("decode %T: %w", reflect.Zero(reflect.TypeOf(v).Elem()).Interface(), err)}
 		}
 	}
-	return v, nil
+	return nil
 }
 
 // hiddenError says that a type has only unexported fields, so that JSON would silently store

@@ -80,7 +80,7 @@ func (e unreadInput) Unwrap() error { return e.error }
 
 // activityOverPayloads is [overPayloads] for an activity. Once the function has acted, the attempt keeps its output
 // until the codec takes it.
-func activityOverPayloads[In, Out any](r *Registry, what string, fn func(context.Context, In) (Out, error)) func(context.Context, history.Payload) (history.Payload, error) {
+func activityOverPayloads(r *Registry, what string, fn function[context.Context]) func(context.Context, history.Payload) (history.Payload, error) {
 	inputName, outputName, custom := "input of "+what, "output of "+what, isCustom(r.codec)
 	patient := codecs.Scope{Codec: r.codec, OnPause: func(ctx context.Context, earlier int, err error) {
 		if reportPause(ctx, earlier, err); earlier == outputPauses {
@@ -92,11 +92,12 @@ func activityOverPayloads[In, Out any](r *Registry, what string, fn func(context
 	if custom {
 		patient.Unmarked = outputPauses
 	}
-	fields := newFieldCheck[In](r, inputName)
+	fields := newFieldCheck(r, fn.in, inputName)
 	return func(ctx context.Context, input history.Payload) (history.Payload, error) {
-		in, err := DecodePayload[In](r.codec, inputName, input)
+		in := fn.newInput()
+		err := decodePayload(r.codec, inputName, input, in)
 		if err == nil && fields != nil {
-			_, err = fields.loss(input, in, false)
+			_, err = fields.loss(input, valueAt(in), false)
 		}
 		switch {
 		case err == nil:
@@ -107,7 +108,7 @@ func activityOverPayloads[In, Out any](r *Registry, what string, fn func(context
 		default:
 			return nil, NonRetryable(err)
 		}
-		out, err := fn(ctx, in)
+		out, err := fn.call(ctx, in)
 		if err != nil {
 			return nil, err
 		}

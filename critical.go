@@ -3,6 +3,7 @@ package reprise
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -173,9 +174,9 @@ func Do[State, In, Out any](s *Section, e EntityRef[State], p Operation[State, I
 // if the section ends before the future is done.
 func StartIn[State, In, Out any](s *Section, e EntityRef[State], p Operation[State, In, Out], in In, opts ...OperationOption) Future[Out] {
 	o, shield := s.scopeOfCall()
-	f := p.start(o, s, e, in, opts)
-	f.f.shield = shield
-	return f
+	f := p.plain.start(o, s, e.id, in, reflect.TypeFor[In](), opts)
+	f.shield = shield
+	return Future[Out]{f}
 }
 
 // leave unlocks the entities, and withdraws requests for locks.

@@ -19,9 +19,9 @@ func init() {
 	door.QuietNow = func(o any) time.Time { return o.(*Orchestration).h.Now() }
 	door.NewCompoundCall = func(o any) door.CompoundCall { return &compoundCall{o: o.(*Orchestration)} }
 	door.CopyRegistry = func(r any) any { return r.(*Registry).copyForFakes() }
-	door.Replace = func(r, d any, bind func()) { d.(replaceable).replace(r.(*Registry), bind) }
+	door.Replace = func(r, d any, bind func()) { d.(descriptor).untyped().replace(r.(*Registry), bind) }
 	door.Observe = func(r any, began func(door.Step, history.Payload)) { r.(*Registry).observe(began) }
-	door.StepOf = func(d any) door.Step { return d.(replaceable).fakedStep() }
+	door.StepOf = func(d any) door.Step { return d.(descriptor).untyped().fakedStep() }
 }
 
 // copyForFakes returns a registry that shares nothing with r that a binding changes. Until a node gets it, only
@@ -40,19 +40,25 @@ func (r *Registry) copyForFakes() *Registry {
 	return c
 }
 
-// replaceable is each [Descriptor].
+// descriptor is each [Descriptor].
+type descriptor interface{ untyped() replaceable }
+
+func (a Activity[In, Out]) untyped() replaceable         { return a.plain }
+func (d Orchestrator[In, Out]) untyped() replaceable     { return d.plain }
+func (p Operation[State, In, Out]) untyped() replaceable { return p.plain }
+
 type replaceable interface {
 	replace(r *Registry, bind func())
 	fakedStep() door.Step
 }
 
-func (a Activity[In, Out]) replace(r *Registry, bind func()) {
+func (a activity) replace(r *Registry, bind func()) {
 	delete(r.activities, a.name)
 	bind()
 }
 
 // replace removes all versions if d has none. Otherwise a fake would miss the calls that name a version.
-func (d Orchestrator[In, Out]) replace(r *Registry, bind func()) {
+func (d orchestrator) replace(r *Registry, bind func()) {
 	wasDefault := false
 	if d.version == "" {
 		delete(r.orchestrators, d.name)
@@ -62,27 +68,27 @@ func (d Orchestrator[In, Out]) replace(r *Registry, bind func()) {
 		r.versions[d.name] = slices.Delete(r.versions[d.name], i, i+1)
 	}
 	if bind(); wasDefault {
-		DefaultVersion(r, d)
+		d.makeDefault(r)
 	}
 }
 
-func (p Operation[State, In, Out]) replace(r *Registry, bind func()) {
-	if code := r.entities[strings.ToLower(p.entity.name)]; code != nil {
+func (p operation) replace(r *Registry, bind func()) {
+	if code := r.entities[strings.ToLower(p.entity)]; code != nil {
 		delete(code.operations, strings.ToLower(p.name))
 	}
 	bind()
 }
 
-func (a Activity[In, Out]) fakedStep() door.Step {
+func (a activity) fakedStep() door.Step {
 	return door.Step{Kind: history.ActivityWork, Name: a.name}
 }
 
-func (d Orchestrator[In, Out]) fakedStep() door.Step {
+func (d orchestrator) fakedStep() door.Step {
 	return door.Step{Kind: history.OrchestratorWork, Name: d.name}
 }
 
-func (p Operation[State, In, Out]) fakedStep() door.Step {
-	return operationStep(p.entity.name, p.name)
+func (p operation) fakedStep() door.Step {
+	return operationStep(p.entity, p.name)
 }
 
 func operationStep(entity, operation string) door.Step {

@@ -45,12 +45,12 @@ func checkEdition(n int) error {
 //
 // Edition 0 needs a registry of edition 0.
 func (d Orchestrator[In, Out]) Edition(n int) Orchestrator[In, Out] {
-	d.edition, d.hasEdition = n, true
+	d.plain.edition, d.plain.hasEdition = n, true
 	return d
 }
 
 // editionIn returns the edition of new runs.
-func (d Orchestrator[In, Out]) editionIn(r *Registry) (int, error) {
+func (d orchestrator) editionIn(r *Registry) (int, error) {
 	switch {
 	case !d.hasEdition:
 		return r.edition, nil

@@ -1,6 +1,7 @@
 package reprise
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -89,8 +90,10 @@ type EntityReference interface {
 //
 // If the function returns an error or panics, the operation has no effect: the state stays
 // as it was, and nothing that the operation sent is delivered.
-type Operation[State, In, Out any] struct {
-	entity  Entity[State]
+type Operation[State, In, Out any] struct{ plain operation }
+
+type operation struct {
+	entity  string
 	name    string
 	options operationOptions
 }
@@ -102,18 +105,18 @@ type Operation[State, In, Out any] struct {
 // deletes the entity. To call it, declare it like any other operation. To replace it, bind
 // a function to it.
 func NewOperation[In, Out, State any](e Entity[State], name string, opts ...OperationOption) Operation[State, In, Out] {
-	p := Operation[State, In, Out]{entity: e, name: name}
+	p := operation{entity: e.name, name: name}
 	p.options.apply(opts)
-	return p
+	return Operation[State, In, Out]{p}
 }
 
 // Name returns the name of the operation.
-func (p Operation[State, In, Out]) Name() string { return p.name }
+func (p Operation[State, In, Out]) Name() string { return p.plain.name }
 
 // Start calls the operation of an entity and returns a future of its output. The operation
 // runs exactly once, even if the future is canceled.
 func (p Operation[State, In, Out]) Start(o *Orchestration, e EntityRef[State], in In, opts ...OperationOption) Future[Out] {
-	return p.start(o, nil, e, in, opts)
+	return Future[Out]{p.plain.start(o, nil, e.id, in, reflect.TypeFor[In](), opts)}
 }
 
 // Call calls the operation of an entity and waits for its output; see [Operation.Start].
@@ -127,16 +130,20 @@ func (p Operation[State, In, Out]) Call(o *Orchestration, e EntityRef[State], in
 // that the entity's ID or the input is invalid, or that the critical section does not allow
 // the signal.
 func (p Operation[State, In, Out]) Signal(from Sender, e EntityRef[State], in In, opts ...SignalOption) error {
+	return p.plain.signal(from, e.id, in, reflect.TypeFor[In](), opts)
+}
+
+func (p operation) signal(from Sender, e history.InstanceID, in any, inType reflect.Type, opts []SignalOption) error {
 	what := p.what(e)
 	input, err := p.input(from.payloads(), what, e, in)
 	if err != nil {
 		return err
 	}
-	signal := &history.EntityOperationSignaled{Target: e.id, Operation: p.name, Input: input}
+	signal := &history.EntityOperationSignaled{Target: e, Operation: p.name, Input: input}
 	for _, opt := range opts {
 		opt(signal)
 	}
-	compareInput[In](from, signal)
+	compareInput(from, signal, inType)
 	if err := from.signal(signal); err != nil {
 		return fmt.Errorf("signal %s: %w", what, err)
 	}
@@ -144,91 +151,96 @@ func (p Operation[State, In, Out]) Signal(from Sender, e EntityRef[State], in In
 }
 
 // start calls the operation, in a critical section if s is not nil.
-func (p Operation[State, In, Out]) start(o *Orchestration, s *Section, e EntityRef[State], in In, opts []OperationOption) Future[Out] {
+func (p operation) start(o *Orchestration, s *Section, e history.InstanceID, in any, inType reflect.Type, opts []OperationOption) *future {
 	options := p.options
 	options.apply(opts)
 	f := o.newCall(p.what(e))
 	if f.done {
-		return Future[Out]{f}
+		return f
 	}
 	input, err := p.input(o.codec, f.what, e, in)
 	if err == nil {
 		err = options.retries.err
 	}
 	if err == nil {
-		err = o.section.checkCall(s, e.id)
+		err = o.section.checkCall(s, e)
 	}
 	if err != nil {
 		f.settle(nil, fmt.Errorf("call %s: %w", f.what, err))
-		return Future[Out]{f}
+		return f
 	}
 	a := &attempts{o: o, future: f, next: s.whileOpen(options.retries.inCode(o))}
-	a.about = history.CodeRetry{Kind: history.WaitsForEntity, Name: p.name, Entity: e.id}
+	a.about = history.CodeRetry{Kind: history.WaitsForEntity, Name: p.name, Entity: e}
 	recorded := o.firstInput(p.name, a.next != nil)
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		if s != nil && s.left {
 			f.settle(nil, fmt.Errorf("retry %s: the critical section has ended", f.what))
 			return nil
 		}
-		call := &history.EntityOperationCalled{Target: e.id, Operation: p.name, Input: input, Section: s.id()}
+		call := &history.EntityOperationCalled{Target: e, Operation: p.name, Input: input, Section: s.id()}
 		o.h.Recall(call, recorded)
-		compareInput[In](o, call)
+		compareInput(o, call, inType)
 		return o.h.CallEntity(call, settled)
 	}
 	a.start()
-	return Future[Out]{f}
+	return f
 }
 
 // what names the operation of one entity in errors.
-func (p Operation[State, In, Out]) what(e EntityRef[State]) string {
-	return fmt.Sprintf("operation %q of %s", p.name, e.id)
+func (p operation) what(e history.InstanceID) string {
+	return fmt.Sprintf("operation %q of %s", p.name, e)
 }
 
 // input checks that e has the operation, and returns the encoded input.
-func (p Operation[State, In, Out]) input(c Codec, what string, e EntityRef[State], in In) (history.Payload, error) {
+func (p operation) input(c Codec, what string, e history.InstanceID, in any) (history.Payload, error) {
 	if err := history.ValidateOperationName(p.name); err != nil {
 		return nil, fmt.Errorf("call an operation: %w", err)
 	}
-	if err := history.ValidateEntityID(e.id); err != nil {
+	if err := history.ValidateEntityID(e); err != nil {
 		return nil, err
 	}
-	if of, _ := e.id.Entity(); of != strings.ToLower(p.entity.name) {
-		return nil, fmt.Errorf("the operation belongs to entity %q", p.entity.name)
+	if of, _ := e.Entity(); of != strings.ToLower(p.entity) {
+		return nil, fmt.Errorf("the operation belongs to entity %q", p.entity)
 	}
 	return EncodePayload(c, "input of "+what, in)
 }
 
 // bind implements [Descriptor].
 func (p Operation[State, In, Out]) bind(r *Registry, fn func(*EntityContext, *State, In) (Out, error)) error {
-	what := fmt.Sprintf("operation %q of entity %q", p.name, p.entity.name)
-	key := strings.ToLower(p.entity.name)
-	code := r.entities[key]
-	if code == nil {
-		code = newEntityCode[State](r, key)
+	var onState func(*EntityContext, In) (Out, error)
+	if fn != nil {
+		onState = func(e *EntityContext, in In) (Out, error) {
+			e.unfit = 0
+			return fn(e, e.value.(*State), in)
+		}
 	}
+	return p.plain.bind(r, newEntityCode[State](r, strings.ToLower(p.plain.entity)), functionOf(onState))
+}
+
+// bind adds the operation to the code of its entity, or to fresh if it is the first one.
+func (p operation) bind(r *Registry, fresh *EntityCode, fn function[*EntityContext]) error {
+	what := fmt.Sprintf("operation %q of entity %q", p.name, p.entity)
+	key := fresh.name
+	code := cmp.Or(r.entities[key], fresh)
 	switch {
 	case p.name == "":
 		return fmt.Errorf("bind %s: the name is empty", what)
 	case key == "" || strings.Contains(key, "@"):
 		return fmt.Errorf("bind %s: the name of an entity must not be empty or contain @", what)
-	case fn == nil:
+	case fn.call == nil:
 		return fmt.Errorf("bind %s: the function is nil", what)
 	case code.operations[strings.ToLower(p.name)] != nil:
 		return fmt.Errorf("bind %s: the name is bound already", what)
-	case code.state != reflect.TypeFor[State]():
-		return fmt.Errorf("bind %s: its state type is %v, but that of operations bound before is %v", what, reflect.TypeFor[State](), code.state)
+	case code.state != fresh.state:
+		return fmt.Errorf("bind %s: its state type is %v, but that of operations bound before is %v", what, fresh.state, code.state)
 	case p.options.retries.err != nil:
 		return fmt.Errorf("bind %s: %w", what, p.options.retries.err)
 	}
-	if err := errors.Join(encodable[State](r), encodable[In](r), encodable[Out](r)); err != nil {
+	if err := errors.Join(encodable(r, code.state), encodable(r, fn.in), encodable(r, fn.out)); err != nil {
 		return fmt.Errorf("bind %s: %w", what, err)
 	}
 	r.entities[key] = code
-	code.operations[strings.ToLower(p.name)] = overPayloads(r.codec, what, newFieldCheck[In](r, "input of "+what),
-		func(e *EntityContext, in In) (Out, error) {
-			e.unfit = 0
-			return fn(e, e.value.(*State), in)
-		})
+	code.operations[strings.ToLower(p.name)] = overPayloads(r.codec, what, newFieldCheck(r, fn.in, "input of "+what), fn.newInput, fn.call)
 	return nil
 }
 

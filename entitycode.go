@@ -47,7 +47,7 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 	what := fmt.Sprintf("state of entity %q", name)
 	return &EntityCode{
 		name: name, codec: r.codec, logger: r.logger, around: r.aroundEntities, state: reflect.TypeFor[State](), operations: map[string]OperationHandler{},
-		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck[State](r, what),
+		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what),
 		decode: func(p history.Payload) (any, error) {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err

@@ -28,8 +28,7 @@ type fieldCheck struct {
 	what  string // names the value in errors
 }
 
-func newFieldCheck[T any](r *Registry, what string) *fieldCheck {
-	t := reflect.TypeFor[T]()
+func newFieldCheck(r *Registry, t reflect.Type, what string) *fieldCheck {
 	if !r.recommended || t == reflect.TypeFor[Outcome]() || !hasFields(t, make(map[reflect.Type]bool)) { // leaders write an Outcome
 		return nil
 	}

@@ -3,6 +3,7 @@ package reprise
 import (
 	"cmp"
 	"errors"
+	"reflect"
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/internal/codecs"
@@ -47,7 +48,7 @@ func (s stepInput[In]) undo(o *Orchestration, problem error, fn func(In) error) 
 		problem = cmp.Or(recovered(func() (err error) {
 			what, recorded := "input of "+s.step.what, first.Payload()
 			if in, err = DecodePayload[In](o.registry.codec, what, recorded); err == nil {
-				_, err = newFieldCheck[In](o.registry, what).loss(recorded, in, false)
+				_, err = newFieldCheck(o.registry, reflect.TypeFor[In](), what).loss(recorded, in, false)
 			}
 			return err
 		}), problem)

@@ -3,6 +3,7 @@ package reprise
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -19,41 +20,45 @@ type Future[T any] struct{ f *future }
 // that scope is asked to end, and Await returns what has happened: its result, an error with one of your codes, or
 // [ErrCanceled]. For an activity, that also is [ErrNotBegun] or [ErrOutcomeUnknown]. Before edition 2, Await waits only
 // for a sub-orchestration.
-func (f Future[T]) Await(o *Orchestration) (T, error) {
+func (f Future[T]) Await(o *Orchestration) (T, error) { return valueOf[T](f.f, f.f.await(o)) }
+
+func (f *future) await(o *Orchestration) error {
 	o.h.RefuseReadOnly("wait")
 	o = o.here()
 	b := o.branch()
 	b.awaits = f.of(o)
 	defer func() { b.awaits = nil }()
-	if f.f.message != nil {
-		if _, err := o.first([]*future{f.f}); err != nil {
-			return *new(T), err
+	if f.message != nil {
+		if _, err := o.first([]*future{f}); err != nil {
+			return err
 		}
-		return f.outcome()
+		return f.look()
 	}
-	o.wait(func() bool { return f.f.done || o.scope.err != nil && !f.f.ending })
-	if !f.f.due.IsZero() && !f.f.aborted && o.scope.keepsAsleep(b) {
-		return *new(T), o.waitUntil(waits, func() bool { return false })
+	o.wait(func() bool { return f.done || o.scope.err != nil && !f.ending })
+	if !f.due.IsZero() && !f.aborted && o.scope.keepsAsleep(b) {
+		return o.waitUntil(waits, func() bool { return false })
 	}
-	if !f.f.done {
-		return *new(T), o.refuse(o.scope.err, waits)
+	if !f.done {
+		return o.refuse(o.scope.err, waits)
 	}
-	return f.outcome()
+	return f.look()
 }
 
 // Done reports whether Await would return without waiting. From [Event.Receive] until the
 // orchestrator next has to wait, it finds the same events as [Event.TryReceive], and is a step like it.
-func (f Future[T]) Done() bool {
-	if f.f != nil && f.f.o.edition2() {
-		return f.f.tryTake()
+func (f Future[T]) Done() bool { return f.f.isDone() }
+
+func (f *future) isDone() bool {
+	if f != nil && f.o.edition2() {
+		return f.tryTake()
 	}
-	if f.f != nil && !f.f.done && f.f.arrival != nil {
-		f.f.o.h.Refresh(f.f.arrival)
+	if f != nil && !f.done && f.arrival != nil {
+		f.o.h.Refresh(f.arrival)
 	}
-	if f.f == nil || !f.f.done {
+	if f == nil || !f.done {
 		return false
 	}
-	f.f.read()
+	f.read()
 	return true
 }
 
@@ -65,38 +70,59 @@ func (f Future[T]) Done() bool {
 // A sub-orchestration is asked to end, and may clean up. Await then waits for its outcome.
 func (f Future[T]) Cancel(o *Orchestration) { f.of(o).end(ErrCanceled, "") }
 
+func (f Future[T]) of(o *Orchestration) *future { return f.f.of(o) }
+
 // of returns the future, and panics if it cannot be used with o.
-func (f Future[T]) of(o *Orchestration) *future {
+func (f *future) of(o *Orchestration) *future {
 	switch {
-	case f.f == nil:
+	case f == nil:
 		panic(misuse("a zero Future was used; get one from a method such as Start, Receive or Timer"))
-	case f.f.o.running != o.running:
-		panic(misuse("the future of %s was used with another orchestration", f.f.what))
+	case f.o.running != o.running:
+		panic(misuse("the future of %s was used with another orchestration", f.what))
 	}
-	return f.f
+	return f
 }
 
-func (f Future[T]) outcome() (T, error) {
-	f.f.read()
-	f.f.see()
-	if f.f.err != nil {
-		return *new(T), f.f.trail.explain(f.f.err)
+func (f Future[T]) outcome() (T, error) { return valueOf[T](f.f, f.f.look()) }
+
+// look notes that the code gets the outcome, and returns its error.
+func (f *future) look() error {
+	f.read()
+	f.see()
+	if f.err != nil {
+		return f.trail.explain(f.err)
 	}
-	if f.f.arrival != nil {
-		f.f.o.h.TakeTags(f.f.arrival)
+	if f.arrival != nil {
+		f.o.h.TakeTags(f.arrival)
+	}
+	return nil
+}
+
+// valueOf returns the value of a future, unless looking at it has given an error.
+func valueOf[T any](f *future, err error) (T, error) {
+	if err != nil {
+		return *new(T), err
 	}
 	if r, ok := any(*new(T)).(received); ok {
-		v, err := r.fromUpdate(f.f)
+		v, err := r.fromUpdate(f)
 		return v.(T), err
 	}
-	if f.f.needsData && lacksData[T](f.f.o.codec, f.f.result) {
-		return *new(T), &PayloadError{"data of " + f.f.what, errNoData}
+	var v T
+	if err := f.decode(&v); err != nil {
+		return *new(T), err
+	}
+	return v, nil
+}
+
+func (f *future) decode(into any) error {
+	if f.needsData && lacksData(f.o.codec, f.result, reflect.TypeOf(into).Elem()) {
+		return &PayloadError{"data of " + f.what, errNoData}
 	}
 	value := "output of "
-	if f.f.data {
+	if f.data {
 		value = "data of "
 	}
-	return DecodePayload[T](f.f.o.codec, value+f.f.what, f.f.result)
+	return decodePayload(f.o.codec, value+f.what, f.result, into)
 }
 
 // Awaitable is a future of any type, for [Race] and [First].

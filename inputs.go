@@ -17,27 +17,27 @@ func (r *Registry) Inputs() history.Inputs {
 	return history.Inputs{Activities: inputs.Bounded(r.inputs.Activities), Orchestrators: inputs.Bounded(r.inputs.Orchestrators), Checked: r.recommended}
 }
 
-func describeInput[In any](r *Registry) string {
-	switch any((*In)(nil)).(type) {
-	case *None:
+func describeInput(r *Registry, in reflect.Type) string {
+	switch in {
+	case reflect.TypeFor[None]():
 		return inputs.None
-	case *Raw:
+	case reflect.TypeFor[Raw]():
 		return inputs.Any
 	}
-	return inputs.Describe(reflect.TypeFor[In](), !isCustom(r.codec))
+	return inputs.Describe(in, !isCustom(r.codec))
 }
 
 // compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.
-func compareInput[In any](from Sender, decision history.Body) {
+func compareInput(from Sender, decision history.Body, in reflect.Type) {
 	if o, ok := from.(*Orchestration); ok && o.h.MayRepeat() {
-		o.h.CompareInput(decision, comparerOf[In](o))
+		o.h.CompareInput(decision, comparerOf(o, in))
 	}
 }
 
-func comparerOf[In any](o *Orchestration) sameinput.Comparer {
-	c := sameinput.Comparer{In: reflect.TypeFor[In](), Codec: codecs.Unseen(o.codec), JSON: JSON}
-	switch any((*In)(nil)).(type) {
-	case *None, *Raw, *Outcome:
+func comparerOf(o *Orchestration, in reflect.Type) sameinput.Comparer {
+	c := sameinput.Comparer{In: in, Codec: codecs.Unseen(o.codec), JSON: JSON}
+	switch in {
+	case reflect.TypeFor[None](), reflect.TypeFor[Raw](), reflect.TypeFor[Outcome]():
 		c.Uncoded = true
 	}
 	return c

@@ -15,7 +15,9 @@ import (
 
 // Event declares an external event: its name and the type of its data. The name is
 // case-insensitive.
-type Event[T any] struct {
+type Event[T any] struct{ plain event }
+
+type event struct {
 	name string
 	what string // names it in errors
 	skip bool
@@ -25,7 +27,7 @@ type Event[T any] struct {
 
 // NewEvent declares an event.
 func NewEvent[T any](name string) Event[T] {
-	return Event[T]{name: name, what: fmt.Sprintf("event %q", name)}
+	return Event[T]{event{name: name, what: fmt.Sprintf("event %q", name)}}
 }
 
 // SkipInvalid returns the event for waits that skip data that cannot be decoded as a T. Such a wait
@@ -38,7 +40,7 @@ func NewEvent[T any](name string) Event[T] {
 // events. You may add SkipInvalid while instances run. Do not remove it while instances run that have
 // skipped an event.
 func (e Event[T]) SkipInvalid() Event[T] {
-	e.skip = true
+	e.plain.skip = true
 	return e
 }
 
@@ -49,44 +51,48 @@ func (e Event[T]) SkipInvalid() Event[T] {
 // Together with SkipInvalid, you may add it while instances run: events that they have taken stay valid.
 func (e Event[T]) RequireData() Event[T] {
 	_, none := any(new(T)).(*None)
-	e.needsData = !none
+	e.plain.needsData = !none
 	return e
 }
 
 // Name returns the name.
-func (e Event[T]) Name() string { return e.name }
+func (e Event[T]) Name() string { return e.plain.name }
 
 // Receive returns a future of the next event of this name. Events are buffered until they
 // are received, in the order in which they arrived. The future takes an event only when the code
 // awaits it, lets it win a race, or finds it done. Before edition 2, the oldest future that is not canceled gets the next
 // event, whether or not the code looks at it.
 func (e Event[T]) Receive(o *Orchestration) Future[T] {
+	return Future[T]{e.plain.receive(o, reflect.TypeFor[T]())}
+}
+
+func (e event) receive(o *Orchestration, dataType reflect.Type) *future {
 	f := o.newMessage(e.what)
 	f.data, f.needsData = true, e.needsData && !e.skip // what a filter has let pass stays valid
 	if err := history.ValidateEventName(e.name); err != nil {
 		f.settle(nil, fmt.Errorf("wait for an event: %w", err))
 	}
 	if f.done {
-		return Future[T]{f}
+		return f
 	}
 	f.expect(e.name, func() {
 		f.arrival = o.h.Receive(e.name, func(p *engine.Promise) { f.settle(p.Result, nil) })
 		if e.skip {
-			skipInvalid[T](f, "data of "+f.what, e.needsData)
+			skipInvalid(f, dataType, "data of "+f.what, e.needsData)
 		}
 	})
-	return Future[T]{f}
+	return f
 }
 
 var errNoData = errors.New("the event has no data")
 
 // lacksData is the test of [Event.RequireData]. An empty slice or map of Go may be encoded as null.
-func lacksData[T any](c Codec, data history.Payload) bool {
+func lacksData(c Codec, data history.Payload, t reflect.Type) bool {
 	if isCustom(c) {
 		return data == nil
 	}
 	keys, _ := envelope.Split(c)
-	plain, kind := keys.OpenIfPossible(data), reflect.TypeFor[T]().Kind()
+	plain, kind := keys.OpenIfPossible(data), t.Kind()
 	return len(plain) == 0 || string(bytes.TrimSpace(plain)) == "null" && kind != reflect.Slice && kind != reflect.Map
 }
 
@@ -114,18 +120,18 @@ func (e Event[T]) TryReceive(o *Orchestration) (data T, ok bool, err error) {
 	return data, true, err
 }
 
-// skipInvalid makes the future of an event or an update skip what cannot be decoded as a T. what names
+// skipInvalid makes the future of an event or an update skip what cannot be decoded as a t. what names
 // the value in errors.
-func skipInvalid[T any](f *future, what string, needsData bool) {
+func skipInvalid(f *future, t reflect.Type, what string, needsData bool) {
 	cancel := f.cancel
 	f.o.h.SetFilter(f.arrival, engine.Filter{
 		Check: func(input history.Payload) *history.Failure {
-			if needsData && lacksData[T](f.o.codec, input) {
+			if needsData && lacksData(f.o.codec, input, t) {
 				return FailureOf(f.o.codec, &PayloadError{what, errNoData})
 			}
 			err := error(&PayloadError{what, errors.New("the codec called runtime.Goexit")})
-			guard.Run(func() { _, err = DecodePayload[T](codecs.Unseen(f.o.codec), what, input) }, func(v any) {
-				err = &PayloadError{what, fmt.Errorf("decode %T: panic: %s", *new(T), guard.Text(v))}
+			guard.Run(func() { err = decodePayload(codecs.Unseen(f.o.codec), what, input, reflect.New(t).Interface()) }, func(v any) {
+				err = &PayloadError{what, fmt.Errorf("decode %T: panic: %s", reflect.Zero(t).Interface(), guard.Text(v))}
 			})
 			return FailureOf(f.o.codec, err)
 		},
@@ -147,16 +153,16 @@ func (e Event[T]) Await(o *Orchestration) (T, error) { return e.Receive(o).Await
 // does not exist or has ended drops it, and a metric counts that. The error says that the
 // name, the ID or the data is invalid, or that the scope is canceled.
 func (e Event[T]) Send(from Sender, to history.InstanceID, data T) error {
-	sent, err := e.sent(from, to, data)
+	sent, err := e.plain.sent(from, to, data)
 	if err != nil {
 		return err
 	}
-	compareInput[T](from, sent)
+	compareInput(from, sent, reflect.TypeFor[T]())
 	return from.sendEvent(sent)
 }
 
 // sent returns the decision to send the event.
-func (e Event[T]) sent(from Sender, to history.InstanceID, data T) (*history.EventSent, error) {
+func (e event) sent(from Sender, to history.InstanceID, data any) (*history.EventSent, error) {
 	what := fmt.Sprintf("event %q", e.name)
 	if err := history.ValidateEventName(e.name); err != nil {
 		return nil, fmt.Errorf("send an event: %w", err)
@@ -201,9 +207,15 @@ func (q Query[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
 	o.h.HandleQuery(q.name, payloadHandler(o.codec, what, fn))
 }
 
-// payloadHandler returns a handler of queries or updates that takes and returns payloads.
+// payloadHandler returns a handler of queries or updates that takes and returns payloads. It is not inlined, like [NoOutput].
+//
+//go:noinline
 func payloadHandler[In, Out any](c Codec, what string, fn func(In) (Out, error)) func(history.Payload) (history.Payload, *history.Failure) {
-	answer := overPayloads(c, what, nil, func(_ struct{}, in In) (Out, error) { return fn(in) })
+	return plainHandler(c, what, func() any { return new(In) }, func(_ struct{}, in any) (any, error) { return fn(*in.(*In)) })
+}
+
+func plainHandler(c Codec, what string, newInput func() any, fn func(struct{}, any) (any, error)) func(history.Payload) (history.Payload, *history.Failure) {
+	answer := overPayloads(c, what, nil, newInput, fn)
 	return func(input history.Payload) (history.Payload, *history.Failure) {
 		output, err := answer(struct{}{}, input)
 		return output, FailureOf(c, err)
@@ -212,26 +224,28 @@ func payloadHandler[In, Out any](c Codec, what string, fn func(In) (Out, error))
 
 // Update declares an update: a request to a running orchestration, which changes it and
 // gets a reply.
-type Update[In, Out any] struct {
+type Update[In, Out any] struct{ plain update }
+
+type update struct {
 	name string
 	skip bool
 }
 
 // NewUpdate declares an update.
-func NewUpdate[In, Out any](name string) Update[In, Out] { return Update[In, Out]{name: name} }
+func NewUpdate[In, Out any](name string) Update[In, Out] { return Update[In, Out]{update{name: name}} }
 
 // SkipInvalid returns the update for waits of [Update.Receive] that skip an input that cannot be
 // decoded; see [Event.SkipInvalid]. The caller of such an update gets a *[PayloadError] in any case.
 // [Update.Handle] and [Update.Check] never see such an input.
 func (u Update[In, Out]) SkipInvalid() Update[In, Out] {
-	u.skip = true
+	u.plain.skip = true
 	return u
 }
 
 // Name returns the name.
-func (u Update[In, Out]) Name() string { return u.name }
+func (u Update[In, Out]) Name() string { return u.plain.name }
 
-func (u Update[In, Out]) what() string {
+func (u update) what() string {
 	if u.name == "" {
 		panic(misuse("an update needs a name"))
 	}
@@ -245,7 +259,7 @@ func (u Update[In, Out]) what() string {
 // Updates are refused until [Update.Check], [Update.Handle] or [Update.Receive] is called
 // for their name. So call one of them before the orchestrator waits for the first time.
 func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
-	o.checkUpdates(u.name, payloadHandler(o.codec, u.what(), func(in In) (None, error) { return None{}, check(in) }))
+	o.checkUpdates(u.plain.name, payloadHandler(o.codec, u.plain.what(), func(in In) (None, error) { return None{}, check(in) }))
 }
 
 // Handle sets the function that handles each update. Its result is the reply:
@@ -261,16 +275,20 @@ func (u Update[In, Out]) Check(o *Orchestration, check func(In) error) {
 //
 // From edition 2 on, the handler ends when the scope of o ends or is canceled. Later updates are refused.
 func (u Update[In, Out]) Handle(o *Orchestration, fn func(In) (Out, error)) {
-	o.handleUpdates(u.name, u.what(), payloadHandler(o.codec, u.what(), fn))
+	o.handleUpdates(u.plain.name, u.plain.what(), payloadHandler(o.codec, u.plain.what(), fn))
 }
 
 // Receive returns a future of the next update. Updates are buffered until they are
 // received, in order. The orchestrator may wait before it replies with [Asked.Reply]. An
 // update without a reply fails when the orchestration ends.
 func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
+	return Future[Asked[In, Out]]{u.plain.receive(o, reflect.TypeFor[In]())}
+}
+
+func (u update) receive(o *Orchestration, inType reflect.Type) *future {
 	f := o.newMessage(u.what())
 	if f.done { // the scope is canceled
-		return Future[Asked[In, Out]]{f}
+		return f
 	}
 	o.h.AcceptUpdates(u.name)
 	f.expect(u.name, func() {
@@ -279,10 +297,10 @@ func (u Update[In, Out]) Receive(o *Orchestration) Future[Asked[In, Out]] {
 			f.settle(p.Result, nil)
 		})
 		if u.skip {
-			skipInvalid[In](f, "input of "+f.what, false)
+			skipInvalid(f, inType, "input of "+f.what, false)
 		}
 	})
-	return Future[Asked[In, Out]]{f}
+	return f
 }
 
 // Asked is an update that an orchestrator has received.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -14,7 +15,9 @@ import (
 
 // Orchestrator declares an orchestrator: its durable name and its input and output types.
 // The function bound to it is the code; see [Bind].
-type Orchestrator[In, Out any] struct {
+type Orchestrator[In, Out any] struct{ plain orchestrator }
+
+type orchestrator struct {
 	name, version string
 	edition       int // see [Orchestrator.Edition]
 	hasEdition    bool
@@ -22,19 +25,23 @@ type Orchestrator[In, Out any] struct {
 
 // NewOrchestrator declares an orchestrator.
 func NewOrchestrator[In, Out any](name string) Orchestrator[In, Out] {
-	return Orchestrator[In, Out]{name: name}
+	return Orchestrator[In, Out]{orchestrator{name: name}}
 }
 
 // Name returns the durable name.
-func (d Orchestrator[In, Out]) Name() string { return d.name }
+func (d Orchestrator[In, Out]) Name() string { return d.plain.name }
 
 // bind implements [Descriptor].
 func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Out, error)) error {
+	return d.plain.bind(r, functionOf(fn))
+}
+
+func (d orchestrator) bind(r *Registry, fn function[*Orchestration]) error {
 	_, taken := r.orchestrators[d.name]
 	if d.version != "" {
 		taken = r.indexOfVersion(d.name, d.version) >= 0
 	}
-	if err := checkBinding[In, Out](r, "orchestration", d.name, fn == nil, taken); err != nil {
+	if err := checkBinding(r, "orchestration", d.name, fn, taken); err != nil {
 		return err
 	}
 	edition, err := d.editionIn(r)
@@ -42,10 +49,10 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 		return fmt.Errorf("bind orchestration %q: %w", d.name, err)
 	}
 	what := fmt.Sprintf("orchestration %q", d.name)
-	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck[In](r.protected(), "input of "+what),
-		func(c *OrchestrationCall, in In) (Out, error) {
-			return toEnd(c.Orchestration, func() (Out, error) {
-				out, err := fn(c.Orchestration, in)
+	run := intercepted(r.aroundOrchestrators, overPayloads(r.codec, what, newFieldCheck(r.protected(), fn.in, "input of "+what), fn.newInput,
+		func(c *OrchestrationCall, in any) (any, error) {
+			return toEnd(c.Orchestration, func() (any, error) {
+				out, err := fn.call(c.Orchestration, in)
 				c.succeeded = err == nil
 				return out, err
 			})
@@ -84,9 +91,9 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 	}
 	if d.version != "" {
 		r.bindVersion(d.name, d.version, program)
-		r.inputs.Orchestrators[d.name+"@"+d.version] = describeInput[In](r)
+		r.inputs.Orchestrators[d.name+"@"+d.version] = describeInput(r, fn.in)
 	} else {
-		r.inputs.Orchestrators[d.name] = describeInput[In](r)
+		r.inputs.Orchestrators[d.name] = describeInput(r, fn.in)
 		r.orchestrators[d.name] = program
 	}
 	return nil
@@ -103,9 +110,13 @@ func (d Orchestrator[In, Out]) bind(r *Registry, fn func(*Orchestration, In) (Ou
 // and its outcome still arrives. It does not outlive its scope; see [Orchestration.Scope]. Before edition 2, it
 // continues if the parent ends without waiting for it.
 func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOption) Future[Out] {
+	return Future[Out]{d.plain.start(o, in, reflect.TypeFor[In](), opts)}
+}
+
+func (d orchestrator) start(o *Orchestration, in any, inType reflect.Type, opts []ChildOption) *future {
 	f := o.newCall(fmt.Sprintf("sub-orchestration %q", d.name))
 	if f.done {
-		return Future[Out]{f}
+		return f
 	}
 	options := applyChild(o, opts)
 	options.version = cmp.Or(options.version, d.version)
@@ -117,14 +128,14 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 	}
 	if err != nil {
 		f.settle(nil, err)
-		return Future[Out]{f}
+		return f
 	}
 	a := &attempts{o: o, future: f, next: options.retries.inCode(o), about: history.CodeRetry{Kind: history.WaitsForChild, Name: d.name}}
 	recorded := o.firstInput(d.name, a.next != nil)
 	a.begin = func(settled func(*engine.Promise)) *engine.Promise {
 		child := options.created(d.name, input)
 		o.h.Recall(child, recorded)
-		compareInput[In](o, child)
+		compareInput(o, child, inType)
 		if a.count > 1 && a.queueAge == 0 && (child.Queue != nil || history.QueueOfTags(child.Tags) != nil) {
 			a.queueAge = history.QueueAge(a.about.First.UnixNano()) // the queue has refused it, or gave no ages yet
 		}
@@ -134,7 +145,7 @@ func (d Orchestrator[In, Out]) Start(o *Orchestration, in In, opts ...ChildOptio
 	}
 	a.start()
 	f.askToEnd = a.askToEnd
-	return Future[Out]{f}
+	return f
 }
 
 // Call starts a sub-orchestration and waits for its output; see [Orchestrator.Start].
@@ -149,11 +160,15 @@ func (d Orchestrator[In, Out]) Call(o *Orchestration, in In, opts ...ChildOption
 // twice. The error says that the input or an option is invalid; [Retry] and [RetryWith] are not
 // allowed.
 func (d Orchestrator[In, Out]) StartDetached(from Sender, in In, opts ...ChildOption) (history.InstanceID, error) {
+	return d.plain.startDetached(from, in, reflect.TypeFor[In](), opts)
+}
+
+func (d orchestrator) startDetached(from Sender, in any, inType reflect.Type, opts []ChildOption) (history.InstanceID, error) {
 	child, err := d.detached(from, in, applyChild(from, opts))
 	if err != nil {
 		return "", err
 	}
-	compareInput[In](from, child)
+	compareInput(from, child, inType)
 	if err := from.startDetached(child); err != nil {
 		return "", fmt.Errorf("start orchestration %q: %w", d.name, err)
 	}
@@ -161,7 +176,7 @@ func (d Orchestrator[In, Out]) StartDetached(from Sender, in In, opts ...ChildOp
 }
 
 // detached checks a start without a parent, and returns its decision.
-func (d Orchestrator[In, Out]) detached(from Sender, in In, options childOptions) (*history.SubOrchestrationInstanceCreated, error) {
+func (d orchestrator) detached(from Sender, in any, options childOptions) (*history.SubOrchestrationInstanceCreated, error) {
 	what := fmt.Sprintf("orchestration %q", d.name)
 	options.version = cmp.Or(options.version, d.version)
 	input, err := d.input(from.payloads(), what, in, options)
@@ -178,7 +193,7 @@ func (d Orchestrator[In, Out]) detached(from Sender, in In, options childOptions
 }
 
 // input checks a start and returns its encoded input.
-func (d Orchestrator[In, Out]) input(c Codec, what string, in In, options childOptions) (history.Payload, error) {
+func (d orchestrator) input(c Codec, what string, in any, options childOptions) (history.Payload, error) {
 	if err := errors.Join(checkName(d.name), checkVersion(options.version), options.err, options.retries.err); err != nil {
 		return nil, fmt.Errorf("start %s: %w", what, err)
 	}
@@ -309,6 +324,10 @@ func (s childOptions) refuseTellEnd() error {
 //
 // If the scope of o is canceled, ContinueAsNew returns the *[CanceledError] instead.
 func (d Orchestrator[In, Out]) ContinueAsNew(o *Orchestration, in In, opts ...ContinueOption) error {
+	return d.plain.continueAsNew(o, in, opts)
+}
+
+func (d orchestrator) continueAsNew(o *Orchestration, in any, opts []ContinueOption) error {
 	if running := o.h.Started().Name; d.name != running {
 		return fmt.Errorf("orchestration %q cannot continue as %q", running, d.name)
 	}

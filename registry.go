@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -242,16 +243,20 @@ type Rate struct {
 //		RatePerCluster: reprise.Rate{Count: 100, Per: time.Second},
 //	})
 func LimitActivity[In, Out any](r *Registry, a Activity[In, Out], l ActivityLimits) {
+	r.limitActivity(a.Name(), l)
+}
+
+func (r *Registry) limitActivity(name string, l ActivityLimits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	err := l.problem()
-	if _, twice := r.limits[a.name]; twice {
+	if _, twice := r.limits[name]; twice {
 		err = errors.New("its limits are set already")
 	}
 	if err != nil {
-		r.errs = append(r.errs, fmt.Errorf("limit activity %q: %w", a.name, err))
+		r.errs = append(r.errs, fmt.Errorf("limit activity %q: %w", name, err))
 	}
-	r.limits[a.name] = l
+	r.limits[name] = l
 }
 
 func (l ActivityLimits) problem() error {
@@ -276,14 +281,14 @@ func (r *Registry) Limits(activity string) ActivityLimits {
 }
 
 // checkBinding returns what is wrong with a binding, or nil. kind is what is bound.
-func checkBinding[In, Out any](r *Registry, kind, name string, missing, taken bool) error {
+func checkBinding[By any](r *Registry, kind, name string, fn function[By], taken bool) error {
 	switch {
-	case missing:
+	case fn.call == nil:
 		return fmt.Errorf("bind %s %q: the function is nil", kind, name)
 	case taken:
 		return fmt.Errorf("bind %s %q: the name is bound already", kind, name)
 	}
-	if err := errors.Join(checkName(name), encodable[In](r), encodable[Out](r)); err != nil {
+	if err := errors.Join(checkName(name), encodable(r, fn.in), encodable(r, fn.out)); err != nil {
 		return fmt.Errorf("bind %s %q: %w", kind, name, err)
 	}
 	return nil
@@ -298,11 +303,10 @@ func checkName(name string) error {
 }
 
 // encodable returns why the codec cannot encode values of a type, or nil.
-func encodable[T any](r *Registry) error {
-	var v T
+func encodable(r *Registry, t reflect.Type) error {
 	var err error
 	// A panic says nothing about the type: the program may never encode the zero value.
-	guard.Run(func() { _, err = EncodePayload(r.codec, "", v) }, nil)
+	guard.Run(func() { _, err = EncodePayload(r.codec, "", reflect.Zero(t).Interface()) }, nil)
 	var unsupported *json.UnsupportedTypeError
 	var hidden *hiddenError
 	switch {

@@ -3,6 +3,7 @@ package reprise
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -123,7 +124,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 		out, err := f.outcome()
 		var dropped error
 		if err == nil {
-			_, dropped = newFieldCheck[Out](o.registry, "output of "+f.f.what).loss(f.f.result, out, false)
+			_, dropped = newFieldCheck(o.registry, reflect.TypeFor[Out](), "output of "+f.f.what).loss(f.f.result, out, false)
 		}
 		return input.undo(o, dropped, func(in In) error { return undo.undo(o, Undo[In, Out]{in, out, err == nil}) })
 	}})

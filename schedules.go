@@ -17,14 +17,14 @@ import (
 // A node creates it when it starts, if there is no schedule with that name. If there is one, it stays as it
 // is, and the node logs how to replace it. [Registry.Err] returns what is wrong with a schedule.
 func Schedule[In, Out any](r *Registry, name string, d Orchestrator[In, Out], in In, opts ...ScheduleOption) {
-	input, err := EncodePayload(r.codec, fmt.Sprintf("input of orchestration %q", d.name), in)
-	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Orchestration: d.name, Version: d.version, Input: input}}, err, opts)
+	input, err := EncodePayload(r.codec, fmt.Sprintf("input of orchestration %q", d.Name()), in)
+	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Orchestration: d.Name(), Version: d.VersionName(), Input: input}}, err, opts)
 }
 
 // ScheduleSignal declares a schedule that signals an entity; see [Schedule].
 func ScheduleSignal[State, In, Out any](r *Registry, name string, e EntityRef[State], p Operation[State, In, Out], in In, opts ...ScheduleOption) {
-	input, err := p.input(r.codec, p.what(e), e, in)
-	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Entity: e.id, Operation: p.name, Input: input}}, err, opts)
+	input, err := p.plain.input(r.codec, p.plain.what(e.id), e.id, in)
+	r.schedule(schedule.Spec{Name: name, Target: schedule.Target{Entity: e.id, Operation: p.Name(), Input: input}}, err, opts)
 }
 
 // ScheduleOption sets a part of a schedule: [Cron], [Every], [InZone], [IfRunning], [IfMissed],

@@ -2,6 +2,7 @@ package reprise
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -15,6 +16,10 @@ import (
 // [ReplaceCompleted] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
 // In a cluster below format level 6, the orchestration waits for the upgrade.
 func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in In, e Event[T], data T, opts ...ChildOption) error {
+	return d.plain.startAndSend(o, in, e.plain, data, reflect.TypeFor[T](), opts)
+}
+
+func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, dataType reflect.Type, opts []ChildOption) error {
 	options := applyChild(o, opts)
 	replaces := options.replacesCompleted
 	options.replacesCompleted = false
@@ -39,7 +44,7 @@ func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in 
 	if err != nil {
 		return fmt.Errorf("start orchestration %q with %s: %w", d.name, e.what, err)
 	}
-	compareInput[T](o, sent)
+	compareInput(o, sent, dataType)
 	o.h.StartAndSend(child, sent)
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 //	id, err := Work.StartDetached(e, in, reprise.TellEndTo(Ended))
 func TellEndTo[State, Out any](p Operation[State, Outcome, Out]) ChildOption {
 	return childOption(func(s *childOptions) {
-		TellEnd(p.name).child(s)
-		s.tellEndOf = p.entity.name
+		TellEnd(p.plain.name).child(s)
+		s.tellEndOf = p.plain.entity
 	})
 }
 

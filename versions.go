@@ -24,12 +24,12 @@ import (
 // [CompareVersions] says how versions compare. [Matching] says which function runs an
 // instance whose version is not bound.
 func (d Orchestrator[In, Out]) Version(version string) Orchestrator[In, Out] {
-	d.version = version
+	d.plain.version = version
 	return d
 }
 
 // VersionName returns the version, or "" if there is none.
-func (d Orchestrator[In, Out]) VersionName() string { return d.version }
+func (d Orchestrator[In, Out]) VersionName() string { return d.plain.version }
 
 // Version returns the version with which the instance was started, or its [DefaultVersion], or "". It stays when
 // the orchestration continues as new, unless [NextVersion] changes it.
@@ -127,7 +127,9 @@ func (r *Registry) indexOfVersion(name, version string) int {
 // In its first turn, such an instance continues as new with that version, which costs a commit. From then on it is
 // like one that was started with it, whatever a later release names. Instances that have begun without a version
 // stay without one.
-func DefaultVersion[In, Out any](r *Registry, d Orchestrator[In, Out]) {
+func DefaultVersion[In, Out any](r *Registry, d Orchestrator[In, Out]) { d.plain.makeDefault(r) }
+
+func (d orchestrator) makeDefault(r *Registry) {
 	before := r.DefaultVersionOf(d.name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
