@@ -12,15 +12,14 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 )
 
 // Counts has the number of occurrences of each word.
 type Counts map[string]int64
 
-// Add counts the words of a text.
-func (c Counts) Add(text io.Reader) error {
-	in := bufio.NewReaderSize(text, 64<<10)
+// Add counts the words of a text that have at least minLetters.
+func (c Counts) Add(text io.Reader, minLetters int) error {
+	in := bufio.NewReader(text)
 	word := make([]rune, 0, 64)
 	for {
 		r, _, err := in.ReadRune()
@@ -28,10 +27,10 @@ func (c Counts) Add(text io.Reader) error {
 			word = append(word, unicode.ToLower(r))
 			continue
 		}
-		if len(word) > 0 {
+		if len(word) >= max(minLetters, 1) {
 			c[string(word)]++
-			word = word[:0]
 		}
+		word = word[:0]
 		switch err {
 		case nil:
 		case io.EOF:
@@ -42,15 +41,13 @@ func (c Counts) Add(text io.Reader) error {
 	}
 }
 
-// Output returns the totals with the most frequent words. It leaves out words with fewer than minLetters.
-func (c Counts) Output(files, top, minLetters int) WordCountOutput {
+// Output returns the totals with the most frequent words.
+func (c Counts) Output(files, top int) WordCountOutput {
 	all := make([]WordTotal, 0, len(c))
 	out := WordCountOutput{Files: files}
 	for word, n := range c {
-		if utf8.RuneCountInString(word) >= minLetters {
-			all = append(all, WordTotal{word, n})
-			out.Words += n
-		}
+		all = append(all, WordTotal{word, n})
+		out.Words += n
 	}
 	slices.SortFunc(all, func(a, b WordTotal) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Word, b.Word))

@@ -40,7 +40,7 @@ func (c counter) count(ctx context.Context, batch Batch) (BatchResult, error) {
 		if err := ctx.Err(); err != nil {
 			return BatchResult{}, err
 		}
-		if err := counts.addFile(filepath.Join(batch.Dir, name)); err != nil {
+		if err := counts.addFile(filepath.Join(batch.Dir, name), batch.MinLetters); err != nil {
 			return BatchResult{}, err
 		}
 	}
@@ -52,14 +52,14 @@ func (c counter) count(ctx context.Context, batch Batch) (BatchResult, error) {
 	}
 }
 
-func (c Counts) addFile(name string) error {
+func (c Counts) addFile(name string, minLetters int) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close() // it was only read
 	// A directory may have files that are no text.
-	if err := c.Add(userfile.NewLenientReader(f)); err != nil {
+	if err := c.Add(userfile.NewLenientReader(f), minLetters); err != nil {
 		return fmt.Errorf("count words: %w", err)
 	}
 	return nil
@@ -127,9 +127,9 @@ func CountSequentially(dir string, top, minLetters int) (WordCountOutput, error)
 	}
 	counts := Counts{}
 	for _, f := range files {
-		if err := counts.addFile(filepath.Join(dir, f.name)); err != nil {
+		if err := counts.addFile(filepath.Join(dir, f.name), minLetters); err != nil {
 			return WordCountOutput{}, err
 		}
 	}
-	return counts.Output(len(files), top, minLetters), nil
+	return counts.Output(len(files), top), nil
 }

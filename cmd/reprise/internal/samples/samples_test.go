@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"go/build"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -45,10 +46,10 @@ func TestWords(t *testing.T) {
 		{"日本 日本", `{"files":1,"words":2,"top":[{"word":"日本","count":2}]}`},
 	} {
 		counts := Counts{}
-		if err := counts.Add(strings.NewReader(c.text)); err != nil {
+		if err := counts.Add(strings.NewReader(c.text), 0); err != nil {
 			t.Fatal(err)
 		}
-		got, err := json.Marshal(counts.Output(1, 2, 0))
+		got, err := json.Marshal(counts.Output(1, 2))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,9 +60,9 @@ func TestWords(t *testing.T) {
 }
 
 func TestShortWordsDoNotCount(t *testing.T) {
-	got := Counts{"x": 9, "für": 5, "über": 2, "return": 1}.Output(1, 1, 4)
-	if got.Words != 3 || !slices.Equal(got.Top, []WordTotal{{"über", 2}}) {
-		t.Errorf("%+v, want 3 words, and über twice", got)
+	got, want := Counts{}, Counts{"über": 2, "return": 1}
+	if err := got.Add(strings.NewReader("x für Über 0xff return über"), 4); err != nil || !maps.Equal(got, want) {
+		t.Errorf("%v, %v; want %v", got, err, want)
 	}
 }
 
@@ -133,7 +134,7 @@ func TestBatchesAgree(t *testing.T) {
 			if len(batch) == 0 {
 				t.Errorf("%s: batch %d is empty", dir, i)
 			}
-			result, err := node.count(context.Background(), Batch{dir, batch})
+			result, err := node.count(context.Background(), Batch{dir, batch, 0})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -142,7 +143,7 @@ func TestBatchesAgree(t *testing.T) {
 			}
 			files += len(batch)
 		}
-		got := totals.Output(files, 50, 0)
+		got := totals.Output(files, 50)
 		sequential, err := CountSequentially(dir, 50, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -167,7 +168,7 @@ func TestWordsInUTF16(t *testing.T) {
 	if err := os.WriteFile(name, []byte("\xff\xfeZ\x00\xfc\x00r\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := counts.addFile(name); err != nil || len(counts) != 1 || counts["zür"] != 1 {
+	if err := counts.addFile(name, 0); err != nil || len(counts) != 1 || counts["zür"] != 1 {
 		t.Errorf("%v, %v", counts, err)
 	}
 }

@@ -62,8 +62,9 @@ type (
 
 	// Batch is the input of an activity.
 	Batch struct {
-		Dir   string   `json:"dir"`
-		Files []string `json:"files"`
+		Dir        string   `json:"dir"`
+		Files      []string `json:"files"`
+		MinLetters int      `json:"minLetters,omitempty"`
 	}
 
 	// BatchResult is the output of an activity.
@@ -90,7 +91,7 @@ func wordCount(o *reprise.Orchestration, in WordCountInput) (WordCountOutput, er
 	var batches []reprise.Future[BatchResult]
 	for _, batch := range listing.Batches {
 		files += len(batch)
-		batches = append(batches, CountBatch.Start(o, Batch{in.Dir, batch}))
+		batches = append(batches, CountBatch.Start(o, Batch{in.Dir, batch, in.MinLetters}))
 	}
 	totals := Counts{}
 	for _, result := range reprise.AsCompleted(o, batches...) {
@@ -106,5 +107,5 @@ func wordCount(o *reprise.Orchestration, in WordCountInput) (WordCountOutput, er
 			return WordCountOutput{}, err
 		}
 	}
-	return totals.Output(files, top, in.MinLetters), nil
+	return totals.Output(files, top), nil
 }
