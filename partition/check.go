@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/reprise-run/reprise/partition/internal/limiters"
+	"github.com/reprise-run/reprise/partition/internal/queues"
 )
 
 // Violation is a broken invariant of a partition's state.
@@ -91,9 +94,14 @@ type checker struct {
 	unfinished map[string]bool       // the markers of rows, and of the histories of forks
 	violations []Violation
 
-	queueGraces int // timers that no ticket has accounted for yet
+	queueGraces int // timers of the kind [QueueTimer]
 }
 
 func (c *checker) bad(format string, args ...any) {
 	c.violations = append(c.violations, Violation{What: fmt.Sprintf(format, args...)})
+}
+
+func (c *checker) checkLimiters(r Reader) error { return limiters.Check(r, c.partition, c.bad) }
+func (c *checker) checkQueues(r Reader) error {
+	return queues.Check(r, c.partition, c.queueGraces, c.bad)
 }

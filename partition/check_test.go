@@ -98,3 +98,33 @@ func TestCheckFinds(t *testing.T) {
 		}
 	}
 }
+
+func TestQueuesAndLimitersAreCheckedAndDescribed(t *testing.T) {
+	s, queue, limiter := newMapStore(), QueueAddress{Partition: 7, Hub: "default", Name: "shared"}, LimiterAddress(7, "default", "shared")
+	_, err := ChangeQueue(s, queue, history.QueueChange{Declared: &history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest}}, at(1))
+	must(t, err)
+	for _, m := range []history.QueueMessage{
+		{Op: history.QueueAsk}, {Op: history.QueueRelease, Strays: &history.Strays{All: []history.Stray{{}}}}, {Op: history.QueueBook, Age: 9},
+	} {
+		m.Ordered, m.Entry.Queue = true, queue.Name
+		_, err = ApplyQueueMessage(s, queue, "run", &m, at(1))
+		must(t, err)
+	}
+	WriteLimiter(s, limiter, Limiter{Version: 1})
+	WriteLimiterKey(s, limiter, "acme", LimiterKey{})
+	if v, err := Check(s, 7); len(v) > 0 || err != nil {
+		t.Fatal(v, err)
+	}
+	for key, value := range s.rows {
+		if table, got := TableOf(key), Describe([]byte(key), value); table != TableTimers && !strings.HasPrefix(got, table.String()+" default/shared") {
+			t.Errorf("a row of %s is described as %s", table, got)
+		}
+	}
+	for _, table := range []Table{TableQueues, TableTimers, TableLimiters} {
+		broken := s.clone()
+		broken.DeleteRange(TableRange(7, table))
+		if v, err := Check(broken, 7); len(v) == 0 {
+			t.Errorf("Check does not miss table %s; %v", table, err)
+		}
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/limiters"
+	"github.com/reprise-run/reprise/partition/internal/queues"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -62,13 +64,13 @@ func describe(key, value []byte) (string, error) {
 	case TableFailedSignals:
 		return describeFailed(key, value)
 	case TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings:
-		return describeQueueRow(t, key, value)
+		return queues.Describe(key, value)
 	case TableStreams, TableStreamItems, TableStreamWriters:
 		return describeStreamRow(t, key, value)
 	case TableLimiters:
-		return describeLimiter(key, value)
+		return limiters.Describe(key, value)
 	case TableLimiterKeys:
-		return describeLimiterKey(key, value)
+		return limiters.DescribeKey(key, value)
 	case TableUnfinished:
 		return fmt.Sprintf("unfinished %q", key[rows.TableHeader:]), nil
 	case TableRestored:

@@ -95,13 +95,10 @@
 // [ApplyTurn] releases all of them. Request and release use the same lane, so the release never
 // arrives first.
 //
-// # Queues and limiters
+// # Queues
 //
-// Their rows are in the partition of [history.QueueOwner] or [history.LimiterOwner]. A run in a queue
-// has a [Place] in its record, and asks the owner by lane ([AskForPlace]). The owner records each ask
-// and release with the grants that follow ([ApplyQueueMessage]). The entry that ends the run sends the
-// release. While the run waits to begin, a [PlaceTimer] stands for its deadline. A [QueueTimer] bounds the
-// wait for the activities of a run that has ended.
+// A run in a queue has a [Place] in its record, and asks the queue's owner by lane ([AskForPlace]). The entry that
+// ends the run sends the release. While the run waits to begin, a [PlaceTimer] stands for its deadline.
 //
 // # Streams
 //
@@ -115,4 +112,10 @@
 // each. continue.go does the same for a turn that continues as new, entityturn.go for entities. Files
 // named after a thing (activities.go, timers.go, children.go, …) have its row and the functions that
 // change it. [Check] verifies a whole store. [Deal] brings the rows of a backup into other partitions.
+//
+// Three packages below this one know nothing of turns. rows.go, queues.go and limiters.go have their public names.
+//
+//	internal/rows      keys, the store, long rows, and the forms of timers and messages
+//	internal/queues    the owner of a queue
+//	internal/limiters  the rates of limiters, and what their keys have used
 package partition

@@ -13,7 +13,7 @@ import (
 // there is pending again, under the fork's own IDs. Nothing that had arrived later exists for the fork.
 //
 // The history may be long, so its rows are written ahead, in entries of bounded size. One marker in the
-// unfinished table stands for all of them. The entry with the record deletes it; see rows.go.
+// unfinished table stands for all of them. The entry with the record deletes it; see [DeleteOrphans].
 
 // ErrNotForkable is what [ReadFork] returns if no instance can begin with a history. The wrapping error
 // says why.

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -391,6 +392,35 @@ func PlaceBytes(r *Record, decision history.Body) int {
 		if !b.Detached {
 			return len(r.placesAbove())
 		}
+	}
+	return 0
+}
+
+// QueueAge returns the age with which a run in a queue comes back. If the owner has told it none, as before
+// [history.EffectsLevel], the time of its start stands in.
+func (r *Record) QueueAge() history.QueueAge {
+	return cmp.Or(r.Place.Age, max(history.QueueAge(r.Created.UnixNano()), r.scheduledAge()))
+}
+
+// BookPlace returns the booking of a new instance with a start time, if it needs one. The caller writes the record. It
+// needs [history.EffectsLevel].
+func BookPlace(a Address, r *Record, now time.Time) []OutboxMessage {
+	p := r.Place
+	if p == nil || r.scheduledAge() == 0 || WhyNotQueued(a, r) != nil {
+		return nil
+	}
+	p.Ticket.Number++
+	p.away = true
+	return []OutboxMessage{MessageToQueue(a, &history.QueueMessage{Op: history.QueueBook, Entry: *p.Queue(), Ticket: p.Ticket, Age: r.scheduledAge()}, now)}
+}
+
+// scheduledAge returns the start time as an age, or 0 if there is none that fits.
+func (r *Record) scheduledAge() history.QueueAge { return StartAge(r.ScheduledStart) }
+
+// StartAge returns the age for which a run with a start time books, or 0 if it does not.
+func StartAge(start time.Time) history.QueueAge {
+	if n := start.UnixNano(); n > 0 && time.Unix(0, n).Equal(start) {
+		return history.QueueAge(n)
 	}
 	return 0
 }

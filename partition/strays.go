@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/queues"
 )
 
 // The record of a sub-orchestration collects its [history.Strays]. So its parent learns of them however it ends, and
@@ -113,7 +114,7 @@ func straysInPlace(s Reader, a Address, r *Record, t Turn, end *history.Executio
 	} else if stopped && r.Children > 0 {
 		err = ReadChildren(s, a, func(_ int32, c Child) bool {
 			pending = append(pending, history.Stray{Instance: c.Instance})
-			return len(pending) < queuePage
+			return len(pending) < queues.Page
 		})
 	}
 	return r.strays.With(t.Ended, pending...), err

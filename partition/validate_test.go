@@ -30,3 +30,13 @@ func TestValidate(t *testing.T) {
 		}
 	}
 }
+
+func TestChildWithMalformedNoteIsRefused(t *testing.T) {
+	e := history.Event{ID: 1, Body: &history.SubOrchestrationInstanceCreated{Instance: "kid", Name: "kid"}, Extra: history.Note{QueueAge: 9}.Extra()}
+	episode := history.Episode{Decided: []history.Event{e}}
+	must(t, Validate(&Record{}, episode))
+	e.Extra[len(e.Extra)-1] = 0xc1
+	if Validate(&Record{}, episode) == nil {
+		t.Error("the turn is accepted, and would stop the partition")
+	}
+}

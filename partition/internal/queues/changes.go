@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"cmp"
@@ -10,14 +10,14 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// The reasons why [ChangeQueue] does nothing.
+// The reasons why [Change] does nothing.
 var (
-	ErrQueueUnknown = errors.New("no such queue")
-	ErrQueueInUse   = errors.New("it has runs, so it cannot be deleted")
+	ErrUnknown = errors.New("no such queue")
+	ErrInUse   = errors.New("it has runs, so it cannot be deleted")
 )
 
-// ValidateQueueChange reports what is wrong with a change, whatever the state of the queue.
-func ValidateQueueChange(c history.QueueChange) error {
+// ValidateChange reports what is wrong with a change, whatever the state of the queue.
+func ValidateChange(c history.QueueChange) error {
 	if err := history.ValidateQueueName(c.Queue); err != nil {
 		return err
 	}
@@ -38,20 +38,15 @@ func ValidateQueueChange(c history.QueueChange) error {
 	return nil
 }
 
-// ChangeQueue records a valid change, and grants the first of the places that it frees. Only a change that sets a limit
-// creates a queue, so that the pause of a misspelled name is noticed.
-func ChangeQueue(s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
-	return ChangeQueueAt(0, s, a, c, now)
-}
-
-// ChangeQueueAt is [ChangeQueue] at a format level.
-func ChangeQueueAt(level int, s Store, a QueueAddress, c history.QueueChange, now time.Time) (QueueEffects, error) {
+// Change records a valid change at a format level, and grants the first of the places that it frees. Only a change
+// that sets a limit creates a queue, so that the pause of a misspelled name is noticed.
+func Change(level int, s rows.Store, a Address, c history.QueueChange, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		switch creates := c.Declared != nil || cmp.Or(c.PerKey, c.InAll, c.MaxWaiting) != nil; {
 		case !o.stored && !creates:
-			return false, ErrQueueUnknown
+			return false, ErrUnknown
 		case c.Delete && o.holding+o.waiting+o.aside > 0:
-			return false, ErrQueueInUse
+			return false, ErrInUse
 		case c.Delete:
 			o.queueRow = queueRow{}
 			return false, deleteQueue(s, a)
@@ -85,13 +80,13 @@ func changeQueueSettings(s *history.QueueSettings, c history.QueueChange) {
 	}
 }
 
-var queueTables = []Table{TableQueues, TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings}
+var queueTables = []rows.Table{rows.TableQueues, rows.TableQueueKeys, rows.TableTickets, rows.TableQueueOrder, rows.TableQueueTurns, rows.TableQueueFloors, rows.TableQueueBookings}
 
-// DeleteIdleQueues deletes some queues of a task hub that have no runs, and returns how many.
-func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, error) {
+// DeleteIdle deletes some queues of a task hub that have no runs, and returns how many.
+func DeleteIdle(s rows.Store, partition uint32, hub history.TaskHub) (int, error) {
 	const most = 8
-	var idle []QueueAddress
-	err := ScanQueues(s, QueueAddress{Partition: partition}, func(q ListedQueue) bool {
+	var idle []Address
+	err := Scan(s, Address{Partition: partition}, func(q Listed) bool {
 		if q.Address.Hub == hub && q.State.Holding+q.State.Waiting+q.aside == 0 {
 			idle = append(idle, q.Address)
 		}
@@ -105,7 +100,7 @@ func DeleteIdleQueues(s Store, partition uint32, hub history.TaskHub) (int, erro
 	return len(idle), err
 }
 
-func deleteQueue(s Store, a QueueAddress) error {
+func deleteQueue(s rows.Store, a Address) error {
 	for _, t := range queueTables {
 		from := rows.Key(a.keys().owner, t, 0)
 		if err := rows.DeleteAll(s, from, rows.PrefixEnd(from)); err != nil {

@@ -1,4 +1,4 @@
-package partition
+package limiters
 
 import (
 	"math"
@@ -146,7 +146,7 @@ func interval(r history.Rates) time.Duration {
 }
 
 // nextSlot returns the first slot that can be used.
-func (k *LimiterKey) nextSlot(r history.Rates, now time.Time) time.Time {
+func (k *Key) nextSlot(r history.Rates, now time.Time) time.Time {
 	next, age := k.slot.Add(interval(r)), time.Duration(max(r.Burst-1, 0))*interval(r)
 	if now.Sub(next) <= quietAfter {
 		age = max(age, catchUp)
@@ -168,7 +168,7 @@ type Allowance struct {
 }
 
 // Allowance returns what the rates allow now. It does not look at holds.
-func (k *LimiterKey) Allowance(r history.Rates, now time.Time) Allowance {
+func (k *Key) Allowance(r history.Rates, now time.Time) Allowance {
 	calls, units := k.Used(r, now)
 	a := Allowance{math.MaxInt64, math.MaxInt64, units == 0}
 	if r.Units.Amount > 0 {
@@ -193,7 +193,7 @@ func (a *Allowance) Take(cost int64) bool {
 }
 
 // NextPermit returns from when the calls, and from when the units, allow a permit with a cost.
-func (k *LimiterKey) NextPermit(r history.Rates, now time.Time, cost int64) (byCalls, byUnits time.Time) {
+func (k *Key) NextPermit(r history.Rates, now time.Time, cost int64) (byCalls, byUnits time.Time) {
 	byCalls = k.calls.fitsAt(r.Calls, now, 1)
 	if interval(r) > 0 {
 		byCalls = latest(byCalls, k.nextSlot(r, now))
@@ -202,34 +202,34 @@ func (k *LimiterKey) NextPermit(r history.Rates, now time.Time, cost int64) (byC
 }
 
 // UseSlots uses the slots of permits that the allowance had.
-func (k *LimiterKey) UseSlots(r history.Rates, now time.Time, permits int64) {
+func (k *Key) UseSlots(r history.Rates, now time.Time, permits int64) {
 	k.slot = k.nextSlot(r, now).Add(time.Duration(permits-1) * interval(r))
 }
 
 // FreeSlots takes back the slots of permits that nobody got.
-func (k *LimiterKey) FreeSlots(r history.Rates, permits int64) {
+func (k *Key) FreeSlots(r history.Rates, permits int64) {
 	k.slot = k.slot.Add(-time.Duration(min(permits, r.Calls.Amount)) * interval(r))
 }
 
 // Count counts calls and units as of a time. A copy of k that was made before does not change.
-func (k *LimiterKey) Count(r history.Rates, now, at time.Time, calls, units int64) {
+func (k *Key) Count(r history.Rates, now, at time.Time, calls, units int64) {
 	k.callsSpan.note(r.Calls, now)
 	k.unitsSpan.note(r.Units, now)
 	k.calls, k.units = k.calls.with(r.Calls, k.callsSpan, now, at, calls), k.units.with(r.Units, k.unitsSpan, now, at, units)
 }
 
 // GiveBack takes units off those that were counted as of a time.
-func (k *LimiterKey) GiveBack(r history.Rates, now, at time.Time, units int64) {
+func (k *Key) GiveBack(r history.Rates, now, at time.Time, units int64) {
 	k.units = k.units.without(r.Units, k.unitsSpan, now, at, units)
 }
 
 // TakeBack takes calls and units off those that were counted as of a time.
-func (k *LimiterKey) TakeBack(r history.Rates, now, at time.Time, calls, units int64) {
+func (k *Key) TakeBack(r history.Rates, now, at time.Time, calls, units int64) {
 	k.calls = k.calls.without(r.Calls, k.callsSpan, now, at, calls)
 	k.GiveBack(r, now, at, units)
 }
 
 // Used returns the calls and the units that count now.
-func (k *LimiterKey) Used(r history.Rates, now time.Time) (calls, units int64) {
+func (k *Key) Used(r history.Rates, now time.Time) (calls, units int64) {
 	return k.calls.live(r.Calls, now).sum(), k.units.live(r.Units, now).sum()
 }

@@ -1,41 +1,42 @@
-package partition
+package queues
 
 import (
 	"fmt"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// QueueEffects is what a step of a queue's owner leaves to the leader.
-type QueueEffects struct {
+// Effects is what a step of a queue's owner leaves to the leader.
+type Effects struct {
 	// Messages are for runs. They must be sent in the same entry, in this order.
-	Messages []OutboxMessage
-	// Unfinished is set if [ServeQueue] has more to do.
+	Messages []rows.OutboxMessage
+	// Unfinished is set if [Serve] has more to do.
 	Unfinished bool
-	// Armed are the graces of runs that have ended; see [EndQueueGrace].
-	Armed []Timer
+	// Armed are the graces of runs that have ended; see [EndGrace].
+	Armed []rows.Timer
 }
 
-// How many turns are served with a message, how many runs an ask evicts, and how many turns and keys [ServeQueue] serves.
+// How many turns are served with a message, how many runs an ask evicts, and how many turns and keys [Serve] serves.
 const (
 	turnsPerMessage = 2
 	evictionsPerAsk = 64
-	queuePage       = 64
+	Page            = 64
 )
 
 // queueOwner changes the rows of one queue.
 type queueOwner struct {
 	*storedQueue
-	store       Store
+	store       rows.Store
 	now         time.Time
-	messages    []OutboxMessage
-	armed       []Timer
+	messages    []rows.OutboxMessage
+	armed       []rows.Timer
 	partitionOf func(history.Slot) uint32 // may be nil
 }
 
 // ownQueue calls step, and writes the row of the queue if step reports a change.
-func ownQueue(s Store, a QueueAddress, now time.Time, step func(*queueOwner) (changed bool, err error)) (QueueEffects, error) {
+func ownQueue(s rows.Store, a Address, now time.Time, step func(*queueOwner) (changed bool, err error)) (Effects, error) {
 	q, err := readQueue(s, a)
 	o, changed := &queueOwner{storedQueue: q, store: s, now: now}, false
 	if err == nil {
@@ -43,23 +44,18 @@ func ownQueue(s Store, a QueueAddress, now time.Time, step func(*queueOwner) (ch
 	}
 	switch {
 	case err != nil:
-		return QueueEffects{}, fmt.Errorf("queue %s: %w", a, err)
+		return Effects{}, fmt.Errorf("queue %s: %w", a, err)
 	case !changed:
 	case q.declared != nil || q.set != history.QueueSettings{} || q.keys > 0 || q.booked > 0:
 		s.Set(q.queueKey(), encodeQueueRecord(&q.queueRow))
 	case q.stored:
 		s.Delete(q.queueKey())
 	}
-	return QueueEffects{o.messages, q.unfinished(), o.armed}, nil
+	return Effects{o.messages, q.unfinished(), o.armed}, nil
 }
 
-// ApplyQueueMessage is [ApplyQueueMessageIn] for a caller that does not know the partitions of slots.
-func ApplyQueueMessage(s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
-	return ApplyQueueMessageIn(nil, s, a, from, m, now)
-}
-
-// ApplyQueueMessageIn records a message for the owner of a queue. It touches a bounded number of rows.
-func ApplyQueueMessageIn(partitionOf func(history.Slot) uint32, s Store, a QueueAddress, from history.InstanceID, m *history.QueueMessage, now time.Time) (QueueEffects, error) {
+// Apply records a message for the owner of a queue. It touches a bounded number of rows. partitionOf may be nil.
+func Apply(partitionOf func(history.Slot) uint32, s rows.Store, a Address, from history.InstanceID, m *history.QueueMessage, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		o.partitionOf = partitionOf
 		t := &ticketRow{ticketName: ticketName{from, m.Ticket.Run}, number: m.Ticket.Number, mustWait: m.Op == history.QueueAsk && !m.MayRefuse}
@@ -130,8 +126,8 @@ func (o *queueOwner) serveKey(k *queueKeyRow) error {
 	return o.serveTurns(turnsPerMessage)
 }
 
-// ServeQueue grants a page of the places that a raised limit or an ended pause has freed.
-func ServeQueue(s Store, a QueueAddress, now time.Time) (QueueEffects, error) {
+// Serve grants a page of the places that a raised limit or an ended pause has freed.
+func Serve(s rows.Store, a Address, now time.Time) (Effects, error) {
 	return ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		if !o.unfinished() {
 			return false, nil
@@ -338,7 +334,7 @@ func (o *queueOwner) servePage() error {
 	if err := o.reviewKeys(); err != nil {
 		return err
 	}
-	return o.serveTurns(queuePage)
+	return o.serveTurns(Page)
 }
 
 // reviewKeys gives their turns to the next keys that a raised limit has made room for.
@@ -349,13 +345,13 @@ func (o *queueOwner) reviewKeys() error {
 	var page []*queueKeyRow
 	err := o.scanKeys(o.reviewFrom, func(k *queueKeyRow) bool {
 		page = append(page, k)
-		return len(page) <= queuePage
+		return len(page) <= Page
 	})
 	if err != nil {
 		return err
 	}
-	if len(page) > queuePage {
-		page, o.reviewFrom = page[:queuePage], page[queuePage].name
+	if len(page) > Page {
+		page, o.reviewFrom = page[:Page], page[Page].name
 	} else {
 		o.reviews, o.reviewFrom = o.reviews-1, ""
 	}
@@ -484,7 +480,7 @@ func (o *queueOwner) tell(key string, t *ticketRow, op history.QueueOp) *history
 	if t.via != "" {
 		to, body.For = t.via, t.instance
 	}
-	o.messages = append(o.messages, OutboxMessage{
+	o.messages = append(o.messages, rows.OutboxMessage{
 		Hub: o.addr.Hub, From: o.owner.ID, To: to, Event: history.Event{ID: history.NoID, Time: o.now, Body: body},
 	})
 	return body

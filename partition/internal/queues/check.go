@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"fmt"
@@ -7,11 +7,17 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// checkQueues verifies the queues that the partition owns.
-func (c *checker) checkQueues(r Reader) error {
-	counted := make(map[Table]int64) // that the queues account for
-	var queues []QueueAddress
-	err := ScanQueues(r, QueueAddress{Partition: c.partition}, func(q ListedQueue) bool {
+type checker struct {
+	bad    func(format string, args ...any)
+	graces int // timers that no ticket has accounted for yet
+}
+
+// Check verifies the queues of a partition that has so many timers of the kind [rows.QueueTimer]. It reports violations to bad.
+func Check(r rows.Reader, partition uint32, graces int, bad func(format string, args ...any)) error {
+	c := checker{bad, graces}
+	counted := make(map[rows.Table]int64) // that the queues account for
+	var queues []Address
+	err := Scan(r, Address{Partition: partition}, func(q Listed) bool {
 		queues = append(queues, q.Address)
 		return true
 	})
@@ -27,12 +33,12 @@ func (c *checker) checkQueues(r Reader) error {
 			return fmt.Errorf("check queue %s: %w", a, err)
 		}
 	}
-	if c.queueGraces != 0 {
-		c.bad("queues have %d timers more than their tickets count", c.queueGraces)
+	if c.graces != 0 {
+		c.bad("queues have %d timers more than their tickets count", c.graces)
 	}
-	for _, t := range []Table{TableQueueKeys, TableTickets, TableQueueOrder, TableQueueTurns, rows.TableQueueBookings} {
+	for _, t := range []rows.Table{rows.TableQueueKeys, rows.TableTickets, rows.TableQueueOrder, rows.TableQueueTurns, rows.TableQueueBookings} {
 		found := int64(0)
-		from, to := TableRange(c.partition, t)
+		from, to := rows.TableRange(partition, t)
 		if err := r.Scan(from, to, func(_, _ []byte) bool { found++; return true }); err != nil {
 			return err
 		}
@@ -44,17 +50,17 @@ func (c *checker) checkQueues(r Reader) error {
 }
 
 // rowsOfQueue returns how many rows a queue says it has in the other tables.
-func rowsOfQueue(q *queueRow) map[Table]int64 {
+func rowsOfQueue(q *queueRow) map[rows.Table]int64 {
 	runs := q.holding + q.waiting + q.aside
-	return map[Table]int64{
-		TableQueueKeys: q.keys, TableTickets: runs, TableQueueOrder: runs, TableQueueTurns: q.turns[standsReturning].count + q.turns[standsNew].count,
+	return map[rows.Table]int64{
+		rows.TableQueueKeys: q.keys, rows.TableTickets: runs, rows.TableQueueOrder: runs, rows.TableQueueTurns: q.turns[standsReturning].count + q.turns[standsNew].count,
 		rows.TableQueueBookings: q.booked,
 	}
 }
 
-func (c *checker) checkQueue(q *storedQueue, rows map[Table]int64) error {
+func (c *checker) checkQueue(q *storedQueue, counted map[rows.Table]int64) error {
 	for t, n := range rowsOfQueue(&q.queueRow) {
-		rows[t] += n
+		counted[t] += n
 	}
 	var keys []*queueKeyRow
 	if err := q.scanKeys("", func(k *queueKeyRow) bool { keys = append(keys, k); return true }); err != nil {
@@ -126,7 +132,7 @@ func (c *checker) checkRunsOf(q *storedQueue, k *queueKeyRow) error {
 			if t.referred() && count == 1 {
 				referred++
 			}
-			if c.queueGraces -= t.graces; t.graces > 0 {
+			if c.graces -= t.graces; t.graces > 0 {
 				ending++
 			}
 		}

@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"errors"
@@ -8,21 +8,22 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // testQueue is the owner of one queue on a store in memory.
 type testQueue struct {
 	t          testing.TB
 	store      *mapStore
-	addr       QueueAddress
+	addr       Address
 	unfinished bool
 }
 
 func newTestQueue(t testing.TB) *testQueue {
-	return &testQueue{t: t, store: newMapStore(), addr: QueueAddress{7, "default", "runs"}}
+	return &testQueue{t: t, store: newMapStore(), addr: Address{7, "default", "runs"}}
 }
 
-func (q *testQueue) result(effects QueueEffects, err error) []OutboxMessage {
+func (q *testQueue) result(effects Effects, err error) []rows.OutboxMessage {
 	q.t.Helper()
 	if err != nil {
 		q.t.Fatal(err)
@@ -31,10 +32,10 @@ func (q *testQueue) result(effects QueueEffects, err error) []OutboxMessage {
 	return effects.Messages
 }
 
-func (q *testQueue) send(from history.InstanceID, m history.QueueMessage) []OutboxMessage {
+func (q *testQueue) send(from history.InstanceID, m history.QueueMessage) []rows.OutboxMessage {
 	q.store.trace = nil
 	m.Entry.Queue, m.Ticket.Run = q.addr.Name, "ff"
-	return q.result(ApplyQueueMessage(q.store, q.addr, from, &m, at(1)))
+	return q.result(Apply(nil, q.store, q.addr, from, &m, at(1)))
 }
 
 // entryOf returns the key of an instance of the tests: its ID up to the dash.
@@ -43,7 +44,7 @@ func entryOf(id string) history.QueueEntry {
 	return history.QueueEntry{Key: key}
 }
 
-func (q *testQueue) ask(ids ...string) (sent []OutboxMessage) {
+func (q *testQueue) ask(ids ...string) (sent []rows.OutboxMessage) {
 	for _, id := range ids {
 		ask := history.QueueMessage{Op: history.QueueAsk, Entry: entryOf(id), Returning: strings.HasSuffix(id, "back")}
 		sent = append(sent, q.send(history.InstanceID(id), ask)...)
@@ -51,24 +52,24 @@ func (q *testQueue) ask(ids ...string) (sent []OutboxMessage) {
 	return sent
 }
 
-func (q *testQueue) release(id string) []OutboxMessage {
+func (q *testQueue) release(id string) []rows.OutboxMessage {
 	return q.send(history.InstanceID(id), history.QueueMessage{Op: history.QueueRelease, Entry: entryOf(id)})
 }
 
-func (q *testQueue) change(c history.QueueChange) []OutboxMessage {
-	return q.result(ChangeQueue(q.store, q.addr, c, at(1)))
+func (q *testQueue) change(c history.QueueChange) []rows.OutboxMessage {
+	return q.result(Change(0, q.store, q.addr, c, at(1)))
 }
 
-func (q *testQueue) finish() (sent []OutboxMessage) {
+func (q *testQueue) finish() (sent []rows.OutboxMessage) {
 	for q.unfinished {
-		sent = append(sent, q.result(ServeQueue(q.store, q.addr, at(1)))...)
+		sent = append(sent, q.result(Serve(q.store, q.addr, at(1)))...)
 	}
 	return sent
 }
 
 func (q *testQueue) check() {
 	q.t.Helper()
-	if violations, err := Check(q.store, 7); err != nil || len(violations) > 0 {
+	if violations, err := q.store.violations(); err != nil || len(violations) > 0 {
 		q.t.Fatal(violations, err)
 	}
 }
@@ -86,7 +87,7 @@ func TestKeysTakeTurnsAndReturningRunsGoFirst(t *testing.T) {
 }
 
 func TestRaisedLimitIsServedInPages(t *testing.T) {
-	const keys = 3*queuePage + 1
+	const keys = 3*Page + 1
 	q := newTestQueue(t)
 	q.change(history.QueueChange{PerKey: new(1)})
 	for i := range 3 * keys {
@@ -96,10 +97,10 @@ func TestRaisedLimitIsServedInPages(t *testing.T) {
 	second := len(q.change(history.QueueChange{PerKey: new(3)})) // in the middle of the first pass
 	q.check()
 	q.unfinished = false // a new leader finds it in the row
-	if err := ScanQueues(q.store, QueueAddress{Partition: 7}, func(l ListedQueue) bool { q.unfinished = l.Unfinished; return true }); err != nil {
+	if err := Scan(q.store, Address{Partition: 7}, func(l Listed) bool { q.unfinished = l.Unfinished; return true }); err != nil {
 		t.Fatal(err)
 	}
-	if rest := len(q.finish()); first != queuePage || second != queuePage || first+second+rest != 2*keys {
+	if rest := len(q.finish()); first != Page || second != Page || first+second+rest != 2*keys {
 		t.Errorf("%d, %d and %d places were granted, want two pages and %d in all", first, second, rest, 2*keys)
 	}
 	q.check()
@@ -131,7 +132,7 @@ func TestQueueStepsCostTheSameWithManyWaiters(t *testing.T) {
 		s := &rowCounter{mapStore: q.store.clone()}
 		for _, m := range []history.QueueMessage{{Op: history.QueueRelease}, {Op: history.QueueAsk}} {
 			m.Entry, m.Ticket.Run = history.QueueEntry{Queue: "runs", Key: "k0"}, "ff"
-			q.result(ApplyQueueMessage(s, q.addr, "k0-0", &m, at(2)))
+			q.result(Apply(nil, s, q.addr, "k0-0", &m, at(2)))
 		}
 		return s.rows + len(s.trace)
 	}
@@ -142,22 +143,22 @@ func TestQueueStepsCostTheSameWithManyWaiters(t *testing.T) {
 
 func TestQueueIsDeletedOnlyWithoutRuns(t *testing.T) {
 	q := newTestQueue(t)
-	if _, err := ChangeQueue(q.store, q.addr, history.QueueChange{Paused: new(true)}, at(1)); !errors.Is(err, ErrQueueUnknown) {
+	if _, err := Change(0, q.store, q.addr, history.QueueChange{Paused: new(true)}, at(1)); !errors.Is(err, ErrUnknown) {
 		t.Errorf("the pause of an unknown queue: %v", err)
 	}
 	q.change(history.QueueChange{Key: new("b"), PerKey: new(2)})
 	if sent := q.ask("a-1"); len(sent) > 0 {
 		t.Errorf("an undeclared queue has sent %v", sent)
 	}
-	if _, err := ChangeQueue(q.store, q.addr, history.QueueChange{Delete: true}, at(1)); !errors.Is(err, ErrQueueInUse) {
+	if _, err := Change(0, q.store, q.addr, history.QueueChange{Delete: true}, at(1)); !errors.Is(err, ErrInUse) {
 		t.Errorf("the deletion of a queue with a run: %v", err)
 	}
-	if n, err := DeleteIdleQueues(q.store, 7, "default"); n != 0 || err != nil {
+	if n, err := DeleteIdle(q.store, 7, "default"); n != 0 || err != nil {
 		t.Errorf("%d queues with runs were deleted; %v", n, err)
 	}
 	q.release("a-1")
-	if q.change(history.QueueChange{Delete: true}); len(q.store.rows) > 0 {
-		t.Errorf("%d rows are left", len(q.store.rows))
+	if q.change(history.QueueChange{Delete: true}); len(q.store.Store) > 0 {
+		t.Errorf("%d rows are left", len(q.store.Store))
 	}
 }
 
@@ -166,7 +167,7 @@ func TestQueueKeysAreListedInPages(t *testing.T) {
 	q.ask("-1", "a-1", "ab-1", "b-1", "c-1")
 	var pages []string
 	for query, more := (history.QueueQuery{Max: 2}), true; more; {
-		d, err := ReadQueue(q.store, q.addr, query)
+		d, err := Read(q.store, q.addr, query)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,7 +191,7 @@ func TestInvalidQueueChanges(t *testing.T) {
 		"control":        {Queue: "q", Key: new("a\x00")},
 		"no limit":       {Queue: "q", Declared: &history.QueueLimits{WhenFull: history.FullRefuses}},
 	} {
-		if err := ValidateQueueChange(c); err == nil || !strings.Contains(err.Error(), want) {
+		if err := ValidateChange(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want an error with %q", c, err, want)
 		}
 	}
@@ -209,11 +210,11 @@ func busyQueue(t testing.TB) *testQueue {
 func TestCheckMissesNoRowOfAQueue(t *testing.T) {
 	q := busyQueue(t)
 	q.check()
-	for key, value := range q.store.rows {
+	for key, value := range q.store.Store {
 		s := q.store.clone()
-		delete(s.rows, key)
-		if violations, err := Check(s, 7); err == nil && len(violations) == 0 {
-			t.Errorf("Check does not miss %s", Describe([]byte(key), value))
+		delete(s.Store, key)
+		if violations, err := s.violations(); err == nil && len(violations) == 0 {
+			t.Errorf("Check does not miss %s", describe([]byte(key), value))
 		}
 	}
 }

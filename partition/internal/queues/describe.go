@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"encoding/binary"
@@ -17,7 +17,7 @@ func (s queueStanding) String() string {
 
 // queueRowName is the key of a row of a queue, taken apart. Only the parts that its table has are set.
 type queueRowName struct {
-	queue  QueueAddress
+	queue  Address
 	key    string
 	ticket ticketName
 	stands queueStanding
@@ -29,8 +29,8 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 	if n.queue, rest, err = parseQueueKey(key); err != nil {
 		return n, err
 	}
-	t := TableOf(key)
-	if t == TableQueueOrder || t == TableQueueTurns {
+	t := rows.TableOf(key)
+	if t == rows.TableQueueOrder || t == rows.TableQueueTurns {
 		if len(rest) < 9 {
 			return n, rows.ErrShortKey
 		}
@@ -42,7 +42,7 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 		}
 		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
-	if t != TableQueues && t != TableQueueTurns {
+	if t != rows.TableQueues && t != rows.TableQueueTurns {
 		n.key, rest, err = rows.CutText(rest)
 	}
 	if t == rows.TableQueueBookings && err == nil {
@@ -51,7 +51,7 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 		}
 		n.number, rest = binary.BigEndian.Uint64(rest), rest[8:]
 	}
-	if (t == TableTickets || t == rows.TableQueueBookings) && err == nil {
+	if (t == rows.TableTickets || t == rows.TableQueueBookings) && err == nil {
 		var instance string
 		instance, rest, err = rows.CutText(rest)
 		n.ticket, rest = ticketName{history.InstanceID(instance), history.ExecutionID(rest)}, nil
@@ -62,7 +62,9 @@ func parseQueueRow(key []byte) (n queueRowName, err error) {
 	return n, err
 }
 
-func describeQueueRow(t Table, key, value []byte) (string, error) {
+// Describe returns one line about a row of a queue, for people. With a nil value it describes the key alone.
+func Describe(key, value []byte) (string, error) {
+	t := rows.TableOf(key)
 	n, err := parseQueueRow(key)
 	if err != nil {
 		return "", err
@@ -73,13 +75,13 @@ func describeQueueRow(t Table, key, value []byte) (string, error) {
 		describe() string
 	}
 	switch t {
-	case TableQueues:
+	case rows.TableQueues:
 		row = &queueRow{}
-	case TableQueueKeys:
+	case rows.TableQueueKeys:
 		text, row = fmt.Sprintf("%s %q", text, n.key), &queueKeyRow{}
-	case TableTickets:
+	case rows.TableTickets:
 		text, row = fmt.Sprintf("%s %q %s", text, n.key, n.ticket.describe()), &ticketRow{}
-	case TableQueueOrder:
+	case rows.TableQueueOrder:
 		text, row = fmt.Sprintf("%s %q %s #%d", text, n.key, n.stands, n.number), &ticketName{}
 	case rows.TableQueueFloors:
 		text, row = fmt.Sprintf("%s %q period=%d", text, n.key, n.number), &floorRow{}

@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // modelRun is a run as the model knows it.
@@ -52,8 +53,8 @@ func TestQueueModel(t *testing.T) {
 			for len(m.runs) > 0 {
 				m.releaseRun(m.runs[0])
 			}
-			if _, err := DeleteIdleQueues(m.store, 7, "default"); err != nil || len(m.store.rows) > 0 {
-				t.Errorf("%d rows are left; %v", len(m.store.rows), err)
+			if _, err := DeleteIdle(m.store, 7, "default"); err != nil || len(m.store.Store) > 0 {
+				t.Errorf("%d rows are left; %v", len(m.store.Store), err)
 			}
 		})
 	}
@@ -208,8 +209,8 @@ func (m *queueModel) changeSettings() {
 	default:
 		c.Paused, next.Paused = new(*n == 0), *n == 0
 	}
-	effects, err := ChangeQueue(m.store, m.addr, c, at(1))
-	if errors.Is(err, ErrQueueUnknown) && m.declared == nil && len(m.runs) == 0 {
+	effects, err := Change(0, m.store, m.addr, c, at(1))
+	if errors.Is(err, ErrUnknown) && m.declared == nil && len(m.runs) == 0 {
 		return
 	}
 	*set = next
@@ -217,7 +218,7 @@ func (m *queueModel) changeSettings() {
 }
 
 // take checks and notes the grants, and describes the other messages.
-func (m *queueModel) take(messages []OutboxMessage) (others []string) {
+func (m *queueModel) take(messages []rows.OutboxMessage) (others []string) {
 	for _, sent := range messages {
 		body := sent.Event.Body.(*history.QueueMessage)
 		if m.seen[body.Op]++; body.Op != history.QueueGrant {
@@ -235,7 +236,7 @@ func (m *queueModel) take(messages []OutboxMessage) (others []string) {
 	return others
 }
 
-func (m *queueModel) takeGrants(messages []OutboxMessage) {
+func (m *queueModel) takeGrants(messages []rows.OutboxMessage) {
 	if others := m.take(messages); others != nil {
 		m.t.Fatalf("the owner has sent %q", others)
 	}
@@ -247,7 +248,7 @@ func (m *queueModel) settle() {
 	for _, key := range modelKeys {
 		holders, waiters := m.line(key)
 		for i, r := range waiters {
-			p, state, err := ReadQueuePosition(m.store, m.addr, key, r.id)
+			p, state, err := ReadPosition(m.store, m.addr, key, r.id)
 			if want := m.obstacle(key); err != nil || want == "" || state != want || p.Number != int64(i+1) {
 				m.t.Fatalf("%s is number %d and waits because of %q; the owner says %+v, %q, %v", r.id, i+1, want, p, state, err)
 			}
@@ -255,11 +256,11 @@ func (m *queueModel) settle() {
 				m.t.Fatalf("the owner names the holders %q", p.Holders)
 			}
 		}
-		d, err := ReadQueue(m.store, m.addr, history.QueueQuery{Key: &key, Max: 1000})
+		d, err := Read(m.store, m.addr, history.QueueQuery{Key: &key, Max: 1000})
 		same := func(got history.QueuedRun, r *modelRun) bool {
 			return got.Instance == r.id && got.Evicted == r.evicted && got.Returning == r.returning
 		}
-		if err != nil && !errors.Is(err, ErrQueueUnknown) || !slices.EqualFunc(d.Holders, holders, same) || !slices.EqualFunc(d.Waiters, waiters, same) {
+		if err != nil && !errors.Is(err, ErrUnknown) || !slices.EqualFunc(d.Holders, holders, same) || !slices.EqualFunc(d.Waiters, waiters, same) {
 			m.t.Fatalf("key %q has %d holders and %d waiters; the owner says %+v, %v", key, len(holders), len(waiters), d, err)
 		}
 	}
@@ -273,7 +274,7 @@ func TestQueueOrderModel(t *testing.T) {
 			rng, q := rand.New(rand.NewPCG(seed, 2)), newTestQueue(t)
 			limits := &history.QueueLimits{PerKey: 1, MaxWaiting: []int{0, 3, 40}[seed%3]}
 			var want, begun []history.InstanceID
-			var underWay []OutboxMessage
+			var underWay []rows.OutboxMessage
 			send := func(from history.InstanceID, m history.QueueMessage) {
 				m.Ordered, m.Entry.Limits = true, limits
 				underWay = append(underWay, q.send(from, m)...)
@@ -319,11 +320,11 @@ func TestQueueOrderModel(t *testing.T) {
 			}
 			deliver(-1)
 			slices.SortFunc(want, func(a, b history.InstanceID) int { return ranks[a] - ranks[b] })
-			if seed%4 == 0 && len(want) > 2*queuePage { // a gap in the line
-				for _, id := range want[9 : 9+3*queuePage/2] {
+			if seed%4 == 0 && len(want) > 2*Page { // a gap in the line
+				for _, id := range want[9 : 9+3*Page/2] {
 					send(id, plainRelease)
 				}
-				want = slices.Delete(want, 9, 9+3*queuePage/2)
+				want = slices.Delete(want, 9, 9+3*Page/2)
 				start("late", 1, history.QueueMessage{Op: history.QueueAsk, Age: 1})
 				want = slices.Insert(want[:len(want)-1], 1, "late1")
 				deliver(-1)

@@ -1,9 +1,8 @@
-package partition
+package queues
 
 import (
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
@@ -19,29 +18,6 @@ import (
 
 // bookingsPerAsk bounds the bookings that one message puts in line. If more are due, the ask becomes a booking behind them.
 const bookingsPerAsk = 16
-
-// BookPlace returns the booking of a new instance with a start time, if it needs one. The caller writes the record. It
-// needs [history.EffectsLevel].
-func BookPlace(a Address, r *Record, now time.Time) []OutboxMessage {
-	p := r.Place
-	if p == nil || r.scheduledAge() == 0 || WhyNotQueued(a, r) != nil {
-		return nil
-	}
-	p.Ticket.Number++
-	p.away = true
-	return []OutboxMessage{MessageToQueue(a, &history.QueueMessage{Op: history.QueueBook, Entry: *p.Queue(), Ticket: p.Ticket, Age: r.scheduledAge()}, now)}
-}
-
-// scheduledAge returns the start time as an age, or 0 if there is none that fits.
-func (r *Record) scheduledAge() history.QueueAge { return StartAge(r.ScheduledStart) }
-
-// StartAge returns the age for which a run with a start time books, or 0 if it does not.
-func StartAge(start time.Time) history.QueueAge {
-	if n := start.UnixNano(); n > 0 && time.Unix(0, n).Equal(start) {
-		return history.QueueAge(n)
-	}
-	return 0
-}
 
 // bookingRow has the fields of the later [ticketRow].
 type bookingRow struct {
@@ -133,7 +109,7 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 	}
 	var due []*ticketRow
 	from, to := o.bookingKey(k.name, k.bookedFrom, ticketName{}), o.bookingKey(k.name, before, ticketName{})
-	err := Scan(o.reader, from, to, func(key, value []byte) (bool, error) {
+	err := rows.Scan(o.reader, from, to, func(key, value []byte) (bool, error) {
 		var b bookingRow
 		n, err := parseQueueRow(key)
 		if err == nil {
@@ -169,7 +145,7 @@ func (o *queueOwner) callBooked(k *queueKeyRow, before history.QueueAge) (bool, 
 func (o *queueOwner) overtakeLater(k *queueKeyRow, t *ticketRow) error {
 	line, prefix := &k.lines[standsNew], o.orderPrefix(standsNew, k.name)
 	front := min(max(line.first, line.spared), t.position)
-	from := t.position - min(t.position-front, queuePage)
+	from := t.position - min(t.position-front, Page)
 	page, err := o.ticketsIn(k, standsNew, from, int(t.position-from))
 	if err != nil {
 		return err

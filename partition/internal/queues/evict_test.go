@@ -1,10 +1,11 @@
-package partition
+package queues
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 func TestQueueThatCancelsOldestCatchesUpWithABacklog(t *testing.T) {
@@ -29,7 +30,7 @@ func TestQueueThatCancelsOldestCatchesUpWithABacklog(t *testing.T) {
 		}
 		q.check()
 	}
-	var sent []OutboxMessage
+	var sent []rows.OutboxMessage
 	for i := range oldest {
 		sent = q.release(fmt.Sprint("a-", i))
 	}

@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"cmp"
@@ -155,7 +155,7 @@ func (o *queueOwner) awaitStrays(k *queueKeyRow, id history.InstanceID, stands q
 		if err := o.advanceAge(); err != nil {
 			return err
 		}
-		timer := Timer{Due: rows.NormalTime(o.now.Add(history.QueueGrace - s.Age)), Address: o.owner, Kind: QueueTimer, ID: int32(o.lastAge & (1<<31 - 1))}
+		timer := rows.Timer{Due: rows.NormalTime(o.now.Add(history.QueueGrace - s.Age)), Address: o.owner, Kind: rows.QueueTimer, ID: int32(o.lastAge & (1<<31 - 1))}
 		timer.Step = &history.AwaitedStep{Name: k.name + "\x00" + string(id) + "\x00" + string(t.run), Child: s.Instance, Local: s.Instance == ""}
 		rows.ArmTimer(o.store, timer)
 		o.armed = append(o.armed, timer)
@@ -169,11 +169,11 @@ func (o *queueOwner) awaitStrays(k *queueKeyRow, id history.InstanceID, stands q
 	return nil
 }
 
-// EndQueueGrace fires a [QueueTimer] that is armed. The last one of a run frees its place.
-func EndQueueGrace(s Store, timer Timer, now time.Time) (QueueAddress, QueueEffects, error) {
+// EndGrace fires a [rows.QueueTimer] that is armed. The last one of a run frees its place.
+func EndGrace(s rows.Store, timer rows.Timer, now time.Time) (Address, Effects, error) {
 	a, _, err := parseQueueKey(queueKeys{timer.Address}.queueKey())
 	if err != nil {
-		return a, QueueEffects{}, err
+		return a, Effects{}, err
 	}
 	fx, err := ownQueue(s, a, now, func(o *queueOwner) (bool, error) {
 		k, t, err := o.ticketOfGrace(timer)
@@ -192,13 +192,13 @@ func EndQueueGrace(s Store, timer Timer, now time.Time) (QueueAddress, QueueEffe
 	return a, fx, err
 }
 
-func (q *storedQueue) ticketOfGrace(timer Timer) (*queueKeyRow, *ticketRow, error) {
+func (q *storedQueue) ticketOfGrace(timer rows.Timer) (*queueKeyRow, *ticketRow, error) {
 	malformed := fmt.Errorf("%w: timer %d has no ticket", pack.ErrMalformed, timer.ID)
 	value, err := q.reader.Get(timer.Key())
 	if err != nil {
 		return nil, nil, err
 	}
-	step, err := DecodeAwaited(value)
+	step, err := rows.DecodeAwaited(value)
 	if step == nil {
 		return nil, nil, cmp.Or(err, malformed)
 	}

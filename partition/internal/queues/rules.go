@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import "github.com/reprise-run/reprise/history"
 

@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"cmp"
@@ -23,52 +23,52 @@ import (
 //	queue-floors period, key, 0               a floorRow
 //	queue-bookings key, 0, age, instance, 0, run: a bookingRow
 
-// QueueAddress names a queue in the partition that owns it.
-type QueueAddress struct {
+// Address names a queue in the partition that owns it.
+type Address struct {
 	Partition uint32
 	Hub       history.TaskHub
 	Name      string
 }
 
 // String returns "hub/queue".
-func (a QueueAddress) String() string { return string(a.Hub) + "/" + a.Name }
+func (a Address) String() string { return string(a.Hub) + "/" + a.Name }
 
 // queueKeys makes the keys of a queue's rows.
-type queueKeys struct{ owner Address }
+type queueKeys struct{ owner rows.Address }
 
-func (a QueueAddress) keys() queueKeys {
-	return queueKeys{NewAddress(a.Partition, a.Hub, history.QueueOwner(a.Name))}
+func (a Address) keys() queueKeys {
+	return queueKeys{rows.NewAddress(a.Partition, a.Hub, history.QueueOwner(a.Name))}
 }
 
 // parseQueueKey returns the queue to which a row belongs, and the rest of the key.
-func parseQueueKey(key []byte) (QueueAddress, []byte, error) {
-	a, rest, err := ParseAddress(key)
+func parseQueueKey(key []byte) (Address, []byte, error) {
+	a, rest, err := rows.ParseAddress(key)
 	name, ok := strings.CutPrefix(string(a.ID), string(history.QueueOwner("")))
 	if err == nil && !ok {
 		err = fmt.Errorf("%s owns no queue", a)
 	}
-	return QueueAddress{a.Partition, a.Hub, name}, rest, err
+	return Address{a.Partition, a.Hub, name}, rest, err
 }
 
 func appendText[T ~string](key []byte, text T) []byte { return append(append(key, text...), 0) }
 
-func (k queueKeys) queueKey() []byte { return rows.Key(k.owner, TableQueues, 0) }
+func (k queueKeys) queueKey() []byte { return rows.Key(k.owner, rows.TableQueues, 0) }
 
 func (k queueKeys) keyKey(key string) []byte {
-	return appendText(rows.Key(k.owner, TableQueueKeys, len(key)+1), key)
+	return appendText(rows.Key(k.owner, rows.TableQueueKeys, len(key)+1), key)
 }
 
 func (k queueKeys) ticketKey(key string, t ticketName) []byte {
-	row := rows.Key(k.owner, TableTickets, len(key)+len(t.instance)+len(t.run)+2)
+	row := rows.Key(k.owner, rows.TableTickets, len(key)+len(t.instance)+len(t.run)+2)
 	return append(appendText(appendText(row, key), t.instance), t.run...)
 }
 
 func (k queueKeys) orderPrefix(s queueStanding, key string) []byte {
-	return appendText(append(rows.Key(k.owner, TableQueueOrder, len(key)+2), byte(s)), key)
+	return appendText(append(rows.Key(k.owner, rows.TableQueueOrder, len(key)+2), byte(s)), key)
 }
 
 func (k queueKeys) turnPrefix(s queueStanding) []byte {
-	return append(rows.Key(k.owner, TableQueueTurns, 1), byte(s))
+	return append(rows.Key(k.owner, rows.TableQueueTurns, 1), byte(s))
 }
 
 // queueStanding says in which line of its key a run stands. The numbers are stored.
@@ -100,14 +100,14 @@ func lineKey(prefix []byte, number uint64) []byte {
 }
 
 // push adds a row at the end, and returns its number.
-func (l *queueLine) push(s Store, prefix, value []byte) uint64 {
+func (l *queueLine) push(s rows.Store, prefix, value []byte) uint64 {
 	s.Set(lineKey(prefix, l.next), value)
 	l.next++
 	l.count++
 	return l.next - 1
 }
 
-func (l *queueLine) remove(s Store, prefix []byte, number uint64) {
+func (l *queueLine) remove(s rows.Store, prefix []byte, number uint64) {
 	s.Delete(lineKey(prefix, number))
 	if l.count--; l.count == 0 {
 		l.first = l.next
@@ -117,7 +117,7 @@ func (l *queueLine) remove(s Store, prefix []byte, number uint64) {
 }
 
 // seek returns the first row whose number is at least from. The value is nil if there is none.
-func (l *queueLine) seek(r Reader, prefix []byte, from uint64) (number uint64, value []byte, err error) {
+func (l *queueLine) seek(r rows.Reader, prefix []byte, from uint64) (number uint64, value []byte, err error) {
 	if number = max(from, l.first); number >= l.next {
 		return 0, nil, nil
 	}
@@ -132,7 +132,7 @@ func (l *queueLine) seek(r Reader, prefix []byte, from uint64) (number uint64, v
 }
 
 // front returns the value of the first row of a line that is not empty.
-func (l *queueLine) front(r Reader, prefix []byte) ([]byte, error) {
+func (l *queueLine) front(r rows.Reader, prefix []byte) ([]byte, error) {
 	number, value, err := l.seek(r, prefix, 0)
 	if err == nil && value == nil {
 		err = fmt.Errorf("%w: a line counts %d rows, but has none", pack.ErrMalformed, l.count)
@@ -169,7 +169,7 @@ func decodeQueueRecord(value []byte, into queueRecord) error {
 }
 
 // readQueueRecord leaves into as it is if there is no row.
-func readQueueRecord(r Reader, key []byte, into queueRecord) (found bool, err error) {
+func readQueueRecord(r rows.Reader, key []byte, into queueRecord) (found bool, err error) {
 	value, err := r.Get(key)
 	if err != nil || value == nil {
 		return false, err
@@ -392,12 +392,12 @@ func (t *ticketRow) fields(c *pack.Codec) {
 type storedQueue struct {
 	queueRow
 	queueKeys
-	addr   QueueAddress
-	reader Reader
+	addr   Address
+	reader rows.Reader
 	stored bool // it has a row
 }
 
-func readQueue(r Reader, a QueueAddress) (q *storedQueue, err error) {
+func readQueue(r rows.Reader, a Address) (q *storedQueue, err error) {
 	q = &storedQueue{queueKeys: a.keys(), addr: a, reader: r}
 	q.stored, err = readQueueRecord(r, q.queueKey(), &q.queueRow)
 	return q, err
@@ -412,8 +412,8 @@ func (q *storedQueue) readKey(name string) (k *queueKeyRow, err error) {
 
 // scanKeys calls fn with the keys from a name on, until it returns false.
 func (q *storedQueue) scanKeys(from string, fn func(*queueKeyRow) bool) error {
-	prefix := rows.Key(q.owner, TableQueueKeys, 0)
-	return Scan(q.reader, q.keyKey(from), rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
+	prefix := rows.Key(q.owner, rows.TableQueueKeys, 0)
+	return rows.Scan(q.reader, q.keyKey(from), rows.PrefixEnd(prefix), func(key, value []byte) (bool, error) {
 		k := &queueKeyRow{name: string(key[len(prefix) : len(key)-1]), stored: true}
 		err := decodeQueueRecord(value, k)
 		return err == nil && fn(k), err

@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"cmp"
@@ -8,11 +8,11 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// ListedQueue is what [ScanQueues] finds.
-type ListedQueue struct {
-	Address QueueAddress
+// Listed is what [Scan] finds.
+type Listed struct {
+	Address Address
 	State   history.QueueState
-	// Unfinished is set if [ServeQueue] has something to do.
+	// Unfinished is set if [Serve] has something to do.
 	Unfinished bool
 	// Refused and Evicted count runs since the queue was created.
 	Refused, Evicted int64
@@ -20,20 +20,20 @@ type ListedQueue struct {
 	aside int64
 }
 
-// ScanQueues calls fn with the queues of a partition, of all task hubs and in no useful order, until it returns false.
+// Scan calls fn with the queues of a partition, of all task hubs and in no useful order, until it returns false.
 // It begins behind the queue after; without a name, that is the beginning.
-func ScanQueues(r Reader, after QueueAddress, fn func(ListedQueue) bool) error {
-	from, to := TableRange(after.Partition, TableQueues)
+func Scan(r rows.Reader, after Address, fn func(Listed) bool) error {
+	from, to := rows.TableRange(after.Partition, rows.TableQueues)
 	if after.Name != "" {
 		from = rows.PrefixEnd(after.keys().queueKey())
 	}
-	return Scan(r, from, to, func(key, value []byte) (bool, error) {
+	return rows.Scan(r, from, to, func(key, value []byte) (bool, error) {
 		var q queueRow
 		a, _, err := parseQueueKey(key)
 		if err = cmp.Or(err, decodeQueueRecord(value, &q)); err != nil {
 			return false, fmt.Errorf("read queue %s: %w", a, err)
 		}
-		return fn(ListedQueue{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions, q.aside}), nil
+		return fn(Listed{a, q.state(a.Name), q.unfinished(), q.refused, q.evictions, q.aside}), nil
 	})
 }
 
@@ -45,11 +45,11 @@ func (q *queueRow) keyState(k *queueKeyRow) history.QueueKeyState {
 	return history.QueueKeyState{Key: k.name, Set: k.set, Places: q.limitsOf(k).PerKey, Holding: k.holding(), Waiting: k.waiting()}
 }
 
-// ReadQueue answers a query whose Max is positive, or returns [ErrQueueUnknown]. r must not change meanwhile.
-func ReadQueue(r Reader, a QueueAddress, query history.QueueQuery) (d history.QueueDetail, err error) {
+// Read answers a query whose Max is positive, or returns [ErrUnknown]. r must not change meanwhile.
+func Read(r rows.Reader, a Address, query history.QueueQuery) (d history.QueueDetail, err error) {
 	q, err := readQueue(r, a)
 	if err == nil && !q.stored {
-		err = ErrQueueUnknown
+		err = ErrUnknown
 	}
 	if err != nil {
 		return d, err
@@ -100,9 +100,9 @@ const (
 	maxNamedHolders   = 10
 )
 
-// ReadQueuePosition says where an instance waits, and what keeps it there. The state is empty if nothing does, or if
+// ReadPosition says where an instance waits, and what keeps it there. The state is empty if nothing does, or if
 // the instance does not wait as far as the queue knows. r must not change meanwhile.
-func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.InstanceID) (p history.QueuePosition, state history.CauseState, err error) {
+func ReadPosition(r rows.Reader, a Address, key string, id history.InstanceID) (p history.QueuePosition, state history.CauseState, err error) {
 	p.Key = key
 	q, err := readQueue(r, a)
 	if err != nil {
@@ -138,7 +138,7 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 		}
 	case !q.hasRoom():
 		state, p.Limit = history.QueueAllFull, l.InAll
-		prefix := append(rows.Key(q.owner, TableQueueOrder, 1), byte(standsHolding))
+		prefix := append(rows.Key(q.owner, rows.TableQueueOrder, 1), byte(standsHolding))
 		holders, err = q.holdersIn(prefix, rows.PrefixEnd(prefix), q.holding)
 	}
 	var ended []history.InstanceID
@@ -156,7 +156,7 @@ func ReadQueuePosition(r Reader, a QueueAddress, key string, id history.Instance
 // waitingTicket returns a ticket with which an instance waits, or nil.
 func (q *storedQueue) waitingTicket(key string, id history.InstanceID) (found *ticketRow, err error) {
 	from := q.ticketKey(key, ticketName{instance: id})
-	err = Scan(q.reader, from, rows.PrefixEnd(from), func(_, value []byte) (bool, error) {
+	err = rows.Scan(q.reader, from, rows.PrefixEnd(from), func(_, value []byte) (bool, error) {
 		t := &ticketRow{}
 		err := decodeQueueRecord(value, t)
 		if t.stands < standsHolding {
@@ -184,9 +184,9 @@ func (q *storedQueue) numberOf(k *queueKeyRow, t *ticketRow) (number int64, atLe
 	return number + ahead, ahead == maxCountedWaiters, err
 }
 
-// holdersIn returns the first of so many holders in a range of [TableQueueOrder].
+// holdersIn returns the first of so many holders in a range of [rows.TableQueueOrder].
 func (q *storedQueue) holdersIn(from, to []byte, count int64) (names []ticketName, err error) {
-	err = Scan(q.reader, from, to, func(_, value []byte) (bool, error) {
+	err = rows.Scan(q.reader, from, to, func(_, value []byte) (bool, error) {
 		var name ticketName
 		err := decodeQueueRecord(value, &name)
 		names = append(names, name)

@@ -1,24 +1,25 @@
-package partition
+package limiters
 
 import (
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/memrows"
 )
 
 func TestRatesInTurnsKeepTheLongerWindow(t *testing.T) {
 	short := history.Rates{Calls: history.Quota{Amount: 20, Window: time.Second}}
 	long := history.Rates{Calls: history.Quota{Amount: 1000, Window: time.Minute}, Units: history.Quota{Amount: 9000, Window: time.Minute}}
-	var k LimiterKey
-	now, s, a := at(0), newMapStore(), LimiterAddress(7, "default", "provider")
+	var k Key
+	now, s, a := at(0), memrows.Store{}, Address(7, "default", "provider")
 	count := func(r history.Rates, times int) {
 		for range times {
 			now = now.Add(100 * time.Millisecond)
 			k.Count(r, now, now, 1, 7)
-			WriteLimiterKey(s, a, "", k)
+			WriteKey(s, a, "", k)
 			var err error
-			if k, _, err = ReadLimiterKey(s, a, ""); err != nil {
+			if k, _, err = ReadKey(s, a, ""); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"cmp"
@@ -72,13 +72,13 @@ func (o *queueOwner) refuseDisplaced(k *queueKeyRow, t *ticketRow) {
 	o.tell(k.name, t, history.QueueRefuse).Failure = &history.Failure{Type: history.FailureCanceled, NonRetriable: true, Message: displacedText(o.addr)}
 }
 
-func displacedText(a QueueAddress) string {
+func displacedText(a Address) string {
 	return fmt.Sprintf("a newer run has taken its place in queue %q; restart it to make it the newest", a.Name)
 }
 
 // ReadDisplacement returns why the owner would refuse a rewound or forked run of an age, or "". r must not change
 // meanwhile.
-func ReadDisplacement(r Reader, a QueueAddress, key string, age history.QueueAge, now time.Time) (string, error) {
+func ReadDisplacement(r rows.Reader, a Address, key string, age history.QueueAge, now time.Time) (string, error) {
 	q, err := readQueue(r, a)
 	if err != nil {
 		return "", err
@@ -93,12 +93,6 @@ func ReadDisplacement(r Reader, a QueueAddress, key string, age history.QueueAge
 		return "", err
 	}
 	return displacedText(a), nil
-}
-
-// QueueAge returns the age with which a run in a queue comes back. If the owner has told it none, as before
-// [history.EffectsLevel], the time of its start stands in.
-func (r *Record) QueueAge() history.QueueAge {
-	return cmp.Or(r.Place.Age, max(history.QueueAge(r.Created.UnixNano()), r.scheduledAge()))
 }
 
 // confirm notes that the start of a run has succeeded.

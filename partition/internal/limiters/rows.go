@@ -1,4 +1,4 @@
-package partition
+package limiters
 
 import (
 	"fmt"
@@ -9,26 +9,26 @@ import (
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
-// A limiter's row in [TableLimiters] has the address of [history.LimiterOwner] as its key. In [TableLimiterKeys], the
+// A limiter's row in [rows.TableLimiters] has the address of [history.LimiterOwner] as its key. In [rows.TableLimiterKeys], the
 // limiter's key and a zero byte follow.
 
-// LimiterAddress returns the address under which the rows of a limiter stand.
-func LimiterAddress(partition uint32, hub history.TaskHub, name string) Address {
-	return NewAddress(partition, hub, history.LimiterOwner(name))
+// Address returns the address under which the rows of a limiter stand.
+func Address(partition uint32, hub history.TaskHub, name string) rows.Address {
+	return rows.NewAddress(partition, hub, history.LimiterOwner(name))
 }
 
-// LimiterName returns the name of the limiter at an address.
-func LimiterName(a Address) string {
+// Name returns the name of the limiter at an address.
+func Name(a rows.Address) string {
 	return strings.TrimPrefix(string(a.ID), string(history.LimiterOwner("")))
 }
 
-func limiterKeyKey(a Address, key string) []byte {
-	return append(append(rows.Key(a, TableLimiterKeys, len(key)+1), key...), 0)
+func limiterKeyKey(a rows.Address, key string) []byte {
+	return append(append(rows.Key(a, rows.TableLimiterKeys, len(key)+1), key...), 0)
 }
 
-// ReadLimiter returns a limiter. If it has no row, its Version is 0.
-func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
-	value, err := r.Get(rows.Key(a, TableLimiters, 0))
+// Read returns a limiter. If it has no row, its Version is 0.
+func Read(r rows.Reader, a rows.Address) (l Limiter, err error) {
+	value, err := r.Get(rows.Key(a, rows.TableLimiters, 0))
 	if err == nil && value != nil {
 		l, err = decodeLimiter(value)
 	}
@@ -38,30 +38,25 @@ func ReadLimiter(r Reader, a Address) (l Limiter, err error) {
 	return l, nil
 }
 
-// WriteLimiter writes the row of a limiter.
-func WriteLimiter(s Store, a Address, l Limiter) {
+// Write writes the row of a limiter.
+func Write(s rows.Store, a rows.Address, l Limiter) {
 	c := pack.NewRecord(96, pack.Count(12, l.replaced[0] != 0, l.replaced[1] != 0, l.replaced[2] != 0, l.replaced[3] != 0, !l.redeclared.IsZero()))
 	l.fields(c)
-	s.Set(rows.Key(a, TableLimiters, 0), c.W.Bytes())
+	s.Set(rows.Key(a, rows.TableLimiters, 0), c.W.Bytes())
 }
 
-// DeleteLimiter deletes a limiter with its keys.
-func DeleteLimiter(s Store, a Address) error {
-	s.Delete(rows.Key(a, TableLimiters, 0))
-	from := rows.Key(a, TableLimiterKeys, 0)
+// Delete deletes a limiter with its keys.
+func Delete(s rows.Store, a rows.Address) error {
+	s.Delete(rows.Key(a, rows.TableLimiters, 0))
+	from := rows.Key(a, rows.TableLimiterKeys, 0)
 	return rows.DeleteAll(s, from, rows.PrefixEnd(from))
 }
 
-// ScanLimiters calls fn with the limiters of a task hub, in no useful order, until it returns false.
-func ScanLimiters(r Reader, partition uint32, hub history.TaskHub, fn func(Address, Limiter) bool) error {
-	return ScanLimitersOf(r, partition, func(h history.TaskHub) bool { return h == hub }, fn)
-}
-
-// ScanLimitersOf is [ScanLimiters] for all task hubs that are wanted.
-func ScanLimitersOf(r Reader, partition uint32, wanted func(history.TaskHub) bool, fn func(Address, Limiter) bool) error {
-	from, to := TableRange(partition, TableLimiters)
-	return Scan(r, from, to, func(key, value []byte) (bool, error) {
-		a, _, err := ParseAddress(key)
+// Scan calls fn with the limiters of the wanted task hubs, in no useful order, until it returns false.
+func Scan(r rows.Reader, partition uint32, wanted func(history.TaskHub) bool, fn func(rows.Address, Limiter) bool) error {
+	from, to := rows.TableRange(partition, rows.TableLimiters)
+	return rows.Scan(r, from, to, func(key, value []byte) (bool, error) {
+		a, _, err := rows.ParseAddress(key)
 		if err != nil || !wanted(a.Hub) {
 			return true, err
 		}
@@ -70,8 +65,8 @@ func ScanLimitersOf(r Reader, partition uint32, wanted func(history.TaskHub) boo
 	})
 }
 
-// ReadLimiterKey returns a key of a limiter, and whether it has a row.
-func ReadLimiterKey(r Reader, a Address, key string) (k LimiterKey, found bool, err error) {
+// ReadKey returns a key of a limiter, and whether it has a row.
+func ReadKey(r rows.Reader, a rows.Address, key string) (k Key, found bool, err error) {
 	value, err := r.Get(limiterKeyKey(a, key))
 	if err == nil && value != nil {
 		k, err = decodeLimiterKey(value)
@@ -82,24 +77,24 @@ func ReadLimiterKey(r Reader, a Address, key string) (k LimiterKey, found bool, 
 	return k, value != nil, nil
 }
 
-// WriteLimiterKey writes the row of a key. Its limiter must have one.
-func WriteLimiterKey(s Store, a Address, key string, k LimiterKey) {
+// WriteKey writes the row of a key. Its limiter must have one.
+func WriteKey(s rows.Store, a rows.Address, key string, k Key) {
 	c := pack.NewRecord(64+12*(len(k.calls)+len(k.units)), 12)
 	k.fields(c)
 	s.Set(limiterKeyKey(a, key), c.W.Bytes())
 }
 
-// DeleteLimiterKey deletes the row of a key.
-func DeleteLimiterKey(s Store, a Address, key string) { s.Delete(limiterKeyKey(a, key)) }
+// DeleteKey deletes the row of a key.
+func DeleteKey(s rows.Store, a rows.Address, key string) { s.Delete(limiterKeyKey(a, key)) }
 
-// LimiterKeysRange returns the bounds of the rows of a limiter's keys, from one key on.
-func LimiterKeysRange(a Address, first string) (from, to []byte) {
-	return limiterKeyKey(a, first), rows.PrefixEnd(rows.Key(a, TableLimiterKeys, 0))
+// KeysRange returns the bounds of the rows of a limiter's keys, from one key on.
+func KeysRange(a rows.Address, first string) (from, to []byte) {
+	return limiterKeyKey(a, first), rows.PrefixEnd(rows.Key(a, rows.TableLimiterKeys, 0))
 }
 
-// ParseLimiterKey reads a row of [TableLimiterKeys]. With a nil value it reads the key alone.
-func ParseLimiterKey(rowKey, value []byte) (a Address, key string, k LimiterKey, err error) {
-	a, rest, err := ParseAddress(rowKey)
+// ParseKey reads a row of [rows.TableLimiterKeys]. With a nil value it reads the key alone.
+func ParseKey(rowKey, value []byte) (a rows.Address, key string, k Key, err error) {
+	a, rest, err := rows.ParseAddress(rowKey)
 	if err == nil {
 		key, _, err = rows.CutText(rest)
 	}
@@ -115,7 +110,7 @@ func decodeLimiter(value []byte) (l Limiter, err error) {
 	return l, c.Close()
 }
 
-func decodeLimiterKey(value []byte) (k LimiterKey, err error) {
+func decodeLimiterKey(value []byte) (k Key, err error) {
 	c := pack.OpenRecord(value)
 	k.fields(c)
 	return k, c.Close()
@@ -136,7 +131,7 @@ func (l *Limiter) fields(c *pack.Codec) {
 	c.Time(&l.redeclared)
 }
 
-func (k *LimiterKey) fields(c *pack.Codec) {
+func (k *Key) fields(c *pack.Codec) {
 	rateSettingsFields(c, &k.Set)
 	optionalFields(c, &k.hold, 3, holdFields)
 	pack.Number(c, &k.opened)
@@ -200,9 +195,10 @@ func (w *window) field(c *pack.Codec) {
 	}
 }
 
-func describeLimiter(key, value []byte) (string, error) {
-	a, _, err := ParseAddress(key)
-	text := fmt.Sprintf("limiters %s/%s", a.Hub, LimiterName(a))
+// Describe returns one line about the row of a limiter, for people. value may be nil.
+func Describe(key, value []byte) (string, error) {
+	a, _, err := rows.ParseAddress(key)
+	text := fmt.Sprintf("limiters %s/%s", a.Hub, Name(a))
 	if err != nil || value == nil {
 		return text, err
 	}
@@ -211,9 +207,10 @@ func describeLimiter(key, value []byte) (string, error) {
 	return text + ":" + rateSettingsText("", history.RateSettings{Calls: &d.Calls, Units: &d.Units, Burst: &d.Burst}) + rateSettingsText("set-", l.Set) + holdText(l.hold), err
 }
 
-func describeLimiterKey(rowKey, value []byte) (string, error) {
-	a, key, k, err := ParseLimiterKey(rowKey, value)
-	text := fmt.Sprintf("limiter-keys %s/%s %q", a.Hub, LimiterName(a), key)
+// DescribeKey is [Describe] for the row of a key.
+func DescribeKey(rowKey, value []byte) (string, error) {
+	a, key, k, err := ParseKey(rowKey, value)
+	text := fmt.Sprintf("limiter-keys %s/%s %q", a.Hub, Name(a), key)
 	if value != nil {
 		text += fmt.Sprintf(": calls=%d units=%d%s%s", k.calls.sum(), k.units.sum(), rateSettingsText("set-", k.Set), holdText(k.hold))
 	}
@@ -243,34 +240,34 @@ func holdText(h *history.Hold) string {
 	return fmt.Sprintf(" held-until=%s by=%q %q", rows.ClockText(h.Until), h.Instance, h.Reason)
 }
 
-// checkLimiters verifies that each key has a limiter, and that its windows are in order.
-func (c *checker) checkLimiters(r Reader) error {
-	known := make(map[Address]bool)
-	from, to := TableRange(c.partition, TableLimiters)
-	err := Scan(r, from, to, func(key, value []byte) (bool, error) {
-		a, _, err := ParseAddress(key)
+// Check verifies that each key has a limiter, and that its windows are in order. It reports violations to bad.
+func Check(r rows.Reader, partition uint32, bad func(format string, args ...any)) error {
+	known := make(map[rows.Address]bool)
+	from, to := rows.TableRange(partition, rows.TableLimiters)
+	err := rows.Scan(r, from, to, func(key, value []byte) (bool, error) {
+		a, _, err := rows.ParseAddress(key)
 		if err != nil {
 			return false, err
 		}
 		l, err := decodeLimiter(value)
-		if known[a] = true; err == nil && (l.Version == 0 || l.Rates(&LimiterKey{}).Validate() != nil) {
-			c.bad("%s has no version, or invalid rates", a)
+		if known[a] = true; err == nil && (l.Version == 0 || l.Rates(&Key{}).Validate() != nil) {
+			bad("%s has no version, or invalid rates", a)
 		}
 		return true, err
 	})
 	if err != nil {
 		return err
 	}
-	from, to = TableRange(c.partition, TableLimiterKeys)
-	return Scan(r, from, to, func(rowKey, value []byte) (bool, error) {
-		a, key, k, err := ParseLimiterKey(rowKey, value)
+	from, to = rows.TableRange(partition, rows.TableLimiterKeys)
+	return rows.Scan(r, from, to, func(rowKey, value []byte) (bool, error) {
+		a, key, k, err := ParseKey(rowKey, value)
 		if err == nil && !known[a] {
-			c.bad("key %q belongs to %s, which has no row", key, a)
+			bad("key %q belongs to %s, which has no row", key, a)
 		}
 		for _, w := range []window{k.calls, k.units} {
 			for i, b := range w {
 				if b.amount <= 0 || i > 0 && b.at <= w[i-1].at {
-					c.bad("key %q of %s has a bucket that is empty or out of order", key, a)
+					bad("key %q of %s has a bucket that is empty or out of order", key, a)
 				}
 			}
 		}

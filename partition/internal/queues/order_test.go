@@ -1,4 +1,4 @@
-package partition
+package queues
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // orderedQueue returns a function that sends a message at a time, compares the answers, and returns the last one's age.
@@ -18,11 +19,11 @@ func orderedQueue(t *testing.T, now *time.Time, limits history.QueueLimits) func
 		t.Helper()
 		m.Ordered, m.Entry = true, history.QueueEntry{Queue: q.addr.Name, Limits: &limits}
 		var got []string
-		for _, sent := range q.result(ApplyQueueMessage(q.store, q.addr, from, &m, *now)) {
+		for _, sent := range q.result(Apply(nil, q.store, q.addr, from, &m, *now)) {
 			body := sent.Event.Body.(*history.QueueMessage)
 			got, age = append(got, fmt.Sprint(body.Op, " ", sent.To)), body.Age
 		}
-		if bad, err := Check(q.store, q.addr.Partition); strings.Join(got, ", ") != want || len(bad) > 0 || err != nil {
+		if bad, err := q.store.violations(); strings.Join(got, ", ") != want || len(bad) > 0 || err != nil {
 			t.Fatalf("%v of %s: got %q, want %q; %v, %v", m.Op, from, got, want, bad, err)
 		}
 		return age
@@ -139,7 +140,7 @@ func TestKeyWasFullWithTheStartsThatSucceed(t *testing.T) {
 		var send func(history.InstanceID, history.QueueMessage) history.QueueMessage
 		send = func(from history.InstanceID, m history.QueueMessage) (answer history.QueueMessage) {
 			m.Ordered, m.Entry = true, history.QueueEntry{Queue: q.addr.Name, Limits: limits}
-			for _, sent := range q.result(ApplyQueueMessage(q.store, q.addr, from, &m, at(1))) {
+			for _, sent := range q.result(Apply(nil, q.store, q.addr, from, &m, at(1))) {
 				if answer = *sent.Event.Body.(*history.QueueMessage); answer.Op == history.QueueProbe || answer.Op == history.QueueEcho {
 					answer.Op = history.QueueEcho
 					answer = send(sent.To, answer)
@@ -289,41 +290,6 @@ func TestRunThatTakesItsTicketOverIsAnswered(t *testing.T) {
 	send("b", history.QueueMessage{Op: history.QueueAsk}, "accept b")
 }
 
-func TestChildWithMalformedNoteIsRefused(t *testing.T) {
-	e := history.Event{ID: 1, Body: &history.SubOrchestrationInstanceCreated{Instance: "kid", Name: "kid"}, Extra: history.Note{QueueAge: 9}.Extra()}
-	episode := history.Episode{Decided: []history.Event{e}}
-	must(t, Validate(&Record{}, episode))
-	e.Extra[len(e.Extra)-1] = 0xc1
-	if Validate(&Record{}, episode) == nil {
-		t.Error("the turn is accepted, and would stop the partition")
-	}
-}
-
-func TestRunWithoutAnAgeCountsFromItsCreation(t *testing.T) {
-	entry := history.QueueEntry{Queue: "q", Limits: &history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest}}
-	for _, otherHasAge := range []bool{false, true} {
-		for created, loses := range map[time.Time]bool{at(1): true, at(3): false} {
-			q := newTestQueue(t)
-			q.result(ApplyQueueMessage(q.store, q.addr, "other", &history.QueueMessage{Op: history.QueueAsk, Entry: entry, Ordered: otherHasAge}, at(2)))
-			if otherHasAge {
-				q.result(ApplyQueueMessage(q.store, q.addr, "other", &plainRelease, at(2)))
-			}
-			w := rewinding{a: anAddress, r: &Record{Created: created, Place: &Place{Entry: entry}}, past: &past{}, dated: true}
-			refusal, err := ReadDisplacement(q.store, q.addr, "", w.r.QueueAge(), at(4))
-			must(t, err)
-			var fx Effects
-			w.askAgain(&fx)
-			m := fx.Sent[0].Event.Body.(*history.QueueMessage)
-			m.Ordered = true
-			sent := q.result(ApplyQueueMessage(q.store, q.addr, "old", m, at(4)))
-			refused := len(sent) == 1 && sent[0].Event.Body.(*history.QueueMessage).Op == history.QueueRefuse
-			if refused != loses || (refusal != "") != loses {
-				t.Errorf("created %v, the other has an age: %v: refused: %v, forecast %q", created, otherHasAge, refused, refusal)
-			}
-		}
-	}
-}
-
 func askFor(child history.InstanceID, rewound bool) history.QueueMessage {
 	return history.QueueMessage{Op: history.QueueAsk, For: child, Tentative: true, MayRefuse: !rewound, Again: rewound}
 }
@@ -347,55 +313,6 @@ func TestFailedStartCausesNoRefusal(t *testing.T) {
 	send("b", tentativeAsk, "")
 	send("a", plainRelease, "")
 	send("fails", plainRelease, "grant b")
-}
-
-func TestRetryOfAnOldWorkerCancelsNothing(t *testing.T) {
-	now := at(1)
-	start := history.Event{ID: 3, Body: &history.SubOrchestrationInstanceCreated{Instance: "kid", Name: "kid", Queue: &history.QueueEntry{Queue: "q"}}}
-	var fx Effects
-	must(t, decide(newMapStore(), anAddress, &Record{}, start, Turn{Episode: history.Episode{Retries: []history.CodeRetry{{Decision: 3}}}}, &fx))
-	ahead, err := AskAhead(&fx.Sent[0], now)
-	must(t, err)
-	retry := *ahead.Event.Body.(*history.QueueMessage)
-	for _, lives := range []bool{true, false} { // if not, the other run is the last try, whose release is late
-		send := orderedQueue(t, &now, history.QueueLimits{PerKey: 1, WhenFull: history.FullCancelsOldest})
-		send("other", history.QueueMessage{Op: history.QueueAsk}, "grant other")
-		send("parent", retry, "refer parent")
-		round := send("kid", history.QueueMessage{Op: history.QueueAsk, Ticket: retry.Ticket, Again: true, MayRefuse: true}, "probe other")
-		if lives {
-			send("other", history.QueueMessage{Op: history.QueueEcho, Age: round}, "refuse kid")
-		} else {
-			send("other", plainRelease, "grant kid")
-		}
-	}
-}
-
-func TestStarterBooksAhead(t *testing.T) {
-	now := at(1)
-	start := &history.ExecutionStarted{Name: "kid", ScheduledStart: at(2), Queue: &history.QueueEntry{Queue: "q"}}
-	sent, err := AskAhead(&OutboxMessage{From: "parent", To: "kid", Event: history.Event{Body: start}}, now)
-	if sent == nil {
-		t.Fatal("no booking:", err)
-	}
-	ahead := *sent.Event.Body.(*history.QueueMessage)
-	own := history.QueueMessage{Op: history.QueueBook, Age: ahead.Age, Ticket: history.Ticket{Number: 1}}
-	for order, want := range map[string]string{
-		"ahead": "grant parent, accept later", "ahead release": "grant later",
-		"ahead own release": "grant kid, accept later", "own ahead release": "grant kid, accept later",
-	} {
-		send := orderedQueue(t, new(at(3)), history.QueueLimits{PerKey: 1})
-		for step := range strings.FieldsSeq(order) {
-			switch step {
-			case "ahead":
-				send("parent", ahead, "accept parent")
-			case "own":
-				send("kid", own, "")
-			default:
-				send("kid", history.QueueMessage{Op: history.QueueRelease, Age: ahead.Age}, "")
-			}
-		}
-		send("later", tentativeAsk, want)
-	}
 }
 
 func TestManyOverdueStartsAreNotOvertaken(t *testing.T) {
@@ -455,7 +372,7 @@ func TestLongLineIsProbedInAllPartitions(t *testing.T) {
 	ask := tentativeAsk
 	ask.Ordered, ask.Entry.Queue = true, q.addr.Name
 	var probed []uint32
-	for _, m := range q.result(ApplyQueueMessageIn(partitionOf, q.store, q.addr, "next", &ask, at(1))) {
+	for _, m := range q.result(Apply(partitionOf, q.store, q.addr, "next", &ask, at(1))) {
 		probed = append(probed, partitionOf(history.SlotOf(m.Hub, m.To)))
 	}
 	if fmt.Sprint(probed) != "[0 1]" {
@@ -471,9 +388,9 @@ func TestFailedStartInALongLineCausesNoRefusal(t *testing.T) {
 	q.change(history.QueueChange{Declared: &history.QueueLimits{PerKey: runs, WhenFull: history.FullRefuses}})
 	slot := func(id history.InstanceID) history.Slot { return history.SlotOf(q.addr.Hub, id) }
 	homes := map[history.Slot]uint32{slot("parent"): 1, slot("child"): 2}
-	send := func(from history.InstanceID, m history.QueueMessage) []OutboxMessage {
+	send := func(from history.InstanceID, m history.QueueMessage) []rows.OutboxMessage {
 		m.Ordered, m.Entry.Queue = true, q.addr.Name
-		return q.result(ApplyQueueMessageIn(func(s history.Slot) uint32 { return homes[s] }, q.store, q.addr, from, &m, at(1)))
+		return q.result(Apply(func(s history.Slot) uint32 { return homes[s] }, q.store, q.addr, from, &m, at(1)))
 	}
 	for i := range runs - 1 {
 		if i == probedRuns {
@@ -481,7 +398,7 @@ func TestFailedStartInALongLineCausesNoRefusal(t *testing.T) {
 		}
 		q.ask(fmt.Sprint("-", i))
 	}
-	var answers []OutboxMessage
+	var answers []rows.OutboxMessage
 	for _, m := range send("next", tentativeAsk) {
 		if probe := m.Event.Body.(*history.QueueMessage); homes[slot(m.To)] != 1 || homes[slot(probe.For)] != 2 {
 			answers = append(answers, send(m.To, history.QueueMessage{Op: history.QueueEcho, Age: probe.Age})...)

@@ -1,0 +1,49 @@
+package partition
+
+import (
+	"cmp"
+	"maps"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// DeclaredAt returns the time with which an activity declares the rates of its limiter.
+func (a *Activity) DeclaredAt() time.Time {
+	if a.Declared.IsZero() {
+		return a.First
+	}
+	return a.Declared
+}
+
+// declared returns [Activity].Declared for a decision that is pending again. Its rates are as old as it is.
+func (w *rewinding) declared(d *pastDecision) time.Time {
+	if !w.dated {
+		return time.Time{}
+	}
+	return cmp.Or(w.r.ratesInInput(), d.Time)
+}
+
+// ratesTag has the age of the rates of a [history.LimitedHTTPCall] that a rewind or a fork has started.
+const ratesTag = "rates-declared"
+
+// ratesInInput returns when the rates were declared that an instance has in its input; zero if it has none.
+func (r *Record) ratesInInput() time.Time {
+	if r.Name != history.LimitedHTTPCall {
+		return time.Time{}
+	}
+	if at, err := time.Parse(time.RFC3339Nano, r.Tags[ratesTag]); err == nil && at.Before(r.Created) {
+		return at
+	}
+	return r.Created
+}
+
+// withAgeOfRates returns the decision that starts a child again.
+func withAgeOfRates(e history.Event) history.Event {
+	if b := *e.Body.(*history.SubOrchestrationInstanceCreated); b.Name == history.LimitedHTTPCall {
+		tags := map[string]string{ratesTag: e.Time.UTC().Format(time.RFC3339Nano)}
+		maps.Copy(tags, b.Tags)
+		b.Tags, e.Body = tags, &b
+	}
+	return e
+}
