@@ -36,10 +36,7 @@ type Entity struct {
 // entityFields writes or reads the entity's part of a record. It is nil for orchestrations.
 func entityFields(c *pack.Codec, v **Entity) {
 	rows.NestedField(c, *v != nil, 8, func() {
-		if *v == nil {
-			*v = &Entity{}
-		}
-		e := *v
+		e := rows.OrNew(v)
 		rows.ValueField(c, &e.LockedBy)
 		c.Time(&e.Modified)
 		pack.Number(c, &e.State)

@@ -71,10 +71,7 @@ func placeFields(c *pack.Codec, v **Place) {
 		n = 14
 	}
 	rows.NestedField(c, *v != nil, n, func() {
-		if *v == nil {
-			*v = new(Place)
-		}
-		p := *v
+		p := rows.OrNew(v)
 		pack.Text(c, &p.Entry.Queue)
 		pack.Text(c, &p.Entry.Key)
 		rows.ValueField(c, &p.Entry.Limits)

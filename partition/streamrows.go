@@ -48,10 +48,7 @@ type Writing struct {
 
 func writingFields(c *pack.Codec, v **Writing) {
 	rows.NestedField(c, *v != nil, 7, func() {
-		if *v == nil {
-			*v = new(Writing)
-		}
-		w := *v
+		w := rows.OrNew(v)
 		rows.FenceField(c, &w.Fence)
 		pack.Number(c, &w.Task)
 		pack.Texts(c, &w.Streams)

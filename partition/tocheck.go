@@ -29,14 +29,12 @@ type checks struct {
 
 func checksField(c *pack.Codec, v **checks) {
 	rows.NestedField(c, *v != nil, 5, func() {
-		if *v == nil {
-			*v = new(checks)
-		}
-		rows.ValuesField(c, &(*v).earlier)
-		rows.ValuesField(c, &(*v).named)
-		rows.ValuesField(c, &(*v).inForce)
-		c.Time(&(*v).lastNamed)
-		pack.Text(c, &(*v).listedDay)
+		x := rows.OrNew(v)
+		rows.ValuesField(c, &x.earlier)
+		rows.ValuesField(c, &x.named)
+		rows.ValuesField(c, &x.inForce)
+		c.Time(&x.lastNamed)
+		pack.Text(c, &x.listedDay)
 	})
 }
 

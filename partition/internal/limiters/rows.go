@@ -163,12 +163,7 @@ func holdFields(c *pack.Codec, h *history.Hold) {
 
 // optionalFields is an array with the fields of a value, or nil.
 func optionalFields[T any](c *pack.Codec, v **T, fields int, list func(*pack.Codec, *T)) {
-	rows.NestedField(c, *v != nil, fields, func() {
-		if *v == nil {
-			*v = new(T)
-		}
-		list(c, *v)
-	})
+	rows.NestedField(c, *v != nil, fields, func() { list(c, rows.OrNew(v)) })
 }
 
 // field is an array with two numbers for each bucket: the time since the bucket before, and the amount.

@@ -206,13 +206,11 @@ func (q *queueRow) fieldCount() int {
 
 func (q *queueRow) fields(c *pack.Codec) {
 	rows.NestedField(c, q.declared != nil, 4, func() {
-		if q.declared == nil {
-			q.declared = &history.QueueLimits{}
-		}
-		pack.Number(c, &q.declared.PerKey)
-		pack.Number(c, &q.declared.InAll)
-		pack.Number(c, &q.declared.MaxWaiting)
-		pack.Number(c, &q.declared.WhenFull)
+		l := rows.OrNew(&q.declared)
+		pack.Number(c, &l.PerKey)
+		pack.Number(c, &l.InAll)
+		pack.Number(c, &l.MaxWaiting)
+		pack.Number(c, &l.WhenFull)
 	})
 	queueSettingsField(c, &q.set)
 	pack.Number(c, &q.holding)

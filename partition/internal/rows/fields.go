@@ -110,3 +110,11 @@ func ItemsField[T any](c *pack.Codec, v *[]T, fields func(*T, *pack.Codec)) {
 		}
 	}
 }
+
+// OrNew returns *v, and makes it first if it is nil: a [NestedField] that is read needs a value to fill.
+func OrNew[T any](v **T) *T {
+	if *v == nil {
+		*v = new(T)
+	}
+	return *v
+}
