@@ -36,10 +36,7 @@ type HeldState struct {
 // nothing.
 func (l *Leader) TakeCut(ctx context.Context, number uint64) (newest uint64, err error) {
 	r := &cutRequest{number, make(chan cutAnswer, 1)}
-	if err := l.loop.inputs.push(r, requestInputs); err != nil {
-		return 0, err
-	}
-	a, err := receive(ctx, r.done, l.loop.readers.ended)
+	a, err := askLoop(ctx, l, r, r.done)
 	if err != nil {
 		return 0, err
 	}

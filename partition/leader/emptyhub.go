@@ -21,10 +21,7 @@ func (l *Leader) EmptySome(ctx context.Context, req EmptyRequest) (int64, error)
 		return 0, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	q := &request{instance: InstanceRef{Hub: req.Hub}, done: make(chan outcome, 1)}
-	if err := l.loop.inputs.push(emptying{q}, requestInputs); err != nil {
-		return 0, err
-	}
-	o, err := receive(ctx, q.done, l.loop.readers.ended)
+	o, err := askLoop(ctx, l, emptying{q}, q.done)
 	if err != nil {
 		return 0, err
 	}

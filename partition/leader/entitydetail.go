@@ -24,11 +24,8 @@ func (l *Leader) DescribeEntity(ctx context.Context, ref InstanceRef) (history.E
 	if err := validateEntity(ref, RequestIdentity{}); err != nil {
 		return d, err
 	}
-	if err := l.loop.readers.confirm(ctx); err != nil {
-		return d, err
-	}
 	addr := partition.NewAddress(l.loop.cfg.Partition, ref.Hub, ref.ID)
-	err := l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
+	err := l.loop.readers.readConfirmed(ctx, func(s partition.Reader) error {
 		var err error
 		if d.Failed, d.FailedCount, err = partition.ReadFailedSignals(s, addr); err != nil {
 			return err

@@ -31,10 +31,7 @@ func (l *Leader) FailedSignals(ctx context.Context, req FailedSignalsRequest) (p
 	if err := history.ValidateTaskHub(req.Hub); err != nil {
 		return page, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := l.loop.readers.confirm(ctx); err != nil {
-		return page, err
-	}
-	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
+	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) error {
 		bytes := 0
 		return partition.ListFailedEntities(s, l.loop.cfg.Partition, req.Hub, req.Prefix, req.After, func(a partition.Address) (bool, error) {
 			if n := len(page.Signals); n >= failedPerPage || bytes >= maxPageBytes {

@@ -39,10 +39,7 @@ const maxFreezeWaits = 3
 // FollowFreeze gives the partition a state of the freeze, unless it has a newer one. It may be repeated.
 func (l *Leader) FollowFreeze(ctx context.Context, req FreezeRequest) (FreezeAnswer, error) {
 	q := freezeQuestion{req.State, make(chan FreezeAnswer, 1)}
-	if err := l.loop.inputs.push(q, requestInputs); err != nil {
-		return FreezeAnswer{}, err
-	}
-	return receive(ctx, q.done, l.loop.readers.ended)
+	return askLoop(ctx, l, q, q.done)
 }
 
 // freezeQuestion is an input: a call of [Leader.FollowFreeze].

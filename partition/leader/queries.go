@@ -50,10 +50,7 @@ func (l *Leader) Query(ctx context.Context, req QueryRequest) (QueryAnswer, erro
 		return QueryAnswer{}, err
 	}
 	q := &query{QueryRequest: req, ctx: ctx, done: make(chan queryOutcome, 1)}
-	if err := l.loop.inputs.push(q, requestInputs); err != nil {
-		return QueryAnswer{}, err
-	}
-	o, err := receive(ctx, q.done, l.loop.readers.ended)
+	o, err := askLoop(ctx, l, q, q.done)
 	if err != nil {
 		return QueryAnswer{}, err
 	}

@@ -135,10 +135,7 @@ func (l *Leader) Queues(ctx context.Context, req QueuesRequest) (page QueuesPage
 	if err := history.ValidateTaskHub(req.Hub); err != nil {
 		return page, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := l.loop.readers.confirm(ctx); err != nil {
-		return page, err
-	}
-	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
+	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) error {
 		return partition.ScanQueues(s, l.loop.queueOwners.address(req.Hub, req.After), func(q partition.ListedQueue) bool {
 			if q.Address.Hub == req.Hub {
 				page.Queues = append(page.Queues, q.State)
@@ -184,10 +181,7 @@ func (l *Leader) QueuePosition(ctx context.Context, req PositionRequest) (a Posi
 	if err := validateQueueKey(req.Instance.Hub, req.Queue, req.Key); err != nil {
 		return a, err
 	}
-	if err := l.loop.readers.confirm(ctx); err != nil {
-		return a, err
-	}
-	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) (err error) {
+	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) (err error) {
 		if queue := l.loop.queueOwners.address(req.Instance.Hub, req.Queue); req.Age != 0 {
 			a.Refusal, err = partition.ReadDisplacement(s, queue, req.Key, req.Age, l.loop.readers.cfg.Clock())
 		} else {

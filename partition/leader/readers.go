@@ -84,6 +84,14 @@ func (rd *readers) confirm(ctx context.Context) error {
 	return err
 }
 
+// readConfirmed calls fn with a snapshot that has everything that was committed before the call.
+func (rd *readers) readConfirmed(ctx context.Context, fn func(partition.Reader) error) error {
+	if err := rd.confirm(ctx); err != nil {
+		return err
+	}
+	return rd.state.readSnapshot(fn)
+}
+
 // stateReader reads the applied state, but only during the leadership: afterwards the state may be
 // closed.
 type stateReader struct {
@@ -122,6 +130,14 @@ func (r *stateReader) end() {
 	r.ended = true
 	r.gate.Unlock()
 	r.reads.Wait()
+}
+
+// askLoop gives the loop a request, and waits for the value with which it answers.
+func askLoop[T any](ctx context.Context, l *Leader, request input, answer <-chan T) (value T, err error) {
+	if err := l.loop.inputs.push(request, requestInputs); err != nil {
+		return value, err
+	}
+	return receive(ctx, answer, l.loop.readers.ended)
 }
 
 // receive waits for a value from the loop. A value that was sent before the leadership ended

@@ -96,10 +96,7 @@ func (l *Leader) await(ctx context.Context, q *request) (outcome, error) {
 	if _, ok := q.command.(*PurgeRequest); ok && q.identity.ByActivity { // as those of jobs are
 		in = bulkPurge{q}
 	}
-	if err := l.loop.inputs.push(in, requestInputs); err != nil {
-		return outcome{}, err
-	}
-	o, err := receive(ctx, q.done, l.loop.readers.ended)
+	o, err := askLoop(ctx, l, in, q.done)
 	if err != nil {
 		return outcome{}, err
 	}

@@ -27,17 +27,7 @@ func (l *Leader) Origin(ctx context.Context, req OriginRequest) (StartRequest, e
 	}
 	again := StartRequest{Instance: req.Instance}
 	addr := partition.NewAddress(l.loop.cfg.Partition, req.Instance.Hub, req.Instance.ID)
-	err := l.loop.readers.state.readSnapshot(func(s partition.Reader) error {
-		rec, err := partition.ReadRecord(s, addr)
-		if err != nil {
-			return err
-		}
-		if rec == nil {
-			return ErrNotFound
-		}
-		if err := req.Run.check(rec.StartedAs()); err != nil {
-			return err
-		}
+	err := l.loop.readers.readRun(addr, req.Run, func(s partition.Reader, rec *partition.Record) error {
 		first, err := firstEvents(s, addr, rec)
 		if err != nil {
 			return err

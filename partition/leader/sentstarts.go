@@ -20,11 +20,8 @@ type SentStartsAnswer struct {
 
 // SentStarts looks for starts of children in the outbox. The answer is linearizable.
 func (l *Leader) SentStarts(ctx context.Context, req SentStartsRequest) (a SentStartsAnswer, err error) {
-	if err := l.loop.readers.confirm(ctx); err != nil {
-		return a, err
-	}
 	addr := partition.NewAddress(l.loop.cfg.Partition, req.Instance.Hub, req.Instance.ID)
-	err = l.loop.readers.state.readSnapshot(func(s partition.Reader) (err error) {
+	err = l.loop.readers.readConfirmed(ctx, func(s partition.Reader) (err error) {
 		a.Newest, err = partition.NewestSentStart(s, addr, req.Until)
 		return err
 	})

@@ -82,11 +82,8 @@ type executionReader struct {
 }
 
 func (rd *readers) readExecution(ctx context.Context, ref InstanceRef, e history.ExecutionID, read func(executionReader) error) error {
-	if err := rd.confirm(ctx); err != nil {
-		return err
-	}
 	addr := partition.NewAddress(rd.cfg.Partition, ref.Hub, ref.ID)
-	return rd.state.readSnapshot(func(s partition.Reader) error {
+	return rd.readConfirmed(ctx, func(s partition.Reader) error {
 		rec, err := partition.ReadRecord(s, addr)
 		if err != nil {
 			return err

@@ -6,10 +6,7 @@ import "context"
 // The leader does it by itself after a moment.
 func (l *Leader) TrimLanes(ctx context.Context) error {
 	t := &trimming{done: make(chan error, 1)}
-	if err := l.loop.inputs.push(t, requestInputs); err != nil {
-		return err
-	}
-	failed, err := receive(ctx, t.done, l.loop.readers.ended)
+	failed, err := askLoop(ctx, l, t, t.done)
 	if err != nil {
 		return err
 	}
