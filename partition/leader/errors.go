@@ -73,47 +73,30 @@ const (
 	codeUnhandled = 8 // only in the receipt of an update; see [partition.FreeMessageID]
 )
 
-// codeOf returns the code of an answer that is remembered. Only these errors are.
+// rememberedErrors has the error of each code. Only these errors are remembered.
+var rememberedErrors = [...]error{
+	codeOK:        nil,
+	codeExists:    ErrExists,
+	codeNotFound:  ErrNotFound,
+	codeStale:     ErrStale,
+	codeEnded:     ErrEnded,
+	codeNotEnded:  ErrNotEnded,
+	codeQueueFull: ErrQueueFull,
+	codeNoQueue:   ErrNoQueue,
+}
+
 func codeOf(err error) uint8 {
-	switch {
-	case err == nil:
-		return codeOK
-	case errors.Is(err, ErrExists):
-		return codeExists
-	case errors.Is(err, ErrNotFound):
-		return codeNotFound
-	case errors.Is(err, ErrStale):
-		return codeStale
-	case errors.Is(err, ErrEnded):
-		return codeEnded
-	case errors.Is(err, ErrNotEnded):
-		return codeNotEnded
-	case errors.Is(err, ErrQueueFull):
-		return codeQueueFull
-	case errors.Is(err, ErrNoQueue):
-		return codeNoQueue
+	for code := range rememberedErrors {
+		if errors.Is(err, rememberedErrors[code]) {
+			return uint8(code)
+		}
 	}
 	panic(fmt.Sprintf("remember an answer: there is no code for the error %q", err))
 }
 
 func errorOf(code uint8) error {
-	switch code {
-	case codeOK:
-		return nil
-	case codeExists:
-		return ErrExists
-	case codeNotFound:
-		return ErrNotFound
-	case codeStale:
-		return ErrStale
-	case codeEnded:
-		return ErrEnded
-	case codeNotEnded:
-		return ErrNotEnded
-	case codeQueueFull:
-		return ErrQueueFull
-	case codeNoQueue:
-		return ErrNoQueue
+	if int(code) < len(rememberedErrors) {
+		return rememberedErrors[code]
 	}
 	return fmt.Errorf("remembered answer has the unknown code %d", code)
 }
