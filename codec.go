@@ -1,7 +1,6 @@
 package reprise
 
 import (
-	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/longjson"
 	"github.com/reprise-run/reprise/internal/oneof"
 )
@@ -216,9 +216,9 @@ func completeJSON(v any) (any, error) {
 	}
 	form, known := jsonForms.Load(t)
 	if !known {
-		if hidden := hiddenIn(t, false, map[place]bool{}); hidden == nil {
+		if hidden := fields.HiddenIn(t, false); hidden == nil {
 			form = nil
-		} else if hiddenIn(t, true, map[place]bool{}) == nil {
+		} else if fields.HiddenIn(t, true) == nil {
 			form = byPointer{}
 		} else {
 			form = &hiddenError{hidden}
@@ -234,74 +234,6 @@ func completeJSON(v any) (any, error) {
 		return p.Interface(), nil
 	}
 	return v, nil
-}
-
-// place is a type in a value that may be addressable. Package json calls methods with a
-// pointer receiver only there.
-type place struct {
-	t           reflect.Type
-	addressable bool
-}
-
-// hiddenIn returns a type, t or a part of it, of which JSON encodes nothing although it has
-// fields; nil if there is none. seen has the places that were looked at.
-func hiddenIn(t reflect.Type, addressable bool, seen map[place]bool) reflect.Type {
-	at := place{t, addressable}
-	if seen[at] || marshals(t) || addressable && marshals(reflect.PointerTo(t)) {
-		return nil
-	}
-	seen[at] = true
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice:
-		return hiddenIn(t.Elem(), true, seen)
-	case reflect.Array:
-		return hiddenIn(t.Elem(), addressable, seen)
-	case reflect.Map:
-		return hiddenIn(t.Elem(), false, seen)
-	case reflect.Struct:
-		if t.PkgPath() == "sync" { // a lock is no data
-			return nil
-		}
-	default:
-		return nil
-	}
-	exported, hidden := false, false
-	for _, f := range reflect.VisibleFields(t) {
-		switch {
-		case f.Anonymous && isStruct(f.Type): // its fields follow
-		case !f.IsExported():
-			hidden = hidden || f.Type.Size() > 0 && !isProtobufs(t, f.Name)
-		default:
-			exported = true
-			if f.Tag.Get("json") == "-" {
-				continue
-			}
-			if part := hiddenIn(f.Type, addressable, seen); part != nil {
-				return part
-			}
-		}
-	}
-	if hidden && !exported {
-		return t
-	}
-	return nil
-}
-
-// isProtobufs reports whether the field of t is one that every protobuf message has beside its
-// data.
-func isProtobufs(t reflect.Type, field string) bool {
-	_, message := reflect.PointerTo(t).MethodByName("ProtoReflect")
-	return message && slices.Contains([]string{"state", "sizeCache", "unknownFields"}, field)
-}
-
-// isStruct reports whether t is a struct or a pointer to one.
-func isStruct(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct || t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct
-}
-
-// marshals reports whether the type encodes itself.
-func marshals(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
 // NoOutput adapts a function that returns only an error. It can then be bound to an

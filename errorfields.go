@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/fields"
 )
 
 // Most codecs cannot decode a field of type error, because they do not know the type of its
@@ -43,7 +44,7 @@ func encodeCoded(c Codec, what string, f *history.Failure, err error, wrapped []
 		return problem
 	}
 	value := reflect.New(mirror).Elem()
-	copyValue(value, reflect.ValueOf(err), func(to, from reflect.Value) {
+	fields.CopyMirror(value, reflect.ValueOf(err), func(to, from reflect.Value) {
 		to.Set(reflect.ValueOf(store(from.Interface().(error), f, wrapped)))
 	})
 	if f.Data, problem = EncodePayload(c, what, value.Interface()); problem == nil {
@@ -78,7 +79,7 @@ func (e *RemoteError) decodeCoded(t reflect.Type) (_ reflect.Value, ok bool) {
 	if e.noMirrors || !e.decodeFields(mirror) {
 		return reflect.Value{}, false
 	}
-	copyValue(value.Elem(), mirror.Elem(), func(to, from reflect.Value) {
+	fields.CopyMirror(value.Elem(), mirror.Elem(), func(to, from reflect.Value) {
 		stored := from.Interface().(*storedError)
 		f := &history.Failure{Type: stored.Type, Code: stored.Code, Message: stored.Message}
 		if inner := e.failure.Inner; stored.Wrapped > 0 && stored.Wrapped <= len(inner) && inner[stored.Wrapped-1].Type == f.Type {
@@ -105,110 +106,7 @@ func mirrorOf(t reflect.Type) reflect.Type {
 	if known, ok := mirrors.Load(t); ok {
 		return known.(reflect.Type)
 	}
-	mirror := mirrorWithin(t, nil)
+	mirror := fields.Mirror(t, reflect.TypeFor[*storedError]())
 	mirrors.Store(t, mirror)
 	return mirror
-}
-
-// mirrorWithin returns the mirror of t, which is a part of the types in outer. A part stays as it
-// is if it encodes itself, or where a type contains itself.
-func mirrorWithin(t reflect.Type, outer []reflect.Type) reflect.Type {
-	if isErrorInterface(t) {
-		return reflect.TypeFor[*storedError]()
-	}
-	whole := len(outer) == 0 || len(outer) == 1 && outer[0].Kind() == reflect.Pointer
-	if slices.Contains(outer, t) || !whole && (marshals(t) || marshals(reflect.PointerTo(t))) {
-		return t
-	}
-	outer = append(outer, t)
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		switch element := mirrorWithin(t.Elem(), outer); {
-		case element == t.Elem():
-		case t.Kind() == reflect.Pointer:
-			return reflect.PointerTo(element)
-		case t.Kind() == reflect.Slice:
-			return reflect.SliceOf(element)
-		case t.Kind() == reflect.Array:
-			return reflect.ArrayOf(t.Len(), element)
-		default:
-			return reflect.MapOf(t.Key(), element)
-		}
-	case reflect.Struct:
-		var fields []reflect.StructField
-		differs := false
-		for _, f := range dataFields(t) {
-			mirror := mirrorWithin(f.Type, outer)
-			differs = differs || mirror != f.Type
-			fields = append(fields, reflect.StructField{Name: f.Name, Type: mirror, Tag: f.Tag})
-		}
-		if differs {
-			return reflect.StructOf(fields)
-		}
-	}
-	return t
-}
-
-func isErrorInterface(t reflect.Type) bool {
-	return t.Kind() == reflect.Interface && t.Implements(reflect.TypeFor[error]())
-}
-
-// dataFields returns the exported fields of a struct, including those of embedded structs.
-func dataFields(t reflect.Type) []reflect.StructField {
-	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
-		return !f.IsExported() || f.Anonymous && isStruct(f.Type) && !marshals(f.Type)
-	})
-}
-
-// copyValue copies a value to its mirror, or back. convert copies each error that is not nil.
-func copyValue(to, from reflect.Value, convert func(to, from reflect.Value)) {
-	switch {
-	case to.Type() == from.Type():
-		to.Set(from)
-	case from.IsZero():
-	case isErrorInterface(to.Type()) || isErrorInterface(from.Type()):
-		convert(to, from)
-	case to.Kind() == reflect.Pointer:
-		to.Set(reflect.New(to.Type().Elem()))
-		copyValue(to.Elem(), from.Elem(), convert)
-	case to.Kind() == reflect.Map:
-		to.Set(reflect.MakeMap(to.Type()))
-		for key, element := range from.Seq2() {
-			copied := reflect.New(to.Type().Elem()).Elem()
-			copyValue(copied, element, convert)
-			to.SetMapIndex(key, copied)
-		}
-	case to.Kind() == reflect.Struct:
-		for _, f := range dataFields(from.Type()) {
-			// The error says that an embedded pointer is nil. Then there is nothing to copy.
-			if field, err := from.FieldByIndexErr(f.Index); err == nil && !field.IsZero() {
-				if target := settableField(to, f.Name); target.CanSet() {
-					copyValue(target, field, convert)
-				}
-			}
-		}
-	default:
-		if to.Kind() == reflect.Slice {
-			to.Set(reflect.MakeSlice(to.Type(), from.Len(), from.Len()))
-		}
-		for i := range from.Len() {
-			copyValue(to.Index(i), from.Index(i), convert)
-		}
-	}
-}
-
-// settableField returns a field of a struct, and creates the embedded structs on the way to it. It
-// returns the zero value if one of them is not exported.
-func settableField(v reflect.Value, name string) reflect.Value {
-	f, _ := v.Type().FieldByName(name)
-	for _, i := range f.Index {
-		if v.Kind() == reflect.Pointer && v.IsNil() {
-			if !v.CanSet() {
-				return reflect.Value{}
-			}
-			v.Set(reflect.New(v.Type().Elem()))
-		}
-		v = reflect.Indirect(v).Field(i)
-	}
-	return v
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
-	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/sameinput"
 )
 
@@ -14,17 +14,17 @@ import (
 func (r *Registry) Inputs() history.Inputs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return history.Inputs{Activities: inputs.Bounded(r.inputs.Activities), Orchestrators: inputs.Bounded(r.inputs.Orchestrators), Checked: r.recommended}
+	return history.Inputs{Activities: fields.Bounded(r.inputs.Activities), Orchestrators: fields.Bounded(r.inputs.Orchestrators), Checked: r.recommended}
 }
 
 func describeInput(r *Registry, in reflect.Type) string {
 	switch in {
 	case reflect.TypeFor[None]():
-		return inputs.None
+		return fields.None
 	case reflect.TypeFor[Raw]():
-		return inputs.Any
+		return fields.Any
 	}
-	return inputs.Describe(in, !isCustom(r.codec))
+	return fields.Describe(in, !isCustom(r.codec))
 }
 
 // compareInput lets a rewind recognize the decision that the sender is about to make by the value of its input.

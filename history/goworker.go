@@ -33,7 +33,7 @@ type GoWorker struct {
 	Stopping bool `msgpack:",omitempty"`
 }
 
-// Inputs describes the input types of the code of a node or Go worker, by name; see package internal/inputs. Among
+// Inputs describes the input types of the code of a node or Go worker, by name; see package internal/fields. Among
 // very many names, some are missing.
 type Inputs struct {
 	Activities map[string]string `msgpack:",omitempty" json:",omitempty"`

@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/fields"
 )
 
 // Binding returns the input type of an orchestrator in a release, which may have left. A child whose input is not safe
@@ -37,5 +37,5 @@ func (r *Router) CheckChild(run rollout.Run, release uint64, input history.Paylo
 	own := rollout.InputOf(got.Inputs.Orchestrators, run.Work)
 	ofCaller, _, _ := r.Binding(run.Work, run.Caller)
 	d := local.Drop{Hub: run.Work.Hub, Kind: history.OrchestratorWork, Name: run.Work.Name, Release: got.Release, Example: run.Instance}
-	r.check(d, &r.childChecks, own, func() inputs.Value { return inputs.Read(own) }, ofCaller, input)
+	r.check(d, &r.childChecks, own, func() fields.Value { return fields.Read(own) }, ofCaller, input)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/fields"
 )
 
 // call is what is known of an attempt, or of all in a queue.
@@ -21,7 +21,7 @@ type call struct {
 
 // sample is what only an attempt says about a call.
 type sample struct {
-	fits []inputs.Fit // of each binder; nil: all keep the input
+	fits []fields.Fit // of each binder; nil: all keep the input
 	// orchestrator has made the call. It is only set if the input decides, and the orchestrator is written in Go.
 	orchestrator string
 	// untold is set if no caller is noted, and no code that tells its types binds the orchestrator.
@@ -56,21 +56,21 @@ func (c *call) read(input history.Payload) {
 	if len(input) == 0 {
 		return
 	}
-	sent := inputs.Read(input)
+	sent := fields.Read(input)
 	if !c.knowsType() {
 		c.compare(sent)
 		return
 	}
 	for i, b := range c.binders { // this input may lack the fields in which the types differ
-		if fit, _ := b.read().Takes(sent); fit == inputs.Keeps && b.isKin(c.sent.code) {
+		if fit, _ := b.read().Takes(sent); fit == fields.Keeps && b.isKin(c.sent.code) {
 			c.fits[i] = fit
 		}
 	}
 }
 
 // compare notes what each binder does with what is sent. If that is not known, it may be any of their types.
-func (c *call) compare(sent inputs.Value) {
-	c.fits = make([]inputs.Fit, len(c.binders))
+func (c *call) compare(sent fields.Value) {
+	c.fits = make([]fields.Fit, len(c.binders))
 	for i, b := range c.binders {
 		switch same := slices.IndexFunc(c.binders, func(other binder) bool { return other.input == b.input }); {
 		case same < i:
@@ -82,7 +82,7 @@ func (c *call) compare(sent inputs.Value) {
 			for _, other := range c.binders {
 				if other.isExpected(c.canary) || other.mayRestart() {
 					fit, _ := b.read().Takes(other.read())
-					c.fits[i] = max(c.fits[i], min(fit, inputs.Drops))
+					c.fits[i] = max(c.fits[i], min(fit, fields.Drops))
 				}
 			}
 		}
@@ -103,21 +103,21 @@ const (
 )
 
 func (c *call) rankOf(i int) rank {
-	b, fit := c.binders[i], inputs.Keeps
+	b, fit := c.binders[i], fields.Keeps
 	if c.fits != nil {
 		fit = c.fits[i]
 	}
 	switch {
 	case c.caller != nil && (b.id == c.caller.id || b.Release != "" && b.Release == c.caller.Release && !c.differs(b)):
 		return own
-	case fit <= inputs.Unsure && !c.canary.IsSet() && c.assists(b):
+	case fit <= fields.Unsure && !c.canary.IsSet() && c.assists(b):
 		return own
-	case c.isForeign(b) && (fit != inputs.Keeps || len(b.Orchestrators) > 0): // otherwise the activity may have moved there
+	case c.isForeign(b) && (fit != fields.Keeps || len(b.Orchestrators) > 0): // otherwise the activity may have moved there
 		return foreign
-	case fit <= inputs.Unsure && c.canary.IsSet() && b.Node == "" && b.Release == c.canary.Release:
+	case fit <= fields.Unsure && c.canary.IsSet() && b.Node == "" && b.Release == c.canary.Release:
 		return canary
 	}
-	return [...]rank{inputs.Keeps: keeps, inputs.Unsure: unsure, inputs.Drops: drops, inputs.Refuses: refuses}[fit]
+	return [...]rank{fields.Keeps: keeps, fields.Unsure: unsure, fields.Drops: drops, fields.Refuses: refuses}[fit]
 }
 
 // withoutCanary takes a canary that has no share out of a choice, unless the call is its own. It is presumed to be bad,
@@ -155,7 +155,7 @@ func (c *call) assists(b binder) bool {
 
 // isSpare reports whether a binder is a pool of release 0.4, and nothing suggests that the input has a new field.
 func (c *call) isSpare(b binder) bool {
-	return b.input == "" && len(b.Orchestrators) == 0 && !c.canary.IsSet() && !slices.Contains(c.fits, inputs.Drops)
+	return b.input == "" && len(b.Orchestrators) == 0 && !c.canary.IsSet() && !slices.Contains(c.fits, fields.Drops)
 }
 
 // isForeign reports whether the name means something else to a binder than to the caller. If the caller's own

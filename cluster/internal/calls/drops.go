@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -62,18 +62,18 @@ func (r *Router) checkDrop(c *call, got binder, task *leader.ActivityTask) {
 }
 
 // check notes d if code drops a field of an input. own and ofCaller describe the two types; empty: not known.
-func (r *Router) check(d local.Drop, checks *allowance, own string, read func() inputs.Value, ofCaller string, input history.Payload) {
-	if d.Unsure = own == "" && inputs.MayDrop(ofCaller); d.Unsure {
+func (r *Router) check(d local.Drop, checks *allowance, own string, read func() fields.Value, ofCaller string, input history.Payload) {
+	if d.Unsure = own == "" && fields.MayDrop(ofCaller); d.Unsure {
 		r.note(d)
 	}
-	if own == ofCaller || !inputs.MayDrop(own) || !checks.take(len(input)) {
+	if own == ofCaller || !fields.MayDrop(own) || !checks.take(len(input)) {
 		return
 	}
-	sent := inputs.Read(input)
+	sent := fields.Read(input)
 	if !sent.Known() {
-		sent = inputs.Read(ofCaller)
+		sent = fields.Read(ofCaller)
 	}
-	if fit, field := read().Takes(sent); fit == inputs.Drops {
+	if fit, field := read().Takes(sent); fit == fields.Drops {
 		d.Field = strings.ToValidUTF8(history.Shorten(field, 128), "?")
 		r.note(d)
 	}
@@ -101,7 +101,7 @@ func (a *allowance) take(sizeBytes int) bool {
 	if used-now > int64(checkBurst) {
 		return false
 	}
-	a.used.Store(used + int64(checkPause+time.Duration(min(sizeBytes, inputs.MaxReadBytes))*checkPausePerByte))
+	a.used.Store(used + int64(checkPause+time.Duration(min(sizeBytes, fields.MaxReadBytes))*checkPausePerByte))
 	return true
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -122,7 +122,7 @@ type activity struct {
 type binder struct {
 	*code
 	input string // the description of its type; empty: it is not known
-	read  func() inputs.Value
+	read  func() fields.Value
 }
 
 // Changed is called after nodes or Go workers have come, gone or changed, before the dispatcher hears of new ones.
@@ -211,7 +211,7 @@ func newIndex(codes map[codeKey]*code) *index {
 			if x.activities[key] == nil {
 				x.activities[key] = &activity{}
 			}
-			x.activities[key].add(binder{c, input, sync.OnceValue(func() inputs.Value { return inputs.Read(input) })})
+			x.activities[key].add(binder{c, input, sync.OnceValue(func() fields.Value { return fields.Read(input) })})
 		}
 	}
 	for key, a := range x.activities {

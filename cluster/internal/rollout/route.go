@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/inputs"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -125,8 +125,8 @@ func (x *Index) routeOfChild(r Run) *Route {
 	here, others := split(present, func(h Host) bool { return h.ID == home })
 	keeping, dropping := split(others, func(h Host) bool {
 		if own := InputOf(h.Inputs, r.Work); own != sent {
-			fit, _ := inputs.Read(own).Takes(inputs.Read(sent))
-			return fit == inputs.Keeps
+			fit, _ := fields.Read(own).Takes(fields.Read(sent))
+			return fit == fields.Keeps
 		}
 		return true
 	})
