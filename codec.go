@@ -91,7 +91,7 @@ var ErrTooLarge = NewError("reprise.too_large", "payload is too large")
 
 // overPayloads turns the call of a [function] into one that takes and returns payloads. what names
 // the function in errors. A payload error is not retried, because it would occur again.
-func overPayloads[By any](c Codec, what string, fields *fieldCheck, newInput func() any, fn func(By, any) (any, error)) func(By, history.Payload) (history.Payload, error) {
+func overPayloads[By any](c Codec, what string, check *fieldCheck, newInput func() any, fn func(By, any) (any, error)) func(By, history.Payload) (history.Payload, error) {
 	inputName, outputName := "input of "+what, "output of "+what
 	return func(by By, input history.Payload) (history.Payload, error) {
 		c := c
@@ -100,8 +100,8 @@ func overPayloads[By any](c Codec, what string, fields *fieldCheck, newInput fun
 		}
 		in := newInput()
 		err := decodePayload(c, inputName, input, in)
-		if err == nil && fields.appliesTo(by) {
-			if _, err = fields.loss(input, valueAt(in), false); err != nil {
+		if rule, applies := check.ruleFor(by); err == nil && applies {
+			if _, err = check.loss(input, valueAt(in), rule); err != nil {
 				codecs.Of(c).Park("read the input", errors.Unwrap(err))
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/fields"
 )
 
 // ErrTransient is in each error that [Transient] has marked.
@@ -92,12 +93,12 @@ func activityOverPayloads(r *Registry, what string, fn function[context.Context]
 	if custom {
 		patient.Unmarked = outputPauses
 	}
-	fields := newFieldCheck(r, fn.in, inputName)
+	check := newFieldCheck(r, fn.in, inputName)
 	return func(ctx context.Context, input history.Payload) (history.Payload, error) {
 		in := fn.newInput()
 		err := decodePayload(r.codec, inputName, input, in)
-		if err == nil && fields != nil {
-			_, err = fields.loss(input, valueAt(in), false)
+		if err == nil && check != nil {
+			_, err = check.loss(input, valueAt(in), fields.NonEmpty)
 		}
 		switch {
 		case err == nil:

@@ -37,6 +37,7 @@ type EntityCode struct {
 	state  reflect.Type
 	shape  codecs.Shape
 	fields *fieldCheck
+	what   string // names the state in errors
 	// decode and encode convert the state between a payload and a pointer to its type.
 	decode     func(history.Payload) (any, error)
 	encode     func(any) (history.Payload, error)
@@ -47,7 +48,7 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 	what := fmt.Sprintf("state of entity %q", name)
 	return &EntityCode{
 		name: name, codec: r.codec, logger: r.logger, around: r.aroundEntities, state: reflect.TypeFor[State](), operations: map[string]OperationHandler{},
-		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what),
+		shape: codecs.ShapeOf(reflect.TypeFor[State]()), fields: newFieldCheck(r, reflect.TypeFor[State](), what), what: what,
 		decode: func(p history.Payload) (any, error) {
 			s, err := DecodePayload[State](r.codec, what, p)
 			return &s, err

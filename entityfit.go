@@ -3,10 +3,10 @@ package reprise
 import (
 	"errors"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
 )
 
@@ -28,7 +28,7 @@ func (r *Registry) EntityShapes() map[string]uint64 {
 func (c *EntityCode) CheckState(state history.Payload) error {
 	value, err := c.decode(state)
 	if err == nil {
-		_, err = c.fields.loss(state, reflect.ValueOf(value).Elem().Interface(), false)
+		_, err = c.fields.loss(state, valueAt(value), fields.NonEmpty)
 	}
 	return err
 }

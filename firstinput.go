@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/snapshot"
 )
@@ -48,7 +49,7 @@ func (s stepInput[In]) undo(o *Orchestration, problem error, fn func(In) error) 
 		problem = cmp.Or(recovered(func() (err error) {
 			what, recorded := "input of "+s.step.what, first.Payload()
 			if in, err = DecodePayload[In](o.registry.codec, what, recorded); err == nil {
-				_, err = newFieldCheck(o.registry, reflect.TypeFor[In](), what).loss(recorded, in, false)
+				_, err = newFieldCheck(o.registry, reflect.TypeFor[In](), what).loss(recorded, in, fields.NonEmpty)
 			}
 			return err
 		}), problem)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/fields"
 	"github.com/reprise-run/reprise/internal/guard"
 	"github.com/reprise-run/reprise/internal/patches"
 )
@@ -124,7 +125,7 @@ func StepWithOutput[In, Out any](o *Orchestration, s *Saga, do Doer[In, Out], un
 		out, err := f.outcome()
 		var dropped error
 		if err == nil {
-			_, dropped = newFieldCheck(o.registry, reflect.TypeFor[Out](), "output of "+f.f.what).loss(f.f.result, out, false)
+			_, dropped = newFieldCheck(o.registry, reflect.TypeFor[Out](), "output of "+f.f.what).loss(f.f.result, out, fields.NonEmpty)
 		}
 		return input.undo(o, dropped, func(in In) error { return undo.undo(o, Undo[In, Out]{in, out, err == nil}) })
 	}})

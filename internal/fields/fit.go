@@ -42,7 +42,7 @@ func MayDrop(description string) bool {
 }
 
 // Takes says what code with this input type does with what a caller sends: a payload, or any value of the caller's
-// type. field is the path of a field that does not fit. To drop a zero value loses nothing.
+// type. field is the path of a field that does not fit. Only a [NonEmpty] one can be dropped.
 func (v Value) Takes(sent Value) (_ Fit, field string) {
 	if !v.known || !sent.known {
 		return Unsure, ""
@@ -64,7 +64,7 @@ func takes(own, sent any) (worst Fit, field string) {
 	ownText, _ := own.(string)
 	sentText, _ := sent.(string)
 	switch {
-	case sent == nil || ownText == "?" || own == nil && isZero(sent):
+	case sent == nil || ownText == "?" || own == nil && !NonEmpty.counts(sent):
 		return Keeps, ""
 	case own == nil:
 		return Drops, ""
@@ -115,19 +115,4 @@ func fieldOf(fields map[string]any, name string) any {
 		}
 	}
 	return nil
-}
-
-func isZero(v any) bool {
-	switch v := v.(type) {
-	case []any:
-		return len(v) == 0
-	case map[string]any:
-		for _, field := range v {
-			if !isZero(field) {
-				return false
-			}
-		}
-		return true
-	}
-	return v == nil || v == false || v == 0.0 || v == "" || v == "0001-01-01T00:00:00Z"
 }

@@ -45,6 +45,11 @@ func TestTakes(t *testing.T) {
 		{old, `{"Lines":[{"Price":1},{"Price":2,"Tax":3}]}`, Drops, "Lines.Tax"},
 		{old, `{"Notes":{"secret":{"Tax":3}}}`, Drops, "Notes.*.Tax"},
 		{old, `{"Local":1}`, Drops, "Local"},
+		{old, typeOf[struct{ Exempt map[string]struct{} }](), Drops, "Exempt"},
+		{old, `{"Exempt":{"*":{}}}`, Drops, "Exempt"}, // as release 0.5 describes it
+		{old, `{"Exempt":{"alice":{}}}`, Drops, "Exempt"},
+		{old, `{"Exempt":{}}`, Keeps, ""},
+		{None, typeOf[map[int]struct{}](), Drops, ""},
 		{old, repriced, Refuses, "Lines.Price"},
 		{repriced, `{"Lines":[{"Price":1}]}`, Keeps, ""},
 		{old, typeOf[string](), Refuses, ""},

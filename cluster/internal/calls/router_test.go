@@ -502,3 +502,18 @@ func TestAnInputThatWaitsDeniesNoRoomToTheNext(t *testing.T) {
 		}
 	})
 }
+
+func TestACallWithANewSetStaysWithItsRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.types, f.input = map[string]string{"v2": `{"Cents":1,"Exempt":{"*":{}}}`}, `{"Cents":1,"Exempt":{"alice":{}}}`
+		f.become("v1", "v2")
+		time.Sleep(canaryGrace) // the node is not new
+		f.want("v2", "v2", "v2", "v2")
+		f.want("unknown", "v2", "v2")
+		f.become("v1")
+		f.want("v2", "", "")
+		f.input = `{"Cents":1,"Exempt":{}}`
+		f.want("v2", "any")
+	})
+}

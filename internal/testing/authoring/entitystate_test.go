@@ -144,6 +144,51 @@ func TestAReadStoresAMigration(t *testing.T) {
 	}
 }
 
+// club has had one Owner, one Debtor and one Score.
+type club struct {
+	Owners map[string]struct{} `json:",omitempty"`
+	Debts  map[string]int      `json:",omitempty"`
+	Scores []int               `json:",omitempty"`
+	Place  [2]int
+}
+
+func (c *club) UnmarshalJSON(data []byte) error {
+	type plain club
+	var old struct {
+		Owner, Debtor string
+		Score         *int
+	}
+	err := errors.Join(json.Unmarshal(data, (*plain)(c)), json.Unmarshal(data, &old))
+	switch {
+	case old.Owner != "":
+		c.Owners = map[string]struct{}{old.Owner: {}}
+	case old.Debtor != "":
+		c.Debts = map[string]int{old.Debtor: 0}
+	case old.Score != nil:
+		c.Scores = []int{*old.Score}
+	}
+	return err
+}
+
+func TestAReadStoresAMigrationIntoEmptyEntries(t *testing.T) {
+	r := reprise.NewRegistry()
+	read := reprise.NewOperation[reprise.None, int](reprise.NewEntity[club]("club"), "read")
+	reprise.Bind(r, read, func(*reprise.EntityContext, *club, reprise.None) (int, error) { return 0, nil })
+	code, _ := r.Entity("club")
+	for state, want := range map[string]string{
+		`{"Owner":"ann"}`:               `{"Owners":{"ann":{}},"Place":[0,0]}`,
+		`{"Debtor":"bob"}`:              `{"Debts":{"bob":0},"Place":[0,0]}`,
+		`{"Score":0}`:                   `{"Scores":[0],"Place":[0,0]}`,
+		`{"owners":{"ann":{}},"Fee":5}`: `{"owners":{"ann":{}},"Fee":5}`,
+		`{"Owners":{"ann":{}},"Fee":5}`: `{"Owners":{"ann":{}},"Fee":5}`, // the zeros of an array are no migration
+	} {
+		run := code.Begin(reprise.EntityInfo{Entity: "@club@a", Fit: history.FitFully}, []byte(state))
+		if doAlone(run, "read", ""); string(run.Batch().State) != want {
+			t.Errorf("%s has become %s, want %s", state, run.Batch().State, want)
+		}
+	}
+}
+
 // keyRing writes with the first of its keys, and reads with all.
 type keyRing struct {
 	keys  string

@@ -244,12 +244,17 @@ func refusedField[In any](input string) string {
 }
 
 func TestWhatCountsAsADroppedField(t *testing.T) {
+	type twoRates struct {
+		Rates [2]taxRate `json:",omitzero"`
+	}
 	for _, c := range []struct {
 		refused     func(string) string
 		input, want string
 	}{
 		{refusedField[taxRate], `{"Exempt":{"alice":{}}}`, "Exempt"}, // a set
 		{refusedField[taxRate], `{"Exempt":{},"Valid":{"From":"0001-01-01T00:00:00Z"}}`, ""},
+		{refusedField[twoRates], `{"Rates":[{"Percent":0},{"Zone":"eu"}]}`, "Zone"},
+		{refusedField[twoRates], `{"Rates":[{"Percent":0},{"Zone":""}]}`, ""},
 		{refusedField[reprise.None], `"tenant-7"`, "*"},
 		{refusedField[reprise.None], `[7]`, "*"},
 		{refusedField[reprise.None], `""`, ""},
@@ -262,5 +267,52 @@ func TestWhatCountsAsADroppedField(t *testing.T) {
 		if got := c.refused(c.input); got != c.want {
 			t.Errorf("%s: waits for %q, want %q", c.input, got, c.want)
 		}
+	}
+}
+
+// anyKeys is JSON that decodes an object without a type into a map[any]any, as codecs for CBOR do.
+type anyKeys struct{ reprise.Codec }
+
+func (c anyKeys) Decode(data []byte, v any) error {
+	err := c.Codec.Decode(data, v)
+	if untyped, ok := v.(*any); ok {
+		*untyped = withAnyKeys(*untyped)
+	}
+	return err
+}
+
+func withAnyKeys(v any) any {
+	object, ok := v.(map[string]any)
+	if !ok {
+		return v
+	}
+	converted := make(map[any]any)
+	for name, value := range object {
+		converted[name] = withAnyKeys(value)
+	}
+	return converted
+}
+
+func TestASetOfAnotherCodecCountsExceptOnReplay(t *testing.T) {
+	input, codec := history.Payload(`{"Percent":1,"Exempt":{"alice":{}}}`), reprise.WithCodec(anyKeys{reprise.JSON})
+	if called, _ := attemptWith[taxRate](input, reprise.Recommended(), codec); called {
+		t.Error("an activity has dropped the set")
+	}
+	release := func(opts ...reprise.RegistryOption) *reprise.Registry {
+		r := reprise.NewRegistry(opts...)
+		reprise.Bind(r, reprise.NewOrchestrator[taxRate, int]("test"), func(o *reprise.Orchestration, _ taxRate) (int, error) { return number.Await(o) })
+		return r
+	}
+	start := &history.ExecutionStarted{Name: "test", Input: input}
+	_, err := advance(release(codec, reprise.Recommended()), history.EffectsLevel, nil, start)
+	if waits, ok := errors.AsType[*codecs.Error](err); !ok || waits.Why.Subject != "Exempt" {
+		t.Errorf("a new run gets %v, want a wait for the set", err)
+	}
+	past, err := advance(release(codec), history.EffectsLevel, nil, start)
+	if err == nil {
+		_, err = advance(release(codec, reprise.Recommended()), history.EffectsLevel, past)
+	}
+	if err != nil {
+		t.Errorf("a run that has begun without the set: %v", err)
 	}
 }
