@@ -37,13 +37,9 @@ func (n *Node) newGateway() *gateway.Gateway {
 	})
 }
 
-// connectHosts lets the leaders run steps on Go workers, and leave executions with other nodes. Nothing of that is
-// stored, so it is enough that the other node knows the format level.
+// connectHosts lets the leaders run steps on Go workers, and leave executions with other nodes.
 func (n *Node) connectHosts() {
 	c := &n.goCode.Cluster
-	c.KnowsSteps = func(node peer.NodeID) bool {
-		return min(n.cfg.FormatLevel, n.members.FormatLevel(node)) >= layout.RolloutLevel
-	}
 	c.Workers, c.Drained, c.Recovered, c.KeptBytes = n.directory.Workers, n.drains.has, n.bindingsChanged, n.memory.Executions/4
 	c.Withheld, c.Guard, c.Dev = n.goIndex.Withheld, n.code.guard, n.cfg.Dev
 	c.ReleaseOf, c.Older, c.Route = n.releaseOf, n.goIndex.Releases.Older, n.goIndex.Route

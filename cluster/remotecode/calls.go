@@ -9,17 +9,12 @@ import (
 
 const methodOperations = peer.Method("entity/operations")
 
-// betweenNodes returns the name of a method between nodes. Release 0.3 has operations under another one.
+// betweenNodes returns the name of a method between nodes. For operations, it is not the name that Go workers know.
 func betweenNodes(method string) peer.Method {
 	if method == steps.MethodOperations {
 		return methodOperations
 	}
 	return peer.Method(method)
-}
-
-// knowsSteps reports whether a host has all methods of package steps.
-func (e *Executor) knowsSteps(to route) bool {
-	return to.worker != nil || e.Cluster.KnowsSteps(to.node)
 }
 
 // callOf returns the function that calls a host.
@@ -36,8 +31,6 @@ func (e *Executor) callOf(to route) steps.Call {
 
 // Serve runs code for other nodes.
 func (e *Executor) Serve() {
-	e.rpc.Handle(methodEpisode, e.handleEpisode)
-	e.rpc.Handle(methodQuery, e.handleQuery)
 	for _, method := range steps.Methods() {
 		e.rpc.Handle(betweenNodes(method), func(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
 			return e.serve(ctx, method, body)

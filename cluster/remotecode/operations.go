@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
-	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -80,13 +79,5 @@ func (e *Executor) firstAmong(ctx context.Context, req leader.EntityRequest, old
 		})
 	}
 	batch.Writer = release
-	return batch, err
-}
-
-func (e *Executor) operationsOn(v *visit, req leader.EntityRequest) (history.Batch, error) {
-	batch, ignoredFit, err := steps.Operations(v.ctx, e.callOf(v.route), &req)
-	if ignoredFit {
-		return e.upToUnfit(v, req, batch)
-	}
 	return batch, err
 }

@@ -141,10 +141,6 @@ func (e *Executor) queryElsewhere(ctx context.Context, q leader.Inquiry, only re
 }
 
 func (e *Executor) episodeOn(v *visit, req *leader.EpisodeRequest) (episode history.Episode, err error) {
-	if !e.knowsSteps(v.route) {
-		v.mark = 0
-		return e.remoteEpisode(v.ctx, v.node, *req)
-	}
 	episode, v.mark, err = steps.Episode(v.ctx, e.callOf(v.route), req, v.mark)
 	switch tooLong, ok := errors.AsType[*steps.TooLongError](err); {
 	case ok && tooLong.Carries:
@@ -165,10 +161,6 @@ func (e tooLargeError) TooLarge() string {
 }
 
 func (e *Executor) queryOn(v *visit, q *leader.Inquiry) (answer leader.QueryAnswer, err error) {
-	if !e.knowsSteps(v.route) {
-		v.mark = 0
-		return e.remoteQuery(v.ctx, v.node, *q)
-	}
 	answer, v.mark, err = steps.Query(v.ctx, e.callOf(v.route), q, v.mark)
 	return answer, err
 }

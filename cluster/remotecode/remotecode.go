@@ -28,7 +28,7 @@ type Binders func(name string) []peer.NodeID
 
 // cluster is what an executor knows about other hosts, besides the names that nodes bind. Only CallWorker may block.
 type cluster struct {
-	// KnowsSteps reports whether a node keeps executions for others.
+	// Deprecated: KnowsSteps has no effect. All nodes keep executions for others.
 	KnowsSteps func(peer.NodeID) bool
 	// Workers returns the workers of a task hub. If it is nil, so may be the other functions below.
 	Workers    func(history.TaskHub) []history.Worker
@@ -86,7 +86,6 @@ var (
 // them.
 func New(self peer.NodeID, code Code, r *rpc.Endpoint, orchestrations, entities Binders) *Executor {
 	e := &Executor{self: self, code: code, rpc: r, orchestrations: orchestrations, entities: entities, host: steps.NewHost(code, code)}
-	e.Cluster.KnowsSteps = func(peer.NodeID) bool { return false }
 	e.Cluster.ReleaseOf = func(*history.Worker, peer.NodeID) uint64 { return 0 }
 	e.Cluster.Route = func(rollout.Run) *rollout.Route { return nil }
 	e.Cluster.Nearness = func(peer.NodeID) nearby.Nearness { return nearby.Far }

@@ -136,7 +136,7 @@ func (hs *hosts) noteCopy(ctx context.Context, v *visit, err error) {
 	case wasThere && !s.isEpisode: // a query that fails has changed nothing
 	case wasThere:
 		hs.forgetLocked(s.key)
-	case v.worker != nil || hs.cluster.KnowsSteps(v.node):
+	default:
 		hs.discard(v.host, s.key)
 	}
 }

@@ -103,7 +103,7 @@ func (e *Executor) tendAll(ctx context.Context, calls *sync.WaitGroup) bool {
 	defer hs.mu.Unlock()
 	for h := range hs.tended {
 		to := h.route()
-		if h.isGone() || !e.knowsSteps(to) || e.Cluster.Dev {
+		if h.isGone() || e.Cluster.Dev {
 			h.pulse.reset()
 		} else if len(h.visits) > 0 || h.pulse.quiet > 0 {
 			h.pulse.quiet++

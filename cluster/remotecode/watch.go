@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -49,7 +50,7 @@ func (e *Executor) watchedOperations(v *visit, req leader.EntityRequest) (batch 
 		return e.operationsOnWorker(v, req)
 	}
 	err = e.watched(v, crashes.OfOperations("", &req), func() (r crashes.Result) {
-		batch, r.Err = e.operationsOn(v, req)
+		batch, r.Err = steps.Operations(v.ctx, e.callOf(v.route), &req)
 		r.Outcome = crashes.OutcomeOfBatch(len(req.Operations), batch, r.Err)
 		return r
 	})

@@ -9,10 +9,7 @@ import (
 
 func TestWireNames(t *testing.T) {
 	wiretest.CheckNames(t, map[string]any{
-		"query of an execution": inquiryMessage{},
-		"episode request":       episodeMessage{},
-		"episode":               episodeAnswer{},
-		"operations request":    steps.OperationsRequest{},
-		"operations":            steps.OperationsAnswer{},
+		"operations request": steps.OperationsRequest{},
+		"operations":         steps.OperationsAnswer{},
 	}, nil)
 }

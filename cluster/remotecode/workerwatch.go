@@ -55,7 +55,7 @@ func (e *Executor) operationsOnWorker(v *visit, req leader.EntityRequest) (batch
 		if alone {
 			req.Operations = req.Operations[:min(asked, 1)]
 		}
-		batch, r.Err = e.operationsOn(v, req)
+		batch, r.Err = steps.Operations(v.ctx, e.callOf(v.route), &req)
 		if r.Outcome = crashes.OutcomeOfBatch(asked, batch, r.Err); r.Err == nil {
 			r.Err = gateway.CheckBatch(&batch, req.Now)
 		} else if unfit, ok := errors.AsType[*history.UnfitError](r.Err); ok {

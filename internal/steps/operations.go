@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// OperationsRequest is an EntityRequest. Nodes of release 0.3 know it, and its answer.
+// OperationsRequest is an EntityRequest.
 type OperationsRequest struct {
 	Key        contract.ExecutionKey
 	Name       string
@@ -37,7 +37,7 @@ type OperationsAnswer struct {
 	Decided []byte
 
 	KeepsWriter bool `msgpack:",omitempty"`
-	// Fit repeats that of the request. Releases before 0.4 ignore it, and do not repeat it.
+	// Fit repeats that of the request. Without it, a leader of release 0.5 takes the host for one that ignores it.
 	Fit history.Fit `msgpack:",omitempty"`
 	// Unfit is the kind of a [history.UnfitError]; 0: there is none. Its failure is the only result.
 	Unfit history.UnfitKind `msgpack:",omitempty"`
@@ -47,8 +47,8 @@ type OperationsAnswer struct {
 	Unbound *unbound `msgpack:",omitempty"`
 }
 
-// Operations runs operations on a host. ignoredFit is set if that has failed those that its code does not fit.
-func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (_ history.Batch, ignoredFit bool, _ error) {
+// Operations runs operations on a host.
+func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (history.Batch, error) {
 	r := &OperationsRequest{
 		Key: req.Key, Name: req.Name, State: req.State, Operations: history.EncodeEvents(req.Operations), Now: req.Now, NextID: req.NextID, Full: req.Full,
 		MayFollow: req.MayFollow, Fit: req.Fit, Reasons: true,
@@ -58,25 +58,25 @@ func Operations(ctx context.Context, call Call, req *contract.EntityRequest) (_ 
 	}
 	a, err := ask[OperationsAnswer](ctx, call, MethodOperations, r)
 	if err != nil {
-		return history.Batch{}, false, withReadReason(err)
+		return history.Batch{}, withReadReason(err)
 	}
 	if a.Unbound != nil {
-		return history.Batch{}, false, a.Unbound.err()
+		return history.Batch{}, a.Unbound.err()
 	}
 	batch, err := a.batch()
 	switch {
 	case err != nil:
-		return history.Batch{}, false, err
+		return history.Batch{}, err
 	case a.Unfit == 0:
-		return batch, a.Fit != r.Fit, nil
+		return batch, nil
 	case a.Unfit > history.UnfitSecondChoice || len(batch.Results) != 1 || batch.Results[0].Failure == nil:
-		return history.Batch{}, false, errors.New("the host does not say why its code does not fit")
+		return history.Batch{}, errors.New("the host does not say why its code does not fit")
 	}
 	failure := batch.Results[0].Failure
 	if a.Why == nil {
 		a.Why = new(reason.Read(reason.StateMismatch, failure.Message))
 	}
-	return history.Batch{}, false, &history.UnfitError{Kind: a.Unfit, Failure: failure, Why: boundedReason(*a.Why)}
+	return history.Batch{}, &history.UnfitError{Kind: a.Unfit, Failure: failure, Why: boundedReason(*a.Why)}
 }
 
 func (h *Host) operations(ctx context.Context, r *OperationsRequest) (a OperationsAnswer, err error) {

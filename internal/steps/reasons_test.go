@@ -43,7 +43,7 @@ func TestReasonsReachTheLeader(t *testing.T) {
 	} {
 		call := Open(Seal(c.serve))
 		_, _, ofEpisode := Episode(t.Context(), call, &contract.EpisodeRequest{FormatLevel: history.EffectsLevel}, 1)
-		_, _, ofEntity := Operations(t.Context(), call, &contract.EntityRequest{})
+		_, ofEntity := Operations(t.Context(), call, &contract.EntityRequest{})
 		for _, err := range []error{ofEpisode, ofEntity} {
 			if got := contract.ReasonOf(err); got != c.want || !errors.Is(err, c.is) {
 				t.Errorf("%s: %v has the reason %v, want %v", name, err, got, c.want)

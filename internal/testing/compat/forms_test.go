@@ -36,7 +36,7 @@ func checkForms(t *testing.T, r releases.Release, source string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, form := range lost {
+	for _, form := range withoutRetired(lost) {
 		t.Errorf("a form of release %s has changed, or is gone: %s", r.Name, form)
 	}
 	if len(added) > 0 && (layout.Release == r.Name || layout.FormatLevel <= r.FormatLevel) {

@@ -32,7 +32,7 @@ func checkNames(t *testing.T, r releases.Release, source string) {
 			t.Errorf("the check does not see %q in release %s", sample, r.Name)
 		}
 	}
-	for _, name := range without(released, namesIn(t, os.DirFS(root))) {
+	for _, name := range withoutRetired(without(released, namesIn(t, os.DirFS(root)))) {
 		t.Errorf("release %s has this, and this code does not: %s", r.Name, name)
 	}
 }
