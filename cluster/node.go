@@ -400,7 +400,7 @@ func (n *Node) connect() {
 	}
 	n.feed = news.New(news.Config{
 		Self: n.self, Log: n.log, RPC: n.rpc, Members: n.members, Layouts: n.layouts, Replicas: n.replicas,
-		AskInfo: n.askInfo, Changed: &n.changed, Stopped: n.ctx.Done(),
+		Changed: &n.changed, Stopped: n.ctx.Done(),
 	})
 	n.archives.Open = n.openArchive
 	n.replicas.Leading = n.control.Leading(n.newLeader, func(g uint32, epoch uint64) {

@@ -177,7 +177,7 @@ func (n *Node) tellLeaving(ctx context.Context) map[peer.NodeID]activities.PeerS
 	for _, m := range n.members.Others() {
 		wg.Go(func() {
 			state, err := n.runner.TellLeaving(ctx, m.Name)
-			if err != nil && !errors.Is(err, peer.ErrNoHandler) { // which is the answer of an older release
+			if err != nil {
 				return
 			}
 			state.Stopping = state.Stopping || m.Leaving

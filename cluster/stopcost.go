@@ -94,11 +94,7 @@ func (n *Node) activityCost(ctx context.Context, node peer.NodeID, info *local.N
 	ctx, cancel := context.WithTimeout(ctx, describePatience)
 	defer cancel()
 	all, err := n.runner.RunningAt(ctx, node)
-	switch {
-	case errors.Is(err, peer.ErrNoHandler) && info.Running == 0:
-	case errors.Is(err, peer.ErrNoHandler):
-		return nil, []string{fmt.Sprintf("%s runs %s; its release cuts them off 5s after the stop, and does not say whether they run at most once", node, attempts(info.Running))}
-	case err != nil:
+	if err != nil {
 		return nil, []string{fmt.Sprintf("%s did not say which activities it runs: %v", node, err)}
 	}
 	named := n.access.Sees(ctx, "*")

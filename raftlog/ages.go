@@ -215,10 +215,7 @@ func (a *ages) send(n peer.NodeID, list []groupAge, done func(p *agePeer, older 
 	a.host.cfg.Network.Request(ctx, n, methodAges, peer.Urgent, encodeAges(list), func(body []byte, err error) {
 		cancel()
 		var older []GroupID
-		switch {
-		case errors.Is(err, peer.ErrNoHandler):
-			err = nil // a node of an earlier version remembers nothing
-		case err == nil:
+		if err == nil {
 			older, err = decodeOlder(body)
 		}
 		a.mu.Lock()

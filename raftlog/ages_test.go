@@ -11,8 +11,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/reprise-run/reprise/internal/peer"
 )
 
 // copyDisk returns a copy of a running node's disk, as a volume snapshot makes it.
@@ -225,35 +223,6 @@ func TestRestartIsNotStale(t *testing.T) {
 			t.Errorf("%d fsyncs in an idle minute", now-before)
 		}
 	})
-}
-
-// TestEarlierVersionKnowsNoAges: a node that does not know the method must still be able to elect
-// a leader with the others.
-func TestEarlierVersionKnowsNoAges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, func(cfg *Config) {
-			if cfg.Self == "b" {
-				cfg.Network = withoutAges{cfg.Network.(*peer.MemoryNode)}
-			}
-		}, "a", "b", "c")
-		c.bootstrap(1)
-		c.put(1, "k", "v")
-		c.nodes["c"].crash(0)
-		c.put(1, "k", "v2")
-		c.nodes["a"].crash(0)
-		c.nodes["a"].open()
-		c.nodes["a"].start(1)
-		c.put(1, "k", "v3")
-	})
-}
-
-// withoutAges is the network of a node that does not know methodAges.
-type withoutAges struct{ *peer.MemoryNode }
-
-func (n withoutAges) Handle(m peer.Method, h peer.Handler) {
-	if m != methodAges {
-		n.MemoryNode.Handle(m, h)
-	}
 }
 
 // writeEarlierMarks writes the marks of a disk in the form of versions that knew no ages.

@@ -115,7 +115,7 @@ func TestOlderNodesHearOfALimit(t *testing.T) {
 	n.fill("hang", 0)
 	n.fill("large", 2<<20)
 	tasks := []leader.ActivityTask{n.task("hang", 0), n.task("other", 2<<20), n.task("hang", 0)}
-	body, err := msgpack.Marshal(tasks)
+	body, err := encodeRun(tasks, runStamp{From: 1, Number: 1})
 	if err == nil {
 		body, err = n.handleRun(t.Context(), "b", body)
 	}

@@ -11,7 +11,7 @@ import (
 // forgotten, or their process may have died. They must not begin again: a fence and a limiter's permit are good for
 // one run. So a request has a stamp, by which the runner knows a repetition.
 
-// runStamp follows the attempts in a request to run them. A node of release 0.3 sends none, and reads none.
+// runStamp follows the attempts in a request to run them.
 type runStamp struct {
 	From   uint64 // the sender's process
 	Number uint64 // rises with each request of that process, which sends one at a time to a node

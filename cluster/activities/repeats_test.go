@@ -45,24 +45,3 @@ func TestRepeatedRequestBeginsNothing(t *testing.T) {
 		n.recordAll()
 	}
 }
-
-// Release 0.3 encodes and decodes the attempts alone.
-func TestStampAndRelease03(t *testing.T) {
-	tasks := []leader.ActivityTask{{Attempt: attemptOf(1, 4), Name: "job"}}
-	stamped, err := encodeRun(tasks, runStamp{From: 1, Number: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []leader.ActivityTask
-	if err := msgpack.Unmarshal(stamped, &got); err != nil || len(got) != 1 || got[0].Attempt != tasks[0].Attempt {
-		t.Errorf("with a stamp: %+v, %v", got, err)
-	}
-	plain, err := msgpack.Marshal(tasks)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := newCrowdedNode(t, 8, 1<<20)
-	if _, err := n.handleRun(t.Context(), "b", plain); err != nil || n.Load() != 1 {
-		t.Errorf("without a stamp: %d attempts began, error %v", n.Load(), err)
-	}
-}

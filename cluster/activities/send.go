@@ -105,15 +105,13 @@ func encodeRun(tasks []leader.ActivityTask, stamp runStamp) ([]byte, error) {
 	return body, nil
 }
 
-// decodeRun returns a nil stamp if the request has none.
-func decodeRun(body []byte) (tasks []leader.ActivityTask, stamp *runStamp, err error) {
+func decodeRun(body []byte) (tasks []leader.ActivityTask, stamp runStamp, err error) {
 	rest, err := quickpack.Cut(body, &tasks)
-	if err == nil && len(rest) > 0 {
-		stamp = new(runStamp)
-		err = quickpack.Unmarshal(rest, stamp)
+	if err == nil {
+		err = quickpack.Unmarshal(rest, &stamp)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("decode attempts: %w", err)
+		return nil, stamp, fmt.Errorf("decode attempts: %w", err)
 	}
 	return tasks, stamp, nil
 }
@@ -182,10 +180,7 @@ func (w *Runner) handleRun(_ context.Context, from peer.NodeID, body []byte) ([]
 	if err != nil {
 		return nil, err
 	}
-	if stamp == nil {
-		return quickpack.Marshal(w.answerRun(from, tasks))
-	}
-	answer, err := w.lastRuns.once(from, *stamp, w.cfg.Process, func() runAnswer { return w.answerRun(from, tasks) })
+	answer, err := w.lastRuns.once(from, stamp, w.cfg.Process, func() runAnswer { return w.answerRun(from, tasks) })
 	if err != nil {
 		return nil, err
 	}

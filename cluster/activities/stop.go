@@ -16,7 +16,7 @@ import (
 )
 
 // A node that stops on purpose refuses new attempts, waits for those that run, and then for the record of their
-// results. Nodes of release 0.3 know neither of the two requests.
+// results.
 const (
 	methodLeaving = peer.Method("activity/leaving")
 	methodRunning = peer.Method("activity/running")

@@ -2,7 +2,6 @@ package workers
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -161,7 +160,7 @@ func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.Node
 			return reply
 		}
 		gone := !e.directory.AnyAt(node, hub) || e.cfg.Gone != nil && e.cfg.Gone(node)
-		if errors.Is(err, peer.ErrNoHandler) || gone && time.Since(began) >= grace || time.Since(began) > limit || !pauseForHolder(ctx) {
+		if gone && time.Since(began) >= grace || time.Since(began) > limit || !pauseForHolder(ctx) {
 			e.cfg.Log.Debug("node did not say which entities its workers hold", "peer", node, "error", err)
 			return none
 		}

@@ -174,9 +174,6 @@ func (f *Fitness) handle(_ context.Context, _ peer.NodeID, body []byte) ([]byte,
 // ask asks another node whether it should lead a group.
 func (f *Fitness) ask(ctx context.Context, node peer.NodeID, g uint32) (a fitnessAnswer, err error) {
 	answer, err := route.Ask(ctx, f.rpc, node, methodFitness, route.MustJSON(g))
-	if errors.Is(err, peer.ErrNoHandler) {
-		return a, nil // a node of an older version never objects
-	}
 	if err != nil {
 		return a, err
 	}

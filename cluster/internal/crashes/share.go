@@ -2,7 +2,6 @@ package crashes
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -99,7 +98,7 @@ func (g *Guard) send(ctx context.Context, c Cluster, to peer.NodeID, has uint64,
 	if err == nil {
 		answer, err = decode(b)
 	}
-	if err != nil && !errors.Is(err, peer.ErrNoHandler) { // which is the answer of an older release
+	if err != nil {
 		g.cfg.Log.Debug("could not share suspects", "peer", to, "error", err)
 		return has
 	}

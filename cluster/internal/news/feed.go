@@ -63,7 +63,6 @@ type Config struct {
 	Members  *local.Members
 	Layouts  *local.Layouts
 	Replicas *local.Replicas
-	AskInfo  func(context.Context, peer.NodeID) (local.NodeInfo, error)
 	Changed  *local.Broadcast // layout, members, replicas or leaders changed
 	Stopped  <-chan struct{}  // closed when the node stops
 }
@@ -72,7 +71,7 @@ type Config struct {
 func New(c Config) *Feed {
 	return &Feed{
 		log: c.Log, members: c.Members, layouts: c.Layouts, stopped: c.Stopped, wanted: make(chan struct{}, 1),
-		pulses: &pulses{self: c.Self, rpc: c.RPC, members: c.Members, replicas: c.Replicas, askInfo: c.AskInfo, changed: c.Changed},
+		pulses: &pulses{self: c.Self, rpc: c.RPC, replicas: c.Replicas, changed: c.Changed},
 	}
 }
 

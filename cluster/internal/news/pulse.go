@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/route"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -20,8 +19,7 @@ const (
 	// pulseRest is after how long a node answers although nothing has changed. So the other node notices
 	// a lost question.
 	pulseRest = 5 * time.Second
-	// pulsePoll is how often a node looks for what nothing announces: the end of a strain, and the
-	// commits of an older program.
+	// pulsePoll is how often a node looks for what nothing announces: the end of a strain.
 	pulsePoll = time.Second
 	// pulsePatience is how late an answer may be.
 	pulsePatience = 2 * time.Second
@@ -44,9 +42,7 @@ func (p pulse) equal(o pulse) bool {
 type pulses struct {
 	self      peer.NodeID
 	rpc       *rpc.Endpoint
-	members   *local.Members
 	replicas  *local.Replicas
-	askInfo   func(context.Context, peer.NodeID) (local.NodeInfo, error)
 	changed   *local.Broadcast
 	committed local.Broadcast // a leader on this node has committed an entry
 }
@@ -62,9 +58,6 @@ func (ps *pulses) next(ctx context.Context, node peer.NodeID, seen pulse) (p pul
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if ps.members.FormatLevel(node) < layout.ConsoleLevel {
-		return ps.nextOfOlder(ctx, node, seen)
-	}
 	answer, err := ps.rpc.Call(ctx, node, methodPulse, route.MustJSON(seen))
 	if err != nil {
 		return pulse{}, err
@@ -114,29 +107,6 @@ func (ps *pulses) here() pulse {
 	}
 	slices.Sort(p.Leads)
 	return p
-}
-
-// nextOfOlder makes the pulse of a node whose program has none.
-func (ps *pulses) nextOfOlder(ctx context.Context, node peer.NodeID, seen pulse) (pulse, error) {
-	if seen.Count != 0 {
-		select {
-		case <-time.After(pulsePoll):
-		case <-ctx.Done():
-			return pulse{}, ctx.Err()
-		}
-	}
-	info, err := ps.askInfo(ctx, node)
-	if err != nil {
-		return pulse{}, err
-	}
-	p := pulse{Count: 1}
-	for _, r := range info.Replicas {
-		if r.Leads && r.Group != layout.SystemGroup {
-			p.Count += r.Applied
-			p.Leads = append(p.Leads, r.Group)
-		}
-	}
-	return p, nil
 }
 
 // pulseMeter is a meter that also announces commits.

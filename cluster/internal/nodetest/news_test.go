@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -114,22 +113,6 @@ func (c pulseCounter) Request(ctx context.Context, to peer.NodeID, m peer.Method
 		c.asked.Add(1)
 	}
 	c.MemoryNode.Request(ctx, to, m, class, body, done)
-}
-
-func TestNewsOfOlderPrograms(t *testing.T) {
-	bubble(t, func(t *testing.T, w *testCluster) {
-		var asked atomic.Int64
-		w.configure = func(c *cluster.Config) {
-			c.Network = pulseCounter{c.Network.(*peer.MemoryNode), &asked}
-			if c.Name != "n1" {
-				c.FormatLevel = layout.ConsoleLevel - 1
-			}
-		}
-		w.readNews().hearsOfCommits("a", 2*pulsePoll)
-		if asked.Load() > 0 {
-			t.Error("an older program was asked for its pulse")
-		}
-	})
 }
 
 // The cost depends neither on the number of callers nor on that of commits. Without callers there is none.

@@ -50,7 +50,7 @@ const (
 
 	pulsePause  = 80 * time.Millisecond // between two questions for the pulse of a node
 	pulseRest   = 5 * time.Second       // until a node answers although nothing has changed
-	pulsePoll   = time.Second           // between two questions to an older program
+	pulsePoll   = time.Second           // between two looks at a strained leader
 	newsLinger  = 15 * time.Second      // for which news are made after their last reader
 	methodPulse = peer.Method("cluster/pulse")
 )

@@ -24,7 +24,7 @@ import (
 
 const (
 	namesFile = "go-workers"
-	// methodNames returns all uses that a node knows. Nodes of release 0.3 do not have it.
+	// methodNames returns all uses that a node knows.
 	methodNames = peer.Method("go-workers/names")
 	// prunePause is how often a node frees old names, and stores that the others are still in use.
 	prunePause = time.Hour
@@ -109,10 +109,7 @@ func (x *Index) Learn(ctx context.Context, from peer.NodeID) error {
 
 func (x *Index) learn(ctx context.Context, from peer.NodeID, method peer.Method, merge func([]byte) error) error {
 	b, err := x.cfg.RPC.Call(ctx, from, method, nil)
-	switch {
-	case errors.Is(err, peer.ErrNoHandler):
-		return nil
-	case err != nil || len(b) == 0:
+	if err != nil || len(b) == 0 {
 		return err
 	}
 	defer x.saveSoon()

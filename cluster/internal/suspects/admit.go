@@ -119,9 +119,7 @@ func (w *Warden) askForPlace(key askKey, req placeRequest) {
 	granted, began := false, time.Now()
 	if key.node == w.cfg.Self {
 		granted = w.awaitPlace(ctx, &req)
-	} else if err := w.call(ctx, key.node, methodPlace, req, &granted); errors.Is(err, peer.ErrNoHandler) {
-		granted = true // a node of release 0.3 has no places, and no newer one runs the activity
-	} else if err != nil {
+	} else if err := w.call(ctx, key.node, methodPlace, req, &granted); err != nil {
 		w.cfg.Log.Debug("could not ask for the trial of a suspect", "peer", key.node, "error", err)
 	}
 	w.mu.Lock()

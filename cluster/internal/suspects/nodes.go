@@ -2,7 +2,6 @@ package suspects
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -17,7 +16,7 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// methodNews exchanges all that two wardens know. Nodes of release 0.3 do not have it.
+// methodNews exchanges all that two wardens know.
 const methodNews = peer.Method("suspects/news")
 
 const (
@@ -245,16 +244,11 @@ func (w *Warden) exchange(ctx context.Context, id peer.NodeID, told news) {
 	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
 	defer cancel()
 	var theirs news
-	switch err := w.call(ctx, id, methodNews, told, &theirs); {
-	case err == nil:
-		w.hear(id, theirs)
-	case errors.Is(err, peer.ErrNoHandler): // it runs release 0.3
-		w.mu.Lock()
-		w.nodes[id] = &node{met: true, crashed: w.node(id).crashed, stopping: w.node(id).stopping && !w.node(id).gone}
-		w.mu.Unlock()
-	default:
+	if err := w.call(ctx, id, methodNews, told, &theirs); err != nil {
 		w.cfg.Log.Debug("could not exchange news about suspects", "peer", id, "error", err)
+		return
 	}
+	w.hear(id, theirs)
 }
 
 func (w *Warden) call(ctx context.Context, to peer.NodeID, method peer.Method, request, answer any) error {

@@ -18,7 +18,7 @@ import (
 // A trial is the beginning of a suspect's run. It lasts until the function returns, or has run for clearly longer
 // than it had at its last loss. Then the suspect goes on like any attempt, and the next one gets its place.
 
-// methodPlace asks for the place of one trial. Nodes of release 0.3 do not have it.
+// methodPlace asks for the place of one trial.
 const methodPlace = peer.Method("suspects/place")
 
 const (
