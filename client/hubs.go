@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/hubsettings"
 )
 
 // TaskHub describes a task hub. Without a name, it stands for all that have no settings of their own.
@@ -55,23 +56,36 @@ func (c *Client) TaskHubs(ctx context.Context) ([]TaskHub, error) {
 // The empty name stands for all task hubs without settings of their own. Errors: [ErrRefused] or
 // [ErrNotSupported] if a node is too old.
 func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields ...history.HubField) error {
+	needed, newest := 0, 0
+	for _, row := range hubsettings.Table {
+		newest = max(newest, row.Level)
+		if settings != nil && !row.In(settings).IsZero() {
+			needed = max(needed, row.Level)
+		}
+	}
+	if len(fields) > 0 || needed == 0 {
+		return c.setTaskHub(ctx, name, settings, fields)
+	}
+	// An older node would drop newer settings without notice, but it refuses their names. So name all that it knows.
+	for level := newest; ; level-- {
+		var known []history.HubField
+		for _, row := range hubsettings.Table {
+			if row.Level <= level {
+				known = append(known, history.HubField(row.Name))
+			}
+		}
+		err := c.setTaskHub(ctx, name, settings, known)
+		if level == needed || !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNotSupported) {
+			return err
+		}
+	}
+}
+
+func (c *Client) setTaskHub(ctx context.Context, name history.TaskHub, settings *history.HubSettings, fields []history.HubField) error {
 	what := c.general("set-task-hub", "set task hub %q", name)
 	req := &reprisev1.SetTaskHubRequest{Name: string(name)}
 	if settings != nil {
 		req.Settings = wire.FromHubSettings(*settings)
-	}
-	newerFields := []history.HubField{history.HubParkNondeterministic, history.HubRetainEntities, history.HubKeepExecutions}
-	newer := settings != nil && (settings.ParkNondeterministic || settings.Retain.Entities != 0 || settings.KeepExecutions != 0) // than release 0.4
-	if len(fields) == 0 && settings != nil && (settings.EncryptTo != "" || newer) {
-		// An older node would drop these settings without notice. It refuses the names of their fields.
-		fields = []history.HubField{
-			history.HubRetainCompleted, history.HubRetainFailed, history.HubRetainCanceled, history.HubRetainTerminated, history.HubArchive,
-			history.HubEncryptTo, history.HubStartsPerSecond, history.HubOpenInstances, history.HubStoredBytes, history.HubConcurrentActivities,
-		}
-		err := c.SetTaskHub(ctx, name, settings, append(fields, newerFields...)...)
-		if newer || !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNotSupported) { // or it may be of release 0.4, and know the others
-			return err
-		}
 	}
 	if len(fields) > 0 {
 		req.UpdateMask = &fieldmaskpb.FieldMask{}
@@ -80,10 +94,15 @@ func (c *Client) SetTaskHub(ctx context.Context, name history.TaskHub, settings 
 		}
 	}
 	_, err := ask(ctx, c, what, reprisev1.NewTaskHubServiceClient, reprisev1.TaskHubServiceClient.SetTaskHub, req)
-	namesNewer := slices.ContainsFunc(fields, func(f history.HubField) bool { return slices.Contains(newerFields, f) })
-	if namesNewer && errors.Is(err, ErrInvalid) && settings != nil && settings.Check() == nil {
-		// A node of release 0.4 only says that there is no such setting. If the level is unknown, that must do.
-		if old := c.needsLevel(ctx, history.EffectsLevel, "a setting of release 0.5"); errors.Is(old, ErrNotSupported) {
+	var newest hubsettings.Setting
+	for _, row := range hubsettings.Table {
+		if row.Level > newest.Level && slices.Contains(fields, history.HubField(row.Name)) {
+			newest = row
+		}
+	}
+	if newest.Level >= history.EffectsLevel && errors.Is(err, ErrInvalid) && settings != nil && settings.Check() == nil {
+		// An older node only says that there is no such setting. If the level is unknown, that must do.
+		if old := c.needsLevel(ctx, newest.Level, "a setting of release "+newest.Release); errors.Is(old, ErrNotSupported) {
 			return fmt.Errorf("%w (%v)", old, err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/agekeys"
+	"github.com/reprise-run/reprise/internal/hubsettings"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -110,21 +111,11 @@ func (n *Node) SetTaskHub(ctx context.Context, name history.TaskHub, settings *h
 		if err := n.checkArchive(settings.Archive); err != nil {
 			return err
 		}
-		if err := n.checkArchiveKeys(settings.EncryptTo); err != nil {
+		if err := checkArchiveKeys(settings.EncryptTo); err != nil {
 			return err
 		}
-		if settings.ParkNondeterministic {
-			if err := n.layouts.NeedsLevel(layout.EffectsLevel, "parking for nondeterminism errors"); err != nil {
-				return err
-			}
-		}
-		if settings.KeepExecutions != 0 {
-			if err := n.layouts.NeedsLevel(layout.EffectsLevel, "keeping earlier executions"); err != nil {
-				return err
-			}
-		}
-		if settings.Retain.Entities != 0 {
-			if err := n.layouts.NeedsLevel(layout.EffectsLevel, "the expiry of idle entities"); err != nil {
+		for _, row := range hubsettings.Table {
+			if err := n.layouts.NeedsLevel(row.Level, row.Feature); err != nil && !row.In(settings).IsZero() {
 				return err
 			}
 		}
@@ -331,8 +322,8 @@ func (n *Node) openArchive(address string) (archive.Put, error) {
 	return store.Put, nil
 }
 
-// checkArchiveKeys checks [history.HubSettings].EncryptTo. An older node would ignore it, and write plain files.
-func (n *Node) checkArchiveKeys(encryptTo string) error {
+// checkArchiveKeys checks [history.HubSettings].EncryptTo.
+func checkArchiveKeys(encryptTo string) error {
 	if encryptTo == "" {
 		return nil
 	}
@@ -343,7 +334,7 @@ func (n *Node) checkArchiveKeys(encryptTo string) error {
 	if err != nil {
 		return fmt.Errorf("%w: keys of the archive: %w", leader.ErrInvalid, err)
 	}
-	return n.layouts.NeedsLevel(layout.RolloutLevel, "an encrypted archive")
+	return nil
 }
 
 // hubNames returns the names of [Node.TaskHubs].

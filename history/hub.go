@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/hubsettings"
 )
 
 // HubSettings are the settings of a task hub. The zero value keeps everything and limits nothing.
@@ -80,36 +83,12 @@ const (
 // With returns the settings with some fields of others.
 func (s HubSettings) With(others HubSettings, fields ...HubField) (HubSettings, error) {
 	for _, field := range fields {
-		switch field {
-		case HubRetainCompleted:
-			s.Retain.Completed = others.Retain.Completed
-		case HubRetainFailed:
-			s.Retain.Failed = others.Retain.Failed
-		case HubRetainCanceled:
-			s.Retain.Canceled = others.Retain.Canceled
-		case HubRetainTerminated:
-			s.Retain.Terminated = others.Retain.Terminated
-		case HubRetainEntities:
-			s.Retain.Entities = others.Retain.Entities
-		case HubArchive:
-			s.Archive = others.Archive
-		case HubEncryptTo:
-			s.EncryptTo = others.EncryptTo
-		case HubStartsPerSecond:
-			s.Limits.StartsPerSecond = others.Limits.StartsPerSecond
-		case HubOpenInstances:
-			s.Limits.OpenInstances = others.Limits.OpenInstances
-		case HubStoredBytes:
-			s.Limits.StoredBytes = others.Limits.StoredBytes
-		case HubConcurrentActivities:
-			s.Limits.ConcurrentActivities = others.Limits.ConcurrentActivities
-		case HubParkNondeterministic:
-			s.ParkNondeterministic = others.ParkNondeterministic
-		case HubKeepExecutions:
-			s.KeepExecutions = others.KeepExecutions
-		default:
+		i := slices.IndexFunc(hubsettings.Table, func(row hubsettings.Setting) bool { return row.Name == string(field) })
+		if i < 0 {
 			return s, fmt.Errorf("task hubs have no setting %.40q", string(field))
 		}
+		row := hubsettings.Table[i]
+		row.In(&s).Set(row.In(&others))
 	}
 	return s, nil
 }

@@ -1,47 +1,51 @@
 package wire
 
 import (
+	"reflect"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/hubsettings"
 )
 
 // HubSettings reads the settings of a task hub. Whether it is being deleted is not part of m.
 func HubSettings(m *reprisev1.TaskHubSettings) history.HubSettings {
-	return history.HubSettings{
-		Retain: history.Retention{
-			Completed: m.GetRetainCompleted().AsDuration(), Failed: m.GetRetainFailed().AsDuration(),
-			Canceled: m.GetRetainCanceled().AsDuration(), Terminated: m.GetRetainTerminated().AsDuration(),
-			Entities: m.GetRetainEntities().AsDuration(),
-		},
-		Archive: m.GetArchive(), EncryptTo: m.GetEncryptTo(), ParkNondeterministic: m.GetParkNondeterministic(),
-		KeepExecutions: int(m.GetKeepExecutions()),
-		Limits: history.HubLimits{
-			StartsPerSecond: int(m.GetStartsPerSecond()), OpenInstances: int(m.GetOpenInstances()),
-			StoredBytes: m.GetStoredBytes(), ConcurrentActivities: int(m.GetConcurrentActivities()),
-		},
+	var s history.HubSettings
+	for _, row := range hubsettings.Table {
+		value := m.ProtoReflect().Get(fieldOfSetting(m, row)).Interface()
+		if d, ok := value.(protoreflect.Message); ok {
+			value = d.Interface().(*durationpb.Duration).AsDuration()
+		}
+		to := row.In(&s)
+		to.Set(reflect.ValueOf(value).Convert(to.Type()))
 	}
+	return s
 }
 
 // FromHubSettings writes the settings of a task hub.
 func FromHubSettings(s history.HubSettings) *reprisev1.TaskHubSettings {
-	return &reprisev1.TaskHubSettings{
-		RetainCompleted: retention(s.Retain.Completed), RetainFailed: retention(s.Retain.Failed),
-		RetainCanceled: retention(s.Retain.Canceled), RetainTerminated: retention(s.Retain.Terminated), Archive: s.Archive,
-		StartsPerSecond: int64(s.Limits.StartsPerSecond), OpenInstances: int64(s.Limits.OpenInstances),
-		StoredBytes: s.Limits.StoredBytes, ConcurrentActivities: int64(s.Limits.ConcurrentActivities), EncryptTo: s.EncryptTo,
-		ParkNondeterministic: s.ParkNondeterministic, RetainEntities: retention(s.Retain.Entities), KeepExecutions: int64(s.KeepExecutions),
+	m := new(reprisev1.TaskHubSettings)
+	for _, row := range hubsettings.Table {
+		value := row.In(&s).Interface()
+		switch v := value.(type) {
+		case time.Duration:
+			value = durationpb.New(v).ProtoReflect()
+		case int:
+			value = int64(v)
+		}
+		if !row.In(&s).IsZero() {
+			m.ProtoReflect().Set(fieldOfSetting(m, row), protoreflect.ValueOf(value))
+		}
 	}
+	return m
 }
 
-func retention(d time.Duration) *durationpb.Duration {
-	if d == 0 {
-		return nil
-	}
-	return durationpb.New(d)
+func fieldOfSetting(m *reprisev1.TaskHubSettings, row hubsettings.Setting) protoreflect.FieldDescriptor {
+	return m.ProtoReflect().Descriptor().Fields().ByTextName(row.Name)
 }
 
 // Canary reads a canary.

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/hubsettings"
 	"github.com/reprise-run/reprise/internal/parse"
 	"github.com/reprise-run/reprise/internal/settings"
 )
@@ -94,20 +95,7 @@ wait. What runs goes on.`,
 	cmd.Flags().BoolVar(&inherit, "inherit", false, "drop the settings of the task hub: from now on, it has those of all others")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before a shorter retention purges orchestrations or entities")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what the retention would purge")
-	f := pflag.NewFlagSet("settings", pflag.ContinueOnError)
-	f.Var((*retentionTime)(&s.Retain.Completed), "retain-completed", "for how long completed orchestrations stay")
-	f.Var((*retentionTime)(&s.Retain.Failed), "retain-failed", "for how long failed orchestrations stay")
-	f.Var((*retentionTime)(&s.Retain.Canceled), "retain-canceled", "for how long canceled orchestrations stay")
-	f.Var((*retentionTime)(&s.Retain.Terminated), "retain-terminated", "for how long terminated orchestrations stay")
-	f.Var((*retentionTime)(&s.Retain.Entities), "retain-entities", "for how long idle entities stay; then they are deleted with their states, and not archived")
-	f.StringVar(&s.Archive, "archive", "", "`directory`, s3://BUCKET/FOLDER or azblob://CONTAINER/FOLDER to which orchestrations are written before retention purges them; \"\": none")
-	f.StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt the archive for this public `key` of age, or for the keys in this file; can be repeated; none: do not encrypt")
-	f.IntVar(&s.Limits.StartsPerSecond, "starts-per-second", 0, "how many orchestrations clients may start a second; 0: no limit")
-	f.IntVar(&s.Limits.OpenInstances, "open-instances", 0, "clients start no more while so many orchestrations have not ended; 0: no limit")
-	f.Var((*settings.ByteSize)(&s.Limits.StoredBytes), "stored-bytes", "clients start no more while histories and entities together have so many bytes, such as 10GiB; 0: no limit")
-	f.IntVar(&s.Limits.ConcurrentActivities, "concurrent-activities", 0, "how many activities run at the same time, others wait; 0: no limit")
-	f.BoolVar(&s.ParkNondeterministic, "park-nondeterministic", false, "park an orchestration that one of Microsoft's SDKs would fail because changed code does not fit its history; =false: let it fail")
-	f.IntVar(&s.KeepExecutions, "keep-executions", 0, fmt.Sprintf("how many earlier executions an instance keeps when it continues as new, at most %d; 0: none", history.MaxKeepExecutions))
+	f := settingFlags(&s, &encryptTo)
 	cmd.Flags().AddFlagSet(f)
 	cmd.RunE = asksHub(&t, func(ctx context.Context, c *client.Client, args []string) error {
 		changed := cli.Given(f)
@@ -150,6 +138,31 @@ wait. What runs goes on.`,
 		return showHub(ctx, p, c, t.Output, others)
 	})
 	return cmd
+}
+
+// settingFlags returns a flag for each setting. That of the keys may name files, so it fills encryptTo instead of s.
+func settingFlags(s *history.HubSettings, encryptTo *[]string) *pflag.FlagSet {
+	f := pflag.NewFlagSet("settings", pflag.ContinueOnError)
+	for _, row := range hubsettings.Table {
+		name := strings.ReplaceAll(row.Name, "_", "-")
+		switch to := row.In(s).Addr().Interface().(type) {
+		case *time.Duration:
+			f.Var((*retentionTime)(to), name, row.Help)
+		case *int64:
+			f.Var((*settings.ByteSize)(to), name, row.Help)
+		case *int:
+			f.IntVar(to, name, 0, row.Help)
+		case *bool:
+			f.BoolVar(to, name, false, row.Help)
+		case *string:
+			if to == &s.EncryptTo {
+				f.StringArrayVar(encryptTo, name, nil, row.Help)
+			} else {
+				f.StringVar(to, name, "", row.Help)
+			}
+		}
+	}
+	return f
 }
 
 // asksHub is [cli.Target.Asks] for a command whose argument may be the task hub.

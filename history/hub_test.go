@@ -1,0 +1,47 @@
+package history
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/reprise-run/reprise/internal/hubsettings"
+)
+
+func TestEachHubSettingHasARow(t *testing.T) {
+	var fields, rows []string
+	var collect func(prefix string, of reflect.Type)
+	collect = func(prefix string, of reflect.Type) {
+		for _, f := range reflect.VisibleFields(of) {
+			switch name := prefix + f.Name; {
+			case name == "Deleted" || name == "Canary": // they have calls of their own
+			case f.Type.Kind() == reflect.Struct:
+				collect(name+".", f.Type)
+			default:
+				fields = append(fields, name)
+			}
+		}
+	}
+	collect("", reflect.TypeFor[HubSettings]())
+	for _, row := range hubsettings.Table {
+		rows = append(rows, row.Field)
+		if (row.Level == 0) != (row.Release == "") || (row.Level == 0) != (row.Feature == "") {
+			t.Errorf("%s: Level, Release and Feature go together", row.Name)
+		}
+	}
+	slices.Sort(fields)
+	if slices.Sort(rows); !slices.Equal(rows, fields) {
+		t.Errorf("internal/hubsettings has rows for\n%q, want\n%q", rows, fields)
+	}
+}
+
+func TestHubSettingsChangeOnlyNamedFields(t *testing.T) {
+	before := HubSettings{Retain: Retention{Completed: 1, Failed: 2}, Archive: "/a"}
+	got, err := before.With(HubSettings{Retain: Retention{Completed: 3, Failed: 4}}, HubRetainFailed, HubArchive)
+	if want := (HubSettings{Retain: Retention{Completed: 1, Failed: 4}}); err != nil || got != want {
+		t.Errorf("%+v, %v; want %+v", got, err, want)
+	}
+	if _, err := before.With(HubSettings{Deleted: true}, "deleted"); err == nil {
+		t.Error("a field that is no setting was accepted")
+	}
+}
