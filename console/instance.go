@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 )
 
 // instance answers: what happened, why does it not move, what can I do?
@@ -35,11 +36,10 @@ func loadInstance(ctx context.Context, v *visit) (any, error) {
 		return nil, err
 	}
 	view := instance{Instance: in, Past: func() *past { return v.pastOf(ctx, in) }}
-	for _, action := range instanceActions {
-		view.Actions = append(view.Actions, offer{action, refusals[action]})
-	}
-	if slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
-		view.Actions = append(view.Actions, offer{history.LetFail, refusals[history.LetFail]})
+	for _, a := range actions.Table {
+		if action := history.Action(a.Name); !a.OnlyParked || slices.ContainsFunc(in.Causes, history.Cause.MayLetFail) {
+			view.Actions = append(view.Actions, offer{action, refusals[action]})
+		}
 	}
 	if view.Streams, err = loadStreams(ctx, v); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 )
 
 // pageRows is how many rows a page of a list has.
@@ -109,13 +110,15 @@ func childrenOf(in client.Instance) client.Filter {
 
 // Actions returns what a job can do with the instances of the filter.
 func (l instances) Actions() (all []history.Action) {
-	for _, action := range instanceActions {
-		if len(l.Filter.Status) == 0 || slices.ContainsFunc(l.Filter.Status, history.Change{Action: action}.Fits) {
+	for _, a := range actions.Table {
+		action := history.Action(a.Name)
+		fits := len(l.Filter.Status) == 0 || slices.ContainsFunc(l.Filter.Status, history.Change{Action: action}.Fits)
+		if a.OnlyParked {
+			fits = l.Filter.WaitsFor == history.WaitsForCode.String()
+		}
+		if fits {
 			all = append(all, action)
 		}
-	}
-	if l.Filter.WaitsFor == history.WaitsForCode.String() {
-		all = append(all, history.LetFail)
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 )
 
 // job is a row of the newest jobs.
@@ -61,7 +62,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 	}
 	p.Subject, p.Seen = count(n, "instance"), fmt.Sprint(n)
 	p.Consequences = []string{
-		fmt.Sprintf("Changes %s with %s.", p.Subject, selects), effects[change.Action],
+		fmt.Sprintf("Changes %s with %s.", p.Subject, selects), actions.Of(change.Action).Effect,
 		"Runs as a job in the cluster, also if you close this page. You can stop it, but not undo it.",
 	}
 	switch {
@@ -105,19 +106,6 @@ func describeFailures(counts map[string]int64) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s failed with: %s", number(counts[failure]), failure))
 	}
 	return lines
-}
-
-// effects say what a job does to each instance.
-var effects = map[history.Action]string{
-	history.Raise:     "Each one gets the event.",
-	history.LetFail:   "Those that are parked for a panic, or for the nondeterminism error of an SDK, fail. Their sagas undo their steps.",
-	history.Suspend:   "Their code stops until you resume them. Events wait meanwhile.",
-	history.Resume:    "Their code runs again, with all that has arrived meanwhile.",
-	history.Cancel:    "Their code is asked to end, and can clean up first.",
-	history.Terminate: "They end at once. Their code cannot clean up.",
-	history.Rewind:    "Their failed activities and children run again, which may have acted before. Other results stay.",
-	history.Restart:   "Each one runs again from its beginning, with all effects.",
-	history.Purge:     "They are deleted with their histories, and their IDs can be used again.",
 }
 
 func planStopJob(ctx context.Context, v *visit) (*plan, error) {

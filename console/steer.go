@@ -8,12 +8,8 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 )
-
-// instanceActions are the actions on orchestrations, in the order of their buttons.
-var instanceActions = []history.Action{
-	history.Raise, history.Suspend, history.Resume, history.Cancel, history.Terminate, history.Rewind, history.Restart, history.Purge,
-}
 
 // verb returns the name of an action for people.
 func verb(action history.Action) string {
@@ -26,7 +22,9 @@ func verb(action history.Action) string {
 // planChange begins the plan of a change, for one orchestration or for many.
 func planChange(v *visit, subject, back string) (*plan, history.Change) {
 	change := history.Change{Action: history.Action(v.Get("action")), Reason: v.Get("reason")}
-	p := &plan{Verb: verb(change.Action), Subject: subject, Back: back, Fields: []field{reasonField}}
+	action := actions.Of(change.Action)
+	p := &plan{Verb: verb(change.Action), Subject: subject, Back: back, Fields: only(action.Reason, reasonField)}
+	p.Danger, p.purges = action.Danger, change.Action == history.Purge
 	variant := func(parameter, on, off string) bool {
 		if v.Get(parameter) == "" {
 			p.Variant = &link{on, v.With(parameter, "yes")}
@@ -35,33 +33,24 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 		p.Variant = &link{off, v.With(parameter, "")}
 		return true
 	}
-	switch change.Action {
-	case history.Raise:
+	switch {
+	case action.Event:
 		change.Event, change.Data, p.Fields = v.Get("event"), v.data(), []field{dataField}
 		if p.Asks = change.Event == ""; p.Asks {
 			p.Fields = []field{{"event", "Name of the event", "approved"}}
 		} else {
 			p.Verb = fmt.Sprintf("Raise %q", change.Event)
 		}
-	case history.LetFail:
-		p.Danger, p.Fields = true, nil
-	case history.Terminate, history.Purge:
-		p.Danger, change.Recursive = true, variant("recursive", "Include the children", "Leave the children out")
-		if change.Recursive {
+	case action.Recursive:
+		if change.Recursive = variant("recursive", "Include the children", "Leave the children out"); change.Recursive {
 			p.Verb += " with children"
 		}
-		if change.Action == history.Purge {
-			p.Fields, p.purges = nil, true
+	case action.NewIDs:
+		if change.NewIDs = variant("new-id", "Use a new ID, and keep the old run", "Use the same ID"); change.NewIDs {
+			p.Verb, p.Danger = p.Verb+" under a new ID", false
 		}
-	case history.Restart:
-		change.NewIDs = variant("new-id", "Use a new ID, and keep the old run", "Use the same ID")
-		if p.Danger, p.Fields = !change.NewIDs, nil; change.NewIDs {
-			p.Verb += " under a new ID"
-		}
-	case history.Rewind:
+	case action.Undone:
 		change.Undone = history.Undone(v.Get("undone"))
-	case history.Cancel:
-		p.Danger = true
 	}
 	return p, change
 }

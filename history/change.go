@@ -3,9 +3,10 @@ package history
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+
+	"github.com/reprise-run/reprise/internal/actions"
 )
 
 // Change is what a job does to each orchestration that fits a [Filter].
@@ -43,59 +44,43 @@ const (
 // RetryNow ends the back-off of one activity. It has a [Preview], but no job can do it.
 const RetryNow Action = "retry"
 
-// actionRule says which orchestrations an action changes, and which fields of a [Change] it uses besides
-// the reason.
-type actionRule struct {
-	of                       []Status
-	event, recursive, newIDs bool
-}
-
-var (
-	live    = []Status{Pending, Running, Suspended}
-	ended   = []Status{Completed, Failed, Canceled, Terminated}
-	actions = map[Action]actionRule{
-		Cancel:    {of: live},
-		Terminate: {of: live, recursive: true},
-		Raise:     {of: live, event: true},
-		Suspend:   {of: []Status{Pending, Running}},
-		Resume:    {of: []Status{Suspended}},
-		Rewind:    {of: []Status{Failed}},
-		Restart:   {of: ended, newIDs: true},
-		Purge:     {of: ended, recursive: true},
-		LetFail:   {of: live},
-	}
-)
-
 // JobActions returns the actions of jobs, sorted by name.
-func JobActions() []Action { return slices.Sorted(maps.Keys(actions)) }
+func JobActions() []Action {
+	var all []Action
+	for _, a := range actions.Table {
+		all = append(all, Action(a.Name))
+	}
+	slices.Sort(all)
+	return all
+}
 
 // Fits reports whether the change does something to an orchestration with the given status.
 func (c Change) Fits(s Status) bool {
 	if c.Action == RetryNow {
 		return !s.Ended()
 	}
-	return c.NewIDs || slices.Contains(actions[c.Action].of, s)
+	return c.NewIDs || slices.Contains(actions.Of(c.Action).Statuses, s.String())
 }
 
 // Validate reports what is wrong with a change.
 func (c Change) Validate() error {
-	uses, ok := actions[c.Action]
+	uses := actions.Of(c.Action)
 	switch {
-	case !ok:
+	case uses.Name == "":
 		var names []string
 		for _, a := range JobActions() {
 			names = append(names, string(a))
 		}
 		return fmt.Errorf("a job cannot %q orchestrations; use one of %s", c.Action, strings.Join(names, ", "))
-	case uses.event && c.Event == "":
+	case uses.Event && c.Event == "":
 		return fmt.Errorf("%s needs the name of an event", c.Action)
-	case !uses.event && (c.Event != "" || c.Data != nil):
+	case !uses.Event && (c.Event != "" || c.Data != nil):
 		return fmt.Errorf("%s takes no event", c.Action)
-	case !uses.recursive && c.Recursive:
+	case !uses.Recursive && c.Recursive:
 		return fmt.Errorf("%s cannot change sub-orchestrations", c.Action)
-	case !uses.newIDs && c.NewIDs:
+	case !uses.NewIDs && c.NewIDs:
 		return fmt.Errorf("%s takes no new IDs", c.Action)
-	case c.Action != Rewind && c.Undone != "":
+	case !uses.Undone && c.Undone != "":
 		return fmt.Errorf("%s takes no choice for undone steps", c.Action)
 	}
 	return cmp.Or(c.Undone.Validate(), ValidateReason(c.Reason))
@@ -107,24 +92,20 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	if err := c.Validate(); err != nil {
 		return f, err
 	}
-	if c.Action == LetFail && f.WaitsFor == "" {
+	action := actions.Of(c.Action)
+	if action.OnlyParked && f.WaitsFor == "" {
 		f.WaitsFor = WaitsForCode.String()
 	}
-	possible := actions[c.Action].of
-	switch {
-	case c.NewIDs: // the old orchestration stays as it is
-		return f, nil
-	case len(f.Status) == 0:
-		f.Status = possible
+	if c.NewIDs { // the old orchestration stays as it is
 		return f, nil
 	}
-	f.Status = slices.DeleteFunc(slices.Clone(f.Status), func(s Status) bool { return !slices.Contains(possible, s) })
 	if len(f.Status) == 0 {
-		var names []string
-		for _, s := range possible {
-			names = append(names, strings.ToLower(s.String()))
-		}
-		return f, fmt.Errorf("%s does not change orchestrations with this status, only those that are %s", c.Action, strings.Join(names, ", "))
+		f.Status = []Status{Pending, Running, Suspended, Completed, Failed, Canceled, Terminated}
+	}
+	f.Status = slices.DeleteFunc(slices.Clone(f.Status), func(s Status) bool { return !c.Fits(s) })
+	if len(f.Status) == 0 {
+		possible := strings.ToLower(strings.Join(action.Statuses, ", "))
+		return f, fmt.Errorf("%s does not change orchestrations with this status, only those that are %s", c.Action, possible)
 	}
 	return f, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -177,7 +178,7 @@ func lookAt(ctx context.Context, c Cluster, in lookInput) (page found, err error
 		bytes += len(id)
 	}
 	urgent := in.Job.Change.Action != history.Purge // a large page delays all other work
-	if page.Next == "" || !urgent || in.Job.Matched <= manyInstances || bytes >= shortPageBytes || hasPayloads(in.Job.Change.Action) {
+	if page.Next == "" || !urgent || in.Job.Matched <= manyInstances || bytes >= shortPageBytes || actions.Of(in.Job.Change.Action).Payloads {
 		return page, nil
 	}
 	more, next, err := c.Page(ctx, in.Job, page.Next, extraPageSize)
@@ -185,11 +186,6 @@ func lookAt(ctx context.Context, c Cluster, in lookInput) (page found, err error
 		return page, fmt.Errorf("list more instances: %w", err)
 	}
 	return found{append(page.IDs, more...), next}, nil
-}
-
-// hasPayloads reports whether each change carries or reads payloads.
-func hasPayloads(a history.Action) bool {
-	return a == history.Restart || a == history.Raise || a == history.Rewind
 }
 
 // checkHub refuses to work for an orchestration that a client has started.
@@ -224,7 +220,7 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 			out.Progress.Done++
 		case errors.Is(err, ErrSkipped):
 			out.Progress.Skipped++
-		case errors.Is(err, leader.ErrRequestExpired) && repeatable(in.Change.Action):
+		case errors.Is(err, leader.ErrRequestExpired) && actions.Of(in.Change.Action).Repeatable:
 			out.Late = append(out.Late, id)
 		case errors.Is(err, ErrAgain) || ctx.Err() != nil:
 			unclear = fmt.Errorf("%s %q: %w", in.Change.Action, id, err)
@@ -235,7 +231,7 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 	}
 	var all sync.WaitGroup
 	each := 1
-	if hasPayloads(in.Change.Action) {
+	if actions.Of(in.Change.Action).Payloads {
 		each = max((len(in.IDs)+largeAtOnce-1)/largeAtOnce, 1)
 	}
 	for share := range slices.Chunk(in.IDs, each) {
@@ -249,13 +245,4 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 	slices.SortFunc(out.Progress.Failures, strings.Compare)
 	slices.Sort(out.Late)
 	return out, unclear
-}
-
-// repeatable reports whether a second request has no effect after the first one.
-func repeatable(a history.Action) bool {
-	switch a {
-	case history.Cancel, history.Terminate, history.Suspend, history.Resume, history.Purge:
-		return true
-	}
-	return false
 }

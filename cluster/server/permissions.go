@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 )
 
 // What calls need. The task hub of a call is in its metadata, except that a call about an attempt of
@@ -198,8 +199,8 @@ func (s *Server) callOf(ctx context.Context, method string, req any) access.Call
 	if !ok {
 		need = adminOfAll
 	}
-	if job, ok := req.(*reprisev1.StartJobRequest); ok && job.GetChange().GetAction() == string(history.Purge) {
-		need = permissions[durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName]
+	if job, ok := req.(*reprisev1.StartJobRequest); ok && actions.Of(job.GetChange().GetAction()).Admin {
+		need = admin
 	}
 	if backfill, ok := req.(*reprisev1.BackfillScheduleRequest); ok && backfill.GetCount() {
 		need = reader // it changes nothing
@@ -340,4 +341,11 @@ func resultOf(trailer metadata.MD, err error) string {
 		return status.Code(err).String()
 	}
 	return "ok"
+}
+
+func needOfAction(action history.Action) access.Need {
+	if actions.Of(action).Admin {
+		return admin
+	}
+	return operator
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster/access"
@@ -94,22 +93,9 @@ func (s *previewService) DescribeEntity(ctx context.Context, m *reprisev1.Descri
 
 // roleRefusal says which role the caller lacks for an action. Empty: none.
 func (s *previewService) roleRefusal(ctx context.Context, hub history.TaskHub, action history.Action) string {
-	need := permissions[methodOfAction[action]]
+	need := needOfAction(action)
 	if !s.guarded || access.CallerOf(ctx).Check(need, string(hub)) == nil {
 		return ""
 	}
 	return fmt.Sprintf("You need the role %s in the task hub %q.", need.Role, hub)
-}
-
-var methodOfAction = map[history.Action]string{
-	history.Cancel:    reprisev1.CancelService_CancelInstance_FullMethodName,
-	history.Terminate: durabletask.TaskHubSidecarService_TerminateInstance_FullMethodName,
-	history.Raise:     durabletask.TaskHubSidecarService_RaiseEvent_FullMethodName,
-	history.Suspend:   durabletask.TaskHubSidecarService_SuspendInstance_FullMethodName,
-	history.Resume:    durabletask.TaskHubSidecarService_ResumeInstance_FullMethodName,
-	history.Rewind:    durabletask.TaskHubSidecarService_RewindInstance_FullMethodName,
-	history.Restart:   durabletask.TaskHubSidecarService_RestartInstance_FullMethodName,
-	history.Purge:     durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName,
-	history.LetFail:   reprisev1.ParkedService_LetFail_FullMethodName,
-	history.RetryNow:  reprisev1.RepairService_RetryActivity_FullMethodName,
 }

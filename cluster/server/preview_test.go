@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
@@ -57,6 +58,27 @@ func TestPreviewsKnowTheRole(t *testing.T) {
 		p, err = c.PreviewRetry(ctx, &reprisev1.PreviewRetryRequest{InstanceId: "i"})
 		if err != nil || strings.Contains(p.GetRefusal(), "role operate") != (role == "read") {
 			t.Errorf("%s: retry: %v, %v", role, p, err)
+		}
+	}
+}
+
+// Otherwise a job could do what its caller must not do to one orchestration.
+func TestActionNeedsTheRoleOfItsCall(t *testing.T) {
+	calls := map[history.Action]string{
+		history.Cancel:    reprisev1.CancelService_CancelInstance_FullMethodName,
+		history.Terminate: durabletask.TaskHubSidecarService_TerminateInstance_FullMethodName,
+		history.Raise:     durabletask.TaskHubSidecarService_RaiseEvent_FullMethodName,
+		history.Suspend:   durabletask.TaskHubSidecarService_SuspendInstance_FullMethodName,
+		history.Resume:    durabletask.TaskHubSidecarService_ResumeInstance_FullMethodName,
+		history.Rewind:    durabletask.TaskHubSidecarService_RewindInstance_FullMethodName,
+		history.Restart:   durabletask.TaskHubSidecarService_RestartInstance_FullMethodName,
+		history.Purge:     durabletask.TaskHubSidecarService_PurgeInstances_FullMethodName,
+		history.LetFail:   reprisev1.ParkedService_LetFail_FullMethodName,
+		history.RetryNow:  reprisev1.RepairService_RetryActivity_FullMethodName,
+	}
+	for _, action := range append(history.JobActions(), history.RetryNow) {
+		if got, want := needOfAction(action), permissions[calls[action]]; got != want {
+			t.Errorf("%s needs %+v, and its call %q needs %+v", action, got, calls[action], want)
 		}
 	}
 }

@@ -1,11 +1,13 @@
 package preview
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -67,19 +69,7 @@ func statusRefusal(action history.Action, status history.Status) string {
 	case history.Canceled, history.Terminated:
 		it = "It was " + word
 	}
-	switch action {
-	case history.Rewind:
-		return it + ". Only an orchestration that has failed can be rewound."
-	case history.Resume:
-		return it + ". Only a suspended orchestration can be resumed."
-	case history.Restart:
-		return it + ". Restart it under a new ID, or terminate it first."
-	case history.Purge:
-		return it + ". Only an orchestration that has ended can be purged."
-	case history.Raise:
-		return it + ", and takes no more events."
-	}
-	return it + " already."
+	return it + cmp.Or(actions.Of(action).Unfit, " already.")
 }
 
 // Sentences turns the text of an error into sentences.

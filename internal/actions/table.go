@@ -1,0 +1,60 @@
+package actions
+
+// Action is a row of [Table]. It has actions and statuses as text, because package history imports this one.
+type Action struct {
+	Name       string   // its history.Action, and its command
+	Statuses   []string // of the orchestrations that it changes
+	OnlyParked bool     // these must also wait for code
+
+	Reason, Event, Recursive, NewIDs, Undone bool // the fields of history.Change that it uses
+
+	Payloads   bool // each request carries or reads payloads
+	Repeatable bool // a second request has no effect
+	Danger     bool // the console warns of it
+	Admin      bool // it needs the role administer, not only operate
+
+	Unfit  string // follows "It has failed", or another status that does not fit; empty: " already."
+	Effect string // of a job, for people
+}
+
+var (
+	open  = []string{"Pending", "Running", "Suspended"}
+	ended = []string{"Completed", "Failed", "Canceled", "Terminated"}
+)
+
+// Table has all actions of jobs, in the order of their buttons.
+var Table = []Action{
+	{Name: "raise", Statuses: open, Event: true, Payloads: true,
+		Unfit:  ", and takes no more events.",
+		Effect: "Each one gets the event."},
+	{Name: "suspend", Statuses: []string{"Pending", "Running"}, Reason: true, Repeatable: true,
+		Effect: "Their code stops until you resume them. Events wait meanwhile."},
+	{Name: "resume", Statuses: []string{"Suspended"}, Reason: true, Repeatable: true,
+		Unfit:  ". Only a suspended orchestration can be resumed.",
+		Effect: "Their code runs again, with all that has arrived meanwhile."},
+	{Name: "cancel", Statuses: open, Reason: true, Repeatable: true, Danger: true,
+		Effect: "Their code is asked to end, and can clean up first."},
+	{Name: "terminate", Statuses: open, Reason: true, Recursive: true, Repeatable: true, Danger: true,
+		Effect: "They end at once. Their code cannot clean up."},
+	{Name: "rewind", Statuses: []string{"Failed"}, Reason: true, Undone: true, Payloads: true,
+		Unfit:  ". Only an orchestration that has failed can be rewound.",
+		Effect: "Their failed activities and children run again, which may have acted before. Other results stay."},
+	{Name: "restart", Statuses: ended, NewIDs: true, Payloads: true, Danger: true,
+		Unfit:  ". Restart it under a new ID, or terminate it first.",
+		Effect: "Each one runs again from its beginning, with all effects."},
+	{Name: "purge", Statuses: ended, Recursive: true, Repeatable: true, Danger: true, Admin: true,
+		Unfit:  ". Only an orchestration that has ended can be purged.",
+		Effect: "They are deleted with their histories, and their IDs can be used again."},
+	{Name: "let-fail", Statuses: open, OnlyParked: true, Danger: true,
+		Effect: "Those that are parked for a panic, or for the nondeterminism error of an SDK, fail. Their sagas undo their steps."},
+}
+
+// Of returns the row of an action; the zero value if it has none.
+func Of[Name ~string](name Name) Action {
+	for _, a := range Table {
+		if a.Name == string(name) {
+			return a
+		}
+	}
+	return Action{}
+}
