@@ -67,7 +67,7 @@ var bugs = []plantedBug{
 	{"a block does not wait for what it has canceled", "blocks.go",
 		"wait(s.isEmpty)", "if !BUG { wait(s.isEmpty) }", []Rule{blockWaits}, nil},
 	{"a finishing block refuses the work of an update", "blocks.go",
-		"|| b.mayGoOn(block) ||", "|| !BUG && b.mayGoOn(block) ||", []Rule{owedIsFinished}, features{Handler}},
+		"!b.mayGoOn(in)", "(BUG || !b.mayGoOn(in))", []Rule{owedIsFinished}, features{Handler}},
 	{"a deadline overtakes earlier messages", "future.go",
 		"f.position, f.order = f.arrival.Position(), 0", "if !BUG { f.position, f.order = f.arrival.Position(), 0 }", []Rule{takenInOrder}, nil},
 	{"an update that has waited is not checked again", "engine/order.go",
