@@ -244,6 +244,15 @@ func (o *queueOwner) makeRoom(k *queueKeyRow, start *ticketRow) error {
 	return o.raiseFloor(k.name, oldest.age)
 }
 
+// raiseFloorIfFull follows the return of a run from WithoutPlace, which can fill a key and displaces nobody.
+func (o *queueOwner) raiseFloorIfFull(k *queueKeyRow) error {
+	_, oldest, err := o.surplus(k, comparedRuns)
+	if err != nil || oldest == nil {
+		return err
+	}
+	return o.raiseFloor(k.name, oldest.age)
+}
+
 func (o *queueOwner) raiseFloor(key string, age history.QueueAge) error {
 	if age == 0 {
 		return nil

@@ -74,6 +74,23 @@ func TestKeyWasFullBeforeAConfirmation(t *testing.T) {
 	}
 }
 
+func TestReturningRunFillsItsKey(t *testing.T) {
+	send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})
+	again := history.QueueMessage{Op: history.QueueAsk, Again: true, Age: send("old", tentativeAsk, "grant old")}
+	send("old", confirmation, "")
+	send("old", plainRelease, "")
+	age := send("a", tentativeAsk, "grant a")
+	send("a", confirmation, "")
+	send("a", plainRelease, "") // it enters WithoutPlace
+	send("b", tentativeAsk, "grant b")
+	send("b", confirmation, "")
+	send("a", history.QueueMessage{Op: history.QueueAsk, Returning: true, Age: age}, "grant a")
+	send("a", plainRelease, "")
+	send("b", plainRelease, "")
+	send("old", again, "refuse old")
+	send("a", history.QueueMessage{Op: history.QueueAsk, Again: true, Age: age}, "grant a")
+}
+
 func TestLaterStartFailsBeforeAConfirmation(t *testing.T) {
 	for _, failsFirst := range []bool{true, false} {
 		send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})

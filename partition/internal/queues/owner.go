@@ -268,6 +268,9 @@ func (o *queueOwner) admit(k *queueKeyRow, t *ticketRow, m *history.QueueMessage
 	if err == nil && cancels && !t.unconfirmed {
 		err = o.makeRoom(k, t)
 	}
+	if err == nil && m.Returning && o.limits().WhenFull.Cancels() {
+		err = o.raiseFloorIfFull(k)
+	}
 	return err
 }
 
