@@ -1,0 +1,57 @@
+# shellcheck shell=bash
+# The sections of .ci/run that install programs.
+
+modules() { go mod download && go mod verify; }
+
+# from_debian PACKAGE… installs packages. Their servers would start and stay, unless a policy forbids that meanwhile.
+from_debian() (
+  policy=/usr/sbin/policy-rc.d
+  if [ ! -e $policy ]; then
+    trap 'rm -f $policy' EXIT
+    printf '#!/bin/sh\nexit 101\n' >$policy && chmod +x $policy || exit 1
+  fi
+  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+)
+
+# The tests of the console need a browser. Outside of CI nothing is installed, and they may be skipped.
+browser() {
+  [ -z "${CI:-}" ] || command -v chromium || command -v google-chrome || from_debian chromium fonts-dejavu-core
+}
+
+# The tests with the JavaScript SDK and with Azurite need these and Node.js. Outside of CI they may be skipped, too.
+javascript() { [ -z "${CI:-}" ] || scripts/javascript.sh; }
+
+# A test runs the documented configurations of these proxies. Outside of CI it may be skipped.
+proxies() {
+  [ -z "${CI:-}" ] || { command -v nginx && command -v haproxy; } || from_debian nginx-light haproxy
+}
+
+# A test runs the documented alerts with promtool. Outside of CI it may be skipped. Installing Debian's package would
+# start a server, so only this program is taken from it.
+alerts() {
+  [ -z "${CI:-}" ] || command -v promtool || (
+    dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT && cd "$dir" &&
+      apt-get update -qq && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin
+  )
+}
+
+# Tests render the Helm chart and the Compose file, and install the chart and the wheels. Outside of CI they may be skipped.
+deployers() {
+  [ -z "${CI:-}" ] || {
+    { python3 -m pip --version || from_debian python3-pip; } &&
+      from_conda helm kubernetes-helm && from_conda docker-compose docker-compose &&
+      from_conda 'kube-apiserver kube-controller-manager kubectl etcd' kubernetes-server kubernetes-client etcd
+  }
+}
+
+# from_conda 'PROGRAM…' PACKAGE… installs self-contained programs from conda-forge, unless all of them are there.
+from_conda() (
+  read -ra programs <<<"$1" && shift
+  type -P "${programs[@]}" && exit
+  if ! command -v micromamba >/dev/null; then
+    printf 'The tests need %s. Install that, or micromamba, with which this script installs it.\n' "${programs[*]}"
+    exit 1
+  fi
+  dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT &&
+    micromamba create -y -q -p "$dir/env" --override-channels -c conda-forge "$@" && cd "$dir/env/bin" && install "${programs[@]}" /usr/local/bin
+)
