@@ -6,6 +6,6 @@
 //	go test -v -run TestCases -tags=long ./e2e/javascript -cases=rewind  # only cases with this word in their name
 //	make javascript                                           # with a long storm and the slow cases
 //
-// The cases are in the folder cases; hub.js has their tools. Without the SDK or Node.js, the tests
-// are skipped, except if CI is set.
+// The cases are in the folder cases; hub.js and stream.js have their tools. Without the SDK or Node.js,
+// the tests are skipped, except if CI is set.
 package javascript

@@ -1,14 +1,14 @@
 // The tools of a case.
 import assert from "node:assert/strict";
-import { on } from "node:events";
-import { setTimeout as pause } from "node:timers/promises";
 import grpc from "@grpc/grpc-js";
 import { OrchestrationStatus as Status, TaskHubGrpcClient, TaskHubGrpcWorker } from "@microsoft/durabletask-js";
 import service from "@microsoft/durabletask-js/dist/proto/orchestrator_service_grpc_pb.js";
 import { register } from "./code.js";
 import { classes, message } from "./protocol.js";
+import { Stream } from "./stream.js";
+import { patienceSeconds, until } from "./until.js";
 
-export { Status };
+export { Status, until };
 export const Code = grpc.status;
 export const nodes = process.env.NODES.split(",");
 export const range = (n) => [...Array(n).keys()];
@@ -24,18 +24,6 @@ export async function control(path) {
   return text;
 }
 
-const patienceSeconds = 60;
-const streamSeconds = 90; // then a wait for an item fails, so that its case can still start anew
-
-// until polls until the condition returns a true value, and returns that.
-export async function until(condition) {
-  for (const end = Date.now() + 1000 * patienceSeconds; Date.now() < end; await pause(25)) {
-    const value = await condition();
-    if (value) return value;
-  }
-  assert.fail(`never true: ${condition}`);
-}
-
 let hubs = 0;
 
 // A Hub is a new task hub with a client. Its connections go to the nodes in turn, so that the client
@@ -43,8 +31,9 @@ let hubs = 0;
 export class Hub {
   name = `case-${++hubs}`;
   log = []; // the first errors that the SDK has logged
-  redelivered = false; // a stream has got an item a second time
-  #delivered = new Set();
+  streams = [];
+  losesAnswers = false; // see Stream
+  #answered = new Map(); // for each execution, the number of steps
   #turn = hubs;
   #closers = [];
   client = this.connect();
@@ -67,28 +56,14 @@ export class Hub {
     return stop;
   }
 
-  // stream asks for work items that the case answers by hand, as the SDKs of other languages would.
+  // stream asks for work items that the case answers by hand.
   stream(request, headers) {
     const stub = this.dial();
-    const stream = stub.getWorkItems(message("GetWorkItemsRequest", request), this.#metadata(headers));
-    const items = on(stream, "data", { signal: AbortSignal.timeout(1000 * streamSeconds) });
-    stream.on("data", (item) => this.#noteDelivery(item.toObject()));
-    stream.on("error", () => {}); // items reports it, unless the case has ended
-    const close = () => stream.cancel();
-    this.#closers.push(close);
-    const any = async () => (await items.next()).value[0].toObject();
-    return {
-      close,
-      any,
-      call: (method, fields) => this.call(method, fields, stub),
-      // next returns the next request with its token. It must be of this kind.
-      async next(kind = "orchestratorrequest") {
-        let item = await any();
-        while (item.healthping) item = await any();
-        assert.ok(item[kind], `want ${kind}, got ${JSON.stringify(item)}`);
-        return { ...item[kind], token: item.completiontoken };
-      },
-    };
+    const items = stub.getWorkItems(message("GetWorkItemsRequest", request), this.#metadata(headers));
+    const stream = new Stream(items, (method, fields) => this.call(method, fields, stub), this.losesAnswers);
+    this.streams.push(stream);
+    this.#closers.push(() => stream.close());
+    return stream;
   }
 
   // call calls a method of the service without the SDK's client.
@@ -101,8 +76,31 @@ export class Hub {
     );
   }
 
-  // answer completes an orchestrator item of a stream.
-  answer(item, actions = [], more = {}) {
+  // complete answers the work of an activity item or an entity item.
+  complete(item, fields) {
+    const [method, task] = item.orchestrationinstance
+      ? ["completeActivityTask", { instanceId: item.orchestrationinstance.instanceid, taskId: item.taskid }]
+      : ["completeEntityTask"];
+    return item.work.respond(item, ({ token }) => this.call(method, { completionToken: token, ...task, ...fields }));
+  }
+
+  // answer completes the step of an orchestrator item. The actions may be a function of the delivery. It waits until the
+  // step is recorded, because a repeated delivery would also take the events that the case raises next.
+  async answer(item, actions = [], more = {}) {
+    await item.work.respond(item, (delivery) => this.send(delivery, Array.isArray(actions) ? actions : actions(delivery), more));
+    const [instanceId, execution] = [item.instanceid, item.executionid.value];
+    const earlier = this.#answered.get(execution) ?? 0;
+    this.#answered.set(execution, earlier + 1);
+    await until(async () => {
+      const { exists, orchestrationstate: state } = await this.call("getInstance", { instanceId });
+      if (!exists) return false; // the first item may come before the start is committed
+      if (state.executionid.value !== execution || state.orchestrationstatus === Status.TERMINATED) return true;
+      return (await this.events(instanceId, "OrchestratorStarted")).length > earlier;
+    });
+  }
+
+  // send answers only this delivery of a step.
+  send(item, actions, more) {
     return this.call("completeOrchestratorTask", { instanceId: item.instanceid, completionToken: item.token, actions, ...more });
   }
 
@@ -165,18 +163,6 @@ export class Hub {
   // close does not wait, because the SDK sleeps for a second when it stops.
   close() {
     this.#closers.reverse().forEach((close) => close());
-  }
-
-  #noteDelivery({ orchestratorrequest: step, activityrequest: task, entityrequest, entityrequestv2 }) {
-    const batch = entityrequest ?? entityrequestv2;
-    const work =
-      (step && [step.instanceid, step.executionid, step.pasteventsList.length]) ??
-      (task && [task.orchestrationinstance, task.taskid]) ??
-      (batch && [batch.instanceid, batch.entitystate]);
-    if (!work) return;
-    const key = JSON.stringify(work);
-    this.redelivered ||= this.#delivered.has(key);
-    this.#delivered.add(key);
   }
 
   #options(more) {

@@ -161,17 +161,16 @@ export const cases = {
 
   async "a failed or abandoned entity batch comes again"(hub) {
     await hub.client.signalEntity(a, "first");
-    const stream = hub.stream();
-    const next = async () => {
-      const item = await stream.next("entityrequestv2");
-      assert.deepEqual([item.instanceid, item.entitystate, operations(item)], ["@counter@a", undefined, ["first"]]);
-      return item.token;
-    };
-    await hub.call("abandonTaskEntityWorkItem", { completionToken: await next() });
+    const first = await hub.stream().next("entityrequestv2");
+    await hub.call("abandonTaskEntityWorkItem", { completionToken: first.token });
+    const second = await first.work.after(first);
     const failureDetails = message("TaskFailureDetails", { errorType: "Crash" });
-    await hub.call("completeEntityTask", { completionToken: await next(), results: [success], entityState: json(1), failureDetails });
-    await hub.call("completeEntityTask", { completionToken: await next(), results: [success], entityState: json(2) });
+    await hub.call("completeEntityTask", { completionToken: second.token, results: [success], entityState: json(1), failureDetails });
+    await hub.complete(await first.work.after(second), { results: [success], entityState: json(2) });
     await hub.entity(a, 2);
+    for (const item of first.work.deliveries) {
+      assert.deepEqual([item.instanceid, item.entitystate, operations(item)], ["@counter@a", undefined, ["first"]]);
+    }
   },
 
   async "entity operations without a result stay in the queue"(hub) {
@@ -183,7 +182,7 @@ export const cases = {
       const item = await stream.next("entityrequestv2");
       assert.deepEqual([operations(item)[0], item.entitystate?.value], [name, JSON.stringify(state)]);
       state = name;
-      await hub.call("completeEntityTask", { completionToken: item.token, results: [success], entityState: json(state) });
+      await hub.complete(item, { results: [success], entityState: json(state) });
     }
     await hub.entity(a, "third");
   },
@@ -194,7 +193,7 @@ export const cases = {
     const item = await stream.next("entityrequest");
     assert.deepEqual(item.operationsList.map((o) => [o.operation, o.input.value]), [["first", "5"]]);
     const start = message("OperationAction", { startNewOrchestration: message("StartNewOrchestrationAction", { name: "main" }) });
-    await hub.call("completeEntityTask", { completionToken: item.token, results: [success], actions: [start] });
+    await hub.complete(item, { results: [success], actions: [start] });
     const { instanceid } = await stream.next();
     await hub.reaches(instanceid, "PENDING"); // the first work item may come before the start is committed
     assert.equal((await hub.state(instanceid)).name, "main");

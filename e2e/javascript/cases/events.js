@@ -5,6 +5,7 @@ import { range, Status, until } from "../hub.js";
 import { complete, createChild, createTimer, json, kinds, message, scheduleTask, text } from "../protocol.js";
 
 const continueAsNew = (id, more) => complete(id, { orchestrationStatus: Status.CONTINUED_AS_NEW, ...more });
+const raisedIn = (events) => events.flatMap((e) => e.eventraised?.name ?? []);
 
 // eventsUntil answers items without actions until the named event is raised. It returns all new
 // events but OrchestratorStarted.
@@ -38,7 +39,10 @@ export const cases = {
     await hub.raise(id, "a");
     await hub.raise(id, "b");
     await hub.answer(first);
-    assert.deepEqual((await eventsUntil(hub, stream, "b")).map((e) => e.eventraised.name), ["a", "b"]);
+    const taken = (await hub.events(id, "EventRaised")).map((e) => e.name); // none, unless the step has come again
+    assert.ok(first.work.deliveries.some((item) => raisedIn(item.neweventsList).length === taken.length), `no item had ${taken}`);
+    const later = taken.includes("b") ? [] : await eventsUntil(hub, stream, "b");
+    assert.deepEqual([...taken, ...raisedIn(later)], ["a", "b"]);
   },
 
   async "an orchestration sends events, also to nobody and with its last step"(hub) {
@@ -107,8 +111,9 @@ export const cases = {
     const stream = hub.stream();
     const first = await stream.next();
     await hub.raise(id, "meanwhile");
-    const carried = message("HistoryEvent", { eventId: -1, eventRaised: message("EventRaisedEvent", { name: "carried" }) });
-    await hub.answer(first, [continueAsNew(0, { result: json(2), newVersion: text("2"), carryoverEvents: [carried] })]);
+    const event = (name) => message("HistoryEvent", { eventId: -1, eventRaised: message("EventRaisedEvent", { name }) });
+    const carried = (item) => ["carried", ...raisedIn(item.neweventsList)].map(event); // a repeated step has "meanwhile"
+    await hub.answer(first, (item) => [continueAsNew(0, { result: json(2), newVersion: text("2"), carryoverEvents: carried(item) })]);
     const [{ executionstarted: started }, ...raised] = await eventsUntil(hub, stream, "meanwhile");
     assert.deepEqual([started.input.value, started.version.value], ["2", "2"]);
     assert.notEqual(started.orchestrationinstance.executionid.value, first.executionid.value);
@@ -130,10 +135,11 @@ export const cases = {
     await hub.answer(await stream.next(), [createTimer(2, { fireAt: message("Timestamp", { seconds: 1e9 }) }), continueAsNew(3)]);
     const fresh = await stream.next();
     assert.deepEqual(kinds([...fresh.pasteventsList, ...fresh.neweventsList]), ["orchestratorstarted", "executionstarted"]);
-    await hub.call("completeActivityTask", { instanceId, completionToken: task.token, result: json(1) });
+    await hub.complete(task, { result: json(1) });
     await hub.answer(child, [complete(0, { orchestrationStatus: Status.COMPLETED })]);
     await hub.ended(child.instanceid);
     await hub.answer(fresh);
+    for (const item of fresh.work.deliveries) assert.deepEqual(kinds(item.neweventsList), kinds(fresh.neweventsList));
     await hub.raise(instanceId, "last");
     assert.deepEqual(kinds(await eventsUntil(hub, stream, "last")), ["eventraised"]);
   },

@@ -144,8 +144,7 @@ export const cases = {
     await hub.start("parent");
     await hub.answer(await stream.next(), [createChild(0, { name: "child", instanceId: "c" })]);
     await hub.answer(await stream.next(), [scheduleTask(0, { name: "work" })]);
-    const { token } = await stream.next("activityrequest");
-    await hub.call("completeActivityTask", { instanceId: "c", completionToken: token, failureDetails });
+    await hub.complete(await stream.next("activityrequest"), { failureDetails });
     const child = await stream.next();
     assert.deepEqual(child.neweventsList[1].taskfailed.failuredetails, want);
     await hub.answer(child, [complete(1, { orchestrationStatus: Status.FAILED, failureDetails })]);

@@ -13,8 +13,8 @@ async function heldActivity(hub) {
   const instanceId = await hub.start("doubles", 4);
   const stream = hub.stream();
   await hub.answer(await stream.next(), [scheduleTask(1, { name: "double", input: json(4) })]);
-  const answer = (completionToken, result) => hub.call("completeActivityTask", { instanceId, taskId: 1, completionToken, result: json(result) });
-  return { instanceId, stream, answer, token: (await stream.next("activityrequest")).token };
+  const send = ({ token }, result) => hub.call("completeActivityTask", { instanceId, taskId: 1, completionToken: token, result: json(result) });
+  return { instanceId, stream, send, task: await stream.next("activityrequest") };
 }
 
 // signed is code that returns which workers ran the orchestrator and its activity.
@@ -40,39 +40,44 @@ export const cases = {
     const stream = hub.stream();
     const first = await stream.next();
     await hub.call("abandonTaskOrchestratorWorkItem", { completionToken: first.token });
-    const second = await stream.next();
+    const second = await first.work.after(first);
     assert.equal(await hub.status(id), "PENDING");
-    await hub.answer(first, [finish("stale")]);
-    await hub.answer(second, [finish("right")]);
-    await hub.answer(second, [finish("twice")]);
+    await hub.send(first, [finish("stale")]);
+    await second.work.respond(second, async (item) => {
+      await hub.send(item, [finish("right")]);
+      await hub.send(item, [finish("twice")]);
+    });
     assert.equal(await hub.result(id), "right");
   },
 
   async "an abandoned activity comes again, and is recorded once"(hub) {
-    const { instanceId, stream, answer, token } = await heldActivity(hub);
-    await hub.call("abandonTaskActivityWorkItem", { completionToken: token });
-    const second = await stream.next("activityrequest");
-    await answer(token, "stale");
-    await answer(second.token, "right");
-    await answer(second.token, "twice");
+    const { instanceId, stream, send, task } = await heldActivity(hub);
+    await hub.call("abandonTaskActivityWorkItem", { completionToken: task.token });
+    const second = await task.work.after(task);
+    await send(task, "stale");
+    await second.work.respond(second, async (item) => {
+      await send(item, "right");
+      await send(item, "twice");
+    });
     await hub.answer(await stream.next(), [finish(1)]);
     await hub.ended(instanceId);
     assert.deepEqual((await hub.events(instanceId, "TaskCompleted")).map((e) => e.result), ['"right"']);
   },
 
   async "the result of an activity is dropped after the end"(hub) {
-    const { instanceId, answer, token } = await heldActivity(hub);
+    const { instanceId, send, task } = await heldActivity(hub);
     await hub.client.terminateOrchestration(instanceId);
     await hub.ended(instanceId, "TERMINATED");
-    await answer(token, 1);
+    await send(task, 1);
     assert.deepEqual(await hub.events(instanceId, "TaskCompleted"), []);
   },
 
   async "a worker may answer without tokens"(hub) {
-    const { instanceId, stream } = await heldActivity(hub);
-    await stream.call("completeActivityTask", { instanceId, taskId: 1, result: json(8) });
-    assert.equal((await stream.next()).neweventsList[1].taskcompleted.result.value, "8");
-    await stream.call("completeOrchestratorTask", { instanceId, actions: [finish(1)] });
+    const { instanceId, stream, task } = await heldActivity(hub);
+    await task.work.respond(task, () => stream.call("completeActivityTask", { instanceId, taskId: 1, result: json(8) }));
+    const step = await stream.next();
+    assert.equal(step.neweventsList[1].taskcompleted.result.value, "8");
+    await step.work.respond(step, () => stream.call("completeOrchestratorTask", { instanceId, actions: [finish(1)] }));
     assert.equal(await hub.result(instanceId), 1);
   },
 
@@ -105,10 +110,12 @@ export const cases = {
 
   async "an answer may come in chunks, and a repeated chunk counts once"(hub) {
     const id = await hub.start("main");
-    const item = await hub.stream().next();
+    const step = await hub.stream().next();
     const timer = (n) => createTimer(n, { fireAt: message("Timestamp", { seconds: 4e9 }) });
-    for (const value of [0, 1, 1]) await hub.answer(item, [timer(value)], { isPartial: true, chunkIndex: message("Int32Value", { value }) });
-    await hub.answer(item, [finish(1)], { chunkIndex: message("Int32Value", { value: 2 }) });
+    await step.work.respond(step, async (item) => {
+      for (const value of [0, 1, 1]) await hub.send(item, [timer(value)], { isPartial: true, chunkIndex: message("Int32Value", { value }) });
+      await hub.send(item, [finish(1)], { chunkIndex: message("Int32Value", { value: 2 }) });
+    });
     await hub.ended(id);
     assert.deepEqual((await hub.events(id, "TimerCreated")).map((e) => e.eventId), [0, 1]);
   },
@@ -118,7 +125,7 @@ export const cases = {
     const stream = hub.stream({ capabilities: [classes.WorkerCapability.WORKER_CAPABILITY_HISTORY_STREAMING] });
     const past = [];
     let item = await stream.next();
-    for (const size of [800_000, 800_000, 800_000, 1]) {
+    for (const size of [800_000, 800_001, 800_002, 1]) {
       past.push(...kinds(item.neweventsList));
       await hub.answer(item);
       await hub.raise(instanceId, "go", "x".repeat(size));
@@ -173,6 +180,6 @@ export const cases = {
 export const slowCases = {
   async "a quiet stream gets health pings"(hub) {
     const stream = hub.stream();
-    for (const _ of range(2)) assert.ok((await stream.any()).healthping);
+    for (const n of [1, 2]) await until(() => stream.pings >= n);
   },
 };
