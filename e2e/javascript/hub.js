@@ -66,8 +66,15 @@ export class Hub {
     return stream;
   }
 
-  // call calls a method of the service without the SDK's client.
+  // call calls a method of the service without the SDK's client. Like a worker, it sends an answer again if the node
+  // could not pass it on.
   call(method, fields, stub = this.#stub) {
+    const once = () => this.#call(method, fields, stub);
+    if (!/^(complete|abandon)/.test(method)) return once();
+    return until(() => once().catch((error) => error.code !== Code.UNAVAILABLE && Promise.reject(error)));
+  }
+
+  #call(method, fields, stub) {
     const { requestType, responseStream } = service.TaskHubSidecarServiceService[method];
     const request = message(Object.keys(classes).find((name) => classes[name] === requestType), fields);
     if (responseStream) return stub[method](request, this.#metadata()).map((m) => m.toObject()).toArray();
@@ -76,12 +83,14 @@ export class Hub {
     );
   }
 
-  // complete answers the work of an activity item or an entity item.
+  // complete answers the work of an activity item or an entity item. The latter answer goes to the node of the stream:
+  // if that node stalled and missed it, it would disconnect the worker.
   complete(item, fields) {
-    const [method, task] = item.orchestrationinstance
-      ? ["completeActivityTask", { instanceId: item.orchestrationinstance.instanceid, taskId: item.taskid }]
-      : ["completeEntityTask"];
-    return item.work.respond(item, ({ token }) => this.call(method, { completionToken: token, ...task, ...fields }));
+    return item.work.respond(item, ({ token: completionToken, orchestrationinstance: instance, taskid: taskId }) =>
+      instance
+        ? this.call("completeActivityTask", { completionToken, instanceId: instance.instanceid, taskId, ...fields })
+        : item.work.stream.call("completeEntityTask", { completionToken, ...fields }),
+    );
   }
 
   // answer completes the step of an orchestrator item. The actions may be a function of the delivery. It waits until the

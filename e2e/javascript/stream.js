@@ -23,11 +23,10 @@ const cause = (item) => ({ ...item.neweventsList[1], timestamp: undefined });
 // Work is a step, an activity or a batch of operations. Its deliveries are the items that have come for it.
 class Work {
   deliveries = [];
-  #stream;
   #send;
 
   constructor(stream, kind) {
-    this.#stream = stream;
+    this.stream = stream;
     this.kind = kind;
   }
 
@@ -46,7 +45,7 @@ class Work {
   async respond(item, send) {
     const later = this.deliveries.slice(this.deliveries.indexOf(item) + 1);
     this.#send = send;
-    await (this.#stream.losesAnswers ? this.#stream.call(kinds[this.kind].abandon, { completionToken: item.token }) : send(item));
+    await (this.stream.losesAnswers ? this.stream.call(kinds[this.kind].abandon, { completionToken: item.token }) : send(item));
     for (const delivery of later) await send(delivery);
   }
 }

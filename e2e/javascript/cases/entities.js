@@ -161,11 +161,12 @@ export const cases = {
 
   async "a failed or abandoned entity batch comes again"(hub) {
     await hub.client.signalEntity(a, "first");
-    const first = await hub.stream().next("entityrequestv2");
-    await hub.call("abandonTaskEntityWorkItem", { completionToken: first.token });
+    const stream = hub.stream();
+    const first = await stream.next("entityrequestv2");
+    await stream.call("abandonTaskEntityWorkItem", { completionToken: first.token });
     const second = await first.work.after(first);
     const failureDetails = message("TaskFailureDetails", { errorType: "Crash" });
-    await hub.call("completeEntityTask", { completionToken: second.token, results: [success], entityState: json(1), failureDetails });
+    await stream.call("completeEntityTask", { completionToken: second.token, results: [success], entityState: json(1), failureDetails });
     await hub.complete(await first.work.after(second), { results: [success], entityState: json(2) });
     await hub.entity(a, 2);
     for (const item of first.work.deliveries) {
@@ -194,8 +195,9 @@ export const cases = {
     assert.deepEqual(item.operationsList.map((o) => [o.operation, o.input.value]), [["first", "5"]]);
     const start = message("OperationAction", { startNewOrchestration: message("StartNewOrchestrationAction", { name: "main" }) });
     await hub.complete(item, { results: [success], actions: [start] });
-    const { instanceid } = await stream.next();
-    await hub.reaches(instanceid, "PENDING"); // the first work item may come before the start is committed
-    assert.equal((await hub.state(instanceid)).name, "main");
+    // A first work item may come before the start is committed. If the batch comes again, that start has not counted.
+    const { instanceId, name } = await until(async () => (await Array.fromAsync(hub.client.getAllInstances()))[0]);
+    await until(async () => (await stream.next()).instanceid === instanceId);
+    assert.deepEqual([name, await hub.status(instanceId)], ["main", "PENDING"]);
   },
 };
