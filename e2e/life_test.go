@@ -60,7 +60,7 @@ type life struct {
 // beginLife starts three nodes of the previous release, which run the code themselves.
 func beginLife(t *testing.T) *life {
 	old := previousRelease(t)
-	c, api, ledger := clusterOf(t, lifeRole, buildLifeNode(t, old))
+	c, api, ledger := clusterOf(t, lifeRole, previousProgram(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	t.Cleanup(cancel)
 	l := &life{t: t, ctx: ctx, cluster: c, api: api, ledger: ledger}

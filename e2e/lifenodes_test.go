@@ -3,16 +3,13 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
-	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/backup"
 	"github.com/reprise-run/reprise/client"
 	nodes "github.com/reprise-run/reprise/cluster"
-	"github.com/reprise-run/reprise/internal/testing/releases"
 	"github.com/reprise-run/reprise/internal/testing/testcluster"
 )
 
@@ -32,26 +29,6 @@ func runLifeNode() {
 		code = func(*reprise.Registry) {}
 	}
 	testcluster.RunNode(code, func(c *nodes.Config) { c.Zone, c.BootstrapExpect = zoneOf[c.Name], 0 })
-}
-
-// oldLifeNode is the same role in an older release. It takes the process over before that release's TestMain runs.
-const oldLifeNode = `package e2e
-
-import "github.com/reprise-run/reprise/internal/testing/testcluster"
-
-func init() {
-	testcluster.Main(map[string]func(){%q: func() { testcluster.RunNode(bindOrdersAndBank) }})
-}
-`
-
-// buildLifeNode builds the nodes of a release with today's bank.
-func buildLifeNode(t *testing.T, r releases.Release) string {
-	const bankFile = "lifebank_test.go"
-	bank, err := os.ReadFile(bankFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return buildRelease(t, r, map[string][]byte{bankFile: bank, "oldlifenode_test.go": fmt.Appendf(nil, oldLifeNode, lifeRole)})
 }
 
 // chapter takes one step of the story, and checks that the cluster works afterwards.

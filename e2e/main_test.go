@@ -39,7 +39,5 @@ func TestMain(m *testing.M) {
 		openRunsRole: runOpenRunsNode,
 		"memory":     func() { testcluster.RunNode(func(r *reprise.Registry) { bindMemory(r, testcluster.Self().Extra) }) },
 	})
-	code := heavy.Run(m)
-	removeProgram()
-	os.Exit(code)
+	os.Exit(heavy.Run(m))
 }

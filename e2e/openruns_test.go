@@ -49,16 +49,6 @@ var openRuns = []struct {
 
 const openStream = "p1 w1-before w1-after p2 w2!-before w2!-after p3"
 
-// oldOpenRunsNode takes the process over before the TestMain of the previous release runs.
-const oldOpenRunsNode = `package e2e
-
-import "github.com/reprise-run/reprise/internal/testing/testcluster"
-
-func init() {
-	testcluster.Main(map[string]func(){openRunsRole: func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) }})
-}
-`
-
 // withRecommended is the environment variable that gives a node of this release [reprise.Recommended].
 const withRecommended = "E2E_RECOMMENDED"
 
@@ -75,12 +65,7 @@ func runOpenRunsNode() {
 // This release ends the runs, and a bank outside the node says what they have done.
 func TestOpenRuns(t *testing.T) {
 	dose.FullOnly(t, "builds another release")
-	const codeFile = "openrunscode_test.go"
-	code, err := os.ReadFile(codeFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := buildRelease(t, previousRelease(t), map[string][]byte{codeFile: code, "oldopenruns_test.go": []byte(oldOpenRunsNode)})
+	old := previousProgram(t)
 	for name, env := range map[string][]string{"same options": nil, "recommended": {withRecommended + "=1"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // they mostly wait

@@ -19,41 +19,14 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/freeaddr"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 // limit is the time limit for the waits of a test.
 const limit = time.Minute
 
-// built is the path of the program under test. removeProgram deletes it.
-var built struct {
-	once sync.Once
-	dir  string
-	err  error
-}
-
 // program builds the reprise program at the first call and returns its path.
-func program(t *testing.T) string {
-	t.Helper()
-	built.once.Do(func() {
-		if built.dir, built.err = os.MkdirTemp("", "reprise-e2e-"); built.err != nil {
-			return
-		}
-		cmd := exec.Command("go", "build", "-o", filepath.Join(built.dir, "reprise"), "../cmd/reprise")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			built.err = fmt.Errorf("build the program: %w\n%s", err, out)
-		}
-	})
-	if built.err != nil {
-		t.Fatal(built.err)
-	}
-	return filepath.Join(built.dir, "reprise")
-}
-
-func removeProgram() {
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir) // a temporary directory
-	}
-}
+func program(t *testing.T) string { return releases.Program(t, "cmd/reprise") }
 
 // environment returns the environment of this process without the settings of reprise, and
 // with the given ones.

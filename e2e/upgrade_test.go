@@ -6,9 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -242,7 +239,7 @@ func useWorker(ctx context.Context, api *client.Client) (err error) {
 func TestUpgrade(t *testing.T) {
 	dose.FullOnly(t, "builds another release and starts three nodes")
 	old := previousRelease(t)
-	program := buildRelease(t, old, nil)
+	program := previousProgram(t)
 	c, api, ledger := clusterOf(t, "node", program)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -360,42 +357,4 @@ func refuses(ctx context.Context, t *testing.T, program string, n *testcluster.N
 	if err := n.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// previousRelease returns the newest release with a lower format level than this program's.
-func previousRelease(t *testing.T) releases.Release {
-	t.Helper()
-	all, err := releases.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	all = slices.DeleteFunc(all, func(r releases.Release) bool { return r.FormatLevel >= layout.FormatLevel })
-	if len(all) == 0 {
-		t.Fatal("docs/reference/releases.md has no release with a lower format level")
-	}
-	return all[len(all)-1]
-}
-
-// buildRelease builds this package's test program as of a release, and returns its path. Its nodes run
-// the same orchestrators as those of this program. It first writes the given files into the package.
-func buildRelease(t *testing.T, r releases.Release, files map[string][]byte) string {
-	t.Helper()
-	releases.NeedHistory(t)
-	source := t.TempDir()
-	if err := releases.Checkout(t.Context(), r.Commit, source); err != nil {
-		t.Fatal(err)
-	}
-	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(source, "e2e", name), text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	program := filepath.Join(source, "e2e.test")
-	// With these settings, the build shares its cache with the other tests that build a release.
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-tags=long", "-trimpath", "-vet=off", "-o", program, "./e2e")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build release %s: %v\n%s", r.Name, err, out)
-	}
-	return program
 }

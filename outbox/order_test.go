@@ -267,6 +267,7 @@ func buildOldRelay(t *testing.T) string {
 	releases.NeedHistory(t)
 	r, dir := rig{T: t}, t.TempDir()
 	r.must(releases.Checkout(t.Context(), "bb41491b", dir, "outbox"))
+	r.must(releases.FitImports(dir, ".."))
 	files, err := filepath.Glob(filepath.Join(dir, "outbox", "*.go"))
 	r.must(err)
 	replace := map[string]string{}

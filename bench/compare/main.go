@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 var (
@@ -129,7 +131,7 @@ func addFiles(dir, list string) error {
 			return err
 		}
 	}
-	return nil
+	return releases.FitImports(dir, dir)
 }
 
 // execute runs a command in a directory and returns its standard output.

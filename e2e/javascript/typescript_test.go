@@ -12,15 +12,14 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 // TestTypeScript runs the tests of the TypeScript package and of its example. They start "reprise dev".
 func TestTypeScript(t *testing.T) {
 	dose.FullOnly(t, "builds the program, and starts Node.js")
 	source, example := Open(t, "../..", "typescript"), Open(t, "../..", "examples/typescript")
-	program := filepath.Join(t.TempDir(), "reprise")
-	output(t, exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../cmd/reprise"))
-	t.Setenv("REPRISE_BINARY", program)
+	t.Setenv("REPRISE_BINARY", releases.Program(t, "cmd/reprise"))
 	t.Setenv("PATH", filepath.Dir(source.nodeJS)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

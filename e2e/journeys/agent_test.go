@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-run/reprise/examples/agent/model"
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/internal/testing/dose"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 // examples/agent is killed while it waits for an approval, and again in the middle of its answer. The model
@@ -77,10 +78,7 @@ func TestAgent(t *testing.T) {
 // buildAgent builds examples/agent. start runs it, always with the same address and data; kill sends it SIGKILL.
 func buildAgent(t *testing.T, modelURL string) (url string, start func() (kill func())) {
 	dir := t.TempDir()
-	program := filepath.Join(dir, "agent")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-buildvcs=false", "-o", program, "../../examples/agent").CombinedOutput(); err != nil {
-		t.Fatalf("build the example: %v\n%s", err, out)
-	}
+	program := releases.Program(t, "examples/agent")
 	addr, err := freeaddr.Loopback()
 	must(t, err)
 	url = "http://" + addr

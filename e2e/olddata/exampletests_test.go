@@ -35,6 +35,7 @@ func TestExamplesOfEveryRelease(t *testing.T) {
 			dir := t.TempDir()
 			copyWithoutExamples(t, dir)
 			check(t, releases.Checkout(t.Context(), r.Commit, dir, "examples", "docs/*.md")) // some tests compare with their manual
+			check(t, releases.FitImports(filepath.Join(dir, "examples"), dir))
 			// With -trimpath, the copy shares the build cache with the working tree.
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-trimpath", "-vet=off", "-tags=long", "-timeout=20m", "./examples/...")
 			cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), "REPRISE_TEST_LONG=1"), t.Output(), t.Output()

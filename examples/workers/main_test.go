@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/internal/freeaddr"
 	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/internal/testing/heavy"
+	"github.com/reprise-run/reprise/internal/testing/releases"
 )
 
 func TestMain(m *testing.M) { os.Exit(heavy.Run(m)) }
@@ -45,10 +46,8 @@ func TestProcesses(t *testing.T) {
 	dose.FullOnly(t, "builds two programs, and starts processes")
 	compareWithTutorial(t, "main.go", "type Order struct", "// until ctx ends")
 	compareWithTutorial(t, "order_test.go", "func TestOrderWithoutApproval", "\n}\n")
-	dir := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", dir+"/", ".", "../../cmd/reprise").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	releases.Program(t, "cmd/reprise")
+	dir := filepath.Dir(releases.Program(t, "examples/workers")) // it has both
 	t.Run("plain server", func(t *testing.T) { killServerAndWorkers(t, dir) })
 	t.Run("tutorial", func(t *testing.T) { followTutorial(t, dir) })
 }
@@ -75,7 +74,7 @@ func start(t *testing.T, dir, program string, args ...string) *exec.Cmd {
 // killServerAndWorkers kills all workers and the server while an order waits.
 func killServerAndWorkers(t *testing.T, dir string) {
 	api, web := address(t), address(t)
-	serverArgs := []string{"server", "--name", "n1", "--data-dir", filepath.Join(dir, "data"), "--partitions", "2",
+	serverArgs := []string{"server", "--name", "n1", "--data-dir", filepath.Join(t.TempDir(), "data"), "--partitions", "2",
 		"--api-addr", api, "--peer-addr", address(t), "--gossip-addr", address(t)}
 
 	first := start(t, dir, "workers", "-cluster", api, "-web", web) // it waits for the server

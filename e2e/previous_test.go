@@ -1,0 +1,91 @@
+//go:build long
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/testing/releases"
+)
+
+// previousRelease returns the newest release with a lower format level than this program's.
+func previousRelease(t *testing.T) releases.Release {
+	t.Helper()
+	all, err := releases.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	all = slices.DeleteFunc(all, func(r releases.Release) bool { return r.FormatLevel >= layout.FormatLevel })
+	if len(all) == 0 {
+		t.Fatal("docs/reference/releases.md has no release with a lower format level")
+	}
+	return all[len(all)-1]
+}
+
+// todaysCode are the files that the nodes of the previous release get from this one.
+var todaysCode = []string{"lifebank_test.go", "openrunscode_test.go"}
+
+// oldRoles run that code. They take the process over before the TestMain of the previous release runs.
+const oldRoles = `package e2e
+
+import "github.com/reprise-run/reprise/internal/testing/testcluster"
+
+func init() {
+	roles := map[string]func(){
+		lifeRole:     func() { testcluster.RunNode(bindOrdersAndBank) },
+		openRunsRole: func() { testcluster.RunNode(bindOpenRuns, allowSlowLocals) },
+	}
+	if roles[testcluster.Self().Role] != nil {
+		testcluster.Main(roles)
+	}
+}
+`
+
+var previous struct {
+	sync.Mutex
+	program string
+}
+
+// previousProgram builds this package's test program as of the previous release at the first call, and returns its
+// path. It only runs as a node, with the same orchestrators as the nodes of this program.
+func previousProgram(t *testing.T) string {
+	t.Helper()
+	releases.NeedHistory(t)
+	previous.Lock()
+	defer previous.Unlock()
+	if previous.program == "" {
+		previous.program = buildRelease(t, previousRelease(t))
+	}
+	return previous.program
+}
+
+func buildRelease(t *testing.T, r releases.Release) string {
+	check := func(err error) {
+		if err != nil {
+			t.Fatalf("build release %s: %v", r.Name, err)
+		}
+	}
+	source := t.TempDir()
+	dir := filepath.Join(source, "e2e")
+	check(releases.Checkout(t.Context(), r.Commit, source))
+	for _, name := range todaysCode {
+		code, err := os.ReadFile(name)
+		check(err)
+		check(os.WriteFile(filepath.Join(dir, name), code, 0o644))
+	}
+	check(os.WriteFile(filepath.Join(dir, "oldroles_test.go"), []byte(oldRoles), 0o644))
+	check(releases.FitImports(dir, source))
+	program, err := filepath.Abs("../bin/tests/e2e-" + r.Name)
+	check(err)
+	// With -trimpath, the build cache serves a release in whatever directory it is.
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-tags=long", "-trimpath", "-vet=off", "-o", program)
+	build.Dir, build.Env, build.Stderr = dir, append(os.Environ(), "CGO_ENABLED=0"), t.Output()
+	check(build.Run())
+	return program
+}
