@@ -35,22 +35,21 @@ var homes = map[string]string{"partition/leader": "internal/contract", "cluster/
 
 // TestReleasedAPIStays: a Go program that compiles with a release compiles with this code.
 func TestReleasedAPIStays(t *testing.T) {
-	dose.FullOnly(t, "builds apidiff and the releases")
-	withEachRelease(t, checkAPI)
+	dose.FullOnly(t, "builds apidiff, and reads the source of the releases")
+	apidiff, today := filepath.Join(t.TempDir(), "apidiff"), readAPI(t, root)
+	run(t, root+"/tools", "go", "build", "-o", apidiff, "golang.org/x/exp/cmd/apidiff") // "go tool" would ignore the build flags
+	withEachRelease(t, func(t *testing.T, r releases.Release, source string) { checkAPI(t, r, source, apidiff, today) })
 }
 
-func checkAPI(t *testing.T, r releases.Release, source string) {
-	apidiff := strings.TrimSpace(run(t, root, "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff"))
-	exported := filepath.Join(t.TempDir(), "api")
-	run(t, source, apidiff, "-m", "-w", exported, module)
-	report := run(t, root, apidiff, "-m", "-incompatible", exported, module)
+func checkAPI(t *testing.T, r releases.Release, source, apidiff string, today api) {
+	old := readAPI(t, source)
+	report := run(t, root, apidiff, "-m", "-incompatible", old.ofModule(t), today.ofModule(t))
 	for public, home := range homes {
 		released := home
 		if _, err := os.Stat(filepath.Join(source, home)); errors.Is(err, fs.ErrNotExist) {
 			released = public
 		}
-		run(t, source, apidiff, "-w", exported, module+"/"+released)
-		changes := run(t, root, apidiff, "-allow-internal", "-incompatible", exported, module+"/"+home)
+		changes := run(t, root, apidiff, "-allow-internal", "-incompatible", old.ofPackage(t, released), today.ofPackage(t, home))
 		report += removedName.ReplaceAllString(changes, "")
 	}
 	report = checkRooms(t, r, source).shorten(report)
@@ -145,8 +144,6 @@ func run(t *testing.T, dir, program string, args ...string) string {
 	var problems bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Dir, cmd.Stderr = dir, &problems
-	// With -trimpath, the build cache serves a release in whatever directory it is.
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -buildvcs=false")
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(cmd.Args, " "), err, &problems)
