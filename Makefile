@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long hunt proofs compat old-examples race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long hunt proofs deployment compat old-examples race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -27,7 +27,10 @@ hunt: ## look for bugs with new seeds, large doses and the race detector; failur
 	scripts/hunt.sh $(value ARGS)
 
 proofs: TIME = 2h
-proofs: outcomes planted exact sim e2e-long aged life old-examples ## run the long proofs of a release; it takes hours, so add -k
+proofs: outcomes planted exact sim e2e-long aged life old-examples deployment ## run the long proofs of a release; it takes hours, so add -k
+
+deployment: ## test the packages, the Helm chart and the proxies, which CI does only after their files have changed
+	ALWAYS=1 bash .ci/run packaging chart proxies
 
 compat: ## compare API, commands, routes, metrics and forms with each release from 0.3 on
 	REPRISE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run TestReleased ./internal/testing/compat ./cmd/reprise

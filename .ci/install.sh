@@ -21,10 +21,8 @@ browser() {
 # The tests with the JavaScript SDK and with Azurite need these and Node.js. Outside of CI they may be skipped, too.
 javascript() { [ -z "${CI:-}" ] || scripts/javascript.sh; }
 
-# A test runs the documented configurations of these proxies. Outside of CI it may be skipped.
-proxies() {
-  [ -z "${CI:-}" ] || { command -v nginx && command -v haproxy; } || from_debian nginx-light haproxy
-}
+# A test puts a cluster behind HAProxy. Outside of CI it may be skipped.
+balancer() { [ -z "${CI:-}" ] || command -v haproxy || from_debian haproxy; }
 
 # A test runs the documented alerts with promtool. Outside of CI it may be skipped. Installing Debian's package would
 # start a server, so only this program is taken from it.
@@ -35,13 +33,12 @@ alerts() {
   )
 }
 
-# Tests render the Helm chart and the Compose file, and install the chart and the wheels. Outside of CI they may be skipped.
-deployers() {
-  [ -z "${CI:-}" ] || {
-    { python3 -m pip --version || from_debian python3-pip; } &&
-      from_conda helm kubernetes-helm && from_conda docker-compose docker-compose &&
-      from_conda 'kube-apiserver kube-controller-manager kubectl etcd' kubernetes-server kubernetes-client etcd
-  }
+# The sections of deployment.sh call these in CI, and only if they run.
+install_for_packaging() { alerts && { python3 -m pip --version || from_debian python3-pip; } && from_conda docker-compose docker-compose; }
+install_for_proxies() { balancer && { command -v nginx || from_debian nginx-light; }; }
+install_for_chart() {
+  alerts && from_conda helm kubernetes-helm &&
+    from_conda 'kube-apiserver kube-controller-manager kubectl etcd' kubernetes-server kubernetes-client etcd
 }
 
 # from_conda 'PROGRAM…' PACKAGE… installs self-contained programs from conda-forge, unless all of them are there.
@@ -49,7 +46,7 @@ from_conda() (
   read -ra programs <<<"$1" && shift
   type -P "${programs[@]}" && exit
   if ! command -v micromamba >/dev/null; then
-    printf 'The tests need %s. Install that, or micromamba, with which this script installs it.\n' "${programs[*]}"
+    printf 'This section needs %s. Install that, or micromamba, with which this script installs it.\n' "${programs[*]}"
     exit 1
   fi
   dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT &&

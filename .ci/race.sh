@@ -7,6 +7,9 @@
 race_packages=(./engine/... ./internal/peer/... ./internal/executor/... ./internal/tether/... ./client/...
   ./raftlog/internal/... ./cluster/... ./internal/goworker/... ./internal/nodeproc)
 race_long=(./partition/leader ./cluster/server ./cluster/httpapi ./worker/...)
+race_nodes=./cluster/internal/nodetest
+# These files of race_nodes compute too much for the detector.
+race_costly=(canary_test.go culprits_test.go fullworker_test.go)
 # These tests of partition/leader run on one goroutine, or step by step. Only "make hunt" looks for races in them.
 race_skip='^Test(Exact.*|DealExactStates|Stories|CrashAtEveryEntry)$'
 
@@ -18,10 +21,32 @@ with_race() {
     go "$1" -race -tags="pebblegozstd,$2" -gcflags='all=-dwarf=false -d=checkptr=0' "${@:3}"
 }
 
-race_tests() {
-  with_race test '' -vet=off -timeout 30m "${race_packages[@]}"
-  local status=$?
-  with_race test long -vet=off -timeout 30m -skip "$race_skip" "${race_long[@]}" && return $status
+# concurrent_node_tests prints a pattern for the tests of whole nodes that the detector gets: the quick ones, and those of
+# each file that starts goroutines of its own. All of them would take too long.
+concurrent_node_tests() (
+  cd $race_nodes && ls "${race_costly[@]}" >/dev/null || exit 1
+  tests=$({ grep -L '^//go:build .*long' -- *_test.go; grep -lE '^[[:space:]]+go |\.Go\(func\(\)' -- *_test.go; } | sort -u |
+    grep -vxF "$(printf '%s\n' "${race_costly[@]}")" | xargs sed -n 's/^func \(Test[^(]*\)(.*testing\.T).*/\1/p') || exit 1
+  count=$(wc -l <<<"$tests")
+  echo "$race_nodes: $count tests; fewer than 150 mean that the rule in .ci/race.sh is outdated" >&2
+  [ "$count" -ge 150 ] && echo "^($(paste -sd '|' - <<<"$tests"))\$"
+)
+
+# race_quick prints those of race_packages that do not run with the tag long.
+race_quick() { go list "${race_packages[@]}" | grep -vxF "$(go list "${race_long[@]}" $race_nodes)"; }
+
+# shellcheck disable=SC2086 # $packages has several words
+race_build() {
+  local packages
+  packages=$(race_quick) && with_race list '' -export -test $packages >/dev/null &&
+    with_race list long -export -test "${race_long[@]}" $race_nodes >/dev/null
 }
 
-race() { race_tests 2>&1 | tee -a "$test_log"; }
+# shellcheck disable=SC2086
+race() {
+  local packages tests status=0
+  packages=$(race_quick) && tests=$(concurrent_node_tests) || return 1
+  with_race test '' -timeout 30m $packages || status=1
+  with_race test long -timeout 30m -skip "$race_skip" "${race_long[@]}" || status=1
+  with_race test long -timeout 30m -run "$tests" $race_nodes && return $status
+}

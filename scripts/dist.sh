@@ -93,7 +93,7 @@ package() {
     return
   fi
   VERSION=$version ARCH=$2 FILES=$work/$3 \
-    go tool -modfile=tools/go.mod nfpm package --config packaging/nfpm.yaml --target "$work/out/$3.$1" >/dev/null
+    go run -modfile=tools/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm package --config packaging/nfpm.yaml --target "$work/out/$3.$1" >/dev/null
 }
 
 # bundle KIND makes the npm packages or the wheels of all targets.
