@@ -164,7 +164,7 @@ func sumCodeUses(parts []history.CodeUse, bound []string) (sums []history.CodeUs
 }
 
 // sampleAll asks all partitions at once. They share the number of records.
-func sampleAll[A any](ctx context.Context, n *Node, r route.Reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
+func sampleAll[A any](ctx context.Context, n *Node, r *route.Reading[leader.SampleRequest, A], hub history.TaskHub, records int) ([]A, error) {
 	if err := n.layouts.NeedsLevel(layout.ConsoleLevel, "an overview"); err != nil {
 		return nil, err
 	}

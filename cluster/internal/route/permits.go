@@ -20,17 +20,17 @@ func limiterOwner(hub history.TaskHub, name string) leader.InstanceRef {
 
 // The requests of operators to the owners of limiters.
 var (
-	Limiters = declare(Reading[leader.LimitersRequest, []history.LimiterState]{
+	Limiters = declareReading(reading[leader.LimitersRequest, []history.LimiterState]{
 		method:    "limiter/list",
 		partition: func(q leader.LimitersRequest) uint32 { return q.Partition },
 		call:      (*leader.Leader).Limiters,
 	})
-	Limiter = declare(Request[leader.LimiterRequest, history.LimiterDetail]{
+	Limiter = declare(request[leader.LimiterRequest, history.LimiterDetail]{
 		method:   "limiter/detail",
 		instance: func(q leader.LimiterRequest) leader.InstanceRef { return limiterOwner(q.Hub, q.Query.Limiter) },
 		call:     (*leader.Leader).Limiter,
 	})
-	ChangeLimiter = declare(Request[leader.ChangeLimiterRequest, struct{}]{
+	ChangeLimiter = declare(request[leader.ChangeLimiterRequest, struct{}]{
 		method:   "limiter/change",
 		instance: func(q leader.ChangeLimiterRequest) leader.InstanceRef { return limiterOwner(q.Hub, q.Change.Limiter) },
 		identity: func(q *leader.ChangeLimiterRequest) *leader.RequestIdentity { return &q.Identity },

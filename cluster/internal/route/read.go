@@ -3,10 +3,7 @@ package route
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"sync"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
@@ -14,63 +11,27 @@ import (
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
-// Reading describes a request to the leader of a partition that concerns no single instance, and
+// Reading is a kind of request to the leader of a partition that concerns no single instance, and
 // changes nothing.
-type Reading[Q, A any] struct {
+type Reading[Q, A any] struct{ kind *kind }
+
+// reading declares a [Reading].
+type reading[Q, A any] struct {
 	method    peer.Method
 	partition func(Q) uint32
 	call      func(*leader.Leader, context.Context, Q) (A, error)
 }
 
+func declareReading[Q, A any](d reading[Q, A]) *Reading[Q, A] {
+	k := newKind(d.method, d.call)
+	k.partition = func(q any) uint32 { return d.partition(*q.(*Q)) }
+	return &Reading[Q, A]{k}
+}
+
 // Read brings a request to the leader.
-func (kind Reading[Q, A]) Read(ctx context.Context, r *Router, q Q) (answer A, err error) {
-	p := kind.partition(q)
-	err = r.Do(ctx, func() (uint32, bool) { return p, true },
-		func(ctx context.Context, l *leader.Leader) (err error) {
-			answer, err = kind.call(l, ctx, q)
-			return err
-		},
-		func(ctx context.Context, to peer.NodeID) error {
-			body, err := msgpack.Marshal(q)
-			if err != nil {
-				return fmt.Errorf("encode request: %w", err)
-			}
-			b, err := r.rpc.Call(ctx, to, kind.method, body)
-			if err != nil {
-				return err
-			}
-			var a A
-			if err := msgpack.Unmarshal(b, &a); err != nil {
-				return fmt.Errorf("decode answer: %w", err)
-			}
-			answer = a
-			return nil
-		})
+func (t *Reading[Q, A]) Read(ctx context.Context, r *Router, q Q) (answer A, err error) {
+	err = t.kind.send(ctx, r, &q, &answer)
 	return answer, err
-}
-
-// serve answers forwarded requests of a kind. It never forwards them again.
-func (kind Reading[Q, A]) serve(r *Router) {
-	r.rpc.Handle(kind.method, func(ctx context.Context, _ peer.NodeID, body []byte) ([]byte, error) {
-		var q Q
-		if err := msgpack.Unmarshal(body, &q); err != nil {
-			return nil, fmt.Errorf("decode request: %w", err)
-		}
-		p := kind.partition(q)
-		l, _ := r.Here(p)
-		if l == nil {
-			return nil, r.NotHere(p)
-		}
-		answer, err := kind.call(l, ctx, q)
-		if err != nil {
-			return nil, err
-		}
-		return msgpack.Marshal(answer)
-	})
-}
-
-func (Reading[Q, A]) types() (request, answer reflect.Type) {
-	return reflect.TypeFor[Q](), reflect.TypeFor[A]()
 }
 
 // CountHubs counts the orchestrations of a task hub in all partitions; "": of all task hubs.

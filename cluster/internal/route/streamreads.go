@@ -7,12 +7,12 @@ import (
 
 // The requests that read streams.
 var (
-	ReadStream = declare(Request[leader.StreamRequest, leader.StreamPage]{
+	ReadStream = declare(request[leader.StreamRequest, leader.StreamPage]{
 		method:   "stream/read",
 		instance: func(q leader.StreamRequest) leader.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).ReadStream,
 	})
-	Streams = declare(Request[leader.StreamsRequest, []history.StreamInfo]{
+	Streams = declare(request[leader.StreamsRequest, []history.StreamInfo]{
 		method:   "stream/list",
 		instance: func(q leader.StreamsRequest) leader.InstanceRef { return q.Instance },
 		call:     (*leader.Leader).Streams,
