@@ -399,7 +399,7 @@ func (n *Node) connect() {
 		readiness: local.NewReadiness(n.layouts, n.members, n.replicas),
 	}
 	n.feed = news.New(news.Config{
-		Self: n.self, Log: n.log, RPC: n.rpc, Members: n.members, Layouts: n.layouts, Replicas: n.replicas,
+		Self: n.self, Log: n.log, RPC: n.rpc, Members: n.members, Layouts: n.layouts, Led: n.replicas.Led,
 		Changed: &n.changed, Stopped: n.ctx.Done(),
 	})
 	n.archives.Open = n.openArchive

@@ -18,7 +18,14 @@ func (n *Node) newWarden() *suspects.Warden {
 	return suspects.New(suspects.Config{
 		Self: n.self, Process: n.process, Program: programOf(n.cfg), FS: n.cfg.FS, Dir: n.cfg.DataDir,
 		InGo: func(work history.Work) bool { return n.nodesBind(n.boundAs(work)) },
-		Own:  jobs.Activities(), OnWorker: n.runsOnWorker, Nodes: n.members.Names, Leaders: n.router.AllHere,
+		Own:  jobs.Activities(), OnWorker: n.runsOnWorker, Nodes: n.members.Names,
+		Leaders: func(yield func(suspects.Leader) bool) {
+			for _, l := range n.router.AllHere() {
+				if !yield(l) {
+					return
+				}
+			}
+		},
 		WorkerProgram: n.goWorkerProgram, RPC: n.rpc, Log: n.log, Ctx: n.ctx, Tasks: &n.tasks,
 	})
 }

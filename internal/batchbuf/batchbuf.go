@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
@@ -19,12 +18,19 @@ const (
 	spare = 4 << 10
 )
 
+// batch is a *pebble.Batch.
+type batch interface {
+	Repr() []byte
+	SetRepr([]byte) error
+	Close() error
+}
+
 // free has buffers by their size. The garbage collector takes those that are not used.
 var free [mostBits - leastBits + 1]sync.Pool
 
 // Reserve makes room for so many more bytes in a batch without an index. It leaves small batches to Pebble.
 // Earlier results of the batch's Repr are no longer valid.
-func Reserve(b *pebble.Batch, bytes int) {
+func Reserve(b batch, bytes int) {
 	old := b.Repr()
 	need := len(old) + bytes + spare
 	if need <= max(cap(old), Least/2) {
@@ -35,7 +41,7 @@ func Reserve(b *pebble.Batch, bytes int) {
 }
 
 // Close closes a batch and takes its buffer. If the batch was committed, its fsync must have ended.
-func Close(b *pebble.Batch) error {
+func Close(b batch) error {
 	// If Pebble keeps the buffer instead of a copy in a memtable, the commit has taken it from the batch.
 	if buffer := b.Repr(); cap(buffer) >= Least {
 		_ = b.SetRepr(make([]byte, batchrepr.HeaderLen, 1<<10)) // an empty batch is valid

@@ -24,6 +24,13 @@ type Node struct {
 	PayloadKey                  string
 }
 
+// NodeVariables is [Variables] for the flags of a node.
+func NodeVariables() []Variable {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(Node).Flags(flags)
+	return Variables(flags)
+}
+
 // Flags declares the settings. Each flag is also a variable, and a key of the configuration file; see [Read].
 func (s *Node) Flags(f *pflag.FlagSet) {
 	f.StringVar(&s.node.Name, "name", "", "`name` of the node; unique in the cluster, and never changed")

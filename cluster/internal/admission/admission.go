@@ -10,12 +10,18 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
-	"github.com/reprise-run/reprise/cluster/internal/route"
+	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
+
+// router is the part of a [route.Router] that a gate needs.
+type router interface {
+	Find(partition uint32) (peer.NodeID, bool)
+	CountHubs(context.Context, *layout.Layout, history.TaskHub) (map[history.TaskHub]leader.HubCount, error)
+}
 
 // Gate decides whether clients may start orchestrations in task hubs that have limits. It is safe
 // for concurrent use.
@@ -29,7 +35,7 @@ import (
 type Gate struct {
 	self    peer.NodeID
 	rpc     *rpc.Endpoint
-	router  *route.Router
+	router  router
 	layouts *local.Layouts
 
 	mu   sync.Mutex // guards hubs
@@ -74,7 +80,7 @@ const (
 )
 
 // New returns the gate of a node.
-func New(self peer.NodeID, endpoint *rpc.Endpoint, router *route.Router, layouts *local.Layouts) *Gate {
+func New(self peer.NodeID, endpoint *rpc.Endpoint, router router, layouts *local.Layouts) *Gate {
 	return &Gate{self: self, rpc: endpoint, router: router, layouts: layouts, hubs: make(map[history.TaskHub]*admitted)}
 }
 

@@ -30,7 +30,10 @@ import (
 // A directory must exist. If the disk that belongs there is not mounted, the node must not fill its
 // own disk instead.
 type Writer struct {
-	Leader    *leader.Leader
+	Leader interface {
+		Status(context.Context, leader.StatusRequest) (leader.Instance, error)
+		History(context.Context, leader.HistoryRequest) (leader.HistoryPage, error)
+	}
 	Partition uint32
 	Epoch     uint64
 	Stores    *Stores

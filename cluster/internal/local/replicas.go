@@ -247,6 +247,17 @@ func (rs *Replicas) Leaders() []*leader.Leader {
 	return all
 }
 
+// Led returns the partitions that this node leads, in order, and whether one of their leaders is strained.
+func (rs *Replicas) Led() (partitions []uint32, strained bool) {
+	for p, r := range rs.All() {
+		if r.Leader != nil {
+			partitions, strained = append(partitions, p), strained || r.Leader.Strained()
+		}
+	}
+	slices.Sort(partitions)
+	return partitions, strained
+}
+
 // Leaderless returns the groups that know no leader, in order.
 func (rs *Replicas) Leaderless() []*raftlog.Group {
 	all := rs.All()

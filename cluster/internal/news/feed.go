@@ -57,21 +57,21 @@ type Feed struct {
 
 // Config has the parts of the node that a feed uses.
 type Config struct {
-	Self     peer.NodeID
-	Log      *slog.Logger
-	RPC      *rpc.Endpoint
-	Members  *local.Members
-	Layouts  *local.Layouts
-	Replicas *local.Replicas
-	Changed  *local.Broadcast // layout, members, replicas or leaders changed
-	Stopped  <-chan struct{}  // closed when the node stops
+	Self    peer.NodeID
+	Log     *slog.Logger
+	RPC     *rpc.Endpoint
+	Members *local.Members
+	Layouts *local.Layouts
+	Led     func() (partitions []uint32, strained bool) // see [local.Replicas.Led]
+	Changed *local.Broadcast                            // layout, members, replicas or leaders changed
+	Stopped <-chan struct{}                             // closed when the node stops
 }
 
 // New returns a feed, which has news while [Feed.Run] runs.
 func New(c Config) *Feed {
 	return &Feed{
 		log: c.Log, members: c.Members, layouts: c.Layouts, stopped: c.Stopped, wanted: make(chan struct{}, 1),
-		pulses: &pulses{self: c.Self, rpc: c.RPC, replicas: c.Replicas, changed: c.Changed},
+		pulses: &pulses{self: c.Self, rpc: c.RPC, led: c.Led, changed: c.Changed},
 	}
 }
 

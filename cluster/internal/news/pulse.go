@@ -42,7 +42,7 @@ func (p pulse) equal(o pulse) bool {
 type pulses struct {
 	self      peer.NodeID
 	rpc       *rpc.Endpoint
-	replicas  *local.Replicas
+	led       func() (partitions []uint32, strained bool)
 	changed   *local.Broadcast
 	committed local.Broadcast // a leader on this node has committed an entry
 }
@@ -99,13 +99,7 @@ func (ps *pulses) nextHere(ctx context.Context, seen pulse) (pulse, error) {
 // here returns the pulse of this node.
 func (ps *pulses) here() pulse {
 	p := pulse{Count: 1 + ps.committed.Count() + ps.changed.Count()}
-	for partition, r := range ps.replicas.All() {
-		if r.Leader != nil {
-			p.Leads = append(p.Leads, partition)
-			p.Strained = p.Strained || r.Leader.Strained()
-		}
-	}
-	slices.Sort(p.Leads)
+	p.Leads, p.Strained = ps.led()
 	return p
 }
 

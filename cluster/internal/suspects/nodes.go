@@ -305,7 +305,7 @@ func (w *Warden) clearAttempts(passed []leader.AttemptID) {
 	if len(passed) == 0 {
 		return
 	}
-	for _, l := range w.cfg.Leaders() {
+	for l := range w.cfg.Leaders {
 		l.AttemptsCleared(passed)
 	}
 }

@@ -2,6 +2,7 @@ package suspects
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,12 @@ import (
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition/leader"
 )
+
+// Leader is the part of a [leader.Leader] that a warden tells what has changed.
+type Leader interface {
+	CapacityFreed()
+	AttemptsCleared([]leader.AttemptID)
+}
 
 // Config is what a warden needs of its node.
 type Config struct {
@@ -31,9 +38,9 @@ type Config struct {
 	OnWorker func(leader.AttemptID) bool
 	// WorkerProgram stands for the releases of the Go workers that run an activity; it is empty without such workers.
 	WorkerProgram func(history.Work) string
-	// Nodes returns the nodes that are alive. Leaders returns the leaders on this node.
+	// Nodes returns the nodes that are alive. Leaders yields the leaders on this node.
 	Nodes   func() []peer.NodeID
-	Leaders func() []*leader.Leader
+	Leaders iter.Seq[Leader]
 
 	RPC *rpc.Endpoint
 	Log *slog.Logger
@@ -117,7 +124,7 @@ func (w *Warden) workerProgram(n name) string {
 
 // wakeLeaders tells the leaders to ask again.
 func (w *Warden) wakeLeaders() {
-	for _, l := range w.cfg.Leaders() {
+	for l := range w.cfg.Leaders {
 		l.CapacityFreed()
 	}
 }

@@ -82,9 +82,7 @@ func noteEffect(s settings.Variable, notes io.Writer) {
 
 // nodeVariable returns the name of a variable that is set, and that only a node reads; empty if there is none.
 func nodeVariable() string {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	new(settings.Node).Flags(flags)
-	for _, s := range settings.Variables(flags) {
+	for _, s := range settings.NodeVariables() {
 		if s.Value != "" && !slices.Contains(AmbiguousFlags, s.Flag.Name) && !slices.Contains(SharedFlags, s.Flag.Name) {
 			return s.Name
 		}
