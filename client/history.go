@@ -21,7 +21,10 @@ import (
 // ends the loop; it is [ErrNotFound] if there is no such instance or execution.
 //
 // The first event has the position 1, the next one 2, and so on. "reprise history" prints them.
+//
+//go:noinline
 func (c *Client) History(ctx context.Context, id history.InstanceID, execution history.ExecutionID) iter.Seq2[history.Event, error] {
+	// Inlined, this loop would be compiled four times for each type of [Handle].
 	return func(yield func(history.Event, error) bool) {
 		what := c.reads(id, "history", "read history of %q", id)
 		what.long = true

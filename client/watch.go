@@ -31,7 +31,10 @@ import (
 // If another start replaces the instance, the loop may continue with the new instance, which
 // has another Execution. That of [Handle.Watch] ends with [ErrReplaced]. An error ends the loop: [ErrNotFound] if there is no such instance,
 // [ErrUnavailable], or that of the context.
+//
+//go:noinline
 func (c *Client) Watch(ctx context.Context, id history.InstanceID) iter.Seq2[Instance, error] {
+	// Inlined, this loop would be compiled four times for each type of [Handle].
 	return func(yield func(Instance, error) bool) {
 		what := c.reads(id, "watch", "watch %q", id)
 		what.long = true
