@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/fields"
-	"github.com/reprise-run/reprise/internal/guard"
 )
 
 // ErrTransient is in each error that [Transient] has marked.
@@ -163,33 +162,4 @@ func (r *EntityRun) waitsForCodec() bool {
 		r.value, r.unfit = nil, &history.UnfitError{Kind: history.UnfitCodec, Why: r.outage.Why, Failure: &history.Failure{Code: codecs.TransientCode, Message: r.outage.Reason}}
 	}
 	return r.outage != nil
-}
-
-// isUnreadable reports whether the user's codec cannot decode a payload as any type. Then the codec may
-// lack something, such as a key. It reports false for a codec that always needs a type.
-func (c *EntityCode) isUnreadable(p history.Payload) bool {
-	if c.codec.Decode(p, new(any)) == nil {
-		return false
-	}
-	sample, err := c.codec.Encode(true)
-	return err == nil && c.codec.Decode(sample, new(any)) == nil
-}
-
-// isOutOfOrder reports whether an operation has failed because the user's codec does not work at the moment, for
-// example without the service that has its keys. Then it also fails for the state from before the operation.
-func (c *EntityCode) isOutOfOrder(failed error, state history.Payload) bool {
-	if _, ok := errors.AsType[*PayloadError](searchable(failed)); !ok {
-		return false
-	}
-	var err error
-	guard.Run(func() { // a panic says nothing: the codec may never get the zero value otherwise
-		var value any
-		if value, err = c.decode(state); err == nil {
-			state, err = c.encode(value)
-		}
-		if err == nil {
-			_, err = c.decode(state)
-		}
-	}, nil)
-	return err != nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -57,9 +56,6 @@ func newEntityCode[State any](r *Registry, name string) *EntityCode {
 		encode: func(s any) (history.Payload, error) { return EncodePayload(r.codec, what, *s.(*State)) },
 	}
 }
-
-// Operations returns the names of the bound operations, in lower case and sorted.
-func (c *EntityCode) Operations() []string { return slices.Sorted(maps.Keys(c.operations)) }
 
 // EntityInfo describes the entity that a run is for.
 type EntityInfo struct {
@@ -442,6 +438,3 @@ func (e *EntityContext) send(body history.Body, size int) error {
 	e.sent = append(e.sent, history.Event{ID: e.info.NextID + int32(len(e.sent)), Time: e.info.Now, Body: body})
 	return nil
 }
-
-// errSecondChoice is the error that interceptors see for a [history.UnfitSecondChoice].
-var errSecondChoice = errors.New("another node may have better code for the operation")

@@ -14,26 +14,6 @@ import (
 	"github.com/reprise-run/reprise/internal/guard"
 )
 
-// EntityShapes returns a hash of the state's type for each bound entity. By it, nodes know a new build of old code.
-func (r *Registry) EntityShapes() map[string]uint64 {
-	shapes := make(map[string]uint64)
-	for _, name := range r.Entities() {
-		code, _ := r.Entity(name)
-		shapes[name] = code.shape.Hash
-	}
-	return shapes
-}
-
-// CheckState returns why the code cannot decode a stored state, or nil. With [Recommended], it must also know each field.
-// It calls the user's code, which may panic.
-func (c *EntityCode) CheckState(state history.Payload) error {
-	value, err := c.decode(state)
-	if err == nil {
-		_, err = c.fields.loss(state, valueAt(value), fields.NonEmpty)
-	}
-	return err
-}
-
 // takeState gives the operation a decoded state of its own.
 func (r *EntityRun) takeState(e *EntityContext) (err error) {
 	if e.value, r.value = r.value, nil; e.value != nil {

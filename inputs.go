@@ -1,16 +1,11 @@
 package reprise
 
 import (
-	"bytes"
-	"errors"
 	"reflect"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/codecs"
-	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/fields"
-	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/internal/sameinput"
 )
 
@@ -47,74 +42,3 @@ func comparerOf(o *Orchestration, in reflect.Type) sameinput.Comparer {
 	}
 	return c
 }
-
-// With [Recommended], code refuses an input or a state of which it would drop a field. The code itself checks that,
-// because only it has the codec and the type. So it needs no knowledge of other releases, and no setting of a node.
-
-// fieldCheck looks for the fields that a type drops. A nil one finds none.
-type fieldCheck struct {
-	codec    Codec
-	declared *fields.Declared
-	what     string // names the value in errors
-}
-
-func newFieldCheck(r *Registry, t reflect.Type, what string) *fieldCheck {
-	if !r.recommended || t == reflect.TypeFor[Outcome]() || !fields.In(t) { // leaders write an Outcome
-		return nil
-	}
-	return &fieldCheck{r.codec, fields.Declare(t, isCustom(r.codec)), what}
-}
-
-// ruleFor says how the input of a call is checked, if at all. For an orchestrator, the edition of the run decides.
-func (c *fieldCheck) ruleFor(call any) (rule fields.Rule, applies bool) {
-	run, isRun := call.(*OrchestrationCall)
-	if rule = fields.NonEmpty; isRun && run.h.Quiet() {
-		rule = fields.OnReplay
-	}
-	return rule, c != nil && (!isRun || run.registry.recommended)
-}
-
-// loss returns a *[PayloadError] if value lacks a field of the payload from which it was decoded, or if the codec has a
-// transient error. renamed is set if the payload also lacks a field of the value.
-func (c *fieldCheck) loss(stored history.Payload, value any, rule fields.Rule) (renamed bool, _ error) {
-	if c == nil || len(stored) == 0 {
-		return false, nil
-	}
-	trip, err := roundTrip(c.codec, c.what, stored, value)
-	field, lost := trip.Loss(rule, c.declared)
-	if !lost {
-		return false, err
-	}
-	why := reason.UnknownField.With(strings.ToValidUTF8(history.Shorten(field, maxFieldBytes), "?"))
-	return trip.AddsField(), &PayloadError{c.what, why.Mark(errors.New(why.Text()))}
-}
-
-// roundTrip encodes the value of a payload again. It returns only transient errors, and then a trip without a loss.
-func roundTrip(c Codec, what string, stored history.Payload, value any) (trip fields.RoundTrip, _ error) {
-	keys, codec := envelope.Split(c)
-	if keys != nil {
-		stored = keys.OpenIfPossible(stored)
-	}
-	err := recovered(func() error { // the codec may panic for other types than the value's
-		again, err := EncodePayload(codec, what, value)
-		if err != nil || bytes.Equal(again, stored) {
-			return err
-		}
-		trip.Shorter, trip.None = len(again) < len(stored), again == nil
-		if trip.Before, err = DecodePayload[any](codec, what, stored); err == nil {
-			trip.After, err = DecodePayload[any](codec, what, again)
-		}
-		return err
-	})
-	if codecs.IsTransient(err) {
-		return fields.RoundTrip{}, err
-	}
-	trip.Opaque = err != nil
-	return trip, nil
-}
-
-// maxFieldBytes bounds the name of a field in an error.
-const maxFieldBytes = 64
-
-// dropsField reports whether an error is from [fieldCheck.loss], and not transient.
-func dropsField(err error) bool { return codecs.ReasonOf(err).Code == reason.UnknownField }

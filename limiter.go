@@ -1,7 +1,6 @@
 package reprise
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -152,17 +151,4 @@ func (s *limiterOptions) ratesProblem() error {
 		return fmt.Errorf("a cost of %d units, but limiter %q has only %d in %v", s.cost, s.limiter.name, units.Amount, units.Window)
 	}
 	return s.limiter.err
-}
-
-// Spent tells the activity's limiter how many units this attempt has really used in total. The limiter corrects
-// the estimated cost when the attempt ends, also if it fails. The last call counts.
-//
-//	reprise.Spent(ctx, answer.Usage.Tokens)
-//
-// Spent does nothing if the activity uses no limiter, or ctx is not the context of an activity. After a
-// negative number, the estimate stays.
-func Spent(ctx context.Context, units int64) {
-	if p, ok := ctx.Value(pulseKey{}).(Pulse); ok && p.Spent != nil && units >= 0 {
-		p.Spent(min(units, history.MaxQuotaAmount))
-	}
 }

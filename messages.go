@@ -179,57 +179,6 @@ func (e event) sent(from Sender, to history.InstanceID, data any) (*history.Even
 	return sent, err
 }
 
-// StartAndSend sends an event to the open run that has the ID of [ChildID]. If there is none, it starts a detached one
-// whose first turn sees the event:
-//
-//	err := reprise.StartAndSend(o, Cart, owner, Added, item, reprise.ChildID("cart-7"), reprise.ReplaceCompleted())
-//
-// The input and the other options count only for a new run. An instance that has completed drops the event, unless
-// [ReplaceCompleted] is given. Otherwise it is like [Event.Send] and [Orchestrator.StartDetached], and has their errors.
-// In a cluster below format level 6, the orchestration waits for the upgrade.
-func StartAndSend[In, Out, T any](o *Orchestration, d Orchestrator[In, Out], in In, e Event[T], data T, opts ...ChildOption) error {
-	return d.plain.startAndSend(o, in, e.plain, data, reflect.TypeFor[T](), opts)
-}
-
-func (d orchestrator) startAndSend(o *Orchestration, in any, e event, data any, dataType reflect.Type, opts []ChildOption) error {
-	options := applyChild(o, opts)
-	replaces := options.replacesCompleted
-	options.replacesCompleted = false
-	child, err := d.detached(o, in, options)
-	if err != nil {
-		return err
-	}
-	if child.Instance == "" {
-		return fmt.Errorf("start orchestration %q with %s: name its instance with ChildID", d.name, e.what)
-	}
-	child.ReplacesEnded = replaces
-	sent, err := e.sent(o, child.Instance, data)
-	if err != nil {
-		return err
-	}
-	switch size := len(child.Input) + len(sent.Input); {
-	case size > history.MaxPayloadBytes:
-		err = fmt.Errorf("%w: input and data have %d bytes; at most %d are allowed together", ErrTooLarge, size, history.MaxPayloadBytes)
-	case o.maySend() != nil:
-		err = o.maySend()
-	}
-	if err != nil {
-		return fmt.Errorf("start orchestration %q with %s: %w", d.name, e.what, err)
-	}
-	compareInput(o, sent, dataType)
-	o.h.StartAndSend(child, sent)
-	return nil
-}
-
-// ReplaceCompleted lets [StartAndSend] replace an instance that has completed, or completes before the event reaches it.
-// The old result, history and untaken events are deleted. Other starts refuse this option.
-//
-// A failed, canceled or terminated instance is never replaced. Its status lists the event as untaken. Only the
-// rewind of a failed run brings the event back.
-func ReplaceCompleted() ChildOption {
-	return childOption(func(s *childOptions) { s.replacesCompleted = true })
-}
-
 // Query declares a query: a question that callers ask an orchestration, and that it
 // answers from its present state without changing it.
 type Query[In, Out any] struct{ name string }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"strings"
 	"time"
 
 	"github.com/reprise-run/reprise/engine"
@@ -27,13 +26,6 @@ type orchestrator struct {
 // NewOrchestrator declares an orchestrator.
 func NewOrchestrator[In, Out any](name string) Orchestrator[In, Out] {
 	return Orchestrator[In, Out]{orchestrator{name: name}}
-}
-
-// NewOrchestration declares an orchestrator.
-//
-// Deprecated: Use [NewOrchestrator].
-func NewOrchestration[In, Out any](name string) Orchestrator[In, Out] {
-	return NewOrchestrator[In, Out](name)
 }
 
 // Name returns the durable name.
@@ -307,31 +299,6 @@ func TellEnd(operation string) ChildOption {
 			s.err = errors.Join(s.err, fmt.Errorf("tell its end: %w", err))
 		}
 	})
-}
-
-// TellEndTo is like [TellEnd], but takes the operation itself. So an operation whose input is not an [Outcome] does not
-// compile, and one of another entity is an error of the start.
-//
-//	Ended = reprise.NewOperation[reprise.Outcome, reprise.None](Inbox, "ended")
-//
-//	id, err := Work.StartDetached(e, in, reprise.TellEndTo(Ended))
-func TellEndTo[State, Out any](p Operation[State, Outcome, Out]) ChildOption {
-	return childOption(func(s *childOptions) {
-		TellEnd(p.plain.name).child(s)
-		s.tellEndOf = p.plain.entity
-	})
-}
-
-// checkTellEnd returns an error if the starter cannot get the outcome that the options ask for.
-func (s childOptions) checkTellEnd(from Sender) error {
-	e, ok := from.(*EntityContext)
-	if !ok {
-		return s.refuseTellEnd()
-	}
-	if name, _ := e.ID().Entity(); s.tellEndOf != "" && !strings.EqualFold(name, s.tellEndOf) {
-		return fmt.Errorf("TellEndTo has operation %q of entity %q, but only the starter, %s, can be told", s.tellEnd, s.tellEndOf, e.ID())
-	}
-	return nil
 }
 
 // refuseTellEnd returns an error if [TellEnd] is set. It is for starters that are not entities.

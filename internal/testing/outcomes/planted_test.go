@@ -72,9 +72,9 @@ var bugs = []plantedBug{
 		"f.position, f.order = f.arrival.Position(), 0", "if !BUG { f.position, f.order = f.arrival.Position(), 0 }", []Rule{takenInOrder}, nil},
 	{"an update that has waited is not checked again", "engine/order.go",
 		"&& u.waited", "&& u.waited && !BUG", []Rule{checkHolds}, nil},
-	{"inner code sees the timeout of its scope", "scope.go",
+	{"inner code sees the timeout of its scope", "causes.go",
 		"s.cancel(err)", "if BUG && r.edition2() { err.cause = s.cause }; s.cancel(err)", []Rule{cancelHasScope}, nil},
-	{"a section has no grace", "critical.go",
+	{"a section has no grace", "sectionscope.go",
 		"h, late := s.o.h, *err", "if BUG { s.scope.cancel(err); return }; h, late := s.o.h, *err", []Rule{sectionFinishes}, nil},
 }
 
