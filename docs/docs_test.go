@@ -126,7 +126,10 @@ func anchors(page string) map[string]bool {
 
 // Links between pages lead to a file, and to a heading if they name one.
 func TestLinks(t *testing.T) {
-	pages := texts(t, ".md")
+	pages, headings := texts(t, ".md"), map[string]map[string]bool{}
+	for page, text := range pages {
+		headings[page] = anchors(text)
+	}
 	for page, text := range pages {
 		text = span.ReplaceAllString(block.ReplaceAllString(text, ""), "")
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
@@ -140,7 +143,7 @@ func TestLinks(t *testing.T) {
 			}
 			if _, err := fs.Stat(repository, target); err != nil {
 				t.Errorf("%s: the link to %s leads nowhere", page, m[1])
-			} else if anchor != "" && !anchors(pages[target])[anchor] {
+			} else if anchor != "" && !headings[target][anchor] {
 				t.Errorf("%s: the link to %s names no heading there", page, m[1])
 			}
 		}
@@ -172,7 +175,11 @@ func TestPaths(t *testing.T) {
 	for file, text := range texts(t, ".md", ".go") {
 		var named []string
 		if path.Ext(file) == ".go" {
-			named = pageName.FindAllString(text, -1)
+			for line := range strings.Lines(text) {
+				if strings.Contains(line, ".md") { // much faster than the pattern
+					named = append(named, pageName.FindAllString(line, -1)...)
+				}
+			}
 		} else {
 			for _, m := range span.FindAllStringSubmatch(block.ReplaceAllString(text, ""), -1) {
 				p := repositoryPath.FindStringSubmatch(m[1])
