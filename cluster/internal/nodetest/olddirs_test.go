@@ -1,4 +1,4 @@
-package cluster_test
+package nodetest_test
 
 import (
 	"archive/zip"
@@ -44,16 +44,16 @@ const (
 // # Data directories of earlier versions
 //
 // Each archive in testdata/datadirs is the directory of a node that an earlier version
-// wrote, either after a clean stop or as kill -9 leaves it. The cases in earliercases_test.go
+// wrote, either after a clean stop or as kill -9 leaves it. The cases in olddircases_test.go
 // say what is in it. An archive is never written again: the test fails when the code can no
 // longer read what users have on their disks.
 //
 // Before a release, add the directories of that version:
 //
-//	go test ./cluster -run TestDataOfEarlierVersions -write-datadirs=v1
+//	go test ./cluster/internal/nodetest -run TestDataOfEarlierVersions -write-datadirs=v1
 //
 // The test also writes and reads directories of the present code, so that this keeps working.
-// The orchestrators in earliercases_test.go must stay as they are: a changed one does not fit
+// The orchestrators in olddircases_test.go must stay as they are: a changed one does not fit
 // the histories in the archives. A new case goes to new instances, and its check must accept
 // that older archives do not have them.
 //
