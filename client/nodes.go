@@ -328,7 +328,7 @@ func (n *nodes) partitionOf(slot history.Slot) uint32 {
 
 // leadersOf returns the address of the leader and the partition for each slot that has one.
 func leadersOf(m *reprisev1.GetRoutesResponse) (map[history.Slot]string, map[history.Slot]uint32) {
-	leaders, partitions := map[history.Slot]string{}, map[history.Slot]uint32{}
+	leaders, partitions := make(map[history.Slot]string, history.Slots), make(map[history.Slot]uint32, history.Slots)
 	for _, r := range m.GetRoutes() {
 		for _, s := range r.GetSlots() {
 			for slot := s.GetFirst(); slot <= s.GetLast() && slot < history.Slots; slot++ {
