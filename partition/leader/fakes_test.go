@@ -37,10 +37,16 @@ type fakeLog struct {
 	left int
 }
 
-func openState(t testing.TB) *pebble.DB {
+func openState(t testing.TB) *pebble.DB { return openStateWith(t, &pebble.Options{}) }
+
+func openStateWith(t testing.TB, options *pebble.Options) *pebble.DB {
 	t.Helper()
+	options.FS, options.DisableWAL, options.Logger = vfs.NewMem(), true, quiet{}
 	// The writer of older formats pools channels, which would pass from one synctest bubble to the next.
-	db, err := pebble.Open("", &pebble.Options{FS: vfs.NewMem(), FormatMajorVersion: pebble.FormatNewest, DisableWAL: true, Logger: quiet{}})
+	options.FormatMajorVersion = pebble.FormatNewest
+	// The usual scheduler wakes up ten times in each simulated second.
+	options.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	db, err := pebble.Open("", options)
 	if err != nil {
 		t.Fatal(err)
 	}

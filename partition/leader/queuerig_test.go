@@ -13,7 +13,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader/internal/state"
@@ -62,13 +61,9 @@ func withQueueRig(t *testing.T, cfg Config, test func(*queueRig)) {
 
 // openCachedState returns a store that reads about as fast as a node's when it has many rows.
 func openCachedState(t *testing.T) *pebble.DB {
-	options := &pebble.Options{FS: vfs.NewMem(), FormatMajorVersion: pebble.FormatNewest, DisableWAL: true, Logger: quiet{}, CacheSize: 128 << 20}
+	options := &pebble.Options{CacheSize: 128 << 20}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
-	db, err := pebble.Open("", options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return db
+	return openStateWith(t, options)
 }
 
 // lead ends the leadership, if there is one, and begins the next. The nodes forget their attempts.
