@@ -71,8 +71,9 @@ func isLong(f *file) bool {
 
 // importOf returns a file's import of a directory of this module, or nil.
 func (t *Tree) importOf(f *file, dir string) *ast.ImportSpec {
+	quoted := strconv.Quote(t.module + "/" + dir)
 	for _, spec := range f.syntax.Imports {
-		if spec.Path.Value == strconv.Quote(t.module+"/"+dir) {
+		if spec.Path.Value == quoted {
 			return spec
 		}
 	}

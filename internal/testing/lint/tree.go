@@ -44,10 +44,7 @@ type file struct {
 	syntax    *ast.File
 }
 
-var (
-	moduleLine    = regexp.MustCompile(`(?m)^module\s+(\S+)`)
-	generatedLine = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
-)
+var moduleLine = regexp.MustCompile(`(?m)^module\s+(\S+)`)
 
 // Load parses all Go files of the module with the root fsys. Like the go command, it
 // ignores testdata, and directories that begin with a dot or an underscore.
@@ -97,7 +94,7 @@ func (t *Tree) add(fsys fs.FS, p string) error {
 		path:      p,
 		pkg:       path.Dir(p),
 		test:      strings.HasSuffix(p, "_test.go"),
-		generated: generatedLine.Match(src),
+		generated: ast.IsGenerated(syntax),
 		lines:     bytes.Count(src, []byte("\n")),
 		syntax:    syntax,
 	})
