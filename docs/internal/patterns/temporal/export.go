@@ -1,3 +1,5 @@
+//go:build long
+
 package temporal
 
 // The functions of the page, for the tests of package patterns.
