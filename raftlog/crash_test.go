@@ -236,7 +236,7 @@ func runCrash(t *testing.T, crashAt int64, keep int, tune func(*Config)) (ops in
 }
 
 // TestCrashAtEveryWrite crashes the victim before each of its disk operations. Every second
-// crash loses the data that was not synced. The quick dose has about ten crashes, without and with files of entries.
+// crash loses the data that was not synced. The quick dose has about four crashes, without and with files of entries.
 func TestCrashAtEveryWrite(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // saves a fifth of the time
 	for _, tune := range []func(*Config){nil, withEntryFiles} {
@@ -244,7 +244,7 @@ func TestCrashAtEveryWrite(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		step := dose.Of(total/10|1, dose.Hunt[int64](3, 1)) // odd, so that both kinds of crash occur
+		step := dose.Of(total/4|1, dose.Hunt[int64](3, 1)) // odd, so that both kinds of crash occur
 		phases := make(map[string]int)
 		for at := int64(1); at <= total; at += step {
 			_, phase := runCrash(t, at, int(at%2)*100, tune)

@@ -94,7 +94,7 @@ func TestElectionAfterACut(t *testing.T) {
 		c := newTestCluster(t, nil, "a", "b", "c")
 		c.bootstrap(1)
 		c.put(1, "k", "1")
-		for range 5 {
+		for range dose.Of(2, 5) {
 			c.net.Isolate(c.order, c.order)
 			time.Sleep(5 * time.Minute) // enough for the longest election timeout
 			c.net.Heal()

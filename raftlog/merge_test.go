@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 func TestMergedBatchesHaveTheSameEffect(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range dose.Of[uint64](8, 40) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		key := func() []byte { return fmt.Appendf(nil, "grp1%0*d", 1+random.IntN(10), random.IntN(200)) }
 		var m merger

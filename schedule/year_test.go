@@ -26,7 +26,7 @@ func TestYear(t *testing.T) {
 			t.Fatal(err)
 		}
 		ticks := watchClock(zone, from, from.AddDate(2, 1, 0), tickLength)
-		for seed := 25 * i; seed < 25*i+dose.Of(2, 25); seed++ {
+		for seed := 25 * i; seed < 25*i+dose.Of(1, 25); seed++ {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
 				l := newLife(t, uint64(seed), name, ticks)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 )
 
 // placements returns the placements of all partitions.
@@ -48,7 +49,7 @@ func (l *Layout) moved(before *Layout) (n int) {
 // TestPlan: nodes join, die, return and are removed in random order. Every group always has
 // all replicas that are possible, evenly spread, and few of them move.
 func TestPlan(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range dose.Of[uint64](40, 200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		groups := []int{1, 7, 12, 64}[rng.IntN(4)]
 		l := New("c", []Node{{Name: "n0"}}, groups)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -37,7 +38,7 @@ var modelKeys = []string{"", "a", "ab", "b"}
 
 func TestQueueModel(t *testing.T) {
 	seen := map[history.QueueOp]int{}
-	for seed := range uint64(40) {
+	for seed := range dose.Of[uint64](16, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &queueModel{testQueue: newTestQueue(t), rng: rand.New(rand.NewPCG(seed, 1)), set: map[string]*history.QueueSettings{}, seen: seen}
 			for _, key := range append([]string{wholeQueue}, modelKeys...) {

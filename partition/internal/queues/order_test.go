@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/testing/dose"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -150,7 +151,7 @@ func TestKeyWasFullWithTheStartsThatSucceed(t *testing.T) {
 		exists, confirmed bool
 	}
 	refusals := 0
-	const seeds = 2000
+	seeds := dose.Of(200, 2000)
 	for seed := range uint64(seeds) {
 		rng, q := rand.New(rand.NewPCG(seed, 3)), newTestQueue(t)
 		limits := &history.QueueLimits{PerKey: 2 + rng.IntN(2), WhenFull: history.FullCancelsOldest}
