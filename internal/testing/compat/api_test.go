@@ -27,6 +27,8 @@ var allowed = []*regexp.Regexp{
 	regexp.MustCompile(`^\./cluster(/layout)?\.(Release|FormatLevel): value changed from `),
 	// A generated gRPC client gets a method with each new call. Only generated code implements these interfaces.
 	regexp.MustCompile(`^\./api/(reprisev1|durabletask)\.\w+ServiceClient\.\w+: added$`),
+	// This fixture of our own tests returns an internal type, which no program could name, and which has moved.
+	regexp.MustCompile(`^\./e2e/olddata\.\(\*Shop\)\.Worker: changed from .*/internal/testworker\.Worker to .*/internal/testing/testworker\.Worker$`),
 }
 
 // homes are the internal packages that define types for a public one, which has aliases. To apidiff, such a type is

@@ -22,7 +22,7 @@ import (
 
 // goldenFile matches the files that hold stored and sent forms. The tests beside each file check that the
 // code writes these forms.
-var goldenFile = regexp.MustCompile(`/testdata/(wire\.txt|golden\.txt|events\.[^/]*hex)$`)
+var goldenFile = regexp.MustCompile(`/testdata/(wire\.txt|(\w+\.)?golden\.txt|events\.[^/]*hex)$`)
 
 // TestReleasedFormsStay: each form of a release is still in its golden file. New forms need a new
 // format level, or nodes of that release would get them.
@@ -76,6 +76,9 @@ func formsIn(tree fs.FS) (all []string, err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+		if isRowList(name) { // a row may move to another room
+			name, _, _ = strings.Cut(name, "/")
+		}
 		for _, form := range forms {
 			all = append(all, name+": "+form)
 		}
@@ -110,11 +113,16 @@ func splitForms(name, text string) ([]string, error) {
 		return splitEvents(text)
 	case path.Base(name) == "wire.txt":
 		return strings.Split(strings.TrimSpace(text), "\n"), nil
+	case isRowList(name):
+		return hexLines.FindAllString(text, -1), nil
 	case strings.HasPrefix(text, "{"):
 		return splitJSON(text)
 	}
 	return splitCases(text), nil
 }
+
+// isRowList reports whether a golden file has the rows of one topic, each as a key, a value and a description.
+func isRowList(name string) bool { return strings.HasSuffix(name, ".golden.txt") }
 
 // splitEvents returns the version bytes of a list of events, and each event.
 func splitEvents(text string) ([]string, error) {
@@ -134,8 +142,9 @@ func splitEvents(text string) ([]string, error) {
 }
 
 var (
-	comment = regexp.MustCompile(`(?m)^#.*\n`)
-	hexLine = regexp.MustCompile(`(?m)^[0-9a-f]+$`)
+	comment  = regexp.MustCompile(`(?m)^#.*\n`)
+	hexLine  = regexp.MustCompile(`(?m)^[0-9a-f]+$`)
+	hexLines = regexp.MustCompile(`(?m)^[0-9a-f]+$(\n[0-9a-f]+$)*`)
 )
 
 // splitCases returns the name and the bytes of each case in a file of package datadriven. Descriptions for
@@ -191,6 +200,7 @@ func TestFormsMayOnlyBeAdded(t *testing.T) {
 		{"golden.txt", "row a\n----\n01\n\nrow b\n----\n02\n", "row a\n----\n02\n\nrow b\n----\n01\n", 2, 2},
 		{"golden.txt", `{"a": {"x": 1}}`, `{"a": {"x": 1, "y": [2]}}`, 0, 1},
 		{"golden.txt", `{"a": {"x": 1}}`, `{"a": {"x": "1"}}`, 1, 1},
+		{"queues.golden.txt", "rows\n----\n01\n02\na key\n03\n04\na run\n", "rows\n----\n03\n04\na ticket\n01\n05\na key\n", 1, 1},
 		{"events.v1.hex", events(1, 2), events(1, 2, 3), 0, 1},
 		{"events.v1.hex", events(1, 2), events(1, 3), 1, 1},
 	} {
