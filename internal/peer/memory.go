@@ -98,13 +98,6 @@ func (m *Memory) Crash(id NodeID) {
 	}
 }
 
-// Up reports whether a process of the node is running.
-func (m *Memory) Up(id NodeID) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.nodes[id] != nil
-}
-
 // Pause holds back all messages to and from a node until Resume, as if its process was suspended.
 // Its goroutines keep running.
 func (m *Memory) Pause(id NodeID) {

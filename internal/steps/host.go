@@ -30,7 +30,6 @@ type Host struct {
 	orchestrators Orchestrators
 	entities      Entities
 	marks         atomic.Uint64 // the last one
-	running       atomic.Int64
 	transfers     transfers
 
 	mu     sync.Mutex        // guards epochs
@@ -47,10 +46,6 @@ func NewHost(orchestrators Orchestrators, entities Entities) *Host {
 
 // Serve is a [Call]. It returns when the code yields, however long that takes.
 func (h *Host) Serve(ctx context.Context, method string, body []byte) ([]byte, error) {
-	if IsStep(method) {
-		h.running.Add(1)
-		defer h.running.Add(-1)
-	}
 	switch method {
 	case MethodEpisode:
 		return answer(ctx, body, h.episode)
@@ -67,9 +62,6 @@ func (h *Host) Serve(ctx context.Context, method string, body []byte) ([]byte, e
 	}
 	return nil, fmt.Errorf("a host has no method %q", method)
 }
-
-// Running returns how many steps run now.
-func (h *Host) Running() int { return int(h.running.Load()) }
 
 func (h *Host) episode(ctx context.Context, r *Request) (Answer, error) {
 	arrived, err := history.DecodeEvents(r.Arrived)
