@@ -16,16 +16,16 @@ import (
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
-// This file has what "reprise queue" and "reprise limiter" share.
+// This file has what the commands of this package share.
 
-// commandGroup returns a command that only has others.
-func commandGroup(name, short string, below ...*cobra.Command) *cobra.Command {
+// commandGroup returns a command that only has others. changes names the one that changes a thing.
+func commandGroup(name, short, changes string, below ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   name,
 		Short: short,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return fmt.Errorf(`unknown command %q for "reprise %s"; "show" describes a %[2]s, "set" changes it`, args[0], name)
+				return fmt.Errorf(`unknown command %q for "reprise %s"; "show" describes a %[2]s, %q changes it`, args[0], name, changes)
 			}
 			return nil
 		},

@@ -19,7 +19,7 @@ var oneLimiter = oneNamed("limiter", history.ValidateLimiterName)
 
 // LimiterCommand returns "reprise limiter".
 func LimiterCommand(p *cli.Program) *cobra.Command {
-	return commandGroup("limiter", "Show, change and hold the limiters that bound how often activities begin",
+	return commandGroup("limiter", "Show, change and hold the limiters that bound how often activities begin", "set",
 		limiterListCommand(p), limiterShowCommand(p), limiterSetCommand(p),
 		changesLimiter(p, &cobra.Command{Use: "reset NAME", Short: "Forget the rates that operators have set for a limiter, or for one key"},
 			func(c *history.LimiterChange) error { c.Reset = true; return nil }),

@@ -16,7 +16,7 @@ var oneQueue = oneNamed("queue", history.ValidateQueueName)
 
 // QueueCommand returns "reprise queue".
 func QueueCommand(p *cli.Program) *cobra.Command {
-	return commandGroup("queue", "Show, change and pause the queues that limit how many orchestrations run",
+	return commandGroup("queue", "Show, change and pause the queues that limit how many orchestrations run", "set",
 		queueListCommand(p), queueShowCommand(p), queueSetCommand(p),
 		changesQueue(p, &cobra.Command{Use: "reset NAME", Short: "Forget the limits that operators have set for a queue, or for one key"},
 			func(c *history.QueueChange) error { c.Reset = true; return nil }),

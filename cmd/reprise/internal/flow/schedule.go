@@ -16,24 +16,10 @@ import (
 
 // ScheduleCommand returns "reprise schedule".
 func ScheduleCommand(p *cli.Program) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "schedule",
-		Short: "Start orchestrations and signal entities on time",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return fmt.Errorf(`unknown command %q for "reprise schedule"; "show" describes a schedule, "create --replace" changes it`, args[0])
-			}
-			return nil
-		},
-		// Otherwise cobra complains about the flags of an unknown command, and not about the command.
-		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
-		RunE:               func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(
+	return commandGroup("schedule", "Start orchestrations and signal entities on time", "create --replace",
 		scheduleCreateCommand(p), scheduleListCommand(p), scheduleShowCommand(p), schedulePauseCommand(p), scheduleResumeCommand(p),
 		scheduleTriggerCommand(p), scheduleBackfillCommand(p), scheduleDeleteCommand(p),
 	)
-	return cmd
 }
 
 func scheduleListCommand(p *cli.Program) *cobra.Command {
