@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/internal/agekeys"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // Source is the cluster whose state is copied. A *[client.Client] is one.
@@ -263,9 +264,6 @@ func (r *run) leave(ctx context.Context, why error) {
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	chans.Sleep(ctx, d)
 	return context.Cause(ctx) // also if both were ready
 }

@@ -16,6 +16,7 @@ import (
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/codecs"
 	"github.com/reprise-run/reprise/internal/wiretext"
 )
@@ -266,10 +267,8 @@ func (r *repetition) rest(ctx context.Context, pause time.Duration, address stri
 	if r.config.now().Sub(r.since) >= r.config.patience {
 		return fmt.Errorf("%s: %w for %v; last answer from %s: %w", r.what, ErrUnavailable, r.config.patience, address, e.err)
 	}
-	select {
-	case <-time.After(pause/2 + rand.N(pause)):
+	if chans.Sleep(ctx, pause/2+rand.N(pause)) {
 		return nil
-	case <-ctx.Done():
 	}
 	switch {
 	case !r.met:

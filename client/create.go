@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // createPause is the time between two calls that ask for a cluster. The node waits, too.
@@ -51,9 +52,6 @@ func (c *Client) CreateCluster(ctx context.Context, nodes int, waiting func(reas
 			waiting(reason)
 		}
 		last = reason
-		select {
-		case <-time.After(createPause):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, createPause)
 	}
 }

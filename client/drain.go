@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // drainPause is how long [Client.DrainNode] waits between two questions.
@@ -41,9 +42,7 @@ func (c *Client) DrainNode(ctx context.Context, name string, waiting func(reason
 			last = d.Nodes[i].DrainWaitsFor
 			waiting(slices.Clone(last))
 		}
-		select {
-		case <-time.After(drainPause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, drainPause) {
 			return fmt.Errorf("wait for the drain of %s: %w", name, ctx.Err())
 		}
 	}

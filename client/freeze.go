@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // ErrFrozen: the cluster is frozen, or about to be; see [Client.FreezeCluster]. Try again later: the client does not
@@ -47,9 +48,7 @@ func (c *Client) AwaitFreeze(ctx context.Context, version uint64, waiting func(r
 		if waiting != nil {
 			waiting(m.GetWaitsFor())
 		}
-		select {
-		case <-time.After(freezePause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, freezePause) {
 			return fmt.Errorf("wait for the freeze: %s: %w", m.GetWaitsFor()[0], ctx.Err())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/userfile"
 )
 
@@ -177,9 +178,7 @@ func (c *config) followToken(ctx context.Context, shown string, show func(string
 		get, pause = func(context.Context) (string, error) { return c.token.reread() }, 400*time.Millisecond
 	}
 	for get != nil {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return
 		}
 		if now, err := get(ctx); err == nil && now != shown {

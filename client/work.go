@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/tether"
 )
 
@@ -45,10 +46,7 @@ func (c *Client) ServeWork(ctx context.Context, worker tether.Caller) error {
 		if err := s.round(ctx); err != nil {
 			return fmt.Errorf("connect the worker: %w", err)
 		}
-		select {
-		case <-time.After(s.pause/2 + rand.N(s.pause)):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, s.pause/2+rand.N(s.pause))
 		s.pause = min(2*s.pause, longestRoundPause)
 	}
 }

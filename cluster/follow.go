@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/suspects"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -57,10 +58,7 @@ func (n *Node) follow(ctx context.Context) {
 
 // wakeFollow is called after the members have changed.
 func (n *Node) wakeFollow() {
-	select {
-	case n.news <- struct{}{}:
-	default:
-	}
+	chans.Signal(n.news)
 }
 
 // observe tells the parts which nodes came and went.

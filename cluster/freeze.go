@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/control"
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -31,9 +31,7 @@ func (n *Node) FreezeCluster(ctx context.Context) error {
 		if ctx.Err() == nil {
 			reason = waitsFor[0]
 		}
-		select {
-		case <-time.After(control.FreezePause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, control.FreezePause) {
 			return fmt.Errorf("wait for the freeze: %s: %w", reason, ctx.Err())
 		}
 	}

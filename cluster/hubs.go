@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/agekeys"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/hubsettings"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -199,10 +200,8 @@ func (n *Node) forgetDeletedHubs(ctx context.Context) {
 			}
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, deletedPause) {
 			return
-		case <-time.After(deletedPause):
 		}
 		if !n.control.System.Leads() {
 			clear(empty)
@@ -271,9 +270,7 @@ func (n *Node) EmptyTaskHub(ctx context.Context, hub history.TaskHub) error {
 		if done == 0 {
 			pause = emptyPause
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return fmt.Errorf("%w: instances are left; stop the clients and try again, or use \"reprise hub delete\"", ctx.Err())
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/schedules"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/cron"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
@@ -33,9 +34,7 @@ func (n *Node) correctSchedules(ctx context.Context) {
 			}
 			n.log.Info("could not check the schedules of release 0.3 yet; trying again", "error", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return
 		}
 	}

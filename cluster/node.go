@@ -42,6 +42,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/workers"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/certs"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/peer"
@@ -482,10 +483,7 @@ func (n *Node) Ready(ctx context.Context) error {
 		case <-n.ctx.Done():
 			return fmt.Errorf("%w: node is stopping", ErrUnavailable)
 		case <-changed:
-			select {
-			case <-time.After(route.FirstRetry):
-			case <-ctx.Done():
-			}
+			chans.Sleep(ctx, route.FirstRetry)
 		case <-time.After(route.LastRetry):
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -79,9 +80,7 @@ func (p *preflight) run(ctx context.Context) {
 		if len(p.left) == 0 {
 			return
 		}
-		select {
-		case <-time.After(pause + preflightRestFactor*time.Since(began)):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause+preflightRestFactor*time.Since(began)) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/schedules"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/cron"
 	"github.com/reprise-run/reprise/partition/leader"
 	"github.com/reprise-run/reprise/schedule"
@@ -152,9 +153,7 @@ func (n *Node) awaitAnswer(ctx context.Context, entity leader.InstanceRef, befor
 		case e.Backlog == 0: // the command has run, and its answer is gone
 			return schedule.Answer{}, leader.ErrRequestExpired
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return schedule.Answer{}, fmt.Errorf("wait for the answer of schedule %q: %w", name, ctx.Err())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/activities"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -150,9 +151,7 @@ func (n *Node) serveOthers(ctx context.Context, began time.Time) (needed bool) {
 		if !logged {
 			n.log.Info("waiting for the activities of other nodes, which need this one for a majority", "activities", busy)
 		}
-		select {
-		case <-time.After(othersPause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, othersPause) {
 			return needed
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/streamhttp"
 )
 
@@ -100,10 +101,7 @@ func (l *livePage) follow(ctx context.Context) error {
 		if err := l.send(); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(rest):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, rest)
 	}
 }
 

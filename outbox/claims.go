@@ -10,6 +10,7 @@ import (
 
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 const (
@@ -125,7 +126,7 @@ func (b *Outbox) judge(ctx context.Context, d *delivery, c *claimed) {
 		b.log.Warn("failed to deliver a row of the outbox", "table", b.table, "row", c.id, "attempts", c.attempts, "error", d.failure)
 	}
 	b.renew(ctx, c, d.failure)
-	rest(ctx, failureRest)
+	chans.Sleep(ctx, failureRest)
 }
 
 // record deletes the rows that have arrived, and ends the claims on the others. It may be repeated.

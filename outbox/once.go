@@ -13,6 +13,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/attemptmarks"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/codecs"
 )
 
@@ -94,7 +95,7 @@ func OnceWith[T any](ctx context.Context, b *Outbox, step string, opts *sql.TxOp
 			if !again {
 				return err
 			}
-			rest(ctx, rand.N(time.Millisecond<<conflicts))
+			chans.Sleep(ctx, rand.N(time.Millisecond<<conflicts))
 		}
 	})
 	switch {

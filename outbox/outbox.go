@@ -13,6 +13,7 @@ import (
 	reprise "github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // Outbox is a table of requests in a database. It is safe for concurrent use.
@@ -203,8 +204,5 @@ func (b *Outbox) isBareConn(ctx context.Context, tx Tx) (bool, error) {
 
 // Wake makes the relay of this process look for rows now. Call it after a commit to save the poll interval.
 func (b *Outbox) Wake() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(b.wake)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 const (
@@ -33,7 +35,7 @@ func (b *Outbox) Relay(ctx context.Context) {
 	lines.Go(func() { b.newLine(tried).run(ctx, nil) })
 	for ctx.Err() == nil {
 		b.report(ctx, b.keepReserved(ctx))
-		rest(ctx, reserveEvery)
+		chans.Sleep(ctx, reserveEvery)
 		b.report(ctx, b.maintain(ctx))
 	}
 	lines.Wait()
@@ -184,13 +186,6 @@ func (b *Outbox) deliver(ctx context.Context, d *delivery) {
 func (b *Outbox) report(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		b.log.Error("failed to use the outbox table", "table", b.table, "error", err)
-		rest(ctx, b.poll)
-	}
-}
-
-func rest(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		chans.Sleep(ctx, b.poll)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // session is a transaction of the outbox itself. Nothing outlasts it, so a pooler may change the connection afterwards.
@@ -39,7 +41,7 @@ func (b *Outbox) takeTurn(ctx context.Context, writes bool, do func(session) err
 		return ctx.Err()
 	}
 	if writes {
-		rest(ctx, time.Until(b.nextWrite))
+		chans.Sleep(ctx, time.Until(b.nextWrite))
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.statementTimeout)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -92,7 +93,7 @@ func (a *ages) begin() {
 	defer a.mu.Unlock()
 	if a.began.IsZero() {
 		a.began = time.Now()
-		signal(a.wake)
+		chans.Signal(a.wake)
 	}
 }
 
@@ -179,7 +180,7 @@ func (a *ages) greet(n peer.NodeID) {
 		for _, x := range a.opened {
 			if slices.Contains(older, x.group) && !a.host.cfg.Faults.TrustOldDisks {
 				a.stale[x.server] = staleReplica{group: x.group, witness: n}
-				signal(a.wake)
+				chans.Signal(a.wake)
 			}
 		}
 		p.answered = true
@@ -225,7 +226,7 @@ func (a *ages) send(n peer.NodeID, list []groupAge, done func(p *agePeer, older 
 			done(p, older)
 		}
 		if p.again {
-			signal(a.wake)
+			chans.Signal(a.wake)
 		}
 	})
 }
@@ -295,7 +296,7 @@ func (a *ages) knows(n peer.NodeID) bool {
 	p := a.peer(n)
 	if !p.answered {
 		p.wanted = true
-		signal(a.wake)
+		chans.Signal(a.wake)
 	}
 	return p.answered
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // maxQueuedProposals bounds the proposals that Raft has not taken yet. A leader has only
@@ -141,10 +143,7 @@ func (l *Leadership) advance(sequence uint64) {
 	}
 	l.uncount(sequence)
 	l.mu.Unlock()
-	select {
-	case l.advanced <- struct{}{}:
-	default:
-	}
+	chans.Signal(l.advanced)
 }
 
 // end ends the leadership. Only the first cause is kept.

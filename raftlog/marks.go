@@ -12,6 +12,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // mark says what the log store must have of one replica. If it has less, it was damaged.
@@ -193,7 +195,7 @@ func (m *marks) remember(g GroupID, other replicaAge) {
 		m.generation++
 	}
 	m.mu.Unlock()
-	signal(m.dirty)
+	chans.Signal(m.dirty)
 }
 
 // forget deletes the ages of replicas that are no longer in the group.
@@ -237,15 +239,7 @@ func (m *marks) raise(g GroupID, last uint64) {
 		m.generation++
 	}
 	m.mu.Unlock()
-	signal(m.dirty)
-}
-
-// signal puts a value into a channel of capacity 1, if it is empty.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	chans.Signal(m.dirty)
 }
 
 // run writes raised last indexes until stop is closed.
@@ -299,7 +293,7 @@ func (m *marks) flush() error {
 	}
 	m.slot++
 	m.written = generation
-	signal(m.wrote)
+	chans.Signal(m.wrote)
 	return nil
 }
 

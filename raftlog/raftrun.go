@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 )
 
@@ -131,12 +132,7 @@ func (run *raftRun) apply(command []byte) raft.ApplyFuture {
 
 // sleep waits for a time. It returns false if the run ends first.
 func (run *raftRun) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-run.ctx.Done():
-		return false
-	}
+	return chans.Sleep(run.ctx, d)
 }
 
 // spawn runs f on a new goroutine. stop waits for it. After stop has begun to wait, spawn

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -130,10 +131,7 @@ func (t *transport) sendHeartbeat(id raft.ServerID, args *raft.AppendEntriesRequ
 	if !t.leadsIn(args.Term) {
 		return nil, raft.ErrNotLeader // a late heartbeat would delay the election
 	}
-	select {
-	case t.run.beat <- struct{}{}:
-	default:
-	}
+	chans.Signal(t.run.beat)
 	if offer := cfg.Faults.OfferSnapshot; offer != nil && offer(t.run.group.id) {
 		t.run.spawn(func() { t.offerUnasked(id, args.Term) })
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // tick is the simulated time between two goroutines that pass a gate.
@@ -72,9 +74,6 @@ func (g *gate) awaitOpen(ctx context.Context) {
 
 // sleep returns false if ctx is done.
 func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	chans.Sleep(ctx, d)
 	return ctx.Err() == nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // watchdog fails the test, and ends the client's calls, when further waiting is of no use.
@@ -137,10 +138,8 @@ const firstLook = time.Hour
 // returns when ctx is done.
 func (w *watchdog) watch(ctx context.Context, id history.InstanceID) {
 	for pause := firstLook; ; pause *= 2 {
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		if what := w.unbound(ctx, id); what != "" {
 			w.failUnbound(string(id), what)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -50,10 +51,7 @@ func (d *Dispatcher) Audit(node peer.NodeID) {
 	d.mu.Unlock()
 	for {
 		d.auditOnce(node)
-		select {
-		case <-time.After(auditPause):
-		case <-d.cfg.Ctx.Done():
-		}
+		chans.Sleep(d.cfg.Ctx, auditPause)
 		d.mu.Lock()
 		again := d.audits[node] && d.cfg.Ctx.Err() == nil
 		if !again {
@@ -135,9 +133,7 @@ func (d *Dispatcher) surveyNode(ctx context.Context, node peer.NodeID, partition
 		if d.cfg.Peers.Gone(node) || ctx.Err() != nil {
 			return surveyAnswer{}
 		}
-		select {
-		case <-time.After(workRetry):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, workRetry) {
 			return surveyAnswer{}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -52,9 +53,7 @@ func (c Config) insistAgain(to peer.NodeID, method peer.Method, body []byte, aga
 		if c.Peers.Gone(to) {
 			return nil, err
 		}
-		select {
-		case <-time.After(workRetry):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, workRetry) {
 			return nil, err
 		}
 		if body, err = again(); err != nil {

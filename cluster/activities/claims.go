@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -90,12 +91,10 @@ func (w *Runner) checkClaims(all []*attempt) {
 			}
 		}
 		w.mu.Unlock()
-		if signal(w.beats); len(all) == 0 {
+		if chans.Signal(w.beats); len(all) == 0 {
 			return
 		}
-		select {
-		case <-time.After(claimCheckPause):
-		case <-w.cfg.Ctx.Done():
+		if !chans.Sleep(w.cfg.Ctx, claimCheckPause) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/nearby"
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -67,7 +68,7 @@ func (d *Dispatcher) GoWorkersChanged() {
 	}
 	d.starved = false
 	d.mu.Unlock()
-	signal(d.runner.moreShares)
+	chans.Signal(d.runner.moreShares)
 	d.tellRoom()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -51,7 +52,7 @@ func (w *Runner) beat(a *attempt, progress history.Payload) {
 		w.beating[a.task.Attempt] = a
 	}
 	w.mu.Unlock()
-	signal(w.beats)
+	chans.Signal(w.beats)
 }
 
 // longestRest is how long tellHeartbeats waits if no heartbeat is due.
@@ -134,7 +135,7 @@ func (w *Runner) sendHeartbeats(partition uint32, all []leader.Heartbeat) {
 			w.cancelAttempt(id, "")
 		}
 	}
-	signal(w.beats)
+	chans.Signal(w.beats)
 }
 
 func (w *Runner) askHeartbeats(partition uint32, all []leader.Heartbeat) (answer heartbeatsAnswer, err error) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -152,7 +153,7 @@ func (w *Runner) hasRoom(g *allowance, task *leader.ActivityTask, from peer.Node
 	var usable share
 	if g.sharedByCluster() {
 		if want := g.lower(w.view(g), w.cfg.Self); !want.within(g.share) {
-			signal(w.moreShares)
+			chans.Signal(w.moreShares)
 		}
 		if !w.dispatcher.sees(from) {
 			g.refused[from] = true
@@ -225,9 +226,7 @@ func (w *Runner) overdue(activity string) (n int) {
 
 // wake tells the refused nodes, after a while, that there may be room.
 func (w *Runner) wake(g *allowance, after time.Duration) {
-	select {
-	case <-time.After(after):
-	case <-w.cfg.Ctx.Done():
+	if !chans.Sleep(w.cfg.Ctx, after) {
 		return
 	}
 	w.mu.Lock()

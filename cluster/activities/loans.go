@@ -10,6 +10,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -109,7 +110,7 @@ func (w *Runner) noteShortage(g *allowance, task *leader.ActivityTask, now time.
 			g.useless = make(map[peer.NodeID]time.Time)
 		}
 		if now.Sub(g.useless[node]) > demandLasts {
-			signal(w.moreShares)
+			chans.Signal(w.moreShares)
 		}
 		g.useless[node] = now
 	}
@@ -216,7 +217,7 @@ func (w *Runner) handleBorrow(_ context.Context, from peer.NodeID, body []byte) 
 	defer w.mu.Unlock()
 	g, now := w.allowance(req.Scope), time.Now()
 	if now.Sub(g.asked) > askLasts {
-		signal(w.moreShares) // it may not have the share of a task hub yet
+		chans.Signal(w.moreShares) // it may not have the share of a task hub yet
 	}
 	g.asked = now
 	view := w.view(g)

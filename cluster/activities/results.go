@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/gateway"
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/quickpack"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -228,9 +229,7 @@ func (w *Runner) delivered(partition uint32, batch []*attempt, epoch uint64, cod
 	}
 	if pause {
 		w.cfg.Tasks.Go(func() {
-			select {
-			case <-time.After(resultPause):
-			case <-w.cfg.Ctx.Done():
+			if !chans.Sleep(w.cfg.Ctx, resultPause) {
 				return
 			}
 			w.mu.Lock()

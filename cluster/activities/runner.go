@@ -376,11 +376,3 @@ func (w *Runner) othersLoad(node peer.NodeID) int {
 	}
 	return count
 }
-
-// signal wakes the goroutine that reads from a channel of capacity 1.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}

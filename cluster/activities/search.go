@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -68,7 +69,7 @@ func (d *Dispatcher) lose(id leader.AttemptID, result *leader.ActivityResult) (l
 	}
 	s.all[id] = &search{time.Now().Add(workerwire.ClaimGrace), node, result}
 	d.move(a, "")
-	if signal(s.wake); !s.running {
+	if chans.Signal(s.wake); !s.running {
 		s.running = true
 		d.cfg.Tasks.Go(d.keepSearching)
 	}
@@ -268,10 +269,7 @@ func (d *Dispatcher) LateSurvey(ctx context.Context, partition uint32, epoch uin
 			return !slices.Contains(missing, hub) || time.Now().After(until)
 		})
 		if report(d.adoptClaimable(found), awaited); len(awaited) > 0 {
-			select {
-			case <-time.After(searchPause):
-			case <-ctx.Done():
-			}
+			chans.Sleep(ctx, searchPause)
 		}
 	}
 }

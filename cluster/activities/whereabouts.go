@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
@@ -102,7 +103,7 @@ func (d *Dispatcher) SeeGoWorkers(list func() []history.Worker) {
 			time.AfterFunc(forgetWorkerAfter, func() { d.forgetAtHealthyNode(s) })
 		}
 	}
-	signal(d.searches.wake)
+	chans.Signal(d.searches.wake)
 }
 
 // forgetAtHealthyNode forgets a worker that has gone, unless its node has ended or sends workers away. Otherwise

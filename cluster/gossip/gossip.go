@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // Config says where to listen.
@@ -194,10 +195,7 @@ func (g *Gossip) keepUpdated(tell func(patience time.Duration) error) {
 
 // wakeUpdate makes keepUpdated send what this node says of itself now.
 func (g *Gossip) wakeUpdate() {
-	select {
-	case g.update <- struct{}{}:
-	default:
-	}
+	chans.Signal(g.update)
 }
 
 // Members returns the members that are alive, including this node.

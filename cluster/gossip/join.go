@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // Expect sets the nodes of the cluster. As long as one of them is missing, this node contacts
@@ -42,9 +43,7 @@ func (g *Gossip) keepJoined() {
 		if g.alone() {
 			pause = joinPause
 		}
-		select {
-		case <-time.After(pause):
-		case <-g.ctx.Done():
+		if !chans.Sleep(g.ctx, pause) {
 			return
 		}
 		if g.complete() {

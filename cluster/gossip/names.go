@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // memberlist knows only IP addresses. So a node resolves its own name, and tells the name in its metadata.
@@ -198,9 +200,7 @@ func (g *Gossip) followOwnName(host string) {
 		if g.current() == nil {
 			pause = unresolvedPause
 		}
-		select {
-		case <-time.After(pause):
-		case <-g.ctx.Done():
+		if !chans.Sleep(g.ctx, pause) {
 			return
 		}
 		moved, err := g.gossipAt(g.ctx, host)

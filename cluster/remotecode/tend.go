@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/steps"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -68,10 +69,7 @@ func (p *pulse) heard() (recovered bool) {
 // tend has [Executor.Run] look after a host. Call with mu held.
 func (hs *hosts) tend(h *host) {
 	if len(hs.tended) == 0 {
-		select {
-		case hs.wake <- struct{}{}:
-		default:
-		}
+		chans.Signal(hs.wake)
 	}
 	hs.tended[h] = struct{}{}
 }

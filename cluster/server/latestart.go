@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -35,9 +36,7 @@ func waitAllowingLateStart(ctx context.Context, b Backend, req leader.WaitReques
 		if !errors.Is(err, leader.ErrNotFound) || left <= 0 {
 			return in, err
 		}
-		select {
-		case <-time.After(min(pause, left)):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, min(pause, left)) {
 			return in, ctx.Err()
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -212,7 +213,7 @@ func (p *Pool) noteEarlierAnswer(from Caller) {
 	for _, l := range p.links[from.Hub] {
 		if l.caller == from && !l.omitsTokens {
 			l.sendsTokens, l.backlog.moved = true, time.Now()
-			signal(l.wake) // its items are not confusable
+			chans.Signal(l.wake) // its items are not confusable
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // candidate is a worker, with what the leaders on this node have given to it.
@@ -149,7 +150,7 @@ func (d *Directory) ended(c *candidate, it *item, r reply, overdue bool) {
 	}
 	if c.missed && r.answer != nil {
 		c.missed = false
-		signal(d.recovered)
+		chans.Signal(d.recovered)
 	}
 }
 

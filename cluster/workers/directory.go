@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -213,7 +214,7 @@ func (d *Directory) otherNodes(hub history.TaskHub) (nodes []peer.NodeID) {
 
 // NodesChanged is called after nodes have come or gone.
 func (d *Directory) NodesChanged() {
-	signal(d.untold)
+	chans.Signal(d.untold)
 	d.refresh()
 }
 

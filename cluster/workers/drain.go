@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -62,10 +63,7 @@ func (p *Pool) NoteSentAway(hub history.TaskHub) {
 // refuse answers a worker that connects to a drained node.
 func (p *Pool) refuse(ctx context.Context, hub history.TaskHub) error {
 	p.NoteSentAway(hub)
-	select {
-	case <-time.After(refusalPause):
-	case <-ctx.Done():
-	}
+	chans.Sleep(ctx, refusalPause)
 	return errDrained
 }
 

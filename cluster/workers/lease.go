@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/slots"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // lease is an item that a worker has, or will get next. Only while it lasts does an answer count.
@@ -76,7 +77,7 @@ func (p *Pool) lend(ctx context.Context, l *link, it *item, patience time.Durati
 		p.watchRuns()
 	}
 	l.queue = append(l.queue, le)
-	signal(l.wake)
+	chans.Signal(l.wake)
 	return le
 }
 
@@ -161,7 +162,7 @@ func (p *Pool) release(le *lease) {
 	}
 	if le.awaited {
 		for _, other := range p.links[l.Hub] { // a worker may have opened another stream on its connection
-			signal(other.wake)
+			chans.Signal(other.wake)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // The time of an item counts from when the worker may have begun it. An activity or a run of operations is given up
@@ -85,7 +86,7 @@ func (l *link) overdueLeases(now time.Time) (overdue []*lease, working bool) {
 		le.begun = le.begun || b.overtaken(le)
 		if l.mayHaveLost(le, now) {
 			le.repeated, l.queue = true, append(l.queue, le)
-			signal(l.wake)
+			chans.Signal(l.wake)
 		}
 		switch {
 		case now.Sub(le.since) < le.patience:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/reason"
@@ -147,7 +148,7 @@ func (s *search) endRoundAndUnlock(busy bool) {
 	case busy && r.Refusal == "" && r.Limit == 0 && s.mismatch == nil:
 		s.endAndUnlock(r, contract.ErrWorkersFull)
 	case busy || s.parked || time.Since(s.began)+s.pause > askPatience:
-		signal(s.executor.directory.postponed)
+		chans.Signal(s.executor.directory.postponed)
 		last := r
 		if last.Refusal == "" {
 			last = refusedFor(reason.WorkersBusy.With())

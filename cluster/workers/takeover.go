@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/durabletask"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -168,12 +169,7 @@ func insist[Request, Reply any](ctx context.Context, e *Executor, node peer.Node
 }
 
 func pauseForHolder(ctx context.Context) bool {
-	select {
-	case <-time.After(holderPause):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return chans.Sleep(ctx, holderPause)
 }
 
 // digestOf identifies a run of the first n operations of a request. Each leader gets the same digest, until a run

@@ -152,11 +152,3 @@ func call[Reply any](ctx context.Context, c *Config, to peer.NodeID, method peer
 	}
 	return reply, nil
 }
-
-// signal wakes the goroutine that reads from a channel of capacity 1.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/schedule"
@@ -74,9 +75,7 @@ func Create(ctx context.Context, hub Hub, r *reprise.Registry, log *slog.Logger)
 		if left = later; len(left) == 0 && len(queues) == 0 {
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/engine"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/envelope"
 	"github.com/reprise-run/reprise/internal/fairclock"
@@ -161,7 +162,7 @@ func (t *attempt) runsOn() bool {
 	case <-t.returned:
 		return false
 	case <-time.After(20 * time.Millisecond):
-		return !isClosed(t.returned)
+		return !chans.IsClosed(t.returned)
 	}
 }
 

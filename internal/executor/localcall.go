@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/door"
 )
@@ -41,8 +42,8 @@ func (a *Activities) startLocal(ctx context.Context, task contract.ActivityTask,
 // and a function that ignores its context would use any.
 func (c *localCall) awaitKey() {
 	t := c.attempt
-	for !isClosed(c.released) && !isClosed(t.returned) {
-		if t.ctx.Err() != nil && !isClosed(t.returned) {
+	for !chans.IsClosed(c.released) && !chans.IsClosed(t.returned) {
+		if t.ctx.Err() != nil && !chans.IsClosed(t.returned) {
 			runtime.Goexit()
 		}
 		select {
@@ -57,7 +58,7 @@ func (c *localCall) awaitKey() {
 // await waits for the outcome, or until the function asks for its key. The end of ctx ends the attempt.
 func (c *localCall) await(ctx context.Context) (_ contract.ActivityResult, asks bool) {
 	t, asked := c.attempt, c.asked
-	if isClosed(c.released) {
+	if chans.IsClosed(c.released) {
 		asked = nil
 	}
 	select {
@@ -93,13 +94,4 @@ func (c *localCall) drop() {
 func (c *localCall) end() {
 	c.attempt.cancel()
 	c.attempt.await()
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/executor"
 	"github.com/reprise-run/reprise/internal/streambuf"
@@ -166,14 +167,14 @@ func (as *attempts) beat(a *attempt, progress history.Payload) {
 
 // ended takes the outcome of an attempt. If its function runs on, it waits for that.
 func (as *attempts) ended(a *attempt, result contract.ActivityResult, returned <-chan struct{}) {
-	givenBack := result.Failure != nil && result.Failure.Code == reprise.ErrStopping.ErrorCode() && isClosed(as.stopping)
+	givenBack := result.Failure != nil && result.Failure.Code == reprise.ErrStopping.ErrorCode() && chans.IsClosed(as.stopping)
 	cutOff := as.ctx.Err() != nil && (returned != nil || result.Failure != nil && result.Failure.Type == history.FailureCanceled)
 	if givenBack || cutOff { // neither is the activity's fault
 		result.Failure, result.Lost = nil, true
 	}
 	result.Node = "" // the node knows the worker's name
 	workerwire.BoundResult(&result)
-	runsOn := returned != nil && !isClosed(returned)
+	runsOn := returned != nil && !chans.IsClosed(returned)
 	as.mu.Lock()
 	a.cancel(nil)
 	a.result, a.runsOn, a.progress, a.unsent.result = &result, runsOn, nil, true
@@ -187,15 +188,6 @@ func (as *attempts) ended(a *attempt, result contract.ActivityResult, returned <
 	defer as.mu.Unlock()
 	a.runsOn, a.unsent.returned = false, true
 	as.send(a)
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // send tells the node what is new about an attempt, and drops the attempt if that was the last. It returns false if

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
@@ -52,7 +53,7 @@ func (w *Worker) stop(hopeless <-chan struct{}) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		// Until its node says otherwise, work may be on its way to the worker.
-		return len(running) == 0 && (results == 0 || isClosed(hopeless)) && (w.done || w.conn == nil)
+		return len(running) == 0 && (results == 0 || chans.IsClosed(hopeless)) && (w.done || w.conn == nil)
 	}
 	if running, _ := w.attempts.unrecorded(); len(running) > 0 {
 		w.cfg.Log.Info("waiting for activities before the stop", "activities", len(running), "stop-grace", max(w.cfg.StopGrace, 0))

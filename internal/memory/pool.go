@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"context"
 	"sync"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // smallBytes is the size up to which a request is small.
@@ -186,10 +188,7 @@ func (p *Pool) notify() {
 		return
 	}
 	for c := range p.notified {
-		select {
-		case c <- struct{}{}:
-		default:
-		}
+		chans.Signal(c)
 	}
 	clear(p.notified)
 }

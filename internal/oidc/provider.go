@@ -19,6 +19,7 @@ import (
 	gooidc "github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/userfile"
 )
 
@@ -116,9 +117,7 @@ func (p *Provider) fetch(waiting, ctx context.Context) bool {
 	if last.began.After(asked) {
 		return last.err == nil
 	}
-	select {
-	case <-time.After(time.Until(last.began.Add(leastPause))):
-	case <-ctx.Done():
+	if !chans.Sleep(ctx, time.Until(last.began.Add(leastPause))) {
 		return false
 	}
 	began := time.Now()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sort"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // memoryMessage is a request or an answer under way.
@@ -37,10 +39,7 @@ func (q *memoryLink) full(class Class, size int) bool {
 }
 
 func (q *memoryLink) kick() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(q.wake)
 }
 
 // hurry lets the messages under way arrive as soon as the link's present fault allows. Otherwise a slow

@@ -3,6 +3,7 @@ package peer
 import (
 	"sync"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/memory"
 )
 
@@ -61,10 +62,7 @@ func (o *outbox) put(m *message) bool {
 	q.bytes += len(m.body)
 	q.counted.Add(countedBytes(m))
 	o.mu.Unlock()
-	select {
-	case o.waiting <- struct{}{}:
-	default:
-	}
+	chans.Signal(o.waiting)
 	return true
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/contract"
 )
 
@@ -154,7 +155,7 @@ func (t *Table) due(now time.Time, onlyFlushed bool) map[uint32][]Batch {
 			due[b.attempt.Partition] = append(due[b.attempt.Partition], batch)
 			delete(t.unsent, b)
 		} else {
-			signal(t.wake) // a hurry would spin until it is due
+			chans.Signal(t.wake) // a hurry would spin until it is due
 		}
 	}
 	return due
@@ -166,16 +167,9 @@ func (t *Table) mark(b *Buffer) {
 		return
 	}
 	t.unsent[b] = struct{}{}
-	signal(t.wake)
+	chans.Signal(t.wake)
 	if b.flushes > 0 {
-		signal(t.hurry)
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		chans.Signal(t.hurry)
 	}
 }
 

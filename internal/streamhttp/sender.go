@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 const (
@@ -89,8 +91,8 @@ func (s *sender) write(text string) {
 		s.gone()
 		return
 	}
-	signal(s.written)
-	signal(s.progress)
+	chans.Signal(s.written)
+	chans.Signal(s.progress)
 }
 
 func (s *sender) flush() {
@@ -155,11 +157,4 @@ func (s *sender) close() {
 	s.flush() // the server may close right after the handler
 	close(s.closed)
 	s.watcher.Wait()
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/internal/batch"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // Stream is one end of the stream. Send and Recv return when it ends.
@@ -191,10 +192,7 @@ func (c *Conn) push(f *reprisev1.WorkFrame) {
 		c.room.Sending.Add(int64(sizeOf(f)))
 	}
 	c.queue, c.queuedBytes = append(c.queue, f), c.queuedBytes+sizeOf(f)
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.wake)
 }
 
 func sizeOf(f *reprisev1.WorkFrame) int { return frameBytes + len(f.GetBody()) }

@@ -1,6 +1,10 @@
 package leader
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/reprise-run/reprise/internal/chans"
+)
 
 // input is something for the loop to handle: a request, a result, the end of an episode.
 type input interface {
@@ -96,10 +100,7 @@ func (q *inputQueue) collect(missing missingAnswers) {
 
 // wake lets the loop take a step.
 func (q *inputQueue) wake() {
-	select {
-	case q.signal <- struct{}{}:
-	default:
-	}
+	chans.Signal(q.signal)
 }
 
 // take returns all inputs. The queue uses the memory of spare for the next ones.

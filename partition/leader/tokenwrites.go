@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/partition"
 )
 
@@ -67,9 +68,7 @@ func (l *Leader) WriteByToken(ctx context.Context, req WriteRequest) error {
 		if !errors.Is(answer, errWriteAgain) {
 			return answer
 		}
-		select {
-		case <-time.After(writePause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, writePause) {
 			return ctx.Err()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/rollout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // File is the file of a data directory in which a router keeps what it knows.
@@ -59,10 +60,7 @@ func (r *Router) load() error {
 }
 
 func (r *Router) saveSoon() {
-	select {
-	case r.unsaved <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.unsaved)
 }
 
 // Run stores each change, until the node ends.

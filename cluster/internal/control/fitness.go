@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -241,10 +242,7 @@ func (f *Fitness) await(ctx context.Context, group *raftlog.Group) bool {
 			<-ctx.Done() // a moment later
 			break
 		}
-		select {
-		case <-time.After(min(rest, offerPause)):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, min(rest, offerPause))
 	}
 	return false
 }

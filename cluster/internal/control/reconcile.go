@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/raftlog"
@@ -67,9 +68,7 @@ func (r *reconciler) run(ctx context.Context) {
 		case <-idle.Of(ctx).After(pause):
 		case <-changed:
 			// Changes come in bursts, and one step is enough for a whole burst.
-			select {
-			case <-time.After(unsettledPause / 6):
-			case <-ctx.Done():
+			if !chans.Sleep(ctx, unsettledPause/6) {
 				return
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -233,9 +234,7 @@ func (g *Guard) isolate(ctx context.Context, n note) (leave func(), err error) {
 		if n.Kind == Turn {
 			return nil, leader.ErrSuspect
 		}
-		select {
-		case <-time.After(stageTimeout):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, stageTimeout) {
 			return nil, ctx.Err()
 		}
 	}

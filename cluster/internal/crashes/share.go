@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 )
 
@@ -110,10 +111,7 @@ func (g *Guard) send(ctx context.Context, c Cluster, to peer.NodeID, has uint64,
 
 // Wake has [Guard.Run] share the cases now, for example with a node that has come. It does not block.
 func (g *Guard) Wake() {
-	select {
-	case g.changed <- struct{}{}:
-	default:
-	}
+	chans.Signal(g.changed)
 }
 
 // Run saves and shares the cases, and ends their pauses, until ctx is done. Without cases it sleeps.
@@ -142,15 +140,9 @@ func (g *Guard) Run(ctx context.Context, c Cluster) {
 		}
 		if g.hasCases.Load() {
 			peers = g.share(ctx, c, peers)
-			select {
-			case needed <- struct{}{}:
-			default:
-			}
+			chans.Signal(needed)
 		}
-		select {
-		case <-time.After(sharePause):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, sharePause)
 	}
 }
 
@@ -186,9 +178,7 @@ func (g *Guard) review(ctx context.Context, c Cluster, needed <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(reviewPause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, reviewPause) {
 			return
 		}
 		var gone []Subject

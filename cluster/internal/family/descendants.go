@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -218,12 +219,10 @@ const (
 // below [layout.RolloutLevel] cannot tell. Then it waits for the usual delay after the time sent.
 func (ts *Trees) awaitStarts(ctx context.Context, parent leader.InstanceRef, sent time.Time) error {
 	pause := func(d time.Duration) error {
-		select {
-		case <-time.After(d):
-			return nil
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, d) {
 			return ctx.Err()
 		}
+		return nil
 	}
 	if !ts.Layouts.AtLevel(layout.RolloutLevel) {
 		return pause(min(time.Until(sent.Add(usualStartDelay)), usualStartDelay))

@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/workerwire"
 )
 
@@ -56,10 +57,7 @@ func (s *Spans) Take(span history.Span) {
 		return
 	}
 	s.waiting, s.bytes = append(s.waiting, span), s.bytes+size
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(s.wake)
 }
 
 // Dropped returns how many spans did not fit, or may not have reached the worker that wanted them.

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/cluster/rpc"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -220,10 +221,7 @@ func (f *Feed) listen(ctx context.Context, node peer.NodeID, s *pulseSource, rep
 		case reports <- pulseReport{s, seen}:
 		case <-ctx.Done():
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		chans.Sleep(ctx, pause)
 	}
 }
 

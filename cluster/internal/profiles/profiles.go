@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/google/pprof/profile"
+
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // Path is where [Serve] belongs in a mux.
@@ -115,7 +117,7 @@ func record(w http.ResponseWriter, r *http.Request, usually time.Duration, start
 		return fmt.Errorf("start recording: %w", err)
 	}
 	defer stop()
-	wait(r.Context(), d)
+	chans.Sleep(r.Context(), d)
 	return nil
 }
 
@@ -151,7 +153,7 @@ func difference(ctx context.Context, w io.Writer, p *pprof.Profile, d time.Durat
 	if err != nil {
 		return err
 	}
-	wait(ctx, d)
+	chans.Sleep(ctx, d)
 	after, err := snapshot(p)
 	if err != nil {
 		return err
@@ -196,14 +198,6 @@ func number(r *http.Request, name string) int {
 		return 0
 	}
 	return n
-}
-
-// wait returns after d, or when the caller has gone.
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 func send(w http.ResponseWriter, contentType, body string) error {

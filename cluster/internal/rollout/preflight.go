@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/internal/crashes"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/tether"
 	"github.com/reprise-run/reprise/internal/workerwire"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -65,10 +66,7 @@ func NewPreflight(cfg PreflightConfig) *Preflight {
 
 // WorkersChanged is called after the index has seen a change. It does not block.
 func (p *Preflight) WorkersChanged() {
-	select {
-	case p.changed <- struct{}{}:
-	default:
-	}
+	chans.Signal(p.changed)
 }
 
 // Run has a goroutine for each release that withholds names, until ctx is done.

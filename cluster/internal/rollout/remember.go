@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/lastwords"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 )
@@ -120,10 +121,8 @@ func (x *Index) learn(ctx context.Context, from peer.NodeID, method peer.Method,
 func (x *Index) LearnPatiently(ctx context.Context, from peer.NodeID, wanted func() bool) {
 	var err error
 	for range learnTries {
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, learnPause) {
 			return
-		case <-time.After(learnPause):
 		}
 		if !wanted() {
 			return
@@ -173,10 +172,7 @@ func isOld(u use) bool {
 }
 
 func (x *Index) saveSoon() {
-	select {
-	case x.unsaved <- struct{}{}:
-	default:
-	}
+	chans.Signal(x.unsaved)
 }
 
 // Run stores the names and frees old ones, until ctx is done.

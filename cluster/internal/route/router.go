@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/local"
 	"github.com/reprise-run/reprise/cluster/rpc"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -204,10 +205,7 @@ func (r *Router) Do(ctx context.Context, find func() (uint32, bool),
 		case <-changed:
 			// The new leader may be the one. The pause keeps this loop slow when there are
 			// many changes.
-			select {
-			case <-time.After(FirstRetry):
-			case <-ctx.Done():
-			}
+			chans.Sleep(ctx, FirstRetry)
 		case <-ctx.Done():
 		case <-r.ctx.Done():
 			return fmt.Errorf("%w: node is stopping: %w", rpc.ErrUnavailable, err)
@@ -248,9 +246,7 @@ func (r *Router) forward(ctx context.Context, p uint32, to peer.NodeID, there fu
 	var moved atomic.Bool
 	check := time.AfterFunc(leaderCheck, func() {
 		for r.mayLead(p, to) {
-			select {
-			case <-time.After(leaderCheck):
-			case <-once.Done():
+			if !chans.Sleep(once, leaderCheck) {
 				return
 			}
 		}

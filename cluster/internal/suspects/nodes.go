@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/idle"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -169,10 +170,7 @@ func (w *Warden) knows(id peer.NodeID) bool {
 func (w *Warden) Greet(ctx context.Context, id peer.NodeID) { w.exchange(ctx, id, w.ownNews(nil)) }
 
 func (w *Warden) tellNews() {
-	select {
-	case w.news <- struct{}{}:
-	default:
-	}
+	chans.Signal(w.news)
 }
 
 // spreadNews tells all nodes whenever there is news, until the node stops.
@@ -202,10 +200,7 @@ func (w *Warden) spreadNews() {
 		for _, id := range w.cfg.Nodes() {
 			w.cfg.Tasks.Go(func() { w.exchange(w.cfg.Ctx, id, told) })
 		}
-		select {
-		case <-w.cfg.Ctx.Done():
-		case <-time.After(newsPause):
-		}
+		chans.Sleep(w.cfg.Ctx, newsPause)
 	}
 }
 

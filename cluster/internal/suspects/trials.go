@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-run/reprise/cluster/activities"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/suspicion"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -165,10 +166,7 @@ func (w *Warden) awaitPlace(ctx context.Context, req *placeRequest) bool {
 			return true
 		}
 		w.mu.Unlock()
-		select {
-		case <-ctx.Done():
-		case <-time.After(askPause):
-		}
+		chans.Sleep(ctx, askPause)
 		w.mu.Lock()
 	}
 	return false

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise"
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 var (
@@ -93,10 +94,7 @@ func (c code) lastLook(o *reprise.Orchestration, name, last string) (string, boo
 
 //reprisevet:ignore no decision depends on it
 func (o *order) tellEnding() {
-	select {
-	case o.ending <- struct{}{}:
-	default:
-	}
+	chans.Signal(o.ending)
 }
 
 func (o *order) playChat(ctx context.Context, e *evidence) error {

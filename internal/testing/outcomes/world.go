@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/server"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/peer"
 	"github.com/reprise-run/reprise/internal/roster"
 	"github.com/reprise-run/reprise/raftlog"
@@ -407,9 +408,6 @@ func (w *world) troublesSince(since time.Time) (all []trouble) {
 
 // pause sleeps, and reports whether ctx has lasted.
 func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	chans.Sleep(ctx, d)
 	return ctx.Err() == nil
 }

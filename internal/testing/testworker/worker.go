@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // reconnectPause is the time between the end of a stream and the next try.
@@ -99,10 +100,8 @@ func (w *Worker) Run(ctx context.Context, conn grpc.ClientConnInterface) {
 	}
 	for {
 		report("get work items", receive(ctx, node, cmp.Or(w.Request, &durabletask.GetWorkItemsRequest{}), take))
-		select {
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, reconnectPause) {
 			return
-		case <-time.After(reconnectPause):
 		}
 	}
 }

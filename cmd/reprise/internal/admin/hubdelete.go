@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // deletionLook is how often the command looks whether a task hub is deleted.
@@ -42,9 +43,7 @@ for entities, or are scheduled, do not run any more.`,
 		}
 		// The node that answers may not know of the deletion yet.
 		for began, over := false, false; !over; {
-			select {
-			case <-time.After(deletionLook):
-			case <-ctx.Done():
+			if !chans.Sleep(ctx, deletionLook) {
 				return fmt.Errorf("%w; the cluster goes on to delete task hub %s", context.Cause(ctx), hub.Name)
 			}
 			now, err := c.TaskHub(ctx)

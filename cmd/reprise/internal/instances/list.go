@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/bulkrewind"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/reason"
 )
 
@@ -136,9 +137,7 @@ func repeatWhenChanged(ctx context.Context, out io.Writer, pause time.Duration, 
 			}
 			last = now.Bytes()
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return context.Cause(ctx)
 		}
 	}

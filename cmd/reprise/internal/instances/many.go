@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/bulkrewind"
+	"github.com/reprise-run/reprise/internal/chans"
 )
 
 // many are the flags of commands that change one orchestration, or all that fit a filter.
@@ -205,9 +206,7 @@ func awaitJob(ctx context.Context, p *cli.Program, c *client.Client, id string) 
 		if job.Status.Ended() {
 			return job, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, pause) {
 			return job, context.Cause(ctx)
 		}
 	}

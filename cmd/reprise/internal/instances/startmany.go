@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/userfile"
 )
 
@@ -132,10 +133,7 @@ func (m *manyStarts) start(started context.Context, p *cli.Program, c *client.Cl
 			}
 			limited = true
 			mu.Unlock()
-			select {
-			case <-time.After(max(after, 100*time.Millisecond)):
-			case <-ctx.Done():
-			}
+			chans.Sleep(ctx, max(after, 100*time.Millisecond))
 		}
 	}
 	one := func(number int, input history.Payload) {

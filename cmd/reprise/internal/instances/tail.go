@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/eventjson"
 )
 
@@ -133,12 +134,10 @@ func endedOrPause(ctx context.Context, c *client.Client, id history.InstanceID, 
 	if in, err := c.Status(ctx, id); err != nil || in.Status.Ended() {
 		return err == nil, err
 	}
-	select {
-	case <-time.After(pause):
-		return false, nil
-	case <-ctx.Done():
+	if !chans.Sleep(ctx, pause) {
 		return false, context.Cause(ctx)
 	}
+	return false, nil
 }
 
 // itemsAndOutcome yields the items of a stream, and then an error unless the instance has completed. So a script does

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/internal/chans"
 	"github.com/reprise-run/reprise/internal/memory"
 	"github.com/reprise-run/reprise/internal/settings"
 )
@@ -169,9 +170,7 @@ func (n *nodeProcess) keep(ctx context.Context, log io.Writer, say func(string, 
 			return nil
 		}
 		say("node %s stopped (%v); the others take over, and it starts again in %v", n.name, orEnd(n.err), restartPause)
-		select {
-		case <-time.After(restartPause):
-		case <-ctx.Done():
+		if !chans.Sleep(ctx, restartPause) {
 			return nil
 		}
 		err := n.start(log)

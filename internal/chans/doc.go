@@ -1,0 +1,2 @@
+// Package chans has the small selects that many loops need.
+package chans
