@@ -92,6 +92,10 @@ func (t *Tree) addExports(f *file, names map[string]Finding, aliases map[string]
 			return n.Name.IsExported()
 		case *ast.Field:
 			add(owner, n.Names...)
+			if embedded := path.Ext(t.typeName(f, n.Type)); n.Names == nil && embedded != "" {
+				add(owner, &ast.Ident{NamePos: n.Pos(), Name: embedded[1:]})
+			}
+		case *ast.FuncType: // its parameters are no members
 		default:
 			return true
 		}

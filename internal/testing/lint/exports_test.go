@@ -32,7 +32,7 @@ func TestWhichExportsNeedReasons(t *testing.T) {
 	release := tree(t, "partition/a.go\npackage p\ntype Row struct{ Key int }\nfunc (Row) Size() {}")
 	now := tree(t,
 		"partition/a.go\npackage p\nimport \"M/partition/internal/rows\"\ntype Row = rows.Row",
-		"partition/internal/rows/a.go\npackage p\ntype Row struct{ Key, Value, cached int }\nfunc (*Row) Size() {}\nfunc (*Row) Put() {}",
+		"partition/internal/rows/a.go\npackage p\ntype Row struct{ Key, cached int; *Value }\nfunc (*Row) Size() {}\nfunc (*Row) Put() {}",
 		"engine/a.go\npackage p\nconst Limit = 1\ntype Host interface{ Run() }\ntype host struct{ Name int }\nfunc (host) Run() { var Local int }",
 		"engine/a_test.go\npackage p\nfunc TestHost() {}",
 		"cluster/fresh/a.go\npackage p\nfunc New() {}",
