@@ -20,7 +20,7 @@ type branch struct {
 	duty duty
 	// called is true if it has begun a call for its duty.
 	called bool
-	// watched is when it last asked a channel or a condition, and timerFired when it last went on after a timer.
+	// watched is when it last asked a channel or a condition, and timerFired is the newest timer that it has heard of.
 	watched, timerFired moment
 
 	// awaits is the future in whose Await it is. queues is true while it waits for a lock or a semaphore.

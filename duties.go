@@ -31,9 +31,12 @@ func (b *branch) takeOn(d duty) {
 }
 
 // woken is called when the running branch has passed a wait for a channel or a condition. The newest message may have
-// been handed to it.
+// been handed to it, or a timer of this turn may have ended the wait.
 func (r *running) woken() {
 	b := r.branch()
+	if r.lastTimerTurn.Equal(r.h.Now()) {
+		b.hearsOfTimer(r.lastTimer)
+	}
 	if d := r.lastDuty; d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()) {
 		b.takeOn(d)
 	}
@@ -85,11 +88,24 @@ func (b *branch) worksFor(block *scope) bool {
 	}
 }
 
-// keepsAsleep reports whether a sleep of the branch ends only with the finishing block around the scope.
-func (s *scope) keepsAsleep(b *branch) bool {
+// keepsAsleep reports whether f is a timer that has fired too late for the branch: its sleep ends only with the finishing
+// block around the scope.
+func (s *scope) keepsAsleep(b *branch, f *future) bool {
+	if f.fired == 0 {
+		return false
+	}
 	block := s.finishingBlock()
-	return block != nil && !b.serves(block) && !s.inBackgroundOf(block)
+	return block != nil && f.fired > block.finishing.since && !b.serves(block) && !s.inBackgroundOf(block)
 }
+
+// fireTimer notes that a timer of the code fires, and returns the moment.
+func (r *running) fireTimer() moment {
+	r.lastTimer, r.lastTimerTurn = nextMoment(), r.h.Now()
+	return r.lastTimer
+}
+
+// hearsOfTimer notes that the branch may know of a timer that has fired.
+func (b *branch) hearsOfTimer(fired moment) { b.timerFired = max(b.timerFired, fired) }
 
 // stage is what a branch does when a cancellation reaches it.
 type stage uint8

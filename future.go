@@ -35,7 +35,7 @@ func (f *future) await(o *Orchestration) error {
 		return f.look()
 	}
 	o.wait(func() bool { return f.done || o.scope.err != nil && !f.ending })
-	if !f.due.IsZero() && !f.aborted && o.scope.keepsAsleep(b) {
+	if o.scope.keepsAsleep(b, f) {
 		return o.waitUntil(waits, func() bool { return false })
 	}
 	if !f.done {
@@ -170,8 +170,9 @@ type future struct {
 	aborted  bool
 	// seen is true once the code has got its outcome.
 	seen bool
-	// due is the time of a timer.
-	due time.Time
+	// due is the time of a timer, and fired its moment once it has fired.
+	due   time.Time
+	fired moment
 	// shield is for [future.moveToShield].
 	shield *scope
 

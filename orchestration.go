@@ -50,7 +50,10 @@ type running struct {
 	// main is the branch of the orchestrator's own function.
 	main branch
 	// lastDuty is for the newest message that the code has taken.
-	lastDuty       duty
+	lastDuty duty
+	// lastTimer is when the newest timer has fired, and lastTimerTurn the time of that turn.
+	lastTimer      moment
+	lastTimerTurn  time.Time
 	updateHandlers scoped[func(*engine.Update)]
 	validators     scoped[engine.ReadOnlyHandler]
 	// lateSuccesses are the calls without an undo that have succeeded after a cancellation of their scope or saga.
@@ -144,7 +147,10 @@ func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
 	if f.done {
 		return Future[None]{f}
 	}
-	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) { f.settle(nil, nil) })
+	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
+		f.fired = o.fireTimer()
+		f.settle(nil, nil)
+	})
 	o.h.AllowJitter(p, jitter)
 	f.due = p.FireAt
 	f.cancel = func(reason string) { o.h.Cancel(p, reason) }

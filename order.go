@@ -99,6 +99,7 @@ func (f *future) tryTake() bool {
 		return f.done || f.message != nil && h.ReadOnly() && h.HasWaiting(f.message.name, !f.data)
 	}
 	if !f.aborted && (f.message == nil || f.seen) {
+		f.o.branch().hearsOfTimer(f.fired)
 		return f.done
 	}
 	asked := f.o.branch().condition

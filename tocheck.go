@@ -63,8 +63,8 @@ func (f *future) see() {
 	if !f.seen && f.check != nil && (f.check.Cause == history.UnseenSuccess || f.check.Cause == history.UnseenFailure) {
 		f.withdrawCheck()
 	}
-	if !f.due.IsZero() && f.err == nil && !f.o.h.ReadOnly() {
-		f.o.branch().timerFired = nextMoment()
+	if f.fired != 0 && !f.o.h.ReadOnly() {
+		f.o.branch().hearsOfTimer(f.fired)
 	}
 	if f.seen = true; f.aborted && f.isMessage {
 		f.o.interrupt(f.canceled, f.o.branch().stageAt(f))

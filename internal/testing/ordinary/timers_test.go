@@ -21,7 +21,37 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 		}, pays, "Completed 1m1s", effects, toCheck}
 	}
 	fee := func(o *orch) { _ = steps(o, "late-fee") }
+	const named = `the work of update "pay" was canceled before it had finished`
+	feeIf := func(o *orch, late func() bool) {
+		o.Go(func(o *orch) {
+			if o.WaitUntil(late) == nil {
+				fee(o)
+			}
+		})
+	}
+	firedBefore := besideMail("debit credit mail", "", func(o *orch) {
+		o.Go(func(o *orch) {
+			pause := o.Timer(time.Second)
+			if steps(o, "debit") == nil && errorOf(pause.Await(o)) == nil {
+				_ = steps(o, "credit")
+			}
+		})
+		_ = o.Sleep(2 * time.Second)
+	})
+	firedBefore.end = "Completed 1m3s"
 	tell(t, map[string]story{
+		"a timer that has fired before": firedBefore,
+		"a condition asks a timer":      besideMail("mail", named, func(o *orch) { feeIf(o, o.Timer(30*time.Second).Done) }),
+		"a race sets a flag": besideMail("mail", named, func(o *orch) {
+			late := false
+			o.Go(func(o *orch) { late = errorOf(reprise.Race(o, o.Timer(30*time.Second))) == nil })
+			feeIf(o, func() bool { return late })
+		}),
+		"a deadline sets a flag": besideMail("mail", named, func(o *orch) {
+			late := false
+			o.Go(func(o *orch) { late = o.Within(30*time.Second, (*orch).WaitUntilCanceled) != nil })
+			feeIf(o, func() bool { return late })
+		}),
 		"a sleep does not end": besideMail("mail", "", func(o *orch) {
 			due := o.Timer(30 * time.Second)
 			o.Go(func(o *orch) {
@@ -30,7 +60,7 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 				}
 			})
 		}),
-		"a timer wins a race": besideMail("mail", `the work of update "pay" was canceled before it had finished`, func(o *orch) {
+		"a timer wins a race": besideMail("mail", named, func(o *orch) {
 			o.Go(func(o *orch) {
 				if errorOf(reprise.Race(o, o.Timer(30*time.Second))) == nil {
 					o.Go(fee)
