@@ -54,7 +54,7 @@ func checkAPI(t *testing.T, r releases.Release, source, apidiff string, today ap
 		changes := run(t, root, apidiff, "-allow-internal", "-incompatible", old.ofPackage(t, released), today.ofPackage(t, home))
 		report += removedName.ReplaceAllString(changes, "")
 	}
-	report = checkRooms(t, r, source).shorten(report)
+	report = checkRooms(t, r, old, today).shorten(report)
 	programs := strings.Fields(run(t, source, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
 	for _, change := range breaking(report, programs) {
 		t.Errorf("breaks programs of release %s: %s", r.Name, change)

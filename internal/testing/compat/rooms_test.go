@@ -1,19 +1,19 @@
 package compat
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"go/ast"
-	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/tools/go/gcexportdata"
 
 	"github.com/reprise-run/reprise/internal/testing/releases"
 )
@@ -23,8 +23,8 @@ import (
 const withRooms = module + "/partition"
 
 // checkRooms compares those types with the released ones. It returns their names, for the report of apidiff.
-func checkRooms(t *testing.T, r releases.Release, source string) aliases {
-	released, present := load(t, source), load(t, root)
+func checkRooms(t *testing.T, r releases.Release, old, today api) aliases {
+	released, present := old.load(t), today.load(t)
 	moved := aliasesIn(present)
 	before := moved.facts(released)
 	if sample := "Address has field Partition uint32"; !slices.Contains(before, sample) {
@@ -36,10 +36,8 @@ func checkRooms(t *testing.T, r releases.Release, source string) aliases {
 	return moved
 }
 
-func load(t *testing.T, dir string) *types.Package {
-	p, err := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(strings.TrimSpace(run(t, dir, "go", "list", "-export", "-f", "{{.Export}}", path)))
-	}).Import(withRooms)
+func (a api) load(t *testing.T) *types.Package {
+	p, err := gcexportdata.Read(bytes.NewReader(a[withRooms]), token.NewFileSet(), map[string]*types.Package{}, withRooms)
 	if err != nil {
 		t.Fatal(err)
 	}
