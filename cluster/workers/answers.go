@@ -69,7 +69,8 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 			unreached = fmt.Errorf("%w: pass the answer on: %w", rpc.ErrUnavailable, err)
 		}
 	}
-	if f.Bearer = ""; hasWitnesses && p.tellWitnesses(ctx, f, nodes) {
+	if hasWitnesses && p.tellWitnesses(ctx, f, nodes) {
+		go p.passOnLater(f) // not in Tasks: a worker may answer while the node stops
 		return nil
 	}
 	return unreached
@@ -127,11 +128,16 @@ func (p *Pool) nodesFor(a Answer) []peer.NodeID {
 		}
 		return p.directory.otherNodes(a.From.Hub)
 	}
-	_, name, _ := strings.Cut(a.Token, "@")
-	if node := peer.NodeID(name); node != p.cfg.Self && p.cfg.Processes()[node] != 0 {
+	if node := nodeOfToken(a.Token); node != p.cfg.Self && p.cfg.Processes()[node] != 0 {
 		return []peer.NodeID{node}
 	}
 	return nil
+}
+
+// nodeOfToken returns the node that has made a completion token.
+func nodeOfToken(token string) peer.NodeID {
+	_, name, _ := strings.Cut(token, "@")
+	return peer.NodeID(name)
 }
 
 func (p *Pool) handleAnswer(_ context.Context, f forwardedAnswer) (found bool, err error) {

@@ -3,6 +3,7 @@ package workers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/cluster/internal/oversized"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/peer"
+	"github.com/reprise-run/reprise/partition/leader"
 )
 
 // A worker also goes on with its operations when its own node is gone. So the roster of a node lists the slow ones.
@@ -137,6 +139,7 @@ func (p *Pool) takeAsWitness(a Answer) bool {
 
 // tellWitnesses gives all nodes an answer that the node of its item has not taken. It reports whether one knew the run.
 func (p *Pool) tellWitnesses(ctx context.Context, f forwardedAnswer, asked []peer.NodeID) bool {
+	f.Bearer = ""
 	var wg sync.WaitGroup
 	var known atomic.Bool
 	known.Store(p.takeAsWitness(f.Answer))
@@ -154,4 +157,25 @@ func (p *Pool) tellWitnesses(ctx context.Context, f forwardedAnswer, asked []pee
 	}
 	wg.Wait()
 	return known.Load()
+}
+
+// passOnLater offers an answer that only witnesses have to the node of its item, for the time of one operation. That
+// node may only be stalled or cut off. Its leader then still waits for it, and asks no witness. A witness takes one
+// answer for each slow run, which bounds these calls.
+func (p *Pool) passOnLater(f forwardedAnswer) {
+	ctx, cancel := context.WithTimeout(p.cfg.Ctx, p.cfg.OperationTimeout)
+	defer cancel()
+	for node := nodeOfToken(f.Answer.Token); node != p.cfg.Self && pauseForHolder(ctx); {
+		if p.cfg.Processes()[node] == 0 {
+			continue
+		}
+		_, err := call[bool](ctx, p.cfg, node, methodAnswer, f, callPatience)
+		if err == nil {
+			return
+		}
+		p.cfg.Log.Debug("node did not take the answer of a worker", "peer", node, "error", err)
+		if errors.Is(err, leader.ErrInvalid) {
+			return
+		}
+	}
 }

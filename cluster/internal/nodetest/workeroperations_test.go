@@ -158,6 +158,42 @@ func TestAnOperationHasOneHolderWhileItsNodeIsCutOff(t *testing.T) {
 	})
 }
 
+// The node of the worker lives, and its leader waits for it. So it is not enough that a witness has the answer.
+func TestAnAnswerThroughAnotherNodeReachesItsEntity(t *testing.T) {
+	for name, answer := range map[string]func(*heldEntity){
+		"result":  func(h *heldEntity) { h.holder.operate(h.item, "1") },
+		"abandon": func(h *heldEntity) { h.holder.must(h.holder.say(history.EntityWork, h.item.CompletionToken, nil)) },
+		"failure": func(h *heldEntity) {
+			h.holder.must(h.holder.say(history.EntityWork, h.item.CompletionToken, &dt.EntityBatchResult{FailureDetails: &dt.TaskFailureDetails{ErrorType: "Crash"}}))
+		},
+	} {
+		for _, cut := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, cut off: %t", name, cut), func(t *testing.T) {
+				withHeldEntity(t, func(h *heldEntity) {
+					began := time.Now()
+					h.other.leave()
+					h.holder.node = h.nodes["n3"]
+					if cut {
+						time.Sleep(2 * time.Second) // of simulated time; n3 becomes a witness
+						h.network.Isolate([]peer.NodeID{"n3"}, []peer.NodeID{"n1", "n2"})
+					}
+					answer(h)
+					time.Sleep(3 * time.Second) // of simulated time
+					h.network.Heal()
+					if name != "result" {
+						h.holder.operate(h.holder.next(), "1")
+					}
+					h.endsWith("1", 0)
+					if time.Since(began) >= operationTimeout {
+						h.t.Error("the entity has waited for the time limit of the operation")
+					}
+					h.holder.getsNothing()
+				})
+			})
+		}
+	}
+}
+
 func TestARecordedOperationHoldsNothingWhenItsNodeIsGone(t *testing.T) {
 	withHeldEntity(t, func(h *heldEntity) {
 		time.Sleep(2 * time.Second) // of simulated time
