@@ -77,6 +77,7 @@ func (w *WaitGroup) Wait(o *Orchestration) error {
 		if err := scope.whyNoMessage(); err != nil && (w.interrupted || len(w.running) > 0) {
 			return o.refuse(err, waits)
 		}
+		o.passTimerOn()
 		return nil
 	}
 	err := o.waitUntil(waits, func() bool { return len(w.running) == 0 })
@@ -143,7 +144,7 @@ func (c *Channel[T]) Receive(o *Orchestration) (T, error) {
 	}
 	o.branch().watched = nextMoment()
 	v, err := c.receive(o)
-	if err == nil {
+	if err == nil || err == error(ErrClosed) {
 		o.woken()
 	}
 	return v, err

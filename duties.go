@@ -31,12 +31,10 @@ func (b *branch) takeOn(d duty) {
 }
 
 // woken is called when the running branch has passed a wait for a channel or a condition. The newest message may have
-// been handed to it, or a timer of this turn may have ended the wait.
+// been handed to it.
 func (r *running) woken() {
+	r.passTimerOn()
 	b := r.branch()
-	if r.lastTimerTurn.Equal(r.h.Now()) {
-		b.hearsOfTimer(r.lastTimer)
-	}
 	if d := r.lastDuty; d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()) {
 		b.takeOn(d)
 	}
@@ -100,8 +98,15 @@ func (s *scope) keepsAsleep(b *branch, f *future) bool {
 
 // fireTimer notes that a timer of the code fires, and returns the moment.
 func (r *running) fireTimer() moment {
-	r.lastTimer, r.lastTimerTurn = nextMoment(), r.h.Now()
+	r.lastTimer, r.lastTimerAt = nextMoment(), r.h.Position()
 	return r.lastTimer
+}
+
+// passTimerOn is called when the running branch has waited for other ones. If the newest event is a timer, that has woken them.
+func (r *running) passTimerOn() {
+	if r.lastTimerAt == r.h.Position() {
+		r.branch().hearsOfTimer(r.lastTimer)
+	}
 }
 
 // hearsOfTimer notes that the branch may know of a timer that has fired.

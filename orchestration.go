@@ -51,9 +51,9 @@ type running struct {
 	main branch
 	// lastDuty is for the newest message that the code has taken.
 	lastDuty duty
-	// lastTimer is when the newest timer has fired, and lastTimerTurn the time of that turn.
+	// lastTimer is when the newest timer has fired, and lastTimerAt its position.
 	lastTimer      moment
-	lastTimerTurn  time.Time
+	lastTimerAt    int
 	updateHandlers scoped[func(*engine.Update)]
 	validators     scoped[engine.ReadOnlyHandler]
 	// lateSuccesses are the calls without an undo that have succeeded after a cancellation of their scope or saga.

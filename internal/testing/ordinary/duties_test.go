@@ -222,3 +222,19 @@ func TestCoroutinesAfterAnUpdate(t *testing.T) {
 		},
 	})
 }
+
+func TestClosingAChannelHandsWorkOver(t *testing.T) {
+	tell(t, map[string]story{"in a handler": {
+		code: func(o *orch) error {
+			paid := reprise.NewChannel[none](0)
+			o.Go(func(o *orch) {
+				if errorOf(paid.Receive(o)) == reprise.ErrClosed {
+					_ = steps(o, "debit", "credit")
+				}
+			})
+			Pay.Handle(o, func(int) (none, error) { paid.Close(); return none{}, nil })
+			return o.Sleep(5 * time.Second)
+		},
+		meanwhile: pays, end: "Completed 21s", effects: "debit credit",
+	}})
+}

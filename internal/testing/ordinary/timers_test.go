@@ -47,6 +47,21 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 			o.Go(func(o *orch) { late = errorOf(reprise.Race(o, o.Timer(30*time.Second))) == nil })
 			feeIf(o, func() bool { return late })
 		}),
+		"a race in a wait group": besideMail("mail", named, func(o *orch) {
+			o.Go(func(o *orch) {
+				var group reprise.WaitGroup
+				group.Go(o, func(o *orch) { _, _ = reprise.Race(o, o.Timer(30*time.Second)) })
+				if group.Wait(o) == nil {
+					fee(o)
+				}
+			})
+		}),
+		"a timer in the turn of a result": besideMail("debit late-fee mail", "", func(o *orch) {
+			o.Timer(10 * time.Second)
+			debited := false
+			o.Go(func(o *orch) { debited = steps(o, "debit") == nil })
+			feeIf(o, func() bool { return debited })
+		}),
 		"a deadline sets a flag": besideMail("mail", named, func(o *orch) {
 			late := false
 			o.Go(func(o *orch) { late = o.Within(30*time.Second, (*orch).WaitUntilCanceled) != nil })
