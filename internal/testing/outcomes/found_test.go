@@ -157,3 +157,11 @@ func TestCanceledCallWithAnUnreadInput(t *testing.T) {
 }
 
 func step(do Feature, with ...Feature) Step { return Step{Do: do, With: with} }
+
+// The first attempt runs on, on a host that is cut off, while the code goes on with the result of the second.
+func TestRepeatedAttemptKeepsThePlaceInWithoutPlace(t *testing.T) {
+	cutOff := Step{Do: Start, With: features{Aside, Lengthy}, Fates: []Fate{{Do: CutOff, At: Began}}}
+	for _, policy := range []features{nil, {CancelOldest}, {CancelAside}, {RefuseWhenFull}} {
+		check(t, Case{With: features{Edition2}, Programs: []Program{{Number: 16, Scene: Line, With: policy, Steps: []Step{cutOff, step(Start)}}}})
+	}
+}
