@@ -52,14 +52,14 @@ func brokenErrors() map[string]error {
 	all := map[string]error{
 		"is a nil *authoring_test.declined":    (*declined)(nil),
 		"is a nil *authoring_test.brokenError": (*brokenError)(nil),
-		"is a nil *reprise.RemoteError":      (*reprise.RemoteError)(nil),
-		"is a nil *reprise.PanicError":       (*reprise.PanicError)(nil),
-		"*reprise.RemoteError panicked":      &reprise.RemoteError{},
-		"*errors.joinError panicked":         errors.Join(errGone, (*declined)(nil)),
-		"cannot be printed":                  unprintable{},
-		"loop wraps errors without end":      &loop{},
-		"knot wraps errors without end":      knot{},
-		"called runtime.Goexit":              &brokenError{"Error", runtime.Goexit},
+		"is a nil *reprise.RemoteError":        (*reprise.RemoteError)(nil),
+		"is a nil *reprise.PanicError":         (*reprise.PanicError)(nil),
+		"*reprise.RemoteError panicked":        &reprise.RemoteError{},
+		"*errors.joinError panicked":           errors.Join(errGone, (*declined)(nil)),
+		"cannot be printed":                    unprintable{},
+		"loop wraps errors without end":        &loop{},
+		"knot wraps errors without end":        knot{},
+		"called runtime.Goexit":                &brokenError{"Error", runtime.Goexit},
 	}
 	for _, method := range []string{"Error", "Unwrap", "ErrorCode", "MarshalJSON"} {
 		all["panicked: in "+method] = &brokenError{method, func() { panic("in " + method) }}
