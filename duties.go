@@ -31,10 +31,12 @@ func (b *branch) takeOn(d duty) {
 }
 
 // woken is called when the running branch has passed a wait for a channel or a condition. The newest message may have
-// been handed to it.
+// been handed to it, unless a reminder has woken it.
 func (r *running) woken() {
-	r.passTimerOn()
 	b := r.branch()
+	if r.passTimerOn() && b.scope.isTooLate(r.lastTimer.fired, r.lastTimer.by) {
+		return
+	}
 	if d := r.lastDuty; d.accepted > b.duty.accepted && (d.accepted > b.born || d.holder.isHandler()) {
 		b.takeOn(d)
 	}
@@ -86,27 +88,33 @@ func (b *branch) worksFor(block *scope) bool {
 	}
 }
 
-// keepsAsleep reports whether f is a timer that has fired too late for the branch: its sleep ends only with the finishing
-// block around the scope.
-func (s *scope) keepsAsleep(b *branch, f *future) bool {
-	if f.fired == 0 {
+// isTooLate reports whether a timer has fired too late for a branch, because the block around the scope was finishing.
+func (s *scope) isTooLate(fired moment, b *branch) bool {
+	block := s.finishingBlock()
+	return block != nil && fired > block.finishing.since && !b.serves(block) && !s.inBackgroundOf(block)
+}
+
+// firedTimer is a timer of the code that has fired.
+type firedTimer struct {
+	fired    moment
+	position int
+	by       *branch // which has set it
+}
+
+// fireTimer notes that a timer fires, and returns the moment.
+func (r *running) fireTimer(by *branch) moment {
+	r.lastTimer = firedTimer{nextMoment(), r.h.Position(), by}
+	return r.lastTimer.fired
+}
+
+// passTimerOn is called when the running branch has waited for other ones. It reports whether a timer has woken them,
+// which is so if that is the newest event.
+func (r *running) passTimerOn() bool {
+	if r.lastTimer.position != r.h.Position() {
 		return false
 	}
-	block := s.finishingBlock()
-	return block != nil && f.fired > block.finishing.since && !b.serves(block) && !s.inBackgroundOf(block)
-}
-
-// fireTimer notes that a timer of the code fires, and returns the moment.
-func (r *running) fireTimer() moment {
-	r.lastTimer, r.lastTimerAt = nextMoment(), r.h.Position()
-	return r.lastTimer
-}
-
-// passTimerOn is called when the running branch has waited for other ones. If the newest event is a timer, that has woken them.
-func (r *running) passTimerOn() {
-	if r.lastTimerAt == r.h.Position() {
-		r.branch().hearsOfTimer(r.lastTimer)
-	}
+	r.branch().hearsOfTimer(r.lastTimer.fired)
+	return true
 }
 
 // hearsOfTimer notes that the branch may know of a timer that has fired.

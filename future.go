@@ -35,7 +35,7 @@ func (f *future) await(o *Orchestration) error {
 		return f.look()
 	}
 	o.wait(func() bool { return f.done || o.scope.err != nil && !f.ending })
-	if o.scope.keepsAsleep(b, f) {
+	if f.fired != 0 && o.scope.isTooLate(f.fired, b) { // the sleep ends only with the block
 		return o.waitUntil(waits, func() bool { return false })
 	}
 	if !f.done {

@@ -50,10 +50,8 @@ type running struct {
 	// main is the branch of the orchestrator's own function.
 	main branch
 	// lastDuty is for the newest message that the code has taken.
-	lastDuty duty
-	// lastTimer is when the newest timer has fired, and lastTimerAt its position.
-	lastTimer      moment
-	lastTimerAt    int
+	lastDuty       duty
+	lastTimer      firedTimer
 	updateHandlers scoped[func(*engine.Update)]
 	validators     scoped[engine.ReadOnlyHandler]
 	// lateSuccesses are the calls without an undo that have succeeded after a cancellation of their scope or saga.
@@ -148,7 +146,7 @@ func (o *Orchestration) timer(d, jitter time.Duration) Future[None] {
 		return Future[None]{f}
 	}
 	p := o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
-		f.fired = o.fireTimer()
+		f.fired = o.fireTimer(f.by)
 		f.settle(nil, nil)
 	})
 	o.h.AllowJitter(p, jitter)

@@ -47,7 +47,7 @@ func (o *Orchestration) Within(d time.Duration, fn func(o *Orchestration) error)
 	defer stop()
 	return o.Scope(func(inner *Orchestration) error {
 		timer = o.h.CreateNamedTimer(o.timerName, o.h.Now().Add(max(d, 0)), func(*engine.Promise) {
-			inner.scope.opener.hearsOfTimer(o.fireTimer())
+			inner.scope.opener.hearsOfTimer(o.fireTimer(inner.scope.opener))
 			o.cancelScope(inner.scope, &CanceledError{Reason: fmt.Sprintf("not done within %v", d), cause: o.timeout()})
 		})
 		if !o.edition2() { // these histories cancel the timer before the work

@@ -85,6 +85,15 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 		"a timer that nobody awaits": besideMail("debit credit mail", "", func(o *orch) {
 			o.Go(func(o *orch) { o.Timer(5 * time.Second); _ = steps(o, "debit", "credit") })
 		}),
+		"a reminder from before the update": {
+			code: func(o *orch) error {
+				late := false
+				o.Go(func(o *orch) { late = o.Within(30*time.Second, (*orch).WaitUntilCanceled) != nil })
+				feeIf(o, func() bool { return late })
+				return besideMail("", "", func(*orch) {}).code(o)
+			},
+			meanwhile: pays, end: "Completed 1m1s", effects: "mail",
+		},
 		"an inner block admits no more": {
 			code: func(o *orch) error {
 				o.Go(func(o *orch) {
