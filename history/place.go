@@ -51,7 +51,7 @@ type (
 		Unconfirmed bool
 		// Away is set in a release if the run goes on without its place.
 		Away bool
-		// Strays are set in the release of a run that has ended. It is a pointer so that messages can be compared.
+		// Strays are set in a release that functions may outlast. It is a pointer so that messages can be compared.
 		Strays *Strays
 		// Prepared is when the code has made a start that was sent later, in nanoseconds since 1970; otherwise 0. Its
 		// limits replace none that were declared since.

@@ -263,7 +263,7 @@ func releasePlace(s Store, a Address, r *Record, t Turn, end *history.ExecutionC
 	if end != nil && p.State != PlaceAsked {
 		m.Strays, err = straysInPlace(s, a, r, t, end)
 	} else if m.Away && r.repeated { // the code cannot know that an earlier attempt still runs
-		m.Strays = r.strays.With(t.Ended)
+		m.Strays, r.repeated = r.strays.With(t.Ended), false
 	}
 	p.stopWaiting(s, a, PlaceNone)
 	p.away = m.Away

@@ -122,7 +122,8 @@ type Record struct {
 	UntriedIn uint64
 	// strays are what a sub-orchestration has left running so far. They stay when it continues as new or is rewound.
 	strays *history.Strays
-	// repeated is set in a queue once an activity has succeeded while an earlier attempt may run. It needs format level 7.
+	// repeated is set in a queue once an activity has succeeded while an earlier attempt may run, until a release has
+	// said so. It needs format level 7.
 	repeated bool
 	// hasSaga is set once the history shows a saga, and BelowSaga for the descendants of such a run; see belowsaga.go.
 	hasSaga, BelowSaga bool

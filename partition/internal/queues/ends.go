@@ -145,7 +145,7 @@ const endedRun = "ended/"
 
 func (t *ticketName) ended() bool { return strings.HasPrefix(string(t.run), endedRun) }
 
-// awaitStrays keeps the place of a run that has ended. The step of each grace has the key and the ticket as its name.
+// awaitStrays keeps the place that a run has released. The step of each grace has the key and the ticket as its name.
 func (o *queueOwner) awaitStrays(k *queueKeyRow, id history.InstanceID, stands queueStanding, strays []history.Stray) error {
 	t := &ticketRow{ticketName: ticketName{id, history.ExecutionID(fmt.Sprint(endedRun, o.lastAge))}, evicted: true}
 	for _, s := range strays {

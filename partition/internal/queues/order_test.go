@@ -92,6 +92,16 @@ func TestReturningRunFillsItsKey(t *testing.T) {
 	send("a", history.QueueMessage{Op: history.QueueAsk, Again: true, Age: age}, "grant a")
 }
 
+func TestStraysKeepThePlaceOfARunThatIsAway(t *testing.T) {
+	for _, policy := range []history.WhenFull{history.FullWaits, history.FullCancelsWithoutPlace} {
+		send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 3, InAll: 1, WhenFull: policy})
+		send("a", tentativeAsk, "grant a")
+		send("a", confirmation, "")
+		send("a", history.QueueMessage{Op: history.QueueRelease, Away: true, Strays: &history.Strays{All: []history.Stray{{Instance: "a"}}}}, "")
+		send("b", tentativeAsk, "accept b")
+	}
+}
+
 func TestLaterStartFailsBeforeAConfirmation(t *testing.T) {
 	for _, failsFirst := range []bool{true, false} {
 		send := orderedQueue(t, new(at(1)), history.QueueLimits{PerKey: 2, WhenFull: history.FullCancelsOldest})

@@ -305,17 +305,19 @@ func (o *queueOwner) answerAsk(k *queueKeyRow, t *ticketRow, tentative bool) {
 
 // release takes a run out of its line.
 func (o *queueOwner) release(k *queueKeyRow, t *ticketRow, m *history.QueueMessage) error {
+	held := t.stands == standsHolding
 	if m.Away && o.declared.CountsAway() {
 		o.leaveLine(k, t)
 		o.enterLine(k, t, standsAway)
-		return nil
+	} else {
+		if err := o.noteFull(k, t); err != nil {
+			return err
+		}
+		o.forget(k, t)
 	}
-	if err := o.noteFull(k, t); err != nil {
-		return err
-	}
-	switch o.forget(k, t); {
+	switch {
 	case m.Strays == nil:
-	case t.stands == standsHolding:
+	case held:
 		return o.awaitStrays(k, t.instance, standsHolding, m.Strays.All)
 	case o.declared.CountsAway():
 		return o.awaitStrays(k, t.instance, standsAway, m.Strays.All)
