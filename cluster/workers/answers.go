@@ -69,8 +69,7 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 			unreached = fmt.Errorf("%w: pass the answer on: %w", rpc.ErrUnavailable, err)
 		}
 	}
-	if hasWitnesses && p.tellWitnesses(ctx, f, nodes) {
-		go p.passOnLater(f) // not in Tasks: a worker may answer while the node stops
+	if hasWitnesses && p.tellWitnesses(ctx, f, nodes) && p.passOnLater(f) {
 		return nil
 	}
 	return unreached

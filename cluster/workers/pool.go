@@ -20,6 +20,8 @@ import (
 type Pool struct {
 	cfg       *Config
 	directory *Directory
+	// offeredBytes are those of the answers in [Pool.passOnLater].
+	offeredBytes atomic.Int64
 
 	mu           sync.Mutex // guards the fields below, and what changes in links and leases
 	links        map[history.TaskHub][]*link

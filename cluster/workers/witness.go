@@ -159,10 +159,27 @@ func (p *Pool) tellWitnesses(ctx context.Context, f forwardedAnswer, asked []pee
 	return known.Load()
 }
 
+// maxOfferedBytes bounds the answers of [Pool.passOnLater].
+const maxOfferedBytes = 32 << 20
+
 // passOnLater offers an answer that only witnesses have to the node of its item, for the time of one operation. That
-// node may only be stalled or cut off. Its leader then still waits for it, and asks no witness. A witness takes one
-// answer for each slow run, which bounds these calls.
-func (p *Pool) passOnLater(f forwardedAnswer) {
+// node may only be stalled or cut off. Its leader then still waits for it, and asks no witness. It returns false if
+// there is no room for the answer.
+func (p *Pool) passOnLater(f forwardedAnswer) bool {
+	f.Answer.Message = nil
+	size := int64(len(f.Encoded))
+	if p.offeredBytes.Add(size) > maxOfferedBytes {
+		p.offeredBytes.Add(-size)
+		return false
+	}
+	go func() { // not in Tasks: a worker may answer while the node stops
+		defer p.offeredBytes.Add(-size)
+		p.offerAnswer(f)
+	}()
+	return true
+}
+
+func (p *Pool) offerAnswer(f forwardedAnswer) {
 	ctx, cancel := context.WithTimeout(p.cfg.Ctx, p.cfg.OperationTimeout)
 	defer cancel()
 	for node := nodeOfToken(f.Answer.Token); node != p.cfg.Self && pauseForHolder(ctx); {
