@@ -23,6 +23,8 @@ type RewindOptions struct {
 	Reason string
 	// Undone says what happens to steps that a saga has undone, also in sub-orchestrations. [Client.Preview] lists them.
 	Undone history.Undone
+	// Guard makes the rewind guarded, as it always is for runs of edition 2, and has your decisions.
+	Guard *history.Guard
 }
 
 // RewindWith is [Client.Rewind] with a choice for undone steps.

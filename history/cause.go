@@ -169,6 +169,10 @@ const DisksFull CauseState = "disks-full"
 // The kind is [WaitsForCapacity].
 const NeedsUpgrade CauseState = "needs-upgrade"
 
+// WorkHeld is the state of a rewound run that is not parked yet: it holds work back, while other steps run. The kind
+// is [WaitsForDecision].
+const WorkHeld CauseState = "work-held"
+
 // ClusterPaused is the state of all open instances in a cluster that was restored with a pause. The kind is
 // [WaitsForCapacity].
 const ClusterPaused CauseState = "cluster-paused"
@@ -219,6 +223,10 @@ func (c Cause) String() string {
 		return fmt.Sprintf("%v %q", c.Kind, c.Target)
 	case c.Kind == WaitsForActivity:
 		return c.activity()
+	case c.State == WorkHeld:
+		return "its code to ask for the steps from before the rewind: " + c.Reason
+	case c.Kind == WaitsForDecision:
+		return "a decision after its rewind: " + c.Reason
 	case c.Kind == WaitsForQueue:
 		return c.place()
 	case c.Kind == WaitsForChild:

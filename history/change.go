@@ -22,6 +22,8 @@ type Change struct {
 	NewIDs bool `json:",omitempty"`
 	// Undone says what happens to steps that a saga has undone. It is for [Rewind].
 	Undone Undone `json:",omitempty" msgpack:",omitempty"`
+	// Guard makes a [Rewind] guarded, and has the operator's decisions.
+	Guard *Guard `json:",omitempty" msgpack:",omitempty"`
 }
 
 // Action is the kind of a [Change]: the name of the command that does the same to one orchestration. The
@@ -82,8 +84,10 @@ func (c Change) Validate() error {
 		return fmt.Errorf("%s takes no new IDs", c.Action)
 	case !uses.Undone && c.Undone != "":
 		return fmt.Errorf("%s takes no choice for undone steps", c.Action)
+	case c.Action != Rewind && c.Guard != nil:
+		return fmt.Errorf("%s takes no decisions for steps", c.Action)
 	}
-	return cmp.Or(c.Undone.Validate(), ValidateReason(c.Reason))
+	return cmp.Or(c.Undone.Validate(), c.Guard.Validate(), ValidateReason(c.Reason))
 }
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,

@@ -34,11 +34,13 @@ const (
 	WaitsForQueue WaitKind = 16
 	// WaitsForCheck selects the instances with a [StepToCheck], also ended ones. Only filters have this kind.
 	WaitsForCheck WaitKind = 17
+	// WaitsForDecision is that of a run that has parked after a guarded rewind; see [Guard]. Lists have this kind.
+	WaitsForDecision WaitKind = 18
 )
 
 var waitKinds = []string{
 	"", "event", "update", "activity", "child", "entity", "lock", "timer", "code", "capacity", "resume", "turn",
-	"unlock", "message", "leader", "cancel", "queue", "check",
+	"unlock", "message", "leader", "cancel", "queue", "check", "decision",
 }
 
 // String returns the name of the kind, as filters have it.
@@ -72,7 +74,7 @@ func ParseWait(text string) (Wait, error) {
 	i := slices.Index(waitKinds, kind)
 	if i <= 0 || WaitKind(i) >= WaitsForTurn && WaitKind(i) < WaitsForQueue {
 		return Wait{}, fmt.Errorf("%q is nothing that an instance can wait for; use one of %s", text,
-			"event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check")
+			"event:NAME, update:NAME, activity:NAME, entity:ID, lock:ID, queue:NAME, child, timer, code, capacity, resume, check, decision")
 	}
 	w := Wait{WaitKind(i), target}
 	switch needs := w.Kind <= WaitsForActivity || w.Kind == WaitsForEntity || w.Kind == WaitsForLock || w.Kind == WaitsForQueue; {

@@ -28,8 +28,9 @@ const (
 	LocalActivityUnbound ParkCause = 6 // the node that binds the code does not bind its local activity
 	Panicked             ParkCause = 7 // the code panicked; from format level 6
 	CodecFailed          ParkCause = 8 // the codec failed; from format level 6
+	NeedsDecision        ParkCause = 9 // the code does not claim its steps after a guarded rewind; from format level 7
 
-	lastCause = CodecFailed
+	lastCause = NeedsDecision
 )
 
 // String returns the name of the cause. Metrics and stored texts contain the names, so they never
@@ -44,7 +45,7 @@ func (c ParkCause) String() string {
 var reasonCodes = map[ParkCause]reason.Code{
 	Unbound: reason.Unbound, Nondeterministic: reason.Mismatch, Stuck: reason.Stuck, EndsProcess: reason.EndsProcess,
 	Unrecordable: reason.Unrecordable, NoRoom: reason.NoRoom, LocalActivityUnbound: reason.LacksLocal,
-	Panicked: reason.Panicked, CodecFailed: reason.CodecFails, NoMemory: reason.MemoryTooSmall,
+	Panicked: reason.Panicked, CodecFailed: reason.CodecFails, NoMemory: reason.MemoryTooSmall, NeedsDecision: reason.NeedsDecision,
 }
 
 // MarshalText gives logs in JSON the name too.

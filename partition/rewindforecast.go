@@ -35,6 +35,8 @@ type RewindForecast struct {
 	Interrupted bool `msgpack:",omitempty"`
 	// QueueAge is set if nothing runs before its queue has taken the instance back.
 	QueueAge history.QueueAge `msgpack:",omitempty"`
+	// Plan is set even if the rewind is refused. For an instance that still claims its steps, nothing else is set.
+	Plan *history.Plan `msgpack:",omitempty"`
 }
 
 // MaxWantedChildren is how many children a [RewindForecast] lists.

@@ -19,9 +19,10 @@ type ForecastRequest struct {
 	NewID    bool   // for [history.Restart]
 	// Child is set if a rewind reaches the instance through its parent.
 	Child *partition.WantedChild
-	// Undone and Found are as in [RewindRequest].
+	// Undone, Found and Guard are as in [RewindRequest].
 	Undone history.Undone  `msgpack:",omitempty"`
 	Found  *RewindFindings `msgpack:",omitempty"`
+	Guard  *history.Guard  `msgpack:",omitempty"`
 }
 
 // Forecast has the facts for a [history.Preview].

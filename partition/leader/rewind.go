@@ -21,6 +21,8 @@ type RewindRequest struct {
 	Undone history.Undone `msgpack:",omitempty"`
 	// Found is set by the node that takes the request.
 	Found *RewindFindings `msgpack:",omitempty"`
+	// Guard needs [history.EditionLevel]. An instance that still claims its steps gets its decisions.
+	Guard *history.Guard `msgpack:",omitempty"`
 }
 
 // RewindFindings is what a leader cannot find out in its loop.

@@ -60,7 +60,7 @@ func (m *Counted) All() []prometheus.Collector {
 // parkCauses are the reasons of reprise_parked_total.
 var parkCauses = []partition.ParkCause{
 	partition.Unbound, partition.Nondeterministic, partition.Stuck, partition.Unrecordable, partition.NoRoom,
-	partition.LocalActivityUnbound, partition.EndsProcess, partition.NoMemory, partition.Panicked, partition.CodecFailed,
+	partition.LocalActivityUnbound, partition.EndsProcess, partition.NoMemory, partition.Panicked, partition.CodecFailed, partition.NeedsDecision,
 }
 
 // partitionMeter implements [leader.Meter] for one partition.

@@ -1,0 +1,118 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/internal/pack"
+)
+
+// Guard makes a rewind guarded: the run must ask again for the steps that have acted, before it causes new effects.
+// Otherwise it parks until other code is deployed, or an operator decides. Runs of edition 2 are always guarded.
+// It needs [EditionLevel].
+//
+// A run that still claims its steps takes further decisions by another rewind.
+type Guard struct {
+	// From is the failed step or expired wait to which the run goes back: its number in the [Plan], or its name. Empty:
+	// the failure with which the run has ended. It does not apply to sub-orchestrations.
+	From string `json:"from,omitempty" msgpack:",omitempty"`
+	// Decisions also apply to the sub-orchestrations that are rewound with the run.
+	Decisions []Decision `json:"decisions,omitempty" msgpack:",omitempty"`
+}
+
+// Decision is what an operator has chosen for all steps with a name.
+type Decision struct {
+	Choice Choice `json:"choice"`
+	Step   string `json:"step"`
+}
+
+// Choice is the kind of a [Decision]. The names are stored, and are those of the command's flags.
+type Choice string
+
+// The choices.
+const (
+	// RunAgain lets a failed or undone step run without waiting for later steps. These stay guarded.
+	RunAgain Choice = "run-again"
+	// KeepFailure gives the code the old failure of a step, which does not run again.
+	KeepFailure Choice = "keep-failure"
+	// KeepResult gives the code the old result of a step, even if it asks with another input.
+	KeepResult Choice = "keep-result"
+	// Ignore lets the run go on, whatever becomes of a step that has acted. The step keeps its result if the code asks
+	// with the same input, and acts a second time if it asks with another.
+	Ignore Choice = "ignore"
+)
+
+// Choices returns all choices.
+func Choices() []Choice { return []Choice{RunAgain, KeepFailure, KeepResult, Ignore} }
+
+// opposites cannot both hold for a step.
+var opposites = map[Choice]Choice{RunAgain: KeepFailure, KeepFailure: RunAgain, KeepResult: Ignore, Ignore: KeepResult}
+
+// maxGuardBytes bounds a guard, which each rewound child gets. A decision counts with decisionBytes besides its name.
+const (
+	maxGuardBytes = 2 << 10
+	decisionBytes = 16
+)
+
+// Has reports whether a choice was made for a step. g may be nil, as in all its methods.
+func (g *Guard) Has(c Choice, step string) bool {
+	return g != nil && slices.Contains(g.Decisions, Decision{c, step})
+}
+
+// With returns a copy with more decisions. Each replaces an earlier one that contradicts it.
+func (g *Guard) With(more ...Decision) *Guard {
+	with := &Guard{}
+	if g != nil {
+		with.From, with.Decisions = g.From, slices.Clone(g.Decisions)
+	}
+	for _, d := range more {
+		replaced := func(old Decision) bool { return old == d || old == Decision{opposites[d.Choice], d.Step} }
+		with.Decisions = append(slices.DeleteFunc(with.Decisions, replaced), d)
+	}
+	return with
+}
+
+// ForChildren returns the guard of the sub-orchestrations.
+func (g *Guard) ForChildren() *Guard {
+	if g == nil {
+		return nil
+	}
+	return &Guard{Decisions: g.Decisions}
+}
+
+// Validate reports what is wrong with a guard.
+func (g *Guard) Validate() error {
+	if g == nil {
+		return nil
+	}
+	bytes := len(g.From)
+	for _, d := range g.Decisions {
+		bytes += len(d.Step) + decisionBytes
+	}
+	if bytes > maxGuardBytes {
+		return fmt.Errorf("the decisions of the rewind have %d bytes; at most %d are allowed", bytes, maxGuardBytes)
+	}
+	for _, d := range g.Decisions {
+		switch opposite, known := opposites[d.Choice]; {
+		case !known:
+			return fmt.Errorf("there is no choice %q for a step; use one of %s", Shorten(string(d.Choice), 100), Choices())
+		case d.Step == "":
+			return fmt.Errorf("%s needs the name of a step", d.Choice)
+		case g.Has(opposite, d.Step):
+			return fmt.Errorf("%s and %s contradict each other for %q; choose one", d.Choice, opposite, d.Step)
+		}
+	}
+	return nil
+}
+
+func (g *Guard) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Text(c, &g.From)
+	list(c, &g.Decisions)
+}
+
+func (d *Decision) fields(c *pack.Codec) {
+	c.Array(2)
+	pack.Text(c, &d.Choice)
+	pack.Text(c, &d.Step)
+}

@@ -1,0 +1,58 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// BeforeText says for people what had become of the step.
+func (s PlannedStep) BeforeText() string {
+	text := string(s.Before)
+	switch {
+	case s.Before == WasCompleted && s.Kind == StepMessage:
+		text = "sent"
+	case s.Before == WasUnknown:
+		text = "may have acted"
+	}
+	if s.After != nil {
+		text += fmt.Sprintf(" after #%d", *s.After)
+	}
+	if s.Failure != "" {
+		text += ": " + s.Failure
+	}
+	return text
+}
+
+// PlanText says for people what becomes of the step. It names no flag and no button.
+func (s PlannedStep) PlanText() string {
+	text := cmp.Or(reasonTexts[s.Reason], string(s.Reason))
+	if s.Awaits != nil {
+		text += fmt.Sprintf(", once #%d is settled", *s.Awaits)
+	}
+	return text
+}
+
+var reasonTexts = map[StepReason]string{
+	ReasonResultKept:    "keeps its result",
+	ReasonSameInput:     "keeps its result, but acts again if its input changes",
+	ReasonStaysFailed:   "stays failed",
+	ReasonStaysExpired:  "stays expired",
+	ReasonStaysUndone:   "stays undone",
+	ReasonRestored:      "keeps its result; restore its effect by hand",
+	ReasonUndoForgotten: "runs again only if the run fails again",
+
+	ReasonSameKey:    "runs again with the same key",
+	ReasonNewKey:     "runs again with a new key",
+	ReasonSentAgain:  "is sent again",
+	ReasonRewound:    "is rewound, too",
+	ReasonWaitsAgain: "waits its whole time again",
+	ReasonNew:        "runs for the first time",
+
+	ReasonUnclaimed:  "needs your decision, unless the code asks for it again",
+	ReasonOtherInput: "needs your decision: the code now asks with another input",
+	ReasonOvertaken:  "needs your decision: the code has gone on without it",
+	ReasonUndone:     "needs your decision: a saga has undone it",
+	ReasonAtMostOnce: "needs your decision: it must run at most once",
+	ReasonUnanswered: "needs your decision: the entity has not answered",
+	ReasonChildGone:  "needs your decision: it was purged, and would start from the beginning",
+}
