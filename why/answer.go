@@ -18,6 +18,9 @@ type Answer struct {
 	// Advice says what to do about the last cause, the most likely remedy first. An answer with a chain
 	// always has some.
 	Advice []Advice `json:"advice,omitempty"`
+	// Plan is that of the rewind of an orchestration that has failed. If the last link waits for a decision, it has the
+	// steps that are not settled. It is nil if it could not be read.
+	Plan *history.Plan `json:"plan,omitempty"`
 }
 
 // Link is an orchestration or an entity, and what it waits for.
