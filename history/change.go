@@ -91,7 +91,7 @@ func (c Change) Validate() error {
 }
 
 // Fitting returns the filter with only those statuses that the change can change. It fails if none is left,
-// or if the change is not valid.
+// or if the change is not valid. A rewind with a filter for [WaitsForDecision] decides for running orchestrations.
 func (c Change) Fitting(f Filter) (Filter, error) {
 	if err := c.Validate(); err != nil {
 		return f, err
@@ -100,13 +100,16 @@ func (c Change) Fitting(f Filter) (Filter, error) {
 	if action.OnlyParked && f.WaitsFor == "" {
 		f.WaitsFor = WaitsForCode.String()
 	}
+	if c.Action == Rewind && f.WaitsFor == WaitsForDecision.String() {
+		action.Statuses = []string{Running.String()}
+	}
 	if c.NewIDs { // the old orchestration stays as it is
 		return f, nil
 	}
 	if len(f.Status) == 0 {
 		f.Status = []Status{Pending, Running, Suspended, Completed, Failed, Canceled, Terminated}
 	}
-	f.Status = slices.DeleteFunc(slices.Clone(f.Status), func(s Status) bool { return !c.Fits(s) })
+	f.Status = slices.DeleteFunc(slices.Clone(f.Status), func(s Status) bool { return !slices.Contains(action.Statuses, s.String()) })
 	if len(f.Status) == 0 {
 		possible := strings.ToLower(strings.Join(action.Statuses, ", "))
 		return f, fmt.Errorf("%s does not change orchestrations with this status, only those that are %s", c.Action, possible)

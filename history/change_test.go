@@ -43,3 +43,15 @@ func TestInvalidChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestRewindOfRunsThatNeedADecision(t *testing.T) {
+	c := Change{Action: Rewind}
+	if got, err := c.Fitting(Filter{WaitsFor: "decision"}); err != nil || !slices.Equal(got.Status, []Status{Running}) {
+		t.Errorf("got %v, %v; want running ones", got.Status, err)
+	}
+	for _, f := range []Filter{{WaitsFor: "decision", Status: []Status{Failed}}, {WaitsFor: "code", Status: []Status{Running}}} {
+		if _, err := c.Fitting(f); err == nil {
+			t.Errorf("%+v fits", f)
+		}
+	}
+}

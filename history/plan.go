@@ -122,6 +122,7 @@ type StepReason string
 const (
 	ReasonResultKept    StepReason = "result-kept"
 	ReasonSameInput     StepReason = "same-input" // unguarded or ignored: it acts again if its input changes
+	ReasonAwaited       StepReason = "awaited"    // a child that has not ended
 	ReasonStaysFailed   StepReason = "stays-failed"
 	ReasonStaysExpired  StepReason = "stays-expired"
 	ReasonStaysUndone   StepReason = "stays-undone"   // the code knows that
@@ -170,6 +171,15 @@ const (
 	// ObjectionUnguarded says that a step might act twice. A [Guard] overcomes it safely.
 	ObjectionUnguarded Objection = "unguarded"
 )
+
+// Overrulable reports whether [Undone.AllowRepeats] overrules the objection.
+func (o Objection) Overrulable() bool {
+	switch o {
+	case ObjectionAtMostOnce, ObjectionUnanswered, ObjectionChildGone, ObjectionInterrupted, ObjectionStreams, ObjectionFork, ObjectionUnguarded:
+		return true
+	}
+	return false
+}
 
 // No choice overcomes these.
 const (

@@ -35,6 +35,7 @@ func (s PlannedStep) PlanText() string {
 var reasonTexts = map[StepReason]string{
 	ReasonResultKept:    "keeps its result",
 	ReasonSameInput:     "keeps its result, but acts again if its input changes",
+	ReasonAwaited:       "still runs, and is awaited again",
 	ReasonStaysFailed:   "stays failed",
 	ReasonStaysExpired:  "stays expired",
 	ReasonStaysUndone:   "stays undone",
