@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/contract"
 	"github.com/reprise-run/reprise/internal/patches"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -17,8 +18,22 @@ import (
 // oldWorkerLevels has the format level of each earlier release of Go workers.
 var oldWorkerLevels = map[string]int{"0.4": 5, "0.5": 6}
 
-// errOldWorker parks one instance. The worker still gets the others.
-var errOldWorker = contract.Because(leader.ErrNoLocal, "its history needs a Go worker that was built with a newer release of Reprise")
+// These park one instance. The worker still gets the others.
+var (
+	errOldWorker   = needsNewerWorker("history")
+	errCannotGuard = needsNewerWorker("guarded rewind")
+)
+
+func needsNewerWorker(what string) error {
+	why := reason.OldWorker.With(what)
+	return why.Mark(contract.Because(leader.ErrNoLocal, why.Text()))
+}
+
+// CanGuard reports whether a Go worker lets the leader hold its local activities back after a guarded rewind.
+func CanGuard(w history.Worker) bool {
+	level, old := oldWorkerLevels[w.Go.Release]
+	return !old || level >= history.EditionLevel
+}
 
 // cannotRead reports whether the worker could not decode or replay one of the events.
 func cannotRead(w *history.Worker, events []history.Event) bool {

@@ -19,6 +19,7 @@ const (
 	UnknownField   Code = "unknown-field"
 	NeedsUpgrade   Code = "needs-upgrade"
 	NeedsDecision  Code = "needs-decision"
+	OldWorker      Code = "old-worker"
 )
 
 // Why nobody runs the code of an instance.
@@ -118,6 +119,8 @@ var table = []row{
 	{code: NoRoom, label: "crowded"},
 	// Hosts send it as a kind of LacksLocal, because leaders of release 0.5 park an instance for that.
 	{code: NeedsUpgrade, within: LacksLocal, label: "crowded", texts: []string{"*edition %s needs a newer format level: upgrade all nodes of the cluster"}},
+	{code: OldWorker, within: LacksLocal, texts: []string{"*its %s needs a Go worker that was built with a newer release of Reprise"}, person: true,
+		advice: []Advice{{"Build a worker with the release of the nodes, and start it. The instance continues there by itself", "workers"}}},
 	{code: MemoryTooSmall, label: "memory", person: true, advice: []Advice{
 		{Text: "Restart the nodes with more memory (--memory, Config.Memory, or the limit of their container). It continues when such a node leads its partition"},
 		{"Or end it. To avoid this, let the code keep less data in its variables, or continue as new", "terminate"},
