@@ -64,8 +64,8 @@ type Cause struct {
 	// Overdue is how many functions of the activity run on after their attempt. They count towards
 	// its limits.
 	Overdue int `json:"overdue,omitempty"`
-	// Lost is set if nobody knows how an earlier attempt ended, for example because its node died. It may
-	// have had its effect.
+	// Lost is set if nobody knows how an earlier attempt ended, for example after a panic, a timeout or the loss of
+	// its node. It may have had its effect.
 	Lost bool `json:"lost,omitempty"`
 
 	// Limiter is set in the state [ActivityNeedsPermit].

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -31,11 +32,17 @@ type WaitCount struct {
 	Count    int64  `json:"count"`
 }
 
+// OnlyAccepted reports whether it counts those that accept an update. They may wait for something else meanwhile.
+func (w WaitCount) OnlyAccepted() bool {
+	return strings.HasPrefix(w.WaitsFor, WaitsForUpdate.String()+":")
+}
+
 // The kinds of a [Trouble], the worst first.
 const (
 	TroubleMismatch  = "mismatch"  // the code does not fit the history
 	TroubleUnbound   = "unbound"   // no node or worker runs the code, or its local activity
 	TroubleStuck     = "stuck"     // the code panics, does not return or ends the process, its codec fails, or its decisions cannot be recorded
+	TroubleDecision  = "decision"  // rewound orchestrations need a decision; see [Guard]
 	TroubleCapacity  = "capacity"  // there is no room on the disks, in an entity, between partitions or for an activity
 	TroublePreflight = "preflight" // new code has not passed preflight; Count is that of its nodes or Go workers
 	TroubleCanary    = "canary"    // the canary, which Name names, has stopped itself; Count is 1
