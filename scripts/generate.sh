@@ -27,6 +27,7 @@ protoc -I api/proto \
   reprise/v1/freeze.proto \
   reprise/v1/cancel.proto \
   reprise/v1/repair.proto \
+  reprise/v1/plan.proto \
   reprise/v1/preview.proto \
   reprise/v1/entities.proto \
   reprise/v1/fork.proto \

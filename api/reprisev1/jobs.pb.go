@@ -162,7 +162,9 @@ type Change struct {
 	// new_ids: under new IDs. For restart.
 	NewIds bool `protobuf:"varint,6,opt,name=new_ids,json=newIds,proto3" json:"new_ids,omitempty"`
 	// undone is redo or keep, for steps that a saga has undone. For rewind.
-	Undone        string `protobuf:"bytes,7,opt,name=undone,proto3" json:"undone,omitempty"`
+	Undone string `protobuf:"bytes,7,opt,name=undone,proto3" json:"undone,omitempty"`
+	// guard is for rewind.
+	Guard         *durabletask.RewindGuard `protobuf:"bytes,8,opt,name=guard,proto3" json:"guard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +248,13 @@ func (x *Change) GetUndone() string {
 	return ""
 }
 
+func (x *Change) GetGuard() *durabletask.RewindGuard {
+	if x != nil {
+		return x.Guard
+	}
+	return nil
+}
+
 type Job struct {
 	state     protoimpl.MessageState          `protogen:"open.v1"`
 	Id        string                          `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -257,7 +266,7 @@ type Job struct {
 	// matched is how many orchestrations matched when the job was started.
 	Matched int64 `protobuf:"varint,7,opt,name=matched,proto3" json:"matched,omitempty"`
 	Done    int64 `protobuf:"varint,8,opt,name=done,proto3" json:"done,omitempty"`
-	// skipped orchestrations were gone, or had a status that does not fit the change.
+	// skipped orchestrations were gone, had a status that does not fit the change, or were changed with their parents.
 	Skipped int64 `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	Failed  int64 `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`
 	// failures are the first ones, for people.
@@ -265,7 +274,9 @@ type Job struct {
 	// error is why the job ended early.
 	Error string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
 	// caller is who started the job, as in the audit log.
-	Caller        string `protobuf:"bytes,13,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller string `protobuf:"bytes,13,opt,name=caller,proto3" json:"caller,omitempty"`
+	// plans are those of the first refused rewinds, by instance ID. They have only steps that need a decision.
+	Plans         map[string]*Plan `protobuf:"bytes,14,rep,name=plans,proto3" json:"plans,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +400,13 @@ func (x *Job) GetCaller() string {
 		return x.Caller
 	}
 	return ""
+}
+
+func (x *Job) GetPlans() map[string]*Plan {
+	if x != nil {
+		return x.Plans
+	}
+	return nil
 }
 
 type GetJobRequest struct {
@@ -617,7 +635,7 @@ var File_reprise_v1_jobs_proto protoreflect.FileDescriptor
 const file_reprise_v1_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\x15reprise/v1/jobs.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x16reprise/v1/lists.proto\"\xab\x01\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a#reprise/durabletask/v1/common.proto\x1a\x16reprise/v1/lists.proto\x1a\x15reprise/v1/plan.proto\"\xab\x01\n" +
 	"\x0fStartJobRequest\x122\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1a.reprise.v1.InstanceFilterR\x06filter\x12*\n" +
 	"\x06change\x18\x02 \x01(\v2\x12.reprise.v1.ChangeR\x06change\x12\x1c\n" +
@@ -625,7 +643,7 @@ const file_reprise_v1_jobs_proto_rawDesc = "" +
 	"\bexpected\x18\x04 \x01(\x03R\bexpected\"C\n" +
 	"\x10StartJobResponse\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x18\n" +
-	"\amatched\x18\x02 \x01(\x03R\amatched\"\xce\x01\n" +
+	"\amatched\x18\x02 \x01(\x03R\amatched\"\x89\x02\n" +
 	"\x06Change\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
@@ -633,7 +651,8 @@ const file_reprise_v1_jobs_proto_rawDesc = "" +
 	"\x05event\x18\x04 \x01(\tR\x05event\x12/\n" +
 	"\x04data\x18\x05 \x01(\v2\x1b.google.protobuf.BytesValueR\x04data\x12\x17\n" +
 	"\anew_ids\x18\x06 \x01(\bR\x06newIds\x12\x16\n" +
-	"\x06undone\x18\a \x01(\tR\x06undone\"\xd4\x03\n" +
+	"\x06undone\x18\a \x01(\tR\x06undone\x129\n" +
+	"\x05guard\x18\b \x01(\v2#.reprise.durabletask.v1.RewindGuardR\x05guard\"\xd2\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06filter\x18\x02 \x01(\v2\x1a.reprise.v1.InstanceFilterR\x06filter\x12*\n" +
@@ -648,7 +667,12 @@ const file_reprise_v1_jobs_proto_rawDesc = "" +
 	" \x01(\x03R\x06failed\x12\x1a\n" +
 	"\bfailures\x18\v \x03(\tR\bfailures\x12\x14\n" +
 	"\x05error\x18\f \x01(\tR\x05error\x12\x16\n" +
-	"\x06caller\x18\r \x01(\tR\x06caller\"&\n" +
+	"\x06caller\x18\r \x01(\tR\x06caller\x120\n" +
+	"\x05plans\x18\x0e \x03(\v2\x1a.reprise.v1.Job.PlansEntryR\x05plans\x1aJ\n" +
+	"\n" +
+	"PlansEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12&\n" +
+	"\x05value\x18\x02 \x01(\v2\x10.reprise.v1.PlanR\x05value:\x028\x01\"&\n" +
 	"\rGetJobRequest\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\")\n" +
 	"\x0fListJobsRequest\x12\x16\n" +
@@ -678,7 +702,7 @@ func file_reprise_v1_jobs_proto_rawDescGZIP() []byte {
 	return file_reprise_v1_jobs_proto_rawDescData
 }
 
-var file_reprise_v1_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_reprise_v1_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_reprise_v1_jobs_proto_goTypes = []any{
 	(*StartJobRequest)(nil),              // 0: reprise.v1.StartJobRequest
 	(*StartJobResponse)(nil),             // 1: reprise.v1.StartJobResponse
@@ -689,34 +713,40 @@ var file_reprise_v1_jobs_proto_goTypes = []any{
 	(*ListJobsResponse)(nil),             // 6: reprise.v1.ListJobsResponse
 	(*CancelJobRequest)(nil),             // 7: reprise.v1.CancelJobRequest
 	(*CancelJobResponse)(nil),            // 8: reprise.v1.CancelJobResponse
-	(*InstanceFilter)(nil),               // 9: reprise.v1.InstanceFilter
-	(*wrapperspb.BytesValue)(nil),        // 10: google.protobuf.BytesValue
-	(durabletask.OrchestrationStatus)(0), // 11: reprise.durabletask.v1.OrchestrationStatus
-	(*timestamppb.Timestamp)(nil),        // 12: google.protobuf.Timestamp
+	nil,                                  // 9: reprise.v1.Job.PlansEntry
+	(*InstanceFilter)(nil),               // 10: reprise.v1.InstanceFilter
+	(*wrapperspb.BytesValue)(nil),        // 11: google.protobuf.BytesValue
+	(*durabletask.RewindGuard)(nil),      // 12: reprise.durabletask.v1.RewindGuard
+	(durabletask.OrchestrationStatus)(0), // 13: reprise.durabletask.v1.OrchestrationStatus
+	(*timestamppb.Timestamp)(nil),        // 14: google.protobuf.Timestamp
+	(*Plan)(nil),                         // 15: reprise.v1.Plan
 }
 var file_reprise_v1_jobs_proto_depIdxs = []int32{
-	9,  // 0: reprise.v1.StartJobRequest.filter:type_name -> reprise.v1.InstanceFilter
+	10, // 0: reprise.v1.StartJobRequest.filter:type_name -> reprise.v1.InstanceFilter
 	2,  // 1: reprise.v1.StartJobRequest.change:type_name -> reprise.v1.Change
-	10, // 2: reprise.v1.Change.data:type_name -> google.protobuf.BytesValue
-	9,  // 3: reprise.v1.Job.filter:type_name -> reprise.v1.InstanceFilter
-	2,  // 4: reprise.v1.Job.change:type_name -> reprise.v1.Change
-	11, // 5: reprise.v1.Job.status:type_name -> reprise.durabletask.v1.OrchestrationStatus
-	12, // 6: reprise.v1.Job.created:type_name -> google.protobuf.Timestamp
-	12, // 7: reprise.v1.Job.completed:type_name -> google.protobuf.Timestamp
-	3,  // 8: reprise.v1.ListJobsResponse.jobs:type_name -> reprise.v1.Job
-	0,  // 9: reprise.v1.JobService.StartJob:input_type -> reprise.v1.StartJobRequest
-	4,  // 10: reprise.v1.JobService.GetJob:input_type -> reprise.v1.GetJobRequest
-	5,  // 11: reprise.v1.JobService.ListJobs:input_type -> reprise.v1.ListJobsRequest
-	7,  // 12: reprise.v1.JobService.CancelJob:input_type -> reprise.v1.CancelJobRequest
-	1,  // 13: reprise.v1.JobService.StartJob:output_type -> reprise.v1.StartJobResponse
-	3,  // 14: reprise.v1.JobService.GetJob:output_type -> reprise.v1.Job
-	6,  // 15: reprise.v1.JobService.ListJobs:output_type -> reprise.v1.ListJobsResponse
-	8,  // 16: reprise.v1.JobService.CancelJob:output_type -> reprise.v1.CancelJobResponse
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	11, // 2: reprise.v1.Change.data:type_name -> google.protobuf.BytesValue
+	12, // 3: reprise.v1.Change.guard:type_name -> reprise.durabletask.v1.RewindGuard
+	10, // 4: reprise.v1.Job.filter:type_name -> reprise.v1.InstanceFilter
+	2,  // 5: reprise.v1.Job.change:type_name -> reprise.v1.Change
+	13, // 6: reprise.v1.Job.status:type_name -> reprise.durabletask.v1.OrchestrationStatus
+	14, // 7: reprise.v1.Job.created:type_name -> google.protobuf.Timestamp
+	14, // 8: reprise.v1.Job.completed:type_name -> google.protobuf.Timestamp
+	9,  // 9: reprise.v1.Job.plans:type_name -> reprise.v1.Job.PlansEntry
+	3,  // 10: reprise.v1.ListJobsResponse.jobs:type_name -> reprise.v1.Job
+	15, // 11: reprise.v1.Job.PlansEntry.value:type_name -> reprise.v1.Plan
+	0,  // 12: reprise.v1.JobService.StartJob:input_type -> reprise.v1.StartJobRequest
+	4,  // 13: reprise.v1.JobService.GetJob:input_type -> reprise.v1.GetJobRequest
+	5,  // 14: reprise.v1.JobService.ListJobs:input_type -> reprise.v1.ListJobsRequest
+	7,  // 15: reprise.v1.JobService.CancelJob:input_type -> reprise.v1.CancelJobRequest
+	1,  // 16: reprise.v1.JobService.StartJob:output_type -> reprise.v1.StartJobResponse
+	3,  // 17: reprise.v1.JobService.GetJob:output_type -> reprise.v1.Job
+	6,  // 18: reprise.v1.JobService.ListJobs:output_type -> reprise.v1.ListJobsResponse
+	8,  // 19: reprise.v1.JobService.CancelJob:output_type -> reprise.v1.CancelJobResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_jobs_proto_init() }
@@ -725,13 +755,14 @@ func file_reprise_v1_jobs_proto_init() {
 		return
 	}
 	file_reprise_v1_lists_proto_init()
+	file_reprise_v1_plan_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_reprise_v1_jobs_proto_rawDesc), len(file_reprise_v1_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -140,7 +140,9 @@ type Preview struct {
 	// incomplete is set if the action may reach more than is listed and counted.
 	Incomplete bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// undone has up to 100 steps that a saga has undone, and for which a rewind needs a choice.
-	Undone        []*Preview_UndoneStep `protobuf:"bytes,6,rep,name=undone,proto3" json:"undone,omitempty"`
+	Undone []*Preview_UndoneStep `protobuf:"bytes,6,rep,name=undone,proto3" json:"undone,omitempty"`
+	// plan is set for a rewind or a fork, also with a refusal.
+	Plan          *Plan `protobuf:"bytes,7,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +215,13 @@ func (x *Preview) GetIncomplete() bool {
 func (x *Preview) GetUndone() []*Preview_UndoneStep {
 	if x != nil {
 		return x.Undone
+	}
+	return nil
+}
+
+func (x *Preview) GetPlan() *Plan {
+	if x != nil {
+		return x.Plan
 	}
 	return nil
 }
@@ -727,7 +736,7 @@ var File_reprise_v1_preview_proto protoreflect.FileDescriptor
 const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\n" +
 	"\x18reprise/v1/preview.proto\x12\n" +
-	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17reprise/v1/causes.proto\x1a\x19reprise/v1/entities.proto\x1a\x15reprise/v1/jobs.proto\"c\n" +
+	"reprise.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17reprise/v1/causes.proto\x1a\x19reprise/v1/entities.proto\x1a\x15reprise/v1/fork.proto\x1a\x15reprise/v1/jobs.proto\x1a\x15reprise/v1/plan.proto\"c\n" +
 	"\x14PreviewChangeRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12*\n" +
@@ -735,7 +744,7 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x13PreviewRetryRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x17\n" +
-	"\atask_id\x18\x02 \x01(\x05R\x06taskId\"\xea\x03\n" +
+	"\atask_id\x18\x02 \x01(\x05R\x06taskId\"\x90\x04\n" +
 	"\aPreview\x12\x18\n" +
 	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\"\n" +
 	"\fconsequences\x18\x02 \x03(\tR\fconsequences\x128\n" +
@@ -745,7 +754,8 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\x05 \x01(\bR\n" +
 	"incomplete\x126\n" +
-	"\x06undone\x18\x06 \x03(\v2\x1e.reprise.v1.Preview.UndoneStepR\x06undone\x1a\xa5\x01\n" +
+	"\x06undone\x18\x06 \x03(\v2\x1e.reprise.v1.Preview.UndoneStepR\x06undone\x12$\n" +
+	"\x04plan\x18\a \x01(\v2\x10.reprise.v1.PlanR\x04plan\x1a\xa5\x01\n" +
 	"\x05Rerun\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x1a\n" +
@@ -795,10 +805,11 @@ const file_reprise_v1_preview_proto_rawDesc = "" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05input\x18\x04 \x01(\tR\x05input\x12\x16\n" +
 	"\x06client\x18\x05 \x01(\bR\x06clientB\b\n" +
-	"\x06_state2\xbd\x02\n" +
+	"\x06_state2\x82\x03\n" +
 	"\x0ePreviewService\x12F\n" +
 	"\rPreviewChange\x12 .reprise.v1.PreviewChangeRequest\x1a\x13.reprise.v1.Preview\x12D\n" +
-	"\fPreviewRetry\x12\x1f.reprise.v1.PreviewRetryRequest\x1a\x13.reprise.v1.Preview\x12N\n" +
+	"\fPreviewRetry\x12\x1f.reprise.v1.PreviewRetryRequest\x1a\x13.reprise.v1.Preview\x12C\n" +
+	"\vPreviewFork\x12\x1f.reprise.v1.ForkInstanceRequest\x1a\x13.reprise.v1.Preview\x12N\n" +
 	"\vGetRefusals\x12\x1e.reprise.v1.GetRefusalsRequest\x1a\x1f.reprise.v1.GetRefusalsResponse\x12M\n" +
 	"\x0eDescribeEntity\x12!.reprise.v1.DescribeEntityRequest\x1a\x18.reprise.v1.EntityDetailB.Z,github.com/reprise-run/reprise/api/reprisev1b\x06proto3"
 
@@ -828,35 +839,40 @@ var file_reprise_v1_preview_proto_goTypes = []any{
 	nil,                            // 9: reprise.v1.GetRefusalsResponse.RefusalsEntry
 	(*EntityDetail_Operation)(nil), // 10: reprise.v1.EntityDetail.Operation
 	(*Change)(nil),                 // 11: reprise.v1.Change
-	(*timestamppb.Timestamp)(nil),  // 12: google.protobuf.Timestamp
-	(*FailedSignal)(nil),           // 13: reprise.v1.FailedSignal
-	(*Cause)(nil),                  // 14: reprise.v1.Cause
+	(*Plan)(nil),                   // 12: reprise.v1.Plan
+	(*timestamppb.Timestamp)(nil),  // 13: google.protobuf.Timestamp
+	(*FailedSignal)(nil),           // 14: reprise.v1.FailedSignal
+	(*Cause)(nil),                  // 15: reprise.v1.Cause
+	(*ForkInstanceRequest)(nil),    // 16: reprise.v1.ForkInstanceRequest
 }
 var file_reprise_v1_preview_proto_depIdxs = []int32{
 	11, // 0: reprise.v1.PreviewChangeRequest.change:type_name -> reprise.v1.Change
 	7,  // 1: reprise.v1.Preview.runs_again:type_name -> reprise.v1.Preview.Rerun
 	8,  // 2: reprise.v1.Preview.undone:type_name -> reprise.v1.Preview.UndoneStep
-	9,  // 3: reprise.v1.GetRefusalsResponse.refusals:type_name -> reprise.v1.GetRefusalsResponse.RefusalsEntry
-	12, // 4: reprise.v1.EntityDetail.modified:type_name -> google.protobuf.Timestamp
-	12, // 5: reprise.v1.EntityDetail.locked_since:type_name -> google.protobuf.Timestamp
-	10, // 6: reprise.v1.EntityDetail.queue:type_name -> reprise.v1.EntityDetail.Operation
-	10, // 7: reprise.v1.EntityDetail.scheduled:type_name -> reprise.v1.EntityDetail.Operation
-	13, // 8: reprise.v1.EntityDetail.failed:type_name -> reprise.v1.FailedSignal
-	14, // 9: reprise.v1.EntityDetail.causes:type_name -> reprise.v1.Cause
-	12, // 10: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
-	0,  // 11: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
-	1,  // 12: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
-	3,  // 13: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
-	5,  // 14: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
-	2,  // 15: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
-	2,  // 16: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
-	4,  // 17: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
-	6,  // 18: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	12, // 3: reprise.v1.Preview.plan:type_name -> reprise.v1.Plan
+	9,  // 4: reprise.v1.GetRefusalsResponse.refusals:type_name -> reprise.v1.GetRefusalsResponse.RefusalsEntry
+	13, // 5: reprise.v1.EntityDetail.modified:type_name -> google.protobuf.Timestamp
+	13, // 6: reprise.v1.EntityDetail.locked_since:type_name -> google.protobuf.Timestamp
+	10, // 7: reprise.v1.EntityDetail.queue:type_name -> reprise.v1.EntityDetail.Operation
+	10, // 8: reprise.v1.EntityDetail.scheduled:type_name -> reprise.v1.EntityDetail.Operation
+	14, // 9: reprise.v1.EntityDetail.failed:type_name -> reprise.v1.FailedSignal
+	15, // 10: reprise.v1.EntityDetail.causes:type_name -> reprise.v1.Cause
+	13, // 11: reprise.v1.EntityDetail.Operation.time:type_name -> google.protobuf.Timestamp
+	0,  // 12: reprise.v1.PreviewService.PreviewChange:input_type -> reprise.v1.PreviewChangeRequest
+	1,  // 13: reprise.v1.PreviewService.PreviewRetry:input_type -> reprise.v1.PreviewRetryRequest
+	16, // 14: reprise.v1.PreviewService.PreviewFork:input_type -> reprise.v1.ForkInstanceRequest
+	3,  // 15: reprise.v1.PreviewService.GetRefusals:input_type -> reprise.v1.GetRefusalsRequest
+	5,  // 16: reprise.v1.PreviewService.DescribeEntity:input_type -> reprise.v1.DescribeEntityRequest
+	2,  // 17: reprise.v1.PreviewService.PreviewChange:output_type -> reprise.v1.Preview
+	2,  // 18: reprise.v1.PreviewService.PreviewRetry:output_type -> reprise.v1.Preview
+	2,  // 19: reprise.v1.PreviewService.PreviewFork:output_type -> reprise.v1.Preview
+	4,  // 20: reprise.v1.PreviewService.GetRefusals:output_type -> reprise.v1.GetRefusalsResponse
+	6,  // 21: reprise.v1.PreviewService.DescribeEntity:output_type -> reprise.v1.EntityDetail
+	17, // [17:22] is the sub-list for method output_type
+	12, // [12:17] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_preview_proto_init() }
@@ -866,7 +882,9 @@ func file_reprise_v1_preview_proto_init() {
 	}
 	file_reprise_v1_causes_proto_init()
 	file_reprise_v1_entities_proto_init()
+	file_reprise_v1_fork_proto_init()
 	file_reprise_v1_jobs_proto_init()
+	file_reprise_v1_plan_proto_init()
 	file_reprise_v1_preview_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

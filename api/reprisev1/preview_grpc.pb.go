@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	PreviewService_PreviewChange_FullMethodName  = "/reprise.v1.PreviewService/PreviewChange"
 	PreviewService_PreviewRetry_FullMethodName   = "/reprise.v1.PreviewService/PreviewRetry"
+	PreviewService_PreviewFork_FullMethodName    = "/reprise.v1.PreviewService/PreviewFork"
 	PreviewService_GetRefusals_FullMethodName    = "/reprise.v1.PreviewService/GetRefusals"
 	PreviewService_DescribeEntity_FullMethodName = "/reprise.v1.PreviewService/DescribeEntity"
 )
@@ -38,6 +39,8 @@ type PreviewServiceClient interface {
 	PreviewChange(ctx context.Context, in *PreviewChangeRequest, opts ...grpc.CallOption) (*Preview, error)
 	// PreviewRetry says what RepairService.RetryActivity would do.
 	PreviewRetry(ctx context.Context, in *PreviewRetryRequest, opts ...grpc.CallOption) (*Preview, error)
+	// PreviewFork says what ForkService.ForkInstance would do.
+	PreviewFork(ctx context.Context, in *ForkInstanceRequest, opts ...grpc.CallOption) (*Preview, error)
 	// GetRefusals says which actions of jobs the status of an orchestration or the caller's role rules out.
 	GetRefusals(ctx context.Context, in *GetRefusalsRequest, opts ...grpc.CallOption) (*GetRefusalsResponse, error)
 	// DescribeEntity returns an entity with its lock, its waiting operations and its failed signals.
@@ -66,6 +69,16 @@ func (c *previewServiceClient) PreviewRetry(ctx context.Context, in *PreviewRetr
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Preview)
 	err := c.cc.Invoke(ctx, PreviewService_PreviewRetry_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *previewServiceClient) PreviewFork(ctx context.Context, in *ForkInstanceRequest, opts ...grpc.CallOption) (*Preview, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Preview)
+	err := c.cc.Invoke(ctx, PreviewService_PreviewFork_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +116,8 @@ type PreviewServiceServer interface {
 	PreviewChange(context.Context, *PreviewChangeRequest) (*Preview, error)
 	// PreviewRetry says what RepairService.RetryActivity would do.
 	PreviewRetry(context.Context, *PreviewRetryRequest) (*Preview, error)
+	// PreviewFork says what ForkService.ForkInstance would do.
+	PreviewFork(context.Context, *ForkInstanceRequest) (*Preview, error)
 	// GetRefusals says which actions of jobs the status of an orchestration or the caller's role rules out.
 	GetRefusals(context.Context, *GetRefusalsRequest) (*GetRefusalsResponse, error)
 	// DescribeEntity returns an entity with its lock, its waiting operations and its failed signals.
@@ -122,6 +137,9 @@ func (UnimplementedPreviewServiceServer) PreviewChange(context.Context, *Preview
 }
 func (UnimplementedPreviewServiceServer) PreviewRetry(context.Context, *PreviewRetryRequest) (*Preview, error) {
 	return nil, status.Error(codes.Unimplemented, "method PreviewRetry not implemented")
+}
+func (UnimplementedPreviewServiceServer) PreviewFork(context.Context, *ForkInstanceRequest) (*Preview, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewFork not implemented")
 }
 func (UnimplementedPreviewServiceServer) GetRefusals(context.Context, *GetRefusalsRequest) (*GetRefusalsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetRefusals not implemented")
@@ -186,6 +204,24 @@ func _PreviewService_PreviewRetry_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PreviewService_PreviewFork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForkInstanceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PreviewServiceServer).PreviewFork(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PreviewService_PreviewFork_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PreviewServiceServer).PreviewFork(ctx, req.(*ForkInstanceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _PreviewService_GetRefusals_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetRefusalsRequest)
 	if err := dec(in); err != nil {
@@ -236,6 +272,10 @@ var PreviewService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PreviewRetry",
 			Handler:    _PreviewService_PreviewRetry_Handler,
+		},
+		{
+			MethodName: "PreviewFork",
+			Handler:    _PreviewService_PreviewFork_Handler,
 		},
 		{
 			MethodName: "GetRefusals",

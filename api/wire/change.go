@@ -15,7 +15,7 @@ func Change(m *reprisev1.Change) history.Change {
 	}
 	return history.Change{
 		Action: action, Reason: m.GetReason(), Recursive: m.GetRecursive(),
-		Event: m.GetEvent(), Data: Payload(m.GetData()), NewIDs: m.GetNewIds(), Undone: undone,
+		Event: m.GetEvent(), Data: Payload(m.GetData()), NewIDs: m.GetNewIds(), Undone: undone, Guard: Guard(m.GetGuard()),
 	}
 }
 
@@ -26,7 +26,7 @@ func FromChange(c history.Change) *reprisev1.Change {
 	}
 	return &reprisev1.Change{
 		Action: string(c.Action), Reason: c.Reason, Recursive: c.Recursive,
-		Event: c.Event, Data: FromPayload(c.Data), NewIds: c.NewIDs, Undone: text(string(c.Undone)),
+		Event: c.Event, Data: FromPayload(c.Data), NewIds: c.NewIDs, Undone: text(string(c.Undone)), Guard: FromGuard(c.Guard),
 	}
 }
 

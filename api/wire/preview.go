@@ -7,7 +7,7 @@ import (
 
 // FromPreview returns the wire form of a preview.
 func FromPreview(p history.Preview) *reprisev1.Preview {
-	m := &reprisev1.Preview{Refusal: text(p.Refusal), MoreRunAgain: int64(p.MoreRunAgain), Incomplete: p.Incomplete}
+	m := &reprisev1.Preview{Refusal: text(p.Refusal), MoreRunAgain: int64(p.MoreRunAgain), Incomplete: p.Incomplete, Plan: FromPlan(p.Plan)}
 	for _, sentence := range p.Consequences {
 		m.Consequences = append(m.Consequences, text(sentence))
 	}
@@ -25,6 +25,7 @@ func FromPreview(p history.Preview) *reprisev1.Preview {
 // Preview is the inverse of [FromPreview].
 func Preview(m *reprisev1.Preview) history.Preview {
 	p := history.Preview{Refusal: m.GetRefusal(), Consequences: m.GetConsequences(), MoreRunAgain: int(m.GetMoreRunAgain()), Incomplete: m.GetIncomplete()}
+	p.Plan = Plan(m.GetPlan())
 	for _, s := range m.GetUndone() {
 		p.Undone = append(p.Undone, history.UndoneStep{Instance: history.InstanceID(s.GetInstanceId()), Step: s.GetStep()})
 	}
