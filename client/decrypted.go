@@ -80,7 +80,7 @@ func opening(c *envelope.Codec) conversion {
 // for a termination, which nodes put into their own texts.
 func holdsPayload(f protoreflect.FieldDescriptor) bool {
 	switch f.Name() {
-	case "input", "result", "data", "progress", "state", "serialized_state", "custom_status":
+	case "input", "new_input", "result", "data", "progress", "state", "serialized_state", "custom_status":
 		return true
 	case "output":
 		return f.ContainingMessage().Name() != "TerminateRequest"

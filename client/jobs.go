@@ -25,9 +25,12 @@ type Job struct {
 	Created   time.Time
 	Completed time.Time // zero: it has not ended
 	// Matched is how many orchestrations matched when the job was started. Skipped ones were gone when
-	// their turn came, or had another status. Failures describes the first of those that Failed.
+	// their turn came, had another status, or were changed with their parents.
+	// Failures describes the first of those that Failed.
 	Matched, Done, Skipped, Failed int64
 	Failures                       []string
+	// Plans say why the first rewinds were refused. Each has its objections, and the first steps that need a decision.
+	Plans map[history.InstanceID]*history.Plan
 	// Error is why the job ended early.
 	Error string
 }
@@ -51,6 +54,9 @@ func Exactly(n int) JobOption {
 // many; see [AnyNumber] and [Exactly].
 func (c *Client) StartJob(ctx context.Context, f Filter, change Change, opts ...JobOption) (id string, matched int64, err error) {
 	if err := c.checkFilter(ctx, f); err != nil {
+		return "", 0, err
+	}
+	if err := c.checkGuard(ctx, change.Guard); err != nil {
 		return "", 0, err
 	}
 	req := &reprisev1.StartJobRequest{Filter: wire.FromFilter(f), Change: wire.FromChange(change)}
@@ -100,9 +106,16 @@ func (c *Client) CancelJob(ctx context.Context, id string) error {
 }
 
 func jobFromWire(m *reprisev1.Job) Job {
-	return Job{
+	j := Job{
 		ID: m.GetId(), Filter: wire.Filter(m.GetFilter()), Change: wire.Change(m.GetChange()), Caller: m.GetCaller(),
 		Status: history.Status(m.GetStatus()), Created: wire.Time(m.GetCreated()), Completed: wire.Time(m.GetCompleted()),
 		Matched: m.GetMatched(), Done: m.GetDone(), Skipped: m.GetSkipped(), Failed: m.GetFailed(), Failures: m.GetFailures(), Error: m.GetError(),
 	}
+	for id, plan := range m.GetPlans() {
+		if j.Plans == nil {
+			j.Plans = make(map[history.InstanceID]*history.Plan)
+		}
+		j.Plans[history.InstanceID(id)] = wire.Plan(plan)
+	}
+	return j
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -14,11 +15,25 @@ import (
 // If the change is not possible, would change nothing, or needs another role, the preview has a refusal; that is
 // not an error. The error is [ErrNotFound] if there is no such instance.
 func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Change) (history.Preview, error) {
+	if err := c.checkGuard(ctx, change.Guard); err != nil {
+		return history.Preview{}, err
+	}
 	what := c.reads(id, "preview", "preview %s of %q", change.Action, id)
 	what.long = change.Action == history.Rewind || change.Recursive // it reads a tree
 	req := &reprisev1.PreviewChangeRequest{InstanceId: string(id), Change: wire.FromChange(change)}
 	m, err := ask(ctx, c, what, reprisev1.NewPreviewServiceClient, reprisev1.PreviewServiceClient.PreviewChange, req)
-	return wire.Preview(m), err
+	p := wire.Preview(m)
+	return p, cmp.Or(err, c.openFailures(ctx, p.Plan))
+}
+
+// PreviewFork is like [Client.Preview] for [Client.ForkWith]. A node of release 0.5 answers with [ErrNotSupported].
+func (c *Client) PreviewFork(ctx context.Context, id history.InstanceID, event int, o ForkOptions) (history.Preview, error) {
+	what := c.reads(id, "preview", "preview fork of %q", id)
+	what.long = true // it reads the whole history
+	req := &reprisev1.ForkInstanceRequest{InstanceId: string(id), Event: int64(event), NewInstanceId: string(o.ID), Undone: string(o.Undone)}
+	m, err := ask(ctx, c, what, reprisev1.NewPreviewServiceClient, reprisev1.PreviewServiceClient.PreviewFork, req)
+	p := wire.Preview(m)
+	return p, cmp.Or(err, c.openFailures(ctx, p.Plan))
 }
 
 // PreviewRetry is like [Client.Preview] for [Client.RetryNow].

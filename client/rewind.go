@@ -27,15 +27,28 @@ type RewindOptions struct {
 	Guard *history.Guard
 }
 
-// RewindWith is [Client.Rewind] with a choice for undone steps.
+// RewindWith is [Client.Rewind] with a choice for undone steps, and with decisions. An instance that still claims its
+// steps after a guarded rewind gets the decisions, and is tried again. [Client.Preview] has the plan, also of a refusal.
+// With a guard, the error is [ErrNotSupported] below format level 7.
 func (c *Client) RewindWith(ctx context.Context, id history.InstanceID, o RewindOptions) error {
+	if err := c.checkGuard(ctx, o.Guard); err != nil {
+		return err
+	}
 	if err := c.checkRedo(ctx, id, o.Undone); err != nil {
 		return err
 	}
-	req := &durabletask.RewindInstanceRequest{InstanceId: string(id), Reason: wire.FromText(o.Reason), Undone: string(o.Undone)}
+	req := &durabletask.RewindInstanceRequest{InstanceId: string(id), Reason: wire.FromText(o.Reason), Undone: string(o.Undone), Guard: wire.FromGuard(o.Guard)}
 	what := c.changes(id, "rewind", "rewind %q", id)
 	_, err := ask(ctx, c, what, durabletask.NewTaskHubSidecarServiceClient, durabletask.TaskHubSidecarServiceClient.RewindInstance, req)
 	return err
+}
+
+// checkGuard fails if any node may be of a release that would ignore the guard.
+func (c *Client) checkGuard(ctx context.Context, g *history.Guard) error {
+	if g == nil {
+		return nil
+	}
+	return c.needsLevel(ctx, history.EditionLevel, "a guarded rewind")
 }
 
 // checkRedo fails if the node is of a release that would ignore the choice, and keep the undone steps. Such a node

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/reprise-run/reprise/cluster/internal/family"
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -28,10 +30,7 @@ type ForkRequest struct {
 // Fork starts a fork. It returns the position of the last event that the fork has, when all of it is
 // committed. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.History] and [leader.Leader.Fork].
 func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err error) {
-	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a fork"); err != nil {
-		return 0, err
-	}
-	if err := n.checkChoice(ctx, req.Undone); err != nil {
+	if err := n.checkFork(ctx, req); err != nil {
 		return 0, err
 	}
 	fork := leader.ForkRequest{
@@ -39,7 +38,7 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 	}
 	var read longRead
 	defer read.give()
-	if event, err = n.past(ctx, req, &read, &fork); err != nil {
+	if event, err = n.past(ctx, req, &read, &fork, nil); err != nil {
 		// An earlier copy of the request may have started the fork, and the other instance has changed since.
 		// Without a past, the leader only gives the answer that it remembers.
 		fork.Past, fork.Payloads = nil, nil
@@ -53,13 +52,64 @@ func (n *Node) Fork(ctx context.Context, req ForkRequest) (event int64, err erro
 	return event, err
 }
 
+func (n *Node) checkFork(ctx context.Context, req ForkRequest) error {
+	if err := n.layouts.NeedsLevel(layout.ManagementLevel, "a fork"); err != nil {
+		return err
+	}
+	return n.checkChoice(ctx, req.Undone, nil)
+}
+
+// PreviewFork says what [Node.Fork] would do. It changes nothing. req.As may be empty.
+// Errors: [ErrNeedsUpgrade], [leader.ErrNotFound], [leader.ErrInvalid].
+func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Preview, err error) {
+	if err := n.checkFork(ctx, req); err != nil {
+		return p, err
+	}
+	var read longRead
+	defer read.give()
+	var fork leader.ForkRequest
+	event, err := n.past(ctx, req, &read, &fork, &p)
+	if err == nil {
+		_, err = partition.ReadForkOf(fork.Past, fork.Payloads, req.Instance.ID) // the checks of the fork's leader
+	}
+	if err == nil && req.As != "" {
+		err = n.checkFreeID(ctx, leader.InstanceRef{Hub: req.Instance.Hub, ID: req.As})
+	}
+	switch {
+	case errors.Is(err, leader.ErrNotForkable), errors.Is(err, leader.ErrExists):
+		p.Refusal = preview.Sentences(err.Error())
+	case err != nil:
+		return history.Preview{}, err
+	case n.freezeState().Stage != freeze.Thawed:
+		p.Refusal = preview.Sentences(leader.ErrFrozen.Error())
+	default:
+		p.Consequences = []string{
+			fmt.Sprintf("A new orchestration begins with the first %d events of this one, which stays as it is.", event),
+			"Its effects are real, and its steps have new idempotency keys.",
+			"Both share the steps that had finished by then. If one undoes such a step, the other does not learn of it.",
+		}
+	}
+	return p, nil
+}
+
+func (n *Node) checkFreeID(ctx context.Context, ref leader.InstanceRef) error {
+	if err := history.ValidateOrchestrationID(ref.ID); err != nil {
+		return err
+	}
+	_, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err == nil {
+		return fmt.Errorf("%w: %q; choose another ID for the fork", leader.ErrExists, ref.ID)
+	}
+	return family.UnlessGone(err)
+}
+
 // maxForkBytes is the longest history with which a fork can begin, in stored bytes. It travels in one message.
 const maxForkBytes = 32 << 20
 
 // past gives a fork the episodes with which it begins, and returns the position of their last event.
 // These are all that end at req.Event or before, without the end of the orchestration. To redo undone steps, they
-// may be fewer.
-func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *leader.ForkRequest) (events int64, err error) {
+// may be fewer. dry gets the plan, unless it is nil.
+func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *leader.ForkRequest, dry *history.Preview) (events int64, err error) {
 	if req.Event < 1 {
 		return 0, fmt.Errorf("%w: there is no event %d; the first one is 1", leader.ErrInvalid, req.Event)
 	}
@@ -121,7 +171,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 			hasPlace = partition.HoldsPlaceAfter(episode, hasPlace)
 			ends = append(ends, end{seen, len(fork.Payloads), hasPlace})
 		}
-		if seen >= req.Event && (!checks || page.NextEpisode == 0) {
+		if seen >= req.Event && (!checks && dry == nil || page.NextEpisode == 0) {
 			break
 		}
 		if page.NextEpisode == 0 {

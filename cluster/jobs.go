@@ -1,12 +1,16 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/family"
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/jobs"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -44,7 +48,7 @@ func (n *Node) StartJob(ctx context.Context, r JobRequest) (matched int64, err e
 	if r.Filter, err = r.Change.Fitting(r.Filter); err != nil {
 		return 0, fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if err := n.checkChoice(ctx, r.Change.Undone); err != nil {
+	if err := n.checkChoice(ctx, r.Change.Undone, r.Change.Guard); err != nil {
 		return 0, err
 	}
 	if r.Filter.Created.To.IsZero() || r.Filter.Created.To.After(r.Identity.Sent) {
@@ -116,10 +120,44 @@ type jobRunner struct{ node *Node }
 
 func (r *jobRunner) Page(ctx context.Context, j jobs.Job, after string, limit int) (ids []history.InstanceID, next string, err error) {
 	list, err := r.node.Instances(ctx, InstancesQuery{Hub: j.Hub, Filter: j.Filter, Limit: limit, Cursor: after})
+	if err == nil && j.Change.Action == history.Rewind && r.node.layouts.AtLevel(history.EffectsLevel) {
+		list.Instances, err = r.node.trees.LeaveToParents(ctx, r.bulkRewind(reprise.Attempt(ctx).Instance, j), list.Instances)
+	}
 	for _, in := range list.Instances {
 		ids = append(ids, in.Ref.ID)
 	}
 	return ids, list.Cursor, err
+}
+
+// changeTimeout is how long a job waits for one instance, before it tries again.
+const changeTimeout = 30 * time.Second
+
+func (r *jobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRewind {
+	return family.BulkRewind{ID: id, Filter: j.Filter, Reaches: func(ctx context.Context, ref leader.InstanceRef) ([]history.InstanceID, error) {
+		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+		defer cancel()
+		plan, err := r.node.planRewind(ctx, ref, j.Change.Undone, j.Change.Guard)
+		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
+			return nil, err
+		}
+		return plan.Reached, nil // the job reports any other error when it comes to this instance
+	}}
+}
+
+// refusedRewind returns [jobs.ErrSkipped] instead of a refusal if the instance needs no rewind of its own any more.
+func (r *jobRunner) refusedRewind(ctx context.Context, c history.Change, ref leader.InstanceRef, refusal error) error {
+	in, err := r.node.Status(ctx, leader.StatusRequest{Instance: ref})
+	if err != nil {
+		return err
+	}
+	if !preview.Fits(c, leader.Forecast{Instance: in}) {
+		return jobs.ErrSkipped
+	}
+	follows, err := r.node.trees.ParentWentFirst(ctx, in)
+	if follows {
+		return jobs.ErrSkipped
+	}
+	return cmp.Or(err, refusal)
 }
 
 // change does to one instance what a job does to many, except for a purge.
@@ -140,7 +178,7 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 	case history.Resume:
 		return n.Resume(ctx, leader.ResumeRequest{Instance: of, Reason: c.Reason, Identity: who})
 	case history.Rewind:
-		return n.Rewind(ctx, leader.RewindRequest{Instance: of, Undone: c.Undone, Reason: c.Reason, Identity: who})
+		return n.Rewind(ctx, leader.RewindRequest{Instance: of, Undone: c.Undone, Guard: c.Guard, Reason: c.Reason, Identity: who})
 	case history.Restart:
 		execution := history.ExecutionID(who.ID) // the same if the request is repeated
 		as := of.ID
@@ -159,7 +197,7 @@ func (n *Node) change(ctx context.Context, c history.Change, of leader.InstanceR
 
 func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader.InstanceRef, identity leader.RequestIdentity) (below int64, err error) {
 	identity.ByActivity = true
-	timeout := 30 * time.Second
+	timeout := changeTimeout
 	if c.Recursive { // another attempt would walk and search the tree from its beginning
 		timeout = 10 * time.Minute
 	}
@@ -180,13 +218,17 @@ func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader
 		case <-ctx.Done():
 		}
 	}
+	if errors.Is(err, leader.ErrNotRewindable) {
+		err = r.refusedRewind(ctx, c, instance, err)
+	}
 	return 0, jobError(ctx, err)
 }
 
 // jobError says what the error of a change means for a job.
 func jobError(ctx context.Context, err error) error {
 	switch {
-	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale):
+	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale),
+		errors.Is(err, leader.ErrReplaced):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
 		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), ctx.Err() != nil && err != nil:

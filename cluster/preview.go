@@ -23,7 +23,7 @@ func (n *Node) Preview(ctx context.Context, ref leader.InstanceRef, c history.Ch
 	if ref.ID.IsEntity() && c.Action == history.Purge {
 		return n.previewEntityPurge(ctx, ref)
 	}
-	return n.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone})
+	return n.preview(ctx, c, leader.ForecastRequest{Instance: ref, Action: c.Action, Event: c.Event, NewID: c.NewIDs, Undone: c.Undone, Guard: c.Guard})
 }
 
 // PreviewRetry says what [Node.RetryNow] would do. Error: [leader.ErrNotFound].
@@ -64,7 +64,7 @@ func validatePreview(c history.Change) error {
 }
 
 func (n *Node) preview(ctx context.Context, c history.Change, req leader.ForecastRequest) (history.Preview, error) {
-	if err := n.checkChoice(ctx, c.Undone); err != nil {
+	if err := n.checkChoice(ctx, c.Undone, c.Guard); err != nil {
 		return history.Preview{}, err
 	}
 	exact, read := n.layouts.AtLevel(layout.ConsoleLevel), n.forecast
@@ -81,17 +81,18 @@ func (n *Node) preview(ctx context.Context, c history.Change, req leader.Forecas
 	if c.Action == history.Terminate && c.Recursive && n.layouts.AtLevel(layout.ManagementLevel) {
 		return n.trees.PreviewTerminate(ctx, c, f)
 	}
+	if c.Action == history.Rewind && exact && preview.Fits(c, f) {
+		plan, err := preview.Rewind(ctx, f, c.Undone, c.Guard, n.rewindSource())
+		return plan.Preview, err
+	}
 	if text := n.refusalOf(c, f); text != "" {
-		return history.Preview{Refusal: text, Undone: f.Rewind.Undone}, nil
+		return history.Preview{Refusal: text}, nil
 	}
 	switch {
 	case c.Action == history.Purge:
 		return n.trees.PreviewPurge(ctx, f.Instance, c.Recursive, n.hubSettings(f.Instance.Ref.Hub).Archive != "")
 	case !exact && (c.Action == history.RetryNow || c.Action == history.Rewind):
 		return preview.Rough(c.Action), nil
-	case c.Action == history.Rewind:
-		plan, err := preview.Rewind(ctx, f, c.Undone, n.rewindSource())
-		return plan.Preview, err
 	}
 	return preview.Of(c, f), nil
 }

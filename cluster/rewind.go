@@ -1,14 +1,17 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/cluster/internal/route"
 	"github.com/reprise-run/reprise/cluster/layout"
+	"github.com/reprise-run/reprise/cluster/remotecode"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -16,43 +19,62 @@ import (
 )
 
 // Rewind lets an instance that has failed run on from before its failure. It returns when that is
-// committed. Errors: [ErrNeedsUpgrade], and those of [leader.Leader.Rewind].
-func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) error {
-	if err := n.checkChoice(ctx, req.Undone); err != nil {
+// committed. An instance that still claims its steps gets the decisions. Errors: [ErrNeedsUpgrade], and those of
+// [leader.Leader.Rewind].
+func (n *Node) Rewind(ctx context.Context, req leader.RewindRequest) (err error) {
+	if err := n.checkChoice(ctx, req.Undone, req.Guard); err != nil {
 		return err
 	}
+	var plan preview.RewindPlan
 	if !n.layouts.AtLevel(layout.EffectsLevel) {
 		req.Undone = ""
-	} else if plan, err := n.planRewind(ctx, req.Instance, req.Undone); err == nil {
+	} else if plan, err = n.planRewind(ctx, req.Instance, req.Undone, req.Guard); err == nil {
 		req.Found = plan.Found // only the leader may refuse: it may have done an earlier copy of the request
 	} else if !errors.Is(err, leader.ErrNotFound) {
 		return err
 	}
-	_, err := route.Rewind.Invoke(ctx, n.router, req)
+	_, err = route.Rewind.Invoke(ctx, n.router, req)
+	if errors.Is(err, leader.ErrNotRewindable) && n.layouts.AtLevel(history.EditionLevel) { // jobs store the plan
+		return preview.Refused(err, plan.Plan)
+	}
 	return err
 }
 
-// checkChoice refuses a choice for undone steps that the cluster does not know.
-func (n *Node) checkChoice(ctx context.Context, choice history.Undone) error {
-	if err := choice.Validate(); err != nil {
+// checkChoice refuses a choice for undone steps or a guard that the cluster does not know.
+func (n *Node) checkChoice(ctx context.Context, choice history.Undone, guard *history.Guard) error {
+	if err := cmp.Or(choice.Validate(), guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", leader.ErrInvalid, err)
 	}
-	if err := n.router.AwaitLayout(ctx); err != nil || choice.Choice() != history.RedoUndone {
+	switch err := n.router.AwaitLayout(ctx); {
+	case err != nil:
 		return err
+	case guard != nil:
+		return n.layouts.NeedsLevel(history.EditionLevel, "a guarded rewind")
+	case choice.Choice() == history.RedoUndone:
+		return n.layouts.NeedsLevel(layout.EffectsLevel, "redoing undone steps")
 	}
-	return n.layouts.NeedsLevel(layout.EffectsLevel, "redoing undone steps")
+	return nil
 }
 
-func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice history.Undone) (preview.RewindPlan, error) {
-	root, err := n.forecast(ctx, leader.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice})
+func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice history.Undone, guard *history.Guard) (preview.RewindPlan, error) {
+	root, err := n.forecast(ctx, leader.ForecastRequest{Instance: ref, Action: history.Rewind, Undone: choice, Guard: guard})
 	if err != nil {
 		return preview.RewindPlan{}, err
 	}
-	return preview.Rewind(ctx, root, choice, n.rewindSource())
+	return preview.Rewind(ctx, root, choice, guard, n.rewindSource())
 }
 
 func (n *Node) rewindSource() preview.Source {
-	return preview.Source{Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, Displacement: n.displacement}
+	return preview.Source{
+		Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, Displacement: n.displacement, OnlyOldWorkers: n.onlyOldWorkers,
+	}
+}
+
+// onlyOldWorkers implements [preview.Source].OnlyOldWorkers.
+func (n *Node) onlyOldWorkers(in leader.Instance) bool {
+	work := history.WorkOf(in.Ref.Hub, in.Name, in.Version)
+	workers := n.goWorkersOf(work)
+	return !in.OnWorker && !n.nodesBind(work) && len(workers) > 0 && !slices.ContainsFunc(workers, remotecode.CanGuard)
 }
 
 // undoneAbove implements [preview.Source].UndoneAbove.
@@ -164,7 +186,7 @@ func (n *Node) noteRewindObstacles(ctx context.Context, ref leader.InstanceRef, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
-	if plan, err := n.planRewind(ctx, ref, history.KeepUndone); err == nil {
+	if plan, err := n.planRewind(ctx, ref, history.KeepUndone, nil); err == nil {
 		f.Undone, f.Displaced, f.MissingChild = plan.Undone, plan.Displaced, plan.MissingChild
 		f.Dated, f.Handled, f.Unrepeatable = plan.Refused.Dated, plan.Refused.Handled, plan.Refused.Unrepeatable
 		f.NeedsRepeats = plan.Refused.NeedsRepeats

@@ -48,7 +48,7 @@ const maxCheckedRewinds = 1000
 
 // countUndone says how many of the instances of a bulk rewind have undone steps, or steps that might act twice.
 func (p *plan) countUndone(ctx context.Context, v *visit, f history.Filter, chosen history.Undone, total int64) error {
-	n, err := bulkrewind.Count(ctx, v.client, f, chosen, maxCheckedRewinds)
+	n, err := bulkrewind.Count(ctx, v.client, f, history.Change{Action: history.Rewind, Undone: chosen}, maxCheckedRewinds)
 	if chosen.AllowsRepeats() {
 		p.Danger, p.Consequences = true, append(p.Consequences, "Repeats are allowed, so a step that has had its effect may have it again.")
 	} else if n.NeedRepeats > 0 {

@@ -73,7 +73,7 @@ func TestChildAloneDoesNotShipWhatWasRefunded(t *testing.T) {
 		}
 		w.fails(kioskOrder, "pay")
 		w.breaks()
-		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, "", 0); err != nil || n != (bulkrewind.Result{Checked: 3, Undone: 2, Refused: 2}) {
+		if n, err := bulkrewind.Count(t.Context(), w.Client(), client.Filter{}, client.Change{Action: history.Rewind}, 0); err != nil || n.Checked != 3 || n.Undone != 2 || n.Refused != 2 || n.NeedRepeats != 0 {
 			t.Errorf("dry run: %+v, %v", n, err)
 		}
 		w.ends("back", rewind("back", ""), history.Completed, "-pay")

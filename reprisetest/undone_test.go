@@ -344,7 +344,7 @@ func TestRemovedStepsStayVisible(t *testing.T) {
 			t.Errorf("why: %+v, %v", answer, err)
 		}
 		for choice, refused := range map[history.Undone]int64{"": 1, history.RedoUndone: 0} {
-			if n, err := bulkrewind.Count(ctx, c, client.Filter{}, choice, 0); err != nil || n != (bulkrewind.Result{Checked: 1, Undone: 1, Refused: refused}) {
+			if n, err := bulkrewind.Count(ctx, c, client.Filter{}, client.Change{Action: history.Rewind, Undone: choice}, 0); err != nil || n.Checked != 1 || n.Undone != 1 || n.Refused != refused || n.NeedRepeats != 0 {
 				t.Errorf("dry run with %q: %+v, %v", choice, n, err)
 			}
 		}

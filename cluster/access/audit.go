@@ -20,7 +20,7 @@ type Subject struct {
 	Schedule string `json:"schedule,omitempty"`
 	Queue    string `json:"queue,omitempty"`
 	Limiter  string `json:"limiter,omitempty"`
-	Change   string `json:"change,omitempty"` // what the call does to the queue or limiter
+	Change   string `json:"change,omitempty"` // what the call does to the queue or limiter, or the choices for a rewind
 }
 
 // Record is a line of the audit log. Programs read it, so names never change.
@@ -46,6 +46,8 @@ const (
 	auditFiles = 7
 	// maxAuditText limits the texts of callers in a record.
 	maxAuditText = 256
+	// maxAuditChange has room for all decisions of a rewind, even if each byte is escaped.
+	maxAuditChange = 9 << 10
 )
 
 // auditLog writes records. It is safe for concurrent use. A nil auditLog drops them.
@@ -108,9 +110,10 @@ func (a *auditLog) add(r Record) {
 	if a == nil {
 		return
 	}
-	for _, text := range []*string{&r.Call, &r.TaskHub, &r.Instance, &r.Node, &r.Job, &r.Schedule, &r.Queue, &r.Limiter, &r.Change} {
+	for _, text := range []*string{&r.Call, &r.TaskHub, &r.Instance, &r.Node, &r.Job, &r.Schedule, &r.Queue, &r.Limiter} {
 		*text = strings.ToValidUTF8((*text)[:min(len(*text), maxAuditText)], "")
 	}
+	r.Change = strings.ToValidUTF8(r.Change[:min(len(r.Change), maxAuditChange)], "")
 	if a.path == "" {
 		a.log.Info("audit", "caller", r.Caller, "address", r.Address, "call", r.Call, "task-hub", r.TaskHub,
 			"instance", r.Instance, "node", r.Node, "job", r.Job, "queue", r.Queue, "limiter", r.Limiter, "change", r.Change,

@@ -35,6 +35,11 @@ x-shared:
   - &top {name: top, in: query, schema: {type: integer, minimum: 0, default: 100}, description: The size limit of a page.}
   - &reason {name: reason, in: query, schema: {type: string}, description: A text for the history.}
   - &undone {name: undone, in: query, schema: {type: string, enum: [redo, keep]}, description: What happens to steps that a saga has undone. Without it such a rewind is refused.}
+  - &from {name: from, in: query, schema: {type: string}, description: The number or the name of the failed step or expired wait to which the run goes back.}
+  - &runAgain {name: run-again, in: query, schema: &texts {type: array, items: {type: string}}, description: Failed or undone steps that run without waiting for later steps.}
+  - &keepFailure {name: keep-failure, in: query, schema: *texts, description: Steps that keep their failure.}
+  - &keepResult {name: keep-result, in: query, schema: *texts, description: Steps that keep their result even with another input.}
+  - &ignore {name: ignore, in: query, schema: *texts, description: Steps without which the run may go on. They act again if their input changes.}
   - &restartWithNewInstanceId {name: restartWithNewInstanceId, in: query, schema: {type: boolean, default: true}, description: Keep the old instance.}
   - &lastOperationTimeFrom {name: lastOperationTimeFrom, in: query, schema: {type: string, format: date-time}, description: Changed at or after this time.}
   - &lastOperationTimeTo {name: lastOperationTimeTo, in: query, schema: {type: string, format: date-time}, description: Changed before this time.}
@@ -79,6 +84,10 @@ x-shared:
     <<: *signaled
     "404": *missing
     "410": {description: The instance has ended., content: *problem}
+  - &previewed
+    <<: *errors
+    "200": {description: "What the rewind would do, or why it would be refused.", content: {application/json: {schema: {$ref: "#/components/schemas/RewindPreview"}}}}
+    "404": *missing
   - &byToken
     <<: *errors
     "200": {description: It is committed., content: *json}
@@ -237,6 +246,25 @@ paths:
       x-role: operate
       parameters: [*instanceId, *taskHub, *connection, *reason, *undone]
       responses: *steered
+    get:
+      operationId: previewRewind
+      summary: Read the plan of a rewind
+      x-role: read
+      parameters: [*instanceId, *taskHub, *connection, *undone]
+      responses: *previewed
+  /instances/{instanceId}/rewind/guarded:
+    post:
+      operationId: rewindGuarded
+      summary: Rewind a failed instance with a guard, or decide for a rewound one
+      x-role: operate
+      parameters: [*instanceId, *taskHub, *connection, *reason, *undone, *from, *runAgain, *keepFailure, *keepResult, *ignore]
+      responses: *steered
+    get:
+      operationId: previewGuardedRewind
+      summary: Read the plan of a guarded rewind
+      x-role: read
+      parameters: [*instanceId, *taskHub, *connection, *undone, *from, *runAgain, *keepFailure, *keepResult, *ignore]
+      responses: *previewed
   /instances/{instanceId}/restart:
     post:
       operationId: restart
@@ -333,6 +361,45 @@ components:
       properties:
         message: {type: string}
         reason: {type: string}
+    RewindPreview:
+      type: object
+      properties:
+        refusal: {type: string, description: Absent if the rewind is possible.}
+        consequences: *texts
+        incomplete: {type: boolean, description: More may run again than the plan says.}
+        plan: {$ref: "#/components/schemas/Plan"}
+    Plan:
+      type: object
+      description: Its codes are stable. Later releases may add more.
+      properties:
+        guarded: {type: boolean}
+        stage: {type: string, description: "proposed, claiming or parked."}
+        point: {type: string, example: failed-step}
+        from: {type: integer, description: The step to which the run goes back.}
+        steps: {type: array, items: {$ref: "#/components/schemas/PlannedStep"}}
+        moreSteps: {type: integer}
+        objections: {<<: *texts, description: Why the rewind is refused.}
+        unused: {type: array, description: Decisions that apply to no step., items: {type: object, properties: {choice: {type: string}, step: {type: string}}}}
+    PlannedStep:
+      type: object
+      properties:
+        instanceId: {type: string}
+        number: {type: integer, description: It is -1 for a new step.}
+        kind: {type: string, example: activity}
+        name: {type: string, description: The name for a decision.}
+        target: {type: string, description: The child or the receiver.}
+        before: {type: string, example: failed}
+        failure: {type: string}
+        after: {type: integer, description: The failed step that it has followed.}
+        plan: {type: string, description: "keep, run or decide."}
+        reason: {type: string, example: same-key}
+        awaits: {type: integer, description: The first step that must be settled before it runs.}
+        choices: {<<: *texts, description: The parameters that would change its plan.}
+        mayBeFrom: {type: boolean}
+        input: {description: The old input if the code asks with another.}
+        newInput: {}
+        excerpt: {type: boolean, description: The inputs have only the part around the first difference.}
+        newTarget: {type: string}
     Links:
       type: object
       properties:

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
 )
 
@@ -83,7 +84,7 @@ func TestDescriptionHasTheRoutes(t *testing.T) {
 func TestDescriptionHasTheFields(t *testing.T) {
 	for name, body := range map[string]any{
 		"Problem": problem{}, "Links": links{}, "Status": instanceStatus{}, "Event": event{}, "Purged": purged{}, "Entity": entityStatus{},
-		"Stream": eventjson.Stream{},
+		"Stream": eventjson.Stream{}, "RewindPreview": rewindPreview{}, "Plan": history.Plan{}, "PlannedStep": history.PlannedStep{},
 	} {
 		var want []string
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(body)) {

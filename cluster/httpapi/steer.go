@@ -30,13 +30,6 @@ func (h *Handler) resume(ctx context.Context, c *call) (answer, error) {
 	return accepted, h.node.Resume(ctx, leader.ResumeRequest{Instance: c.ref, Reason: c.reason()})
 }
 
-func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
-	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
-		return answer{}, err
-	}
-	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: history.Undone(c.query.text("undone"))})
-}
-
 func (c *call) reason() string { return c.query.text("reason") }
 
 // refuseEnded returns [leader.ErrEnded] if the instance has ended. It may still end before the change

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -39,6 +41,8 @@ type Progress struct {
 	Below int64 `json:",omitempty"`
 	// Failures are the first ones, for people.
 	Failures []string `json:",omitempty"`
+	// Plans are the shortened plans of the first refused rewinds. They need [history.EditionLevel].
+	Plans map[history.InstanceID]*history.Plan `json:",omitempty"`
 }
 
 // maxFailures is how many failures a job describes.
@@ -51,6 +55,31 @@ func (p *Progress) add(q Progress) {
 	p.Failed += q.Failed
 	p.Failures = append(p.Failures, q.Failures...)
 	p.Failures = p.Failures[:min(len(p.Failures), maxFailures)]
+	for _, id := range slices.Sorted(maps.Keys(q.Plans)) {
+		if len(p.Plans) < maxFailures {
+			p.addPlan(id, q.Plans[id])
+		}
+	}
+}
+
+func (p *Progress) addFailure(id history.InstanceID, err error) {
+	text := fmt.Sprintf("%s: %v", id, err)
+	if refused, ok := errors.AsType[*preview.RefusedError](err); ok {
+		text += " (" + refused.Summary() + ")"
+		p.addPlan(id, &refused.Plan)
+	}
+	p.Failed++
+	p.Failures = append(p.Failures, text)
+}
+
+// addPlan keeps the plans with the lowest IDs.
+func (p *Progress) addPlan(id history.InstanceID, plan *history.Plan) {
+	if p.Plans == nil {
+		p.Plans = make(map[history.InstanceID]*history.Plan)
+	}
+	if p.Plans[id] = plan; len(p.Plans) > maxFailures {
+		delete(p.Plans, slices.Sorted(maps.Keys(p.Plans))[maxFailures])
+	}
 }
 
 // Cluster is what jobs need of a cluster. It is safe for concurrent use.
@@ -225,8 +254,7 @@ func changeAll(ctx context.Context, c Cluster, in changeInput) (out changed, err
 		case errors.Is(err, ErrAgain) || ctx.Err() != nil:
 			unclear = fmt.Errorf("%s %q: %w", in.Change.Action, id, err)
 		default:
-			out.Progress.Failed++
-			out.Progress.Failures = append(out.Progress.Failures, fmt.Sprintf("%s: %v", id, err))
+			out.Progress.addFailure(id, err)
 		}
 	}
 	var all sync.WaitGroup

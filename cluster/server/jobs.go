@@ -102,10 +102,14 @@ func (s *jobService) CancelJob(ctx context.Context, m *reprisev1.CancelJobReques
 }
 
 func jobToWire(v jobs.View) *reprisev1.Job {
+	plans := make(map[string]*reprisev1.Plan)
+	for id, plan := range v.Progress.Plans {
+		plans[string(id)] = wire.FromPlan(plan)
+	}
 	return &reprisev1.Job{
 		Id: string(v.ID), Filter: wire.FromFilter(v.Filter), Change: wire.FromChange(v.Change),
 		Status: durabletask.OrchestrationStatus(v.Status), Created: timestamppb.New(v.Created), Completed: wire.FromTime(v.Completed),
 		Matched: v.Matched, Done: v.Progress.Done, Skipped: v.Progress.Skipped, Failed: v.Progress.Failed,
-		Failures: v.Progress.Failures, Error: v.Failure, Caller: v.Caller,
+		Failures: v.Progress.Failures, Plans: plans, Error: v.Failure, Caller: v.Caller,
 	}
 }

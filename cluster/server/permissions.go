@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster/access"
+	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
 )
@@ -109,6 +110,7 @@ var permissions = map[string]access.Need{
 
 	reprisev1.PreviewService_PreviewChange_FullMethodName:  reader,
 	reprisev1.PreviewService_PreviewRetry_FullMethodName:   reader,
+	reprisev1.PreviewService_PreviewFork_FullMethodName:    reader,
 	reprisev1.PreviewService_GetRefusals_FullMethodName:    reader,
 	reprisev1.PreviewService_DescribeEntity_FullMethodName: reader,
 
@@ -304,11 +306,16 @@ func subjectOf(req, answer any) (about access.Subject) {
 	case *reprisev1.CancelJobRequest:
 		return access.Subject{Job: m.GetJobId()}
 	case *reprisev1.StartJobRequest:
-		action := m.GetChange().GetAction()
-		if started, ok := answer.(*reprisev1.StartJobResponse); ok && started != nil {
-			return access.Subject{Job: fmt.Sprintf("%s: %s %d instances", started.GetJobId(), action, started.GetMatched())}
+		change := wire.Change(m.GetChange())
+		about = access.Subject{Job: m.GetChange().GetAction(), Change: preview.Choices(change.Undone, change.Guard)}
+		if started, ok := answer.(*reprisev1.StartJobResponse); ok && started != nil { // otherwise it was refused
+			about.Job = fmt.Sprintf("%s: %s %d instances", started.GetJobId(), about.Job, started.GetMatched())
 		}
-		return access.Subject{Job: action} // it was refused
+		return about
+	case *durabletask.RewindInstanceRequest:
+		about.Change = preview.Choices(history.Undone(m.GetUndone()), wire.Guard(m.GetGuard()))
+	case *reprisev1.ForkInstanceRequest:
+		about.Change = preview.Choices(history.Undone(m.GetUndone()), nil)
 	}
 	for _, m := range []any{answer, req} {
 		switch m := m.(type) {

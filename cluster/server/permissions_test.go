@@ -120,6 +120,7 @@ const mayCall = `
 /reprise.v1.PreviewService/DescribeEntity        read operate administer root node
 /reprise.v1.PreviewService/GetRefusals           read operate administer root node
 /reprise.v1.PreviewService/PreviewChange         read operate administer root node
+/reprise.v1.PreviewService/PreviewFork           read operate administer root node
 /reprise.v1.PreviewService/PreviewRetry          read operate administer root node
 /reprise.v1.QueueService/ChangeQueue             operate administer root node
 /reprise.v1.QueueService/DeclareQueue            work operate administer root node

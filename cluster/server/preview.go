@@ -5,8 +5,12 @@ import (
 	"context"
 	"fmt"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/cluster"
 	"github.com/reprise-run/reprise/cluster/access"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -56,6 +60,32 @@ func (s *previewService) PreviewRetry(ctx context.Context, m *reprisev1.PreviewR
 		return nil, fmt.Errorf("preview retry of %q: %w", ref.ID, err)
 	}
 	p.Refusal = cmp.Or(p.Refusal, s.roleRefusal(ctx, ref.Hub, history.RetryNow))
+	return wire.FromPreview(p), nil
+}
+
+type forkPreviewer interface {
+	PreviewFork(ctx context.Context, req cluster.ForkRequest) (history.Preview, error)
+}
+
+var _ forkPreviewer = (*cluster.Node)(nil)
+
+// PreviewFork says what a fork would do.
+func (s *previewService) PreviewFork(ctx context.Context, m *reprisev1.ForkInstanceRequest) (*reprisev1.Preview, error) {
+	backend, ok := s.backend.(forkPreviewer)
+	if !ok {
+		return nil, status.Error(codes.Unimplemented, "this backend cannot preview a fork")
+	}
+	ref, err := instanceRef(ctx, m.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	p, err := backend.PreviewFork(ctx, cluster.ForkRequest{
+		Instance: ref, Run: run(ctx), Event: m.GetEvent(), As: history.InstanceID(m.GetNewInstanceId()), Undone: history.Undone(m.GetUndone()),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("preview fork of %q: %w", ref.ID, err)
+	}
+	p.Refusal = cmp.Or(p.Refusal, s.roleRefusal(ctx, ref.Hub, history.Restart)) // a fork needs the same role
 	return wire.FromPreview(p), nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
@@ -17,7 +18,10 @@ func (s *taskHubService) RewindInstance(ctx context.Context, m *durabletask.Rewi
 	if err != nil {
 		return nil, err
 	}
-	req := leader.RewindRequest{Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Identity: who, Undone: history.Undone(m.GetUndone())}
+	req := leader.RewindRequest{
+		Instance: ref, Run: run(ctx), Reason: m.GetReason().GetValue(), Identity: who,
+		Undone: history.Undone(m.GetUndone()), Guard: wire.Guard(m.GetGuard()),
+	}
 	if err := s.backend.Rewind(ctx, req); err != nil {
 		return nil, fmt.Errorf("rewind %q: %w", ref.ID, err)
 	}

@@ -18,6 +18,7 @@ type Trees struct {
 	Layouts *local.Layouts
 
 	childSearches childSearches
+	reaches       reaches
 }
 
 // Reader reads instances of any partition, with the errors of [leader.Leader]. Calls overlap.

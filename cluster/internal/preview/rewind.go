@@ -27,6 +27,8 @@ type Source struct {
 	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
+	// OnlyOldWorkers reports whether the code of an instance is only on Go workers that cannot guard it.
+	OnlyOldWorkers func(leader.Instance) bool
 }
 
 // UnknownSteps stands for those of a history that lacks notes, and NoNotes says why that is refused.
@@ -40,6 +42,8 @@ const (
 type RewindPlan struct {
 	history.Preview
 	Found *leader.RewindFindings
+	// Reached are the instances below it that are rewound, too.
+	Reached []history.InstanceID
 	// Displaced is set if the refusal is that of the queue.
 	Displaced bool
 	// Refused is the forecast of the instance whose steps cause the refusal.
@@ -48,147 +52,201 @@ type RewindPlan struct {
 	MissingChild history.InstanceID
 }
 
-// Rewind returns the plan of a rewind. It reads each child that the rewind reaches.
-func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, from Source) (RewindPlan, error) {
-	t := rewoundTree{choice: choice}
-	req := leader.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice}
-	found, err := t.complete(ctx, from, req, &root)
-	if err != nil {
+// Rewind returns the plan of a rewind. It reads each child that the rewind reaches, also after the first objection.
+// guard may be nil.
+func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
+	if claims(root) {
+		return RewindPlan{Preview: ofDecisions(root, guard)}, nil
+	}
+	t := rewoundTree{from: from, choice: choice, guard: guard, guards: make(map[history.InstanceID]*history.Guard)}
+	req := leader.ForecastRequest{Instance: root.Instance.Ref, Action: history.Rewind, Undone: choice, Guard: guard}
+	if err := t.addRoot(ctx, req, root); err != nil {
 		return RewindPlan{}, err
 	}
-	if age := root.Rewind.QueueAge; age != 0 {
-		refusal, err := from.Displacement(ctx, root.Instance, age)
-		if err != nil {
-			return RewindPlan{}, err
-		}
-		if refusal != "" {
-			found.Refusal = refusal
-			return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal)}, Found: found, Displaced: true}, nil
-		}
-	}
-	if root.Instance.Parent != nil && root.Instance.Status == history.Failed && choice.Choice() != history.KeepUndone {
-		above, clause, err := from.UndoneAbove(ctx, root.Instance)
-		if err != nil {
-			return RewindPlan{}, err
-		}
-		if len(above) > 0 {
-			t.sum.Undone, found.Refusal = above, fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause)
-		}
-		t.unchecked = t.unchecked || clause != ""
-	}
-	if refusal := cmp.Or(found.Refusal, root.Obstacle); refusal != "" {
-		return RewindPlan{Preview: history.Preview{Refusal: Sentences(refusal), Undone: t.sum.Undone}, Found: found, Refused: root.Rewind}, nil
-	}
-	t.addRewound(root, false)
 	next := 0
 	for ; next < len(t.sum.Children) && t.events < maxEvents; next++ {
 		child := t.sum.Children[next]
-		req.Instance.ID, req.Child = child.ID, &child
-		f, err := from.Forecast(ctx, req)
-		displaced := ""
-		if age := f.Rewind.QueueAge; err == nil && age != 0 {
-			displaced, err = from.Displacement(ctx, f.Instance, age)
-		}
-		if displaced != "" && (f.Rewind.Interrupted || f.Rewind.NeedsRepeats) { // it cannot run, so it need not hold up the others
-			f.Rewind.Interrupted, f.Rewind.NeedsRepeats, f.Obstacle = false, false, displaced
-		}
-		if err == nil {
-			found.Refusal, err = t.checkChild(ctx, from, req, f)
-		} else if errors.Is(err, leader.ErrNotFound) && child.MustExist && !choice.AllowsRepeats() {
-			found.Refusal = fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
-				"whatever it has done; add --allow-repeats if that does no harm", child.ID)
-			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, MissingChild: child.ID}, nil
-		}
-		if found.Refusal != "" {
-			return RewindPlan{Preview: history.Preview{Refusal: Sentences(found.Refusal), Undone: t.sum.Undone}, Found: found, Refused: f.Rewind}, nil
-		}
-		f.Obstacle = cmp.Or(f.Obstacle, displaced)
-		if err := t.addChild(child, f, err); err != nil {
+		req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guards[child.Parent]
+		if err := t.addChild(ctx, req); err != nil {
 			return RewindPlan{}, fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
 		}
 	}
-	t.sum.MoreChildren += len(t.sum.Children) - next
-	return RewindPlan{Preview: history.Preview{
-		Consequences: t.consequences(root.Instance), RunsAgain: t.sum.Reruns, MoreRunAgain: t.sum.Activities - len(t.sum.Reruns),
-		Incomplete: t.sum.MoreChildren > 0 || t.purged > 0, Undone: t.sum.Undone,
-	}, Found: found}, nil
+	if t.sum.MoreChildren += len(t.sum.Children) - next; t.sum.MoreChildren > 0 {
+		t.plan.Unused = nil // they may apply to the others
+	}
+	p := t.out
+	if root.Rewind.Plan != nil { // a leader of release 0.5 makes none
+		p.Plan = &t.plan.Plan
+	}
+	if p.Refusal != "" {
+		p.Reached = nil
+		return p, nil
+	}
+	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
+	p.Incomplete = t.sum.MoreChildren > 0 || t.purged > 0
+	return p, nil
+}
+
+// rewoundTree adds up the forecasts of an instance and those below it.
+type rewoundTree struct {
+	from   Source
+	choice history.Undone
+	guard  *history.Guard
+	guards map[history.InstanceID]*history.Guard // that guarded instances give their children
+
+	out       RewindPlan
+	plan      treePlan
+	sum       partition.RewindForecast // its lists have the same bounds as for one instance
+	events    int64                    // that were read
+	unchecked bool                     // a history lacks notes, and no code can replay it; or that of a parent is gone
+	// These count children by what happens to them.
+	running, purged, refused int
+	firstRefusal             string
+}
+
+// refuse adds objections to the whole rewind. It reports whether they are the first, whose text is shown.
+func (t *rewoundTree) refuse(text string, codes ...history.Objection) (first bool) {
+	t.plan.object(codes...)
+	if first = t.out.Refusal == ""; first {
+		t.out.Refusal, t.out.Found.Refusal = Sentences(text), strings.TrimPrefix(text, notRewindable)
+	}
+	return first
+}
+
+var notRewindable = leader.ErrNotRewindable.Error() + ": "
+
+func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f leader.Forecast) (err error) {
+	if t.out.Found, err = t.complete(ctx, req, &f); err != nil {
+		return err
+	}
+	t.plan = newTreePlan(f.Rewind.Plan)
+	displaced, err := t.displacement(ctx, f)
+	if err != nil {
+		return err
+	}
+	if displaced != "" {
+		t.out.Undone, t.out.Displaced = nil, t.refuse(displaced, history.ObjectionDisplaced) // no choice helps
+	} else if f.Instance.Parent != nil && f.Instance.Status == history.Failed && t.choice.Choice() != history.KeepUndone {
+		above, clause, err := t.from.UndoneAbove(ctx, f.Instance)
+		if err != nil {
+			return err
+		}
+		if len(above) > 0 {
+			t.out.Undone = above
+			t.refuse(fmt.Sprintf("it is a part of %q, %s", above[0].Instance, clause), history.ObjectionKeepOnly)
+		}
+		t.unchecked = t.unchecked || clause != ""
+	}
+	if f.Obstacle != "" && t.refuse(f.Obstacle) {
+		t.out.Refused = f.Rewind
+	}
+	t.addRewound(f, false)
+	return nil
+}
+
+func (t *rewoundTree) displacement(ctx context.Context, f leader.Forecast) (string, error) {
+	if f.Rewind.QueueAge == 0 {
+		return "", nil
+	}
+	return t.from.Displacement(ctx, f.Instance, f.Rewind.QueueAge)
 }
 
 // complete reads a forecast again if its history lacks notes, and adds its undone steps.
-func (t *rewoundTree) complete(ctx context.Context, from Source, req leader.ForecastRequest, f *leader.Forecast) (*leader.RewindFindings, error) {
+func (t *rewoundTree) complete(ctx context.Context, req leader.ForecastRequest, f *leader.Forecast) (*leader.RewindFindings, error) {
 	req.Found = &leader.RewindFindings{Execution: f.Instance.Execution}
 	if f.Rewind.LacksNotes {
-		notes, known, err := from.Notes(ctx, req.Instance)
+		notes, known, err := t.from.Notes(ctx, req.Instance)
 		if req.Found.Notes = notes; len(notes) > 0 {
-			*f, err = from.Forecast(ctx, req)
+			*f, err = t.from.Forecast(ctx, req)
 		}
 		if err != nil {
 			return nil, err
 		}
 		t.unchecked = t.unchecked || !known
 		if !known && f.Rewind.NeedsNotes && f.Obstacle == "" && len(f.Rewind.Undone) == 0 && t.choice.Choice() != history.KeepUndone {
-			f.Obstacle, req.Found.Refusal = NoNotes, NoNotes
-			f.Rewind.Undone = []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
+			f.Obstacle, f.Rewind.Undone = NoNotes, []history.UndoneStep{{Instance: req.Instance.ID, Step: UnknownSteps}}
+			if p := f.Rewind.Plan; p != nil {
+				p.Objections = append(p.Objections, history.ObjectionKeepOnly)
+			}
 		}
 	}
 	undone := f.Rewind.Undone
-	t.sum.Undone = append(t.sum.Undone, undone[:min(len(undone), history.MaxReruns-len(t.sum.Undone))]...)
+	t.out.Undone = append(t.out.Undone, undone[:min(len(undone), history.MaxReruns-len(t.out.Undone))]...)
 	return req.Found, nil
 }
 
-// checkChild says why steps of a child that may act twice forbid the rewind of the whole tree. The message of its parent
-// does not bring it the notes that it lacks, so its forecast stays as it is.
-func (t *rewoundTree) checkChild(ctx context.Context, from Source, req leader.ForecastRequest, f leader.Forecast) (refusal string, err error) {
-	whole := f
-	if _, err := t.complete(ctx, from, req, &whole); err != nil {
-		return "", err
-	}
-	if r := whole.Rewind; len(r.Undone)+len(r.Dated)+len(r.Handled)+len(r.Unrepeatable) == 0 && !f.Rewind.Interrupted && !f.Rewind.NeedsRepeats {
-		return "", nil
-	}
-	if whole.Obstacle != "" {
-		return fmt.Sprintf("in its sub-orchestration %q, %s", req.Instance.ID, strings.TrimPrefix(whole.Obstacle, leader.ErrNotRewindable.Error()+": ")), nil
-	}
-	if t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone) {
-		return fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", req.Instance.ID), nil
-	}
-	return "", nil
-}
-
-// rewoundTree adds up the forecasts of an instance and those below it.
-type rewoundTree struct {
-	sum       partition.RewindForecast // its lists have the same bounds as for one instance
-	events    int64                    // that were read
-	choice    history.Undone
-	unchecked bool // a history lacks notes, and no code can replay it; or that of a parent is gone
-	// These count children by what happens to them.
-	revived, running, purged, refused int
-	firstRefusal                      string
-}
-
-func (t *rewoundTree) addChild(child partition.WantedChild, f leader.Forecast, err error) error {
-	switch {
+func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) error {
+	id := req.Child.ID
+	switch f, err := t.from.Forecast(ctx, req); {
+	case errors.Is(err, leader.ErrNotFound) && req.Child.MustExist && !t.choice.AllowsRepeats():
+		t.plan.correct(id, history.FateDecide, history.ReasonChildGone)
+		if t.refuse(fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
+			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionChildGone) {
+			t.out.MissingChild = id
+		}
 	case errors.Is(err, leader.ErrNotFound):
 		t.purged++
+		t.plan.correct(id, history.FateRun, history.ReasonNewKey)
 	case errors.Is(err, leader.ErrExists):
-		t.addRefused(child.ID, "another instance has its ID")
+		t.addRefused(id, "another instance has its ID")
 	case err != nil:
 		return err
-	case f.Obstacle != "":
-		t.events += f.Instance.HistoryEvents
-		t.addRefused(child.ID, f.Obstacle)
 	case leader.RewoundWithParent(f.Instance.Status):
-		t.revived++
-		t.addRewound(f, child.Conditional)
+		return t.addFailedChild(ctx, req, f)
 	case f.Instance.Status.Ended():
 		t.sum.Results++
+		t.plan.correct(id, history.FateKeep, history.ReasonResultKept)
 	default:
 		t.running++
+		t.plan.correct(id, history.FateKeep, history.ReasonAwaited)
+	}
+	return nil
+}
+
+// addFailedChild refuses the whole tree if the child needs a choice. If no choice would help, it only fails again.
+// The message of its parent does not bring it the notes that it lacks, so its forecast stays as it is.
+func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastRequest, f leader.Forecast) error {
+	id, whole := req.Child.ID, f
+	displaced, err := t.displacement(ctx, f)
+	if err == nil {
+		_, err = t.complete(ctx, req, &whole)
+	}
+	switch codes := objectionsOf(whole.Rewind); {
+	case err != nil:
+		return err
+	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && slices.ContainsFunc(codes, history.Objection.Overrulable)):
+		if t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...) {
+			t.out.Refused = f.Rewind
+		}
+		f = whole
+	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):
+		t.refuse(fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", id), history.ObjectionKeepOnly)
+	case displaced != "" || f.Obstacle != "":
+		t.events += f.Instance.HistoryEvents
+		t.addRefused(id, cmp.Or(displaced, f.Obstacle))
+		return nil
+	}
+	t.out.Reached = append(t.out.Reached, id)
+	t.plan.addChild(f.Rewind.Plan)
+	t.addRewound(f, req.Child.Conditional)
+	return nil
+}
+
+// objectionsOf returns the codes of a forecast. A leader of release 0.5 tells only that repeats must be allowed.
+func objectionsOf(f partition.RewindForecast) []history.Objection {
+	switch {
+	case f.Plan != nil:
+		return f.Plan.Objections
+	case f.NeedsRepeats || f.Interrupted:
+		return []history.Objection{history.ObjectionUnguarded}
+	case len(f.Undone) > 0:
+		return []history.Objection{history.ObjectionUndone}
 	}
 	return nil
 }
 
 func (t *rewoundTree) addRefused(id history.InstanceID, reason string) {
+	t.plan.correct(id, history.FateKeep, history.ReasonStaysFailed)
 	if t.refused++; t.refused == 1 {
 		t.firstRefusal = fmt.Sprintf("The sub-orchestration %q fails again. %s", id, Sentences(reason))
 	}
@@ -201,8 +259,13 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 	sum.Unclear += one.Unclear
 	sum.Calls += one.Calls
 	sum.Results += one.Results
-	sum.Dated = stepnames.List(sum.Dated).With(one.Dated...)
-	sum.Handled = stepnames.List(sum.Handled).With(one.Handled...)
+	if one.Plan == nil || !one.Plan.Guarded {
+		sum.Dated = stepnames.List(sum.Dated).With(one.Dated...)
+		sum.Handled = stepnames.List(sum.Handled).With(one.Handled...)
+	} else if t.guards[f.Instance.Ref.ID] = t.guard.With().ForChildren(); t.from.OnlyOldWorkers(f.Instance) {
+		t.refuse(fmt.Sprintf("the Go workers of %q are too old for a guarded rewind; start one that was built with the release of the nodes",
+			f.Instance.Name), history.ObjectionOldWorker)
+	}
 	sum.Unrepeatable = stepnames.List(sum.Unrepeatable).With(one.Unrepeatable...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
 		r.Conditional = r.Conditional || conditional
@@ -214,57 +277,4 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 		sum.Children = append(sum.Children, c)
 	}
 	sum.MoreChildren += one.MoreChildren + len(one.Children) - room
-}
-
-func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
-	sum := t.sum
-	redoes := len(sum.Undone) > 0 && t.choice.Choice() == history.RedoUndone
-	if redoes {
-		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again under new keys.", history.UndoneText(sum.Undone))
-		s.add("A step that has succeeded since then also runs again if its input changes.")
-		s.add("Keys of your own, such as an order number, stay the same, so a service may ignore the step as a duplicate.")
-	} else {
-		s.add("It goes back to just before its failure, and continues from there.")
-	}
-	if len(sum.Undone) > 0 && !redoes {
-		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", history.UndoneText(sum.Undone))
-	}
-	if t.choice.AllowsRepeats() {
-		s.add("Repeats are allowed, so a step that has had its effect may have it again.")
-	}
-	if len(sum.Dated) > 0 {
-		s.add("These steps may act twice if their input depends on o.Now(): %s.", stepnames.List(sum.Dated))
-	}
-	if len(sum.Handled) > 0 {
-		s.add("These steps run again, although later steps may depend on their failure: %s.", stepnames.List(sum.Handled))
-	}
-	if len(sum.Unrepeatable) > 0 {
-		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
-	}
-	if t.unchecked {
-		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
-	}
-	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes {
-		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
-	}
-	s.count(sum.Activities, "1 activity runs again.", "%d activities run again.")
-	s.count(sum.Unclear, "1 activity may have had its effect already.", "%d activities may have had their effect already.")
-	if slices.ContainsFunc(sum.Reruns, func(r history.Rerun) bool { return r.Conditional }) {
-		s.add("What began after the first failure runs again only if the code calls it again.")
-	}
-	s.count(sum.Calls, "1 call of an entity has no result, and is sent again.", "%d calls of entities have no result, and are sent again.")
-	s.count(sum.Results, "1 result is kept.", "%d results are kept.")
-	s.count(t.revived, "1 sub-orchestration is rewound, too.", "%d sub-orchestrations are rewound, too.")
-	s.count(t.running, "1 sub-orchestration has not ended, and is awaited again.", "%d sub-orchestrations have not ended, and are awaited again.")
-	s.count(t.purged,
-		"1 sub-orchestration no longer exists, and starts from the beginning. All its activities run again; they are not listed.",
-		"%d sub-orchestrations no longer exist, and start from the beginning. All their activities run again; they are not listed.")
-	if t.refused > 0 {
-		s = append(s, t.firstRefusal)
-	}
-	s.count(t.refused-1, "1 other sub-orchestration fails again, too.", "%d other sub-orchestrations fail again, too.")
-	s.count(sum.MoreChildren,
-		"The preview has left out 1 sub-orchestration, so more may run again.", "The preview has left out %d sub-orchestrations, so more may run again.")
-	s.ifChild(root, "Its parent %q does not get the new result, unless the parent is rewound.")
-	return s
 }

@@ -16,7 +16,7 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 			Rewind:   partition.RewindForecast{Activities: 1, Reruns: make([]history.Rerun, 1), Children: make([]partition.WantedChild, 2)},
 		}
 		reads := 0
-		p, err := Rewind(t.Context(), f, "", Source{Forecast: func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
+		p, err := Rewind(t.Context(), f, "", nil, Source{Forecast: func(context.Context, leader.ForecastRequest) (leader.Forecast, error) {
 			reads++
 			return f, nil
 		}})

@@ -44,10 +44,15 @@ func Rough(action history.Action) history.Preview {
 	return history.Preview{Incomplete: true, Consequences: []string{consequence, "The details are not known until the cluster is upgraded."}}
 }
 
+// Fits is [history.Change.Fits], but also true for a rewind that gives decisions to a running instance.
+func Fits(c history.Change, f leader.Forecast) bool {
+	return c.Fits(f.Instance.Status) || c.Action == history.Rewind && claims(f)
+}
+
 // Refusal says why the instance does not allow a change, or why it would change nothing. Empty: it is possible.
 func Refusal(c history.Change, f leader.Forecast) string {
 	switch {
-	case !c.Fits(f.Instance.Status):
+	case !Fits(c, f):
 		return statusRefusal(c.Action, f.Instance.Status)
 	case c.Action == history.Cancel && !f.Instance.CancelRequested.IsZero():
 		return "It was asked to end already. Terminate it if it does not end."

@@ -164,7 +164,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 	}
 	list := listJSONOf(page)
 	if action == history.Rewind {
-		n, err := bulkrewind.Count(ctx, c, f, change.Undone, 0)
+		n, err := bulkrewind.Count(ctx, c, f, change, 0)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,91 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/cluster/internal/preview"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// guardedRewind is a route of its own, because a node of release 0.5 would ignore a parameter, and rewind unguarded.
+const guardedRewind = "/instances/{instanceId}/rewind/guarded"
+
+func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
+	change, err := c.rewindChange()
+	if err != nil {
+		return answer{}, err
+	}
+	c.about.Change = preview.Choices(change.Undone, change.Guard)
+	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
+		return answer{}, err
+	}
+	return accepted, h.node.Rewind(ctx, leader.RewindRequest{Instance: c.ref, Reason: c.reason(), Undone: change.Undone, Guard: change.Guard})
+}
+
+func (h *Handler) previewRewind(ctx context.Context, c *call) (answer, error) {
+	change, err := c.rewindChange()
+	if err != nil {
+		return answer{}, err
+	}
+	p, err := h.node.Preview(ctx, c.ref, change)
+	body := rewindPreview{Refusal: p.Refusal, Consequences: p.Consequences, Incomplete: p.Incomplete}
+	if p.Plan != nil {
+		body.Plan = &plan{Plan: p.Plan}
+		for _, s := range p.Plan.Steps {
+			step := plannedStep{PlannedStep: s}
+			if len(s.Input)+len(s.NewInput) > 0 {
+				step.Input, step.NewInput = eventjson.Payload(s.Input), eventjson.Payload(s.NewInput)
+			}
+			body.Plan.Steps = append(body.Plan.Steps, step)
+		}
+	}
+	return found(body), err
+}
+
+// rewindChange reads the parameters of a rewind.
+func (c *call) rewindChange() (history.Change, error) {
+	q, names := c.query, []string{"from"}
+	change := history.Change{Action: history.Rewind, Undone: history.Undone(q.text("undone")), Guard: &history.Guard{From: q.text("from")}}
+	for _, choice := range history.Choices() {
+		names = append(names, string(choice))
+		for _, step := range q.list(string(choice)) {
+			change.Guard.Decisions = append(change.Guard.Decisions, history.Decision{Choice: choice, Step: step})
+		}
+	}
+	if c.route.pattern == guardedRewind {
+		q.only(append(names, "undone", "reason", "taskHub", "connection", "code")...)
+		if q.notEmpty("from"); len(q.list("from")) > 1 {
+			q.refuse("from", "one step")
+		}
+		return change, q.err
+	}
+	if names = append(names, "guarded"); slices.ContainsFunc(names, func(name string) bool { return q.list(name) != nil }) {
+		return change, invalid("this route takes none of %s; use /instances/ID/rewind/guarded", strings.Join(names, ", "))
+	}
+	change.Guard = nil
+	return change, nil
+}
+
+type rewindPreview struct {
+	Refusal      string   `json:"refusal,omitempty"`
+	Consequences []string `json:"consequences,omitempty"`
+	Incomplete   bool     `json:"incomplete,omitempty"`
+	Plan         *plan    `json:"plan,omitempty"`
+}
+
+// plan and plannedStep show inputs like all other payloads.
+type plan struct {
+	*history.Plan
+	Steps []plannedStep `json:"steps,omitempty"`
+}
+
+type plannedStep struct {
+	history.PlannedStep
+	Input    json.RawMessage `json:"input,omitempty"`
+	NewInput json.RawMessage `json:"newInput,omitempty"`
+}

@@ -1,0 +1,65 @@
+package preview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// claims reports whether an instance still claims its steps after a guarded rewind, so that another rewind gives it
+// decisions. Its status alone tells that only while it holds work back.
+func claims(f leader.Forecast) bool {
+	return !f.Instance.Status.Ended() && (f.Rewind.Plan != nil || awaitedOf(f.Instance, history.WaitsForDecision) > 0)
+}
+
+// ofDecisions returns the preview of a rewind for an instance that [claims].
+func ofDecisions(f leader.Forecast, g *history.Guard) history.Preview {
+	if f.Obstacle != "" {
+		return history.Preview{Refusal: Sentences(f.Obstacle), Plan: f.Rewind.Plan}
+	}
+	s := consequences{"It was rewound already, and does not go back again. Its code is tried again, and it parks if it still needs a decision."}
+	s.ofGuard(g, f.Rewind.Plan)
+	if f.Instance.Status == history.Suspended {
+		s.add("It is suspended, so nothing runs until it is resumed.")
+	}
+	return history.Preview{Consequences: s, Plan: f.Rewind.Plan}
+}
+
+// choiceEffects have a %q for the step.
+var choiceEffects = map[history.Choice]string{
+	history.RunAgain:    "%q runs again, even if a later step has replaced it.",
+	history.KeepFailure: "%q does not run again. The code gets its old failure.",
+	history.KeepResult:  "%q keeps its old result, even if the code asks with another input.",
+	history.Ignore:      "The run goes on whatever becomes of %q. That step acts a second time if its input changes.",
+}
+
+func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {
+	for _, d := range g.With().Decisions {
+		if p != nil && !slices.Contains(p.Unused, d) {
+			s.add(choiceEffects[d.Choice], d.Step)
+		}
+	}
+}
+
+// Choices returns what an operator has chosen for a rewind or a fork, for the audit log.
+func Choices(undone history.Undone, g *history.Guard) string {
+	var words []string
+	if undone.Choice() != "" {
+		words = append(words, fmt.Sprintf("undone=%s", undone.Choice()))
+	}
+	if undone.AllowsRepeats() {
+		words = append(words, "allow-repeats")
+	}
+	if g != nil {
+		if words = append(words, "guarded"); g.From != "" {
+			words = append(words, fmt.Sprintf("from=%q", g.From))
+		}
+		for _, d := range g.Decisions {
+			words = append(words, fmt.Sprintf("%s=%q", d.Choice, d.Step))
+		}
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,80 @@
+package preview
+
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+// consequences describes a rewind that is not refused.
+func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
+	sum, undone, guarded := t.sum, t.out.Undone, t.plan.Guarded
+	redoes := len(undone) > 0 && t.choice.Choice() == history.RedoUndone
+	if redoes {
+		s.add("A saga has undone %s. It goes back to the first undone step, and these steps run again under new keys.", history.UndoneText(undone))
+		if !guarded {
+			s.add("A step that has succeeded since then also runs again if its input changes.")
+		}
+		s.add("Keys of your own, such as an order number, stay the same, so a service may ignore the step as a duplicate.")
+	} else if t.plan.Point == history.PointChosen {
+		s.add("It goes back to the step that you have chosen, and continues from there.")
+	} else {
+		s.add("It goes back to just before its failure, and continues from there.")
+	}
+	if len(undone) > 0 && !redoes {
+		s.add("A saga has undone %s, but the results are kept. Restore the effects by hand first.", history.UndoneText(undone))
+	}
+	if guarded {
+		s.add("The rewind is guarded: if the code no longer asks for a step that has acted, or asks with another input, the run parks.")
+		s.ofGuard(t.guard, &t.plan.Plan)
+	} else {
+		s.count(len(t.guards), "1 sub-orchestration is guarded, and may park.", "%d sub-orchestrations are guarded, and may park.")
+	}
+	if t.choice.AllowsRepeats() {
+		s.add("Repeats are allowed, so a step that has had its effect may have it again.")
+	}
+	if len(sum.Dated) > 0 {
+		s.add("These steps may act twice if their input depends on o.Now(): %s.", stepnames.List(sum.Dated))
+	}
+	if len(sum.Handled) > 0 {
+		s.add("These steps run again, although later steps may depend on their failure: %s.", stepnames.List(sum.Handled))
+	}
+	if len(sum.Unrepeatable) > 0 {
+		s.add("These activities run again, although they are to run at most once, and may have had their effect: %s.", stepnames.List(sum.Unrepeatable))
+	}
+	if t.unchecked {
+		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
+	}
+	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes {
+		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
+	}
+	if !guarded || t.plan.MoreSteps > 0 { // otherwise the plan says it all
+		t.countSteps(&s)
+	}
+	s.count(t.purged,
+		"1 sub-orchestration no longer exists, and starts from the beginning. All its activities run again; they are not listed.",
+		"%d sub-orchestrations no longer exist, and start from the beginning. All their activities run again; they are not listed.")
+	if t.refused > 0 {
+		s = append(s, t.firstRefusal)
+	}
+	s.count(t.refused-1, "1 other sub-orchestration fails again, too.", "%d other sub-orchestrations fail again, too.")
+	s.count(sum.MoreChildren,
+		"The preview has left out 1 sub-orchestration, so more may run again.", "The preview has left out %d sub-orchestrations, so more may run again.")
+	s.ifChild(root, "Its parent %q does not get the new result, unless the parent is rewound.")
+	return s
+}
+
+func (t *rewoundTree) countSteps(s *consequences) {
+	sum := t.sum
+	s.count(sum.Activities, "1 activity runs again.", "%d activities run again.")
+	s.count(sum.Unclear, "1 activity may have had its effect already.", "%d activities may have had their effect already.")
+	if slices.ContainsFunc(sum.Reruns, func(r history.Rerun) bool { return r.Conditional }) {
+		s.add("What began after the first failure runs again only if the code calls it again.")
+	}
+	s.count(sum.Calls, "1 call of an entity has no result, and is sent again.", "%d calls of entities have no result, and are sent again.")
+	s.count(sum.Results, "1 result is kept.", "%d results are kept.")
+	s.count(len(t.out.Reached), "1 sub-orchestration is rewound, too.", "%d sub-orchestrations are rewound, too.")
+	s.count(t.running, "1 sub-orchestration has not ended, and is awaited again.", "%d sub-orchestrations have not ended, and are awaited again.")
+}
