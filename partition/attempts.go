@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -76,7 +77,7 @@ func endActivity(s Store, a Address, r *Record, taskID int32, m *InboxMessage) e
 	if err != nil {
 		return err
 	}
-	if !succeeded(m.Event.Body) || !m.Event.HasNote() {
+	if !rewind.Succeeded(m.Event.Body) || !m.Event.HasNote() {
 		if err := closeWriters(s, a, r, activity.Writing, m.Succeeded != nil && activity.Writing.isOf(*m.Succeeded)); err != nil {
 			return err
 		}

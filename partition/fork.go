@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -25,7 +26,7 @@ type Fork struct {
 	Payloads []PayloadRow
 	Dated    bool // it may write [Activity].Declared
 	size     historySize
-	past     *past
+	past     *rewind.Past
 	started  *history.ExecutionStarted
 	cancel   *history.Event // the first request to end
 }
@@ -75,7 +76,7 @@ func ReadFork(rows [][]byte, of history.InstanceID) (*Fork, error) {
 
 // ReadForkOf is [ReadFork] for rows with their payloads, as [ReadStored] gives them.
 func ReadForkOf(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*Fork, error) {
-	f := &Fork{Rows: rows, Payloads: payloads, past: &past{decisions: make(map[int32]*pastDecision)}}
+	f := &Fork{Rows: rows, Payloads: payloads, past: rewind.NewPast("", nil)}
 	stored := make([]episodeRow, len(rows))
 	for i, row := range rows {
 		var err error
@@ -94,9 +95,9 @@ func ReadForkOf(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*F
 			case *history.ExecutionCompleted:
 				return nil, fmt.Errorf("%w: the orchestration has ended there", ErrNotForkable)
 			}
-			f.past.add(e, int64(i), "")
+			f.past.Add(e, int64(i), "")
 		}
-		f.past.rows = append(f.past.rows, events)
+		f.past.Rows = append(f.past.Rows, events)
 	}
 	if f.started == nil {
 		return nil, fmt.Errorf("%w: the orchestration has not begun there", ErrNotForkable)
@@ -114,7 +115,7 @@ func ReadForkOf(rows [][]byte, payloads []PayloadRow, of history.InstanceID) (*F
 
 // readResent reads the large inputs that the fork sends again, and measures the history.
 func (f *Fork) readResent(stored []episodeRow) error {
-	h := HistoryReader{Omit: func(e history.Event) bool { return !f.past.isResent(e.ID, int64(len(f.Rows))) }}
+	h := HistoryReader{Omit: func(e history.Event) bool { return !f.past.IsResent(e.ID, int64(len(f.Rows))) }}
 	h.AddRows(f.Payloads)
 	resent := 0
 	for i, row := range stored {
@@ -128,7 +129,7 @@ func (f *Fork) readResent(stored []episodeRow) error {
 		}
 		for _, ref := range row.refs {
 			if e := row.events[ref.event]; e.ID != history.NoID {
-				f.past.decisions[e.ID].Event = e
+				f.past.Decisions[e.ID].Event = e
 			}
 		}
 	}
@@ -139,8 +140,8 @@ func (f *Fork) readResent(stored []episodeRow) error {
 // things to wait for needs no check: the other instance has had all of them.
 func (f *Fork) check() error {
 	resent := 0
-	for _, d := range f.past.decisions {
-		if !d.isOpen(int64(len(f.Rows))) {
+	for _, d := range f.past.Decisions {
+		if !d.IsOpen(int64(len(f.Rows))) {
 			continue
 		}
 		switch b := d.Body.(type) {
@@ -149,8 +150,8 @@ func (f *Fork) check() error {
 		case *history.EntityOperationCalled:
 			return fmt.Errorf("%w: the orchestration waits for entity %q there; choose an earlier or a later event", ErrNotForkable, b.Target)
 		}
-		if d.isWork() {
-			resent += d.againBytes()
+		if d.IsWork() {
+			resent += againBytes(d)
 		}
 	}
 	if resent > maxResentBytes {
@@ -172,7 +173,7 @@ func (f *Fork) Started(e history.ExecutionID, now time.Time) *history.ExecutionS
 // pause returns for how long the timers of the fork stood still: since its last episode. It is negative if the
 // clock of the other instance's partition is ahead.
 func (f *Fork) pause(now time.Time) time.Duration {
-	return now.Sub(f.past.rows[len(f.Rows)-1][0].Time)
+	return now.Sub(f.past.Rows[len(f.Rows)-1][0].Time)
 }
 
 // Write writes the fork. The record is new and not written yet. The caller carries out the effects, and
@@ -189,9 +190,9 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	r.Bytes, r.Saved, r.SavedSent = f.size.bytes, f.size.saved, f.size.savedSent
 	s.Delete(marker)
 	r.Status = history.Running
-	r.measure(f.past.rows)
-	r.recallLooks(f.past.rows)
-	if err := r.recallUntaken(f.past.rows); err != nil {
+	r.measure(f.past.Rows)
+	r.recallLooks(f.past.Rows)
+	if err := r.recallUntaken(f.past.Rows); err != nil {
 		return fx, err
 	}
 	if f.cancel != nil {
@@ -199,8 +200,8 @@ func (f *Fork) Write(s Store, a Address, r *Record, now time.Time) (fx Effects, 
 	}
 	begin := arrivedEvent(now, &history.ExecutionRewound{Execution: r.Execution, Fork: a.ID})
 	storeMessage(s, a, r, &InboxMessage{Event: begin}, r.nextNumber(), rows.UnsplitBytes)
-	f.past.fork(r.Episodes, r.Execution)
-	w := rewinding{Store: s, a: a, r: r, past: f.past, way: way{cut: r.Episodes}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
+	f.past.Fork(r.Episodes, r.Execution)
+	w := rewinding{Store: s, a: a, r: r, Plan: &rewind.Plan{Past: f.past, Way: rewind.Way{Cut: r.Episodes}}, now: now, pause: f.pause(now), forked: true, dated: f.Dated}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
 // ForkPoint finds out whether a fork would rely on a step that a saga has undone later, or may still undo. Add the
@@ -15,7 +16,7 @@ type ForkPoint struct {
 	// Notes are those that the history lacks.
 	Notes history.Notes
 
-	past         past
+	past         rewind.Past
 	rows, copied int64
 	noted        bool // the end says that no note is missing
 	actsLater    bool // something starts behind the copied episodes
@@ -24,22 +25,22 @@ type ForkPoint struct {
 // Add takes the next episode. copied says that the fork is to have it.
 func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 	if f.rows == 0 {
-		f.past = past{decisions: make(map[int32]*pastDecision), notes: f.Notes}
+		f.past = *rewind.NewPast("", f.Notes)
 	}
 	for _, e := range episode {
-		f.past.add(e.WithoutPayload(), f.rows, "")
+		f.past.Add(e.WithoutPayload(), f.rows, "")
 		f.noted = e.Body.Kind() == history.KindExecutionCompleted && e.HasNote()
-		note, err := f.past.noteOf(e)
+		note, err := f.past.NoteOf(e)
 		if err != nil {
 			return err
 		}
-		f.past.guarded = f.past.guarded || note.Guarded
-		if d := f.past.decisions[e.ID]; d != nil {
+		f.past.Guarded = f.past.Guarded || note.Guarded
+		if d := f.past.Decisions[e.ID]; d != nil {
 			if d.Extra = nil; note.Undo != nil {
-				f.past.addUndo(d, note.Undo)
+				f.past.AddUndo(d, note.Undo)
 			} else if !copied {
-				f.actsLater = f.actsLater || d.mayHaveActed()
-				delete(f.past.decisions, e.ID)
+				f.actsLater = f.actsLater || d.MayHaveActed()
+				delete(f.past.Decisions, e.ID)
 			}
 		}
 	}
@@ -56,15 +57,15 @@ func (f *ForkPoint) MayLackNotes() bool { return f.actsLater && !f.noted }
 // an [ErrNotForkable].
 func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 	p, cut, firstEnd := &f.past, f.copied, int64(math.MaxInt64)
-	for _, d := range p.decisions {
-		if _, acts := history.IntentOf(d.Body); acts || d.isStep() {
-			firstEnd = min(firstEnd, d.endedIn())
+	for _, d := range p.Decisions {
+		if _, acts := history.IntentOf(d.Body); acts || d.IsStep() {
+			firstEnd = min(firstEnd, d.EndedIn())
 		}
 	}
-	endOf := func(u *undo) int64 { return u.by[len(u.by)-1].endedIn() }
-	var undone []*undo
-	for _, u := range slices.SortedStableFunc(slices.Values(p.undos), func(x, y *undo) int { return cmp.Compare(endOf(y), endOf(x)) }) {
-		if endOf(u) < cut || !u.mayHaveActed() {
+	endOf := func(u *rewind.Undo) int64 { return u.By[len(u.By)-1].EndedIn() }
+	var undone []*rewind.Undo
+	for _, u := range slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *rewind.Undo) int { return cmp.Compare(endOf(y), endOf(x)) }) {
+		if endOf(u) < cut || !u.MayHaveActed() {
 			continue
 		}
 		if len(u.Tries) == 0 { // it may have undone anything
@@ -73,17 +74,17 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 			}
 			continue
 		}
-		step := p.decisions[u.Tries[len(u.Tries)-1]]
-		if step == nil || step.endedIn() >= f.copied {
+		step := p.Decisions[u.Tries[len(u.Tries)-1]]
+		if step == nil || step.EndedIn() >= f.copied {
 			continue // the fork does it itself
 		}
 		if undone = append(undone, u); choice.Choice() == history.RedoUndone {
-			if cut = min(cut, step.endedIn()); step.Body.Kind() == history.KindEntityOperationCalled {
-				cut = min(cut, step.row) // a fork cannot wait for an entity
+			if cut = min(cut, step.EndedIn()); step.Body.Kind() == history.KindEntityOperationCalled {
+				cut = min(cut, step.Row) // a fork cannot wait for an entity
 			}
 		}
 	}
-	if err := refuseUndone(undone, choice); err != nil {
+	if err := rewind.RefuseUndone(undone, choice); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrNotForkable, err)
 	}
 	if cut == 0 {
@@ -91,7 +92,7 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 	}
 	// No beginning is known to be safe: an undo can reach the steps of an earlier execution, or find those of the
 	// original by a key in the input.
-	if p.guarded && !choice.AllowsRepeats() {
+	if p.Guarded && !choice.AllowsRepeats() {
 		return 0, fmt.Errorf("%w: it would repeat the later steps of the original, and each of the two could undo a step on which the other relies; "+
 			"add --allow-repeats if neither does harm", ErrNotForkable)
 	}

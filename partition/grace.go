@@ -20,16 +20,6 @@ func startTimer(s Store, a Address, r *Record, id int32, b *history.TimerCreated
 	createTimer(s, a, r, id, withJitter(a, r, id, b, t.Episode.Jitter), fx)
 }
 
-// noteGrace notes it if the outcome of a decision says that a canceled activity never began.
-func (p *past) noteGrace(decision, outcome history.Body) {
-	timer, _ := decision.(*history.TimerCreated)
-	if fired, ok := outcome.(*history.TimerFired); ok && fired.NotBegun && timer != nil && timer.Step != nil {
-		if d := p.decisions[timer.Step.TaskID]; d != nil {
-			d.notBegun = true
-		}
-	}
-}
-
 // searchedEpisodes bounds the episodes in which [DecidedAfter] looks for a decision.
 const searchedEpisodes = 256
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -158,42 +159,12 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 		if err != nil {
 			return false, err
 		}
-		outcome.Body = outcomeFor(outcome.Body, e.ID)
+		outcome.Body = rewind.OutcomeFor(outcome.Body, e.ID)
 		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome})
 		return true, nil
 	}
 	intent, _ := history.IntentOf(e.Body)
 	return onlySends(intent), nil // the receiver has it
-}
-
-// outcomeFor returns an outcome as that of another decision.
-func outcomeFor(body history.Body, id int32) history.Body {
-	switch b := body.(type) {
-	case *history.TaskCompleted:
-		return &history.TaskCompleted{TaskID: id, Result: b.Result}
-	case *history.TimerFired:
-		return &history.TimerFired{TimerID: id, FireAt: b.FireAt}
-	case *history.SubOrchestrationInstanceCompleted:
-		return &history.SubOrchestrationInstanceCompleted{TaskID: id, Result: b.Result}
-	case *history.EntityOperationCompleted:
-		return &history.EntityOperationCompleted{TaskID: id, Result: b.Result}
-	case *history.TaskFailed:
-		return &history.TaskFailed{TaskID: id, Failure: b.Failure}
-	case *history.SubOrchestrationInstanceFailed:
-		return &history.SubOrchestrationInstanceFailed{TaskID: id, Failure: b.Failure}
-	case *history.EntityOperationFailed:
-		return &history.EntityOperationFailed{TaskID: id, Failure: b.Failure}
-	}
-	return body
-}
-
-// succeeded reports whether an outcome must not be lost when the instance is rewound.
-func succeeded(outcome history.Body) bool {
-	switch outcome.(type) {
-	case *history.TaskCompleted, *history.TimerFired, *history.SubOrchestrationInstanceCompleted, *history.EntityOperationCompleted:
-		return true
-	}
-	return false
 }
 
 // keepForRewind is called when an instance ends. If it has not completed, it keeps the outcomes that it
@@ -214,7 +185,7 @@ func keepForRewind(s Store, a Address, r *Record, t Turn, fx *Effects) error {
 				return err
 			}
 		}
-		if !succeeded(m.Event.Body) {
+		if !rewind.Succeeded(m.Event.Body) {
 			continue
 		}
 		if copied += payloadBytes(m) + int64(history.AttemptBytes(m.Event.Body)); copied > maxCopiedBytes {

@@ -17,7 +17,7 @@ import (
 //	untakenGroup           one row with the events that were in the inbox at the end, and one for each of [KeepLateEvent]
 //	progressGroup          the progress of activities; a hash of their key follows the group; see keptprogress.go
 //	intentGroup            decisions with an input; a hash of their intent follows the group
-//	even, below triesEnd   what the tries of an activity share; see tries.go
+//	even, below triesEnd   what the tries of an activity share; see kepttries.go
 //	odd                    timers, and the decisions of [HashedInputs]; the group is their sameness
 const (
 	lateGroup     = 0

@@ -45,9 +45,9 @@ func (w *rewinding) findProgress(s Reader, allowRepeats bool) error {
 	p.byKey = make(map[string]history.Payload)
 	err := rows.ReadNumbered(s, w.a, TableProgress, decodeProgress, func(id int32, progress history.Payload) bool {
 		p.rows = append(p.rows, id)
-		if d := w.past.decisions[id]; d != nil && d.tries != nil && d.tries.result == nil && !d.void {
-			if sum := bytes + len(progress) - len(p.byKey[d.tries.key]); sum <= maxMovedProgressBytes {
-				bytes, p.byKey[d.tries.key] = sum, slices.Clone(progress)
+		if d := w.Past.Decisions[id]; d != nil && d.Tries != nil && d.Tries.Result == nil && !d.Void {
+			if sum := bytes + len(progress) - len(p.byKey[d.Tries.Key]); sum <= maxMovedProgressBytes {
+				bytes, p.byKey[d.Tries.Key] = sum, slices.Clone(progress)
 			} else {
 				dropped = true
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -88,7 +89,7 @@ func (f *keptSearch) take(e history.Event, began time.Time) (*kept, error) {
 		})
 	}
 	// A row with an input stands for a whole activity, so a further try must not take that of another one.
-	byBytes := !f.compared && !isFurtherTry(e.Body)
+	byBytes := !f.compared && !rewind.IsFurtherTry(e.Body)
 	if k, err := f.takeHashed(e, began, byBytes); k != nil || err != nil || !byBytes || !f.whole {
 		return k, err
 	}

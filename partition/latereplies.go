@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -75,23 +74,12 @@ func keepCanceledReply(s Store, a Address, r *Record, taskID int32, t Turn, fx *
 	return nil
 }
 
-// whyUnanswered objects to sending a call again whose reply is missing.
-func (w *rewinding) whyUnanswered() string {
-	const advice = "try again when the entity has answered; if it has, the answer was not kept: take the operation back, and add --allow-repeats"
-	for _, d := range w.inDecidedOrder() {
-		if b, ok := d.Body.(*history.EntityOperationCalled); ok && d.outcome == nil && !d.void && w.runsAgain(d) {
-			return fmt.Sprintf("its call %q of %q has no answer, and would be carried out twice; %s", b.Operation, b.Target, advice)
-		}
-	}
-	return ""
-}
-
 // forgetLate deletes the late outcomes. Replies to calls that stay canceled are left for a rewind that goes further back.
 func (w *rewinding) forgetLate() error {
 	prefix := rows.KeptPrefix(w.a, lateGroup)
 	used := slices.DeleteFunc(slices.Sorted(maps.Keys(w.late)), func(id int32) bool {
-		d := w.past.decisions[id]
-		return d != nil && d.Body.Kind() == history.KindEntityOperationCalled && d.row < w.cut && !d.isOpen(w.cut)
+		d := w.Past.Decisions[id]
+		return d != nil && d.Body.Kind() == history.KindEntityOperationCalled && d.Row < w.Cut && !d.IsOpen(w.Cut)
 	})
 	if len(used) == len(w.late) {
 		return forgetGroup(w.Store, w.r, prefix, len(used))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -90,7 +91,7 @@ func restoreForRewind(r Reader, a Address, t Turn) error {
 	}
 	copied := int64(0)
 	for _, m := range t.Waiting {
-		if !succeeded(m.Event.Body) {
+		if !rewind.Succeeded(m.Event.Body) {
 			continue
 		}
 		if copied += payloadBytes(m); copied > maxCopiedBytes {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
 // ParentSaga finds out what a parent has undone after it gave up a child. If the child were rewound alone, it would
@@ -15,8 +16,8 @@ type ParentSaga struct {
 
 	point ForkPoint
 	// start is the newest decision to start the child. removed are the undos that a rewind has taken away with it.
-	start   *pastDecision
-	removed []*undo
+	start   *rewind.Decision
+	removed []*rewind.Undo
 	// named is set if the history names the child, and inSaga if a saga had begun a step before it.
 	named, inSaga bool
 }
@@ -30,7 +31,7 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 	for _, e := range episode {
 		switch {
 		case s.starts(e):
-			s.start, s.removed = s.point.past.decisions[e.ID], nil
+			s.start, s.removed = s.point.past.Decisions[e.ID], nil
 			note, err := e.Note()
 			if err != nil {
 				return err
@@ -45,7 +46,7 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 			s.named = s.named || lost
 			for _, step := range note.Removed {
 				if lost && step.Undoes != "" {
-					s.removed = append(s.removed, &undo{UndoNote: history.UndoNote{Step: step.Undoes}})
+					s.removed = append(s.removed, &rewind.Undo{UndoNote: history.UndoNote{Step: step.Undoes}})
 				}
 			}
 		}
@@ -65,20 +66,20 @@ func (s *ParentSaga) KnowsChild() bool { return s.named }
 func (s *ParentSaga) MayUndo() bool { return s.inSaga }
 
 // IsUndo reports whether the child itself undoes a step. Then it is right to let it finish.
-func (s *ParentSaga) IsUndo() bool { return s.start != nil && s.start.undo != nil }
+func (s *ParentSaga) IsUndo() bool { return s.start != nil && s.start.Undo != nil }
 
 // MayLackNotes reports whether the parent has acted since the end of the child, and may not have noted why.
 func (s *ParentSaga) MayLackNotes() bool {
-	return !s.point.noted && s.start != nil && s.point.past.actedSince(s.start.endedIn())
+	return !s.point.noted && s.start != nil && s.point.past.ActedSince(s.start.EndedIn())
 }
 
 // Undone returns the steps that began before the child's end, and were undone after its start.
 func (s *ParentSaga) Undone(parent history.InstanceID) []history.UndoneStep {
 	p, all := &s.point.past, s.removed
-	for _, u := range p.undos {
-		if s.start != nil && u.Since > s.start.ID && u.mayHaveActed() && (len(u.Tries) == 0 || p.rowOf(u.Tries[0]) < s.start.endedIn()) {
+	for _, u := range p.Undos {
+		if s.start != nil && u.Since > s.start.ID && u.MayHaveActed() && (len(u.Tries) == 0 || p.RowOf(u.Tries[0]) < s.start.EndedIn()) {
 			all = append(all, u)
 		}
 	}
-	return undoneSteps(parent, all)
+	return rewind.UndoneSteps(parent, all)
 }

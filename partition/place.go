@@ -314,7 +314,7 @@ func (w *rewinding) askAgain(fx *Effects) {
 // placeAtCut returns what the code has of its queue where it runs on, and the event since which it has that.
 func (w *rewinding) placeAtCut() (state PlaceState, decision int32) {
 	state = PlaceHeld
-	for _, events := range w.past.rows[:w.cut] {
+	for _, events := range w.Past.Rows[:w.Cut] {
 		for _, e := range events {
 			if next, ok := placeAfter(e.Body); ok {
 				state, decision = next, e.ID

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -26,7 +27,7 @@ func TestRunWithoutAnAgeCountsFromItsCreation(t *testing.T) {
 			if otherHasAge {
 				send("other", &history.QueueMessage{Op: history.QueueRelease}, at(2))
 			}
-			w := rewinding{a: anAddress, r: &Record{Created: created, Place: &Place{Entry: entry}}, past: &past{}, dated: true}
+			w := rewinding{a: anAddress, r: &Record{Created: created, Place: &Place{Entry: entry}}, Plan: &rewind.Plan{Past: &rewind.Past{}}, dated: true}
 			refusal, err := ReadDisplacement(s, a, "", w.r.QueueAge(), at(4))
 			must(t, err)
 			var fx Effects

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
 // DeclaredAt returns the time with which an activity declares the rates of its limiter.
@@ -17,7 +18,7 @@ func (a *Activity) DeclaredAt() time.Time {
 }
 
 // declared returns [Activity].Declared for a decision that is pending again. Its rates are as old as it is.
-func (w *rewinding) declared(d *pastDecision) time.Time {
+func (w *rewinding) declared(d *rewind.Decision) time.Time {
 	if !w.dated {
 		return time.Time{}
 	}

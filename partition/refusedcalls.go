@@ -17,17 +17,3 @@ func refusedCall(r *Record, e history.Event) *InboxMessage {
 	}
 	return &InboxMessage{Event: arrivedEvent(r.Updated, outcome)}
 }
-
-// failedIn returns the episode to which a rewind goes back to repair a failure. An invalid call would fail again, so
-// the code must make it anew. A further try may be refused for what became of the earlier ones, so these begin anew.
-func (p *past) failedIn(d *pastDecision) int64 {
-	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Options != nil && b.Options.Refused != nil {
-		if first := p.decisions[d.ID-b.SinceFirst]; first != nil && first.failed() {
-			d = first
-		}
-	}
-	if d.local != nil || decision.RefusedCall(d.Event) != nil {
-		return d.row
-	}
-	return d.outcomeRow
-}

@@ -199,7 +199,7 @@ func ReadUpdateByReceipt(r Reader, a Address, request string, receipt *Receipt) 
 
 // reopenedUpdates returns the updates with a message ID that have no reply in the rest of the history.
 func (w *rewinding) reopenedUpdates() []*history.UpdateRequested {
-	return slices.DeleteFunc(withoutReply(w.past.rows[:w.cut]), func(u *history.UpdateRequested) bool {
+	return slices.DeleteFunc(withoutReply(w.Past.Rows[:w.Cut]), func(u *history.UpdateRequested) bool {
 		return w.forked || !IsMessageRequest(u.Request)
 	})
 }
@@ -230,7 +230,7 @@ type movableUpdate struct {
 
 // movableUpdates returns those in the history. There are none below format level 6.
 func (w *rewinding) movableUpdates(s Reader) (all []movableUpdate, _ error) {
-	for _, u := range withoutReply(w.past.rows) {
+	for _, u := range withoutReply(w.Past.Rows) {
 		if answer, err := ReadAnswer(s, w.a, ByMinute, u.Request, u.Sent); err != nil {
 			return nil, err
 		} else if answer != nil && !answer.Started {
@@ -248,7 +248,7 @@ func (w *rewinding) markSeenUpdates() error {
 		SetAnswer(w, w.a, ByMinute, u.Request, u.Sent, u.answer)
 	}
 	seen := w.reopenedUpdates() // they return to the inbox if the code continues as new
-	for _, events := range w.past.rows[w.cut:] {
+	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
 			if u, ok := e.Body.(*history.UpdateRequested); ok && IsMessageRequest(u.Request) {
 				seen = append(seen, u)

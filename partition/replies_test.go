@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -96,7 +97,7 @@ func TestReopenedUpdatesAreBounded(t *testing.T) {
 		events[i].Body = &history.UpdateRequested{Request: messageMark}
 	}
 	for n, want := range map[int]error{maxRewound: nil, maxRewound + 1: ErrNotRewindable} {
-		w := rewinding{past: &past{rows: [][]history.Event{events[:n]}}, way: way{cut: 1}}
+		w := rewinding{Plan: &rewind.Plan{Past: &rewind.Past{Rows: [][]history.Event{events[:n]}}, Way: rewind.Way{Cut: 1}}}
 		if err := w.check(nil); !errors.Is(err, want) {
 			t.Errorf("%d open updates: got %v, want %v", n, err, want)
 		}
@@ -110,7 +111,7 @@ func TestRewindTiesSeenUpdatesToTheirRun(t *testing.T) {
 		SetReceipt(s, anAddress, u.Request, u.Sent, Receipt{Sent: u.Sent})
 		err := ExpectReply(s, anAddress, u.Request, u.Sent)
 		if rewound && err == nil {
-			err = (&rewinding{Store: s, a: anAddress, way: way{cut: cut}, past: &past{rows: [][]history.Event{{{Body: u}}}}}).markSeenUpdates()
+			err = (&rewinding{Store: s, a: anAddress, Plan: &rewind.Plan{Way: rewind.Way{Cut: cut}, Past: &rewind.Past{Rows: [][]history.Event{{{Body: u}}}}}}).markSeenUpdates()
 		}
 		free, other := WithdrawUpdate(s, anAddress, u, at(2))
 		if err = errors.Join(err, other); err != nil || free == rewound {
@@ -124,7 +125,7 @@ func TestRewindTiesUpdatesWithoutAMessageID(t *testing.T) {
 	for _, rewound := range []bool{false, true} {
 		s, u := newMapStore(), &history.UpdateRequested{Request: "r", Sent: at(1)}
 		SetAnswer(s, anAddress, ByMinute, u.Request, u.Sent, Answer{})
-		w := &rewinding{Store: s, a: anAddress, past: &past{rows: [][]history.Event{{{Body: u}}}}}
+		w := &rewinding{Store: s, a: anAddress, Plan: &rewind.Plan{Past: &rewind.Past{Rows: [][]history.Event{{{Body: u}}}}}}
 		var err error
 		if w.movable, err = w.movableUpdates(s); rewound && err == nil {
 			err = w.markSeenUpdates()

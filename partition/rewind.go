@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/stepnames"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
 // An instance is rewound in three steps. Its history loses the end, from the episode on in which the
-// first failure arrived that still matters; see [past]. What had arrived since goes back to the inbox,
+// first failure arrived that still matters; see package rewind. What had arrived since goes back to the inbox,
 // without the failures. What the code waited for at that moment is pending again. Then the code runs
 // on from there. What it decided after that moment is kept; see kept.go.
 //
@@ -21,7 +21,7 @@ import (
 // ID, so that late results of the old one are refused.
 
 // ErrNotRewindable is what [Rewind] returns if an instance cannot be rewound. The wrapping error says why.
-var ErrNotRewindable = errors.New("the instance cannot be rewound")
+var ErrNotRewindable = rewind.ErrNotRewindable
 
 // maxRewound is how many decisions an instance may repeat when it is rewound, together with the events
 // and updates that it takes again, and maxResentBytes how many bytes begin these decisions again. All of
@@ -83,7 +83,7 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 	}
 	w.Store, w.now, w.pause, w.reason = s, now, now.Sub(r.Completed), o.Reason
 	r.Undone, w.asked = o.Undone, o.Asked
-	if f := failureForParent(a, w.past.end); o.Form >= WithNotes && r.Parent != nil && f != nil && f.OutcomeUnclear() && w.past.actedSince(0) {
+	if f := failureForParent(a, w.Past.End); o.Form >= WithNotes && r.Parent != nil && f != nil && f.OutcomeUnclear() && w.Past.ActedSince(0) {
 		r.WasUnclear = true // its parent may want it for an earlier try, which has failed clearly
 	}
 	if err := w.forgetLate(); err != nil {
@@ -126,12 +126,12 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if err != nil {
 		return nil, err
 	}
-	w := &rewinding{a: a, r: r, past: p, hashed: o.Form < WholeInputs, dated: o.Form >= WithNotes}
-	if w.way, err = p.wayBack(o.Undone); err != nil {
+	w := &rewinding{a: a, r: r, sizes: p.sizes, hashed: o.Form < WholeInputs, dated: o.Form >= WithNotes}
+	if w.Plan, err = rewind.NewPlan(p.Past, o.Undone, r.Worker != nil); err != nil {
 		return w, err
 	}
-	var lost []*pastDecision
-	w.children, lost = p.keptChildren(w.cut)
+	var lost []*rewind.Decision
+	w.children, lost = p.KeptChildren(w.Cut)
 	left, err := ReadKept(s, a)
 	if err != nil {
 		return nil, err
@@ -154,49 +154,34 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 		if err != nil {
 			return nil, err
 		}
-		if d := p.decisions[id]; d != nil && d.outcome == nil && (k.TaskKey == "" || k.TaskKey == history.TaskKey(d.decidedBy, id)) {
-			d.outcome, d.outcomeRow = &outcome, r.Episodes
+		if d := p.Decisions[id]; d != nil && d.Outcome == nil && (k.TaskKey == "" || k.TaskKey == history.TaskKey(d.DecidedBy, id)) {
+			d.Outcome, d.OutcomeRow = &outcome, r.Episodes
 		}
 	}
-	shared, err := readKeptByID(s, r, triesPrefix(a, r.Execution))
+	shared, err := readSharedTries(s, a, r)
 	if err != nil {
 		return nil, err
 	}
 	w.late, w.shared = late, len(shared)
-	w.voidUndone(o.Undone)
 	if o.Form >= WithNotes && !o.forecast {
-		note, err := w.note(o.Undone)
+		note, err := w.Note(o.Undone)
 		if err != nil {
 			return nil, err
 		}
-		if note.Times, err = w.times(); err != nil {
+		if note.Times, err = w.Times(); err != nil {
 			return nil, err
 		}
 		w.extra = note.Extra()
 	}
-	w.afterClock = w.stepsAfterClock(left)
-	var objections []string
 	objects := o.Form >= WithNotes && !o.Undone.AllowsRepeats()
-	if objects {
-		objections = w.objections() // joinTries changes the outcomes
-	}
 	itemsErr := w.checkItems(s, o.Undone.AllowsRepeats())
-	if err := w.joinTries(shared); err != nil {
-		return nil, err
-	}
-	progressErr := w.findProgress(s, o.Undone.AllowsRepeats())
-	w.skipRetried()
-	w.keepSettled()
-	w.settleLocals()
-	if w.handled, w.unrepeatable = w.handledFailures(left), w.unrepeatableSteps(); objects {
-		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered(left), w.whyCleanedUp()), w.whyUnrepeatable())
-	}
-	if err := cmp.Or(refuseRepeats(objections), itemsErr, progressErr); err != nil {
+	repeatsErr := w.Settle(left, shared, objects)
+	if err := cmp.Or(repeatsErr, itemsErr, w.findProgress(s, o.Undone.AllowsRepeats())); err != nil {
 		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err
 	}
 	for i, d := range lost {
-		if w.hashed && !d.skipped {
+		if w.hashed && !d.Skipped {
 			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
 		}
 	}
@@ -206,10 +191,10 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 // rewinding is an instance that is being rewound.
 type rewinding struct {
 	Store
-	a    Address
-	r    *Record
-	past *past
-	way
+	a Address
+	r *Record
+	*rewind.Plan
+	sizes  []historySize   // see [storedPast]
 	extra  []byte          // of the event of the rewind; nil below [WithNotes]
 	late   map[int32]*kept // outcomes that came too late for the history
 	shared int             // rows for the tries of activities
@@ -223,10 +208,7 @@ type rewinding struct {
 	untakenRows  int
 	dated        bool // it may write [Activity].Declared
 	movable      []movableUpdate
-	afterClock   stepnames.List // see [RewindForecast].Dated
-	handled      stepnames.List // see [RewindForecast].Handled
-	unrepeatable stepnames.List // see [RewindForecast].Unrepeatable
-	needsRepeats bool           // see [RewindForecast].NeedsRepeats
+	needsRepeats bool // see [RewindForecast].NeedsRepeats
 	// children keep their generated IDs.
 	children []history.KeptChild
 	progress leftProgress
@@ -237,25 +219,25 @@ type rewinding struct {
 // holds them in memory, together with the new ones.
 func (w *rewinding) check(left []history.KeptDecision) error {
 	repeated, resent := len(w.untaken), 0
-	for _, d := range w.past.decisions {
-		if d.isOpen(w.cut) && d.isWork() {
-			resent += d.againBytes() + PlaceBytes(w.r, d.Body)
+	for _, d := range w.Past.Decisions {
+		if d.IsOpen(w.Cut) && d.IsWork() {
+			resent += againBytes(d) + PlaceBytes(w.r, d.Body)
 		}
-		if d.row >= w.cut || d.isWork() && d.isOpen(w.cut) {
+		if d.Row >= w.Cut || d.IsWork() && d.IsOpen(w.Cut) {
 			repeated++
 		}
-		if _, ok := d.Body.(*history.EntityLockRequested); ok && (d.canceledRow < 0 || d.isOpen(w.cut)) {
+		if _, ok := d.Body.(*history.EntityLockRequested); ok && (d.CanceledRow < 0 || d.IsOpen(w.Cut)) {
 			return fmt.Errorf("%w: it failed in a critical section, and others may have changed the entities since; restart it instead", ErrNotRewindable)
 		}
 	}
-	for _, events := range w.past.rows[w.cut:] {
+	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
 			if k := e.Body.Kind(); k == history.KindEventRaised || k == history.KindUpdateRequested {
 				repeated++
 			}
 		}
 	}
-	copied := copiedBytes(slices.Concat(w.past.rows[w.cut:]...))
+	copied := copiedBytes(slices.Concat(w.Past.Rows[w.Cut:]...))
 	for _, d := range left {
 		copied += len(d.Input) + len(d.Outcome) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
 	}
@@ -281,95 +263,13 @@ func refuseCopies(bytes int) error {
 	return nil
 }
 
-// inDecidedOrder returns the past decisions in their order.
-func (w *rewinding) inDecidedOrder() []*pastDecision { return w.past.inDecidedOrder() }
-
-// keepDecisions keeps the decisions that the history loses.
-func (w *rewinding) keepDecisions() error {
-	inline := rows.UnsplitBytes
-	if lost := slices.Concat(w.past.rows[w.cut:]...); copiedBytes(lost) > littleCarried {
-		inline = min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
-	}
-	for _, d := range w.inDecidedOrder() {
-		if d.row < w.cut || d.skipped || d.void {
-			continue
-		}
-		if prefix, k := w.keptRow(d); prefix != nil {
-			id := d.ID
-			if d.local != nil {
-				id = d.local.first.ID
-			}
-			if err := keepBeside(w, w.r, prefix, id, k, inline); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// keptRow returns what stays of a decision, and the prefix of its key; nil if nothing stays.
-func (w *rewinding) keptRow(d *pastDecision) (prefix []byte, k kept) {
-	if c := d.local; c != nil && c.last == d {
-		return w.keptLocal(c)
-	}
-	same, ok := sameness(d.Body, w.past.rows[d.row][0].Time)
-	kind, done := d.Body.Kind(), d.outcome != nil && succeeded(d.outcome.Body)
-	switch {
-	case !ok:
-		return nil, k
-	case d.settled && d.tries != nil:
-		k.TaskKey, k.Outcome = d.taskKey(), history.EncodeEvents([]history.Event{*d.tries.failure})
-	case done, d.settled:
-		k.Outcome = history.EncodeEvents([]history.Event{*d.outcome})
-	case kind == history.KindTimerCreated, kind == history.KindEntityOperationCalled:
-		return nil, k // it begins again
-	default:
-		k.TaskKey, k.Unclear, k.UnclearChild = d.taskKey(), w.mayHaveActed(d), w.unclearChild(d)
-	}
-	if t := d.tries; t != nil && t.first != d {
-		// Only older programs need a row for a further try. They need none if an earlier try gets the result.
-		if !w.hashed || done && (t.last == nil || t.last.hasResult() || d.outcome != t.result) {
-			return nil, k
-		}
-		return rows.KeptPrefix(w.a, same), k
-	}
-	if intent, ok := history.IntentOf(d.Body); ok {
-		k.Intent, k.Input = intent, history.PayloadOf(d.Body)
-		if !w.hashed {
-			return intentPrefix(w.a, intent), k
-		}
-	}
-	return rows.KeptPrefix(w.a, same), k
-}
-
-// taskKey returns the [Activity].TaskKey for an activity that runs again; for others it returns "".
-func (d *pastDecision) taskKey() string {
-	if d.tries == nil {
-		return ""
-	}
-	return d.tries.key
-}
-
-// mayHaveActed returns [kept].Unclear for a decision that runs again.
-func (w *rewinding) mayHaveActed(d *pastDecision) bool {
-	return w.extra != nil && d.tries != nil && d.tries.unclear
-}
-
-// unclearChild returns [kept].UnclearChild for a decision that runs again. Each rewind gives an open child another ID.
-func (w *rewinding) unclearChild(d *pastDecision) history.ExecutionID {
-	if w.extra == nil || d.Body.Kind() != history.KindSubOrchestrationInstanceCreated || !d.isUnclear() {
-		return ""
-	}
-	return history.ChildExecution(cmp.Or(d.endedUnder, w.past.execution), d.ID)
-}
-
 // shorten deletes the end of the history, and makes the record that of a running instance.
 func (w *rewinding) shorten() error {
 	if err := unlist(w, w.a, w.r); err != nil {
 		return err
 	}
 	r := w.r
-	if err := cutHistory(w, w.a, r, w.cut); err != nil {
+	if err := cutHistory(w, w.a, r, w.Cut); err != nil {
 		return err
 	}
 	r.HistoryOf, r.FirstExecution, r.Execution = r.StoredAs(), r.StartedAs(), history.RewoundExecution(r.Execution)
@@ -378,10 +278,10 @@ func (w *rewinding) shorten() error {
 		r.Deadline = r.Deadline.Add(w.pause)
 	}
 	r.Buffered, r.BufferedBytes, r.Untaken = 0, 0, nil
-	r.measure(w.past.rows[:w.cut])
-	r.recallLooks(w.past.rows[:w.cut])
-	r.setHistorySize(w.past.sizes[w.cut])
-	return r.recallUntaken(w.past.rows[:w.cut])
+	r.measure(w.Past.Rows[:w.Cut])
+	r.recallLooks(w.Past.Rows[:w.Cut])
+	r.setHistorySize(w.sizes[w.Cut])
+	return r.recallUntaken(w.Past.Rows[:w.Cut])
 }
 
 // measure sets what the record says about the length and the edition of the history.
@@ -401,10 +301,10 @@ func (w *rewinding) returnMessages() {
 	for _, u := range w.reopenedUpdates() {
 		acceptUpdate(w, w.a, w.r, u) // so its repetitions wait
 	}
-	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.past.failureText(), Children: w.children})
+	rewound := arrivedEvent(w.now, &history.ExecutionRewound{Reason: w.reason, Execution: w.r.Execution, Failure: w.Past.FailureText(), Children: w.children})
 	rewound.Extra = w.extra
 	messages := []history.Event{rewound}
-	for _, events := range w.past.rows[w.cut:] {
+	for _, events := range w.Past.Rows[w.Cut:] {
 		for _, e := range events {
 			switch b := e.Body.(type) {
 			case *history.ExecutionStarted:
@@ -418,14 +318,14 @@ func (w *rewinding) returnMessages() {
 			case *history.EventRaised, *history.UpdateRequested:
 				messages = append(messages, e)
 			}
-			if of, ok := history.OutcomeOf(e.Body); ok && w.isReturned(w.past.decisions[of]) {
-				messages = append(messages, *w.past.decisions[of].outcome) // a later try may have replaced e
+			if of, ok := history.OutcomeOf(e.Body); ok && w.IsReturned(w.Past.Decisions[of]) {
+				messages = append(messages, *w.Past.Decisions[of].Outcome) // a later try may have replaced e
 			}
 		}
 	}
-	for _, d := range w.inDecidedOrder() {
-		if w.isReturned(d) && d.outcomeRow == int64(len(w.past.rows)) { // it came too late for the history
-			messages = append(messages, *d.outcome)
+	for _, d := range w.Past.InDecidedOrder() {
+		if w.IsReturned(d) && d.OutcomeRow == int64(len(w.Past.Rows)) { // it came too late for the history
+			messages = append(messages, *d.Outcome)
 		}
 	}
 	messages = append(messages, w.untaken...)
@@ -447,22 +347,12 @@ func copiedBytes(events []history.Event) int {
 	return n
 }
 
-// isReturned reports whether the instance gets the outcome of a decision once more.
-func (w *rewinding) isReturned(d *pastDecision) bool {
-	return d != nil && d.isOpen(w.cut) && d.outcome != nil && (!d.failed() && !w.askedInVain(d) || d.settled)
-}
-
-// isResumed reports whether what a decision started is pending again.
-func (w *rewinding) isResumed(d *pastDecision) bool {
-	return d.isOpen(w.cut) && !w.isReturned(d) && !w.staysCanceled(d)
-}
-
 // resume makes everything pending again that the code waits for.
 func (w *rewinding) resume(fx *Effects) error {
 	fx.resumed = true
 	w.askAgain(fx)
-	for _, d := range w.inDecidedOrder() {
-		if d.row >= w.cut {
+	for _, d := range w.Past.InDecidedOrder() {
+		if d.Row >= w.Cut {
 			break
 		}
 		if b, ok := d.Body.(*history.SubOrchestrationInstanceCanceled); ok && b.Request {
@@ -470,10 +360,10 @@ func (w *rewinding) resume(fx *Effects) error {
 				return err
 			}
 		}
-		if w.staysCanceled(d) {
-			storeMessage(w, w.a, w.r, d.unknownOutcome(w.now), w.r.nextNumber(), rows.UnsplitBytes)
+		if w.StaysCanceled(d) {
+			storeMessage(w, w.a, w.r, &InboxMessage{Event: d.UnknownOutcome(w.now)}, w.r.nextNumber(), rows.UnsplitBytes)
 		}
-		if !w.isResumed(d) {
+		if !w.IsResumed(d) {
 			continue
 		}
 		if failure := refusedCall(w.r, d.Event); failure != nil {
@@ -481,11 +371,11 @@ func (w *rewinding) resume(fx *Effects) error {
 			continue
 		}
 		if !w.forked {
-			fx.again = &kept{TaskKey: d.taskKey(), Unclear: w.mayHaveActed(d), UnclearChild: w.unclearChild(d), Reason: w.reason}
+			fx.again = &kept{TaskKey: d.TaskKey(), Unclear: w.mayHaveActed(d), UnclearChild: w.unclearChild(d), Reason: w.reason}
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:
-			if err := scheduleFrom(w, w.a, w.r, d.ID, w.past.withWholeTime(d, b), d.row, w.now, w.declared(d), 0, fx); err != nil {
+			if err := scheduleFrom(w, w.a, w.r, d.ID, w.Past.WithWholeTime(d, b), d.Row, w.now, w.declared(d), 0, fx); err != nil {
 				return err
 			}
 			if d.Omitted > 0 {
@@ -495,7 +385,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(w.pause), Step: b.Step}, fx)
 		case *history.EntityOperationCalled:
 			if w.r.AwaitsPlace() {
-				holdCall(w, w.a, w.r, d.ID, b, d.row)
+				holdCall(w, w.a, w.r, d.ID, b, d.Row)
 			} else {
 				callEntity(w, w.a, w.r, d.ID, b, fx)
 			}
@@ -503,7 +393,7 @@ func (w *rewinding) resume(fx *Effects) error {
 			if b.Detached {
 				continue
 			}
-			if err := startChild(w, w.a, w.r, withAgeOfRates(d.Event), d.row, fx); err != nil {
+			if err := startChild(w, w.a, w.r, withAgeOfRates(d.Event), d.Row, fx); err != nil {
 				return err
 			}
 		}
@@ -545,4 +435,13 @@ func TellParentAgain(r Reader, a Address, rec *Record, problem error) ([]OutboxM
 	var fx Effects
 	tellParent(a, rec, end, &fx)
 	return fx.Sent, nil
+}
+
+// againBytes returns how many bytes of an entry it takes to begin again what a decision started, besides
+// keys. The inputs of activities stay in the history.
+func againBytes(d *rewind.Decision) int {
+	if b, ok := d.Body.(*history.TaskScheduled); ok {
+		return DemandBytes(b)
+	}
+	return SentBytes(d.Body)
 }

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 )
 
 // RewindForecast is what [Rewind] would do to one instance.
@@ -66,10 +67,10 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	o.Form, o.forecast = max(o.Form, WholeInputs), true
 	w, err := planRewind(s, a, r, o)
 	if w != nil {
-		f.Undone, f.Dated, f.LacksNotes = undoneSteps(a.ID, w.undone), w.afterClock, r.Worker == nil && w.past.mayLackNotes()
-		f.Handled, f.Unrepeatable, f.Interrupted = w.handled, w.unrepeatable, w.past.wasInterrupted()
+		f.Undone, f.Dated, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), w.AfterClock, r.Worker == nil && w.Past.MayLackNotes()
+		f.Handled, f.Unrepeatable, f.Interrupted = w.Handled, w.Unrepeatable, w.Past.WasInterrupted()
 		f.NeedsRepeats = w.needsRepeats
-		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.mayForgetUndo()
+		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.MayForgetUndo()
 		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 			f.QueueAge = r.QueueAge()
 		}
@@ -79,29 +80,29 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
-	ran := w.past.childrenThatRan()
-	for _, d := range w.inDecidedOrder() {
-		if d.skipped || d.void && d.undo != nil || refusedCall(r, d.Event) != nil {
+	ran := w.Past.ChildrenThatRan()
+	for _, d := range w.Past.InDecidedOrder() {
+		if d.Skipped || d.Void && d.Undo != nil || refusedCall(r, d.Event) != nil {
 			continue
 		}
-		again, conditional := w.runsAgain(d), d.row >= w.cut
-		if t := d.tries; t != nil && t.first == d && t.result != nil && !d.void || t == nil && d.hasResult() && !again {
+		again, conditional := w.RunsAgain(d), d.Row >= w.Cut
+		if t := d.Tries; t != nil && t.First == d && t.Result != nil && !d.Void || t == nil && d.HasResult() && !again {
 			f.Results++
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:
-			reruns.addAttempt(d.ID-b.SinceFirst, again, history.Rerun{Activity: b.Name, Task: d.ID, MayHaveActed: d.isUnclear() && !d.void, Conditional: conditional})
+			reruns.addAttempt(d.ID-b.SinceFirst, again, history.Rerun{Activity: b.Name, Task: d.ID, MayHaveActed: d.IsUnclear() && !d.Void, Conditional: conditional})
 		case *history.LocalTaskRun:
-			reruns.addLocal(d.ID, b, again, d.isUnclear() && !d.void)
+			reruns.addLocal(d.ID, b, again, d.IsUnclear() && !d.Void)
 		case *history.EntityOperationCalled:
 			if again {
 				f.Calls++
 			}
 		case *history.SubOrchestrationInstanceCreated:
-			if again && !d.void && !wanted[b.Instance] {
+			if again && !d.Void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
 				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
-					MustExist: w.past.guarded && ran[b.Instance]})
+					MustExist: w.Past.Guarded && ran[b.Instance]})
 			}
 		}
 	}
@@ -109,79 +110,6 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	f.MoreChildren = len(wanted) - len(f.Children)
 	reruns.addTo(&f)
 	return f, nil
-}
-
-// childrenThatRan returns the IDs of the children, except those that never began. The type of a failure does not tell
-// that: a child may pass on the refused start of its own child.
-func (p *past) childrenThatRan() map[history.InstanceID]bool {
-	ran := make(map[history.InstanceID]bool)
-	for _, d := range p.decisions {
-		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
-		if f := d.failure(); ok && (d.isUnclear() || f != nil && !f.NotBegun()) {
-			ran[b.Instance] = true
-		}
-	}
-	return ran
-}
-
-// runsAgain reports whether the work of a decision is done a second time, if the code decides the same again.
-func (w *rewinding) runsAgain(d *pastDecision) bool {
-	switch {
-	case d.void:
-		return true
-	case d.Body.Kind() == history.KindLocalTaskRun:
-		return d.row >= w.cut && (d.local == nil || !d.local.last.hasResult() && !d.local.last.settled)
-	case !d.isWork(), d.settled:
-		return false
-	case d.row < w.cut:
-		return w.isResumed(d)
-	}
-	return !d.hasResult()
-}
-
-// hasResult reports whether a decision started work that has succeeded.
-func (d *pastDecision) hasResult() bool {
-	if b, ok := d.Body.(*history.LocalTaskRun); ok {
-		return b.Failure == nil
-	}
-	return d.isWork() && d.outcome != nil && succeeded(d.outcome.Body)
-}
-
-// isUnclear reports whether an attempt may have had its effect. It has not if it has failed clearly, or never began.
-func (d *pastDecision) isUnclear() bool {
-	f := d.failure()
-	return (f == nil || f.OutcomeUnclear() || d.isCanceledActivity()) && !f.NotBegun() && !d.notBegun
-}
-
-// hasAllNotes reports whether the end says that no note is missing.
-func (p *past) hasAllNotes() bool {
-	last := p.rows[len(p.rows)-1]
-	return last[len(last)-1].HasNote()
-}
-
-// mayForgetUndo reports whether the code forgets anything that may be an undo: what it did after the failure, or
-// just before it returned an error of its own.
-func (w *rewinding) mayForgetUndo() bool {
-	ownError, endsStep := w.cut == int64(len(w.past.rows)-1), false
-	for _, d := range w.past.decisions {
-		if d.endedIn() == w.cut {
-			ownError, endsStep = ownError && !d.failed(), endsStep || d.row > 0 && d.hasResult()
-		}
-	}
-	return ownError && endsStep || w.past.actedSince(w.cut)
-}
-
-// mayLackNotes reports whether anything may have acted whose note is missing.
-func (p *past) mayLackNotes() bool {
-	if p.hasAllNotes() {
-		return false
-	}
-	for _, d := range p.decisions {
-		if _, acts := history.IntentOf(d.Body); !d.HasNote() && (acts && d.row > 0 || d.Body.Kind() == history.KindLocalTaskRun) {
-			return true
-		}
-	}
-	return false
 }
 
 // rerunList collects the activities that run again. If the code retries an activity, each attempt is a decision.

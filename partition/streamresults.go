@@ -158,11 +158,11 @@ var errItemsOutOfReach = fmt.Errorf("%w: its retracted items lie among more than
 // instead, so the activities run again.
 func (w *rewinding) checkItems(s Reader, allowRepeats bool) error {
 	bytes, scanned := 0, 0
-	for _, d := range w.inDecidedOrder() {
-		if d.outcome == nil || d.void || d.row < w.cut && !d.isOpen(w.cut) {
+	for _, d := range w.Past.InDecidedOrder() {
+		if d.Outcome == nil || d.Void || d.Row < w.Cut && !d.IsOpen(w.Cut) {
 			continue
 		}
-		writing, err := writingOf(*d.outcome)
+		writing, err := writingOf(*d.Outcome)
 		if err != nil {
 			return err
 		}
@@ -176,10 +176,10 @@ func (w *rewinding) checkItems(s Reader, allowRepeats bool) error {
 				return errItemsOutOfReach
 			case len(x.Items) == 0 || bytes <= maxRepeatedItemBytes:
 			case allowRepeats:
-				d.outcome = nil
+				d.Outcome = nil
 			default:
 				return fmt.Errorf("%w: its streams would get more than %d bytes of retracted items again; add --allow-repeats to run their activities again, such as %q",
-					ErrNotRewindable, maxRepeatedItemBytes, d.name())
+					ErrNotRewindable, maxRepeatedItemBytes, d.Name())
 			}
 		}
 	}

@@ -134,7 +134,7 @@ func (w *rewinding) keepChecks() {
 	c := w.r.checks.value()
 	var redone, others []history.StepToCheck
 	for _, step := range c.named {
-		if d := w.past.decisions[step.TaskID]; step.More == 0 && d != nil && d.void {
+		if d := w.Past.Decisions[step.TaskID]; step.More == 0 && d != nil && d.Void {
 			redone = append(redone, step)
 		} else {
 			others = append(others, step)

@@ -1,4 +1,4 @@
-package partition
+package rewind
 
 import (
 	"slices"
@@ -14,29 +14,29 @@ const (
 	maxRemovedPayload = 1 << 10
 )
 
-// note returns the note for the event of the rewind. Call it while each decision has its own outcome.
-func (w *rewinding) note(choice history.Undone) (history.Note, error) {
+// Note returns the note for the event of the rewind. Call it while each decision has its own outcome.
+func (w *Plan) Note(choice history.Undone) (history.Note, error) {
 	n := history.Note{Undone: choice}
-	for row, events := range w.past.rows {
-		lost := int64(row) >= w.cut
+	for row, events := range w.Past.Rows {
+		lost := int64(row) >= w.Cut
 		for _, e := range events {
 			if b, ok := e.Body.(*history.ExecutionRewound); ok && lost && b.Fork == "" {
 				earlier, err := e.Note()
 				if err != nil {
 					return n, err
 				}
-				rewound := arrivedEvent(e.Time, &history.ExecutionRewound{Reason: b.Reason, Execution: b.Execution, Failure: b.Failure})
+				rewound := history.Event{ID: history.NoID, Time: e.Time, Body: &history.ExecutionRewound{Reason: b.Reason, Execution: b.Execution, Failure: b.Failure}}
 				n.Removed = append(append(n.Removed, earlier.Removed...), history.RemovedStep{Event: rewound})
 				n.MoreRemoved += earlier.MoreRemoved
 			}
-			d := w.past.decisions[e.ID]
+			d := w.Past.Decisions[e.ID]
 			if d == nil {
 				continue
 			}
-			if _, acts := history.IntentOf(d.Body); lost && (acts || d.isStep()) || d.isWork() && w.isResumed(d) {
-				step := history.RemovedStep{Event: d.Event, Outcome: d.outcome}
-				if d.undo != nil {
-					step.Undoes = d.undo.Step
+			if _, acts := history.IntentOf(d.Body); lost && (acts || d.IsStep()) || d.IsWork() && w.IsResumed(d) {
+				step := history.RemovedStep{Event: d.Event, Outcome: d.Outcome}
+				if d.Undo != nil {
+					step.Undoes = d.Undo.Step
 				}
 				n.Removed = append(n.Removed, step)
 			}
@@ -106,4 +106,26 @@ func briefEvent(e history.Event, detailBytes int) history.Event {
 		return e.WithPayload(nil)
 	}
 	return e
+}
+
+// Times returns [history.Note].Times. The code may not have reached the steps that the last rewind has kept.
+func (w *Plan) Times() ([]history.EpisodeTime, error) {
+	var lost, earlier []history.EpisodeTime
+	for row, events := range w.Past.Rows {
+		if int64(row) >= w.Cut && len(events) > 0 {
+			lost = append(lost, history.EpisodeTime{Time: events[0].Time})
+		}
+		for _, e := range events {
+			if e.Body.Kind() != history.KindExecutionRewound {
+				continue
+			}
+			note, err := e.Note()
+			if err != nil {
+				return nil, err
+			}
+			earlier = note.Times
+		}
+	}
+	all := slices.Compact(append(lost, earlier...))
+	return all[:min(len(all), history.MaxRewoundTimes)], nil
 }

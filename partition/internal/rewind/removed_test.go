@@ -1,7 +1,8 @@
-package partition
+package rewind
 
 import (
 	"testing"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/testing/dose"
@@ -9,13 +10,14 @@ import (
 
 func TestRemovedStepsAreBounded(t *testing.T) {
 	dose.FullOnly(t, "makes many steps")
+	const maxRewound = 30_000 // the decisions that one rewind may remove
 	input := make(history.Payload, maxRemovedPayload)
 	for _, steps := range []int{1, maxRewound, 2 * maxRewound} {
 		var n history.Note
 		for id := range int32(steps) {
-			outcome := arrivedEvent(at(2), &history.TaskCompleted{TaskID: id})
+			outcome := history.Event{ID: history.NoID, Time: time.Unix(1.8e9, 0), Body: &history.TaskCompleted{TaskID: id}}
 			n.Removed = append(n.Removed, history.RemovedStep{
-				Event: history.Event{ID: id, Time: at(1), Body: &history.TaskScheduled{Name: "shop.charge", Input: input}}, Outcome: &outcome,
+				Event: history.Event{ID: id, Time: time.Unix(1.8e9, 0), Body: &history.TaskScheduled{Name: "shop.charge", Input: input}}, Outcome: &outcome,
 			})
 		}
 		fitRemoved(&n)

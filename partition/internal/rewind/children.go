@@ -1,0 +1,61 @@
+package rewind
+
+import (
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// KeptChildren returns the children with generated IDs whose starts the history lacks after a cut. First come
+// those that it loses now, then those of earlier rewinds that the code has not started again. starts are the
+// decisions of the first ones, which have no fingerprints yet.
+func (p *Past) KeptChildren(cut int64) (lost []history.KeptChild, starts []*Decision) {
+	var earlier []history.KeptChild
+	var self history.ExecutionID // generated IDs come from it, or from the execution of their decision
+	unused := make(map[history.InstanceID]bool)
+	for row := p.forkedIn; row < int64(len(p.Rows)); row++ {
+		for _, e := range p.Rows[row] {
+			switch b := e.Body.(type) {
+			case *history.ExecutionStarted:
+				self = b.ExecutionID
+			case *history.ExecutionRewound:
+				if b.Fork != "" {
+					self = b.Execution
+				}
+				earlier = b.Children
+				for _, c := range earlier {
+					unused[c.Instance] = true
+				}
+			case *history.SubOrchestrationInstanceCreated:
+				execution := p.Decisions[e.ID].execution
+				// A worker names a child after its action. Extra is set if that has another ID than the decision.
+				namedAfterAction := len(e.Extra) > 0 && !e.HasNote() && strings.HasPrefix(string(b.Instance), string(execution)+":")
+				generated := unused[b.Instance] || namedAfterAction ||
+					b.Instance == history.ChildInstance(self, e.ID) || b.Instance == history.ChildInstance(execution, e.ID)
+				if generated && row >= cut {
+					lost, starts = append(lost, history.KeptChild{Instance: b.Instance}), append(starts, p.Decisions[e.ID])
+				}
+				delete(unused, b.Instance)
+			}
+		}
+	}
+	for _, c := range earlier {
+		if unused[c.Instance] {
+			lost = append(lost, c)
+		}
+	}
+	return lost, starts
+}
+
+// ChildrenThatRan returns the IDs of the children, except those that never began. The type of a failure does not tell
+// that: a child may pass on the refused start of its own child.
+func (p *Past) ChildrenThatRan() map[history.InstanceID]bool {
+	ran := make(map[history.InstanceID]bool)
+	for _, d := range p.Decisions {
+		b, ok := d.Body.(*history.SubOrchestrationInstanceCreated)
+		if f := d.failure(); ok && (d.IsUnclear() || f != nil && !f.NotBegun()) {
+			ran[b.Instance] = true
+		}
+	}
+	return ran
+}

@@ -1,0 +1,61 @@
+package rewind
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// A rewind keeps one row for each call of a local activity that loses an attempt. The executor uses it, because the
+// activity runs there. An attempt without a note has no row: nobody knows to which call it belongs.
+
+// LocalCall has the attempts of one call of a local activity.
+type LocalCall struct {
+	// First is the decision with which it began, and last its last attempt.
+	First, Last *Decision
+	// Name is the key that follows from first. key is the one that it had.
+	Name, Key string
+	Input     history.Payload
+	Digest    string
+	Unclear   bool // an attempt may have acted
+}
+
+// addLocal adds an attempt to its call.
+func (p *Past) addLocal(d *Decision, note *history.LocalNote) {
+	run, ok := d.Body.(*history.LocalTaskRun)
+	first := p.Decisions[d.ID-note.SinceFirst]
+	if !ok || first == nil {
+		return
+	}
+	if run.Attempt == 1 {
+		first.Local = &LocalCall{First: first, Name: history.TaskKey(first.DecidedBy, first.ID), Input: note.Input, Digest: note.Digest}
+		p.locals = append(p.locals, first.Local)
+	}
+	if c := first.Local; c != nil {
+		d.Local, c.Last, c.Key = c, d, cmp.Or(note.Key, c.Name)
+		c.Unclear = c.Unclear || d.IsUnclear()
+	}
+}
+
+// isNamed reports whether the final error contains the failure of a call.
+func (p *Past) isNamed(c *LocalCall) bool {
+	f := history.FailureIn(c.Last.Body)
+	return f != nil && f.Message != "" && p.End.Failure != nil && strings.Contains(p.End.Failure.Message, f.Message)
+}
+
+// settleLocals marks the failed calls without which the code went on. Within the episode of the failure, the cut
+// cannot tell them from the others; see [Past.cut].
+func (w *Plan) settleLocals() {
+	if len(w.Past.locals) == 0 {
+		return
+	}
+	wentOn, inVain := false, w.Past.failedAtOnce() || w.Past.undidInVain()
+	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
+		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
+			d.Settled = d.Row < w.failedIn || d.Row == w.failedIn && wentOn && !inVain && !w.Past.isNamed(c)
+		}
+		wentOn = wentOn || d.Row == w.failedIn && d.Undo == nil && d.HasResult()
+	}
+}

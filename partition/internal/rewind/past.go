@@ -1,0 +1,190 @@
+package rewind
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/patches"
+)
+
+// Past is the history of an instance that is to be rewound.
+type Past struct {
+	Rows      [][]history.Event // by episode
+	Decisions map[int32]*Decision
+	End       *history.ExecutionCompleted
+	Execution history.ExecutionID // the last one
+	forkedIn  int64               // the episode with which a fork began; 0: it is no fork
+	gaveUp    int64               // see [history.Note]
+	// LacksRewind is set if the last rewind has no event. Below [history.EffectsLevel], an end by the server drops that.
+	LacksRewind bool
+	hasEdition  bool // of 2 or later
+	Guarded     bool // a decision has [history.Note].Guarded; for a fork, any event
+
+	notes   history.Notes // those that the rows lack
+	locals  []*LocalCall
+	Undos   []*Undo
+	undoing map[int32]*Undo // the newest of each saga, by [history.UndoNote].Since
+}
+
+// NewPast returns a history without episodes. notes are those that these will lack.
+func NewPast(first history.ExecutionID, notes history.Notes) *Past {
+	return &Past{Decisions: make(map[int32]*Decision), Execution: first, notes: notes}
+}
+
+// AddEpisode adds the next episode.
+func (p *Past) AddEpisode(events []history.Event) error {
+	row := int64(len(p.Rows))
+	p.Rows = append(p.Rows, events)
+	for _, e := range events {
+		switch b := e.Body.(type) {
+		case *history.ExecutionStarted:
+			p.Execution = b.ExecutionID
+		case *history.ExecutionRewound:
+			if p.Execution = b.Execution; b.Fork != "" {
+				p.Fork(row, p.Execution)
+			}
+		case *history.ExecutionCompleted:
+			p.End = b
+		}
+		p.Add(e, row, p.Execution)
+		if err := p.addNote(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// IsResent reports whether a decision sends its input again if the instance goes on before an episode. The input of
+// an activity stays in the history.
+func (p *Past) IsResent(id int32, cut int64) bool {
+	d := p.Decisions[id]
+	return d != nil && d.IsWork() && d.IsOpen(cut) && d.Body.Kind() != history.KindTaskScheduled
+}
+
+// Fork gives a fork everything that the other instance waited for when it was copied. Children begin
+// anew, so they get other IDs.
+func (p *Past) Fork(row int64, e history.ExecutionID) {
+	p.forkedIn = row
+	for _, d := range p.Decisions {
+		d.execution = e
+		if b, ok := d.Body.(*history.SubOrchestrationInstanceCreated); ok && d.IsOpen(row) {
+			anew := *b
+			anew.Instance = history.ChildInstance(e, d.ID)
+			d.Body = &anew
+		}
+	}
+}
+
+func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
+	if e.ID != history.NoID {
+		p.Decisions[e.ID] = &Decision{Event: e, Row: row, execution: execution, DecidedBy: execution, CanceledRow: -1, askedRow: -1}
+	}
+	if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil {
+		if k := e.Body.Kind(); k != history.KindEntityLockGranted && k != history.KindPlaceGranted { // grants are not given again
+			p.Decisions[of].Outcome, p.Decisions[of].OutcomeRow, p.Decisions[of].EndedUnder = &e, row, execution
+		}
+		p.noteGrace(p.Decisions[of].Body, e.Body)
+		return
+	}
+	of := int32(history.NoID)
+	switch b := e.Body.(type) {
+	case *history.PatchApplied:
+		p.hasEdition = p.hasEdition || strings.HasPrefix(b.Patch, patches.Edition)
+	case *history.TaskCancelRequested:
+		if d := p.Decisions[b.TaskID]; d != nil && !d.awaited {
+			d.askedRow, d.awaited = row, true
+		}
+	case *history.TaskCanceled:
+		of = b.TaskID
+	case *history.TimerCanceled:
+		of = b.TimerID
+	case *history.EntityOperationCanceled:
+		of = b.TaskID
+	case *history.EntityUnlockSent:
+		of = b.TaskID
+	case *history.SubOrchestrationInstanceCanceled:
+		if b.Request {
+			if d := p.Decisions[b.TaskID]; d != nil {
+				d.askedRow, d.awaited = row, p.hasEdition
+			}
+			return
+		}
+		of = b.TaskID
+	}
+	if d := p.Decisions[of]; d != nil {
+		d.CanceledRow, d.EndedUnder = row, execution
+	}
+}
+
+// addNote follows the note of an event that was added.
+func (p *Past) addNote(e history.Event) error {
+	d := p.Decisions[e.ID]
+	if d == nil {
+		return nil
+	}
+	note, err := p.NoteOf(e)
+	d.clockRead, p.Guarded = note.ClockRead, p.Guarded || note.Guarded
+	p.gaveUp = max(p.gaveUp, note.GaveUp)
+	if note.Undo != nil {
+		p.AddUndo(d, note.Undo)
+	}
+	if note.Local != nil {
+		p.addLocal(d, note.Local)
+	}
+	return err
+}
+
+func (p *Past) NoteOf(e history.Event) (history.Note, error) {
+	if !e.HasNote() {
+		e.Extra = p.notes[e.ID]
+	}
+	return e.Note()
+}
+
+// InDecidedOrder returns the decisions in their order.
+func (p *Past) InDecidedOrder() []*Decision {
+	return slices.SortedFunc(maps.Values(p.Decisions), func(x, y *Decision) int { return int(x.ID) - int(y.ID) })
+}
+
+// FailureText says briefly why the instance has failed. The rest of the history does not tell that any more.
+func (p *Past) FailureText() string {
+	if p.End.Failure == nil {
+		return ""
+	}
+	return history.Shorten(p.End.Failure.Text(), 1000)
+}
+
+// noteGrace notes it if the outcome of a decision says that a canceled activity never began.
+func (p *Past) noteGrace(decision, outcome history.Body) {
+	timer, _ := decision.(*history.TimerCreated)
+	if fired, ok := outcome.(*history.TimerFired); ok && fired.NotBegun && timer != nil && timer.Step != nil {
+		if d := p.Decisions[timer.Step.TaskID]; d != nil {
+			d.notBegun = true
+		}
+	}
+}
+
+// ActedSince reports whether a decision of an episode, or of a later one, may have had an effect.
+func (p *Past) ActedSince(row int64) bool {
+	for _, d := range p.Decisions {
+		if d.Row >= row && d.MayHaveActed() {
+			return true
+		}
+	}
+	return false
+}
+
+// RowOf returns the episode in which a decision, or its local activity, began.
+func (p *Past) RowOf(id int32) int64 {
+	switch d := p.Decisions[id]; {
+	case d == nil:
+		return math.MaxInt64
+	case d.Local != nil:
+		return d.Local.First.Row
+	default:
+		return d.Row
+	}
+}

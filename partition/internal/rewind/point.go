@@ -1,0 +1,215 @@
+package rewind
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/codecs"
+	"github.com/reprise-run/reprise/internal/decision"
+)
+
+// Way says how far a rewind goes back.
+type Way struct {
+	Cut int64 // the first episode that is taken again
+	// failedIn is the cut that the failure needs. Steps that are redone may need an earlier one.
+	failedIn int64
+	Undone   []*Undo // those that the code forgets
+}
+
+// WayBack returns the way of a rewind, also if it is refused.
+func (p *Past) WayBack(choice history.Undone) (Way, error) {
+	w := Way{Cut: p.cut()}
+	w.failedIn = w.Cut
+	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
+	for _, u := range newest {
+		if p.RowOf(u.Since) < w.Cut || !u.MayHaveActed() {
+			continue
+		}
+		if w.Undone = append(w.Undone, u); choice.Choice() == history.RedoUndone && len(u.Tries) > 0 {
+			w.Cut = min(w.Cut, p.RowOf(u.Tries[0]))
+		}
+	}
+	err := RefuseUndone(w.Undone, choice)
+	if err == nil && w.Cut < p.forkedIn {
+		err = errors.New("a saga has undone a step from before the fork, which cannot run again; " + keepOrRestart)
+	}
+	if err != nil {
+		return w, fmt.Errorf("%w: %w", ErrNotRewindable, err)
+	}
+	return w, nil
+}
+
+// cut returns the first episode that the instance must take again. That is the one in which the first
+// failure arrived that still matters. If none does, the code itself has failed, and it takes the last
+// episode again.
+//
+// A failure is settled if the code went on without it: when the code decided what came next, nothing
+// else ran, and the error with which it ended does not contain the failure. For example, the code has
+// paid in another way. If the instance went back to before that, the customer would pay twice.
+func (p *Past) cut() int64 {
+	if p.WasInterrupted() {
+		return int64(len(p.Rows) - 1) // the last rewind has chosen the point, from a history that had more
+	}
+	last := p.gaveUpIn()
+	failures, canceled := p.failures()
+	settled := p.settled(last)
+	if p.failedAtOnce() {
+		settled = 0
+	}
+	first, matters := last, false
+	text := ""
+	if p.End.Failure != nil {
+		text = p.End.Failure.Message
+	}
+	for _, d := range slices.Backward(failures) {
+		message := d.failureText()
+		named := message != "" && strings.Contains(text, message)
+		if named {
+			text = strings.Replace(text, message, "", 1)
+		}
+		if named || d.EndedIn() >= settled {
+			first, matters = min(first, p.failedIn(d)), true
+		}
+	}
+	if !matters && len(failures) > 0 && p.undidInVain() {
+		first = min(first, p.failedIn(failures[0]))
+	}
+	first = min(first, p.codecFailedIn(settled, text))
+	return max(min(first, canceled), p.forkedIn) // what was before belongs to another instance, too
+}
+
+// codecFailedIn returns the first episode, not before from, with a recorded error of the codec that the text names, or
+// else the last one. The code would get that error again as long as the history has it.
+func (p *Past) codecFailedIn(from int64, text string) int64 {
+	first := int64(len(p.Rows) - 1)
+	for row := first; row >= from; row-- {
+		for _, e := range p.Rows[row] {
+			if message := codecs.TextOf(e.Body); message != "" && strings.Contains(text, message) {
+				first, text = row, strings.Replace(text, message, "", 1)
+			}
+		}
+	}
+	return first
+}
+
+// failures returns the decisions whose outcome was a failure, in the order in which these arrived,
+// and the episode in which the instance was asked to end.
+func (p *Past) failures() (all []*Decision, canceled int64) {
+	canceled = int64(len(p.Rows))
+	for row, events := range p.Rows {
+		for _, e := range events {
+			if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil && p.Decisions[of].Failed() {
+				all = append(all, p.Decisions[of])
+			}
+			switch e.Body.(type) {
+			case *history.LocalTaskRun:
+				if d := p.Decisions[e.ID]; d.Local != nil && d.Local.Last == d && !d.HasResult() {
+					all = append(all, d)
+				}
+			case *history.ExecutionCancelRequested, *history.ExecutionTerminated:
+				canceled = min(canceled, int64(row))
+			}
+		}
+	}
+	return all, canceled
+}
+
+// settled returns the episode after the last one in which the code went on while nothing ran. It has failed in
+// the episode last.
+func (p *Past) settled(last int64) int64 {
+	rows := int64(len(p.Rows))
+	begin := make([]int, rows+2) // how many more run when the code decides in an episode than in the one before
+	for _, d := range p.Decisions {
+		from, end := d.Row+1, rows
+		if b, ok := d.Body.(*history.TimerCreated); ok && b.Step != nil && p.hasEdition {
+			from = d.Row // the code gets the failure only after this grace
+		} else if !d.IsWork() {
+			continue
+		}
+		switch {
+		case d.Outcome != nil:
+			end = d.OutcomeRow
+		case d.CanceledRow >= 0:
+			end = d.CanceledRow + 1
+		}
+		begin[from]++
+		begin[max(end, from)]--
+	}
+	settled, running := int64(0), 0
+	for row := range last {
+		// A pause without a name only saves the outcome of a local activity. The code has not gone on from it.
+		name, paused := history.BeginsLocal(p.Rows[row][len(p.Rows[row])-1].Body)
+		if running += begin[row]; running == 0 && (!paused || name != "") && !p.looksIn(row) {
+			settled = row + 1
+		}
+	}
+	return settled
+}
+
+// looksIn reports whether an episode has ended with a look. For the code, the next one is a part of it.
+func (p *Past) looksIn(row int64) bool { return history.Episode{Decided: p.Rows[row]}.Look() != "" }
+
+// failedAtOnce reports whether the instance was rewound before, and failed again before anything ran.
+// Then it did not help to go back so little.
+func (p *Past) failedAtOnce() bool {
+	rewound, first := false, p.windsDownFrom()
+	if p.rewoundIn() > first { // that rewind was for an undo
+		return false
+	}
+	for first > 0 && p.looksIn(first-1) {
+		first--
+	}
+	for _, e := range slices.Concat(p.Rows[first:]...) {
+		if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil && p.Decisions[of].Failed() {
+			return false
+		}
+		if d := p.Decisions[e.ID]; d != nil && d.Local != nil && (d.Undo != nil || p.isNamed(d.Local)) {
+			return false
+		}
+		rewound = rewound || e.Body.Kind() == history.KindExecutionRewound
+	}
+	return rewound && !p.WasInterrupted()
+}
+
+// WasInterrupted reports whether the server has ended the instance after a rewind, before the code had a turn.
+func (p *Past) WasInterrupted() bool {
+	rewound, byServer := p.LacksRewind, false
+	for _, e := range p.Rows[len(p.Rows)-1] {
+		switch b := e.Body.(type) {
+		case *history.ExecutionRewound:
+			rewound = rewound || b.Fork == ""
+		case *history.ExecutionCompleted:
+			f := b.Failure // with these two, the end stands for a turn that has taken its messages
+			replacesTurn := f != nil && (f.Type == history.FailureTooLarge || f.Type == history.FailureStreamFull)
+			byServer = e.ID == history.NoID && !replacesTurn || b.Status == history.Terminated
+		}
+	}
+	return rewound && byServer
+}
+
+// failedIn returns the episode to which a rewind goes back to repair a failure. An invalid call would fail again, so
+// the code must make it anew. A further try may be refused for what became of the earlier ones, so these begin anew.
+func (p *Past) failedIn(d *Decision) int64 {
+	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Options != nil && b.Options.Refused != nil {
+		if first := p.Decisions[d.ID-b.SinceFirst]; first != nil && first.Failed() {
+			d = first
+		}
+	}
+	if d.Local != nil || decision.RefusedCall(d.Event) != nil {
+		return d.Row
+	}
+	return d.OutcomeRow
+}
+
+// rewoundIn returns the episode to which the last rewind has gone back, or -1.
+func (p *Past) rewoundIn() int64 {
+	for row, events := range slices.Backward(p.Rows) {
+		if slices.ContainsFunc(events, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionRewound }) {
+			return int64(row)
+		}
+	}
+	return -1
+}

@@ -1,0 +1,141 @@
+package rewind
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// If a saga began to undo its steps behind the cut of a rewind, the code forgets that, and takes their old results for
+// effects that are in force. So the operator must choose; see [history.Undone]. With either choice nothing is kept of
+// the undo, which must run again if the code fails again.
+
+// Undo is what a saga has decided to undo one step.
+type Undo struct {
+	history.UndoNote
+	By []*Decision
+}
+
+// AddUndo adds a decision to the undo that its note names.
+func (p *Past) AddUndo(d *Decision, note *history.UndoNote) {
+	u := p.undoing[note.Since] // a saga undoes one step after the other
+	if u == nil || u.Step != note.Step || !slices.Equal(u.Tries, note.Tries) {
+		if p.undoing == nil {
+			p.undoing = make(map[int32]*Undo)
+		}
+		u = &Undo{UndoNote: *note}
+		p.Undos, p.undoing[note.Since] = append(p.Undos, u), u
+	}
+	u.By, d.Undo = append(u.By, d), u
+}
+
+// isDone reports whether the undo has certainly had an effect.
+func (u *Undo) isDone() bool {
+	return slices.ContainsFunc(u.By, func(d *Decision) bool { return d.HasResult() || !d.IsStep() })
+}
+
+// MayHaveActed is false if each decision has clearly failed.
+func (u *Undo) MayHaveActed() bool { return slices.ContainsFunc(u.By, (*Decision).MayHaveActed) }
+
+// gaveUpIn returns the episode in which the code failed. That is the last one, unless it has only ended its work
+// or undone steps since.
+func (p *Past) gaveUpIn() int64 { return min(p.windsDownFrom(), p.undoesFrom()) }
+
+// undoesFrom returns the episode since which the code has only undone steps, or else the last one.
+func (p *Past) undoesFrom() int64 {
+	last, atOnce := int64(len(p.Rows)-1), p.failedAtOnce()
+	if len(p.Undos) == 0 {
+		return last
+	}
+	for _, d := range slices.Backward(p.InDecidedOrder()) {
+		switch {
+		case d.Undo != nil && (atOnce || d.Undo.isDone() && d.EndedIn() >= last):
+			last = min(last, p.RowOf(d.Undo.Since))
+		case d.IsStep() && !atOnce:
+			return last
+		}
+	}
+	return last
+}
+
+// undidInVain is like [Past.failedAtOnce] for a saga, whose steps run in any case: it has undone them again since the
+// last rewind, and ended with the same error.
+func (p *Past) undidInVain() bool {
+	if len(p.Undos) == 0 {
+		return false
+	}
+	for row, events := range slices.Backward(p.Rows) {
+		for _, e := range slices.Backward(events) {
+			if b, ok := e.Body.(*history.ExecutionRewound); ok {
+				return b.Failure != "" && b.Failure == p.FailureText() && p.RowOf(p.Undos[len(p.Undos)-1].Since) >= int64(row)
+			}
+		}
+	}
+	return false
+}
+
+const keepOrRestart = "restart the orchestration, or restore the effects by hand and use --undone keep"
+
+// RefuseUndone says why a choice is not enough for undone steps.
+func RefuseUndone(all []*Undo, choice history.Undone) error {
+	if len(all) == 0 || choice.Choice() == history.KeepUndone {
+		return nil
+	}
+	for _, u := range all {
+		switch {
+		case len(u.Tries) == 0:
+			return fmt.Errorf("a saga has undone %q with Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
+		case u.OwnKeys:
+			return fmt.Errorf("a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
+				"start an orchestration with a new key, or restore the effects by hand and use --undone keep", u.Step)
+		case !u.isDone():
+			return fmt.Errorf("a saga may have undone %s, but the outcome is unknown; check that, and then %s", u.Step, keepOrRestart)
+		}
+	}
+	if choice.Choice() == history.RedoUndone {
+		return nil
+	}
+	return fmt.Errorf("a saga has undone %s; use --undone redo to run undone steps again under new keys, or --undone keep if you have restored their effects by hand",
+		history.UndoneText(UndoneSteps("", all)))
+}
+
+// UndoneSteps returns the first [history.MaxReruns] steps.
+func UndoneSteps(of history.InstanceID, all []*Undo) (steps []history.UndoneStep) {
+	for _, u := range all[:min(len(all), history.MaxReruns)] {
+		steps = append(steps, history.UndoneStep{Instance: of, Step: u.Step})
+	}
+	return steps
+}
+
+// voidUndone marks the decisions of which nothing is kept.
+func (w *Plan) voidUndone(choice history.Undone) {
+	for _, u := range w.Undone {
+		for _, d := range u.By {
+			d.Void = true
+		}
+		for _, id := range u.Tries {
+			if d := w.Past.Decisions[id]; d != nil && choice.Choice() == history.RedoUndone {
+				d.Void = true
+			}
+		}
+	}
+}
+
+// keepSettled marks the failures that the history loses only because earlier steps are redone. The code went on
+// without these steps, for example with a second card, so it must get the same failures again.
+func (w *Plan) keepSettled() {
+	if w.Cut == w.failedIn {
+		return
+	}
+	later := make(map[*Tries]bool)
+	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && d.OutcomeRow < w.failedIn
+		if t := d.Tries; t != nil { // its last try decides
+			if !later[t] && d.Settled {
+				t.Failure = d.Outcome
+			}
+			later[t], d.Settled = true, t.Failure != nil
+		}
+	}
+}

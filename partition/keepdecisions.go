@@ -1,0 +1,94 @@
+package partition
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// keepDecisions keeps the decisions that the history loses.
+func (w *rewinding) keepDecisions() error {
+	inline := rows.UnsplitBytes
+	if lost := slices.Concat(w.Past.Rows[w.Cut:]...); copiedBytes(lost) > littleCarried {
+		inline = min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
+	}
+	for _, d := range w.Past.InDecidedOrder() {
+		if d.Row < w.Cut || d.Skipped || d.Void {
+			continue
+		}
+		if prefix, k := w.keptRow(d); prefix != nil {
+			id := d.ID
+			if d.Local != nil {
+				id = d.Local.First.ID
+			}
+			if err := keepBeside(w, w.r, prefix, id, k, inline); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keptRow returns what stays of a decision, and the prefix of its key; nil if nothing stays.
+func (w *rewinding) keptRow(d *rewind.Decision) (prefix []byte, k kept) {
+	if c := d.Local; c != nil && c.Last == d {
+		return w.keptLocal(c)
+	}
+	same, ok := sameness(d.Body, w.Past.Rows[d.Row][0].Time)
+	kind, done := d.Body.Kind(), d.Outcome != nil && rewind.Succeeded(d.Outcome.Body)
+	switch {
+	case !ok:
+		return nil, k
+	case d.Settled && d.Tries != nil:
+		k.TaskKey, k.Outcome = d.TaskKey(), history.EncodeEvents([]history.Event{*d.Tries.Failure})
+	case done, d.Settled:
+		k.Outcome = history.EncodeEvents([]history.Event{*d.Outcome})
+	case kind == history.KindTimerCreated, kind == history.KindEntityOperationCalled:
+		return nil, k // it begins again
+	default:
+		k.TaskKey, k.Unclear, k.UnclearChild = d.TaskKey(), w.mayHaveActed(d), w.unclearChild(d)
+	}
+	if t := d.Tries; t != nil && t.First != d {
+		// Only older programs need a row for a further try. They need none if an earlier try gets the result.
+		if !w.hashed || done && (t.Last == nil || t.Last.HasResult() || d.Outcome != t.Result) {
+			return nil, k
+		}
+		return rows.KeptPrefix(w.a, same), k
+	}
+	if intent, ok := history.IntentOf(d.Body); ok {
+		k.Intent, k.Input = intent, history.PayloadOf(d.Body)
+		if !w.hashed {
+			return intentPrefix(w.a, intent), k
+		}
+	}
+	return rows.KeptPrefix(w.a, same), k
+}
+
+// mayHaveActed returns [kept].Unclear for a decision that runs again.
+func (w *rewinding) mayHaveActed(d *rewind.Decision) bool {
+	return w.extra != nil && d.Tries != nil && d.Tries.Unclear
+}
+
+// unclearChild returns [kept].UnclearChild for a decision that runs again. Each rewind gives an open child another ID.
+func (w *rewinding) unclearChild(d *rewind.Decision) history.ExecutionID {
+	if w.extra == nil || d.Body.Kind() != history.KindSubOrchestrationInstanceCreated || !d.IsUnclear() {
+		return ""
+	}
+	return history.ChildExecution(cmp.Or(d.EndedUnder, w.Past.Execution), d.ID)
+}
+
+// keptLocal is [rewinding.keptRow] for the last attempt of a call.
+func (w *rewinding) keptLocal(c *rewind.LocalCall) (prefix []byte, k kept) {
+	name := history.StepOf(c.Last.Body)
+	k = kept{TaskKey: c.Key, Intent: history.LocalIntent(name, c.Digest), Input: c.Input, Unclear: c.Unclear}
+	if c.First.Row < w.Cut {
+		k.Intent, k.Input = history.LocalIntent(name, c.Name), nil
+	}
+	if c.Last.HasResult() || c.Last.Settled {
+		k.Outcome = history.EncodeEvents([]history.Event{{ID: c.Last.ID, Time: c.Last.Time, Body: c.Last.Body}})
+	}
+	return intentPrefix(w.a, k.Intent), k
+}

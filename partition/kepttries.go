@@ -1,0 +1,88 @@
+package partition
+
+import (
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// The key of an activity follows from the execution and the ID of the first try, and a rewind changes both. The history does not
+// have the key. So an activity that goes on under an older key has a row with it, for its further tries and for
+// the next rewind.
+
+// keepTries writes the rows of the activities that have begun before the cut, and that may run again. The record
+// must have the new execution.
+func (w *rewinding) keepTries() error {
+	all := w.Past.InDecidedOrder()
+	waits := make(map[int64]bool) // the episodes with a timer that may lead to another try
+	for _, d := range all {
+		if d.Body.Kind() == history.KindTimerCreated && d.IsOpen(w.Cut) {
+			waits[d.Row] = true
+		}
+	}
+	for _, d := range all {
+		t := d.Tries
+		if t == nil || t.Last != d || d.HasResult() {
+			continue
+		}
+		mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.IsResumed(d) || d.Settled || d.Failed() && waits[d.OutcomeRow])
+		if !mayRetry && !t.Inherited {
+			continue
+		}
+		k := kept{TaskKey: t.Key}
+		if t.Result != nil {
+			k.Outcome = history.EncodeEvents([]history.Event{*t.Result})
+		} else if t.Failure != nil {
+			k.Outcome = history.EncodeEvents([]history.Event{*t.Failure})
+		}
+		if err := keep(w, w.r, keptKey(triesPrefix(w.a, w.r.Execution), t.First.ID), k, briefCarried); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// continueTries returns what a try gets: from its own kept decision, which may be nil, or from the earlier tries
+// of its activity. It notes the key for later ones.
+func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskScheduled, own *kept) (*kept, error) {
+	key := keptKey(triesPrefix(a, r.Execution), id-b.SinceFirst)
+	if b.SinceFirst > 0 {
+		shared, err := readKept(s, key)
+		switch {
+		case err != nil:
+			return nil, err
+		case shared == nil:
+		case len(shared.Outcome) > 0:
+			if outcome, err := rows.DecodeEvent(shared.Outcome); err != nil || !rewind.Succeeded(outcome.Body) {
+				return shared, err // more tries may follow
+			}
+			return shared, deleteKept(s, r, key)
+		case own == nil || len(own.Outcome) == 0:
+			return shared, nil
+		}
+	}
+	if own == nil || len(own.Outcome) > 0 && own.TaskKey == "" { // a settled failure has both
+		return own, nil
+	}
+	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome}, rows.UnsplitBytes)
+}
+
+// readSharedTries returns the rows of the present execution, by the ID of the first try.
+func readSharedTries(s Reader, a Address, r *Record) (map[int32]rewind.SharedTries, error) {
+	stored, err := readKeptByID(s, r, triesPrefix(a, r.Execution))
+	all := make(map[int32]rewind.SharedTries)
+	for id, k := range stored {
+		shared := rewind.SharedTries{Key: k.TaskKey}
+		if len(k.Outcome) > 0 {
+			outcome, err := rows.DecodeEvent(k.Outcome)
+			if err != nil {
+				return nil, err
+			}
+			if rewind.Succeeded(outcome.Body) {
+				shared.Result = &outcome
+			}
+		}
+		all[id] = shared
+	}
+	return all, err
+}
