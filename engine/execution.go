@@ -100,6 +100,7 @@ type Execution struct {
 	// locals runs local activities.
 	locals LocalRunner
 	pause  pause
+	gate   gate
 	handed handed
 	growth growth
 	// cancel is what the execution knows of its cancellation.
@@ -315,7 +316,7 @@ func (x *Execution) episodeSoFar() history.Episode {
 		Updates: x.handledUpdates(), Taken: x.tracedEvents, Refused: x.refused, Retries: x.pendingRetries(),
 		Compared: len(x.kept.groups) > 0, Repeats: x.kept.repeats, Skipped: x.skips.newest, Jitter: x.jitter, BufferedBytes: x.BufferedBytes(),
 		Published: x.published, Unread: unread, OldestUnread: oldestUnread, Left: left,
-		ToCheck: x.toCheck.forEpisode(x.level), InForce: x.inForce.forEpisode(x.level),
+		ToCheck: x.toCheck.forEpisode(x.level), InForce: x.inForce.forEpisode(x.level), NextLocal: x.gate.next,
 	}
 }
 

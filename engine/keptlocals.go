@@ -25,6 +25,8 @@ type localCall struct {
 	found *keptDecision
 	// settled is the failure that all attempts get, because the code went on without the call before a rewind.
 	settled *history.Failure
+	// triedAfter is the execution that the last rewind before its last attempt has begun.
+	triedAfter history.ExecutionID
 }
 
 // nameLocal is called before each attempt, when the task has its ID.
@@ -91,7 +93,10 @@ func (h *Handle) findLocal(task *LocalTask) *keptDecision {
 	if d := find(task.call.name, nil, nil); d != nil || task.Attempt > 1 {
 		return d
 	}
-	return find(task.recordedInput())
+	if d := find(task.recordedInput()); d != nil {
+		return d
+	}
+	return h.x.withAnyInput(task.Name)
 }
 
 // digestName says in a note that its input is a digest. It is stored.

@@ -92,6 +92,7 @@ func (h *Handle) RunLocal(task *LocalTask) (history.Payload, *history.Failure) {
 	} else {
 		x.pause.noteBytes += len(x.decided[len(x.decided)-1].Extra)
 	}
+	task.call.triedAfter = x.childIDs.rewound
 	x.pause.fetched = nil // time has passed
 	h.afterLocal(task)
 	return run.Result, run.Failure
@@ -104,7 +105,7 @@ func (h *Handle) localEnds(task *LocalTask, run *history.LocalTaskRun) bool {
 	}
 	h.checkNewStep(task.First)
 	task.NoteRepeat = func() { task.Repeated = h.x.level >= history.EditionLevel }
-	return h.keptLocal(task, run) || h.tryLocal(*task, run)
+	return h.keptLocal(task, run) || !h.x.stopsAtGate(task) && h.tryLocal(*task, run)
 }
 
 // nextBeginsLocal reports whether the next recorded decision is a pause before this activity.

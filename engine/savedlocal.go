@@ -12,7 +12,7 @@ const noActivity = ""
 
 // afterLocal is called when an attempt has its decision.
 func (h *Handle) afterLocal(task *LocalTask) {
-	if x := h.x; x.nextBeginsLocal(noActivity) {
+	if x := h.x; x.nextBeginsLocal(noActivity) || x.gate.closed && task.Announced && !x.replay.active {
 		h.pauseBefore(noActivity)
 	} else if task.Announced && !x.replay.active {
 		x.pause.upToLocal = new(x.episodeSoFar())

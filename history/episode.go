@@ -78,6 +78,8 @@ type Episode struct {
 	// ToCheck are the oldest steps that a person must check. InForce are those in a grace, or that sagas would undo; they
 	// stay if the execution is ended without its code. Both need [EditionLevel], and are not changed in place.
 	ToCheck, InForce []StepToCheck
+	// NextLocal needs [EditionLevel].
+	NextLocal *NextLocal
 	// Release identifies the release of the user's code that has run the episode; 0: it is not known. The leader's node
 	// sets it, and it is not sent.
 	Release uint64
@@ -132,7 +134,7 @@ const publishingVersion = pack.Version + 1
 func EncodeEpisode(e Episode) []byte {
 	decided, carried := EncodeEvents(e.Decided), EncodeEvents(e.carried())
 	fields := pack.Count(8, len(e.Taken) > 0, e.Refused, len(e.Untaken) > 0, e.Worker != nil, len(e.Retries) > 0, e.Compared, len(e.Repeats) > 0, len(e.Skipped) > 0, len(e.Jitter) > 0, e.BufferedBytes > 0, len(e.Published) > 0, e.UnseenResults > 0, e.Unread > 0, e.Unread > 0, e.Left != nil, e.Guarded,
-		len(e.ToCheck) > 0, len(e.InForce) > 0)
+		len(e.ToCheck) > 0, len(e.InForce) > 0, e.NextLocal != nil)
 	c := pack.NewRecord(64+len(decided)+len(e.CustomStatus), fields)
 	e.fields(c, &decided, &carried)
 	data := c.W.Bytes()
@@ -197,6 +199,7 @@ func (e *Episode) fields(c *pack.Codec, decided, carried *[]byte) {
 	c.Bool(&e.Guarded)
 	list(c, &e.ToCheck)
 	list(c, &e.InForce)
+	pointer(c, &e.NextLocal)
 }
 
 func (p *Published) fields(c *pack.Codec) {

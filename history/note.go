@@ -62,6 +62,8 @@ type Note struct {
 	// The other fields are for [ExecutionRewound].
 
 	Undone Undone
+	// Guard is set if the rewind is guarded. It needs [EditionLevel].
+	Guard *Guard
 	// Removed are the steps that the rewind has taken out of the history, oldest first, and the earlier rewinds
 	// between them. MoreRemoved counts those for which there was no room.
 	Removed     []RemovedStep
@@ -186,7 +188,7 @@ func (e Event) Note() (n Note, err error) {
 func (n Note) Extra() []byte {
 	c := pack.NewRecord(64, pack.Count(1, n.Local != nil, n.Undone != "", len(n.Removed) > 0, n.MoreRemoved > 0, len(n.Strays) > 0, len(n.Times) > 0, n.InSaga,
 		n.QueueAge != 0, n.Asked, n.MoreEvents, n.Writer != nil, n.With != nil, n.Left != nil, n.Timer != "", n.Caller != 0, n.ClockRead != 0,
-		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0))
+		n.Recalled, n.Begins != nil, n.Unclear != "", n.Guarded, n.GaveUp != 0, n.Guard != nil))
 	n.fields(c)
 	record := c.W.Bytes()
 	field := append(make([]byte, 0, 8+len(record)), noteTag...)
@@ -216,6 +218,7 @@ func (n *Note) fields(c *pack.Codec) {
 	pack.Text(c, &n.Unclear)
 	c.Bool(&n.Guarded)
 	pack.Number(c, &n.GaveUp)
+	pointer(c, &n.Guard)
 }
 
 // bodyField stores a body that may be nil.

@@ -71,7 +71,7 @@ func (h *Host) episode(ctx context.Context, r *Request) (Answer, error) {
 	req, end := h.begin(ctx, r)
 	defer end()
 	req.Arrived, req.Fence, req.TooLarge, req.FormatLevel = arrived, r.Fence, r.TooLarge, r.Level
-	req.Overrun = r.Overrun
+	req.Overrun, req.Guarded = r.Overrun, r.Guarded
 	episode, err := h.orchestrators.Episode(ctx, req)
 	if r.Level >= history.EffectsLevel && errors.Is(err, contract.ErrUnbound) {
 		return Answer{Unbound: unboundOf(err)}, nil

@@ -27,7 +27,7 @@ func (e *TooLongError) Error() string {
 func Episode(ctx context.Context, call Call, req *contract.EpisodeRequest, from Mark) (history.Episode, Mark, error) {
 	r := requestOf(req, from)
 	r.Arrived, r.Fence, r.TooLarge, r.Level = history.EncodeEvents(req.Arrived), req.Fence, req.TooLarge, req.FormatLevel
-	r.Overrun = req.Overrun
+	r.Overrun, r.Guarded = req.Overrun, req.Guarded
 	a, err := step(ctx, call, MethodEpisode, r, req)
 	if err != nil {
 		return history.Episode{}, 0, err

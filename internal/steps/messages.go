@@ -58,6 +58,7 @@ type Request struct {
 	TooLarge string           `msgpack:",omitempty"`
 	Level    int              `msgpack:",omitempty"`
 	Overrun  *history.Failure `msgpack:",omitempty"`
+	Guarded  bool             `msgpack:",omitempty"`
 
 	Query string          `msgpack:",omitempty"`
 	Input history.Payload // nil differs from empty
