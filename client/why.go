@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -16,5 +17,6 @@ func (c *Client) Why(ctx context.Context, id history.InstanceID) (why.Answer, er
 	what := c.reads(id, "why", "explain %q", id)
 	what.long = true
 	m, err := ask(ctx, c, what, reprisev1.NewWhyServiceClient, reprisev1.WhyServiceClient.Why, &reprisev1.WhyRequest{InstanceId: string(id)})
-	return wire.Why(m), err
+	a := wire.Why(m)
+	return a, cmp.Or(err, c.openFailures(ctx, a.Plan))
 }

@@ -75,8 +75,10 @@ type WhyResponse struct {
 	// cycle is set if the last link waits for an earlier one.
 	Cycle bool `protobuf:"varint,2,opt,name=cycle,proto3" json:"cycle,omitempty"`
 	// sentences say the same for people.
-	Sentences     []string              `protobuf:"bytes,3,rep,name=sentences,proto3" json:"sentences,omitempty"`
-	Advice        []*WhyResponse_Advice `protobuf:"bytes,4,rep,name=advice,proto3" json:"advice,omitempty"`
+	Sentences []string              `protobuf:"bytes,3,rep,name=sentences,proto3" json:"sentences,omitempty"`
+	Advice    []*WhyResponse_Advice `protobuf:"bytes,4,rep,name=advice,proto3" json:"advice,omitempty"`
+	// plan is that of the rewind of a failed orchestration, or of the last link if that waits for a decision.
+	Plan          *Plan `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +137,13 @@ func (x *WhyResponse) GetSentences() []string {
 func (x *WhyResponse) GetAdvice() []*WhyResponse_Advice {
 	if x != nil {
 		return x.Advice
+	}
+	return nil
+}
+
+func (x *WhyResponse) GetPlan() *Plan {
+	if x != nil {
+		return x.Plan
 	}
 	return nil
 }
@@ -260,16 +269,17 @@ var File_reprise_v1_why_proto protoreflect.FileDescriptor
 const file_reprise_v1_why_proto_rawDesc = "" +
 	"\n" +
 	"\x14reprise/v1/why.proto\x12\n" +
-	"reprise.v1\x1a\x17reprise/v1/causes.proto\"-\n" +
+	"reprise.v1\x1a\x17reprise/v1/causes.proto\x1a\x15reprise/v1/plan.proto\"-\n" +
 	"\n" +
 	"WhyRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
-	"instanceId\"\xcf\x02\n" +
+	"instanceId\"\xf5\x02\n" +
 	"\vWhyResponse\x122\n" +
 	"\x05chain\x18\x01 \x03(\v2\x1c.reprise.v1.WhyResponse.LinkR\x05chain\x12\x14\n" +
 	"\x05cycle\x18\x02 \x01(\bR\x05cycle\x12\x1c\n" +
 	"\tsentences\x18\x03 \x03(\tR\tsentences\x126\n" +
-	"\x06advice\x18\x04 \x03(\v2\x1e.reprise.v1.WhyResponse.AdviceR\x06advice\x1ah\n" +
+	"\x06advice\x18\x04 \x03(\v2\x1e.reprise.v1.WhyResponse.AdviceR\x06advice\x12$\n" +
+	"\x04plan\x18\x05 \x01(\v2\x10.reprise.v1.PlanR\x04plan\x1ah\n" +
 	"\x04Link\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12'\n" +
@@ -300,19 +310,21 @@ var file_reprise_v1_why_proto_goTypes = []any{
 	(*WhyResponse)(nil),        // 1: reprise.v1.WhyResponse
 	(*WhyResponse_Link)(nil),   // 2: reprise.v1.WhyResponse.Link
 	(*WhyResponse_Advice)(nil), // 3: reprise.v1.WhyResponse.Advice
-	(*Cause)(nil),              // 4: reprise.v1.Cause
+	(*Plan)(nil),               // 4: reprise.v1.Plan
+	(*Cause)(nil),              // 5: reprise.v1.Cause
 }
 var file_reprise_v1_why_proto_depIdxs = []int32{
 	2, // 0: reprise.v1.WhyResponse.chain:type_name -> reprise.v1.WhyResponse.Link
 	3, // 1: reprise.v1.WhyResponse.advice:type_name -> reprise.v1.WhyResponse.Advice
-	4, // 2: reprise.v1.WhyResponse.Link.cause:type_name -> reprise.v1.Cause
-	0, // 3: reprise.v1.WhyService.Why:input_type -> reprise.v1.WhyRequest
-	1, // 4: reprise.v1.WhyService.Why:output_type -> reprise.v1.WhyResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: reprise.v1.WhyResponse.plan:type_name -> reprise.v1.Plan
+	5, // 3: reprise.v1.WhyResponse.Link.cause:type_name -> reprise.v1.Cause
+	0, // 4: reprise.v1.WhyService.Why:input_type -> reprise.v1.WhyRequest
+	1, // 5: reprise.v1.WhyService.Why:output_type -> reprise.v1.WhyResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_why_proto_init() }
@@ -321,6 +333,7 @@ func file_reprise_v1_why_proto_init() {
 		return
 	}
 	file_reprise_v1_causes_proto_init()
+	file_reprise_v1_plan_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

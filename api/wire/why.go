@@ -8,7 +8,7 @@ import (
 
 // FromWhy returns the wire form of an answer.
 func FromWhy(a why.Answer) *reprisev1.WhyResponse {
-	m := &reprisev1.WhyResponse{Cycle: a.Cycle}
+	m := &reprisev1.WhyResponse{Cycle: a.Cycle, Plan: FromPlan(a.Plan)}
 	for _, l := range a.Chain {
 		m.Chain = append(m.Chain, &reprisev1.WhyResponse_Link{InstanceId: string(l.Instance), Cause: fromCause(l.Cause), Others: l.Others})
 	}
@@ -23,7 +23,7 @@ func FromWhy(a why.Answer) *reprisev1.WhyResponse {
 
 // Why is the inverse of [FromWhy].
 func Why(m *reprisev1.WhyResponse) why.Answer {
-	a := why.Answer{Cycle: m.GetCycle(), Sentences: m.GetSentences()}
+	a := why.Answer{Cycle: m.GetCycle(), Sentences: m.GetSentences(), Plan: Plan(m.GetPlan())}
 	for _, l := range m.GetChain() {
 		a.Chain = append(a.Chain, why.Link{Instance: history.InstanceID(l.GetInstanceId()), Cause: cause(l.GetCause()), Others: l.GetOthers()})
 	}
