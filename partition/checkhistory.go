@@ -149,6 +149,9 @@ func (h *historyCheck) arrived(e history.Event, stored bool) {
 // checkOpen verifies that each decision which waits for an outcome has its row.
 func (h *historyCheck) checkOpen() {
 	for id, e := range h.open {
+		if _, held := h.held[id]; held {
+			continue
+		}
 		switch e.Body.(type) {
 		case *history.TaskScheduled:
 			if a := h.activities[id]; a == nil {

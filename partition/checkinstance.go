@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -21,6 +22,7 @@ func (in *foundRows) check(r Reader) error {
 	in.checkInbox(inbox)
 	in.checkActivities()
 	in.checkTimers()
+	in.checkHeld()
 	if err := in.checkOldExecutions(r); err != nil {
 		return err
 	}
@@ -99,6 +101,19 @@ func (in *foundRows) checkCounts(inbox []*InboxMessage) {
 	}
 	if in.status != (rec.CustomStatus != 0) {
 		in.bad("has a custom status: %t, the record says %t", in.status, rec.CustomStatus != 0)
+	}
+}
+
+// checkHeld compares the rows of a guarded run with its record.
+func (in *foundRows) checkHeld() {
+	g, steps := cmp.Or(in.record.guard, &guard{}), int64(0)
+	for _, isStep := range in.held {
+		if isStep {
+			steps++
+		}
+	}
+	if steps != g.held || len(in.held) > 0 && (g.claims == nil || g.stopped.IsZero()) {
+		in.bad("holds %d steps and %d timers back, the record says %d steps since %s", steps, int64(len(in.held))-steps, g.held, rows.ClockText(g.stopped))
 	}
 }
 

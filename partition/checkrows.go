@@ -34,7 +34,8 @@ type foundRows struct {
 
 	violations []Violation
 
-	leftProgress bool // see leaveProgress
+	held         map[int32]bool // decisions that a guarded rewind holds back; true: a step, false: a timer
+	leftProgress bool           // see leaveProgress
 }
 
 // stateRow is the state of an entity. If the first piece is missing, the row is unfinished.
@@ -160,6 +161,12 @@ func (c *checker) readKept(key, _ []byte) error {
 	if err == nil && firstPiece(key) {
 		in := c.instance(a)
 		in.kept++
+		if step := bytes.HasPrefix(key, rows.KeptPrefix(a, heldGroup)); step || bytes.HasPrefix(key, rows.KeptPrefix(a, stoppedGroup)) {
+			if in.held == nil {
+				in.held = make(map[int32]bool)
+			}
+			in.held[keptID(key[:len(key)-2])] = step
+		}
 		in.leftProgress = in.leftProgress || bytes.HasPrefix(key, keptProgressKey(a, ""))
 	}
 	return err

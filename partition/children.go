@@ -140,11 +140,11 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		note.Caller = r.Writer
 	}
 	if fx.again != nil { // the child may exist
-		start, note.Undone = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone
+		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard()
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))
-	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" {
+	if note.InSaga || note.Undone != "" || age != 0 || note.Caller != 0 || note.Unclear != "" || note.Guard != nil {
 		m.Event.Extra = note.Extra()
 	}
 	fx.Sent = append(fx.Sent, m)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -20,9 +21,16 @@ func applyContinued(s Store, a Address, r *Record, t Turn, end *history.Executio
 	for _, e := range t.Episode.Decided[:len(t.Episode.Decided)-1] {
 		switch e.Body.(type) {
 		case *history.TaskScheduled, *history.TaskCanceled, *history.TaskCancelRequested, *history.TimerCreated, *history.TimerCanceled, *history.LocalTaskRun:
-			continue // they end with the execution
+			if !r.IsClaiming() || rewind.KindOf(e.Body) == "" {
+				continue // they end with the execution
+			}
 		}
 		if err := decide(s, a, r, e, Turn{Began: t.Began, Episode: t.Episode}, &fx); err != nil {
+			return fx, err
+		}
+	}
+	if r.IsClaiming() {
+		if err := newGuarded(s, a, r, t, &fx).end(t.Episode.Decided[len(t.Episode.Decided)-1]); err != nil {
 			return fx, err
 		}
 	}

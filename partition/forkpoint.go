@@ -20,6 +20,7 @@ type ForkPoint struct {
 	rows, copied int64
 	noted        bool // the end says that no note is missing
 	actsLater    bool // something starts behind the copied episodes
+	later        int  // counts these steps
 }
 
 // Add takes the next episode. copied says that the fork is to have it.
@@ -40,7 +41,7 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 				f.past.AddUndo(d, note.Undo)
 			} else if !copied {
 				f.actsLater = f.actsLater || d.MayHaveActed()
-				delete(f.past.Decisions, e.ID)
+				f.keepForPlan(d)
 			}
 		}
 	}
@@ -50,12 +51,40 @@ func (f *ForkPoint) Add(episode []history.Event, copied bool) error {
 	return nil
 }
 
+// keepForPlan forgets a decision behind the copied episodes, unless the plan has room for it.
+func (f *ForkPoint) keepForPlan(d *rewind.Decision) {
+	isStep := rewind.KindOf(d.Body) != ""
+	if isStep && !rewind.IsFurtherTry(d.Body) {
+		f.later++
+	}
+	if !isStep || f.later > history.MaxPlannedSteps {
+		delete(f.past.Decisions, d.ID)
+	}
+}
+
 // MayLackNotes reports whether a decision that the fork does not get may be an undo without a note.
 func (f *ForkPoint) MayLackNotes() bool { return f.actsLater && !f.noted }
 
 // Episodes returns with how many episodes the fork begins. To redo steps, it begins before their results. The error is
 // an [ErrNotForkable].
 func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
+	cut, _, err := f.way(choice)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrNotForkable, err)
+	}
+	return int(cut), nil
+}
+
+// Plan says what the fork does with each step of the original, also if it is refused.
+func (f *ForkPoint) Plan(original history.InstanceID, choice history.Undone) *history.Plan {
+	cut, undone, err := f.way(choice)
+	plan := f.past.ForkTable(original, cut, undone, choice, err)
+	plan.MoreSteps += max(f.later-history.MaxPlannedSteps, 0)
+	return plan
+}
+
+// way returns the first episode that the fork does not get, the undos of which it does not know, and an objection.
+func (f *ForkPoint) way(choice history.Undone) (int64, []*rewind.Undo, error) {
 	p, cut, firstEnd := &f.past, f.copied, int64(math.MaxInt64)
 	for _, d := range p.Decisions {
 		if _, acts := history.IntentOf(d.Body); acts || d.IsStep() {
@@ -85,16 +114,16 @@ func (f *ForkPoint) Episodes(choice history.Undone) (int, error) {
 		}
 	}
 	if err := rewind.RefuseUndone(undone, choice); err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrNotForkable, err)
+		return cut, undone, err
 	}
 	if cut == 0 {
-		return 0, fmt.Errorf("%w: a saga has undone the very first step; restart the orchestration under a new ID instead", ErrNotForkable)
+		return cut, undone, rewind.Refuse(history.ObjectionKeepOnly, "a saga has undone the very first step; restart the orchestration under a new ID instead")
 	}
 	// No beginning is known to be safe: an undo can reach the steps of an earlier execution, or find those of the
 	// original by a key in the input.
 	if p.Guarded && !choice.AllowsRepeats() {
-		return 0, fmt.Errorf("%w: it would repeat the later steps of the original, and each of the two could undo a step on which the other relies; "+
-			"add --allow-repeats if neither does harm", ErrNotForkable)
+		return cut, undone, rewind.Refuse(history.ObjectionFork, "it would repeat the later steps of the original, and each of the two could undo a step on which the other relies; "+
+			"add --allow-repeats if neither does harm")
 	}
-	return int(cut), nil
+	return cut, undone, nil
 }

@@ -33,7 +33,7 @@ type InboxMessage struct {
 }
 
 // EndsPause reports whether the message only asks for the episode after one that was [history.Episode.Paused]. It is
-// the first in the inbox, gets a turn of its own, and is not recorded.
+// the first in the inbox, gets a turn of its own, and is not recorded. A guarded run also gets one to release held steps.
 func (m *InboxMessage) EndsPause() bool {
 	return m.Event.Body.Kind() == history.KindOrchestratorStarted
 }

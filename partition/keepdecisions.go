@@ -11,16 +11,16 @@ import (
 
 // keepDecisions keeps the decisions that the history loses.
 func (w *rewinding) keepDecisions() error {
-	inline := rows.UnsplitBytes
-	if lost := slices.Concat(w.Past.Rows[w.Cut:]...); copiedBytes(lost) > littleCarried {
-		inline = min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
-	}
+	inline := w.inlineBytes()
 	for _, d := range w.Past.InDecidedOrder() {
 		if d.Row < w.Cut || d.Skipped || d.Void {
 			continue
 		}
 		if prefix, k := w.keptRow(d); prefix != nil {
 			id := d.ID
+			if k.hasInput() {
+				k.Mark = w.MarkOf(d)
+			}
 			if d.Local != nil {
 				id = d.Local.First.ID
 			}
@@ -30,6 +30,26 @@ func (w *rewinding) keepDecisions() error {
 		}
 	}
 	return nil
+}
+
+// inlineBytes returns how many bytes of a kept row are in the entry itself.
+func (w *rewinding) inlineBytes() int {
+	if lost := slices.Concat(w.Past.Rows[w.Cut:]...); copiedBytes(lost)+w.markBytes() > littleCarried {
+		return min(briefCarried, 2*littleCarried/len(lost)) // the keys of many rows need the rest of the entry
+	}
+	return rows.UnsplitBytes
+}
+
+// markBytes returns about how many bytes the marks of a guarded rewind add.
+func (w *rewinding) markBytes() (n int) {
+	if w.Guard == nil {
+		return 0
+	}
+	for _, e := range slices.Concat(w.Past.Rows[w.Cut:]...) {
+		intent, _ := history.IntentOf(e.Body)
+		n += len(intent.Name) + len(intent.Target) + history.FailureIn(e.Body).Bytes() + 32
+	}
+	return n
 }
 
 // keptRow returns what stays of a decision, and the prefix of its key; nil if nothing stays.

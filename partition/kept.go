@@ -30,6 +30,9 @@ type kept struct {
 	Unclear bool
 	// UnclearChild is the [history.Note].Unclear of a child. It needs [WithNotes].
 	UnclearChild history.ExecutionID
+	// Mark and Held are set by a guarded rewind. They need [history.EditionLevel].
+	Mark *rewind.Mark
+	Held *holding
 	// Reason is why the instance is rewound. It is not stored.
 	Reason string
 }
@@ -47,6 +50,8 @@ func onlySends(i history.Intent) bool {
 func (k *kept) encode() []byte {
 	fields := 2
 	switch {
+	case k.Mark != nil || k.Held != nil:
+		fields = 11
 	case k.UnclearChild != "":
 		fields = 9
 	case k.Unclear:
@@ -77,6 +82,8 @@ func (k *kept) fields(c *pack.Codec) {
 	pack.Binary(c, &k.Input)
 	c.Bool(&k.Unclear)
 	pack.Text(c, &k.UnclearChild)
+	rewind.MarkField(c, &k.Mark)
+	holdingField(c, &k.Held)
 }
 
 // keep writes a row, which may exist.
@@ -128,10 +135,10 @@ func readKeptByID(s Reader, r *Record, prefix []byte) (map[int32]*kept, error) {
 	return all, err
 }
 
-// deleteKept deletes a row that exists.
+// deleteKept deletes a row, if it exists.
 func deleteKept(s Store, r *Record, key []byte) error {
 	first, err := s.Get(rows.PieceKey(key, 0))
-	if err != nil {
+	if err != nil || first == nil {
 		return err
 	}
 	rows.Delete(s, key, int(binary.BigEndian.Uint16(first[2:])))
@@ -148,23 +155,30 @@ func useKept(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects
 		}
 	}
 	fx.again, err = fx.kept.take(e, t.Began)
+	if r.guard != nil && err == nil {
+		err = fx.again.updateMark(r.guard.claims, e.ID)
+	}
 	if b, ok := e.Body.(*history.TaskScheduled); ok && err == nil {
 		fx.again, err = continueTries(s, a, r, e.ID, b, fx.again)
 	}
-	if err != nil || fx.again == nil || e.Body.Kind() == history.KindLocalTaskRun {
+	if r.claim(fx.again); err != nil || fx.again == nil || e.Body.Kind() == history.KindLocalTaskRun {
 		return false, err
 	}
 	if len(fx.again.Outcome) > 0 {
-		outcome, err := rows.DecodeEvent(fx.again.Outcome)
-		if err != nil {
-			return false, err
-		}
-		outcome.Body = rewind.OutcomeFor(outcome.Body, e.ID)
-		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome})
-		return true, nil
+		return true, returnOutcome(fx.again, e.ID, fx)
 	}
 	intent, _ := history.IntentOf(e.Body)
 	return onlySends(intent), nil // the receiver has it
+}
+
+// returnOutcome gives a decision the outcome of a kept one.
+func returnOutcome(k *kept, id int32, fx *Effects) error {
+	outcome, err := rows.DecodeEvent(k.Outcome)
+	if err == nil {
+		outcome.Body = rewind.OutcomeFor(outcome.Body, id)
+		fx.Returned = append(fx.Returned, &InboxMessage{Event: outcome})
+	}
+	return err
 }
 
 // keepForRewind is called when an instance ends. If it has not completed, it keeps the outcomes that it

@@ -17,13 +17,19 @@ import (
 //	untakenGroup           one row with the events that were in the inbox at the end, and one for each of [KeepLateEvent]
 //	progressGroup          the progress of activities; a hash of their key follows the group; see keptprogress.go
 //	intentGroup            decisions with an input; a hash of their intent follows the group
-//	even, below triesEnd   what the tries of an activity share; see kepttries.go
+//	heldGroup              steps that a guarded run holds back; see guardheld.go
+//	stoppedGroup           its timers meanwhile; see guardclock.go
+//	impasseGroup           one row that says why it is parked; see guardpark.go
+//	even, below triesEnd   what the tries of an activity share; see kepttries.go and guardreruns.go
 //	odd                    timers, and the decisions of [HashedInputs]; the group is their sameness
 const (
 	lateGroup     = 0
 	untakenGroup  = 2
 	intentGroup   = rows.KeptIntents
 	progressGroup = 6
+	heldGroup     = 16
+	stoppedGroup  = 18
+	impasseGroup  = 20
 	triesEnd      = 1 << 48
 )
 

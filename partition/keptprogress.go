@@ -2,11 +2,11 @@ package partition
 
 import (
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -55,8 +55,8 @@ func (w *rewinding) findProgress(s Reader, allowRepeats bool) error {
 		return true
 	})
 	if err == nil && dropped && !allowRepeats {
-		err = fmt.Errorf("%w: its activities have saved more than %d bytes of progress; add --allow-repeats to let some begin anew, and write their items again",
-			ErrNotRewindable, maxMovedProgressBytes)
+		err = rewind.NotRewindable(rewind.Refuse(history.ObjectionStreams,
+			"its activities have saved more than %d bytes of progress; add --allow-repeats to let some begin anew, and write their items again", maxMovedProgressBytes))
 	}
 	return err
 }

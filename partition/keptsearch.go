@@ -18,6 +18,11 @@ import (
 
 // ReadKept returns the kept decisions of an instance that have their input.
 func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
+	return ReadKeptWith(r, a, nil)
+}
+
+// ReadKeptWith is [ReadKept] for a run with a [Record.Guard], whose decisions it applies to local activities.
+func ReadKeptWith(r Reader, a Address, g *history.Guard) (all []history.KeptDecision, err error) {
 	table := rows.Key(a, TableKept, 0)
 	err = rows.ScanWhole(r, rows.KeptPrefix(a, intentGroup), rows.PrefixEnd(table), func(key, value []byte, _ int) (bool, error) {
 		k, err := decodeKept(value)
@@ -27,7 +32,11 @@ func ReadKept(r Reader, a Address) (all []history.KeptDecision, err error) {
 			})
 			d := &all[len(all)-1]
 			if k.Intent.Kind == history.KindLocalTaskRun {
-				d.Key, d.Outcome = k.TaskKey, slices.Clone(k.Outcome)
+				d.Key, d.Outcome, d.AnyInput = k.TaskKey, slices.Clone(k.Outcome), g.Has(history.KeepResult, k.Intent.Name)
+				if err = k.updateMark(nil, d.ID); err == nil && k.Mark.KeepsFailure(g) {
+					failed := &history.LocalTaskRun{Name: k.Intent.Name, Failure: oldFailure(k.Mark)}
+					d.Done, d.Outcome = true, history.EncodeEvents([]history.Event{{ID: d.ID, Body: failed}})
+				}
 			}
 			d.Unclear = k.Unclear
 		}

@@ -13,23 +13,12 @@ import (
 // keepTries writes the rows of the activities that have begun before the cut, and that may run again. The record
 // must have the new execution.
 func (w *rewinding) keepTries() error {
-	all := w.Past.InDecidedOrder()
-	waits := make(map[int64]bool) // the episodes with a timer that may lead to another try
-	for _, d := range all {
-		if d.Body.Kind() == history.KindTimerCreated && d.IsOpen(w.Cut) {
-			waits[d.Row] = true
+	for _, d := range w.Past.InDecidedOrder() {
+		if !w.SharesTries(d) {
+			continue
 		}
-	}
-	for _, d := range all {
 		t := d.Tries
-		if t == nil || t.Last != d || d.HasResult() {
-			continue
-		}
-		mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.IsResumed(d) || d.Settled || d.Failed() && waits[d.OutcomeRow])
-		if !mayRetry && !t.Inherited {
-			continue
-		}
-		k := kept{TaskKey: t.Key}
+		k := kept{TaskKey: t.Key, Mark: w.MarkOf(d)}
 		if t.Result != nil {
 			k.Outcome = history.EncodeEvents([]history.Event{*t.Result})
 		} else if t.Failure != nil {
@@ -64,7 +53,7 @@ func continueTries(s Store, a Address, r *Record, id int32, b *history.TaskSched
 	if own == nil || len(own.Outcome) > 0 && own.TaskKey == "" { // a settled failure has both
 		return own, nil
 	}
-	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome}, rows.UnsplitBytes)
+	return own, keep(s, r, key, kept{TaskKey: own.TaskKey, Outcome: own.Outcome, Mark: own.Mark.Claimed()}, rows.UnsplitBytes)
 }
 
 // readSharedTries returns the rows of the present execution, by the ID of the first try.

@@ -23,15 +23,15 @@ type storedPast struct {
 
 // readPast reads the history of an instance. Of its large payloads, it reads only those that a rewind writes again.
 // The others may be far more than what is stored.
-func readPast(r Reader, a Address, rec *Record, o RewindOptions) (*storedPast, error) {
+func readPast(r Reader, a Address, rec *Record, notes history.Notes, o rewind.Options) (*storedPast, error) {
 	if rec.Events > maxPastEvents {
 		return nil, fmt.Errorf("%w: its history has %d events; at most %d are allowed; restart it instead", ErrNotRewindable, rec.Events, maxPastEvents)
 	}
-	p, err := readPastWith(r, a, rec, o.Notes, func(int64, history.Event) bool { return true })
+	p, err := readPastWith(r, a, rec, notes, func(int64, history.Event) bool { return true })
 	if err != nil || !p.omits {
 		return p, err
 	}
-	way, refusal := p.WayBack(o.Undone)
+	way, refusal := p.WayBack(o)
 	if refusal != nil {
 		return p, nil // the caller finds that, too, and needs no payloads
 	}
@@ -39,7 +39,7 @@ func readPast(r Reader, a Address, rec *Record, o RewindOptions) (*storedPast, e
 	if err := refuseCopies(copiedBytes(slices.Concat(p.Rows[cut:]...))); err != nil {
 		return nil, err
 	}
-	return readPastWith(r, a, rec, o.Notes, func(row int64, e history.Event) bool { return row < cut && !p.IsResent(e.ID, cut) })
+	return readPastWith(r, a, rec, notes, func(row int64, e history.Event) bool { return row < cut && !p.IsResent(e.ID, cut) })
 }
 
 // readPastWith reads the history without the large payloads that omit selects.

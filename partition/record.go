@@ -156,6 +156,7 @@ type Record struct {
 	DroppedEvents int64
 
 	checks *checks // see tocheck.go; nil: there are none
+	guard  *guard  // see guard.go; nil: the execution has had no guarded rewind
 
 	bases []payloadBase // see payloadbases.go
 
@@ -173,7 +174,7 @@ func (r *Record) Encode() []byte {
 			len(r.Retries) > 0, len(r.Skipped) > 0, r.BufferedBytes > 0, r.Place != nil, r.Saved > 0, r.SavedSent > 0, len(r.bases) > 0,
 			r.Streams != StreamUse{}, r.Writer != 0, r.Undone != "", r.LetFail, r.UntriedIn != 0, r.strays != nil, r.hasSaga, r.BelowSaga,
 			r.Look != "", len(r.Looked) > 0, len(r.Restarts) > 0, r.Unread > 0, r.Unread > 0, r.unlistedUpdates > 0, r.Caller != 0, len(r.Earlier) > 0,
-			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated))
+			r.AdoptedInFirst, r.WasUnclear, r.FollowsUnclear, r.checks != nil, r.Edition > 0, r.Overrun != nil, r.DroppedEvents > 0, r.repeated, r.guard != nil))
 	r.fields(c)
 	return c.W.Bytes()
 }
@@ -283,6 +284,7 @@ func (r *Record) fields(c *pack.Codec) {
 	rows.ValueField(c, &r.Overrun)
 	pack.Number(c, &r.DroppedEvents)
 	c.Bool(&r.repeated)
+	guardField(c, &r.guard)
 }
 
 // ReadRecord returns the record of an instance, or nil if there is none.
@@ -374,6 +376,8 @@ func (r *Record) String() string {
 	l.flag("overrun", r.Overrun != nil)
 	l.number("dropped-events", r.DroppedEvents)
 	l.number("kept", r.Kept)
+	l.flag("claiming", r.IsClaiming())
+	l.number("held", r.HeldBack())
 	l.number("earlier", int64(len(r.Earlier)))
 	r.Place.describe(&l)
 	l.number("streams", r.Streams.Count)

@@ -2,9 +2,7 @@ package partition
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/reprise-run/reprise/history"
@@ -54,6 +52,8 @@ type RewindOptions struct {
 	Notes  history.Notes
 	// Asked is the start by which a parent wants the instance again, if [AskAhead] has asked for it.
 	Asked *history.ExecutionStarted
+	// Guard needs [history.EditionLevel]. Runs of edition 2 are guarded without it.
+	Guard *history.Guard
 
 	forecast bool // nothing will be written
 }
@@ -112,80 +112,19 @@ func RewindWith(o RewindOptions, s Store, a Address, r *Record, now time.Time) (
 		return fx, err
 	}
 	w.returnMessages()
+	if err := w.raiseGuard(); err != nil {
+		return fx, err
+	}
 	if err := w.resume(&fx); err != nil {
 		return fx, err
 	}
+	if r.HeldBack() > 0 {
+		if err := newGuarded(s, a, r, Turn{Began: now}, &fx).setClock(true); err != nil {
+			return fx, err
+		}
+	}
 	setReady(s, a, r)
 	return fx, writeRecord(s, a, r)
-}
-
-// planRewind finds out how far an instance goes back, and what became of its decisions. The result cannot
-// write yet. If the history could be read, a refusal comes with a result that has the way.
-func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, error) {
-	p, err := readPast(s, a, r, o)
-	if err != nil {
-		return nil, err
-	}
-	w := &rewinding{a: a, r: r, sizes: p.sizes, hashed: o.Form < WholeInputs, dated: o.Form >= WithNotes}
-	if w.Plan, err = rewind.NewPlan(p.Past, o.Undone, r.Worker != nil); err != nil {
-		return w, err
-	}
-	var lost []*rewind.Decision
-	w.children, lost = p.KeptChildren(w.Cut)
-	left, err := ReadKept(s, a)
-	if err != nil {
-		return nil, err
-	}
-	if w.untaken, w.untakenRows, err = readUntaken(s, a); err != nil {
-		return nil, err
-	}
-	if w.movable, err = w.movableUpdates(s); err != nil {
-		return nil, err
-	}
-	if err := w.check(left); err != nil {
-		return w, err
-	}
-	late, err := readKeptByID(s, r, rows.KeptPrefix(a, lateGroup))
-	if err != nil {
-		return nil, err
-	}
-	for id, k := range late {
-		outcome, err := rows.DecodeEvent(k.Outcome)
-		if err != nil {
-			return nil, err
-		}
-		if d := p.Decisions[id]; d != nil && d.Outcome == nil && (k.TaskKey == "" || k.TaskKey == history.TaskKey(d.DecidedBy, id)) {
-			d.Outcome, d.OutcomeRow = &outcome, r.Episodes
-		}
-	}
-	shared, err := readSharedTries(s, a, r)
-	if err != nil {
-		return nil, err
-	}
-	w.late, w.shared = late, len(shared)
-	if o.Form >= WithNotes && !o.forecast {
-		note, err := w.Note(o.Undone)
-		if err != nil {
-			return nil, err
-		}
-		if note.Times, err = w.Times(); err != nil {
-			return nil, err
-		}
-		w.extra = note.Extra()
-	}
-	objects := o.Form >= WithNotes && !o.Undone.AllowsRepeats()
-	itemsErr := w.checkItems(s, o.Undone.AllowsRepeats())
-	repeatsErr := w.Settle(left, shared, objects)
-	if err := cmp.Or(repeatsErr, itemsErr, w.findProgress(s, o.Undone.AllowsRepeats())); err != nil {
-		w.needsRepeats = objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
-		return w, err
-	}
-	for i, d := range lost {
-		if w.hashed && !d.Skipped {
-			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
-		}
-	}
-	return w, nil
 }
 
 // rewinding is an instance that is being rewound.
@@ -213,54 +152,6 @@ type rewinding struct {
 	children []history.KeptChild
 	progress leftProgress
 	asked    *history.ExecutionStarted // see [RewindOptions]
-}
-
-// check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
-// holds them in memory, together with the new ones.
-func (w *rewinding) check(left []history.KeptDecision) error {
-	repeated, resent := len(w.untaken), 0
-	for _, d := range w.Past.Decisions {
-		if d.IsOpen(w.Cut) && d.IsWork() {
-			resent += againBytes(d) + PlaceBytes(w.r, d.Body)
-		}
-		if d.Row >= w.Cut || d.IsWork() && d.IsOpen(w.Cut) {
-			repeated++
-		}
-		if _, ok := d.Body.(*history.EntityLockRequested); ok && (d.CanceledRow < 0 || d.IsOpen(w.Cut)) {
-			return fmt.Errorf("%w: it failed in a critical section, and others may have changed the entities since; restart it instead", ErrNotRewindable)
-		}
-	}
-	for _, events := range w.Past.Rows[w.Cut:] {
-		for _, e := range events {
-			if k := e.Body.Kind(); k == history.KindEventRaised || k == history.KindUpdateRequested {
-				repeated++
-			}
-		}
-	}
-	copied := copiedBytes(slices.Concat(w.Past.Rows[w.Cut:]...))
-	for _, d := range left {
-		copied += len(d.Input) + len(d.Outcome) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
-	}
-	if err := refuseCopies(copied); err != nil {
-		return err
-	}
-	if resent > maxResentBytes {
-		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", ErrNotRewindable, resent, maxResentBytes)
-	}
-	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
-		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
-	}
-	if open := len(w.reopenedUpdates()) + len(w.movable); repeated+open > maxRewound {
-		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
-	}
-	return nil
-}
-
-func refuseCopies(bytes int) error {
-	if bytes > maxCopiedBytes {
-		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, bytes, maxCopiedBytes)
-	}
-	return nil
 }
 
 // shorten deletes the end of the history, and makes the record that of a running instance.
@@ -363,7 +254,7 @@ func (w *rewinding) resume(fx *Effects) error {
 		if w.StaysCanceled(d) {
 			storeMessage(w, w.a, w.r, &InboxMessage{Event: d.UnknownOutcome(w.now)}, w.r.nextNumber(), rows.UnsplitBytes)
 		}
-		if !w.IsResumed(d) {
+		if !w.IsResumed(d) || w.Held[d.ID] {
 			continue
 		}
 		if failure := refusedCall(w.r, d.Event); failure != nil {
@@ -372,6 +263,12 @@ func (w *rewinding) resume(fx *Effects) error {
 		}
 		if !w.forked {
 			fx.again = &kept{TaskKey: d.TaskKey(), Unclear: w.mayHaveActed(d), UnclearChild: w.unclearChild(d), Reason: w.reason}
+		}
+		if w.r.IsClaiming() && d.IsWork() && !d.WasAskedToEnd(w.Cut) {
+			if err := w.hold(d, fx); err != nil {
+				return err
+			}
+			continue
 		}
 		switch b := d.Body.(type) {
 		case *history.TaskScheduled:
@@ -382,7 +279,11 @@ func (w *rewinding) resume(fx *Effects) error {
 				fx.Tasks[len(fx.Tasks)-1].Scheduled = nil
 			}
 		case *history.TimerCreated:
-			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(w.pause), Step: b.Step}, fx)
+			pause := w.pause
+			if d == w.WaitsAgain {
+				pause = w.now.Sub(d.Time)
+			}
+			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(pause), Step: b.Step}, fx)
 		case *history.EntityOperationCalled:
 			if w.r.AwaitsPlace() {
 				holdCall(w, w.a, w.r, d.ID, b, d.Row)
@@ -435,13 +336,4 @@ func TellParentAgain(r Reader, a Address, rec *Record, problem error) ([]OutboxM
 	var fx Effects
 	tellParent(a, rec, end, &fx)
 	return fx.Sent, nil
-}
-
-// againBytes returns how many bytes of an entry it takes to begin again what a decision started, besides
-// keys. The inputs of activities stay in the history.
-func againBytes(d *rewind.Decision) int {
-	if b, ok := d.Body.(*history.TaskScheduled); ok {
-		return DemandBytes(b)
-	}
-	return SentBytes(d.Body)
 }

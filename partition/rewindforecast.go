@@ -69,7 +69,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	if w != nil {
 		f.Undone, f.Dated, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), w.AfterClock, r.Worker == nil && w.Past.MayLackNotes()
 		f.Handled, f.Unrepeatable, f.Interrupted = w.Handled, w.Unrepeatable, w.Past.WasInterrupted()
-		f.NeedsRepeats = w.needsRepeats
+		f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
 		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.MayForgetUndo()
 		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
 			f.QueueAge = r.QueueAge()
@@ -102,7 +102,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 			if again && !d.Void && !wanted[b.Instance] {
 				wanted[b.Instance] = true
 				f.Children = append(f.Children, WantedChild{Parent: a.ID, ID: b.Instance, Name: b.Name, Conditional: conditional,
-					MustExist: w.Past.Guarded && ran[b.Instance]})
+					MustExist: (w.Past.Guarded || w.Guard != nil) && ran[b.Instance]})
 			}
 		}
 	}

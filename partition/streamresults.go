@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -178,8 +179,8 @@ func (w *rewinding) checkItems(s Reader, allowRepeats bool) error {
 			case allowRepeats:
 				d.Outcome = nil
 			default:
-				return fmt.Errorf("%w: its streams would get more than %d bytes of retracted items again; add --allow-repeats to run their activities again, such as %q",
-					ErrNotRewindable, maxRepeatedItemBytes, d.Name())
+				return rewind.NotRewindable(rewind.Refuse(history.ObjectionStreams,
+					"its streams would get more than %d bytes of retracted items again; add --allow-repeats to run their activities again, such as %q", maxRepeatedItemBytes, d.Name()))
 			}
 		}
 	}

@@ -88,6 +88,7 @@ type Effects struct {
 	ending     map[history.InstanceID]bool // see [Effects.endingChildren]
 	again      *kept                       // what the instance has kept of the decision that is carried out
 	askedBytes int                         // see [maxAskedBytes]
+	heldBytes  int                         // see [littleHeldBytes]
 	onlyQueued bool                        // that of the turn
 	resumed    bool                        // the decisions are from before a rewind or a fork
 	retries    []history.CodeRetry         // all that a Go worker of release 0.4 tells of a child's earlier tries
@@ -119,6 +120,11 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 	if err != nil {
 		return Effects{}, err
 	}
+	if r.IsClaiming() {
+		if err := newGuarded(s, a, r, t, nil).begin(); err != nil {
+			return Effects{}, err
+		}
+	}
 	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
 		fx, err := applyContinued(s, a, r, t, end)
 		fx.Sent = append(told, fx.Sent...)
@@ -148,6 +154,11 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 			return fx, err
 		}
 		r.LastID = max(r.LastID, e.ID) // if the server ended the execution, there is no ID
+	}
+	if r.IsClaiming() {
+		if _, err := newGuarded(s, a, r, t, &fx).finish(); err != nil { // see FindImpasse
+			return fx, err
+		}
 	}
 	if !fx.Ended {
 		if err := startHeldChildren(s, a, r, nil, &fx); err != nil {
@@ -220,7 +231,7 @@ func takeMessages(s Store, a Address, r *Record, messages []*InboxMessage) error
 	return nil
 }
 
-// decide carries out one decision.
+// decide carries out one decision, unless a rewind has its outcome or holds it back.
 func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects) error {
 	fx.again = nil
 	if failure := refusedCall(r, e); failure != nil {
@@ -232,6 +243,16 @@ func decide(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects)
 			return err
 		}
 	}
+	if r.guard != nil {
+		if done, err := newGuarded(s, a, r, t, fx).intercept(e); done || err != nil {
+			return err
+		}
+	}
+	return carryOut(s, a, r, e, t, fx)
+}
+
+// carryOut does what a decision asks for.
+func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effects) error {
 	switch body := e.Body.(type) {
 	case *history.TaskScheduled:
 		return scheduleActivity(s, a, r, e.ID, body, t, fx)

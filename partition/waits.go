@@ -28,6 +28,8 @@ func ReadWaits(r Reader, a Address, rec *Record) ([]history.Wait, error) {
 	}
 	switch rec.Parked.Cause {
 	case NotParked:
+	case NeedsDecision:
+		add(history.WaitsForDecision, "")
 	case NoRoom:
 		add(history.WaitsForCapacity, "")
 	default:

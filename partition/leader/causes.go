@@ -24,6 +24,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		cs.add(history.Cause{Kind: history.WaitsForResume, Target: rec.RefusedEvent(), Since: rec.Suspended, Reason: rec.SuspendReason})
 	}
 	cs.addParked(rec)
+	cs.addHeldWork(rec)
 	cs.addPlace(rec.Place)
 	rd.addSlowRun(&cs)
 	rd.addHeldWrites(&cs)
@@ -159,6 +160,8 @@ func (cs *causes) addParked(rec *partition.Record) {
 		if rec.Parked.MayEndProcess() {
 			c.State = history.CodeEndsProcess
 		}
+	case partition.NeedsDecision:
+		c.Kind = history.WaitsForDecision
 	case partition.Unbound:
 		c.Name, c.Version = rec.Name, rec.Version
 	}

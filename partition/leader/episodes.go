@@ -175,7 +175,7 @@ func (ep *episodes) start(in *loadedInstance, line *workerLine) error {
 		Episodes: in.record.Episodes, Arrived: arrived, Fence: history.Fence{Epoch: ep.epoch, N: ep.requested},
 		TooLarge: in.tooLarge, Worker: in.record.Worker, Parked: in.record.IsParked(), Kept: ep.keptOf(in), NeedsVersion: in.record.NeedsVersion(),
 		FormatLevel: ep.cfg.formatLevel(), Untried: len(arrived) == 1 && ep.activities.unnoted.remove(localAttemptOf(in)),
-		Overrun: in.overrun(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
+		Overrun: in.overrun(), Guarded: in.record.IsClaiming(), Origin: originOf(in.record), Updates: in.record.Updates, Reserve: func(bytes int) { ep.reserve(j, bytes) },
 	}
 	in.tooLarge, in.justPaused = "", false
 	ep.offerHistory(in, j)
@@ -457,6 +457,9 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		j.episode = failedTooLarge(reason)
 		ep.cfg.Executor.Forget(j.request.Key)
 	}
+	if parked, err := ep.parkAtImpasse(in, j); parked || err != nil {
+		return err
+	}
 	ep.parking.trials.continued(in)
 	ep.parking.resumed(in)
 	nothing, err := ep.answerRefusedUpdates(in, j)
@@ -472,6 +475,10 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 			return err
 		}
 		if err := ep.delivery.passToNextRun(in, passed); err != nil {
+			return err
+		}
+	} else if in.record.IsClaiming() {
+		if err := ep.settleGuard(in); err != nil {
 			return err
 		}
 	}

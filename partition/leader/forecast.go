@@ -120,6 +120,11 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 	if child != nil && !child.Is(rec) {
 		return ErrExists
 	}
+	if rec.IsClaiming() && child == nil {
+		if f.Rewind.Plan, err = partition.ReadClaims(s, addr, rec, req.Guard); err == nil {
+			_, err = moreDecisions(rec, req.Guard)
+		}
+	}
 	if rec.Status == history.Failed || child != nil && RewoundWithParent(rec.Status) {
 		if refusal := refuseLargeRewind(&rd.cfg.Memory, rec); refusal != nil {
 			f.setObstacle(refusal)
@@ -135,7 +140,7 @@ func (rd *readers) forecastRewind(ctx context.Context, s partition.Reader, addr 
 			*rewindMemory
 		}{s, takeForRewind(&rd.cfg.Memory, s, 0)}
 		defer counted.give()
-		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes}
+		o := partition.RewindOptions{Undone: req.Undone, Notes: req.Found.about(rec).Notes, Guard: req.Guard}
 		if rd.cfg.atLevel(history.EffectsLevel) {
 			o.Form = partition.WithNotes
 		}

@@ -15,11 +15,11 @@ func (ep *episodes) keptOf(in *loadedInstance) func(context.Context) ([]history.
 	if !in.record.MayRepeat() {
 		return nil
 	}
-	addr := in.addr
+	addr, guard := in.addr, in.record.Guard()
 	changes := ep.state.Changes(addr.KeptRange())
 	return func(context.Context) (all []history.KeptDecision, err error) {
 		err = ep.readers.state.readSnapshot(func(s partition.Reader) error {
-			all, err = partition.ReadKept(changed{s, changes}, addr)
+			all, err = partition.ReadKeptWith(changed{s, changes}, addr, guard)
 			return err
 		})
 		if err != nil {

@@ -78,7 +78,7 @@ func (pk *parking) parkAfter(j *job, p partition.Parked) error {
 	in, why := j.instance, p.Cause
 	var programs []string
 	switch {
-	case why == partition.CodecFailed, why == partition.Nondeterministic && in.record.Worker != nil: // SDKs name no program
+	case why == partition.CodecFailed, (why == partition.Nondeterministic || why == partition.NeedsDecision) && in.record.Worker != nil: // SDKs name no program
 		programs = []string{anyProgram}
 	case why != partition.Unbound:
 		programs = pk.programsFor(why, in.record.Name)
@@ -200,6 +200,8 @@ func (pk *parking) tell(in *loadedInstance, p, before partition.Parked, stays bo
 	switch {
 	case p.Cause == partition.Unbound:
 		level = UnboundLevel
+	case p.Cause == partition.NeedsDecision: // the code may be right, so it fails no test
+		message = "parked instance for a decision after its rewind"
 	case p.Cause == partition.CodecFailed && p.Why.Code != reason.UnknownField: // that may pass, so it fails no test
 		message = "parked instance until its codec works"
 	}

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func (f *RewindFindings) about(rec *partition.Record) RewindFindings {
 // Rewind lets an instance that has failed run on. It returns when that is committed. Errors:
 // [ErrNotFound], [ErrNotRewindable], and those of all requests.
 func (l *Leader) Rewind(ctx context.Context, req RewindRequest) error {
-	if err := req.Undone.Validate(); err != nil {
+	if err := cmp.Or(req.Undone.Validate(), req.Guard.Validate()); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return l.steer(ctx, req.Reason, &request{instance: req.Instance, run: req.Run, identity: req.Identity, command: &req})
@@ -54,6 +55,8 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 	case in.record == nil:
 		l.answers.conclude(q, StartAnswer{}, ErrNotFound)
 		return nil
+	case in.record.IsClaiming():
+		return r.decide(l, q, in)
 	case in.record.Status != history.Failed:
 		l.answer(q, StartAnswer{}, fmt.Errorf("%w: it has not failed; it is %s", ErrNotRewindable, in.record.ShownStatus()))
 		return nil
@@ -68,7 +71,7 @@ func (r *RewindRequest) do(l *loop, q *request, in *loadedInstance) error {
 		q.done <- outcome{err: fmt.Errorf("%w: %w", ErrOverloaded, errMemoryBusy)}
 		return nil
 	}
-	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes})
+	err := l.episodes.rewind(in, partition.RewindOptions{Reason: r.Reason, Undone: r.Undone, Notes: found.Notes, Guard: r.Guard})
 	if errors.Is(err, ErrNotRewindable) {
 		l.answer(q, StartAnswer{}, err)
 		return nil
@@ -94,7 +97,9 @@ func (ep *episodes) rewind(in *loadedInstance, o partition.RewindOptions) error 
 		*rewindMemory
 	}{&ep.state, takeForRewind(&ep.cfg.Memory, &ep.state, in.record.Bytes)}
 	defer s.give()
-	o.Form = ep.rewindForm()
+	if o.Form = ep.rewindForm(); o.Guard != nil { // its sender has seen the level, perhaps before this node
+		o.Form = partition.WithNotes
+	}
 	fx, err := partition.RewindWith(o, s, in.addr, in.record, ep.now)
 	if err != nil {
 		return err
@@ -208,7 +213,7 @@ func (dl *delivery) deliverRewind(in *loadedInstance, rewound *history.Execution
 	}
 	var problem error
 	if RewoundWithParent(in.record.Status) {
-		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone}
+		o := partition.RewindOptions{Reason: rewound.Reason, Undone: note.Undone, Guard: note.Guard}
 		if note.Asked {
 			o.Asked = rewound.Start
 		}

@@ -65,6 +65,7 @@ const maxDoublings = 10
 // codeCauses are the causes that other code may end.
 var codeCauses = []partition.ParkCause{
 	partition.Nondeterministic, partition.Stuck, partition.Unrecordable, partition.LocalActivityUnbound, partition.Panicked, partition.CodecFailed,
+	partition.NeedsDecision,
 }
 
 // restart plans to try all instances that are parked because of their code.

@@ -123,7 +123,7 @@ func whyTooLarge(a partition.Address, r *partition.Record, ep history.Episode) s
 	s := turnSize{
 		payloads: len(ep.CustomStatus), largest: len(ep.CustomStatus),
 		inline: partition.CarriedInlineBytes(a, ep), other: len(ep.CustomStatus),
-		pending: r.Activities + r.Limited + r.Timers + r.Children + r.Calls,
+		pending: r.Activities + r.Limited + r.Timers + r.Children + r.Calls + r.HeldBack(),
 	}
 	published := partition.PublishedBytes(a, ep.Published)
 	s.payloads, s.other = s.payloads+published, s.other+published

@@ -42,3 +42,6 @@ func (p *Past) windsDownFrom() int64 {
 	}
 	return int64(len(p.Rows) - 1)
 }
+
+// WasAskedToEnd reports whether the code has asked a step to end before an episode.
+func (d *Decision) WasAskedToEnd(before int64) bool { return d.askedRow >= 0 && d.askedRow < before }

@@ -33,6 +33,10 @@ type Decision struct {
 	Void      bool                // nothing is kept of it; see voidUndone
 	Settled   bool                // the code gets its failure again; see keepSettled
 	clockRead int64               // see [history.Note]
+	timerName string              // likewise
+
+	// retries is the first try of a further one. retriedBy is the newest further try of a first one.
+	retries, retriedBy *Decision
 }
 
 // IsOpen reports whether the instance waited for the outcome of a decision before an episode.
@@ -149,4 +153,20 @@ func OutcomeFor(body history.Body, id int32) history.Body {
 		return &history.EntityOperationFailed{TaskID: id, Failure: b.Failure}
 	}
 	return body
+}
+
+// firstTry returns the decision with which its step began.
+func (d *Decision) firstTry() *Decision {
+	if d.Local != nil {
+		return d.Local.First
+	}
+	return cmp.Or(d.retries, d)
+}
+
+// lastTry returns the last decision of its step.
+func (d *Decision) lastTry() *Decision {
+	if d.Local != nil {
+		return d.Local.Last
+	}
+	return cmp.Or(d.firstTry().retriedBy, d)
 }

@@ -46,15 +46,21 @@ func (p *Past) isNamed(c *LocalCall) bool {
 }
 
 // settleLocals marks the failed calls without which the code went on. Within the episode of the failure, the cut
-// cannot tell them from the others; see [Past.cut].
+// cannot tell them from the others; see [Past.wayToFailure].
 func (w *Plan) settleLocals() {
 	if len(w.Past.locals) == 0 {
 		return
 	}
-	wentOn, inVain := false, w.Past.failedAtOnce() || w.Past.undidInVain()
+	wentOn, inVain := false, !w.Past.hasEdition && (w.Past.failedAtOnce() || w.Past.undidInVain())
+	failures, _ := w.Past.failures()
+	overcome := w.Past.overcome(failures)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
 		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
-			d.Settled = d.Row < w.failedIn || d.Row == w.failedIn && wentOn && !inVain && !w.Past.isNamed(c)
+			named := w.wrapped[d] || w.point == history.PointChosen && d == w.from
+			if w.readsText() {
+				named = w.Past.isNamed(c) && (!overcome[d] || named)
+			}
+			d.Settled = d.Row < w.failedIn || d.Row == w.failedIn && wentOn && !inVain && !named
 		}
 		wentOn = wentOn || d.Row == w.failedIn && d.Undo == nil && d.HasResult()
 	}

@@ -4,14 +4,58 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
-// ErrNotRewindable is wrapped by each refusal.
+// ErrNotRewindable is wrapped by each refusal of a rewind.
 var ErrNotRewindable = errors.New("the instance cannot be rewound")
+
+// refusal has the codes of objections, and says what they mean here.
+type refusal struct {
+	codes []history.Objection
+	text  string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+// Refuse returns an objection. The caller wraps it together with [ErrNotRewindable], or with the error of a fork.
+func Refuse(code history.Objection, format string, args ...any) error {
+	return &refusal{[]history.Objection{code}, fmt.Sprintf(format, args...)}
+}
+
+// NotRewindable wraps an objection to a rewind. It returns nil for nil.
+func NotRewindable(objection error) error {
+	if objection == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrNotRewindable, objection)
+}
+
+// ObjectionsOf returns the codes of a refusal. One without a code has met a limit.
+func ObjectionsOf(err error) []history.Objection {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.codes
+	}
+	if err == nil {
+		return nil
+	}
+	return []history.Objection{history.ObjectionTooLarge}
+}
+
+// add names a further reason, unless its text is empty. One option overrules them all.
+func (r *refusal) add(code history.Objection, text string) {
+	if text == "" {
+		return
+	}
+	if r.text != "" {
+		r.text += "; besides, "
+	}
+	if r.text += text; !slices.Contains(r.codes, code) {
+		r.codes = append(r.codes, code)
+	}
+}
 
 // whyInterrupted objects to a rewind if the server has ended the last one before its first turn. That end has dropped
 // the updates and failures that were returned to the inbox, and the steps that waited for a place.
@@ -23,43 +67,39 @@ func (w *Plan) whyInterrupted() string {
 		"check that, and add --allow-repeats"
 }
 
-// objections returns the reasons for which a step might act twice, and "" for those that do not apply.
-func (w *Plan) objections() []string {
-	return []string{w.whyInterrupted(), w.whyDated(), w.whyChained(), w.whyUnanswered(), w.whyLaterTime()}
-}
-
-// refuseRepeats names each reason, because one option overrules them all.
-func refuseRepeats(reasons []string) error {
-	if reasons = slices.DeleteFunc(reasons, func(r string) bool { return r == "" }); len(reasons) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: %s", ErrNotRewindable, strings.Join(reasons, "; besides, "))
-}
-
 // whyUnanswered objects to sending a call again whose reply is missing.
 func (w *Plan) whyUnanswered() string {
 	const advice = "try again when the entity has answered; if it has, the answer was not kept: take the operation back, and add --allow-repeats"
 	for _, d := range w.Past.InDecidedOrder() {
-		if b, ok := d.Body.(*history.EntityOperationCalled); ok && d.Outcome == nil && !d.Void && w.RunsAgain(d) {
+		if b, ok := d.Body.(*history.EntityOperationCalled); ok && w.isUnanswered(d) {
 			return fmt.Sprintf("its call %q of %q has no answer, and would be carried out twice; %s", b.Operation, b.Target, advice)
 		}
 	}
 	return ""
 }
 
+func (w *Plan) isUnanswered(d *Decision) bool {
+	return d.Body.Kind() == history.KindEntityOperationCalled && d.Outcome == nil && !d.Void && w.RunsAgain(d) && !w.Held[d.ID]
+}
+
 // unrepeatableSteps returns the activities that run again although they are to run at most once, and may have acted.
 // Their services have no idempotency keys. The tries must have been joined and settled.
 func (w *Plan) unrepeatableSteps() (names stepnames.List) {
-	if !w.Past.Guarded && !w.onWorker { // only Go programs may rely on the repetition, as in release 0.4
-		return nil
-	}
 	for _, d := range w.Past.InDecidedOrder() {
-		b, ok := d.Body.(*history.TaskScheduled)
-		if ok && b.Options != nil && b.Options.AtMostOnce && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) {
+		if w.isUnrepeatable(d) {
 			names = names.With(d.Name())
 		}
 	}
 	return names
+}
+
+func (w *Plan) isUnrepeatable(d *Decision) bool {
+	if !w.Past.Guarded && !w.OnWorker && w.Guard == nil { // only Go programs may rely on the repetition, as in release 0.4
+		return false
+	}
+	b, ok := d.Body.(*history.TaskScheduled)
+	return ok && b.Options != nil && b.Options.AtMostOnce && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) &&
+		!w.Held[d.ID] && !w.Guard.Has(history.KeepFailure, b.Name)
 }
 
 func (w *Plan) whyUnrepeatable() string {

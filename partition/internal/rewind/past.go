@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
@@ -23,15 +24,17 @@ type Past struct {
 	hasEdition  bool // of 2 or later
 	Guarded     bool // a decision has [history.Note].Guarded; for a fork, any event
 
-	notes   history.Notes // those that the rows lack
-	locals  []*LocalCall
-	Undos   []*Undo
-	undoing map[int32]*Undo // the newest of each saga, by [history.UndoNote].Since
+	notes    history.Notes       // those that the rows lack
+	deadline time.Time           // of the run
+	expired  map[int64]*Decision // the first wait that has expired in an episode
+	locals   []*LocalCall
+	Undos    []*Undo
+	undoing  map[int32]*Undo // the newest of each saga, by [history.UndoNote].Since
 }
 
 // NewPast returns a history without episodes. notes are those that these will lack.
 func NewPast(first history.ExecutionID, notes history.Notes) *Past {
-	return &Past{Decisions: make(map[int32]*Decision), Execution: first, notes: notes}
+	return &Past{Decisions: make(map[int32]*Decision), expired: make(map[int64]*Decision), Execution: first, notes: notes}
 }
 
 // AddEpisode adds the next episode.
@@ -41,7 +44,7 @@ func (p *Past) AddEpisode(events []history.Event) error {
 	for _, e := range events {
 		switch b := e.Body.(type) {
 		case *history.ExecutionStarted:
-			p.Execution = b.ExecutionID
+			p.Execution, p.deadline = b.ExecutionID, b.Deadline
 		case *history.ExecutionRewound:
 			if p.Execution = b.Execution; b.Fork != "" {
 				p.Fork(row, p.Execution)
@@ -86,11 +89,18 @@ func (p *Past) Add(e history.Event, row int64, execution history.ExecutionID) {
 		if k := e.Body.Kind(); k != history.KindEntityLockGranted && k != history.KindPlaceGranted { // grants are not given again
 			p.Decisions[of].Outcome, p.Decisions[of].OutcomeRow, p.Decisions[of].EndedUnder = &e, row, execution
 		}
+		if d := p.Decisions[of]; d.hasExpired() && p.expired[row] == nil {
+			p.expired[row] = d
+		}
 		p.noteGrace(p.Decisions[of].Body, e.Body)
 		return
 	}
 	of := int32(history.NoID)
 	switch b := e.Body.(type) {
+	case *history.TaskScheduled:
+		if d, first := p.Decisions[e.ID], p.Decisions[e.ID-b.SinceFirst]; b.SinceFirst > 0 && first != nil && first.Body.Kind() == b.Kind() {
+			d.retries, first.firstTry().retriedBy = first.firstTry(), d
+		}
 	case *history.PatchApplied:
 		p.hasEdition = p.hasEdition || strings.HasPrefix(b.Patch, patches.Edition)
 	case *history.TaskCancelRequested:
@@ -126,7 +136,7 @@ func (p *Past) addNote(e history.Event) error {
 		return nil
 	}
 	note, err := p.NoteOf(e)
-	d.clockRead, p.Guarded = note.ClockRead, p.Guarded || note.Guarded
+	d.clockRead, d.timerName, p.Guarded = note.ClockRead, note.Timer, p.Guarded || note.Guarded
 	p.gaveUp = max(p.gaveUp, note.GaveUp)
 	if note.Undo != nil {
 		p.AddUndo(d, note.Undo)

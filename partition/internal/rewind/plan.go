@@ -2,42 +2,96 @@ package rewind
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
+// Options are what a plan needs besides the history.
+type Options struct {
+	Choice history.Undone
+	Guard  *history.Guard // nil: the rewind is not guarded
+	// OnWorker is set if an SDK of the Durable Task protocol has run the code.
+	OnWorker bool
+	// Held are the decisions that an earlier guarded rewind still held back when the server ended the run.
+	Held map[int32]bool
+}
+
+// readsText reports whether the text of the final error selects failures. SDKs record nothing else of them.
+func (o Options) readsText() bool { return o.Guard == nil || o.OnWorker }
+
 // Plan says how far an instance goes back, and what becomes of its decisions.
 type Plan struct {
 	Past *Past
+	Options
 	Way
-	onWorker                          bool
+	// These name the steps that might act twice; see partition.RewindForecast.
 	AfterClock, Handled, Unrepeatable stepnames.List
+
+	steps   []step
+	marks   map[*Decision]*Mark // by the first decision of the step
+	earlier []*Mark
+	wrapped map[*Decision]bool // see [Past.wrapped]
+	waits   map[int64]bool     // the episodes that have started a timer that is open at the cut
 }
 
 // NewPlan chooses the way of a rewind, also if that is refused.
-func NewPlan(p *Past, choice history.Undone, onWorker bool) (w *Plan, err error) {
-	w = &Plan{Past: p, onWorker: onWorker}
-	w.Way, err = p.WayBack(choice)
-	w.voidUndone(choice)
-	return w, err
+func NewPlan(p *Past, o Options) (w *Plan, err error) {
+	failures, _ := p.failures()
+	w = &Plan{Past: p, Options: o, steps: p.steps(), wrapped: p.wrapped(failures), waits: make(map[int64]bool)}
+	w.Way, err = p.WayBack(o)
+	w.voidUndone(o.Choice)
+	for _, d := range p.Decisions {
+		if d.Body.Kind() == history.KindTimerCreated && d.IsOpen(w.Cut) {
+			w.waits[d.Row] = true
+		}
+	}
+	return w, NotRewindable(err)
 }
 
-// Settle completes the plan with what earlier rewinds have kept. With objects, it refuses what might act twice.
-func (w *Plan) Settle(left []history.KeptDecision, shared map[int32]SharedTries, objects bool) error {
-	w.AfterClock = w.stepsAfterClock(left)
-	var objections []string
-	if objects {
-		objections = w.objections() // joinTries changes the outcomes
+// Earlier is what earlier rewinds have kept.
+type Earlier struct {
+	// Left are the steps for which the code has not asked again. Marks are theirs, if this rewind is guarded.
+	Left  []history.KeptDecision
+	Marks []*Mark
+	Tries map[int32]SharedTries // by the first try
+}
+
+// Settle decides on each step. It returns the objections that the permission to repeat steps would overrule.
+func (w *Plan) Settle(e Earlier) error {
+	var r refusal
+	guess := func(why func() string) {
+		if w.Guard == nil {
+			r.add(history.ObjectionUnguarded, why())
+		}
 	}
-	w.joinTries(shared)
+	if w.WaitsAgain != nil {
+		w.WaitsAgain.Outcome = nil
+	}
+	// The first objections need each try with its own outcome.
+	r.add(history.ObjectionInterrupted, w.whyInterrupted())
+	guess(w.whyDated)
+	guess(w.whyChained)
+	r.add(history.ObjectionUnanswered, w.whyUnanswered())
+	guess(func() string {
+		w.AfterClock = w.stepsAfterClock(e.Left)
+		return w.whyLaterTime()
+	})
+	w.joinTries(e.Tries)
 	w.skipRetried()
 	w.keepSettled()
 	w.settleLocals()
-	if w.Handled, w.Unrepeatable = w.handledFailures(left), w.unrepeatableSteps(); objects {
-		objections = append(objections, cmp.Or(w.whyHandled(), w.whyReordered(left), w.whyCleanedUp()), w.whyUnrepeatable())
+	guess(func() string {
+		w.Handled = w.handledFailures(e.Left)
+		return cmp.Or(w.whyHandled(), w.whyReordered(e.Left))
+	})
+	w.Unrepeatable, w.earlier = w.unrepeatableSteps(), e.Marks
+	r.add(history.ObjectionAtMostOnce, w.whyUnrepeatable())
+	if w.markSteps(); r.codes == nil {
+		return nil
 	}
-	return refuseRepeats(objections)
+	return NotRewindable(&r)
 }
 
 // IsReturned reports whether the instance gets the outcome of a decision once more.
@@ -64,3 +118,6 @@ func (w *Plan) RunsAgain(d *Decision) bool {
 	}
 	return !d.HasResult()
 }
+
+// reruns reports whether a step runs again, if the code decides the same again.
+func (w *Plan) reruns(s step) bool { return slices.ContainsFunc(s, w.RunsAgain) }

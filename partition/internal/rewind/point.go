@@ -1,8 +1,7 @@
 package rewind
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -17,11 +16,24 @@ type Way struct {
 	// failedIn is the cut that the failure needs. Steps that are redone may need an earlier one.
 	failedIn int64
 	Undone   []*Undo // those that the code forgets
+	// WaitsAgain is the expired wait that gets its whole time again, or nil.
+	WaitsAgain *Decision
+
+	point history.PlanPoint
+	from  *Decision // nil: no step is the point
 }
 
 // WayBack returns the way of a rewind, also if it is refused.
-func (p *Past) WayBack(choice history.Undone) (Way, error) {
-	w := Way{Cut: p.cut()}
+func (p *Past) WayBack(o Options) (Way, error) {
+	w, choice := p.wayToFailure(o), o.Choice
+	var fromErr error
+	if o.Guard != nil && o.Guard.From != "" {
+		if chosen, err := p.chosenWay(o.Guard.From); len(o.Held) > 0 {
+			fromErr = Refuse(history.ObjectionFrom, "it was ended while it held work back, so it can only go on from there")
+		} else if fromErr = err; err == nil {
+			w = chosen
+		}
+	}
 	w.failedIn = w.Cut
 	newest := slices.SortedStableFunc(slices.Values(p.Undos), func(x, y *Undo) int { return int(y.Since) - int(x.Since) })
 	for _, u := range newest {
@@ -34,60 +46,61 @@ func (p *Past) WayBack(choice history.Undone) (Way, error) {
 	}
 	err := RefuseUndone(w.Undone, choice)
 	if err == nil && w.Cut < p.forkedIn {
-		err = errors.New("a saga has undone a step from before the fork, which cannot run again; " + keepOrRestart)
+		err = Refuse(history.ObjectionKeepOnly, "a saga has undone a step from before the fork, which cannot run again; %s", keepOrRestart)
 	}
-	if err != nil {
-		return w, fmt.Errorf("%w: %w", ErrNotRewindable, err)
-	}
-	return w, nil
+	return w, cmp.Or(fromErr, err)
 }
 
-// cut returns the first episode that the instance must take again. That is the one in which the first
-// failure arrived that still matters. If none does, the code itself has failed, and it takes the last
-// episode again.
+// wayToFailure returns the way to the first failure that still matters. If none does, the code itself has failed, and it
+// takes the last episode again.
 //
 // A failure is settled if the code went on without it: when the code decided what came next, nothing
-// else ran, and the error with which it ended does not contain the failure. For example, the code has
+// else ran, and the error with which it ended does not name the failure. For example, the code has
 // paid in another way. If the instance went back to before that, the customer would pay twice.
-func (p *Past) cut() int64 {
-	if p.WasInterrupted() {
-		return int64(len(p.Rows) - 1) // the last rewind has chosen the point, from a history that had more
+func (p *Past) wayToFailure(o Options) Way {
+	if p.WasInterrupted() || len(o.Held) > 0 { // the last rewind has chosen the point, from a history that had more
+		return Way{Cut: int64(len(p.Rows) - 1), point: history.PointInterrupted}
 	}
-	last := p.gaveUpIn()
+	w := Way{Cut: p.gaveUpIn(), point: history.PointOwnError}
+	if wait := p.expired[w.Cut]; wait != nil && p.timedOut() {
+		w.point, w.from = history.PointTimeout, wait
+	}
+	goTo := func(row int64, point history.PlanPoint, d *Decision) {
+		if row <= w.Cut {
+			w.Cut, w.point, w.from = row, point, d
+		}
+	}
 	failures, canceled := p.failures()
-	settled := p.settled(last)
-	if p.failedAtOnce() {
+	settled := p.settled(w.Cut)
+	if p.failedAtOnce() && !p.hasEdition {
 		settled = 0
 	}
-	first, matters := last, false
-	text := ""
-	if p.End.Failure != nil {
-		text = p.End.Failure.Message
+	named, rest, matters := p.wrapped(failures), "", false
+	if o.readsText() {
+		named, rest = p.printed(failures)
 	}
 	for _, d := range slices.Backward(failures) {
-		message := d.failureText()
-		named := message != "" && strings.Contains(text, message)
-		if named {
-			text = strings.Replace(text, message, "", 1)
-		}
-		if named || d.EndedIn() >= settled {
-			first, matters = min(first, p.failedIn(d)), true
+		if named[d] || d.EndedIn() >= settled && (o.Guard == nil || !d.lastTry().HasResult()) {
+			goTo(p.failedIn(d), history.PointFailedStep, d)
+			matters = true
 		}
 	}
-	if !matters && len(failures) > 0 && p.undidInVain() {
-		first = min(first, p.failedIn(failures[0]))
+	if !matters && len(failures) > 0 && p.undidInVain() && !p.hasEdition {
+		goTo(p.failedIn(failures[0]), history.PointFailedStep, failures[0])
 	}
-	first = min(first, p.codecFailedIn(settled, text))
-	return max(min(first, canceled), p.forkedIn) // what was before belongs to another instance, too
+	goTo(p.codecFailedIn(settled, rest, o), history.PointFailedStep, nil)
+	goTo(canceled, history.PointEnded, nil)
+	w.Cut = max(w.Cut, p.forkedIn) // what was before belongs to another instance, too
+	return w
 }
 
-// codecFailedIn returns the first episode, not before from, with a recorded error of the codec that the text names, or
-// else the last one. The code would get that error again as long as the history has it.
-func (p *Past) codecFailedIn(from int64, text string) int64 {
-	first := int64(len(p.Rows) - 1)
-	for row := first; row >= from; row-- {
+// codecFailedIn returns the first episode, not before from, with a recorded error of the codec, or else one beyond the
+// history. The code would get that error again as long as the history has it. Where text counts, it must name the error.
+func (p *Past) codecFailedIn(from int64, text string, o Options) int64 {
+	first := int64(len(p.Rows))
+	for row := first - 1; row >= from; row-- {
 		for _, e := range p.Rows[row] {
-			if message := codecs.TextOf(e.Body); message != "" && strings.Contains(text, message) {
+			if message := codecs.TextOf(e.Body); message != "" && (!o.readsText() || strings.Contains(text, message)) {
 				first, text = row, strings.Replace(text, message, "", 1)
 			}
 		}

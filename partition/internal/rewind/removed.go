@@ -16,7 +16,7 @@ const (
 
 // Note returns the note for the event of the rewind. Call it while each decision has its own outcome.
 func (w *Plan) Note(choice history.Undone) (history.Note, error) {
-	n := history.Note{Undone: choice}
+	n := history.Note{Undone: choice, Guard: w.Guard}
 	for row, events := range w.Past.Rows {
 		lost := int64(row) >= w.Cut
 		for _, e := range events {

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/reprise-run/reprise/history"
 )
 
@@ -19,23 +17,18 @@ func (w *Plan) skipRetried() {
 	all := w.Past.InDecidedOrder()
 	earlier := w.Past.earlierTries(all)
 	var chains [][]*Decision // each from the success back to the first try
-	overcome := make(map[*Decision]bool)
 	for _, d := range all {
 		if earlier[d] == nil || !d.HasResult() || d.Void {
 			continue
 		}
 		chain := []*Decision{d}
 		for try := earlier[d]; try != nil; try = earlier[try] {
-			chain, overcome[try] = append(chain, try), true
+			chain = append(chain, try)
 		}
 		chains = append(chains, chain)
 	}
-	if len(chains) == 0 {
-		return
-	}
-	text := w.Past.unexplained(all, overcome)
 	for _, chain := range chains {
-		named := func(d *Decision) bool { return d.failureText() != "" && strings.Contains(text, d.failureText()) }
+		named := func(d *Decision) bool { return w.wrapped[d] }
 		if !slices.ContainsFunc(chain[1:], named) { // otherwise it was a loop, and the failure still matters
 			w.moveResult(chain[0], chain[1:])
 		}
@@ -75,10 +68,7 @@ func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
 		if !d.IsWork() || d.Tries != nil || !d.Failed() && len(failures) == 0 {
 			continue
 		}
-		f := failure{input: d.InputSum}
-		if d.Omitted == 0 {
-			f.input = xxhash.Sum64(history.PayloadOf(d.Body))
-		}
+		f := failure{input: d.request().input}
 		f.intent, _ = history.IntentOf(d.Body)
 		if of, _, cut := strings.Cut(string(f.intent.Target), ":"); cut && executions[history.ExecutionID(of)] {
 			f.intent.Target = "" // each try gets another generated ID
@@ -97,18 +87,4 @@ func (p *Past) earlierTries(all []*Decision) map[*Decision]*Decision {
 		}
 	}
 	return earlier
-}
-
-// unexplained returns the final error without the failures that no retry has overcome.
-func (p *Past) unexplained(all []*Decision, overcome map[*Decision]bool) string {
-	if p.End.Failure == nil {
-		return ""
-	}
-	text := p.End.Failure.Message
-	for _, d := range all {
-		if d.Failed() && !overcome[d] {
-			text = strings.Replace(text, d.failureText(), "", 1)
-		}
-	}
-	return text
 }

@@ -110,3 +110,13 @@ func (d *Decision) TaskKey() string {
 	}
 	return d.Tries.Key
 }
+
+// SharesTries reports whether a decision is the last try before the cut of an activity that may get another one.
+func (w *Plan) SharesTries(d *Decision) bool {
+	t := d.Tries
+	if t == nil || t.Last != d || d.HasResult() {
+		return false
+	}
+	mayRetry := d.Body.(*history.TaskScheduled).Retry == nil && (w.IsResumed(d) || d.Settled || d.Failed() && w.waits[d.OutcomeRow])
+	return mayRetry || t.Inherited
+}

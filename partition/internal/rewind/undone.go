@@ -1,7 +1,6 @@
 package rewind
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -85,18 +84,18 @@ func RefuseUndone(all []*Undo, choice history.Undone) error {
 	for _, u := range all {
 		switch {
 		case len(u.Tries) == 0:
-			return fmt.Errorf("a saga has undone %q with Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
+			return Refuse(history.ObjectionKeepOnly, "a saga has undone %q with Saga.Add, which does not say what must run again; %s", u.Step, keepOrRestart)
 		case u.OwnKeys:
-			return fmt.Errorf("a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
+			return Refuse(history.ObjectionKeepOnly, "a saga with OwnKeys has undone %s, and the service would ignore a redo as a duplicate; "+
 				"start an orchestration with a new key, or restore the effects by hand and use --undone keep", u.Step)
 		case !u.isDone():
-			return fmt.Errorf("a saga may have undone %s, but the outcome is unknown; check that, and then %s", u.Step, keepOrRestart)
+			return Refuse(history.ObjectionKeepOnly, "a saga may have undone %s, but the outcome is unknown; check that, and then %s", u.Step, keepOrRestart)
 		}
 	}
 	if choice.Choice() == history.RedoUndone {
 		return nil
 	}
-	return fmt.Errorf("a saga has undone %s; use --undone redo to run undone steps again under new keys, or --undone keep if you have restored their effects by hand",
+	return Refuse(history.ObjectionUndone, "a saga has undone %s; use --undone redo to run undone steps again under new keys, or --undone keep if you have restored their effects by hand",
 		history.UndoneText(UndoneSteps("", all)))
 }
 
@@ -123,14 +122,12 @@ func (w *Plan) voidUndone(choice history.Undone) {
 }
 
 // keepSettled marks the failures that the history loses only because earlier steps are redone. The code went on
-// without these steps, for example with a second card, so it must get the same failures again.
+// without these steps, for example with a second card, so it must get the same failures again. So it does
+// where the operator has said so.
 func (w *Plan) keepSettled() {
-	if w.Cut == w.failedIn {
-		return
-	}
 	later := make(map[*Tries]bool)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && d.OutcomeRow < w.failedIn
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.Guard.Has(history.KeepFailure, d.Name()))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
 				t.Failure = d.Outcome

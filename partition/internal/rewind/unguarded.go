@@ -13,13 +13,16 @@ import (
 	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
+// These objections are for rewinds without a guard, which behave as in release 0.5. They guess from the history what
+// the code will do. A guarded rewind needs none of them, because it sees what the code does; see [Claims].
+
 // A step that gets another input after a rewind is another step, and acts a second time. So the engine learns which
 // times to overlook, and a rewind is refused if it might change the input of a step that is in force.
 
 // staysDone reports whether a decision must not act again under a new key, and has an input that might change.
 func (w *Plan) staysDone(d *Decision) bool {
 	return !d.Void && w.Past.RowOf(d.ID) >= w.Cut && d.hasInput() &&
-		(d.MayHaveActed() || d.failure() != nil && d.EndedIn() < w.failedIn)
+		(d.MayHaveActed() || d.failure() != nil && d.lastTry().EndedIn() < w.failedIn)
 }
 
 // mayChange reports whether a decision must not act again, and has an input or a receiver that might change.
@@ -103,7 +106,7 @@ func (w *Plan) whyChained() string {
 		if !d.Void {
 			continue
 		}
-		if hidesIDs(output) || w.Past.Guarded && (len(output) > 0 || !d.HasResult()) {
+		if hidesIDs(output) || w.Past.Guarded && (len(output) > 0 || !d.lastTry().HasResult()) {
 			anyMaker, hiddenMaker = d, d
 		}
 		for _, id := range idsIn(output) {
@@ -303,20 +306,4 @@ func (w *Plan) whyReordered(left []history.KeptDecision) string {
 	}
 	return fmt.Sprintf("%q may have acted, and events and results may arrive in another order now, so the code might run another step in its place; "+
 		"add --allow-repeats if it would decide the same, or do the remaining work by hand", name)
-}
-
-// whyCleanedUp objects to a rewind if a step has run while the failed code ended its work. The code would forget that,
-// and go on without its lease, for example.
-func (w *Plan) whyCleanedUp() string {
-	if w.Past.gaveUp == 0 {
-		return ""
-	}
-	from := w.Past.windsDownFrom()
-	for _, d := range w.Past.InDecidedOrder() {
-		beforeFailure := d.Row < from || d.awaited && d.askedRow == from
-		if !beforeFailure && d.MayHaveActed() && d.Undo == nil && !d.Void && !d.Skipped {
-			return fmt.Sprintf("%q has run in or after the turn of the failure, perhaps to clean up; restore what it has undone, and add --allow-repeats", d.Name())
-		}
-	}
-	return ""
 }

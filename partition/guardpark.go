@@ -1,0 +1,202 @@
+package partition
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// An impasse is the plan of a guarded run that cannot go on: nothing runs while work is held, the code would end with
+// unclaimed steps, or its next local activity must wait. The turn that leads there is not recorded, so a row has the plan.
+
+// An impasse has at most maxImpasseSteps, and the inputs of maxShownPairs for each name. So its row has one piece.
+const (
+	maxImpasseSteps = 24
+	maxShownPairs   = 5
+)
+
+// FindImpasse tries a turn of an instance that [Record.IsClaiming], and changes nothing. It returns nil if the turn may be recorded.
+func FindImpasse(state Reader, a Address, record *Record, t Turn) (*history.Plan, error) {
+	end, decided := t.Episode.Completion(), t.Episode.Decided
+	if end != nil && decided[len(decided)-1].ID == history.NoID {
+		return nil, nil
+	} else if end != nil {
+		decided = decided[:len(decided)-1]
+	}
+	r, err := DecodeRecord(record.Encode())
+	if err != nil {
+		return nil, err
+	}
+	r.Worker, t.Messages, t.Waiting = cmp.Or(t.Episode.Worker, r.Worker), copyMessages(t.Messages), copyMessages(t.Waiting)
+	g := newGuarded(rows.NewDraft(state), a, r, t, &Effects{})
+	err = cmp.Or(g.begin(), takeMessages(g, a, r, t.Messages))
+	for _, e := range decided {
+		if err == nil {
+			err = decide(g.Store, a, r, e, t, g.fx)
+		}
+	}
+	var goesOn bool
+	switch {
+	case err != nil:
+	case end == nil:
+		goesOn, err = g.finish()
+	default:
+		err = g.settle(true)
+		goesOn = g.claims.AllClaimed()
+	}
+	if goesOn || err != nil {
+		return nil, err
+	}
+	return g.table(history.PlanParked, nil)
+}
+
+func copyMessages(all []*InboxMessage) []*InboxMessage {
+	copies := make([]*InboxMessage, len(all))
+	for i, m := range all {
+		copies[i] = new(*m)
+	}
+	return copies
+}
+
+// table describes the steps that are not settled. It names those of more that would change nothing.
+func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.Plan, error) {
+	held, err := readHeld(g, g.a, heldGroup)
+	if err != nil {
+		return nil, err
+	}
+	if g.local != nil {
+		held = append(held, heldStep{math.MaxInt32, &kept{Mark: g.local, Held: &holding{}}})
+	}
+	var keys [][]byte
+	var marks []*rewind.Mark
+	err = scanOldSteps(g, rows.Key(g.a, TableKept, 0), g.claims, func(old oldStep) bool {
+		if !bytes.Equal(old.key, g.localKey) {
+			keys, marks = append(keys, old.key), append(marks, old.Mark)
+		}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	t, lines := &history.Plan{Guarded: true, Stage: stage}, rewind.NewLines(marks, g.choices)
+	unclaimed := make(map[string]int)
+	for i, m := range marks {
+		if m.MustBeClaimed(g.choices) {
+			unclaimed[string(keys[i])], t.Steps = len(t.Steps), append(t.Steps, m.Unclaimed())
+		}
+	}
+	if stage == history.PlanParked {
+		if held, err = g.showPairs(t, held, unclaimed); err != nil {
+			return nil, err
+		}
+	}
+	for _, h := range held {
+		overtaken := g.claims.IsOvertaken(h.Mark, h.id, g.asksForMore(), g.choices)
+		t.Steps, marks = append(t.Steps, lines.Held(h.Mark, overtaken)), append(marks, h.Mark)
+	}
+	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
+	t.Unused = rewind.UnusedDecisions(more, marks)
+	rewind.Finish(t, g.a.ID, maxImpasseSteps)
+	return t, nil
+}
+
+// showPairs adds the new inputs to the lines of unclaimed steps, and returns the other held steps.
+func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]int) ([]heldStep, error) {
+	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxShownPairs)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range pairs[:min(len(pairs), maxImpasseSteps)] {
+		i, isUnclaimed := lineOf[string(p.old)]
+		if !isUnclaimed {
+			continue
+		}
+		old, err := g.oldOf(p)
+		if err != nil {
+			return nil, err
+		}
+		input, err := g.inputOf(p.heldStep)
+		if err != nil {
+			return nil, err
+		}
+		line := &t.Steps[i]
+		if line.Reason = history.ReasonOtherInput; old.isDone() {
+			line.Choices = []history.Choice{history.KeepResult, history.Ignore}
+		}
+		if showInputs(line, old.Input, input); p.Held.Target != line.Target {
+			line.NewTarget = p.Held.Target
+		}
+		held = slices.DeleteFunc(held, func(h heldStep) bool { return h.id == p.id })
+	}
+	return held, nil
+}
+
+func (g *guarded) inputOf(h heldStep) (history.Payload, error) {
+	if h.Mark == g.local {
+		return g.t.Episode.NextLocal.Input, nil
+	}
+	e, err := g.decisionOf(h)
+	return history.PayloadOf(e.Body), err
+}
+
+// ImpasseText says why an instance is parked.
+func ImpasseText(p *history.Plan) string {
+	texts := []struct {
+		reason history.StepReason
+		format string
+	}{
+		{history.ReasonOtherInput, "the code asks for %q with another input than in step %d, which may have acted"},
+		{history.ReasonUnclaimed, "the code does not ask again for %q (step %d), which may have acted"},
+		{history.ReasonOvertaken, "the code has gone on without %q (step %d), which would run again"},
+	}
+	for _, t := range texts {
+		if i := slices.IndexFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == t.reason }); i >= 0 {
+			return fmt.Sprintf(t.format, p.Steps[i].Name, p.Steps[i].Number)
+		}
+	}
+	return "the code does not ask for its old steps"
+}
+
+func impasseKey(a Address) []byte { return heldKey(a, impasseGroup, 0) }
+
+func impasseFields(c *pack.Codec, p *history.Plan) {
+	rows.ValuesField(c, &p.Steps)
+	pack.Number(c, &p.MoreSteps)
+}
+
+// KeepImpasse notes why an instance was parked with [NeedsDecision], and stops its timers.
+func KeepImpasse(s Store, a Address, r *Record, p *history.Plan, now time.Time) error {
+	c := pack.NewRecord(1<<10, 2)
+	impasseFields(c, p)
+	if err := keep(s, r, impasseKey(a), kept{Outcome: c.W.Bytes()}, rows.UnsplitBytes); err != nil {
+		return err
+	}
+	if err := newGuarded(s, a, r, Turn{Began: now, Episode: history.Episode{Retries: r.Retries}}, &Effects{}).setClock(true); err != nil {
+		return err
+	}
+	return writeRecord(s, a, r)
+}
+
+// ReadClaims returns the plan of an instance that [Record.IsClaiming]. more are decisions that it has not got yet.
+func ReadClaims(s Reader, a Address, r *Record, more *history.Guard) (*history.Plan, error) {
+	t, err := newGuarded(rows.NewDraft(s), a, r, Turn{}, &Effects{}).table(history.PlanClaiming, more)
+	if err != nil || r.Parked.Cause != NeedsDecision {
+		return t, err
+	}
+	k, err := readKept(s, impasseKey(a))
+	if k == nil || err != nil {
+		return t, err
+	}
+	c := pack.OpenRecord(k.Outcome)
+	t.Stage, t.Steps = history.PlanParked, nil
+	impasseFields(c, t)
+	return t, c.Close()
+}

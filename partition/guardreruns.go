@@ -1,0 +1,77 @@
+package partition
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"sort"
+	"strconv"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// Each [rewind.Rerun] has a row with its mark, or it would count as a new step. The rows of equal steps are a stack,
+// numbered from 0, with the oldest step on top. So a turn finds one without a scan.
+
+// rerunsPrefix is what their keys begin with.
+func rerunsPrefix(a Address, e history.ExecutionID) []byte { return triesPrefix(a, e+"/reruns") }
+
+func rerunStack(a Address, r *Record, s *history.PlannedStep, input uint64) []byte {
+	target := s.Target
+	if input == 0 || s.Kind == history.StepChild { // a child that is redone gets another ID
+		target = ""
+	}
+	return binary.BigEndian.AppendUint64(rerunsPrefix(a, r.Execution), rows.Hash(0, string(s.Kind), s.Name, string(target), strconv.FormatUint(input, 16)))
+}
+
+// keepReruns writes the rows.
+func (w *rewinding) keepReruns() error {
+	heights, inline := make(map[string]int32), w.inlineBytes()
+	for _, step := range slices.Backward(w.Reruns()) {
+		stack := rerunStack(w.a, w.r, step.Step, step.Input)
+		if err := keep(w, w.r, keptKey(stack, heights[string(stack)]), kept{Mark: step.Mark}, inline); err != nil {
+			return err
+		}
+		heights[string(stack)]++
+	}
+	return nil
+}
+
+// takeRerun returns the mark of the rerun for which the code asks, and deletes its row. If there is none, it returns asked.
+func takeRerun(s Store, a Address, r *Record, asked *rewind.Mark, input history.Payload) (_ *rewind.Mark, err error) {
+	for _, hash := range []uint64{0, xxhash.Sum64(input)} {
+		stack := rerunStack(a, r, asked.Step, hash)
+		isFree := func(n int) bool {
+			value, readErr := s.Get(rows.PieceKey(keptKey(stack, int32(n)), 0))
+			err = cmp.Or(err, readErr)
+			return value == nil
+		}
+		if isFree(0) {
+			continue
+		}
+		top := keptKey(stack, int32(sort.Search(maxRewound, isFree)-1))
+		k, readErr := readKept(s, top)
+		if err = cmp.Or(err, readErr); err != nil {
+			return nil, err
+		}
+		return k.Mark, deleteKept(s, r, top)
+	}
+	return asked, err
+}
+
+// forgetReruns deletes the rows for which an execution has not asked.
+func forgetReruns(s Store, a Address, r *Record, e history.ExecutionID) error {
+	prefix, n := rerunsPrefix(a, e), 0
+	err := rows.ScanWhole(s, prefix, rows.PrefixEnd(prefix), func(_, _ []byte, _ int) (bool, error) {
+		n++
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	return forgetGroup(s, r, prefix, n)
+}

@@ -1,0 +1,190 @@
+package partition
+
+import (
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// One turn settles at most maxReleasedBytes of held steps, each of which counts with releasedStepBytes besides its
+// payload. Further turns do the rest.
+const (
+	maxReleasedBytes  = 1 << 20
+	releasedStepBytes = 1 << 10
+)
+
+// begin is called before the decisions of a turn.
+func (g *guarded) begin() error {
+	if slices.ContainsFunc(g.t.Messages, func(m *InboxMessage) bool { return isSent(m) && !g.isReturned(m) }) {
+		g.claims.Wake(g.r.LastID)
+	}
+	return deleteKept(g, g.r, impasseKey(g.a))
+}
+
+func isSent(m *InboxMessage) bool {
+	kind := m.Event.Body.Kind()
+	return kind == history.KindEventRaised || kind == history.KindUpdateRequested
+}
+
+func (g *guarded) isReturned(m *InboxMessage) bool { return m.Number != 0 && m.Number < g.firstNew }
+
+// finish is called after the decisions of a turn that does not end the execution. It reports whether the run can go on.
+func (g *guarded) finish() (goesOn bool, err error) {
+	local := g.t.Episode.NextLocal
+	if local == nil && g.hasNews() {
+		return true, g.setClock(g.held > 0)
+	}
+	if err := g.settle(local != nil); err != nil {
+		return false, err
+	}
+	if goesOn = g.held == 0 || g.hasNews() || g.stepRuns(); local != nil {
+		if goesOn, err = g.allowsLocal(local); err != nil {
+			return false, err
+		}
+	}
+	if err := g.setClock(g.held > 0); err != nil {
+		return false, err
+	}
+	if g.held == 0 && g.claims.AllClaimed() && goesOn {
+		g.claims, g.reason = nil, ""
+	}
+	return goesOn || local == nil && g.r.Timers > 0, nil // those that are left belong to steps that run
+}
+
+// end is called before the end of the execution. If the server decides that, the next rewind goes on from here.
+func (g *guarded) end(e history.Event) error {
+	if g.t.ByServer || e.ID == history.NoID {
+		return nil
+	}
+	defer func() { g.r.guard = nil }()
+	if g.claims == nil {
+		return nil
+	}
+	if err := g.settle(true); err != nil {
+		return err
+	}
+	return g.setClock(false)
+}
+
+// hasNews reports whether the code is about to get an outcome, or a message that it had before the rewind. It may claim
+// or cancel steps then, so nothing is released before that.
+func (g *guarded) hasNews() bool {
+	if g.t.Episode.Paused() || len(g.fx.Returned) > 0 {
+		return true
+	}
+	dropped := make(map[int]bool, len(g.fx.Dropped))
+	for _, i := range g.fx.Dropped {
+		dropped[i] = true
+	}
+	for i, m := range g.t.Waiting {
+		if _, isOutcome := history.OutcomeOf(m.Event.Body); (isOutcome || g.isReturned(m)) && !dropped[i] {
+			return true
+		}
+	}
+	return false
+}
+
+// stepRuns reports whether something will give the code an outcome.
+func (g *guarded) stepRuns() bool {
+	return g.r.Activities+g.r.Children+g.r.Calls > 0 || g.r.Place.Waits() || g.awaitsLock
+}
+
+// settle applies the operator's decisions to the held steps, and releases those that the rule allows. With now, the code
+// cannot go on before that.
+func (g *guarded) settle(now bool) error {
+	err := ReadSections(g, g.a, func(_ int32, s *Section) bool {
+		g.awaitsLock = !s.Entered
+		return s.Entered
+	})
+	if err != nil || g.held == 0 || g.heldAgain == 0 && !g.claims.AllClaimed() && g.stepRuns() && !now {
+		return err
+	}
+	if err := g.releaseAllowed(now); err != nil || !now && (g.hasNews() || g.stepRuns()) {
+		return err
+	}
+	// Only now is it certain that the code does not ask with the old inputs, too.
+	if reused, err := g.reuseResults(); err != nil || !reused || !now && g.hasNews() {
+		return err
+	}
+	return g.releaseAllowed(now)
+}
+
+// releaseAllowed gives the code the failures that it is to keep, and otherwise releases steps in their order.
+func (g *guarded) releaseAllowed(now bool) error {
+	all, err := readHeld(g, g.a, heldGroup)
+	if err != nil {
+		return err
+	}
+	ends, asksForMore := g.t.Episode.Completion() != nil, g.asksForMore()
+	keepsFailure := func(h heldStep) bool { return h.Mark.KeepsFailure(g.choices) }
+	overtaken := func(h heldStep) bool {
+		return !keepsFailure(h) && g.claims.IsOvertaken(h.Mark, h.id, asksForMore, g.choices)
+	}
+	onlyFailures := !now && slices.ContainsFunc(all, keepsFailure)
+	g.undecided = !ends && slices.ContainsFunc(all, overtaken)
+	waits := make(map[history.InstanceID]bool) // messages to one receiver keep their order
+	for _, h := range all {
+		bytes := 0
+		switch target := h.Held.Target; {
+		case !ends && g.settledBytes > maxReleasedBytes:
+			g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
+			return nil
+		case ends && !g.claims.AllClaimed():
+			continue
+		case ends && (h.Mark.Step.Kind == history.StepActivity || keepsFailure(h) || overtaken(h)):
+			err = g.drop(h)
+		case keepsFailure(h):
+			g.fail(h.id, h.Mark, oldFailure(h.Mark))
+			bytes, err = h.Mark.Failure.Bytes(), g.drop(h)
+		case onlyFailures, waits[target], overtaken(h), g.holds(h.Mark):
+			waits[target] = target != ""
+			continue
+		default:
+			bytes, err = g.release(h)
+		}
+		if err != nil {
+			return err
+		}
+		g.settledBytes += bytes + releasedStepBytes
+	}
+	return nil
+}
+
+// asksForMore reports whether the code asks for a step that it had not asked for before the rewind.
+func (g *guarded) asksForMore() bool {
+	local := g.t.Episode.NextLocal
+	return g.held > g.heldAgain || local != nil && len(local.Ref) == 0 && !local.Allowed
+}
+
+// holds reports whether a step must wait. A new one may be the fallback of one that is overtaken.
+func (g *guarded) holds(m *rewind.Mark) bool {
+	return g.claims.Holds(m, g.choices) || g.undecided && !m.Again
+}
+
+// allowsLocal reports whether the attempt of a local activity may run. It claims its step only when it has.
+func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
+	if next.Allowed {
+		return true, nil
+	}
+	var k *kept
+	if len(next.Ref) > 0 {
+		g.localKey = append(rows.Key(g.a, TableKept, len(next.Ref)), next.Ref...)
+		if k, err = readKept(g, g.localKey); k != nil && err == nil {
+			err = k.updateMark(g.claims, keptID(g.localKey))
+		}
+	}
+	if k != nil && k.Mark != nil {
+		g.local = k.Mark
+	} else if err == nil {
+		g.local, err = takeRerun(g, g.a, g.r, rewind.NewStep(history.StepLocal, next.Name, ""), next.Input)
+	}
+	if err != nil {
+		return false, err
+	}
+	before := *g.claims
+	defer func() { *g.claims = before }()
+	g.claims.Claim(g.local, g.choices)
+	return !g.holds(g.local) && !g.local.KeepsFailure(g.choices), nil
+}

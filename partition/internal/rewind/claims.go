@@ -1,0 +1,150 @@
+package rewind
+
+import (
+	"math/big"
+	"math/bits"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// Claims is the rule of a guarded rewind: a run must claim its old effects before it causes new ones. The code claims a
+// step by asking for it again with the same input.
+//
+//   - A new step waits until all steps are claimed.
+//   - A failed step waits for those that have followed the first failure, and an undone one for those after its undo.
+//     If the code asks for these while the step is still open, they cannot be its fallback.
+//   - That proves nothing if a timer or a message has woken the code in between. Then the step is overtaken, and only
+//     the operator can let it run.
+type Claims struct {
+	rewind uint64 // tells the marks of this rewind from older ones
+
+	// unclaimed has a bit for each number, counted from base. earlier counts the unclaimed steps of earlier rewinds.
+	unclaimed []byte
+	base      int32
+	earlier   int
+
+	reached int32 // the highest number of a step in force of which the code knows
+	// A new message has come when the decisions up to wokenAt were held. Those up to overtaken have seen a claim since.
+	wokenAt, overtaken int32
+}
+
+// ClaimsField stores claims that may be nil.
+func ClaimsField(c *pack.Codec, v **Claims) {
+	rows.NestedField(c, *v != nil, 7, func() {
+		cl := rows.OrNew(v)
+		pack.Number(c, &cl.rewind)
+		pack.Binary(c, &cl.unclaimed)
+		pack.Number(c, &cl.base)
+		pack.Number(c, &cl.earlier)
+		pack.Number(c, &cl.reached)
+		pack.Number(c, &cl.wokenAt)
+		pack.Number(c, &cl.overtaken)
+	})
+}
+
+func (w *Plan) identity() uint64 { return xxhash.Sum64String(string(w.Past.Execution)) | 1 }
+
+// Claims returns what the run must claim; nil if the rule would never hold anything back.
+func (w *Plan) Claims() *Claims {
+	if w.Guard == nil {
+		return nil
+	}
+	c := &Claims{rewind: w.identity(), reached: history.NoID, wokenAt: history.NoID, overtaken: history.NoID}
+	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
+	for _, s := range w.steps {
+		m := w.marks[s.first()]
+		if marks = append(marks, m); s.first().Row < w.Cut && s.mayHaveActed() {
+			c.reached = s.number()
+		}
+		// The code may cancel it again, when it gets the result that has won the race.
+		mayLose := m.woken != never || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
+		needed = needed || m.Again && (mayLose || m.KeepsFailure(w.Guard)) && w.reruns(s)
+	}
+	if len(w.Held) > 0 { // their marks have the numbers of another history
+		c.reached = never - 1
+	}
+	if c.Recount(marks, w.Guard); !needed && c.AllClaimed() {
+		return nil
+	}
+	return c
+}
+
+// Recount sets the unclaimed steps. marks are those of all steps for which the code has not asked yet.
+func (c *Claims) Recount(marks []*Mark, g *history.Guard) {
+	var numbers []int32
+	c.unclaimed, c.earlier = nil, 0
+	for _, m := range marks {
+		switch {
+		case !m.MustBeClaimed(g):
+		case c.Knows(m):
+			numbers = append(numbers, m.Step.Number)
+		default:
+			c.earlier++
+		}
+	}
+	if len(numbers) > 0 {
+		var set big.Int
+		c.base = slices.Min(numbers)
+		for _, n := range numbers {
+			set.SetBit(&set, int(n-c.base), 1)
+		}
+		c.unclaimed = set.Bytes()
+	}
+}
+
+// MustBeClaimed reports whether other steps wait for this one.
+func (m *Mark) MustBeClaimed(g *history.Guard) bool {
+	return m.InForce && !g.Has(history.Ignore, m.Step.Name)
+}
+
+// Knows reports whether a mark is from this rewind. Both may be nil.
+func (c *Claims) Knows(m *Mark) bool { return c != nil && m != nil && m.rewind == c.rewind }
+
+// AllClaimed reports whether the run may end, or do something new.
+func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
+
+// Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
+func (c *Claims) Claim(m *Mark, g *history.Guard) {
+	if !m.InForce {
+		return
+	}
+	number := int32(never - 1)
+	if c.Knows(m) {
+		number = m.Step.Number
+	}
+	c.reached, c.overtaken = max(c.reached, number), c.wokenAt
+	switch {
+	case !m.MustBeClaimed(g):
+	case c.Knows(m):
+		set := new(big.Int).SetBytes(c.unclaimed)
+		c.unclaimed = set.SetBit(set, int(number-c.base), 0).Bytes()
+	default:
+		c.earlier--
+	}
+}
+
+// Wake notes that the code gets a message that it did not have before the rewind. last is its last decision so far.
+func (c *Claims) Wake(last int32) { c.wokenAt = last }
+
+// IsOvertaken reports whether the code may have replaced a step that runs again, although it still asks for it. id is
+// the decision that does, and asksForMore says that the code asks for a new step, too.
+func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
+	return m.Again && !g.Has(history.RunAgain, m.Step.Name) && (m.woken <= c.reached || id <= c.overtaken || m.reordered && asksForMore)
+}
+
+// Holds reports whether a step must wait for unclaimed ones.
+func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
+	switch {
+	case c.AllClaimed(), m.Again && g.Has(history.RunAgain, m.Step.Name):
+		return false
+	case c.earlier > 0 || !c.Knows(m):
+		return true
+	}
+	last := c.base + int32(8*len(c.unclaimed)-bits.LeadingZeros8(c.unclaimed[0])) - 1
+	return last >= m.after
+}

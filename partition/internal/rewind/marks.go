@@ -1,0 +1,198 @@
+package rewind
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/pack"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// Mark is what the rule of a guarded rewind needs to know of one step; see [Claims].
+type Mark struct {
+	Step *history.PlannedStep
+	// InForce says that the step may have acted, and that the code must ask for it again.
+	InForce bool
+	// Again says that it runs again. Failure is then what the code gets with [history.KeepFailure]; nil: it has none.
+	Again   bool
+	Failure *history.Failure
+
+	// rewind is the [Claims].rewind whose numbers the mark has. 0: the step has no place in that history.
+	rewind uint64
+	// The steps from the number after on may have replaced this one. Those from woken on have followed a timer or a
+	// message that came while it was open, or later.
+	after, woken int32
+	// reordered is set if such a timer or message has followed its outcome. Now it comes first.
+	reordered bool
+}
+
+// never is beyond the numbers of all steps.
+const never = math.MaxInt32
+
+// MarkField stores a mark that may be nil.
+func MarkField(c *pack.Codec, v **Mark) {
+	rows.NestedField(c, *v != nil, 8, func() {
+		m := rows.OrNew(v)
+		rows.ValueField(c, &m.Step)
+		c.Bool(&m.InForce)
+		c.Bool(&m.Again)
+		rows.ValueField(c, &m.Failure)
+		pack.Number(c, &m.rewind)
+		pack.Number(c, &m.after)
+		pack.Number(c, &m.woken)
+		c.Bool(&m.reordered)
+	})
+}
+
+// NewStep returns the mark of a step for which the code had not asked before the rewind.
+func NewStep(kind history.StepKind, name string, target history.InstanceID) *Mark {
+	return &Mark{Step: &history.PlannedStep{Number: history.NoID, Kind: kind, Name: name, Target: target, Before: history.WasNotAsked}}
+}
+
+// Earlier returns the mark for a later rewind. Nobody knows any more what has followed the step, or what it has
+// followed, so it waits for all others, and all others wait for it.
+func (m Mark) Earlier() *Mark {
+	m.Step = new(*m.Step)
+	m.Step.After, m.rewind, m.after, m.woken, m.reordered = nil, 0, 0, never, false
+	return &m
+}
+
+// Claimed returns the mark for the further tries of a step. m may be nil.
+func (m *Mark) Claimed() *Mark {
+	if m == nil {
+		return nil
+	}
+	claimed := *m
+	claimed.InForce = false
+	return &claimed
+}
+
+// KeepsFailure reports whether the operator has chosen not to run the step again. m may be nil.
+func (m *Mark) KeepsFailure(g *history.Guard) bool {
+	return m != nil && m.Again && m.Step.Before != history.WasUndone && g.Has(history.KeepFailure, m.Step.Name)
+}
+
+// MarkOf returns the mark of the step to which a decision belongs; nil if the rewind is not guarded.
+func (w *Plan) MarkOf(d *Decision) *Mark {
+	if w.Guard == nil {
+		return nil
+	}
+	return w.marks[d.firstTry()]
+}
+
+// markSteps gives each step its mark. The tries must have been joined and settled.
+func (w *Plan) markSteps() {
+	p := w.Past
+	order, undos, gaveUp := p.order(), p.undosByStep(), p.gaveUpIn()
+	var failed *int32 // the step to which the run goes back
+	w.marks = make(map[*Decision]*Mark)
+	for _, s := range w.steps {
+		last := s.last()
+		m := &Mark{Step: new(s.describe()), rewind: w.identity(), woken: never}
+		w.marks[s.first()] = m
+		u := undos[last.ID]
+		if u != nil && (last.Void || s.completed() || !w.reruns(s)) {
+			m.Step.Before, m.Step.Failure = history.WasUndone, ""
+		}
+		if last.Skipped || last.Void && u == nil {
+			continue
+		}
+		m.InForce = !last.Void && s.mayHaveActed() && w.isLost(s)
+		if slices.Contains(s, w.from) {
+			failed = new(s.number())
+		} else if m.InForce && s.first().Row >= w.failedIn {
+			m.Step.After = failed
+		}
+		if m.Again = last.Void || !s.completed() && last.IsStep() && !last.Settled; !m.Again {
+			continue
+		}
+		// Whatever has followed the first failure may be the answer to any failure.
+		end := s.endedIn()
+		if m.after, m.Failure = order.first[min(end, w.failedIn)], last.failure(); last.Void {
+			m.after, m.Failure = u.Since, nil
+		}
+		if m.Step.Kind == history.StepLocal {
+			continue // nothing else happens while it runs
+		}
+		from := s.first().Row + 1
+		if last.Void || last.Failed() && (w.wrapped[last] || end == gaveUp) { // the code has waited for it
+			from = end
+		}
+		m.woken = order.wokenFrom(from)
+		m.reordered = (last.Void || last.Failed()) && order.wokenFrom(max(end, w.Cut)) != never
+	}
+}
+
+// isLost reports whether the code knows nothing of a step's effect until it asks for the step again.
+func (w *Plan) isLost(s step) bool {
+	if t := s[0].Tries; t != nil && t.Last != nil {
+		return t.Result != nil && w.SharesTries(t.Last)
+	}
+	return s.last().Row >= w.Cut && (s.kind() != history.StepLocal || s[0].Local != nil) &&
+		(s.kind() != history.StepCall || s.completed() || s[0].Settled)
+}
+
+// order says which decisions have followed an episode.
+type order struct {
+	first []int32 // by episode: the lowest ID that it or a later one could give
+	wakes []int64 // the episodes with a timer or a message, except timers that only led to a retry
+}
+
+func (p *Past) order() (o order) {
+	next := int32(0)
+	for row, events := range p.Rows {
+		o.first = append(o.first, next)
+		timers, messages := 0, 0
+		for _, e := range events {
+			switch b := e.Body.(type) {
+			case *history.EventRaised, *history.UpdateRequested:
+				messages++
+			case *history.TimerFired:
+				if d := p.Decisions[b.TimerID]; d != nil && d.hasExpired() {
+					timers++
+				}
+			}
+			if next = max(next, e.ID+1); IsFurtherTry(e.Body) {
+				timers--
+			}
+		}
+		if timers > 0 || messages > 0 {
+			o.wakes = append(o.wakes, int64(row))
+		}
+	}
+	return o
+}
+
+// wokenFrom returns the first ID after the first timer or message from an episode on.
+func (o order) wokenFrom(row int64) int32 {
+	if i, _ := slices.BinarySearch(o.wakes, row); i < len(o.wakes) {
+		return o.first[o.wakes[i]]
+	}
+	return never
+}
+
+// Rerun is a step that runs again if the code asks for it, and of which nothing else is kept: it is redone, or is the
+// failed call of an entity.
+type Rerun struct {
+	*Mark
+	// Input is a hash of it. It is 0 if the name is enough, because no step in force has that name.
+	Input uint64
+}
+
+// Reruns returns those of a guarded rewind, in their order.
+func (w *Plan) Reruns() (all []Rerun) {
+	inForce := make(map[string]bool)
+	for _, m := range slices.AppendSeq(slices.Clone(w.earlier), maps.Values(w.marks)) {
+		inForce[m.Step.Name] = inForce[m.Step.Name] || m.InForce
+	}
+	for _, s := range w.steps {
+		if m, d := w.marks[s.first()], s[0]; m.Again && d.Row >= w.Cut && (d.Void || m.Step.Kind == history.StepCall) {
+			if all = append(all, Rerun{Mark: m}); inForce[m.Step.Name] {
+				all[len(all)-1].Input = d.request().input
+			}
+		}
+	}
+	return all
+}

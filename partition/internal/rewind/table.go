@@ -1,0 +1,213 @@
+package rewind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Table returns the plan for people and tools. refusal may be nil. The plan must have been settled.
+func (w *Plan) Table(of history.InstanceID, refusal error) *history.Plan {
+	t := &history.Plan{Guarded: w.Guard != nil, Stage: history.PlanProposed, Point: w.point, Objections: ObjectionsOf(refusal)}
+	forgotten, backOffs := make(map[int32]bool), make(map[int64]bool)
+	for _, u := range w.Undone {
+		for _, id := range u.Tries {
+			forgotten[id] = true
+		}
+	}
+	marks := make([]*Mark, 0, len(w.steps)+len(w.earlier))
+	for _, s := range w.steps {
+		if marks = append(marks, w.marks[s.first()]); slices.Contains(s, w.from) {
+			t.From = new(s.number())
+		}
+		for _, try := range s[:len(s)-1] {
+			backOffs[try.EndedIn()] = true
+		}
+	}
+	waits, claims := NewLines(append(marks, w.earlier...), w.Guard), w.Claims()
+	for i, s := range w.steps {
+		m, d := marks[i], s.last()
+		if d.Skipped || m.Step.Kind == history.StepWait && backOffs[d.Row] && d != w.from {
+			continue
+		}
+		line := *m.Step
+		switch reason := w.objectionTo(s, forgotten[d.ID], t.Objections); {
+		case reason != "":
+			line.Fate, line.Reason = history.FateDecide, reason
+		case m.Again && w.reruns(s) && !m.KeepsFailure(w.Guard):
+			line = waits.Held(m, claims != nil && claims.IsOvertaken(m, never, false, w.Guard))
+		case d == w.WaitsAgain:
+			line.Fate, line.Reason = history.FateRun, history.ReasonWaitsAgain
+		case w.Guard != nil && m.MustBeClaimed(w.Guard) && !forgotten[d.ID]:
+			line = m.Unclaimed()
+		default:
+			line.Fate, line.Reason = history.FateKeep, w.whyKept(s, m, forgotten[d.ID])
+		}
+		_, line.MayBeFrom = w.Past.wayTo(s)
+		t.Steps = append(t.Steps, line)
+	}
+	for _, m := range w.earlier {
+		if m.MustBeClaimed(w.Guard) {
+			t.Steps = append(t.Steps, m.Unclaimed())
+		}
+	}
+	t.Unused = UnusedDecisions(w.Guard, append(marks, w.earlier...))
+	Finish(t, of, history.MaxPlannedSteps)
+	return t
+}
+
+// objectionTo says why the rewind is refused because of a step, or returns "". undone is set if the code forgets its undo.
+func (w *Plan) objectionTo(s step, undone bool, all []history.Objection) history.StepReason {
+	switch {
+	case undone && (slices.Contains(all, history.ObjectionUndone) || slices.Contains(all, history.ObjectionKeepOnly)):
+		return history.ReasonUndone
+	case w.Choice.AllowsRepeats():
+	case slices.ContainsFunc(s, w.isUnrepeatable):
+		return history.ReasonAtMostOnce
+	case w.isUnanswered(s[0]):
+		return history.ReasonUnanswered
+	}
+	return ""
+}
+
+func (w *Plan) whyKept(s step, m *Mark, undone bool) history.StepReason {
+	switch {
+	case s[0].Void:
+		return history.ReasonUndoForgotten
+	case undone && s.completed():
+		return history.ReasonRestored
+	case m.InForce && s.completed():
+		return history.ReasonSameInput
+	}
+	return whyUnchanged(m.Step.Before)
+}
+
+// whyUnchanged returns the reason for a step whose outcome stays.
+func whyUnchanged(before history.StepOutcome) history.StepReason {
+	switch before {
+	case history.WasCompleted:
+		return history.ReasonResultKept
+	case history.WasExpired:
+		return history.ReasonStaysExpired
+	case history.WasUndone:
+		return history.ReasonStaysUndone
+	}
+	return history.ReasonStaysFailed
+}
+
+// Lines describes the steps that wait for each other.
+type Lines struct {
+	guard   *history.Guard
+	numbers []int32 // of the unclaimed steps, sorted
+	earlier *int32  // of one from an earlier rewind
+}
+
+// NewLines takes the marks of the steps for which the code has not asked yet. g is nil for an unguarded rewind.
+func NewLines(marks []*Mark, g *history.Guard) *Lines {
+	l := &Lines{guard: g}
+	for _, m := range marks {
+		switch {
+		case g == nil || !m.MustBeClaimed(g):
+		case m.rewind == 0:
+			l.earlier = &m.Step.Number
+		default:
+			l.numbers = append(l.numbers, m.Step.Number)
+		}
+	}
+	slices.Sort(l.numbers)
+	return l
+}
+
+// Unclaimed describes a step that is in force.
+func (m *Mark) Unclaimed() history.PlannedStep {
+	line := *m.Step
+	line.Fate, line.Reason, line.Choices = history.FateDecide, history.ReasonUnclaimed, []history.Choice{history.Ignore}
+	return line
+}
+
+// Held describes a step that runs again, or is new.
+func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
+	line := *m.Step
+	line.Fate, line.Reason = history.FateRun, m.whyRun()
+	if l.guard == nil || m.Again && l.guard.Has(history.RunAgain, line.Name) {
+		return line
+	}
+	i, _ := slices.BinarySearch(l.numbers, m.after)
+	if i < len(l.numbers) && l.numbers[i] == line.Number {
+		i++
+	}
+	if line.Awaits = l.earlier; i < len(l.numbers) {
+		line.Awaits = new(l.numbers[i])
+	}
+	if overtaken {
+		line.Fate, line.Reason, line.Awaits = history.FateDecide, history.ReasonOvertaken, nil
+	}
+	if m.Again && (overtaken || line.Awaits != nil) {
+		if line.Choices = []history.Choice{history.RunAgain}; line.Before != history.WasUndone {
+			line.Choices = []history.Choice{history.KeepFailure, history.RunAgain}
+		}
+	}
+	return line
+}
+
+func (m *Mark) whyRun() history.StepReason {
+	switch s := m.Step; {
+	case !m.Again:
+		return history.ReasonNew
+	case s.Kind == history.StepCall || s.Kind == history.StepMessage:
+		return history.ReasonSentAgain
+	case s.Before == history.WasUndone:
+		return history.ReasonNewKey
+	case s.Kind == history.StepChild:
+		return history.ReasonRewound
+	}
+	return history.ReasonSameKey
+}
+
+// UnusedDecisions returns those that apply to none of the steps.
+func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision) {
+	for _, d := range g.With().Decisions {
+		applies := func(m *Mark) bool {
+			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
+				return m.Step.Name == d.Step && m.InForce
+			}
+			return m.Step.Name == d.Step && m.Step.Before != history.WasCompleted && m.Step.Before != history.WasNotAsked
+		}
+		if !slices.ContainsFunc(marks, applies) {
+			unused = append(unused, d)
+		}
+	}
+	return unused
+}
+
+// Finish names the instance of a table's steps, and leaves at most so many. The first step of each name and reason
+// stays, because decisions go by name. Then come the steps that change, and the newest.
+func Finish(t *history.Plan, of history.InstanceID, most int) {
+	type group struct {
+		name   string
+		reason history.StepReason
+	}
+	seen, rank, order := make(map[group]bool), make([]int, len(t.Steps)), make([]int, len(t.Steps))
+	for i := range t.Steps {
+		s := &t.Steps[i]
+		switch g := (group{s.Name, s.Reason}); {
+		case s.Fate != history.FateKeep && !seen[g], t.From != nil && s.Number == *t.From:
+			seen[g] = true
+		case s.Fate != history.FateKeep:
+			rank[i] = 1
+		default:
+			rank[i] = 1 + len(t.Steps) - i
+		}
+		s.Instance, order[i] = of, i
+	}
+	if len(order) <= most {
+		return
+	}
+	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(rank[i], rank[j]) })
+	all := t.Steps
+	t.Steps, t.MoreSteps = nil, t.MoreSteps+len(all)-most
+	for _, i := range slices.Sorted(slices.Values(order[:most])) {
+		t.Steps = append(t.Steps, all[i])
+	}
+}

@@ -1,0 +1,90 @@
+package leader
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/partition"
+)
+
+// parkAtImpasse parks a guarded run instead of recording a turn after which it could not go on.
+func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (parked bool, err error) {
+	if !in.record.IsClaiming() || j.episode.Empty(j.request.Arrived) {
+		return false, nil
+	}
+	t := partition.Turn{Began: j.began, Ended: ep.now, Episode: j.episode, Messages: inboxMessages(j.messages)}
+	for _, u := range j.episode.Unrecorded {
+		if u.Failure == nil {
+			t.Waiting = append(t.Waiting, t.Messages[u.Index])
+		}
+		t.Messages[u.Index] = nil
+	}
+	t.Messages = slices.DeleteFunc(t.Messages, func(m *partition.InboxMessage) bool { return m == nil })
+	t.Waiting = append(t.Waiting, inboxMessages(in.messages)...)
+	impasse, err := partition.FindImpasse(&ep.state, in.addr, in.record, t)
+	if impasse == nil || err != nil {
+		return false, err
+	}
+	in.messages = append(j.messages, in.messages...)
+	ep.cfg.Executor.Forget(j.request.Key)
+	if err := ep.parking.parkAfter(j, parkedFor(in, partition.NeedsDecision, reason.Reason{}, partition.ImpasseText(impasse))); err != nil {
+		return false, err
+	}
+	return true, partition.KeepImpasse(&ep.state, in.addr, in.record, impasse, ep.now)
+}
+
+// moreDecisions returns the guard of a run that claims its steps after a further rewind, or an [ErrNotRewindable].
+func moreDecisions(r *partition.Record, more *history.Guard) (*history.Guard, error) {
+	if more = more.With(); more.From != "" {
+		return nil, fmt.Errorf("%w: it has gone back already; to go on without a failed step, keep its failure", ErrNotRewindable)
+	}
+	all := r.Guard().With(more.Decisions...)
+	if err := all.Validate(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNotRewindable, err)
+	}
+	return all, nil
+}
+
+// decide gives such a run the decisions of a request, and tries it again.
+func (r *RewindRequest) decide(l *loop, q *request, in *loadedInstance) error {
+	all, err := moreDecisions(in.record, r.Guard)
+	if err != nil {
+		l.answer(q, StartAnswer{}, err)
+		return nil
+	}
+	if in.job != nil && in.job.queries == nil && in.record.Parked.Cause == partition.NeedsDecision { // a trial
+		l.episodes.dropJob(in)
+	}
+	if in.job == nil || in.job.queries != nil { // it has the old decisions for its local activities
+		l.cfg.Executor.Forget(l.instances.key(in))
+	}
+	if err := partition.Decide(&l.state, in.addr, in.record, all, l.now); err != nil {
+		return err
+	}
+	if err := l.episodes.settleGuard(in); err != nil {
+		return err
+	}
+	l.answers.conclude(q, StartAnswer{}, nil)
+	return nil
+}
+
+// settleGuard makes sure that a run which claims its steps gets another turn, also after a failover.
+func (ep *episodes) settleGuard(in *loadedInstance) error {
+	if in.record.Stored > 0 {
+		ep.instances.requestTurn(in)
+		return nil
+	}
+	if err := ep.instances.post(in, newMessage(ep.now, history.OrchestratorStarted{})); err != nil {
+		return err
+	}
+	return ep.instances.store(in)
+}
+
+// addHeldWork says that a guarded run holds work back, unless it is parked for that.
+func (cs *causes) addHeldWork(rec *partition.Record) {
+	if n := rec.HeldBack(); n > 0 && rec.Parked.Cause != partition.NeedsDecision {
+		cs.add(history.Cause{Kind: history.WaitsForDecision, State: history.WorkHeld, Reason: fmt.Sprintf("its timers and %d of its steps are held back", n)})
+	}
+}

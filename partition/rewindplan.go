@@ -1,0 +1,159 @@
+package partition
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
+	"github.com/reprise-run/reprise/partition/internal/rows"
+)
+
+// planRewind finds out how far an instance goes back, and what became of its decisions. The result cannot
+// write yet. If the history could be read, a refusal comes with a result.
+func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, error) {
+	options, err := guardOptions(s, a, r, o)
+	if err != nil {
+		return nil, err
+	}
+	p, err := readPast(s, a, r, o.Notes, options)
+	if err != nil {
+		return nil, err
+	}
+	plan, refusal := rewind.NewPlan(p.Past, options)
+	w := &rewinding{a: a, r: r, Plan: plan, sizes: p.sizes, hashed: o.Form < WholeInputs, dated: o.Form >= WithNotes}
+	var lost []*rewind.Decision
+	w.children, lost = p.KeptChildren(w.Cut)
+	earlier, err := w.readEarlier(s)
+	if err != nil {
+		return nil, err
+	}
+	refusal = cmp.Or(refusal, w.check(earlier.Left))
+	if err := w.addLateOutcomes(s); err != nil {
+		return nil, err
+	}
+	if o.Form >= WithNotes && !o.forecast {
+		note, err := w.Note(o.Undone)
+		if err != nil {
+			return nil, err
+		}
+		if note.Times, err = w.Times(); err != nil {
+			return nil, err
+		}
+		w.extra = note.Extra()
+	}
+	allowed := o.Undone.AllowsRepeats()
+	objects := o.Form >= WithNotes && !allowed
+	itemsErr, repeatsErr := w.checkItems(s, allowed), w.Settle(earlier)
+	if !objects {
+		repeatsErr = nil
+	}
+	if err := cmp.Or(refusal, repeatsErr, itemsErr, w.findProgress(s, allowed)); err != nil {
+		w.needsRepeats = refusal == nil && objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
+		return w, err
+	}
+	for i, d := range lost {
+		if w.hashed && !d.Skipped {
+			w.children[i].Fingerprint = d.Body.(*history.SubOrchestrationInstanceCreated).Fingerprint()
+		}
+	}
+	return w, nil
+}
+
+// readEarlier reads what the instance has besides its history.
+func (w *rewinding) readEarlier(s Reader) (e rewind.Earlier, err error) {
+	if w.untaken, w.untakenRows, err = readUntaken(s, w.a); err != nil {
+		return e, err
+	}
+	if w.movable, err = w.movableUpdates(s); err != nil {
+		return e, err
+	}
+	if e.Left, err = ReadKept(s, w.a); err != nil {
+		return e, err
+	}
+	if w.Guard != nil && len(e.Left) > 0 {
+		if e.Marks, err = readMarks(s, w.a, nil); err != nil {
+			return e, err
+		}
+	}
+	e.Tries, err = readSharedTries(s, w.a, w.r)
+	w.shared = len(e.Tries)
+	return e, err
+}
+
+// addLateOutcomes gives the decisions the outcomes that came too late for the history.
+func (w *rewinding) addLateOutcomes(s Reader) (err error) {
+	w.late, err = readKeptByID(s, w.r, rows.KeptPrefix(w.a, lateGroup))
+	for id, k := range w.late {
+		outcome, err := rows.DecodeEvent(k.Outcome)
+		if err != nil {
+			return err
+		}
+		if d := w.Past.Decisions[id]; d != nil && d.Outcome == nil && (k.TaskKey == "" || k.TaskKey == history.TaskKey(d.DecidedBy, id)) {
+			d.Outcome, d.OutcomeRow = &outcome, w.r.Episodes
+		}
+	}
+	return err
+}
+
+// check refuses what is too much for one entry. left are the decisions that earlier rewinds have kept. An executor
+// holds them in memory, together with the new ones.
+func (w *rewinding) check(left []history.KeptDecision) error {
+	repeated, resent := len(w.untaken), 0
+	for _, d := range w.Past.Decisions {
+		if d.IsOpen(w.Cut) && d.IsWork() {
+			resent += againBytes(d) + PlaceBytes(w.r, d.Body)
+			if w.Guard != nil && d.Body.Kind() == history.KindSubOrchestrationInstanceCreated {
+				resent += len(history.Note{Guard: w.Guard}.Extra())
+			}
+		}
+		if d.Row >= w.Cut || d.IsWork() && d.IsOpen(w.Cut) {
+			repeated++
+		}
+		if _, ok := d.Body.(*history.EntityLockRequested); ok && (d.CanceledRow < 0 || d.IsOpen(w.Cut)) {
+			return rewind.NotRewindable(rewind.Refuse(history.ObjectionLock, "it failed in a critical section, and others may have changed the entities since; restart it instead"))
+		}
+	}
+	for _, events := range w.Past.Rows[w.Cut:] {
+		for _, e := range events {
+			if k := e.Body.Kind(); k == history.KindEventRaised || k == history.KindUpdateRequested {
+				repeated++
+			}
+		}
+	}
+	copied := copiedBytes(slices.Concat(w.Past.Rows[w.Cut:]...)) + w.markBytes()
+	for _, d := range left {
+		copied += len(d.Input) + len(d.Outcome) + len(d.Intent.Target) + len(d.Intent.Name) + len(d.Ref)
+	}
+	if err := refuseCopies(copied); err != nil {
+		return err
+	}
+	if resent > maxResentBytes {
+		return fmt.Errorf("%w: its activities, children and entities would get %d bytes of inputs, tags and options again; at most %d are allowed; restart it instead", ErrNotRewindable, resent, maxResentBytes)
+	}
+	if repeated = max(repeated, len(w.children)); repeated > maxRewound {
+		return fmt.Errorf("%w: %d decisions and events have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, repeated, maxRewound)
+	}
+	if open := len(w.reopenedUpdates()) + len(w.movable); repeated+open > maxRewound {
+		return fmt.Errorf("%w: %d updates with a message ID or a start have no reply; at most %d are allowed here; restart it instead", ErrNotRewindable, open, maxRewound-repeated)
+	}
+	return nil
+}
+
+func refuseCopies(bytes int) error {
+	if bytes > maxCopiedBytes {
+		return fmt.Errorf("%w: inputs and results of %d bytes have followed its first failure; at most %d are allowed; restart it instead", ErrNotRewindable, bytes, maxCopiedBytes)
+	}
+	return nil
+}
+
+// againBytes returns how many bytes of an entry it takes to begin again what a decision started, besides
+// keys. The inputs of activities stay in the history.
+func againBytes(d *rewind.Decision) int {
+	if b, ok := d.Body.(*history.TaskScheduled); ok {
+		return DemandBytes(b)
+	}
+	return SentBytes(d.Body)
+}
