@@ -67,6 +67,9 @@ func TestRolesAndAudit(t *testing.T) {
 	a.want("POST /instances/one/terminate?taskHub=orders", 403, "…role operate…", bearer)
 	a.want("DELETE /instances/one?code="+token, 403, "…role administer…")
 
+	long := strings.Repeat("x", 2000)
+	a.want("POST /instances/none/rewind/guarded?ignore="+long, 404, "…", bearer)
+
 	carol := a // with a certificate, in a server of the program
 	carol.handler = http.StripPrefix("/own", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.TLS.VerifiedChains = [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "carol"}}}}
@@ -93,11 +96,12 @@ func TestRolesAndAudit(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.Caller != "" {
-			got = append(got, fmt.Sprintf("%s %s/%s %s", r.Caller, r.TaskHub, r.Instance, r.Result))
+			got = append(got, fmt.Sprintf("%s %s/%s %s", r.Caller, r.TaskHub, r.Instance, strings.TrimSpace(r.Result+" "+r.Change)))
 		}
 	}
 	if want := []string{
 		"alice default/one ok", "alice default/two ok", "alice other/ denied", "alice orders/one denied", "alice default/one denied",
+		`alice default/none not-found guarded ignore="` + long + `"`,
 		"carol orders/three ok", "alice default/four began", "alice default/four revoked",
 	}; !slices.Equal(got, want) {
 		t.Errorf("the audit log has\n%q, want\n%q", got, want)

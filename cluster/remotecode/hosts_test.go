@@ -133,6 +133,7 @@ type instance struct {
 	reads int // of the history
 
 	version string
+	guarded bool
 }
 
 func (w *world) start(id string) *instance {
@@ -153,7 +154,7 @@ func (in *instance) run(bodies ...history.Body) (row []history.Event, status str
 		row = append(row, history.Event{ID: history.NoID, Time: time.Unix(1000, 0), Body: b})
 	}
 	episode, err := in.Episode(in.t.Context(), leader.EpisodeRequest{
-		Key: in.key, Name: "joins", Version: in.version, Episodes: int64(len(in.rows)), Arrived: row,
+		Key: in.key, Name: "joins", Version: in.version, Episodes: int64(len(in.rows)), Arrived: row, Guarded: in.guarded,
 		Pages: func(_ context.Context, fn func([]history.Event) error) error {
 			in.reads++
 			for _, row := range in.rows {

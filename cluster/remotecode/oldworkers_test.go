@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/patches"
+	"github.com/reprise-run/reprise/internal/reason"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -63,4 +64,19 @@ func TestOldWorkersGetNoFormOfLevel7(t *testing.T) {
 	if cannotRead(&history.Worker{Go: &history.GoWorker{Release: "0.5"}}, known) {
 		t.Error("release 0.5 does not get its own forms")
 	}
+}
+
+func TestOldWorkerGetsNoGuardedEpisode(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.join("old", "1", bindJoins(), -1)
+		w.list("default")[0].Go.Release = "0.5"
+		in := w.start("i")
+		in.spells("a", "a")
+		in.guarded = true
+		if _, _, err := in.run(letters("b")...); !errors.Is(err, leader.ErrNoLocal) || reason.Of(err).Code != reason.OldWorker {
+			t.Errorf("got %v, want an error that parks the instance", err)
+		}
+		w.join("new", "2", bindJoins(), -1)
+		in.spells("b", "ab")
+	})
 }

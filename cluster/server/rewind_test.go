@@ -14,6 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/reprise-run/reprise/api/durabletask"
+	"github.com/reprise-run/reprise/api/reprisev1"
+	"github.com/reprise-run/reprise/api/wire"
+	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -39,6 +42,16 @@ func TestRewindInstance(t *testing.T) {
 		answer = refusal.answer
 		if _, err := c.RewindInstance(ctx, &durabletask.RewindInstanceRequest{InstanceId: "i"}); status.Code(err) != refusal.code {
 			t.Errorf("%v: %v, want %v", refusal.answer, err, refusal.code)
+		}
+	}
+}
+
+func TestAuditHasTheDecisions(t *testing.T) {
+	g := &history.Guard{From: "3", Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}
+	change := wire.FromChange(history.Change{Action: history.Rewind, Undone: history.KeepUndone.AllowRepeats(), Guard: g})
+	for _, req := range []any{&reprisev1.StartJobRequest{Change: change}, &durabletask.RewindInstanceRequest{Undone: change.Undone, Guard: change.Guard}} {
+		if got, want := subjectOf(req, nil).Change, `undone=keep allow-repeats guarded from="3" ignore="mail"`; got != want {
+			t.Errorf("%T: %s, want %s", req, got, want)
 		}
 	}
 }

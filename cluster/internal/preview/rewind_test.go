@@ -2,6 +2,9 @@ package preview
 
 import (
 	"context"
+	"fmt"
+	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/reprise-run/reprise/history"
@@ -22,6 +25,82 @@ func TestPreviewOfAnEndlessTreeIsBounded(t *testing.T) {
 		}})
 		if err != nil || reads != wantReads || !p.Incomplete || len(p.RunsAgain) != history.MaxReruns || p.MoreRunAgain != 1+reads-history.MaxReruns {
 			t.Errorf("%d reads, %d listed, %d more, %q, %v", reads, len(p.RunsAgain), p.MoreRunAgain, p.Consequences, err)
+		}
+	}
+}
+
+func failed(id history.InstanceID, p history.Plan, children ...history.InstanceID) leader.Forecast {
+	f := leader.Forecast{Instance: leader.Instance{Ref: leader.InstanceRef{ID: id}, Status: history.Failed}, Rewind: partition.RewindForecast{Plan: &p}}
+	for _, child := range children {
+		f.Rewind.Children = append(f.Rewind.Children, partition.WantedChild{Parent: id, ID: child, MustExist: true})
+		p.Steps = append(p.Steps, history.PlannedStep{Kind: history.StepChild, Target: child, Fate: history.FateRun, Reason: history.ReasonRewound})
+	}
+	if len(p.Objections) > 0 {
+		f.Obstacle = "no"
+	}
+	return f
+}
+
+func TestWhatAChildMeansForThePlan(t *testing.T) {
+	with := func(codes ...history.Objection) leader.Forecast {
+		return failed("child", history.Plan{Objections: codes})
+	}
+	displaced, older := with(history.ObjectionAtMostOnce), with(history.ObjectionAtMostOnce)
+	displaced.Rewind.QueueAge, older.Rewind = 1, partition.RewindForecast{NeedsRepeats: true}
+	for name, c := range map[string]struct {
+		child leader.Forecast
+		err   error
+		want  string // the reason of its step, the objections, and who is reached
+	}{
+		"failed":       {with(), nil, "rewound [] [child]"},
+		"completed":    {leader.Forecast{Instance: leader.Instance{Status: history.Completed}}, nil, "result-kept [] []"},
+		"running":      {leader.Forecast{}, nil, "awaited [] []"},
+		"purged":       {leader.Forecast{}, leader.ErrNotFound, "child-gone [child-gone] []"},
+		"replaced":     {leader.Forecast{}, leader.ErrExists, "stays-failed [] []"},
+		"locked":       {with(history.ObjectionLock), nil, "stays-failed [] []"},
+		"displaced":    {displaced, nil, "stays-failed [] []"},
+		"at most once": {with(history.ObjectionAtMostOnce), nil, "rewound [at-most-once] []"},
+		"older leader": {older, nil, "rewound [unguarded] []"},
+		"older worker": {failed("child", history.Plan{Guarded: true}), nil, "rewound [old-worker] []"},
+	} {
+		p, err := Rewind(t.Context(), failed("root", history.Plan{}, "child"), "", nil, Source{
+			Forecast:       func(context.Context, leader.ForecastRequest) (leader.Forecast, error) { return c.child, c.err },
+			Displacement:   func(context.Context, leader.Instance, history.QueueAge) (string, error) { return "too late", nil },
+			OnlyOldWorkers: func(leader.Instance) bool { return true },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, refused := fmt.Sprintf("%s %s %s", p.Plan.Steps[0].Reason, p.Plan.Objections, p.Reached), len(p.Plan.Objections) > 0
+		if got != c.want || refused != (p.Found.Refusal != "") || refused != (p.Consequences == nil) {
+			t.Errorf("%s: %s, want %s: %+v", name, got, c.want, p.Preview)
+		}
+	}
+}
+
+func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
+	typo, mail := history.Decision{Choice: history.Ignore, Step: "mial"}, history.Decision{Choice: history.Ignore, Step: "mail"}
+	kept, both := slices.Repeat([]history.PlannedStep{{Fate: history.FateKeep}}, history.MaxPlannedSteps-1), []history.Decision{mail, typo}
+	root := failed("root", history.Plan{Guarded: true, Steps: kept, Unused: both}, "child")
+	child := failed("child", history.Plan{Guarded: true, MoreSteps: 5, Unused: both[1:], Steps: []history.PlannedStep{
+		{Fate: history.FateKeep}, {Name: "pay", Fate: history.FateDecide, MayBeFrom: true},
+	}})
+	for given, want := range map[*history.Guard]*history.Guard{nil: {}, {From: "3", Decisions: both}: {Decisions: both}} {
+		p, err := Rewind(t.Context(), root, "", given, Source{
+			OnlyOldWorkers: func(leader.Instance) bool { return false },
+			Forecast: func(_ context.Context, req leader.ForecastRequest) (leader.Forecast, error) {
+				if !reflect.DeepEqual(req.Guard, want) {
+					t.Errorf("the child gets %+v, want %+v", req.Guard, want)
+				}
+				return child, nil
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := p.Plan.Steps[history.MaxPlannedSteps-2:]
+		if len(last) != 2 || last[0].Target != "child" || last[1].Name != "pay" || last[1].MayBeFrom || p.Plan.MoreSteps != 7 || !slices.Equal(p.Plan.Unused, both[1:]) {
+			t.Errorf("it ends with %+v and %d more; unused: %v", last, p.Plan.MoreSteps, p.Plan.Unused)
 		}
 	}
 }

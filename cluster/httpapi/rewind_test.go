@@ -1,0 +1,23 @@
+//go:build long
+
+package httpapi
+
+import (
+	"errors"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/reprise-run/reprise/partition/leader"
+)
+
+func TestNoDecisionIsIgnored(t *testing.T) {
+	for _, rest := range []string{"?guarded=true", "?ignore=mail", "?FROM=3", "/guarded?runAgain=pay"} {
+		c, err := newCall(httptest.NewRequest("POST", Path+"/instances/i/rewind"+rest, nil))
+		if err == nil {
+			_, err = c.rewindChange()
+		}
+		if !errors.Is(err, leader.ErrInvalid) {
+			t.Errorf("%s: %v", rest, err)
+		}
+	}
+}
