@@ -89,6 +89,9 @@ func (n *Node) PreviewFork(ctx context.Context, req ForkRequest) (p history.Prev
 			"Both share the steps that had finished by then. If one undoes such a step, the other does not learn of it.",
 		}
 	}
+	if p.Refusal != "" && p.Plan != nil && len(p.Plan.Objections) == 0 {
+		p.Plan = nil // it would say that the fork is possible
+	}
 	return p, nil
 }
 
@@ -185,11 +188,17 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 	if events == 0 {
 		return 0, fmt.Errorf("%w: event %d is in the first turn; restart the orchestration under a new ID instead", leader.ErrNotForkable, req.Event)
 	}
+	plan := &history.Plan{}
+	if dry != nil {
+		plan = point.Plan(req.Instance.ID, req.Undone)
+		dry.Plan = plan
+	}
 	episodes, err := point.Episodes(req.Undone)
 	if err != nil {
 		return 0, err
 	}
 	if unchecked && point.MayLackNotes() {
+		plan.Objections = []history.Objection{history.ObjectionKeepOnly}
 		return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, preview.NoNotes)
 	}
 	last := ends[episodes-1]
@@ -199,6 +208,7 @@ func (n *Node) past(ctx context.Context, req ForkRequest, read *longRead, fork *
 			return 0, err
 		}
 		if refusal != "" {
+			plan.Objections = []history.Objection{history.ObjectionDisplaced}
 			return 0, fmt.Errorf("%w: %s", leader.ErrNotForkable, refusal)
 		}
 	}

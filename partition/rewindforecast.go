@@ -11,7 +11,7 @@ type RewindForecast struct {
 	// Reruns are the first [history.MaxReruns].
 	Activities, Unclear int
 	Reruns              []history.Rerun
-	// Children are the first [MaxWantedChildren] that the instance wants again.
+	// Children are the first [MaxWantedChildren] that the instance wants again, even if the rewind is refused.
 	Children     []WantedChild
 	MoreChildren int
 	// Calls counts the calls of entities that are sent again, and Results the results that stay.
@@ -66,17 +66,15 @@ func ForecastRewind(s Reader, a Address, r *Record) (f RewindForecast, err error
 func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f RewindForecast, err error) {
 	o.Form, o.forecast = max(o.Form, WholeInputs), true
 	w, err := planRewind(s, a, r, o)
-	if w != nil {
-		f.Undone, f.Dated, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), w.AfterClock, r.Worker == nil && w.Past.MayLackNotes()
-		f.Handled, f.Unrepeatable, f.Interrupted = w.Handled, w.Unrepeatable, w.Past.WasInterrupted()
-		f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
-		f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.MayForgetUndo()
-		if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
-			f.QueueAge = r.QueueAge()
-		}
-	}
-	if err != nil {
+	if w == nil {
 		return f, err
+	}
+	f.Undone, f.Dated, f.LacksNotes = rewind.UndoneSteps(a.ID, w.Undone), w.AfterClock, r.Worker == nil && w.Past.MayLackNotes()
+	f.Handled, f.Unrepeatable, f.Interrupted = w.Handled, w.Unrepeatable, w.Past.WasInterrupted()
+	f.NeedsRepeats, f.Plan = w.needsRepeats, w.Table(a.ID, err)
+	f.NeedsNotes = f.LacksNotes && o.Form >= WithNotes && w.MayForgetUndo()
+	if state, _ := w.placeAtCut(); r.Place != nil && state == PlaceHeld {
+		f.QueueAge = r.QueueAge()
 	}
 	reruns := rerunList{of: a.ID, byFirst: map[int32]*history.Rerun{}, unclear: map[int32]bool{}, failedLocals: map[string][]int32{}}
 	wanted := make(map[history.InstanceID]bool) // attempts of a child may share an ID
@@ -109,7 +107,7 @@ func ForecastRewindWith(o RewindOptions, s Reader, a Address, r *Record) (f Rewi
 	f.Children = f.Children[:min(len(wanted), MaxWantedChildren)]
 	f.MoreChildren = len(wanted) - len(f.Children)
 	reruns.addTo(&f)
-	return f, nil
+	return f, err
 }
 
 // rerunList collects the activities that run again. If the code retries an activity, each attempt is a decision.

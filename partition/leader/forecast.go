@@ -66,7 +66,11 @@ func (l *Leader) Forecast(ctx context.Context, req ForecastRequest) (f Forecast,
 		case history.RetryNow:
 			return rd.forecastRetry(s, addr, rec, req.Task, &f)
 		case history.Rewind:
-			return rd.forecastRewind(ctx, s, addr, rec, req, &f)
+			err := rd.forecastRewind(ctx, s, addr, rec, req, &f)
+			if f.Obstacle != "" && f.Rewind.Plan == nil { // there is no room to read the history
+				f.Rewind.Plan = &history.Plan{Stage: history.PlanProposed, Objections: []history.Objection{history.ObjectionTooLarge}}
+			}
+			return err
 		}
 		return nil
 	})

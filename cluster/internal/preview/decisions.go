@@ -18,6 +18,11 @@ func claims(f leader.Forecast) bool {
 // ofDecisions returns the preview of a rewind for an instance that [claims].
 func ofDecisions(f leader.Forecast, g *history.Guard) history.Preview {
 	if f.Obstacle != "" {
+		if p := f.Rewind.Plan; p != nil && len(p.Objections) == 0 {
+			if p.Objections = []history.Objection{history.ObjectionTooLarge}; g.With().From != "" {
+				p.Objections[0] = history.ObjectionFrom
+			}
+		}
 		return history.Preview{Refusal: Sentences(f.Obstacle), Plan: f.Rewind.Plan}
 	}
 	s := consequences{"It was rewound already, and does not go back again. Its code is tried again, and it parks if it still needs a decision."}

@@ -25,7 +25,7 @@ func (p *treePlan) object(codes ...history.Objection) {
 	}
 }
 
-// addChild appends the steps of a child, and then leaves out the least important ones of the tree. child may be nil.
+// addChild appends the steps of a child, whose plan may be nil.
 func (p *treePlan) addChild(child *history.Plan) {
 	if child == nil {
 		return
@@ -36,19 +36,33 @@ func (p *treePlan) addChild(child *history.Plan) {
 		p.Steps = append(p.Steps, s)
 	}
 	p.MoreSteps += child.MoreSteps
-	for least := 0; len(p.Steps) > history.MaxPlannedSteps; least++ {
-		for i := len(p.Steps) - 1; i >= 0 && len(p.Steps) > history.MaxPlannedSteps; i-- {
-			if importance(p.Steps[i]) == least {
-				p.Steps, p.MoreSteps = slices.Delete(p.Steps, i, i+1), p.MoreSteps+1
-			}
+	if len(p.Steps) > 20*history.MaxPlannedSteps { // until then, [treePlan.correct] finds the steps of all children
+		p.shorten()
+	}
+}
+
+// shorten leaves out the least important steps. Decisions go by name, so repetitions go before the first of their kind.
+func (p *treePlan) shorten() {
+	extra := len(p.Steps) - history.MaxPlannedSteps
+	if extra <= 0 {
+		return
+	}
+	seen, rank, order := make(map[[2]string]bool), make([]int, len(p.Steps)), make([]int, len(p.Steps))
+	for i, s := range p.Steps {
+		kind := [2]string{s.Name, string(s.Reason)}
+		if order[i], rank[i] = i, 2*importance(s); rank[i] > 0 && !seen[kind] {
+			seen[kind], rank[i] = true, rank[i]+3
 		}
 	}
+	slices.SortStableFunc(order, func(i, j int) int { return rank[j] - rank[i] })
+	for to, from := range slices.Sorted(slices.Values(order[:history.MaxPlannedSteps])) {
+		p.Steps[to] = p.Steps[from]
+	}
+	p.Steps, p.MoreSteps = p.Steps[:history.MaxPlannedSteps], p.MoreSteps+extra
 }
 
 func importance(s history.PlannedStep) int {
 	switch {
-	case s.Fate == history.FateDecide && s.Reason != history.ReasonUnclaimed:
-		return 3
 	case s.Fate == history.FateDecide:
 		return 2
 	case s.Fate == history.FateRun || s.MayBeFrom:
