@@ -74,6 +74,8 @@ type Activity struct {
 	// limit applies. It needs [history.EditionLevel].
 	Canceled     bool
 	CancelReason string
+	// Panic is the newest one among the attempts, in short form. It needs [history.EditionLevel].
+	Panic *history.Failure
 }
 
 // OutsideAttempt returns the attempts before the one that is completed from outside, and where and when that
@@ -92,6 +94,8 @@ func (a *Activity) Encode() []byte {
 	special := a.Options != nil || !a.Outside.IsZero() || !a.MayHaveBegun.IsZero() || a.Progress
 	fields := 11
 	switch {
+	case a.Panic != nil:
+		fields = 39
 	case a.Canceled:
 		fields = 38
 	case a.Caller() != 0:
@@ -163,6 +167,7 @@ func (a *Activity) fields(c *pack.Codec) {
 	a.setCaller(caller)
 	c.Bool(&a.Canceled)
 	pack.Text(c, &a.CancelReason)
+	rows.ValueField(c, &a.Panic)
 }
 
 // Caller returns [history.TaskOptions].Caller.

@@ -28,7 +28,7 @@ func askActivityToEnd(s Store, a Address, b *history.TaskCancelRequested, now ti
 		row.Canceled, row.CancelReason = true, history.BriefReason(b.Reason)
 		row.NextAttempt, row.StartBy, row.CloseBy = time.Time{}, time.Time{}, rows.NormalTime(now.Add(b.Grace))
 		if fx.askedBytes += len(value) + len(row.CancelReason); fx.askedBytes > maxAskedBytes {
-			row.CancelReason, row.LastFailure, row.Attempts, row.Retry = "", "", nil, nil
+			row.CancelReason, row.LastFailure, row.Attempts, row.Retry, row.Panic = "", "", nil, nil, nil
 		}
 	})...)
 	if i, isNew := slices.BinarySearchFunc(fx.Tasks, b.TaskID, func(t Task, id int32) int { return cmp.Compare(t.ID, id) }); isNew {

@@ -14,6 +14,7 @@ type bar struct {
 	segments []Segment
 	number   int // of the newest attempt, without step.earlierAttempts
 	omitted  int
+	panicked *history.Failure
 }
 
 // draw adds a segment that lasts until the given time.
@@ -62,6 +63,7 @@ func (b *bar) attempts(all []history.Attempt, failure string) {
 
 // pending draws an activity that has not ended.
 func (b *bar) pending(p Pending) {
+	b.panicked = p.Panic
 	b.attempts(p.Earlier, "")
 	if p.Running {
 		b.leadTo(p.Number, p.Began)

@@ -54,6 +54,7 @@ type Pending struct {
 	Running bool
 	Node    string
 	Began   time.Time // zero: not known
+	Panic   *history.Failure
 }
 
 // NewBuilder returns a builder for a history with the given number of events.

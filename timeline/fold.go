@@ -115,7 +115,7 @@ func (r *Row) add(b *bar, state string) {
 		r.Failed++
 	}
 	if r.Count == 1 {
-		r.Segments, r.OmittedAttempts = slices.Clone(b.segments), b.omitted
+		r.Segments, r.OmittedAttempts, r.Panic = slices.Clone(b.segments), b.omitted, b.panicked
 	} else if state == Failed && r.Failed < fewestSegments {
 		r.Segments = append(r.Segments, b.segments[len(b.segments)-1])
 	}

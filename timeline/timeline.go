@@ -90,6 +90,8 @@ type Row struct {
 	Segments []Segment `json:"segments"`
 	// OmittedAttempts counts the attempts of a single step that have no segment.
 	OmittedAttempts int `json:"omittedAttempts,omitempty"`
+	// Panic is the newest one of a single activity that is still retried, with the start of its stack.
+	Panic *history.Failure `json:"panic,omitempty" msgpack:",omitempty"`
 }
 
 // Segment is a part of a row's time.

@@ -9,6 +9,7 @@
 package reprisev1
 
 import (
+	durabletask "github.com/reprise-run/reprise/api/durabletask"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -358,8 +359,10 @@ type GetTimelineResponse_Row struct {
 	End             *timestamppb.Timestamp         `protobuf:"bytes,11,opt,name=end,proto3" json:"end,omitempty"`
 	Segments        []*GetTimelineResponse_Segment `protobuf:"bytes,12,rep,name=segments,proto3" json:"segments,omitempty"`
 	OmittedAttempts int64                          `protobuf:"varint,13,opt,name=omitted_attempts,json=omittedAttempts,proto3" json:"omitted_attempts,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// panic is the newest one of an activity that is still retried.
+	Panic         *durabletask.TaskFailureDetails `protobuf:"bytes,14,opt,name=panic,proto3" json:"panic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetTimelineResponse_Row) Reset() {
@@ -481,6 +484,13 @@ func (x *GetTimelineResponse_Row) GetOmittedAttempts() int64 {
 		return x.OmittedAttempts
 	}
 	return 0
+}
+
+func (x *GetTimelineResponse_Row) GetPanic() *durabletask.TaskFailureDetails {
+	if x != nil {
+		return x.Panic
+	}
+	return nil
 }
 
 type GetTimelineResponse_Segment struct {
@@ -727,13 +737,13 @@ var File_reprise_v1_timeline_proto protoreflect.FileDescriptor
 const file_reprise_v1_timeline_proto_rawDesc = "" +
 	"\n" +
 	"\x19reprise/v1/timeline.proto\x12\n" +
-	"reprise.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"|\n" +
+	"reprise.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a#reprise/durabletask/v1/common.proto\"|\n" +
 	"\x12GetTimelineRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x03R\x02to\x12!\n" +
-	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\"\xb8\b\n" +
+	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\"\xfa\b\n" +
 	"\x13GetTimelineResponse\x120\n" +
 	"\x05begin\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05begin\x12,\n" +
 	"\x03end\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03end\x12\x12\n" +
@@ -742,7 +752,7 @@ const file_reprise_v1_timeline_proto_rawDesc = "" +
 	"\x06totals\x18\x05 \x03(\v2%.reprise.v1.GetTimelineResponse.TotalR\x06totals\x12\x16\n" +
 	"\x06events\x18\x06 \x01(\x03R\x06events\x12\x1a\n" +
 	"\bfailures\x18\a \x01(\x03R\bfailures\x12#\n" +
-	"\rfirst_failure\x18\b \x01(\x03R\ffirstFailure\x1a\x91\x03\n" +
+	"\rfirst_failure\x18\b \x01(\x03R\ffirstFailure\x1a\xd3\x03\n" +
 	"\x03Row\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -757,7 +767,8 @@ const file_reprise_v1_timeline_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\x05begin\x12,\n" +
 	"\x03end\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x03end\x12C\n" +
 	"\bsegments\x18\f \x03(\v2'.reprise.v1.GetTimelineResponse.SegmentR\bsegments\x12)\n" +
-	"\x10omitted_attempts\x18\r \x01(\x03R\x0fomittedAttempts\x1a\xc3\x01\n" +
+	"\x10omitted_attempts\x18\r \x01(\x03R\x0fomittedAttempts\x12@\n" +
+	"\x05panic\x18\x0e \x01(\v2*.reprise.durabletask.v1.TaskFailureDetailsR\x05panic\x1a\xc3\x01\n" +
 	"\aSegment\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x120\n" +
 	"\x05begin\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05begin\x12,\n" +
@@ -806,16 +817,17 @@ func file_reprise_v1_timeline_proto_rawDescGZIP() []byte {
 
 var file_reprise_v1_timeline_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_reprise_v1_timeline_proto_goTypes = []any{
-	(*GetTimelineRequest)(nil),           // 0: reprise.v1.GetTimelineRequest
-	(*GetTimelineResponse)(nil),          // 1: reprise.v1.GetTimelineResponse
-	(*GetHistoryLinesRequest)(nil),       // 2: reprise.v1.GetHistoryLinesRequest
-	(*GetHistoryLinesResponse)(nil),      // 3: reprise.v1.GetHistoryLinesResponse
-	(*GetTimelineResponse_Row)(nil),      // 4: reprise.v1.GetTimelineResponse.Row
-	(*GetTimelineResponse_Segment)(nil),  // 5: reprise.v1.GetTimelineResponse.Segment
-	(*GetTimelineResponse_Total)(nil),    // 6: reprise.v1.GetTimelineResponse.Total
-	(*GetHistoryLinesResponse_Line)(nil), // 7: reprise.v1.GetHistoryLinesResponse.Line
-	(*timestamppb.Timestamp)(nil),        // 8: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),          // 9: google.protobuf.Duration
+	(*GetTimelineRequest)(nil),             // 0: reprise.v1.GetTimelineRequest
+	(*GetTimelineResponse)(nil),            // 1: reprise.v1.GetTimelineResponse
+	(*GetHistoryLinesRequest)(nil),         // 2: reprise.v1.GetHistoryLinesRequest
+	(*GetHistoryLinesResponse)(nil),        // 3: reprise.v1.GetHistoryLinesResponse
+	(*GetTimelineResponse_Row)(nil),        // 4: reprise.v1.GetTimelineResponse.Row
+	(*GetTimelineResponse_Segment)(nil),    // 5: reprise.v1.GetTimelineResponse.Segment
+	(*GetTimelineResponse_Total)(nil),      // 6: reprise.v1.GetTimelineResponse.Total
+	(*GetHistoryLinesResponse_Line)(nil),   // 7: reprise.v1.GetHistoryLinesResponse.Line
+	(*timestamppb.Timestamp)(nil),          // 8: google.protobuf.Timestamp
+	(*durabletask.TaskFailureDetails)(nil), // 9: reprise.durabletask.v1.TaskFailureDetails
+	(*durationpb.Duration)(nil),            // 10: google.protobuf.Duration
 }
 var file_reprise_v1_timeline_proto_depIdxs = []int32{
 	8,  // 0: reprise.v1.GetTimelineResponse.begin:type_name -> google.protobuf.Timestamp
@@ -826,20 +838,21 @@ var file_reprise_v1_timeline_proto_depIdxs = []int32{
 	8,  // 5: reprise.v1.GetTimelineResponse.Row.begin:type_name -> google.protobuf.Timestamp
 	8,  // 6: reprise.v1.GetTimelineResponse.Row.end:type_name -> google.protobuf.Timestamp
 	5,  // 7: reprise.v1.GetTimelineResponse.Row.segments:type_name -> reprise.v1.GetTimelineResponse.Segment
-	8,  // 8: reprise.v1.GetTimelineResponse.Segment.begin:type_name -> google.protobuf.Timestamp
-	8,  // 9: reprise.v1.GetTimelineResponse.Segment.end:type_name -> google.protobuf.Timestamp
-	9,  // 10: reprise.v1.GetTimelineResponse.Total.took:type_name -> google.protobuf.Duration
-	9,  // 11: reprise.v1.GetTimelineResponse.Total.elapsed:type_name -> google.protobuf.Duration
-	8,  // 12: reprise.v1.GetHistoryLinesResponse.Line.time:type_name -> google.protobuf.Timestamp
-	0,  // 13: reprise.v1.TimelineService.GetTimeline:input_type -> reprise.v1.GetTimelineRequest
-	2,  // 14: reprise.v1.TimelineService.GetHistoryLines:input_type -> reprise.v1.GetHistoryLinesRequest
-	1,  // 15: reprise.v1.TimelineService.GetTimeline:output_type -> reprise.v1.GetTimelineResponse
-	3,  // 16: reprise.v1.TimelineService.GetHistoryLines:output_type -> reprise.v1.GetHistoryLinesResponse
-	15, // [15:17] is the sub-list for method output_type
-	13, // [13:15] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	9,  // 8: reprise.v1.GetTimelineResponse.Row.panic:type_name -> reprise.durabletask.v1.TaskFailureDetails
+	8,  // 9: reprise.v1.GetTimelineResponse.Segment.begin:type_name -> google.protobuf.Timestamp
+	8,  // 10: reprise.v1.GetTimelineResponse.Segment.end:type_name -> google.protobuf.Timestamp
+	10, // 11: reprise.v1.GetTimelineResponse.Total.took:type_name -> google.protobuf.Duration
+	10, // 12: reprise.v1.GetTimelineResponse.Total.elapsed:type_name -> google.protobuf.Duration
+	8,  // 13: reprise.v1.GetHistoryLinesResponse.Line.time:type_name -> google.protobuf.Timestamp
+	0,  // 14: reprise.v1.TimelineService.GetTimeline:input_type -> reprise.v1.GetTimelineRequest
+	2,  // 15: reprise.v1.TimelineService.GetHistoryLines:input_type -> reprise.v1.GetHistoryLinesRequest
+	1,  // 16: reprise.v1.TimelineService.GetTimeline:output_type -> reprise.v1.GetTimelineResponse
+	3,  // 17: reprise.v1.TimelineService.GetHistoryLines:output_type -> reprise.v1.GetHistoryLinesResponse
+	16, // [16:18] is the sub-list for method output_type
+	14, // [14:16] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_reprise_v1_timeline_proto_init() }

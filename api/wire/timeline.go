@@ -16,7 +16,7 @@ func FromTimeline(t timeline.Timeline) *reprisev1.GetTimelineResponse {
 		row := &reprisev1.GetTimelineResponse_Row{
 			Kind: r.Kind, Name: text(r.Name), Target: text(string(r.Target)), Task: r.Task, From: int64(r.From), To: int64(r.To),
 			Count: int64(r.Count), Failed: int64(r.Failed), State: r.State, Begin: FromTime(r.Begin), End: FromTime(r.End),
-			OmittedAttempts: int64(r.OmittedAttempts),
+			OmittedAttempts: int64(r.OmittedAttempts), Panic: FromFailure(r.Panic),
 		}
 		for _, s := range r.Segments {
 			row.Segments = append(row.Segments, &reprisev1.GetTimelineResponse_Segment{
@@ -41,7 +41,7 @@ func Timeline(m *reprisev1.GetTimelineResponse) timeline.Timeline {
 		row := timeline.Row{
 			Kind: r.GetKind(), Name: r.GetName(), Target: history.InstanceID(r.GetTarget()), Task: r.GetTask(), From: int(r.GetFrom()), To: int(r.GetTo()),
 			Count: int(r.GetCount()), Failed: int(r.GetFailed()), State: r.GetState(), Begin: Time(r.GetBegin()), End: Time(r.GetEnd()),
-			OmittedAttempts: int(r.GetOmittedAttempts()),
+			OmittedAttempts: int(r.GetOmittedAttempts()), Panic: Failure(r.GetPanic()),
 		}
 		for _, s := range r.GetSegments() {
 			row.Segments = append(row.Segments, timeline.Segment{

@@ -37,6 +37,21 @@ func (ac *activities) attemptsWith(a *attempt, present history.Attempt) []histor
 // noteFailed adds the present attempt to the row in memory. The caller writes the row.
 func (ac *activities) noteFailed(a *attempt, f *history.Failure, retry time.Time) {
 	a.row.Attempts = ac.attemptsWith(a, history.Attempt{End: ac.now, Error: attemptError(f), Retry: history.StoredTime(retry)})
+	if f.Type == history.FailurePanic && ac.cfg.atLevel(history.EditionLevel) {
+		a.row.Panic = shortPanic(f)
+	}
+}
+
+// Bounds of the panic in the row of an activity. Encrypted texts cannot be shortened, so they get more room.
+const maxStackBytes, maxSealedPanicBytes = 2 << 10, 4 << 10
+
+// shortPanic keeps the innermost calls of a panic.
+func shortPanic(f *history.Failure) *history.Failure {
+	short := &history.Failure{Type: f.Type, Message: history.Shorten(f.Message, 200), Stack: history.Shorten(f.Stack, maxStackBytes)}
+	if f.Data.Encrypted() && len(f.Data) <= maxSealedPanicBytes {
+		short.Data = f.Data
+	}
+	return short
 }
 
 func attemptError(f *history.Failure) string {

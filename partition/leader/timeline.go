@@ -127,7 +127,7 @@ func (x executionReader) events(ctx context.Context, whole []int, fn func(histor
 
 // pending says where an activity is.
 func (x executionReader) pending(task int32, a *partition.Activity) timeline.Pending {
-	p := timeline.Pending{Earlier: a.Attempts, Number: a.Attempt}
+	p := timeline.Pending{Earlier: a.Attempts, Number: a.Attempt, Panic: a.Panic}
 	id := AttemptID{Partition: x.addr.Partition, Hub: x.addr.Hub, Instance: x.addr.ID, Execution: a.Execution, TaskID: task}
 	if !a.Outside.IsZero() {
 		p.Running = true

@@ -117,7 +117,7 @@ func (w *waitingQueues) closeDisk(q *activityQueue) {
 func (ac *activities) enqueue(q *activityQueue, a *attempt) error {
 	w, wasEmpty := &ac.waiting, q.empty()
 	ac.setState(a, attemptQueued)
-	size := int64(attemptBytes + len(a.row.LastFailure))
+	size := int64(attemptBytes + len(a.row.LastFailure) + a.row.Panic.Bytes())
 	for _, failed := range a.row.Attempts {
 		size += int64(failed.Bytes())
 	}
