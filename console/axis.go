@@ -13,12 +13,12 @@ const (
 	// shortestFold is the shortest wait that is folded.
 	shortestFold = time.Second
 	// A fold takes foldWidth percent of the axis, and all together at most foldsWidth.
-	foldWidth, foldsWidth = 6.0, 50.0
+	foldWidth, foldsWidth = 8.0, 50.0
 )
 
 // axis places times. It folds long waits, so that the work between them keeps its room.
 type axis struct {
-	begin time.Time
+	begin, end time.Time
 	// Folds are in order. Folded is their time together.
 	Folds  []fold
 	Folded time.Duration
@@ -33,8 +33,11 @@ type fold struct {
 
 func (f fold) took() time.Duration { return f.end.Sub(f.begin) }
 
+// Length returns the folded time for people.
+func (f fold) Length() string { return duration(f.took()) }
+
 func newAxis(t timeline.Timeline) axis {
-	a, rest := axis{begin: t.Begin, Folds: idleTimes(t)}, t.End.Sub(t.Begin)
+	a, rest := axis{begin: t.Begin, end: t.End, Folds: idleTimes(t)}, t.End.Sub(t.Begin)
 	for _, f := range a.Folds {
 		rest -= f.took()
 	}

@@ -118,6 +118,8 @@ func answer(ctx context.Context, w http.ResponseWriter, r *http.Request, v *visi
 		return err
 	case v.name == "act":
 		return act(ctx, w, r, v)
+	case v.name == "export" && v.query.Has("payload"):
+		return exportPayload(ctx, w, v)
 	case v.name == "export":
 		return export(ctx, w, v)
 	case v.name == "search":

@@ -14,7 +14,7 @@ import (
 
 // export sends a history as the file that "reprise history --export" writes.
 func export(ctx context.Context, w http.ResponseWriter, v *visit) error {
-	file := &download{w: w, name: v.Get("id") + ".json"}
+	file := &download{w: w, name: v.Get("id")}
 	err := historyfile.Write(file, historyfile.Origin{TaskHub: v.Hub(), Instance: v.id()}, v.client.History(client.Dispensable(ctx), v.id(), v.execution()))
 	switch {
 	case err != nil && file.begun:
@@ -27,17 +27,22 @@ func export(ctx context.Context, w http.ResponseWriter, v *visit) error {
 
 // download becomes a file with its first bytes. Until then, the answer can be a page with an error.
 type download struct {
-	w     http.ResponseWriter
-	name  string
-	begun bool
+	w      http.ResponseWriter
+	name   string // without an extension
+	binary bool   // otherwise JSON
+	begun  bool
 }
 
 func (d *download) Write(p []byte) (int, error) {
 	if !d.begun {
 		d.begun = true
 		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(patience)) // not every server has deadlines
-		d.w.Header().Set("Content-Type", "application/json")
-		d.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": d.name}))
+		kind, extension := "application/json", ".json"
+		if d.binary {
+			kind, extension = "application/octet-stream", ".bin"
+		}
+		d.w.Header().Set("Content-Type", kind)
+		d.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": d.name + extension}))
 	}
 	return d.w.Write(p)
 }

@@ -92,7 +92,7 @@ func payload(p history.Payload) string {
 		return history.EncryptedText
 	}
 	if len(p) > shownBytes {
-		return fmt.Sprintf("%s…\n\n%s in all. The command line prints all of it with -o json.", bytes.ToValidUTF8(p[:shownBytes], nil), count(len(p), "byte"))
+		return fmt.Sprintf("%s…\n\n%s in all. The command line prints all of it.", bytes.ToValidUTF8(p[:shownBytes], nil), count(len(p), "byte"))
 	}
 	if json.Valid(p) {
 		if indented := eventjson.Indent(p); len(indented) <= 4*shownBytes {

@@ -84,13 +84,12 @@ func (p *past) Earlier() int {
 	return 0
 }
 
-// Ticks returns the labels of the axis.
-func (p *past) Ticks() []string {
-	whole := p.End.Sub(p.Begin)
-	if len(p.Axis.Folds) > 0 {
-		return []string{"0", "", duration(whole)}
+// Panicked returns the first activity that is retried after a panic; nil if there is none.
+func (p *past) Panicked() *timeline.Row {
+	if i := slices.IndexFunc(p.Rows, func(r timeline.Row) bool { return r.Panic != nil }); i >= 0 {
+		return &p.Rows[i]
 	}
-	return []string{"0", duration(whole / 2), duration(whole)}
+	return nil
 }
 
 // bar is a segment in percent of the axis.

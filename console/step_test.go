@@ -63,7 +63,7 @@ func withApproval(t *testing.T, test func(*site)) {
 
 const approval = "instance?hub=shop&id=o1"
 
-var stepRows = regexp.MustCompile(`(?s)<tr id="step-.*?class="status (\w+)".*?<a href="./([^"]*)".*?width="([\d.]+)%" height="100%"/>(?:<use|</svg)`)
+var stepRows = regexp.MustCompile(`(?s)<tr id="step-.*?class="status (\w+)".*?<a href="./([^"]*)".*?width="([\d.]+)%" height="100%"/></svg`)
 
 // steps returns the state of each row of the timeline, its link, and the width of its last bar.
 func (s *site) steps() (states string, links []string, widths []float64) {
@@ -85,6 +85,9 @@ func TestThePageIsTrue(t *testing.T) {
 		}
 		s.expect(s.ask(approval, nil), http.StatusOK, "Waiting <b>9m5")
 		s.expect(s.ask(approval, nil), http.StatusOK, "not to scale <b>9m5")
+		if n := strings.Count(s.ask(approval, nil).Body.String(), ", folded</title>"); n != 3 {
+			t.Errorf("the three waits around the events have %d bands", n)
+		}
 		answer, err := s.client.Why(s.t.Context(), "o1")
 		if s.must(err); !strings.Contains(answer.String(), `not taken it: event "misspelt"`) || !strings.Contains(answer.String(), "o1 has skipped event") {
 			t.Error(answer)
