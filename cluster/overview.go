@@ -79,13 +79,13 @@ func (n *Node) pausedQueues(ctx context.Context, hub history.TaskHub, waits map[
 		t := &all[i]
 		q, err := n.Queue(ctx, hub, history.QueueQuery{Queue: t.Name, Max: min(1+overviewKeys/len(all), maxOverviewKeys)})
 		if q.Set.Paused {
-			t.Count, t.Title, t.Detail = q.Waiting, fmt.Sprintf("queue %q is paused", q.Name), `These runs wait until "reprise queue resume".`
+			t.Count, t.Title, t.Detail = q.Waiting, fmt.Sprintf("queue %q is paused", q.Name), "These runs wait until you resume the queue."
 			return nil
 		}
 		t.Title, t.AtLeast = fmt.Sprintf("queue %q has a paused key", q.Name), q.Next != ""
 		for _, k := range q.KeyStates {
 			if k.Set.Paused && k.Waiting > 0 {
-				t.Count, t.Detail = t.Count+k.Waiting, fmt.Sprintf(`The runs of key %q wait until "reprise queue resume --key".`, k.Key)
+				t.Count, t.Detail = t.Count+k.Waiting, fmt.Sprintf("The runs of key %q wait until you resume that key.", k.Key)
 			}
 		}
 		return family.UnlessGone(err)

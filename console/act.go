@@ -31,6 +31,7 @@ type plan struct {
 	Variant *link
 	// Choices lead to the forms of the action among which the person must choose.
 	Choices []link
+	Rewind  rewindView
 	// Seen stands for what the person confirms. If it has changed by then, they are asked again.
 	Seen string
 	// Problem is why the last confirmation failed.

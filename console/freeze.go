@@ -23,7 +23,7 @@ func planThaw(ctx context.Context, v *visit) *plan {
 	p.Consequences = []string{
 		"The cluster runs again. Timers that have become due fire at once.",
 		"If a restored cluster has taken over its work, both will do that work.",
-		"A backup from the freeze then needs reprise restore --thawed, so make a new one.",
+		"A backup from the freeze is then out of date, so make a new one.",
 	}
 	p.do = func() (string, error) { return p.Back, v.client.ThawCluster(ctx) }
 	return p

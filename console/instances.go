@@ -116,7 +116,7 @@ func (l instances) Actions() (all []history.Action) {
 		if a.OnlyParked {
 			fits = l.Filter.WaitsFor == history.WaitsForCode.String()
 		}
-		if fits {
+		if fits || decides(action, l.Filter) && slices.Contains(l.Filter.Status, history.Running) {
 			all = append(all, action)
 		}
 	}

@@ -30,6 +30,9 @@ func loadJobs(ctx context.Context, v *visit) (any, error) {
 func (j job) Selects() string { return describeFilter(j.Filter) }
 func (j job) Handled() int64  { return j.Done + j.Skipped + j.Failed }
 
+// Explained reports whether the plans cover all its failures.
+func (j job) Explained() bool { return int64(len(j.Plans)) == j.Failed }
+
 // planJob plans a change of all instances that fit a filter.
 func planJob(ctx context.Context, v *visit) (*plan, error) {
 	filter, err := parseFilter(v.query)
@@ -52,7 +55,8 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		fitting.Created.To = time.Now()
 		v.query.Set("created-before", iso(fitting.Created.To))
 	}
-	if !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
+	deciding := decides(change.Action, fitting)
+	if !deciding && !change.Fits(history.Running) && change.Fits(history.Failed) && fitting.Completed.To.IsZero() { // nor runs that end from now on
 		fitting.Completed.To = time.Now()
 		v.query.Set("completed-before", iso(fitting.Completed.To))
 	}
@@ -66,12 +70,14 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		"Runs as a job in the cluster, also if you close this page. You can stop it, but not undo it.",
 	}
 	switch {
+	case deciding:
+		p.Consequences[1] = "They do not go back again. They get your decisions, and their code is tried again."
 	case change.Recursive:
 		p.Consequences = append(p.Consequences, "The number leaves out their children, which are changed even if they do not match.")
 	case change.Action == history.Restart && !change.NewIDs:
 		p.Consequences = append(p.Consequences, "The new runs replace the old ones, whose results and histories are deleted.")
 	}
-	if change.Action == history.Rewind && n <= maxExplained {
+	if change.Action == history.Rewind && !deciding && n <= maxExplained {
 		failures, err := v.client.CountBy(ctx, fitting, client.ByFailure)
 		if err != nil {
 			return nil, err
@@ -79,7 +85,7 @@ func planJob(ctx context.Context, v *visit) (*plan, error) {
 		p.Consequences = slices.Insert(p.Consequences, 1, describeFailures(failures)...)
 	}
 	if change.Action == history.Rewind {
-		if err := p.countUndone(ctx, v, fitting, change.Undone, n); err != nil {
+		if err := p.showRewinds(ctx, v, fitting, change, n); err != nil {
 			return nil, err
 		}
 	}

@@ -72,5 +72,7 @@ func (now) Remedy(t history.Trouble) history.Action {
 	if !t.Exact {
 		return "" // it would change other instances, too
 	}
-	return map[string]history.Action{history.TroubleFailed: history.Rewind, history.TroubleSuspended: history.Resume}[t.Kind]
+	return map[string]history.Action{
+		history.TroubleFailed: history.Rewind, history.TroubleDecision: history.Rewind, history.TroubleSuspended: history.Resume,
+	}[t.Kind]
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-//go:embed layout.html pages assets
+//go:embed layout.html plan.html pages assets
 var files embed.FS
 
 // templates has the layout with each file of the folder pages, by its name. Such a file defines "title" and
@@ -25,7 +25,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 	all := map[string]*template.Template{}
 	names, _ := fs.Glob(files, "pages/*.html") // the pattern is valid
 	for _, name := range names {
-		all[strings.TrimSuffix(path.Base(name), ".html")] = template.Must(template.New("layout.html").Funcs(formats).ParseFS(files, "layout.html", name))
+		all[strings.TrimSuffix(path.Base(name), ".html")] = template.Must(template.New("layout.html").Funcs(formats).ParseFS(files, "layout.html", "plan.html", name))
 	}
 	return all
 })

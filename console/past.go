@@ -46,7 +46,7 @@ func (v *visit) pastOf(ctx context.Context, in client.Instance) *past {
 		return p
 	}
 	p := &past{state: state, readAt: time.Now()}
-	if p.Err = p.load(ctx, v, in.Execution); p.Err == nil || errors.Is(p.Err, client.ErrNoHandler) { // each try may cost a replay
+	if p.Err = p.load(ctx, v, in); p.Err == nil || errors.Is(p.Err, client.ErrNoHandler) { // each try may cost a replay
 		v.past = p
 	} else if v.past != nil { // the old content stays
 		p.Timeline, p.Axis, p.Step, p.History, p.Stack = v.past.Timeline, v.past.Axis, v.past.Step, v.past.History, v.past.Stack
@@ -57,7 +57,7 @@ func (v *visit) pastOf(ctx context.Context, in client.Instance) *past {
 // lasts reports whether only a change of the instance can outdate it.
 func (p *past) lasts() bool { return !p.Open && p.Err == nil && (p.Step == nil || p.Step.Err == nil) }
 
-func (p *past) load(ctx context.Context, v *visit, execution history.ExecutionID) (err error) {
+func (p *past) load(ctx context.Context, v *visit, in client.Instance) (err error) {
 	from, fromErr := v.number("from")
 	to, toErr := v.number("to")
 	switch err = errors.Join(fromErr, toErr); {
@@ -70,7 +70,10 @@ func (p *past) load(ctx context.Context, v *visit, execution history.ExecutionID
 	default:
 		if p.Timeline, err = v.client.TimelineOf(ctx, v.id(), v.execution(), timeline.Query{From: from, To: to}); err == nil {
 			p.Axis = newAxis(p.Timeline)
-			p.Step, err = v.loadStep(ctx, p.Timeline, execution)
+			p.Step, err = v.loadStep(ctx, p.Timeline, in.Execution)
+		}
+		if s := p.Step; s != nil && s.Err == nil && in.Status == history.Failed && v.execution() == "" {
+			s.Err = s.offerRewind(ctx, v)
 		}
 	}
 	return err

@@ -1,12 +1,87 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
 )
+
+// rewindView is what the dialog of a rewind has besides the parts of all dialogs.
+type rewindView struct {
+	Table   *planTable // nil: the cluster has given no plan
+	Decided []decided
+	Options []option
+}
+
+// showRewind completes the dialog for one instance from its preview.
+func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) error {
+	found := cmp.Or(p.Plan, &history.Plan{Stage: history.PlanProposed}) // a leader of release 0.5 makes none
+	p.Refusal, p.Rewind.Decided = refusalOf(p.Preview), v.decided(found.Unused)
+	if p.Plan != nil {
+		p.Rewind.Table, p.RunsAgain, p.MoreRunAgain = tableOf(v, found), nil, 0
+	}
+	if found.Stage != history.PlanProposed {
+		p.Seen += fingerprint(p.Rewind.Table)
+		p.askForDecision()
+		return nil
+	}
+	if p.Plan != nil && !found.Guarded {
+		p.offerGuard(v)
+	}
+	if len(p.Undone) > 0 {
+		keepOnly := slices.Contains(found.Objections, history.ObjectionKeepOnly)
+		if other := p.Undone[0].Instance; keepOnly && other != v.id() {
+			p.offer("Open the run with the saga", v.Of(other), fmt.Sprintf("The saga belongs to “%s”. Wait for its end, and consider rewinding that run instead.", other))
+		}
+		p.offerUndone(v, change.Undone, !keepOnly)
+	}
+	needsRepeats := slices.ContainsFunc(found.Objections, history.Objection.Overrulable)
+	if p.Plan == nil && p.Refusal != "" {
+		allowed := change
+		allowed.Undone = change.Undone.AllowRepeats()
+		other, err := v.client.Preview(ctx, v.id(), allowed)
+		if err != nil {
+			return err
+		}
+		needsRepeats = other.Refusal == ""
+	}
+	if needsRepeats {
+		p.offerRepeats(v, change.Undone)
+	}
+	return nil
+}
+
+// fingerprint changes if a run parks at other steps or inputs than those about which a person has decided.
+func fingerprint(t *planTable) string {
+	var seen []byte
+	for _, r := range t.Rows {
+		seen = fmt.Appendf(seen, "%d %q %q %q\n", r.Number, r.Name, r.NewTarget, payload(r.NewInput))
+	}
+	return fmt.Sprintf("/%x", sha256.Sum256(seen))
+}
+
+// askForDecision makes this the dialog for runs that were rewound already.
+func (p *plan) askForDecision() {
+	if p.Verb = "Decide"; len(p.Rewind.Decided) == 0 {
+		p.Refusal = "Choose a decision at one of the steps."
+	}
+}
+
+func (p *plan) offer(button, url, effect string) {
+	p.Rewind.Options = append(p.Rewind.Options, option{link{button, url}, effect})
+}
+
+func (p *plan) offerGuard(v *visit) {
+	p.offer("Rewind with a guard", v.With("guarded", "yes"), "The run stops and asks you before it repeats or replaces a step that has acted.")
+}
+
+func (p *plan) offerRepeats(v *visit, chosen history.Undone) {
+	p.offer("Rewind and allow repeats", v.With("undone", string(chosen.AllowRepeats())), "A step that has had its effect may have it again, such as a second payment.")
+}
 
 // undoneChoices are the texts for the choices of a rewind.
 var undoneChoices = []struct {
@@ -18,52 +93,14 @@ var undoneChoices = []struct {
 }
 
 // offerUndone names the choice for undone steps, and offers the others. It returns what the choice does.
-func (p *plan) offerUndone(v *visit, chosen history.Undone) (effect string) {
+func (p *plan) offerUndone(v *visit, chosen history.Undone, mayRedo bool) (effect string) {
 	effect = "Choose below what happens to these steps."
 	for _, c := range undoneChoices {
 		if c.choice == chosen.Choice() {
 			p.Verb, p.Danger, effect = c.verb, true, c.effect
-		} else {
-			p.Choices = append(p.Choices, link{c.verb, v.With("undone", string(c.choice))})
+		} else if mayRedo || c.choice != history.RedoUndone {
+			p.offer(c.verb, v.With("undone", string(c.choice)), c.effect)
 		}
 	}
 	return effect
-}
-
-// offerRepeats offers to allow repeats, if that overcomes a refusal.
-func (p *plan) offerRepeats(ctx context.Context, v *visit, change history.Change) error {
-	if p.Danger = p.Danger || change.Undone.AllowsRepeats(); p.Refusal == "" {
-		return nil
-	}
-	change.Undone = change.Undone.AllowRepeats()
-	other, err := v.client.Preview(ctx, v.id(), change)
-	if err == nil && other.Refusal == "" {
-		p.Choices = append(p.Choices, link{"Rewind and allow repeats", v.With("undone", string(change.Undone))})
-	}
-	return err
-}
-
-// maxCheckedRewinds is for how many instances a dialog looks for undone steps.
-const maxCheckedRewinds = 1000
-
-// countUndone says how many of the instances of a bulk rewind have undone steps, or steps that might act twice.
-func (p *plan) countUndone(ctx context.Context, v *visit, f history.Filter, chosen history.Undone, total int64) error {
-	n, err := bulkrewind.Count(ctx, v.client, f, history.Change{Action: history.Rewind, Undone: chosen}, maxCheckedRewinds)
-	if chosen.AllowsRepeats() {
-		p.Danger, p.Consequences = true, append(p.Consequences, "Repeats are allowed, so a step that has had its effect may have it again.")
-	} else if n.NeedRepeats > 0 {
-		p.Consequences = append(p.Consequences, fmt.Sprintf("A step might act twice in %s, so these are left out. The rewind of one names the steps.",
-			count(n.NeedRepeats, "instance")))
-		p.Choices = append(p.Choices, link{"Rewind and allow repeats", v.With("undone", string(chosen.AllowRepeats()))})
-	}
-	if err != nil || n.Undone == 0 && total <= maxCheckedRewinds {
-		return err
-	}
-	among := "them"
-	if total > maxCheckedRewinds {
-		among = "the newest " + number(n.Checked)
-	}
-	p.Consequences = append(p.Consequences, fmt.Sprintf("A saga has undone steps in %s of %s. The rewind is refused for %s of these. %s",
-		number(n.Undone), among, number(n.Refused), p.offerUndone(v, chosen)))
-	return nil
 }

@@ -2,7 +2,20 @@
 
 package console_test
 
-import "testing"
+import (
+	"net/http"
+	"regexp"
+	"testing"
+)
+
+var flagName = regexp.MustCompile(`\s--[a-z-]+`)
+
+func (s *site) namesNoFlag(view string) {
+	s.t.Helper()
+	if flag := flagName.FindString(s.ask(view, nil).Body.String()); flag != "" {
+		s.t.Errorf("%s names the flag%s", view, flag)
+	}
+}
 
 func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 	withSite(t, func(s *site) {
@@ -11,8 +24,11 @@ func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 		for _, text := range []string{`id="refusal"`, "undone=redo", "undone=keep"} {
 			s.dialog("id=a&action=rewind", text)
 		}
+		s.namesNoFlag("act?hub=shop&id=a&action=rewind")
 		s.confirm(s.dialog("id=a&action=rewind&undone=redo", "under new keys"), "write (before the rewind) @board@2")
 		s.confirm(s.dialog("action=rewind&status=failed", "undone steps in 1 of them. The rewind is refused for 1"), "1 done")
+		s.expect(s.ask("jobs?hub=shop", nil), http.StatusOK, "a</a> was refused. A saga has undone steps.")
+		s.namesNoFlag("jobs?hub=shop")
 		s.confirm(s.dialog("action=rewind&status=failed&undone=redo", "refused for 0"), "2 done")
 	})
 }
@@ -20,6 +36,7 @@ func TestRewindOffersChoicesForUndoneSteps(t *testing.T) {
 func TestRewindOffersRepeats(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.start("a", `"dated"`)
+		s.namesNoFlag("act?hub=shop&id=a&action=rewind&undone=redo")
 		s.dialog("id=a&action=rewind&undone=redo", "undone=redo%2Brepeats")
 		s.confirm(s.dialog("id=a&action=rewind&undone=redo%2Brepeats", "Repeats are allowed"), "before the rewind")
 	})

@@ -50,7 +50,11 @@ func planChange(v *visit, subject, back string) (*plan, history.Change) {
 			p.Verb, p.Danger = p.Verb+" under a new ID", false
 		}
 	case action.Undone:
-		change.Undone = history.Undone(v.Get("undone"))
+		change.Undone, change.Guard = history.Undone(v.Get("undone")), v.rewindGuard()
+		p.Danger = change.Undone.AllowsRepeats() || v.query.Has(string(history.RunAgain)) || v.query.Has(string(history.Ignore))
+		if change.Guard != nil {
+			p.Verb += " with a guard"
+		}
 	}
 	return p, change
 }
@@ -71,11 +75,8 @@ func planInstance(ctx context.Context, v *visit) (*plan, error) {
 	}
 	p.do = func() (string, error) { return carryOut(ctx, v, change) }
 	p.Preview, err = v.client.Preview(ctx, in.ID, change)
-	if len(p.Undone) > 0 {
-		p.offerUndone(v, change.Undone)
-	}
 	if err == nil && change.Action == history.Rewind {
-		err = p.offerRepeats(ctx, v, change)
+		err = p.showRewind(ctx, v, change)
 	}
 	return p, err
 }
@@ -101,7 +102,7 @@ func carryOut(ctx context.Context, v *visit, change history.Change) (to string, 
 		}
 		err = c.Terminate(ctx, id, reason, only(change.Recursive, client.Recursive())...)
 	case history.Rewind:
-		err = c.RewindWith(ctx, id, client.RewindOptions{Reason: change.Reason, Undone: change.Undone})
+		err = c.RewindWith(ctx, id, client.RewindOptions{Reason: change.Reason, Undone: change.Undone, Guard: change.Guard})
 	case history.Restart:
 		id, err = c.Restart(ctx, id, only(change.NewIDs, client.AsNew(""))...)
 	case history.Purge:

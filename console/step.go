@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/timeline"
 )
@@ -16,10 +17,12 @@ type chosenStep struct {
 	timeline.Row
 	Input, Result string // for people
 	Failure       *history.Failure
+	Rewind        string // the URL of the rewind from here, if that is possible
 	Err           error
 
-	key   string // changes with what is shown
-	final bool   // only a rewind can change it
+	key     string // changes with what is shown
+	final   bool   // only a rewind can change it
+	removed bool   // by a rewind, so another step may have its ID
 }
 
 // placeOf returns the position by which a row is chosen. An awaited event will get a later one than all others have.
@@ -66,6 +69,7 @@ func (v *visit) loadStep(ctx context.Context, t timeline.Timeline, execution his
 	s.key = fmt.Sprint(execution, s.From, s.State)
 	if old := v.past; old != nil && old.Step != nil && old.Step.key == s.key && old.Step.final {
 		s.Input, s.Result, s.Failure, s.final = old.Step.Input, old.Step.Result, old.Step.Failure, true
+		s.removed = old.Step.removed
 	} else if placeOf(t, s.Row) == s.From {
 		s.Err = s.read(ctx, v)
 		if err := v.stillShows(ctx, execution); err != nil {
@@ -73,6 +77,21 @@ func (v *visit) loadStep(ctx context.Context, t timeline.Timeline, execution his
 		}
 	}
 	return s, nil
+}
+
+// offerRewind asks whether the failed instance can go back to the step.
+func (s *chosenStep) offerRewind(ctx context.Context, v *visit) error {
+	if expired := s.Kind == timeline.Timer && s.State == timeline.Done; s.removed || s.Task == history.NoID || s.State != timeline.Failed && !expired {
+		return nil
+	}
+	p, err := v.client.Preview(ctx, v.id(), history.Change{Action: history.Rewind, Guard: &history.Guard{From: fmt.Sprint(s.Task)}})
+	if errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) || errors.Is(err, client.ErrNotSupported) { // the cluster is not upgraded yet
+		return nil
+	}
+	if p.Plan != nil && !slices.Contains(p.Plan.Objections, history.ObjectionFrom) {
+		s.Rewind = v.rewindDialog(v.id()).With("from", s.Task)
+	}
+	return err
 }
 
 var errOtherExecution = errors.New("the instance has just begun another execution; choose the step again")
@@ -120,7 +139,7 @@ func (s *chosenStep) readRemoved(rewound history.Event) error {
 			s.end(*removed.Outcome)
 		}
 	}
-	s.final = err == nil
+	s.final, s.removed = err == nil, true
 	return err
 }
 

@@ -18,6 +18,8 @@ type explanation struct {
 	Advice []why.Advice
 	// Remedy leads to the action that helps, if the console has one.
 	Remedy *link
+	// Plan has the steps that are not settled after a guarded rewind; nil if it waits for something else.
+	Plan *planTable
 }
 
 // phrase is a text, a link or a time.
@@ -38,6 +40,9 @@ func explain(ctx context.Context, v *visit) (*explanation, error) {
 		e.addCause(v, l.Cause, i == 0)
 	}
 	e.addDetails(v, last.Cause)
+	if last.Cause.Kind == history.WaitsForDecision && answer.Plan != nil {
+		e.Plan, e.Remedy = tableOf(v.rewindDialog(last.Instance), answer.Plan), nil
+	}
 	if answer.Cycle {
 		e.say(". This is a cycle: each one waits for the next")
 	}
@@ -169,6 +174,8 @@ func urgent(c history.Cause) bool {
 	switch c.Kind {
 	case history.WaitsForCode, history.WaitsForCapacity, history.WaitsForLeader, history.WaitsForResume:
 		return true
+	case history.WaitsForDecision:
+		return c.State != history.WorkHeld
 	}
 	return c.LastFailure != "" || c.State == history.ActivityUnbound || c.State == history.ActivityHeld || needsOperator(c)
 }
@@ -189,6 +196,8 @@ func remedy(v *visit, l why.Link) *link {
 		return &link{"See the workers", v.To("code")}
 	case c.Kind == history.WaitsForEvent:
 		return on("Raise “"+c.Target+"”", history.Raise, "event", c.Target)
+	case c.Kind == history.WaitsForDecision:
+		return on("Decide", history.Rewind)
 	case c.Kind == history.WaitsForQueue:
 		return remedyOfPlace(v, c)
 	case c.Kind == history.WaitsForResume:

@@ -192,7 +192,7 @@ func TestRepair(t *testing.T) {
 		for _, step := range []struct{ key, control, selector, text string }{
 			{kb.Tab, "Failed", "#list", id},
 			{down, id, "#failure", id + "-parcel"},
-			{kb.Tab, "Rewind…", "#runs-again", label.Name()},
+			{kb.Tab, "Rewind…", "#plan", label.Name()},
 		} {
 			b.looksRight()
 			b.enterOn(step.key, step.control)
@@ -200,7 +200,7 @@ func TestRepair(t *testing.T) {
 		}
 		b.looksRight()
 		stale := b.another(eval[string](b, "location.href"))
-		promised := eval[[]string](b, "[...document.querySelectorAll('#runs-again tbody tr')].map(row => row.cells[0].innerText + ' ' + row.cells[1].innerText)")
+		promised := eval[[]string](b, "[...document.querySelectorAll('#plan [data-plan=run][data-kind=activity]')].map(row => row.cells[1].innerText.replace(' in ', ' '))")
 		s.outside.breakOnly()
 		b.enterOn(kb.Tab, "Rewind")
 		b.sees("h1", id)

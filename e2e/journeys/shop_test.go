@@ -91,6 +91,7 @@ func bind(r *reprise.Registry) {
 	reprise.Bind(r, batch, runBatch)
 	bindQuotes(r)
 	bindChat(r)
+	bindCheckout(r)
 }
 
 func inTurn(o *reprise.Orchestration, input string, steps ...reprise.Activity[string, none]) error {

@@ -22,6 +22,8 @@ type Result struct {
 	Objections map[history.Objection]int64 `json:"objections,omitempty"`
 	// MayPark counts the others that have a step which may need a decision.
 	MayPark int64 `json:"mayPark,omitempty"`
+	// Unguarded counts the plans without a guard.
+	Unguarded int64 `json:"-"`
 	// Steps has up to [history.MaxPlannedSteps] groups: those that need a decision, that run, and that are kept, each
 	// with the largest first. MoreSteps counts the steps that are in none.
 	Steps     []Steps `json:"steps,omitempty"`
@@ -65,6 +67,9 @@ func (n *Result) add(preview history.Preview) {
 		n.Unused, n.Objections = slices.Clone(p.Unused), make(map[history.Objection]int64)
 	}
 	n.Unused = slices.DeleteFunc(n.Unused, func(d history.Decision) bool { return !slices.Contains(p.Unused, d) })
+	if !p.Guarded {
+		n.Unguarded++
+	}
 	for _, code := range p.Objections {
 		n.Objections[code]++
 	}

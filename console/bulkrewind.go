@@ -1,0 +1,73 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
+)
+
+// maxCheckedRewinds is how many plans a dialog sums up.
+const maxCheckedRewinds = 1000
+
+// decides reports whether a job only gives decisions to runs that were rewound already.
+func decides(action history.Action, f history.Filter) bool {
+	return action == history.Rewind && f.WaitsFor == history.WaitsForDecision.String()
+}
+
+// bulkVerb is [verb] for all instances that fit a filter.
+func bulkVerb(action history.Action, f history.Filter) string {
+	if decides(action, f) {
+		return "Decide"
+	}
+	return verb(action)
+}
+
+// showRewinds completes the dialog of a bulk rewind with the sum of the plans.
+func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, change history.Change, total int64) error {
+	n, err := bulkrewind.Count(ctx, v.client, f, change, maxCheckedRewinds)
+	if err != nil {
+		return err
+	}
+	t := newPlanTable(v)
+	p.Rewind.Table, p.Rewind.Decided, t.Summed, t.More = t, v.decided(n.Unused), true, n.MoreSteps
+	for _, g := range n.Steps {
+		t.add(planRow{PlannedStep: g.Step(), Count: g.Count, In: &link{string(g.Example), v.Of(g.Example)}})
+	}
+	p.sayIf(total > maxCheckedRewinds, "The numbers below are those of the newest %s.", number(n.Checked))
+	for _, d := range change.Guard.With().Decisions {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("“%s”: %s", d.Step, choiceTexts[d.Choice].effect))
+	}
+	if decides(change.Action, f) {
+		t.Urgent = len(p.Rewind.Decided) == 0
+		p.askForDecision()
+		return nil
+	}
+	p.sayIf(n.WithParent > 0, "The rewinds of their parents include %s of them.", number(n.WithParent))
+	p.sayIf(n.MayPark > 0, "%s may stop and need your decision.", count(n.MayPark, "instance"))
+	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
+		p.sayIf(o != history.ObjectionUndone, "Refused for %s: %s", count(n.Objections[o], "instance"), objectionText(o))
+	}
+	if change.Guard == nil && (n.Unguarded > 0 || total > maxCheckedRewinds) {
+		p.offerGuard(v)
+	}
+	if n.Undone > 0 || total > maxCheckedRewinds {
+		p.Consequences = append(p.Consequences, fmt.Sprintf("A saga has undone steps in %s of them. The rewind is refused for %s of these. %s",
+			number(n.Undone), number(n.Refused), p.offerUndone(v, change.Undone, true)))
+	}
+	p.sayIf(change.Undone.AllowsRepeats(), "Repeats are allowed, so a step that has had its effect may have it again.")
+	if n.NeedRepeats > 0 {
+		p.sayIf(n.Objected == 0, "A step might act twice in %s, so these are left out.", count(n.NeedRepeats, "instance"))
+		p.offerRepeats(v, change.Undone)
+	}
+	return nil
+}
+
+func (p *plan) sayIf(wanted bool, format string, args ...any) {
+	if wanted {
+		p.Consequences = append(p.Consequences, fmt.Sprintf(format, args...))
+	}
+}

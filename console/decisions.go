@@ -1,0 +1,73 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// option is a button that leads to another form of a rewind. Effect says what that does.
+type option struct {
+	link
+	Effect string
+}
+
+// choiceTexts are the buttons for decisions.
+var choiceTexts = map[history.Choice]struct{ button, effect string }{
+	history.RunAgain:    {"Let it run again", "It runs without waiting for later steps. If one of them has replaced it, both have their effect."},
+	history.KeepFailure: {"Keep the failure", "It does not run again, and the code gets its old failure."},
+	history.KeepResult:  {"Keep the result", "It does not act again. The code gets its old result, even for another input."},
+	history.Ignore:      {"Go on without it", "What it has done stays done. It acts a second time if the code asks for it with another input."},
+}
+
+// rewindGuard reads the guard of a rewind; nil if there is none. Each choice is a parameter with the names of steps.
+func (v *visit) rewindGuard() *history.Guard {
+	g := &history.Guard{From: v.Get("from")}
+	for _, c := range history.Choices() {
+		for _, step := range v.query[string(c)] {
+			g.Decisions = append(g.Decisions, history.Decision{Choice: c, Step: step})
+		}
+	}
+	if g.From == "" && len(g.Decisions) == 0 && v.Get("guarded") == "" {
+		return nil
+	}
+	return g
+}
+
+// withDecisions returns the URL of this dialog with other decisions. It stays guarded without any.
+func (v *visit) withDecisions(all []history.Decision) string {
+	query := maps.Clone(v.query)
+	for _, c := range history.Choices() {
+		query.Del(string(c))
+	}
+	for _, d := range all {
+		query.Add(string(d.Choice), d.Step)
+	}
+	return v.url(v.name, query, "guarded", "yes")
+}
+
+// rewindDialog returns the visit of the dialog that rewinds an instance, to make links with.
+func (v *visit) rewindDialog(id history.InstanceID) *visit {
+	return &visit{name: "act", query: url.Values{"hub": {v.Get("hub")}, "action": {string(history.Rewind)}, "id": {string(id)}}}
+}
+
+// decided is a decision that a dialog has collected. Its link takes it back.
+type decided struct {
+	link
+	Step   string
+	Unused bool
+}
+
+func (v *visit) decided(unused []history.Decision) (all []decided) {
+	g := v.rewindGuard().With()
+	if g.From != "" {
+		all = append(all, decided{Step: "Step " + g.From, link: link{"Rewind from here", v.With("from", "", "guarded", "yes")}})
+	}
+	for i, d := range g.Decisions {
+		text, others := choiceTexts[d.Choice], slices.Concat(g.Decisions[:i], g.Decisions[i+1:])
+		all = append(all, decided{link{text.button, v.withDecisions(others)}, d.Step, slices.Contains(unused, d)})
+	}
+	return all
+}

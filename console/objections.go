@@ -1,0 +1,49 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// objectionTexts say why a rewind is refused. The cluster's own sentences name the flags of the command.
+var objectionTexts = map[history.Objection]string{
+	history.ObjectionUndone:      "A saga has undone steps. Choose whether to redo or to keep them.",
+	history.ObjectionKeepOnly:    "A saga has undone steps, or may have, and this rewind cannot redo them. Restore their effects by hand, and keep them.",
+	history.ObjectionAtMostOnce:  "A step that must run at most once may have acted. Ask its service before you allow repeats.",
+	history.ObjectionUnanswered:  "An entity has not answered a call, and may still carry it out. Wait for that, or take the operation back before you allow repeats.",
+	history.ObjectionChildGone:   "A sub-orchestration was purged. It would start from the beginning, and repeat all that it has done.",
+	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
+	history.ObjectionStreams:     "Activities would write the items of their streams again.",
+	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",
+	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since. Restart it instead.",
+	history.ObjectionTooLarge:    "The rewind would have to keep too much of the history. Restart the run instead.",
+	history.ObjectionDisplaced:   "The run's queue would not take it back.",
+	history.ObjectionFrom:        "The run cannot go back to the chosen step. Choose one failed step or expired wait.",
+	history.ObjectionOldWorker:   "A Go worker of release 0.5 could not guard this rewind. Upgrade the workers first.",
+}
+
+// objectionText returns the code itself for an objection of a later release.
+func objectionText(o history.Objection) string { return cmp.Or(objectionTexts[o], sentence(string(o))) }
+
+// refusalOf says why the rewind of an instance is refused. The cluster's words stay where it gives no known code, and
+// where they name the run that has displaced this one.
+func refusalOf(p history.Preview) string {
+	if p.Plan == nil || len(p.Plan.Objections) == 0 || slices.Equal(p.Plan.Objections, []history.Objection{history.ObjectionDisplaced}) {
+		return p.Refusal
+	}
+	var all []string
+	for _, o := range p.Plan.Objections {
+		if objectionTexts[o] == "" {
+			return p.Refusal
+		}
+		all = append(all, objectionTexts[o])
+	}
+	if len(p.Undone) > 0 {
+		all = append(all, fmt.Sprintf("Undone: %s.", history.UndoneText(p.Undone)))
+	}
+	return strings.Join(all, " ")
+}

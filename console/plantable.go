@@ -1,0 +1,75 @@
+package console
+
+import (
+	"github.com/reprise-run/reprise/history"
+)
+
+// planTable shows the plan of a rewind, or the sum of several.
+type planTable struct {
+	Rows []planRow
+	More int64
+	// Summed is set for many instances. Urgent unfolds the decisions.
+	Summed, Urgent bool
+
+	dialog  *visit // to which the buttons lead
+	offered map[history.Decision]bool
+}
+
+type planRow struct {
+	history.PlannedStep
+	Count     int64  // in a sum
+	In        *link  // the sub-orchestration that has the step; in a sum, an example
+	From      string // the URL of the rewind from here
+	Decisions []option
+}
+
+func newPlanTable(dialog *visit) *planTable {
+	return &planTable{dialog: dialog, offered: map[history.Decision]bool{}}
+}
+
+// tableOf returns the table for the instance of a dialog.
+func tableOf(dialog *visit, plan *history.Plan) *planTable {
+	t := newPlanTable(dialog)
+	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0
+	for _, s := range plan.Steps {
+		r := planRow{PlannedStep: s}
+		if s.Instance != dialog.id() {
+			r.In = &link{string(s.Instance), dialog.Of(s.Instance)}
+		} else if there := plan.From != nil && *plan.From == s.Number && s.Fate != history.FateKeep; s.MayBeFrom && !there {
+			r.From = dialog.With("from", s.Number)
+		}
+		t.add(r)
+	}
+	return t
+}
+
+// add adds a row with its buttons. A decision is for all steps with a name, so only the first of them offers it.
+func (t *planTable) add(r planRow) {
+	guard := t.dialog.rewindGuard()
+	for _, c := range r.Choices {
+		d := history.Decision{Choice: c, Step: r.Name}
+		if text, known := choiceTexts[c]; known && !t.offered[d] && !guard.Has(c, r.Name) {
+			t.offered[d] = true
+			r.Decisions = append(r.Decisions, option{link{text.button, t.dialog.withDecisions(guard.With(d).Decisions)}, text.effect})
+		}
+	}
+	t.Rows = append(t.Rows, r)
+}
+
+// Tone returns the class for the colour and the shape of the step's fate.
+func (r planRow) Tone() string {
+	return map[history.StepFate]string{history.FateRun: "running", history.FateDecide: "warning"}[r.Fate]
+}
+
+// Shown returns one of the two inputs for people.
+func (r planRow) Shown(input history.Payload) string {
+	switch {
+	case len(input) == 0 && r.Excerpt:
+		return "(too large to show)"
+	case len(input) == 0:
+		return "(none)"
+	case r.Excerpt:
+		return "…" + payload(input) + "…"
+	}
+	return payload(input)
+}
