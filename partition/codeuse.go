@@ -40,7 +40,7 @@ func (s Sample) CodeInUse(r Reader) (uses []history.CodeUse, err error) {
 				u.NoEdition++
 			}
 			u.AtLeast = u.AtLeast || int64(most) < l.rows
-			if rec.IsParked() && rec.Parked.Cause != NoRoom {
+			if rec.Parked.waitsForCode() {
 				u.Parked++
 			}
 			return nil
@@ -53,7 +53,7 @@ func (s Sample) CodeInUse(r Reader) (uses []history.CodeUse, err error) {
 	groups, _, err := s.parked(r)
 	indexed := make(map[[2]string]int64)
 	for _, g := range groups {
-		if g.Cause == NoRoom || g.ids[0].IsEntity() {
+		if !g.waitsForCode() || g.ids[0].IsEntity() {
 			continue
 		}
 		u, key := use(g.Name, g.Version), [2]string{g.Name, g.Version}
@@ -62,4 +62,8 @@ func (s Sample) CodeInUse(r Reader) (uses []history.CodeUse, err error) {
 		u.Open, u.Parked = u.Open+unread, u.Parked+unread
 	}
 	return uses, err
+}
+
+func (p Parked) waitsForCode() bool {
+	return p.Cause != NotParked && p.Cause != NoRoom && p.Cause != NeedsDecision
 }

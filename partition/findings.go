@@ -32,7 +32,12 @@ type Findings struct {
 }
 
 // troubleKey is the same for the parts of a group.
-type troubleKey struct{ kind, title, name, version, recorded, decided, site string }
+type troubleKey struct{ kind, title, name, version, recorded, decided, site, cause string }
+
+// titleKey is the same for groups that differ only in their cause.
+func titleKey(t history.Trouble) troubleKey {
+	return troubleKey{t.Kind, t.Title, t.Name, t.Version, t.Recorded, t.Decided, t.Site, ""}
+}
 
 // NewFindings returns empty findings.
 func NewFindings() *Findings {
@@ -56,7 +61,8 @@ func (f *Findings) Add(other Findings) {
 
 // note adds instances to their group. The oldest part gives the example, so that it seldom changes.
 func (f *Findings) note(t history.Trouble) {
-	key := troubleKey{t.Kind, t.Title, t.Name, t.Version, t.Recorded, t.Decided, t.Site}
+	key := titleKey(t)
+	key.cause = causeOf(t)
 	i, known := f.places[key]
 	if !known {
 		f.places[key] = len(f.Troubles)
@@ -74,8 +80,7 @@ func (f *Findings) note(t history.Trouble) {
 
 // Overview concludes from the findings of all partitions.
 func (f *Findings) Overview() history.Overview {
-	o := history.Overview{ByStatus: f.ByStatus, Troubles: slices.Clone(f.Troubles), Waits: f.ordinaryWaits()}
-	SortTroubles(o.Troubles)
+	o := history.Overview{ByStatus: f.ByStatus, Troubles: byCause(f.Troubles), Waits: f.ordinaryWaits()}
 	var last []history.Trouble
 	if f.Unchecked > 0 || f.Partial {
 		last = append(last, history.Trouble{
@@ -93,7 +98,7 @@ func (f *Findings) Overview() history.Overview {
 }
 
 var worstFirst = []string{
-	history.TroubleMismatch, history.TroubleUnbound, history.TroubleStuck, history.TroubleCapacity, history.TroublePreflight, history.TroubleCanary,
+	history.TroubleMismatch, history.TroubleUnbound, history.TroubleStuck, history.TroubleDecision, history.TroubleCapacity, history.TroublePreflight, history.TroubleCanary,
 	history.TroubleActivity, history.TroubleLock, history.TroubleHeld, history.TroubleDropped, history.TroubleToCheck, history.TroubleFailed, history.TroubleSignal, history.TroubleSuspended, history.TroubleUnchecked,
 }
 
@@ -111,7 +116,7 @@ func (f *Findings) qualify(t *history.Trouble) {
 	case t.Kind == history.TroubleActivity || t.Kind == history.TroubleLock || t.Kind == history.TroubleHeld:
 		t.AtLeast = t.AtLeast || f.Unchecked > 0
 		t.Exact = !t.AtLeast && t.Count == f.Waits[t.Filter.WaitsFor]
-	case t.Filter.WaitsFor == history.WaitsForCode.String() && !t.Entities:
+	case t.Filter.WaitsFor == history.WaitsForCode.String() && !t.Entities, t.Kind == history.TroubleDecision:
 		selected := 0
 		for _, other := range f.Troubles {
 			if other.Filter.WaitsFor == t.Filter.WaitsFor && other.Name == t.Name && (t.Version == "" || other.Version == t.Version) {

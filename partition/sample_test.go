@@ -115,6 +115,8 @@ func TestFindingsAtTheirBounds(t *testing.T) {
 			c.add(2, "order", "", parkedFor(Unbound, ""))
 			c.add(1, "order", "2", parkedFor(Unbound, ""))
 		}, []string{"unbound order 2", "unbound order 1 exact"}},
+		{"a decision", func(c *crowd) { c.add(2, "order", "", parkedFor(NeedsDecision, "")) }, []string{"decision order 2 exact"}},
+		{"unread panics may differ", func(c *crowd) { c.add(9, "order", "", parkedFor(Panicked, "")) }, []string{"stuck order 8+", "stuck order 1+"}},
 		{"no room", func(c *crowd) { c.add(2, "order", "", parkedFor(NoRoom, "")) }, []string{"capacity  2 exact"}},
 		{"another task hub", func(c *crowd) {
 			c.hub = "other"
@@ -172,6 +174,35 @@ func TestCodeInUseAtItsBounds(t *testing.T) {
 	}
 	if err != nil || !slices.Equal(got, want) || c.read > 100 {
 		t.Errorf("got %+v from %d rows, %v; want %+v", got, c.read, err, want)
+	}
+}
+
+func TestADecisionIsNoWaitForCode(t *testing.T) {
+	c := newCrowd(t)
+	c.add(2, "order", "", parkedFor(NeedsDecision, ""))
+	if got, err := smallSample.CodeInUse(c); err != nil || len(got) != 1 || got[0].Open != 2 || got[0].Parked != 0 {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestGroupsByCause(t *testing.T) {
+	for want, details := range map[string][]string{
+		"[2  true]":                                               {"order 1", "order 2"},
+		"[2 bank # true 1 stock true]":                            {"stock", "bank 1", "bank 2"},
+		"[1 down false 1 bank is down true]":                      {"down", "bank is down"},
+		"[2  false 1 a true 1 b true 1 c true 1 d true 1 e true]": {"a", "b", "c", "d", "e", "f", "g"},
+	} {
+		found := NewFindings()
+		for _, text := range details {
+			found.Add(Findings{Troubles: []history.Trouble{{Kind: history.TroubleFailed, Detail: text, Count: 1, Exact: true}}})
+		}
+		var got []any
+		for _, g := range found.Overview().Troubles {
+			got = append(got, g.Count, g.Filter.Failure, g.Exact)
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("%q: got %v, want %s", details, got, want)
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 const (
 	// maxDetailBytes bounds the detail of a trouble.
 	maxDetailBytes = 1000
-	// maxFailureBytes bounds what is read to find the failures of examples, apart from the last one.
+	// maxFailureBytes bounds what is read to find the failures, apart from the last one.
 	maxFailureBytes = 1 << 20
 )
 
@@ -139,7 +139,7 @@ func (f *finder) findParked() error {
 			f.found.note(t)
 			return nil
 		})
-		if !mismatch {
+		if !mismatch && unread.Count > 0 {
 			f.found.note(unread)
 		}
 		return err
@@ -223,6 +223,9 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 		t.Kind, t.Title = history.TroubleStuck, code+" panics"
 	case CodecFailed:
 		t.Kind, t.Title = history.TroubleStuck, code+" waits for its codec"
+	case NeedsDecision:
+		t.Kind, t.Title = history.TroubleDecision, code+" needs a decision after its rewind"
+		t.Filter.WaitsFor = history.WaitsForDecision.String()
 	case NoRoom:
 		t.Kind, t.Title, t.Name = history.TroubleCapacity, "no room for the messages of orchestrations", ""
 		t.Filter, t.Exact = history.Filter{WaitsFor: history.WaitsForCapacity.String()}, !entities
@@ -238,17 +241,10 @@ func parkedTrouble(p Parked, entities bool) history.Trouble {
 	return t
 }
 
-// findStopped notes the lists of failed and of suspended orchestrations, each with its newest as the example.
+// findStopped notes failed and suspended orchestrations. Only those that it has read get a cause.
 func (f *finder) findStopped(lists []countedList) error {
 	failures := &meter{Reader: f.state}
 	return share(f.Records, lists, countedList.size, func(l countedList, most int) error {
-		ids, err := pick(f.state, l.prefix(f.Partition, 0), l.rows, most)
-		if err != nil {
-			return err
-		}
-		if len(ids) > 2 {
-			ids = append(ids[:1], ids[len(ids)-1])
-		}
 		status := l.Listing.Status()
 		t := history.Trouble{
 			Kind: history.TroubleFailed, Title: fmt.Sprintf("orchestrator %q has failed", l.Name), Name: l.Name,
@@ -257,28 +253,28 @@ func (f *finder) findStopped(lists []countedList) error {
 		if status == history.Suspended {
 			t.Kind, t.Title = history.TroubleSuspended, fmt.Sprintf("orchestrator %q is suspended", l.Name)
 		}
-		err = f.read(f.state, ids, func(a Address, rec *Record) error {
-			since, reason := rec.Completed, ""
+		enough := min(failures.bytes+maxFailureBytes/len(lists), maxFailureBytes)
+		err := f.readPicked(f.state, l.prefix(f.Partition, 0), l.rows, most, func(a Address, rec *Record) error {
+			one := t
+			one.Count, one.Example, one.Oldest = 1, a.ID, rec.Completed
 			if status == history.Suspended {
-				since, reason = rec.Suspended, rec.SuspendReason
-			}
-			if t.Example != "" {
-				if since.Before(t.Oldest) {
-					t.Oldest = since
+				one.Oldest, one.Detail = rec.Suspended, detail(rec.SuspendReason)
+			} else if failures.bytes < enough {
+				failure, err := ReadFailure(failures, a, rec)
+				if err != nil {
+					return err
 				}
-				return nil
+				if failure != nil {
+					one.Detail = detail(failure.Text())
+				}
 			}
-			t.Example, t.Oldest, t.Detail = a.ID, since, detail(reason)
-			if failures.bytes >= maxFailureBytes {
-				return nil
-			}
-			failure, err := ReadFailure(failures, a, rec)
-			if failure != nil {
-				t.Detail = detail(failure.Text())
-			}
-			return err
+			t.Count--
+			f.found.note(one)
+			return nil
 		})
-		f.found.note(t)
+		if t.Count > 0 {
+			f.found.note(t)
+		}
 		return err
 	})
 }

@@ -169,10 +169,13 @@ func otherWaits(t trail, facts map[history.InstanceID]Facts) (all []string) {
 		if l.Others == 0 || stopsCode(l.Cause) || l.Instance.IsEntity() {
 			continue
 		}
-		var first, further []string
+		var first, further, updates []string
+		others := l.Others
 		kinds := map[history.WaitKind]bool{l.Cause.Kind: true}
 		for _, c := range facts[l.Instance].Causes {
 			switch {
+			case c.Kind == history.WaitsForUpdate && l.Cause.Kind != c.Kind:
+				updates, others = append(updates, c.String()), others-max(c.More, 1)
 			case c.More > 0 || sameWait(Link{Instance: l.Instance, Cause: c}, l):
 			case kinds[c.Kind]:
 				further = append(further, c.String())
@@ -182,10 +185,15 @@ func otherWaits(t trail, facts map[history.InstanceID]Facts) (all []string) {
 		}
 		named := slices.Concat(first, further)
 		named = named[:min(len(named), max(len(first), maxOtherWaits))]
-		if more := l.Others - int64(len(named)); more > 0 {
+		if more := others - int64(len(named)); more > 0 {
 			named = append(named, fmt.Sprintf("%d more", more))
 		}
-		all = append(all, fmt.Sprintf("%s also waits for: %s.", l.Instance, strings.Join(named, "; ")))
+		if len(named) > 0 {
+			all = append(all, fmt.Sprintf("%s also waits for: %s.", l.Instance, strings.Join(named, "; ")))
+		}
+		if len(updates) > 0 {
+			all = append(all, fmt.Sprintf("Meanwhile, %s accepts: %s.", l.Instance, strings.Join(updates, "; ")))
+		}
 	}
 	return all
 }
@@ -264,11 +272,11 @@ func details(c history.Cause, f Facts) (all []string) {
 		}
 		switch {
 		case c.Lost && c.LastFailure == "" && (c.OnWorker || c.OnGoWorker):
-			all = append(all, "An earlier run was lost with a worker, a node or a leader. It may have had its effect, and does not count as an attempt.")
+			all = append(all, "An earlier run was lost with a worker, a node or a leader, or had no clear outcome before a rewind. It may have had its effect, and does not count as an attempt.")
 		case c.Lost && c.LastFailure == "":
-			all = append(all, "An earlier run was lost with a node or a leader. It may have had its effect, and does not count as an attempt.")
-		case c.Lost:
-			all = append(all, "An earlier attempt was lost with its "+host(c)+" or ran out of time, so it may have had its effect.")
+			all = append(all, "An earlier run was lost with a node or a leader, or had no clear outcome before a rewind. It may have had its effect, and does not count as an attempt.")
+		case c.Lost: // by a panic, a timeout or a crash; the row does not say which
+			all = append(all, "An earlier attempt has no clear outcome, so it may have had its effect.")
 		}
 		all = append(all, fmt.Sprintf("Attempt %d %s.", c.Attempt, attempt(c)))
 		if c.Overdue > 0 {

@@ -236,6 +236,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "An orchestrator on {{ $labels.instance }} loops, blocks, panics, waits for its codec, or decides what cannot be stored."}
+      - alert: RepriseRewindNeedsDecision
+        expr: sum without (partition, reason) (reprise_instances_parked{reason="decision"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} rewound runs on {{ $labels.instance }} need a decision."}
       - alert: RepriseActivityDoesNotEnd
         expr: reprise_activities_abandoned > 0
         for: 30m

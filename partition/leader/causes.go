@@ -30,7 +30,6 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 	rd.addHeldWrites(&cs)
 	cs.addBackOffs(rec.Retries)
 	cs.addNamed(history.WaitsForEvent, rec.Awaits)
-	cs.addNamed(history.WaitsForUpdate, rec.Updates)
 	if rec.StartArmed {
 		cs.add(history.Cause{Kind: history.WaitsForTimer, Until: rec.ScheduledStart})
 	}
@@ -70,6 +69,7 @@ func (rd *readers) addCauses(s partition.Reader, addr partition.Address, rec *pa
 		cs.err = partition.DescribeLimits(s, addr, rec, cs.all)
 	}
 	rd.addQueue(&cs, rec)
+	cs.addNamed(history.WaitsForUpdate, rec.Updates) // last: lists show the first cause, and a handler holds nothing up
 	in.Causes = cs.all
 	for _, c := range cs.all {
 		in.Waiting = append(in.Waiting, c.String())

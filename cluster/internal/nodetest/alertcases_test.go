@@ -164,6 +164,7 @@ var gaugeAlerts = []struct {
 	{"RepriseCodeIsStuck", "reprise_episodes_stuck", 5},
 	{"RepriseCodeIsStuck", parkedFor("stuck"), 5},
 	{"RepriseCodeIsStuck", parkedFor("unrecordable"), 5},
+	{"RepriseRewindNeedsDecision", parkedFor("decision"), 15},
 	{"RepriseActivityDoesNotEnd", "reprise_activities_abandoned", 30},
 	{"RepriseIssuerIsDown", "reprise_issuers_down", 15},
 	{"RepriseFilesAreStale", "reprise_stale_files", 5},

@@ -189,8 +189,9 @@ func briefCause(in client.Instance) string {
 	case len(in.Causes) > 0 && reason.Code(in.Causes[0].Code) == reason.UnknownName: // it offers a similar name
 		return cli.Shown([]byte(in.Causes[0].Reason))
 	case len(in.Waiting) > 0:
-		text := cli.Shown([]byte("waits for " + in.Waiting[0]))
-		if more := len(in.Waiting) - 1; more > 0 {
+		waits, _ := waitsOf(in)
+		text := cli.Shown([]byte("waits for " + waits[0]))
+		if more := len(waits) - 1; more > 0 {
 			text += fmt.Sprintf(", and %d more", more)
 		}
 		return text

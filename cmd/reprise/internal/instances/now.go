@@ -104,16 +104,23 @@ func overviewText(o history.Overview) string {
 	if o.MoreTroubles > 0 {
 		cli.Printf(&text, "Groups that are not shown: %d\n", o.MoreTroubles)
 	}
-	var statuses, waits []string
+	var statuses, waits, updates []string
 	for _, status := range slices.Sorted(maps.Keys(o.ByStatus)) {
 		statuses = append(statuses, fmt.Sprintf("%d %s", o.ByStatus[status], strings.ToLower(status)))
 	}
 	cli.Printf(&text, "Orchestrations: %s\n", cmp.Or(strings.Join(statuses, ", "), "none"))
 	for _, w := range o.Waits {
-		waits = append(waits, fmt.Sprintf("%d for %s", w.Count, w.WaitsFor))
+		if w.OnlyAccepted() {
+			updates = append(updates, fmt.Sprintf("%d × %s", w.Count, w.WaitsFor))
+		} else {
+			waits = append(waits, fmt.Sprintf("%d for %s", w.Count, w.WaitsFor))
+		}
 	}
 	if len(waits) > 0 {
 		cli.Printf(&text, "Waiting: %s\n", strings.Join(waits, ", "))
+	}
+	if len(updates) > 0 {
+		cli.Printf(&text, "Accepting: %s\n", strings.Join(updates, ", "))
 	}
 	return text.String()
 }

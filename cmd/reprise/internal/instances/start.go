@@ -226,5 +226,6 @@ func stillWaiting(ctx context.Context, c *client.Client, id history.InstanceID, 
 	if statusErr != nil || len(in.Waiting) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; it waits for %s", err, strings.Join(in.Waiting, ", and for "))
+	waits, _ := waitsOf(in)
+	return fmt.Errorf("%w; it waits for %s", err, strings.Join(waits, ", and for "))
 }

@@ -184,8 +184,12 @@ func printStatus(p *cli.Program, in client.Instance, streams ...eventjson.Stream
 		row("Parked", "%s", in.Parked)
 	}
 	reason, _, _ := strings.Cut(in.Parked, "\n")
-	for _, waiting := range in.Waiting {
+	waits, accepts := waitsOf(in)
+	for _, waiting := range waits {
 		row("Waits for", "%s", strings.TrimSuffix(waiting, ": "+reason)) // the row above says it
+	}
+	for _, update := range accepts {
+		row("Accepts", "%s", update)
 	}
 	for _, u := range in.Untaken {
 		row("Not taken", "%s", u)

@@ -68,8 +68,9 @@ func changeLine(in client.Instance) string {
 	if !in.CancelRequested.IsZero() {
 		add("", "cancel requested"+cli.Because(in.CancelReason))
 	}
-	if n := len(in.Waiting); n > 0 {
-		waits := strings.Join(in.Waiting[:min(n, maxWaits)], ", and for ")
+	all, _ := waitsOf(in)
+	if n := len(all); n > 0 {
+		waits := strings.Join(all[:min(n, maxWaits)], ", and for ")
 		if more := n - maxWaits; more > 0 {
 			waits += fmt.Sprintf(", and for %d more", more)
 		}
