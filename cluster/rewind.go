@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
-	"github.com/reprise-run/reprise/why"
 )
 
 // Rewind lets an instance that has failed run on from before its failure. It returns when that is
@@ -176,19 +175,4 @@ func (n *Node) missingNotes(ctx context.Context, ref leader.InstanceRef) (notes 
 		return nil, false, fmt.Errorf("replay %q to find undone steps: %w", ref.ID, err)
 	}
 	return notes, true, nil
-}
-
-// noteRewindObstacles adds to the facts of a failed instance why a plain rewind would be refused. If that cannot be
-// found out soon, there are no obstacles: the rewind checks for itself.
-func (n *Node) noteRewindObstacles(ctx context.Context, ref leader.InstanceRef, f *why.Facts) {
-	if !n.layouts.AtLevel(layout.EffectsLevel) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
-	defer cancel()
-	if plan, err := n.planRewind(ctx, ref, history.KeepUndone, nil); err == nil {
-		f.Undone, f.Displaced, f.MissingChild = plan.Undone, plan.Displaced, plan.MissingChild
-		f.Dated, f.Handled, f.Unrepeatable = plan.Refused.Dated, plan.Refused.Handled, plan.Refused.Unrepeatable
-		f.NeedsRepeats = plan.Refused.NeedsRepeats
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/reprise-run/reprise/cluster/internal/route"
@@ -34,9 +35,7 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		facts.CodecWait = func(c history.Cause, w *history.Worker) string {
 			return n.codecWait(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c, w)
 		}
-		if id == ref.ID && facts.Status == history.Failed {
-			n.noteRewindObstacles(ctx, ref, &facts)
-		}
+		facts.Preview = n.rewindPreviews(ctx, ref.Hub)
 		facts.WorkerOf = func(c history.Cause) *history.Worker {
 			return n.workerOf(ctx, leader.InstanceRef{Hub: ref.Hub, ID: id}, c)
 		}
@@ -45,6 +44,20 @@ func (n *Node) Why(ctx context.Context, ref leader.InstanceRef) (why.Answer, err
 		}
 		return facts, err
 	})
+}
+
+// rewindPreviews implements [why.Facts].Preview. All calls share one time limit.
+func (n *Node) rewindPreviews(ctx context.Context, hub history.TaskHub) func(history.InstanceID, history.Change) (history.Preview, error) {
+	deadline := sync.OnceValue(func() time.Time { return time.Now().Add(failoverPatience) })
+	return func(id history.InstanceID, c history.Change) (history.Preview, error) {
+		ctx, cancel := context.WithDeadline(ctx, deadline())
+		defer cancel()
+		p, err := n.Preview(ctx, leader.InstanceRef{Hub: hub, ID: id}, c)
+		if errors.Is(err, ErrNeedsUpgrade) || errors.Is(err, leader.ErrNotFound) {
+			return history.Preview{Refusal: err.Error()}, nil
+		}
+		return p, err
+	}
 }
 
 // facts asks the leader of an instance.

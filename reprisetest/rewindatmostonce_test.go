@@ -87,7 +87,7 @@ func TestRewindRepeatsNoActivityThatRunsAtMostOnce(t *testing.T) {
 						if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), `"pay" is to run at most once`) {
 							t.Fatalf("got %v, want a refusal", err)
 						}
-						if why, err := c.Why(ctx, "order"); err != nil || !strings.Contains(fmt.Sprint(why.Sentences), `repeat "pay"`) {
+						if why, err := c.Why(ctx, "order"); err != nil || !strings.Contains(why.String(), "at most once") || !strings.Contains(fmt.Sprint(why.Plan), "pay") {
 							t.Errorf("why says %v, %v", why, err)
 						}
 						repeats := history.Undone("").AllowRepeats()

@@ -152,7 +152,7 @@ func TestObjectionOfAChildRefusesTheRewindOfItsParent(t *testing.T) {
 				w.fails(kioskOuter, "")
 				repaired.Store(true)
 				w.refused(w.rewind(""), refusal)
-				if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(fmt.Sprint(why.Sentences), "rewind is refused") {
+				if why, err := w.Client().Why(t.Context(), "order"); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "rewind order --guarded") {
 					t.Errorf("why says %v, %v", why, err)
 				}
 				time.Sleep(time.Minute) // of simulated time, until the entity has answered

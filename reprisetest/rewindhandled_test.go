@@ -171,7 +171,7 @@ func TestRewindIsRefusedIfTheCodeMayHaveReplacedAFailedStep(t *testing.T) {
 					if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), fmt.Sprintf("%q would run again", c.refused)) {
 						t.Fatalf("got %v, want a refusal", err)
 					}
-					if why, err := node.Why(ctx, "order"); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "--allow-repeats") {
+					if why, err := node.Why(ctx, "order"); err != nil || !strings.Contains(fmt.Sprint(why.Advice), "rewind order --guarded]") {
 						t.Errorf("why says %v, %v", why, err)
 					}
 					plan, err := node.Preview(ctx, "order", client.Change{Action: history.Rewind, Undone: history.Undone("").AllowRepeats()})

@@ -166,8 +166,7 @@ func TestTheAdviceForALaterTimePaysOnce(t *testing.T) {
 		w.breaks()
 		w.refused(w.rewind(""), "their recorded input")
 		a, err := w.Client().Why(t.Context(), "order")
-		if advice := fmt.Sprint(a.Advice); err != nil || !strings.Contains(a.String(), "rewind is refused") ||
-			!strings.Contains(advice, "its recorded input") || strings.Contains(advice, "reprise rewind order]") {
+		if advice := fmt.Sprint(a.Advice); err != nil || !strings.Contains(advice, "rewind order --guarded]") || strings.Contains(advice, "reprise rewind order]") {
 			t.Errorf("why: %s %s, %v", a.String(), advice, err)
 		}
 		if err := w.Client().Resolve(t.Context(), "order", 0, nil); err == nil {

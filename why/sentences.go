@@ -16,54 +16,7 @@ func atRest(a advisor, f Facts) Answer {
 	case a.id.IsEntity():
 		return Answer{Sentences: []string{fmt.Sprintf("%s has nothing to do, and is not locked.", a.id)}}
 	case f.Status == history.Failed && f.Failure != nil:
-		examine := Advice{"Write a test that fails in the same way", a.about("repro")}
-		if f.OnWorker { // repro needs Go code
-			examine = Advice{"See which steps led to the failure", a.about("history")}
-		}
-		if f.Displaced {
-			return Answer{
-				Sentences: append(failed(a.id, f.Failure), "A newer run has taken its place in its queue, so it cannot be rewound."),
-				Advice:    []Advice{examine, {"If you still need it, start it again as the newest run. That may cancel another run of its key", a.about("restart")}},
-			}
-		}
-		if f.OnWorker && f.Failure.IsSDKMismatch() {
-			return a.onFailedMismatch(f.Failure)
-		}
-		repair := "When the cause is repaired, run the failed steps again"
-		if hasFullStream(f.Failure) { // a restart would make room, but it repeats the steps that are in force
-			repair = "Deploy code that adds nothing more to that stream. Then rewind"
-		}
-		if hasInvalidMessage(f.Failure) {
-			repair = "Deploy code that declares the event or update with SkipInvalid. Then rewind, and send valid data"
-		}
-		if len(f.Undone) > 0 {
-			return a.onUndone(f, examine, repair)
-		}
-		if len(f.Unrepeatable) > 0 {
-			return a.onUnrepeatable(f, examine, repair)
-		}
-		if f.MissingChild != "" {
-			return a.onMissingChild(f, examine, repair)
-		}
-		if len(f.Dated) > 0 {
-			return a.onDated(f, examine, repair)
-		}
-		if len(f.Handled) > 0 {
-			return a.onHandled(f, examine, repair)
-		}
-		if f.NeedsRepeats {
-			return Answer{
-				Sentences: append(failed(a.id, f.Failure), "A plain rewind is refused: it might repeat work."),
-				Advice:    []Advice{examine, {repair + ". See first why the rewind is refused, and what to do", a.command("rewind", []string{string(a.id)}, "--dry-run")}},
-			}
-		}
-		return Answer{
-			Sentences: failed(a.id, f.Failure),
-			Advice: []Advice{
-				examine,
-				{repair, a.about("rewind")},
-			},
-		}
+		return a.onFailed(f)
 	}
 	ended := fmt.Sprintf("%s has ended: %v.", a.id, f.Status)
 	if f.Status == history.Canceled && f.Failure != nil {

@@ -14,6 +14,7 @@ const (
 	explored   urgency = iota // another trail has the explanation
 	listening                 // an update: code often handles them while it waits for something else
 	sleeping                  // a timer: it is often the time limit of something else
+	holding                   // a rewound run holds work and timers back, until its running steps have ended
 	moving                    // work is being done
 	outside                   // somebody outside the cluster must act
 	unexplored                // the walk has read too many instances to find out
@@ -37,6 +38,11 @@ func urgencyOf(c history.Cause) urgency {
 		return urgencyOfActivity(c)
 	case history.WaitsForQueue:
 		return urgencyOfPlace(c)
+	case history.WaitsForDecision:
+		if c.State == history.WorkHeld {
+			return holding
+		}
+		return blocked
 	case history.WaitsForTurn:
 		if c.NeedsPerson {
 			return blocked
@@ -89,6 +95,8 @@ func stopsCode(c history.Cause) bool {
 	switch c.Kind {
 	case history.WaitsForResume, history.WaitsForCode, history.WaitsForCapacity, history.WaitsForUnlock:
 		return true
+	case history.WaitsForDecision:
+		return c.State != history.WorkHeld
 	}
 	return c.Kind == history.WaitsForTurn && !c.Began.IsZero()
 }

@@ -125,17 +125,6 @@ func (a advisor) onWorker(c history.Cause, f Facts) []Advice {
 	return nil
 }
 
-// onFailedMismatch is the answer for an orchestration that an SDK has failed, because its code has changed.
-func (a advisor) onFailedMismatch(failure *history.Failure) Answer {
-	return Answer{
-		Sentences: append(failed(a.id, failure), "The code of its worker did not fit its history. A rollback alone does not bring it back."),
-		Advice: []Advice{
-			{"Deploy the release that started it on all workers. Then rewind it", a.about("rewind")},
-			{"From now on, let such instances wait for the rollback instead", a.command("hub set", nil, "--park-nondeterministic")},
-		},
-	}
-}
-
 func (a advisor) findAndRaise() Advice {
 	return Advice{"Find the name of the event in its code. Raise it, if it should have come by now", a.command("raise", []string{string(a.id), "EVENT"}, "--data", "JSON")}
 }

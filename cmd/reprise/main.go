@@ -181,5 +181,6 @@ Exit codes:
   5    refused, for example because the ID is in use or the input is too large
   6    --timeout passed
   7    the disk, the data directory or the backup is not usable, or the node was removed
+  8    rewind: the orchestration was rewound, and needs a decision
   130  interrupted
 `

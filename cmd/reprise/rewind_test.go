@@ -18,6 +18,11 @@ func (b *backend) Rewind(_ context.Context, r leader.RewindRequest) error {
 	return err
 }
 
+// Preview has no plan, as that of release 0.5.
+func (*backend) Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error) {
+	return history.Preview{}, nil
+}
+
 func TestRewind(t *testing.T) {
 	serve(t)
 	for _, c := range []struct {
@@ -30,6 +35,10 @@ func TestRewind(t *testing.T) {
 		{"rewind failed --undone keep", 0, ""},
 		{"rewind failed --undone again", 2, "use redo or keep"},
 		{"rewind none", 3, "no such instance"},
+		{"rewind failed --from=", 2, "--from is empty"},
+		{"rewind failed --ignore=", 2, "needs the name"},
+		{"rewind failed --ignore a --keep-result a", 2, "contradict"},
+		{"rewind failed --observe -1s", 2, "negative"},
 		{"rewind", 2, "ID | "},
 	} {
 		got := try(t, "", strings.Fields(c.args)...)

@@ -48,9 +48,11 @@ func restaurant(divide func(bill, guests int) int) *reprise.Registry {
 func carelessly(bill, guests int) int { return bill / guests }
 
 // openRestaurant starts a real node, and returns its address.
-func openRestaurant(t *testing.T) string {
+func openRestaurant(t *testing.T) string { return openNode(t, restaurant(carelessly)) }
+
+func openNode(t *testing.T, r *reprise.Registry) string {
 	config := cluster.Config{Name: "n", DataDir: t.TempDir(), APIAddr: "127.0.0.1:0", Partitions: 1, Logger: slog.New(slog.DiscardHandler)}
-	n, err := embedded.Start(t.Context(), config, restaurant(carelessly))
+	n, err := embedded.Start(t.Context(), config, r)
 	if err != nil {
 		t.Fatal(err)
 	}

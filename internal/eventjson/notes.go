@@ -21,6 +21,9 @@ func FieldsOf(e history.Event) map[string]any {
 	if note.Undone != "" {
 		fields["undone"] = note.Undone
 	}
+	if note.Guard != nil {
+		fields["guard"] = note.Guard
+	}
 	var removed []map[string]any
 	for _, s := range note.Removed {
 		for i, e := range s.Events() {

@@ -44,12 +44,6 @@ type RewindPlan struct {
 	Found *leader.RewindFindings
 	// Reached are the instances below it that are rewound, too.
 	Reached []history.InstanceID
-	// Displaced is set if the refusal is that of the queue.
-	Displaced bool
-	// Refused is the forecast of the instance whose steps cause the refusal.
-	Refused partition.RewindForecast
-	// MissingChild is set if the refusal is that this child would start anew.
-	MissingChild history.InstanceID
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches, also after the first objection.
@@ -105,13 +99,12 @@ type rewoundTree struct {
 	firstRefusal             string
 }
 
-// refuse adds objections to the whole rewind. It reports whether they are the first, whose text is shown.
-func (t *rewoundTree) refuse(text string, codes ...history.Objection) (first bool) {
+// refuse adds objections to the whole rewind. The text of the first is shown.
+func (t *rewoundTree) refuse(text string, codes ...history.Objection) {
 	t.plan.object(codes...)
-	if first = t.out.Refusal == ""; first {
+	if t.out.Refusal == "" {
 		t.out.Refusal, t.out.Found.Refusal = Sentences(text), strings.TrimPrefix(text, notRewindable)
 	}
-	return first
 }
 
 var notRewindable = leader.ErrNotRewindable.Error() + ": "
@@ -126,7 +119,8 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 		return err
 	}
 	if displaced != "" {
-		t.out.Undone, t.out.Displaced = nil, t.refuse(displaced, history.ObjectionDisplaced) // no choice helps
+		t.out.Undone = nil // no choice helps
+		t.refuse(displaced, history.ObjectionDisplaced)
 	} else if f.Instance.Parent != nil && f.Instance.Status == history.Failed && t.choice.Choice() != history.KeepUndone {
 		above, clause, err := t.from.UndoneAbove(ctx, f.Instance)
 		if err != nil {
@@ -138,8 +132,8 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 		}
 		t.unchecked = t.unchecked || clause != ""
 	}
-	if f.Obstacle != "" && t.refuse(f.Obstacle) {
-		t.out.Refused = f.Rewind
+	if f.Obstacle != "" {
+		t.refuse(f.Obstacle)
 	}
 	t.addRewound(f, false)
 	return nil
@@ -181,10 +175,8 @@ func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) 
 	switch f, err := t.from.Forecast(ctx, req); {
 	case errors.Is(err, leader.ErrNotFound) && req.Child.MustExist && !t.choice.AllowsRepeats():
 		t.plan.correct(id, history.FateDecide, history.ReasonChildGone)
-		if t.refuse(fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
-			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionChildGone) {
-			t.out.MissingChild = id
-		}
+		t.refuse(fmt.Sprintf("its sub-orchestration %q does not exist, so it would start from the beginning, and repeat "+
+			"whatever it has done; add --allow-repeats if that does no harm", id), history.ObjectionChildGone)
 	case errors.Is(err, leader.ErrNotFound):
 		t.purged++
 		t.plan.correct(id, history.FateRun, history.ReasonNewKey)
@@ -216,9 +208,7 @@ func (t *rewoundTree) addFailedChild(ctx context.Context, req leader.ForecastReq
 	case err != nil:
 		return err
 	case whole.Obstacle != "" && (len(whole.Rewind.Undone) > 0 || displaced == "" && slices.ContainsFunc(codes, history.Objection.Overrulable)):
-		if t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...) {
-			t.out.Refused = f.Rewind
-		}
+		t.refuse(fmt.Sprintf("in its sub-orchestration %q, %s", id, strings.TrimPrefix(whole.Obstacle, notRewindable)), codes...)
 		f = whole
 	case t.choice.Choice() == history.RedoUndone && len(whole.Rewind.Undone) > len(f.Rewind.Undone):
 		t.refuse(fmt.Sprintf("an earlier release has undone steps of its sub-orchestration %q; rewind that one first", id), history.ObjectionKeepOnly)

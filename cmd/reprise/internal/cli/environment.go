@@ -20,7 +20,9 @@ var (
 	SharedFlags     = []string{"tls-ca", "tls-cert", "tls-key", "payload-key", "zone"}
 	confirmingFlags = []string{"yes", "force"}
 	// These change what a command does to instances, unseen on its command line.
-	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others"}
+	weightyFlags = []string{"version", "dry-run", "recursive", "replace", "again", "ignore-code", "inherit", "others", "guarded"}
+	// These name the steps of one rewind. REPRISE_FROM may be meant for another command.
+	stepFlags = []string{"from", "run-again", "keep-failure", "keep-result", "ignore"}
 	// Without these, a change may reach other instances, or more.
 	limitingFlags = []string{"address", "dry-run", "tag", "task-hub", "top-level", "where"}
 	// Without these, secrets are stored as plain text.
@@ -47,7 +49,8 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 		case name == "encrypt-to" && flags.Lookup("archive") != nil: // it is for backups, and would replace the keys of an archive
 			Printf(notes, "reprise: %s has no effect on archives; put --encrypt-to on the command line\n", s.Name)
 		case name == "data" && flags.Lookup("raise") != nil && !flags.Changed("raise"): // a plain start has no event
-		case name == "expect", name == "raise", name == "message-id": // the last would make all messages one
+		case name == "expect", name == "raise", name == "message-id", // the last would make all messages one
+			slices.Contains(stepFlags, name) && flags.Lookup("guarded") != nil:
 			Printf(notes, "reprise: %s has no effect; put --%s on the command line\n", s.Name, name)
 		case slices.Contains(AmbiguousFlags, name) && nodeVariable() != "":
 			errs = append(errs, Usage("environment variable %s=%s would act as --%s of this command, but %s is set too, so it may describe the node\n"+

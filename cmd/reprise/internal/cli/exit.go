@@ -23,6 +23,7 @@ const (
 	ExitRefused     = 5
 	ExitTimeout     = 6
 	ExitStore       = 7
+	ExitDecision    = 8   // a rewound orchestration is parked
 	ExitInterrupted = 130 // by a signal
 )
 
@@ -45,6 +46,7 @@ func ExitCode(err error) int {
 		code int
 	}{
 		{context.Canceled, ExitInterrupted},
+		{ErrNeedsDecision, ExitDecision},
 		{client.ErrNotFound, ExitNotFound},
 		{client.ErrReplyGone, ExitNotFound},
 		{client.ErrNoNode, ExitNotFound},
@@ -87,6 +89,9 @@ type AnswerError struct{ Text string }
 func (e *AnswerError) Error() string { return e.Text }
 
 func (e *AnswerError) Unwrap() error { return client.ErrRefused }
+
+// ErrNeedsDecision: a rewind is committed, and the run has parked.
+var ErrNeedsDecision = errors.New("needs a decision")
 
 // ErrNotSafe: stopping the node now would do harm.
 var ErrNotSafe = errors.New("the node must not stop now")

@@ -13,7 +13,12 @@ import (
 
 // Hint returns a command for the cluster and the task hub of a client, which a person can paste into a shell.
 func (p *Program) Hint(c *client.Client, command string, args ...string) string {
-	flags := slices.Clone(p.Connection)
+	return p.HintWith(c, command, args, nil)
+}
+
+// HintWith is [Program.Hint] for a command with flags.
+func (p *Program) HintWith(c *client.Client, command string, args, flags []string) string {
+	flags = slices.Concat(flags, p.Connection)
 	if hub := c.TaskHubName(); hub != history.DefaultTaskHub {
 		flags = append(flags, "--task-hub", string(hub))
 	}

@@ -45,6 +45,7 @@ them, and the other does not learn of that. With reprise.Recommended, each fork 
 	cmd.Flags().StringVar(&as, "id", "", "`ID` of the fork (default: a random one)")
 	undoneFlag(cmd, &undone)
 	repeats := cmd.Flags().Bool("allow-repeats", false, "accept that the fork may repeat or undo steps of the original")
+	dryRun := cmd.Flags().Bool("dry-run", false, "only show what the fork would do with each step")
 	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
 		if event < 1 {
 			return cli.Usage("want --event N, from 1; \"%s\" shows the position of each event", p.Hint(c, "history", args[0]))
@@ -60,7 +61,15 @@ them, and the other does not learn of that. With reprise.Recommended, each fork 
 		if *repeats {
 			undone = undone.AllowRepeats()
 		}
-		fork, err := c.ForkWith(ctx, history.InstanceID(args[0]), event, client.ForkOptions{ID: history.InstanceID(as), Undone: undone})
+		id, options := history.InstanceID(args[0]), client.ForkOptions{ID: history.InstanceID(as), Undone: undone}
+		if *dryRun {
+			preview, err := c.PreviewFork(ctx, id, event, options)
+			if err != nil {
+				return err
+			}
+			return showPreview(p, &t, preview)
+		}
+		fork, err := c.ForkWith(ctx, id, event, options)
 		if errors.Is(err, client.ErrExists) {
 			return fmt.Errorf("%w: %q; choose another --id", err, as)
 		}

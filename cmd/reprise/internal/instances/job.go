@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/shell"
 )
 
 // JobCommand returns "reprise job".
@@ -98,6 +100,10 @@ type jobJSON struct {
 	Failed    int64     `json:"failed"`
 	Failures  []string  `json:"failures,omitempty"`
 	Error     string    `json:"error,omitempty"`
+
+	Undone history.Undone                       `json:"undone,omitempty"`
+	Guard  *history.Guard                       `json:"guard,omitempty"`
+	Plans  map[history.InstanceID]*history.Plan `json:"plans,omitempty"`
 }
 
 func jobJSONOf(j client.Job) jobJSON {
@@ -106,6 +112,7 @@ func jobJSONOf(j client.Job) jobJSON {
 		Filter: filterText(j.Filter), Reason: j.Reason, Caller: j.Caller,
 		Status: j.Status.String(), Created: j.Created, Completed: j.Completed,
 		Matched: j.Matched, Done: j.Done, Skipped: j.Skipped, Failed: j.Failed, Failures: j.Failures, Error: j.Error,
+		Undone: j.Undone, Guard: j.Guard, Plans: j.Plans,
 	}
 }
 
@@ -123,6 +130,9 @@ func printJob(p *cli.Program, j client.Job) error {
 	if j.NewIDs {
 		action += " under new IDs"
 	}
+	if j.Guard != nil {
+		action += " " + shell.Join(rewindways.Flags(client.Change{Undone: j.Undone, Guard: j.Guard}))
+	}
 	row("Job", j.ID)
 	row("Action", action)
 	row("Filter", filterText(j.Filter))
@@ -138,7 +148,7 @@ func printJob(p *cli.Program, j client.Job) error {
 		row("Done", fmt.Sprint(j.Done))
 	}
 	if j.Skipped > 0 {
-		row("Skipped", fmt.Sprintf("%d, which were gone or had another status", j.Skipped))
+		row("Skipped", fmt.Sprintf("%d, which were gone, had another status, or were changed with their parents", j.Skipped))
 	}
 	if j.Failed > 0 {
 		row("Failed", fmt.Sprint(j.Failed))
@@ -146,5 +156,6 @@ func printJob(p *cli.Program, j client.Job) error {
 	for _, text := range j.Failures {
 		cli.Printf(w, "\t%s\n", text)
 	}
+	cli.Printf(w, "%s", refusedText(j.Plans))
 	return w.Flush()
 }

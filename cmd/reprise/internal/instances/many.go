@@ -21,6 +21,8 @@ type many struct {
 	dryRun, yes bool
 	expect      int
 	expects     bool // also if expect is 0
+	// afterJob reports what has become of the orchestrations. It may be nil.
+	afterJob func(context.Context, client.Job) error
 }
 
 // manyHelp explains the flags at the end of a command's help.
@@ -141,13 +143,19 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 	} else {
 		err = printJob(p, job)
 	}
+	var after error
+	if err == nil && m.afterJob != nil {
+		if after = m.afterJob(ctx, job); after != nil && (job.Status != history.Completed || job.Failed > 0) {
+			p.PrintError(after) // the exit code is that of the job
+		}
+	}
 	switch {
 	case err == nil && job.Status != history.Completed:
 		return fmt.Errorf("job %s ended early, after it had changed at least %d of %d orchestrations%s", id, job.Done, job.Matched, cli.Suffix(": ", job.Error))
 	case err == nil && job.Failed > 0:
 		return fmt.Errorf("job %s: %d of %d orchestrations could not be changed%s", id, job.Failed, job.Matched, cli.Suffix(": ", job.Error))
 	}
-	return err
+	return errors.Join(err, after)
 }
 
 // preview shows how many orchestrations fit the filters, and the first ones.
@@ -169,6 +177,7 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 			return err
 		}
 		list.Sagas = &n
+		warnUnused(p, n.Unused)
 	}
 	if t.Output == "json" {
 		return cli.WriteJSON(p.Stdout, list, true)
@@ -180,15 +189,14 @@ func (m *many) preview(ctx context.Context, p *cli.Program, c *client.Client, t 
 		return err
 	}
 	p.Note("would %s %d orchestrations; nothing was changed", action, total)
-	noteUndone(p, list.Sagas, change.Undone)
-	if n := list.Sagas; n != nil && n.NeedRepeats > 0 {
-		p.Note("%d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
-	}
 	if n := len(page.Instances); int64(n) < total {
 		p.Note("the newest %d are shown; \"%s --limit %d %s\" shows all", n, p.Hint(c, "list"), total, filterText(f))
 	}
 	if action == history.Purge {
 		noteArchive(ctx, p, c)
+	}
+	if list.Sagas != nil {
+		return printPlans(p, list.Sagas, change)
 	}
 	return nil
 }

@@ -2,14 +2,17 @@ package instances
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
 	"github.com/reprise-run/reprise/history"
-	"github.com/reprise-run/reprise/internal/bulkrewind"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // RewindCommand returns "reprise rewind".
@@ -24,12 +27,25 @@ func RewindCommand(p *cli.Program) *cobra.Command {
 only the activities and sub-orchestrations that failed run again. Use it when the
 reason for the failure is gone, for example after you have deployed a fix.
 
+--dry-run shows the plan: each step is kept, runs again, or needs your decision.
+
+After a guarded rewind, the run parks before it repeats or replaces a step that has
+acted. Then deploy a fix, or rewind it again with a decision. Runs of edition 2 are always
+guarded. For others, give --guarded, --from or a decision. A decision holds for all steps
+with that name, also in sub-orchestrations, and you can give several.
+
 If a saga has undone steps, you must choose: --undone redo runs them again under new
 keys. --undone keep keeps their results, after you have restored their effects by hand.
 Do not redo a step that has a key of its own, such as the order number: the service
 would ignore it as a duplicate.
 
-The command does not wait for the end; "reprise wait" does.`,
+After a guarded rewind, the command waits a moment. It says whether the run goes on, has
+ended (exit code 1 unless it has completed) or needs a decision (exit code 8), or that
+this is not known yet. With -o json, "outcome" is goes-on, ended, needs-decision or unknown.
+Only "reprise wait" waits for the end.`,
+		Example: `  reprise rewind order-42 --guarded --dry-run
+  reprise rewind order-42 --keep-failure card.charge
+  reprise rewind --waits-for decision --name order --ignore mail.send`,
 		Args: m.orID(cli.OneID, cli.NoArguments),
 	}
 	t.Flags(cmd)
@@ -37,36 +53,142 @@ The command does not wait for the end; "reprise wait" does.`,
 	cmd.Flags().StringVar(&change.Reason, "reason", "", "why; the history shows it")
 	undoneFlag(cmd, &change.Undone)
 	repeats := cmd.Flags().Bool("allow-repeats", false, "rewind even if a step may act twice, such as a call of an entity whose answer is lost")
-	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) error {
+	guard := guardFlags(cmd)
+	patience := cmd.Flags().Duration("observe", 3*time.Second, "how long to wait for the outcome of a guarded rewind; 0: not at all")
+	cmd.RunE = t.Asks(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if *repeats {
 			change.Undone = change.Undone.AllowRepeats()
 		}
+		if change.Guard, err = guard(); err != nil {
+			return cli.Usage("%w", err)
+		}
+		r := rewind{p, c, &t, change, *patience}
 		switch err := change.Undone.Validate(); {
 		case err != nil:
 			return cli.Usage("--undone: %w", err)
+		case *patience < 0:
+			return cli.Usage("--observe %v is negative", *patience)
 		case len(args) == 0:
+			m.afterJob = r.reportJob
 			return m.change(ctx, p, c, &t, change)
 		case m.dryRun:
-			return previewOne(ctx, p, c, &t, args[0], change)
+			return r.preview(ctx, history.InstanceID(args[0]))
 		}
-		return c.RewindWith(ctx, history.InstanceID(args[0]), client.RewindOptions{Reason: change.Reason, Undone: change.Undone})
+		return r.run(ctx, history.InstanceID(args[0]))
 	})
 	return cmd
 }
 
-func undoneFlag(cmd *cobra.Command, choice *history.Undone) {
-	cmd.Flags().StringVar((*string)(choice), "undone", "", "the `choice` for steps that a saga has undone: redo or keep (default: refuse)")
+// guardFlags adds the flags of a guarded rewind. The result reads them; without any, the guard is nil.
+func guardFlags(cmd *cobra.Command) func() (*history.Guard, error) {
+	flags := cmd.Flags()
+	guarded := flags.Bool("guarded", false, "park the run before it repeats or replaces a step that has acted")
+	from := flags.String("from", "", "go back to this failed `step` or expired wait: its number in the plan, or its name")
+	steps := make(map[history.Choice]*[]string)
+	for _, choice := range history.Choices() {
+		steps[choice] = flags.StringArray(string(choice), nil, choiceHelp[choice])
+	}
+	return func() (*history.Guard, error) {
+		g := &history.Guard{From: *from}
+		for _, choice := range history.Choices() {
+			for _, name := range *steps[choice] {
+				g.Decisions = append(g.Decisions, history.Decision{Choice: choice, Step: name})
+			}
+		}
+		switch implied := g.From != "" || len(g.Decisions) > 0; {
+		case g.From == "" && flags.Changed("from"):
+			return nil, errors.New("--from is empty; name a step, or leave it out")
+		case !implied && !*guarded:
+			return nil, nil
+		}
+		return g, g.Validate()
+	}
 }
 
-// noteUndone says how many orchestrations of a bulk rewind have undone steps.
-func noteUndone(p *cli.Program, n *bulkrewind.Result, choice history.Undone) {
-	switch choice = choice.Choice(); {
-	case n == nil || n.Undone == 0:
-	case choice == "":
-		p.Note("%d of them would be refused, because a saga has undone steps; choose with --undone redo or --undone keep", n.Undone)
-	default:
-		p.Note("%d of them have steps that a saga has undone; with --undone %s, %d of these would be refused", n.Undone, choice, n.Refused)
+var choiceHelp = map[history.Choice]string{
+	history.RunAgain:    "let the failed steps with this `name` run, although a later step may have replaced them",
+	history.KeepFailure: "give the code the old failure of the steps with this `name`",
+	history.KeepResult:  "give the code the old result of the steps with this `name`, even for another input",
+	history.Ignore:      "go on, whatever becomes of the steps with this `name`; with another input they act twice",
+}
+
+// rewind is one use of the command.
+type rewind struct {
+	p        *cli.Program
+	c        *client.Client
+	t        *cli.Target
+	change   client.Change
+	patience time.Duration
+}
+
+func (r rewind) preview(ctx context.Context, id history.InstanceID) error {
+	preview, err := r.c.Preview(ctx, id, r.change)
+	if err != nil {
+		return err
 	}
+	if preview.Plan != nil {
+		warnUnused(r.p, preview.Plan.Unused)
+	}
+	return showPreviewWith(r.p, r.t, preview, r.choices(ctx, id, preview))
+}
+
+// run rewinds one orchestration. Only the plan from before tells whether its edition guards it.
+func (r rewind) run(ctx context.Context, id history.InstanceID) error {
+	preview, unread := r.c.Preview(ctx, id, r.change)
+	if errors.Is(unread, client.ErrUnavailable) {
+		return unread
+	}
+	plan := preview.Plan
+	if plan != nil {
+		warnUnused(r.p, plan.Unused)
+	}
+	err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard})
+	switch refused := errors.Is(err, client.ErrRefused) && plan != nil && rewindways.Refused(preview); {
+	case refused && r.t.Output == "json":
+		return errors.Join(err, r.p.PrintJSON(preview))
+	case refused:
+		cli.Printf(r.p.Stderr, "%s%s\n", planText(plan), r.choices(ctx, id, preview))
+	case err != nil:
+	case r.change.Guard != nil || plan != nil && plan.Guarded:
+		return r.report(ctx, id)
+	case unread != nil:
+		r.p.Note("%s was rewound, but its plan could not be read: %v", id, unread)
+	}
+	return err
+}
+
+// choices lists the commands that overcome a refusal, or that decide for the steps of a plan.
+func (r rewind) choices(ctx context.Context, id history.InstanceID, preview history.Preview) cli.Layout {
+	plan := preview.Plan
+	if plan == nil || r.t.Output == "json" {
+		return ""
+	}
+	try := func(change client.Change) (history.Preview, error) {
+		p, err := r.c.Preview(ctx, id, change)
+		if errors.Is(err, client.ErrRefused) || errors.Is(err, client.ErrNotSupported) {
+			return history.Preview{Refusal: err.Error()}, nil
+		}
+		return p, err
+	}
+	given, refused := rewindways.Way{Change: r.change}, rewindways.Refused(preview)
+	var ways []rewindways.Way
+	var err error
+	if slices.Contains(plan.Objections, history.ObjectionFrom) || !refused && rewindways.FailsAgain(plan) {
+		ways, err = rewindways.Check(given.Froms(id, plan), try)
+	} else if refused {
+		ways, err = given.Accepted(preview, try)
+	}
+	if err != nil {
+		r.p.Note("could not check the other choices: %v", err)
+	}
+	if refused {
+		return waysText(r.p, r.c, id, "Possible instead", ways)
+	}
+	return waysText(r.p, r.c, id, "Unless you have deployed a fix, it fails again. You can go further back", ways) + decisionsText(r.p, r.c, id, r.change, plan)
+}
+
+func undoneFlag(cmd *cobra.Command, choice *history.Undone) {
+	cmd.Flags().StringVar((*string)(choice), "undone", "", "the `choice` for steps that a saga has undone: redo or keep (default: refuse)")
 }
 
 // printEvent prints the line of an event. Before a rewind, it prints the steps that this has taken out of the history.
@@ -89,6 +211,21 @@ func printEvent(p *cli.Program, position int, e history.Event) error {
 			line("-", *s.Outcome, before+history.Describe(*s.Outcome))
 		}
 	}
-	line(fmt.Sprint(position), e, history.Describe(e)+cli.Suffix(" undone=", string(note.Undone)))
+	line(fmt.Sprint(position), e, history.Describe(e)+cli.Suffix(" undone=", string(note.Undone))+guardText(note.Guard))
 	return err
+}
+
+// guardText continues the line of a rewind.
+func guardText(g *history.Guard) string {
+	if g == nil {
+		return ""
+	}
+	text := " guarded"
+	if g.From != "" {
+		text += fmt.Sprintf(" from=%q", g.From)
+	}
+	for _, d := range g.Decisions {
+		text += fmt.Sprintf(" %s=%q", d.Choice, d.Step)
+	}
+	return text
 }

@@ -21,7 +21,8 @@ func WhyCommand(p *cli.Program) *cobra.Command {
 		Long: `Explain why an orchestration or an entity does not move, and what to do.
 
 The answer follows sub-orchestrations, entities and locks to a cause that you can act on.
-If an instance waits for several things, it follows the one that most likely needs you.`,
+If an instance waits for several things, it follows the one that most likely needs you.
+For a run that has failed or needs a decision, it shows the plan of the rewind.`,
 		Example: "  reprise why order-42\n  reprise why @account@bob",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -38,7 +39,7 @@ If an instance waits for several things, it follows the one that most likely nee
 		for _, sentence := range answer.Sentences {
 			text += cli.Sprintf("%s\n", cli.Indented(sentence, "  "))
 		}
-		if len(answer.Advice) > 0 {
+		if text += planText(answer.Plan); len(answer.Advice) > 0 {
 			text += "\nWhat to do:\n"
 		}
 		for _, a := range answer.Advice {

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+)
+
+// outage is a real node whose activities fail for the input "bad" until they are repaired.
+type outage struct {
+	*testing.T
+	mu       sync.Mutex // for the rest
+	repaired bool
+	effects  []string
+}
+
+func newOutage(t *testing.T, edition int) *outage {
+	s, r := &outage{T: t}, reprise.NewRegistry(reprise.Edition(edition))
+	step := func(name string) func(*reprise.Orchestration, string) error {
+		a := reprise.NewActivity[string, int](name)
+		reprise.Bind(r, a, func(_ context.Context, in string) (int, error) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if in == "bad" && !s.repaired {
+				return 0, reprise.NonRetryable(errors.New(name + " is down"))
+			}
+			s.effects = append(s.effects, name)
+			return 0, nil
+		})
+		return func(o *reprise.Orchestration, in string) error {
+			_, err := a.Call(o, in)
+			return err
+		}
+	}
+	card, ship, mail := step("card"), step("ship"), step("mail")
+	order := reprise.NewOrchestrator[string, int]("order")
+	reprise.Bind(r, order, func(o *reprise.Orchestration, kind string) (_ int, err error) {
+		switch kind {
+		case "apology":
+			if err = ship(o, "bad"); err != nil {
+				err = errors.Join(err, mail(o, "sorry"))
+			}
+		case "parent":
+			return order.Call(o, "apology")
+		case "own-parent":
+			return order.Call(o, "own")
+		case "own":
+			err = errors.Join(card(o, ""), errors.New("no stock"))
+		case "late":
+			_, err = reprise.WithTimeout(o, time.Millisecond, guests.Receive(o))
+		case "sleep":
+			if err = card(o, "bad"); err == nil {
+				reprise.NewUpdate[int, int]("change").Handle(o, func(n int) (int, error) { return n, nil })
+				err = o.Sleep(time.Hour)
+			}
+		}
+		return 0, err
+	})
+	t.Setenv("REPRISE_ADDRESS", openNode(t, r))
+	t.Setenv("REPRISE_OBSERVE", "1m")
+	return s
+}
+
+// fail lets a run fail for each ID, which is its kind and a digit. Then it repairs the activities.
+func (s *outage) fail(ids ...string) {
+	for _, id := range ids {
+		s.says(cli.ExitEnded, fmt.Sprintf("start order --wait --id %s --input %q", id, id[:len(id)-1]))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.repaired, s.effects = true, nil
+}
+
+// says runs a command, and looks for texts. Those with "!" in front must be missing.
+func (s *outage) says(code int, line string, want ...string) {
+	s.Helper()
+	got := exits(s.T, code, line)
+	s.Logf("$ reprise %s\n%s", line, got)
+	for _, text := range want {
+		if text, missing := strings.CutPrefix(text, "!"); strings.Contains(strings.Join(strings.Fields(got), " "), text) == missing {
+			s.Errorf("%s: %q should be missing: %t", line, text, missing)
+		}
+	}
+}
+
+func (s *outage) hasDone(want string) {
+	s.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if got := strings.Join(s.effects, " "); got != want {
+		s.Errorf("the effects are %q, want %q", got, want)
+	}
+}
+
+func TestGuardedRewind(t *testing.T) {
+	s := newOutage(t, 1)
+	s.fail("apology1", "parent1")
+	const table = "# STEP BEFORE PLAN"
+	s.says(cli.ExitOK, "why apology1", table, "reprise rewind apology1 --guarded", "!--allow-repeats")
+	s.says(cli.ExitRefused, "rewind apology1", table, "reprise rewind apology1 --guarded")
+	s.says(cli.ExitRefused, "rewind apology1 -o json", `"unguarded"`)
+	s.says(cli.ExitRefused, "rewind apology1 --from nothing", "reprise rewind apology1 --from")
+	s.says(cli.ExitOK, "rewind apology1 --ignore male --dry-run", table, `--ignore "male" names no step`, "--ignore mail")
+	s.says(cli.ExitOK, "fork apology1 --event 5 --id copy --allow-repeats --dry-run", table, "new key")
+	s.says(cli.ExitNotFound, "status copy")
+
+	t.Setenv("REPRISE_IGNORE", "mail")
+	s.says(cli.ExitDecision, "rewind apology1 --guarded", "REPRISE_IGNORE has no effect", table, "reprise rewind apology1 --ignore mail")
+	t.Setenv("REPRISE_IGNORE", "")
+	s.says(cli.ExitDecision, "rewind parent1 --guarded", "waits for its sub-orchestration")
+	s.says(cli.ExitOK, "why parent1", table, "--keep-failure ship", "!rewind parent1 ")
+	s.says(cli.ExitOK, "why parent1 -o json", `"stage": "parked"`)
+	s.says(cli.ExitOK, "now", `2 × orchestrator "order" needs a decision`, "Filter --name order --waits-for decision")
+	s.says(cli.ExitOK, "list", "waits for a decision")
+	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "--ignore mail")
+	s.hasDone("")
+	s.says(cli.ExitOK, "rewind apology1 --ignore mail -o json", `"outcome": "ended"`, "Completed")
+	s.says(cli.ExitOK, "history apology1", "guarded")
+	s.says(cli.ExitOK, "history apology1 -o json", `"guard"`)
+	s.hasDone("ship")
+}
+
+func TestGuardedBulkRewind(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("apology1", "apology2", "sleep1")
+	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
+	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
+	s.says(cli.ExitEnded, "rewind --failure ship --from nothing", "apology1 was refused: the chosen point")
+	s.says(cli.ExitDecision, "rewind --failure ship", "2 that fit the filter are parked", "--waits-for decision")
+	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail", "rewind --ignore mail")
+	s.hasDone("ship ship")
+}
+
+func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("own1", "own-parent1", "late1")
+	s.says(cli.ExitOK, "why own1", "Deploy a fix first", "!--guarded")
+	s.says(cli.ExitOK, "why own-parent1", "would fail again")
+	s.says(cli.ExitEnded, "rewind own1", "own1 has ended: Failed", "no stock")
+	s.says(cli.ExitOK, "why late1", "reprise rewind late1 --from", "!Then rewind")
+	s.says(cli.ExitOK, "rewind late1 --dry-run", "reprise rewind late1 --from")
+	s.says(cli.ExitOK, "rewind late1 --observe 0", "not known yet")
+}
+
+func TestAHandlerIsNoWait(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("sleep1")
+	s.says(cli.ExitOK, "rewind sleep1", "sleep1 goes on")
+	s.says(cli.ExitOK, "status sleep1", "Accepts update", "!Waits for update")
+	s.says(cli.ExitOK, "list", "waits for timer", "!update", "!more")
+	s.says(cli.ExitOK, "now", "Waiting: 1 for timer Accepting: 1 × update:change")
+	s.says(cli.ExitOK, "why sleep1", `accepts: update "change"`, "!also waits")
+}

@@ -1,0 +1,82 @@
+package instances
+
+import (
+	"fmt"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+)
+
+// planText returns the table of a plan, and the inputs that differ. It is empty without steps.
+func planText(plan *history.Plan) cli.Layout {
+	if plan == nil || len(plan.Steps) == 0 {
+		return ""
+	}
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for i, s := range plan.Steps {
+		if i == 0 || s.Instance != plan.Steps[i-1].Instance {
+			if i > 0 {
+				cli.Printf(w, "\nIn %s:", s.Instance)
+			}
+			cli.Printf(w, "\n#\tSTEP\tBEFORE\tPLAN\n")
+		}
+		number := "-"
+		if s.Number != history.NoID {
+			number = fmt.Sprint(s.Number)
+		}
+		cli.Printf(w, "%s\t%s\t%s\t%s\n", number, cli.OrDash(s.Name)+cli.Suffix(" → ", string(s.Target)), s.BeforeText(), s.PlanText())
+	}
+	if plan.MoreSteps > 0 {
+		cli.Printf(w, "and %d more\n", plan.MoreSteps)
+	}
+	w.Flush()
+	for _, s := range plan.Steps {
+		if s.Reason == history.ReasonOtherInput {
+			cli.Printf(&text, "\n#%d %s\n  before  %s\n  now     %s\n", s.Number, s.Name, inputText(s.Input, s.Excerpt, s.Target), inputText(s.NewInput, s.Excerpt, s.NewTarget))
+		}
+	}
+	return cli.Layout(text.String())
+}
+
+// inputText shows all that a plan has of an input, because the difference may be at its end.
+func inputText(input history.Payload, excerpt bool, target history.InstanceID) string {
+	text := cli.OrDash(string(input))
+	if input.Encrypted() || excerpt && len(input) == 0 {
+		text = history.EncryptedText
+	} else if excerpt {
+		text = "…" + text + "…"
+	}
+	return text + cli.Suffix(" → ", string(target))
+}
+
+// waysText lists commands to choose from.
+func waysText(p *cli.Program, c *client.Client, id history.InstanceID, title string, ways []rewindways.Way) (text cli.Layout) {
+	if len(ways) > 0 {
+		text = cli.Sprintf("\n%s:\n", title)
+	}
+	for _, w := range ways {
+		text += cli.Sprintf("* %s:\n    %s\n", w.Text(), p.HintWith(c, "rewind", []string{string(id)}, rewindways.Flags(w.Change)))
+	}
+	return text
+}
+
+// decisionsText lists the decisions that could be added to a rewind.
+func decisionsText(p *cli.Program, c *client.Client, id history.InstanceID, change client.Change, plan *history.Plan) cli.Layout {
+	title := "It parks if it needs a decision. You can also decide beforehand, for all steps with a name"
+	if plan.Stage == history.PlanParked {
+		title = "Deploy code that asks for the old steps, or decide for all steps with a name"
+	}
+	return waysText(p, c, id, title, rewindways.Way{Change: change}.Decisions(plan))
+}
+
+// warnUnused names the decisions of a rewind that have no effect.
+func warnUnused(p *cli.Program, unused []history.Decision) {
+	for _, d := range unused {
+		p.Note("--%s %q names no step to which it applies; check the name in the plan", d.Choice, d.Step)
+	}
+}

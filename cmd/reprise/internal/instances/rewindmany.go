@@ -1,0 +1,131 @@
+package instances
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/cmd/reprise/internal/cli"
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/bulkrewind"
+	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/shell"
+)
+
+// printPlans shows the summed plans of a bulk rewind. They go to standard error, because the output is a list.
+func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) error {
+	if n.WithParent > 0 {
+		p.Note("%d of them are rewound with their parents", n.WithParent)
+	}
+	noteUndone(p, n, change.Undone)
+	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
+		switch {
+		case o == history.ObjectionUnguarded:
+			p.Note("%d of them would be refused: %s; add --guarded", n.Objections[o], rewindways.ObjectionText(o))
+		case o != history.ObjectionUndone:
+			p.Note("%d of them would be refused: %s", n.Objections[o], rewindways.ObjectionText(o))
+		}
+	}
+	if n.NeedRepeats > n.Objections[history.ObjectionUnguarded] {
+		p.Note("%d of them would be refused without --allow-repeats, because a step might act twice; the dry run of one names the steps", n.NeedRepeats)
+	}
+	if n.MayPark > 0 {
+		p.Note("%d of them may need a decision", n.MayPark)
+	}
+	w := tabwriter.NewWriter(p.Stderr, 0, 0, 2, ' ', 0)
+	var sum history.Plan
+	for i, g := range n.Steps {
+		if sum.Steps = append(sum.Steps, g.Step()); i == 0 {
+			cli.Printf(w, "\nCOUNT\tSTEP\tBEFORE\tPLAN\tEXAMPLE\n")
+		}
+		cli.Printf(w, "%d\t%s\t%s\t%s\t%s\n", g.Count, cli.OrDash(g.Name), g.Step().BeforeText(), g.Step().PlanText(), g.Example)
+	}
+	if n.MoreSteps > 0 {
+		cli.Printf(w, "and %d more\n", n.MoreSteps)
+	}
+	for i, way := range (rewindways.Way{}).Decisions(&sum) {
+		if i == 0 {
+			cli.Printf(w, "\nTo decide for all steps with a name, add a flag:\n")
+		}
+		cli.Printf(w, "* %s:\n    %s\n", way.Text(), shell.Join(rewindways.Flags(way.Change)))
+	}
+	return w.Flush()
+}
+
+// noteUndone says how many orchestrations of a bulk rewind have undone steps.
+func noteUndone(p *cli.Program, n *bulkrewind.Result, choice history.Undone) {
+	switch choice = choice.Choice(); {
+	case n.Undone == 0:
+	case choice == "":
+		p.Note("%d of them would be refused, because a saga has undone steps; choose with --undone redo or --undone keep", n.Undone)
+	default:
+		p.Note("%d of them have steps that a saga has undone; with --undone %s, %d of these would be refused", n.Undone, choice, n.Refused)
+	}
+}
+
+// refusedText shows the plans of the rewinds that were refused in a job.
+func refusedText(plans map[history.InstanceID]*history.Plan) (text cli.Layout) {
+	for _, id := range slices.Sorted(maps.Keys(plans)) {
+		var objections []string
+		for _, o := range plans[id].Objections {
+			objections = append(objections, rewindways.ObjectionText(o))
+		}
+		text += cli.Sprintf("\n%s was refused%s.\n%s", id, cli.Because(strings.Join(objections, "; ")), planText(plans[id]))
+	}
+	return text
+}
+
+// reportJob says how many orchestrations need a decision after a bulk rewind.
+func (r rewind) reportJob(ctx context.Context, job client.Job) error {
+	if job.Done == 0 {
+		return nil
+	}
+	// What selected the failed runs does not select them any more.
+	running := job.Filter
+	running.Status, running.WaitsFor, running.Failure = []history.Status{history.Running}, "", ""
+	running.Changed, running.Completed = client.Period{}, client.Period{}
+	parked, inHub := running, client.Filter{WaitsFor: history.WaitsForDecision.String()}
+	parked.Status, parked.WaitsFor = nil, inHub.WaitsFor
+
+	guarded, err := r.mayBeGuarded(ctx, job.Filter)
+	var open, own, all int64
+	if guarded {
+		err = observe(ctx, r.patience, func(ctx context.Context) (done bool, err error) {
+			if open, err = r.c.Count(ctx, running); err == nil {
+				own, err = r.c.Count(ctx, parked)
+			}
+			if err == nil {
+				all, err = r.c.Count(ctx, inHub)
+			}
+			return open == own, err
+		})
+	}
+	if err != nil {
+		r.p.Note("could not count the orchestrations that need a decision: %v", err)
+		return nil
+	}
+	choices := func(f client.Filter) string { return r.p.Hint(r.c, "rewind") + " " + filterText(f) + " --dry-run" }
+	if open > own {
+		r.p.Note("%d that fit the filter are running, and have not parked so far; \"%s\" shows if they do", open-own, r.p.Hint(r.c, "now"))
+	}
+	if all > own {
+		r.p.Note("%d that do not fit the filter, such as sub-orchestrations, need a decision; see the choices:\n  %s", all-own, choices(inHub))
+	}
+	if own > 0 {
+		return fmt.Errorf("%d that fit the filter are parked, and each %w; see the choices for all:\n%s", own, cli.ErrNeedsDecision, choices(parked))
+	}
+	return nil
+}
+
+// mayBeGuarded reports whether any of the rewound orchestrations can park for a decision.
+func (r rewind) mayBeGuarded(ctx context.Context, f client.Filter) (bool, error) {
+	if r.change.Guard != nil || f.WaitsFor == history.WaitsForDecision.String() {
+		return true, nil
+	}
+	uses, err := r.c.CodeInUse(ctx)
+	return slices.ContainsFunc(uses, func(u history.CodeUse) bool { return u.Edition2 > 0 && (f.Name == "" || u.Name == f.Name) }), err
+}

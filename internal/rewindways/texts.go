@@ -1,0 +1,58 @@
+package rewindways
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// risks say what to check before an objection is overruled.
+var risks = map[history.Objection]string{
+	history.ObjectionAtMostOnce:  "Ask the service first: if the step that must run at most once has acted, it acts twice",
+	history.ObjectionUnanswered:  "Look at the entity first: if it has carried out the call, or still will, it does so twice",
+	history.ObjectionChildGone:   "The purged sub-orchestration repeats all that it has done, so that must do no harm",
+	history.ObjectionInterrupted: "Steps from before the last rewind may act twice, so that must do no harm",
+	history.ObjectionStreams:     "Activities run again, and write their items twice, so that must do no harm",
+	history.ObjectionUnguarded:   "No guard is possible now, so check first that no step would act twice",
+}
+
+func fromText(s history.PlannedStep) string {
+	if s.Kind == history.StepWait {
+		return fmt.Sprintf("Go back to the expired wait #%d, which gets its whole time again", s.Number)
+	}
+	return fmt.Sprintf("If the failure of #%d, %q, has led to the error, go back to that step", s.Number, s.Name)
+}
+
+func decisionText(c history.Choice, s history.PlannedStep) string {
+	switch {
+	case c == history.KeepFailure:
+		return fmt.Sprintf("If a later step has replaced %q, or has refunded earlier work, keep its failure. It does not act again", s.Name)
+	case c == history.KeepResult:
+		return fmt.Sprintf("If what %q has done is still right, keep its result, even for another input. It does not act again", s.Name)
+	case c == history.RunAgain:
+		return fmt.Sprintf("If the later steps do not depend on what became of %q, let it run now. After a fallback that pays twice, and after a refund it goes unpaid", s.Name)
+	case s.Reason == history.ReasonOtherInput:
+		return fmt.Sprintf("Let %q act a second time, with the new input. If it is a payment, take the first one back", s.Name)
+	}
+	return fmt.Sprintf("If it does not matter what %q has done, go on without it. A payment or a refund stays in force, and with another input it acts twice", s.Name)
+}
+
+// ObjectionText says why a rewind is refused, as a part of a sentence.
+func ObjectionText(o history.Objection) string { return cmp.Or(objections[o], string(o)) }
+
+var objections = map[history.Objection]string{
+	history.ObjectionUndone:      "the undone steps must be redone or kept",
+	history.ObjectionKeepOnly:    "steps that may have been undone cannot be redone",
+	history.ObjectionAtMostOnce:  "a step that must run at most once may have acted",
+	history.ObjectionUnanswered:  "an entity has not answered a call, and may still carry it out",
+	history.ObjectionChildGone:   "a purged sub-orchestration would start from the beginning",
+	history.ObjectionInterrupted: "the run was ended before it went on from its last rewind",
+	history.ObjectionStreams:     "activities would write the items of their streams again",
+	history.ObjectionUnguarded:   "without a guard, a step might act twice",
+	history.ObjectionLock:        "the run has failed in a critical section",
+	history.ObjectionTooLarge:    "the history is too large",
+	history.ObjectionDisplaced:   "a newer run has taken its place in its queue",
+	history.ObjectionFrom:        "the chosen point is no single failed step or expired wait",
+	history.ObjectionOldWorker:   "a Go worker of release 0.5 could not guard it",
+}

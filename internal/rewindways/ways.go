@@ -1,0 +1,167 @@
+package rewindways
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-run/reprise/history"
+)
+
+// Way is a rewind that an operator can choose.
+type Way struct {
+	// Texts say when to choose it, and what it may repeat. They are sentences without the last full stop.
+	Texts  []string
+	Change history.Change
+	// Plan is that of Change, if it was read.
+	Plan *history.Plan
+}
+
+// Try previews another rewind of the same run. A choice that the cluster does not support is a refusal.
+type Try func(history.Change) (history.Preview, error)
+
+// Refused reports whether a rewind is not possible. A caller who only lacks the role gets the consequences.
+func Refused(p history.Preview) bool { return p.Refusal != "" && len(p.Consequences) == 0 }
+
+// FailsAgain reports whether the same code would fail again after a rewind. p may be nil.
+func FailsAgain(p *history.Plan) bool {
+	return p != nil && (p.Point == history.PointOwnError || p.Point == history.PointTimeout)
+}
+
+// Accepted returns w if its preview p accepts it. Otherwise it returns the accepted rewinds that add choices to w.
+// It allows repeats only where a guard does not help.
+func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
+	if w.Plan = p.Plan; !Refused(p) {
+		return []Way{w}, nil
+	}
+	if p.Plan == nil || len(p.Plan.Objections) == 0 {
+		return nil, nil
+	}
+	if !p.Plan.Guarded && w.Change.Guard == nil {
+		guarded := w.with("With a guard, the run parks before it repeats or replaces a step that has acted")
+		guarded.Change.Guard = &history.Guard{}
+		if all, err := Check([]Way{guarded}, try); err != nil || len(all) > 0 {
+			return all, err
+		}
+	}
+	return Check(w.answers(p.Plan), try)
+}
+
+// Check previews ways, and returns what [Way.Accepted] makes of them.
+func Check(ways []Way, try Try) (all []Way, err error) {
+	for _, w := range ways {
+		p, err := try(w.Change)
+		if err != nil {
+			return nil, err
+		}
+		accepted, err := w.Accepted(p, try)
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range accepted { // a refused redo leads to "keep", whose own texts are better
+			all = append(slices.DeleteFunc(all, func(b Way) bool { return slices.Equal(Flags(a.Change), Flags(b.Change)) }), a)
+		}
+	}
+	return all, nil
+}
+
+// answers returns ways that may overcome an objection. Each makes a choice that w has not, so the search ends.
+func (w Way) answers(p *history.Plan) (all []Way) {
+	choice := w.Change.Undone
+	undone := func(u history.Undone, text string) Way {
+		next := w.with(text)
+		if next.Change.Undone = u; choice.AllowsRepeats() {
+			next.Change.Undone = u.AllowRepeats()
+		}
+		return next
+	}
+	keep := undone(history.KeepUndone, "Keep the results of the undone steps, but only after you have restored their effects by hand")
+	switch has := func(o history.Objection) bool { return slices.Contains(p.Objections, o) }; {
+	case has(history.ObjectionKeepOnly) && choice.Choice() != history.KeepUndone:
+		return []Way{keep}
+	case has(history.ObjectionUndone) && choice.Choice() == "":
+		return []Way{undone(history.RedoUndone, "The undone steps act again, under new keys: a refunded payment is charged anew"), keep}
+	case choice.AllowsRepeats() || slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }):
+		return nil
+	}
+	for _, o := range p.Objections {
+		w = w.with(risks[o])
+	}
+	w.Change.Undone = choice.AllowRepeats()
+	return []Way{w}
+}
+
+// maxFroms bounds the points that are offered, because each needs a preview.
+const maxFroms = 2
+
+// Froms returns ways back to the last failed steps and expired waits of a run. They need a [Check].
+func (w Way) Froms(id history.InstanceID, p *history.Plan) (all []Way) {
+	for _, s := range slices.Backward(p.Steps) {
+		if s.Instance != id || !s.MayBeFrom || len(all) == maxFroms {
+			continue
+		}
+		if p.Point == history.PointTimeout && p.From != nil && s.Number != *p.From {
+			continue
+		}
+		next := w.with(fromText(s))
+		next.Change.Guard = w.Change.Guard.With()
+		next.Change.Guard.From = strconv.Itoa(int(s.Number))
+		all = append(all, next)
+	}
+	return all
+}
+
+// maxDecisions bounds the decisions that are offered. The plan has all.
+const maxDecisions = 12
+
+// Decisions returns a way for each decision that would change a plan in which some step needs one.
+func (w Way) Decisions(p *history.Plan) (all []Way) {
+	if p.Stage != history.PlanParked && !slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Fate == history.FateDecide }) {
+		return nil
+	}
+	offered := w.Change.Guard
+	for _, choice := range []history.Choice{history.KeepFailure, history.KeepResult, history.RunAgain, history.Ignore} { // the safe ones first
+		for _, s := range p.Steps {
+			if !slices.Contains(s.Choices, choice) || offered.Has(choice, s.Name) || len(all) == maxDecisions {
+				continue
+			}
+			d, next := history.Decision{Choice: choice, Step: s.Name}, w.with(decisionText(choice, s))
+			offered, next.Change.Guard = offered.With(d), w.Change.Guard.With(d)
+			all = append(all, next)
+		}
+	}
+	return all
+}
+
+// Text returns the texts as one.
+func (w Way) Text() string { return strings.Join(w.Texts, ". ") }
+
+func (w Way) with(text string) Way {
+	w.Texts = append(slices.Clip(w.Texts), text)
+	return w
+}
+
+// Flags returns the flags of "reprise rewind" for a change.
+func Flags(c history.Change) (words []string) {
+	add := func(name, value string) {
+		if strings.HasPrefix(value, "-") { // it must not look like a flag, or like their end
+			words = append(words, "--"+name+"="+value)
+		} else if value != "" {
+			words = append(words, "--"+name, value)
+		}
+	}
+	if g := c.Guard; g != nil {
+		add("from", g.From)
+		for _, d := range g.Decisions {
+			add(string(d.Choice), d.Step)
+		}
+		if len(words) == 0 {
+			words = append(words, "--guarded")
+		}
+	}
+	if add("undone", string(c.Undone.Choice())); c.Undone.AllowsRepeats() {
+		words = append(words, "--allow-repeats")
+	}
+	add("reason", c.Reason)
+	return words
+}

@@ -1,0 +1,198 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+)
+
+// onFailed answers for an orchestration that has failed.
+func (a advisor) onFailed(f Facts) Answer {
+	answer := Answer{Sentences: failed(a.id, f.Failure), Advice: []Advice{{"Write a test that fails in the same way", a.about("repro")}}}
+	if f.OnWorker { // repro needs Go code
+		answer.Advice[0] = Advice{"See which steps led to the failure", a.about("history")}
+	}
+	if err := a.addRewinds(&answer, f); err != nil {
+		answer.Sentences = append(answer.Sentences, fmt.Sprintf("The plan of its rewind could not be read: %v.", err))
+		answer.Advice = append(answer.Advice, a.dryRun(f))
+	}
+	if f.OnWorker && f.Failure.IsSDKMismatch() {
+		answer.Sentences = append(answer.Sentences, "The code of its worker did not fit its history. A rollback alone does not bring it back.")
+		answer.Advice = append(answer.Advice, Advice{"From now on, let such instances wait for the rollback instead", a.command("hub set", nil, "--park-nondeterministic")})
+	}
+	return answer
+}
+
+const repairCause = "Repair the cause. Then rewind"
+
+// codeRepair says which code a failure needs before a rewind, if the failure tells that.
+func codeRepair(f Facts) string {
+	switch {
+	case f.OnWorker && f.Failure.IsSDKMismatch():
+		return "Deploy the release that started it on all workers. Then rewind it"
+	case hasInvalidMessage(f.Failure):
+		return "Deploy code that declares the event or update with SkipInvalid. Then rewind, and send valid data"
+	case hasFullStream(f.Failure): // a restart would make room, but it repeats the steps that are in force
+		return "Deploy code that adds nothing more to that stream. Then rewind"
+	}
+	return ""
+}
+
+// dryRun is the advice without a plan.
+func (a advisor) dryRun(f Facts) Advice {
+	return Advice{cmp.Or(codeRepair(f), repairCause) + ". See first whether that is possible, and what would run", a.command("rewind", []string{string(a.id)}, "--dry-run")}
+}
+
+// addRewinds adds the plan, and the rewinds that it allows.
+func (a advisor) addRewinds(answer *Answer, f Facts) error {
+	if f.Preview == nil {
+		if f.Displaced || f.NeedsRepeats || f.MissingChild != "" || len(f.Undone)+len(f.Dated)+len(f.Handled)+len(f.Unrepeatable) > 0 {
+			answer.Sentences = append(answer.Sentences, "A plain rewind is refused.")
+		}
+		answer.Advice = append(answer.Advice, a.dryRun(f))
+		return nil
+	}
+	try := func(c history.Change) (history.Preview, error) { return f.Preview(a.id, c) }
+	first, p, err := safestRewind(try)
+	if err != nil {
+		return err
+	}
+	if answer.Plan = p.Plan; p.Plan == nil {
+		answer.Advice = append(answer.Advice, a.dryRun(f))
+		return nil
+	}
+	answer.Sentences = append(answer.Sentences, aboutPlan(p)...)
+	if len(p.Undone) > 0 && p.Undone[0].Instance != a.id && slices.Contains(p.Plan.Objections, history.ObjectionKeepOnly) {
+		owner := advisor{a.hub, p.Undone[0].Instance}
+		answer.Advice = append(answer.Advice, Advice{fmt.Sprintf("That saga is in %s. See whether its rewind can redo the steps", owner.id), owner.about("why")})
+	}
+	ways, err := first.Accepted(p, try)
+	if err != nil {
+		return err
+	}
+	if len(ways) == 0 {
+		answer.Advice = append(answer.Advice, a.withoutRewind(p.Plan))
+		return nil
+	}
+	const repairCode = "Deploy a fix first, because the same code would fail again. Then rewind"
+	repair, others := repairCause, []rewindways.Way(nil)
+	if rewindways.FailsAgain(p.Plan) && codeRepair(f) == "" {
+		if others, err = rewindways.Check(first.Froms(a.id, p.Plan), try); err != nil {
+			return err
+		}
+		if repair = repairCode; p.Plan.Point == history.PointTimeout && len(others) > 0 {
+			ways = nil
+		}
+	} else if child, err := a.childThatFailsAgain(f, ways[0]); err != nil {
+		return err
+	} else if child != "" {
+		text := fmt.Sprintf("As it is, its sub-orchestration %s would fail again. See what that needs", child)
+		answer.Advice, repair = append(answer.Advice, Advice{text, advisor{a.hub, child}.about("why")}), "When that is repaired, rewind"
+	}
+	for i := range ways {
+		ways[i].Texts = slices.Insert(ways[i].Texts, 0, cmp.Or(codeRepair(f), repair))
+	}
+	answer.Advice = append(answer.Advice, a.onWays(append(ways, others...))...)
+	return nil
+}
+
+// safestRewind returns a rewind without choices, and its preview. It is guarded if the cluster can do that.
+func safestRewind(try rewindways.Try) (rewindways.Way, history.Preview, error) {
+	plain := rewindways.Way{Change: history.Change{Action: history.Rewind}}
+	p, err := try(plain.Change)
+	if err != nil || p.Plan == nil || p.Plan.Guarded {
+		return plain, p, err
+	}
+	guarded := rewindways.Way{Change: history.Change{Action: history.Rewind, Guard: &history.Guard{}}}
+	g, err := try(guarded.Change)
+	if err != nil || g.Plan == nil || slices.Contains(g.Plan.Objections, history.ObjectionOldWorker) {
+		return plain, p, err
+	}
+	return guarded, g, nil
+}
+
+// maxChildPlans is for how many rewound children an answer reads the plan.
+const maxChildPlans = 5
+
+// childThatFailsAgain returns a child that cannot be rewound, or only to its own error or an expired time limit; or "".
+func (a advisor) childThatFailsAgain(f Facts, w rewindways.Way) (history.InstanceID, error) {
+	if w.Plan == nil {
+		return "", nil
+	}
+	read := 0
+	for _, s := range w.Plan.Steps {
+		isPoint := s.Instance == a.id && w.Plan.From != nil && s.Number == *w.Plan.From
+		if isPoint && s.Kind == history.StepChild && s.Reason == history.ReasonStaysFailed {
+			return s.Target, nil
+		}
+		if s.Reason != history.ReasonRewound || read == maxChildPlans {
+			continue
+		}
+		read++
+		if p, err := f.Preview(s.Target, w.Change); err != nil || rewindways.FailsAgain(p.Plan) {
+			return s.Target, err
+		}
+	}
+	return "", nil
+}
+
+// aboutPlan says what the table of a plan does not.
+func aboutPlan(p history.Preview) (all []string) {
+	switch p.Plan.Point {
+	case history.PointOwnError:
+		all = append(all, "Its own code has raised the error.")
+	case history.PointTimeout:
+		all = append(all, "A time limit has passed, and stays expired in a plain rewind.")
+	}
+	if len(p.Undone) > 0 {
+		all = append(all, fmt.Sprintf("A saga has run the undo of %s.", history.UndoneText(p.Undone)))
+	}
+	for _, o := range p.Plan.Objections {
+		all = append(all, fmt.Sprintf("A plain rewind is refused: %s.", rewindways.ObjectionText(o)))
+	}
+	return all
+}
+
+// withoutRewind is the advice if each rewind is refused.
+func (a advisor) withoutRewind(p *history.Plan) Advice {
+	switch {
+	case slices.Contains(p.Objections, history.ObjectionDisplaced):
+		return Advice{"If you still need it, start it again as the newest run. That may cancel another run of its key", a.about("restart")}
+	case slices.Contains(p.Objections, history.ObjectionOldWorker):
+		return a.seeWorkers("Upgrade its Go workers, and ask again")
+	}
+	return Advice{"No choice allows a rewind. Do the remaining work by hand; a restart would repeat each step. See the steps", a.about("history")}
+}
+
+// onDecision returns the plan of a run that still claims its steps, and what to do.
+func (a advisor) onDecision(c history.Cause, f Facts) (*history.Plan, []Advice) {
+	all := []Advice{{Text: "If the code is wrong, deploy code that asks for the old steps with their old inputs. The run then goes on by itself"}}
+	if c.State == history.WorkHeld {
+		all[0].Text = "Wait: when its running steps have ended, it goes on, or parks for a decision"
+	}
+	if f.Preview == nil {
+		return nil, all
+	}
+	plain := rewindways.Way{Change: history.Change{Action: history.Rewind}}
+	p, err := f.Preview(a.id, plain.Change)
+	if err != nil {
+		all = append(all, Advice{fmt.Sprintf("Its plan could not be read (%v). Ask for it again", err), a.command("rewind", []string{string(a.id)}, "--dry-run")})
+	} else if p.Plan != nil && p.Plan.Stage == history.PlanParked {
+		all = append(all, a.onWays(plain.Decisions(p.Plan))...)
+	}
+	return p.Plan, all
+}
+
+func (a advisor) onWays(ways []rewindways.Way) (all []Advice) {
+	for _, w := range ways {
+		text, flags := w.Text(), rewindways.Flags(w.Change)
+		if w.Change.Undone.AllowsRepeats() {
+			text, flags = text+". See first what would run", append(flags, "--dry-run")
+		}
+		all = append(all, Advice{text, a.command("rewind", []string{string(a.id)}, flags...)})
+	}
+	return all
+}

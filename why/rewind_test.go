@@ -1,0 +1,77 @@
+package why
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+)
+
+func TestOnlyAcceptedRewindsAreAdvised(t *testing.T) {
+	// Each case has the objection to each rewind, by its flags. The cluster does not support the others.
+	for want, objections := range map[string]map[string]history.Objection{
+		"rewind a --guarded":                 {"": "unguarded", "--guarded": "", "--allow-repeats": ""},
+		"rewind a":                           {"": "", "--guarded": "old-worker"},
+		"rewind a --allow-repeats --dry-run": {"": "unguarded", "--allow-repeats": ""},
+		"rewind a --undone keep":             {"": "undone", "--undone redo": "keep-only", "--undone keep": ""},
+		"history a":                          {"": "undone", "--undone redo": "lock", "--undone keep": "lock"},
+		"restart a":                          {"": "displaced"},
+		"rewind a --dry-run":                 {},
+
+		"rewind a --undone redo; rewind a --undone keep": {"": "undone", "--undone redo": "", "--undone keep": ""},
+		"rewind a --guarded --allow-repeats --dry-run":   {"": "at-most-once", "--guarded": "at-most-once", "--guarded --allow-repeats": ""},
+	} {
+		preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
+			o, known := objections[strings.Join(rewindways.Flags(c), " ")]
+			if !known {
+				return history.Preview{Refusal: "not supported"}, nil
+			}
+			p := history.Preview{Refusal: string(o), Plan: &history.Plan{Guarded: c.Guard != nil}}
+			if o != "" {
+				p.Plan.Objections = []history.Objection{o}
+			}
+			return p, nil
+		}
+		a := advisor{"default", "a"}.onFailed(Facts{Failure: &history.Failure{}, Preview: preview})
+		var commands []string
+		for _, one := range a.Advice[1:] {
+			commands = append(commands, strings.Join(one.Command[1:], " "))
+			if strings.Contains(a.String()+one.Text, "--") || strings.Contains(one.Text, "new keys") != slices.Contains(one.Command, "redo") {
+				t.Errorf("%s\n%v", a, one)
+			}
+		}
+		if got := strings.Join(commands, "; "); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestNoRewindIsAdvisedWithoutItsPlan(t *testing.T) {
+	preview := func(history.InstanceID, history.Change) (history.Preview, error) {
+		return history.Preview{}, errors.New("too slow")
+	}
+	a := advisor{id: "a"}.onFailed(Facts{Failure: &history.Failure{}, Preview: preview})
+	if !strings.Contains(a.String(), "too slow") || len(a.Advice) != 2 || !slices.Contains(a.Advice[1].Command, "--dry-run") {
+		t.Errorf("%s\n%v", a, a.Advice)
+	}
+}
+
+func TestHeldWorkHidesTimersButNoSteps(t *testing.T) {
+	for other, want := range map[string]string{"timer": "a:decision", "activity:x": "a:activity"} {
+		f := waits("decision", other)
+		f.Causes[0].State = history.WorkHeld
+		if a, err := Explain("default", "a", world{"a": f}.look); err != nil || chainOf(a) != want {
+			t.Errorf("%s, %v; want %s", chainOf(a), err, want)
+		}
+	}
+}
+
+func TestAPanicIsNoLostWorker(t *testing.T) {
+	c := history.Cause{Kind: history.WaitsForActivity, Attempt: 2, LastFailure: "panic: no map", Lost: true, OnGoWorker: true}
+	if got := strings.Join(details(c, Facts{}), " "); strings.Contains(got, "lost") || !strings.Contains(got, "may have had its effect") {
+		t.Error(got)
+	}
+}
