@@ -67,7 +67,7 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 	if err != nil {
 		return err
 	}
-	n.add(p)
+	n.add(p, n.change.Guard)
 	switch {
 	case p.Plan != nil && p.Plan.Stage == history.PlanProposed && !isRefused(p):
 		for _, s := range p.Plan.Steps {

@@ -53,7 +53,7 @@ func (g Steps) Step() history.PlannedStep {
 	return history.PlannedStep{Instance: g.Example, Number: history.NoID, Kind: g.Kind, Name: g.Name, Before: g.Before, Fate: g.Fate, Reason: g.Reason, Choices: g.Choices}
 }
 
-func (n *Result) add(preview history.Preview) {
+func (n *Result) add(preview history.Preview, g *history.Guard) {
 	if len(preview.Undone) > 0 {
 		if n.Undone++; isRefused(preview) {
 			n.Refused++
@@ -73,12 +73,15 @@ func (n *Result) add(preview history.Preview) {
 	for _, code := range p.Objections {
 		n.Objections[code]++
 	}
+	undecided := func(s history.PlannedStep) bool { // the plan of a parked run is from before the decisions
+		return s.Fate == history.FateDecide && !slices.ContainsFunc(s.Choices, func(c history.Choice) bool { return g.Has(c, s.Name) })
+	}
 	switch {
 	case len(p.Objections) > 0:
 		if n.Objected++; !slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }) {
 			n.NeedRepeats++
 		}
-	case slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Fate == history.FateDecide }):
+	case slices.ContainsFunc(p.Steps, undecided):
 		n.MayPark++
 	}
 	n.MoreSteps += int64(p.MoreSteps)
