@@ -2,12 +2,13 @@ package ordinary
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
-	"github.com/reprise-run/reprise/client"
 )
 
 func TestRewindForgetsNoCleanup(t *testing.T) {
@@ -40,11 +41,11 @@ func TestRewindForgetsNoCleanup(t *testing.T) {
 				run(t, c, order, "a", none{})
 				time.Sleep(time.Minute)
 				repaired.Store(true)
-				err := c.Rewind(t.Context(), "a", "")
+				before := fmt.Sprint(effects.all())
+				must(t, c.Rewind(t.Context(), "a", ""))
 				time.Sleep(time.Minute)
-				if !errors.Is(err, client.ErrRefused) {
-					t.Errorf("got %v; the run is %s; effects %v", err, describe(c, "a"), effects.all())
-				}
+				expect(t, "parked", strings.HasPrefix(stateOf(t, c), "parked"), "true")
+				expect(t, "effects", effects.all(), before)
 			})
 		})
 	}

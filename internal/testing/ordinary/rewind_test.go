@@ -56,14 +56,14 @@ func TestOneRewindAfterTheRepairCompletesTheRun(t *testing.T) {
 			parcel := b.ship.Start(o, "parcel")
 			return errors.Join(b.step(o, b.saga, "room"), b.failBeside(o, parcel))
 		}},
-		"cleanup after the bug": {choice: history.Undone("").AllowRepeats(), refusal: "to clean up", calls: "[+lease -lease]", code: func(b badDay, o *orch) error {
+		"cleanup after the bug": {calls: "[+lease -lease]", code: func(b badDay, o *orch) error {
 			o.Background(func(o *orch) {
 				_ = o.WaitUntilCanceled()
 				_ = o.Shielded(func(o *orch) error { return errorOf(b.Unbook.Call(o, "lease")) })
 			})
 			return b.failBeside(o, b.Book.Start(o, "lease"))
 		}},
-		"cleanup by a message": {choice: history.Undone("").AllowRepeats(), refusal: "to clean up", calls: "[late]", code: func(b badDay, o *orch) error {
+		"cleanup by a message": {calls: "[late]", code: func(b badDay, o *orch) error {
 			o.Background(func(o *orch) {
 				_ = o.WaitUntilCanceled()
 				_ = o.Shielded(func(o *orch) error {

@@ -56,11 +56,15 @@ func (w *Plan) settleLocals() {
 	overcome := w.Past.overcome(failures)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
 		if c := d.Local; c != nil && c.Last == d && !d.HasResult() {
-			named := w.wrapped[d] || w.point == history.PointChosen && d == w.from
+			named := w.wrapped[d]
 			if w.readsText() {
 				named = w.Past.isNamed(c) && (!overcome[d] || named)
 			}
-			d.Settled = d.Row < w.failedIn || d.Row == w.failedIn && wentOn && !inVain && !named
+			before := wentOn && !inVain && !named
+			if w.point == history.PointChosen {
+				before = d.ID < w.from.ID
+			}
+			d.Settled = d.Row < w.failedIn || d.Row == w.failedIn && before
 		}
 		wentOn = wentOn || d.Row == w.failedIn && d.Undo == nil && d.HasResult()
 	}

@@ -1,0 +1,184 @@
+package ordinary
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
+)
+
+// The forms in which a story can take its steps.
+const (
+	asActivity = "activity"
+	asLocal    = "local"
+	asChild    = "child"
+	asCall     = "call"
+)
+
+var (
+	allForms      = []string{asActivity, asLocal, asChild, asCall}
+	parallelForms = []string{asActivity, asChild, asCall}
+	approved      = reprise.NewEvent[none]("approved")
+)
+
+// outage has the steps pay, ship, mail and refund. An input that ends with ! fails until the repair.
+type outage struct {
+	repaired atomic.Bool
+	effects  ledger[string]
+	steps    map[string]reprise.Doer[string, none]
+	starts   map[string]func(*orch, string) reprise.Future[none]
+	refund   reprise.Undoer[string]
+	note     func(o *orch, text string) error // a signal
+}
+
+func newOutage(r *registry, form string) *outage {
+	w := &outage{steps: map[string]reprise.Doer[string, none]{}, starts: map[string]func(*orch, string) reprise.Future[none]{}}
+	service := reprise.NewEntity[int]("service")
+	for _, name := range []string{"pay", "ship", "mail", "refund", "note"} {
+		act := func(in string) (none, error) {
+			if strings.HasSuffix(in, "!") && !w.repaired.Load() {
+				return none{}, reprise.NonRetryable(errors.New("unavailable"))
+			}
+			w.effects.add(name + ":" + strings.TrimSuffix(in, "!"))
+			return none{}, nil
+		}
+		var opts []reprise.ActivityOption
+		if form == asLocal {
+			opts = append(opts, reprise.Local())
+		}
+		a := activity(r, name, func(_ context.Context, in string) (none, error) { time.Sleep(time.Second); return act(in) }, opts...)
+		operation := reprise.NewOperation[string, none](service, name)
+		reprise.Bind(r, operation, func(_ *reprise.EntityContext, _ *int, in string) (none, error) { return act(in) })
+		switch form {
+		case asChild:
+			child := orchestrator(r, name, func(o *orch, in string) (none, error) { return a.Call(o, in) })
+			w.steps[name], w.starts[name] = child, func(o *orch, in string) reprise.Future[none] { return child.Start(o, in) }
+		case asCall:
+			w.steps[name] = operation.On(service.Key(name))
+			w.starts[name] = func(o *orch, in string) reprise.Future[none] { return operation.Start(o, service.Key(name), in) }
+		default:
+			w.steps[name], w.starts[name] = a, func(o *orch, in string) reprise.Future[none] { return a.Start(o, in) }
+		}
+		switch name {
+		case "refund":
+			w.refund = a
+		case "note":
+			w.note = func(o *orch, text string) error { return operation.Signal(o, service.Key(name), text) }
+		}
+	}
+	return w
+}
+
+// start starts a step such as "pay:A".
+func (w *outage) start(o *orch, step string) reprise.Future[none] {
+	name, in, _ := strings.Cut(step, ":")
+	return w.starts[name](o, in)
+}
+
+// do takes steps until one fails.
+func (w *outage) do(o *orch, steps ...string) error {
+	for _, step := range steps {
+		if _, err := w.start(o, step).Await(o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// choose stands for a deployment that comes with the repair.
+func choose[T any](w *outage, before, after T) T {
+	//reprisevet:ignore it stands for a deployment
+	if w.repaired.Load() {
+		return after
+	}
+	return before
+}
+
+// rewindStory is a run that fails, and the rewinds after its repair.
+type rewindStory struct {
+	forms []string // nil: all
+	code  func(w *outage, o *orch) error
+	// plan is that of the first rewind, if it matters.
+	plan    string
+	rewinds []rewound
+}
+
+// rewound is a rewind with the words of the command, and what is true a while later. The effects are all so far.
+type rewound struct{ with, state, effects string }
+
+func (s rewindStory) run(t *testing.T) {
+	if s.forms == nil {
+		s.forms = allForms
+	}
+	for _, form := range s.forms {
+		t.Run(form, func(t *testing.T) { simulated(t, func(t *testing.T, r *registry) { s.play(t, r, form) }) })
+	}
+}
+
+func (s rewindStory) play(t *testing.T, r *registry, form string) {
+	w := newOutage(r, form)
+	order := orchestrator(r, "order", func(o *orch, _ none) (none, error) { return none{}, s.code(w, o) })
+	c := start(t, r)
+	run(t, c, order, "a", none{})
+	time.Sleep(2 * time.Minute)
+	expect(t, "at first", stateOf(t, c), "Failed")
+	for i, step := range s.rewinds {
+		change := client.Change{Action: history.Rewind}
+		w.repaired.Store(true)
+		for word := range strings.FieldsSeq(step.with) {
+			switch key, value, _ := strings.Cut(word, "="); key {
+			case "unrepaired":
+				w.repaired.Store(false)
+			case "undone":
+				change.Undone = history.Undone(value)
+			case "allow-repeats":
+				change.Undone = change.Undone.AllowRepeats()
+			case "from":
+				change.Guard = &history.Guard{From: value}
+			case "approve":
+				raise(t, c, "a", approved, none{})
+			default:
+				change.Guard = change.Guard.With(history.Decision{Choice: history.Choice(key), Step: value})
+			}
+		}
+		if i == 0 && s.plan != "" && form == asActivity {
+			expect(t, "the plan", tableOf(get(c.Preview(t.Context(), "a", change))(t).Plan), s.plan)
+		}
+		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: change.Undone, Guard: change.Guard}))
+		time.Sleep(2 * time.Minute)
+		expect(t, fmt.Sprintf("after %q: %s", step.with, describe(c, "a")), stateOf(t, c), step.state)
+		expect(t, fmt.Sprintf("effects after %q", step.with), strings.Join(sorted(w.effects.all()), " "), step.effects)
+	}
+}
+
+func tableOf(p *history.Plan) string {
+	lines := []string{string(p.Point)}
+	for _, s := range p.Steps {
+		lines = append(lines, fmt.Sprintf("%d %s | %s | %s", s.Number, s.Name, s.BeforeText(), s.PlanText()))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// stateOf returns the status, or the decisions for which the run is parked.
+func stateOf(t *testing.T, c *client.Client) string {
+	plan := get(c.Preview(t.Context(), "a", client.Change{Action: history.Rewind}))(t).Plan
+	if plan == nil || plan.Stage != history.PlanParked {
+		return get(c.Status(t.Context(), "a"))(t).Status.String()
+	}
+	var open []string
+	for _, s := range plan.Steps {
+		// Unlike the other forms, a child that has failed may have acted.
+		if s.Fate == history.FateDecide && (s.Before != history.WasFailed || s.Reason != history.ReasonUnclaimed) {
+			open = append(open, strings.TrimSpace(fmt.Sprintf("%s %s %s %s", s.Name, s.Reason, []byte(s.Input), []byte(s.NewInput))))
+		}
+	}
+	return "parked: " + strings.Join(slices.Compact(open), ", ")
+}
