@@ -116,7 +116,7 @@ func TestFindingsAtTheirBounds(t *testing.T) {
 			c.add(1, "order", "2", parkedFor(Unbound, ""))
 		}, []string{"unbound order 2", "unbound order 1 exact"}},
 		{"a decision", func(c *crowd) { c.add(2, "order", "", parkedFor(NeedsDecision, "")) }, []string{"decision order 2 exact"}},
-		{"unread panics may differ", func(c *crowd) { c.add(9, "order", "", parkedFor(Panicked, "")) }, []string{"stuck order 8+", "stuck order 1+"}},
+		{"unread panics may differ", func(c *crowd) { c.add(9, "order", "", parkedFor(Panicked, "")) }, []string{"stuck order 8+", "stuck order 1"}},
 		{"no room", func(c *crowd) { c.add(2, "order", "", parkedFor(NoRoom, "")) }, []string{"capacity  2 exact"}},
 		{"another task hub", func(c *crowd) {
 			c.hub = "other"
