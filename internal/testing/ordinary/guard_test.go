@@ -157,6 +157,13 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 			{"", "parked: pay unclaimed", "pay:B"},
 			{"approve", "parked: pay overtaken", "pay:B"},
 		}},
+		"another result leads to the fallback": {code: func(w *outage, o *orch) error {
+			first := w.start(o, "pay:A!")
+			if err := w.do(o, "mail:wait"); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
+				return err
+			}
+			return w.do(o, "pay:B", "ship:1!")
+		}, rewinds: []rewound{{"from=pay", "parked: pay overtaken", "mail:wait pay:B ship:1"}}},
 		"a sleep beside the step needs no decision": {code: func(w *outage, o *orch) error {
 			parcel := w.start(o, "ship:1!")
 			if err := cmp.Or(o.Sleep(10*time.Second), errorOf(parcel.Await(o))); err != nil {

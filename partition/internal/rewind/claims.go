@@ -18,8 +18,8 @@ import (
 //   - A new step waits until all steps are claimed.
 //   - A failed step waits for those that have followed the first failure, and an undone one for those after its undo.
 //     If the code asks for these while the step is still open, they cannot be its fallback.
-//   - That proves nothing if a timer or a message has woken the code in between. Then the step is overtaken, and only
-//     the operator can let it run.
+//   - That proves nothing if a timer or a message has woken the code in between, or if the run has not failed because of
+//     that step. Then the step is overtaken, and only the operator can let it run.
 type Claims struct {
 	rewind uint64 // tells the marks of this rewind from older ones
 

@@ -21,10 +21,10 @@ type Mark struct {
 
 	// rewind is the [Claims].rewind whose numbers the mark has. 0: the step has no place in that history.
 	rewind uint64
-	// The steps from the number after on may have replaced this one. Those from woken on have followed a timer or a
-	// message that came while it was open, or later.
+	// The steps from the number after on may have replaced this one. Those from woken on may have done so
+	// although it was still open.
 	after, woken int32
-	// reordered is set if such a timer or message has followed its outcome. Now it comes first.
+	// reordered is set if a timer or a message has followed its outcome. Now it comes first.
 	reordered bool
 }
 
@@ -86,6 +86,11 @@ func (w *Plan) MarkOf(d *Decision) *Mark {
 func (w *Plan) markSteps() {
 	p := w.Past
 	order, undos, gaveUp := p.order(), p.undosByStep(), p.gaveUpIn()
+	blamed := w.wrapped
+	if w.readsText() {
+		failures, _ := p.failures()
+		blamed, _ = p.printed(failures)
+	}
 	var failed *int32 // the step to which the run goes back
 	w.marks = make(map[*Decision]*Mark)
 	for _, s := range w.steps {
@@ -116,11 +121,14 @@ func (w *Plan) markSteps() {
 		if m.Step.Kind == history.StepLocal {
 			continue // nothing else happens while it runs
 		}
-		from := s.first().Row + 1
-		if last.Void || last.Failed() && (w.wrapped[last] || end == gaveUp) { // the code has waited for it
-			from = end
+		switch next := s.first().Row + 1; {
+		case last.Void, last.Failed() && (blamed[last] || end == gaveUp): // the code has waited for it
+			m.woken = order.wokenFrom(end)
+		case last.Failed(): // the code may have gone past it, whatever has woken it
+			m.woken = order.first[next]
+		default:
+			m.woken = order.wokenFrom(next)
 		}
-		m.woken = order.wokenFrom(from)
 		m.reordered = (last.Void || last.Failed()) && order.wokenFrom(max(end, w.Cut)) != never
 	}
 }
@@ -162,6 +170,7 @@ func (p *Past) order() (o order) {
 			o.wakes = append(o.wakes, int64(row))
 		}
 	}
+	o.first = append(o.first, next) // a late outcome has the episode behind the last
 	return o
 }
 
