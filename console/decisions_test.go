@@ -74,8 +74,8 @@ const payout = "instance?hub=shop&id=a"
 func TestDecide(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
 		s.confirm(s.dialog(s.clickOn(payout, "Rewind…", "Rewind with a guard"), "unless the code asks for it again"), ">Parked<")
-		s.dialog(s.clickOn(payout, "Go on without it", "Take back"), "Choose a decision")
-		early := s.dialog(s.clickOn(payout, "Go on without it"), `class="danger"`)
+		s.dialog(s.clickOn(payout, "Go on, even if it acts twice", "Take back"), "Choose a decision")
+		early := s.dialog(s.clickOn(payout, "Go on, even if it acts twice"), `class="danger"`)
 		s.confirm(s.dialog(s.clickOn(payout, "Let it run again"), "Your decisions"), `"7 euros"`)
 		s.expect(s.ask(payout, nil), http.StatusOK, `"0 euros"`)
 		s.expect(s.ask("act", early), http.StatusConflict, "has changed since") // its reader has not seen the new input
@@ -92,7 +92,7 @@ func TestDecideForMany(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
 		s.confirm(s.dialog(s.clickOn("instances?hub=shop&status=failed", "Rewind…", "Rewind with a guard", "Let it run again"), "2 instances may stop"), "2 done")
 		s.dialog(s.clickOn("?hub=shop", "Decide all"), "asks with another input")
-		s.confirm(s.dialog(s.clickOn("instances?hub=shop&waits-for=decision", "Decide…", "Go on without it"), "a second time"), "Decide: 2 instances")
+		s.confirm(s.dialog(s.clickOn("instances?hub=shop&waits-for=decision", "Decide…", "Go on, even if it acts twice"), "a second time"), "Decide: 2 instances")
 		if s.expect(s.ask(payout, nil), http.StatusOK, ">Completed<"); paid.Load() != 2 {
 			t.Errorf("two runs have paid %d times", paid.Load())
 		}

@@ -58,6 +58,9 @@ func (t *planTable) add(r planRow) {
 
 // Tone returns the class for the colour and the shape of the step's fate.
 func (r planRow) Tone() string {
+	if r.Reason == history.ReasonSameInput { // it may act twice, and nobody would be asked
+		return "warning"
+	}
 	return map[history.StepFate]string{history.FateRun: "running", history.FateDecide: "warning"}[r.Fate]
 }
 

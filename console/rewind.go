@@ -67,7 +67,7 @@ func fingerprint(t *planTable) string {
 // askForDecision makes this the dialog for runs that were rewound already.
 func (p *plan) askForDecision() {
 	if p.Verb = "Decide"; len(p.Rewind.Decided) == 0 {
-		p.Refusal = "Choose a decision at one of the steps."
+		p.Refusal = "Choose a decision at one of the steps. It applies to all steps with that name."
 	}
 }
 
