@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -22,8 +21,7 @@ func (c *Client) Preview(ctx context.Context, id history.InstanceID, change Chan
 	what.long = change.Action == history.Rewind || change.Recursive // it reads a tree
 	req := &reprisev1.PreviewChangeRequest{InstanceId: string(id), Change: wire.FromChange(change)}
 	m, err := ask(ctx, c, what, reprisev1.NewPreviewServiceClient, reprisev1.PreviewServiceClient.PreviewChange, req)
-	p := wire.Preview(m)
-	return p, cmp.Or(err, c.openFailures(ctx, p.Plan))
+	return wire.Preview(m), err
 }
 
 // PreviewFork is like [Client.Preview] for [Client.ForkWith]. A node of release 0.5 answers with [ErrNotSupported].
@@ -32,8 +30,7 @@ func (c *Client) PreviewFork(ctx context.Context, id history.InstanceID, event i
 	what.long = true // it reads the whole history
 	req := &reprisev1.ForkInstanceRequest{InstanceId: string(id), Event: int64(event), NewInstanceId: string(o.ID), Undone: string(o.Undone)}
 	m, err := ask(ctx, c, what, reprisev1.NewPreviewServiceClient, reprisev1.PreviewServiceClient.PreviewFork, req)
-	p := wire.Preview(m)
-	return p, cmp.Or(err, c.openFailures(ctx, p.Plan))
+	return wire.Preview(m), err
 }
 
 // PreviewRetry is like [Client.Preview] for [Client.RetryNow].

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/reprise-run/reprise/api/reprisev1"
@@ -17,6 +16,5 @@ func (c *Client) Why(ctx context.Context, id history.InstanceID) (why.Answer, er
 	what := c.reads(id, "why", "explain %q", id)
 	what.long = true
 	m, err := ask(ctx, c, what, reprisev1.NewWhyServiceClient, reprisev1.WhyServiceClient.Why, &reprisev1.WhyRequest{InstanceId: string(id)})
-	a := wire.Why(m)
-	return a, cmp.Or(err, c.openFailures(ctx, a.Plan))
+	return wire.Why(m), err
 }

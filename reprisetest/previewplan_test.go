@@ -50,7 +50,7 @@ func TestRefusalHasThePlanOfTheTree(t *testing.T) {
 	})
 }
 
-func TestOnlyTheKeyOpensAPlan(t *testing.T) {
+func TestOnlyTheKeyOpensTheInputsOfAPlan(t *testing.T) {
 	codec, err := encryption.FromText("encrypt AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=", encryption.WithErrors())
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestOnlyTheKeyOpensAPlan(t *testing.T) {
 			return p.Plan.Steps[slices.IndexFunc(p.Plan.Steps, func(s history.PlannedStep) bool { return s.Name == name })]
 		}
 		w.fails(kioskOrder, "")
-		if sealed, open := step(w.Client(), "kiosk.do"), step(w.Client().Decrypted(), "kiosk.do"); sealed.Failure != history.EncryptedText || open.Failure != "no ship" {
+		if sealed, open := step(w.Client(), "kiosk.do"), step(w.Client().Decrypted(), "kiosk.do"); sealed.Failure != history.EncryptedText || open.Failure != history.EncryptedText {
 			t.Errorf("the failures are %q and %q", sealed.Failure, open.Failure)
 		}
 		w.breaks()
