@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -153,11 +152,7 @@ func (r *jobRunner) refusedRewind(ctx context.Context, c history.Change, ref lea
 	if !preview.Fits(c, leader.Forecast{Instance: in}) {
 		return jobs.ErrSkipped
 	}
-	follows, err := r.node.trees.ParentWentFirst(ctx, in)
-	if follows {
-		return jobs.ErrSkipped
-	}
-	return cmp.Or(err, refusal)
+	return refusal
 }
 
 // change does to one instance what a job does to many, except for a purge.
@@ -227,8 +222,7 @@ func (r *jobRunner) Apply(ctx context.Context, c history.Change, instance leader
 // jobError says what the error of a change means for a job.
 func jobError(ctx context.Context, err error) error {
 	switch {
-	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale),
-		errors.Is(err, leader.ErrReplaced):
+	case errors.Is(err, leader.ErrNotFound), errors.Is(err, leader.ErrEnded), errors.Is(err, leader.ErrNotEnded), errors.Is(err, leader.ErrStale):
 		return fmt.Errorf("%w: %w", jobs.ErrSkipped, err)
 	case errors.Is(err, ErrUnavailable), errors.Is(err, leader.ErrNotLeading), errors.Is(err, leader.ErrOverloaded),
 		errors.Is(err, leader.ErrHubLimit), errors.Is(err, leader.ErrFrozen), ctx.Err() != nil && err != nil:

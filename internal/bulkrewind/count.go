@@ -7,22 +7,28 @@ import (
 
 	"github.com/reprise-run/reprise/client"
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // Count previews the rewind of each orchestration that fits a filter, and sums the plans up. It takes only the newest
 // limit orchestrations; 0: all.
 func Count(ctx context.Context, c *client.Client, f client.Filter, change history.Change, limit int64) (Result, error) {
 	n := counter{client: c, change: change, todo: make(map[history.InstanceID]history.InstanceID), planned: make(map[history.InstanceID]bool)}
-	var ids []history.InstanceID
+	var children []history.InstanceID // only they are held, because lists have them before their parents
 	for in, err := range c.List(ctx, f) {
 		if err != nil {
 			return Result{}, err
 		}
-		if ids, n.todo[in.ID] = append(ids, in.ID), in.Parent; int64(len(ids)) == limit {
+		if n.todo[in.ID] = in.Parent; in.Parent != "" && !in.Parent.IsEntity() {
+			children = append(children, in.ID)
+		} else if err := n.visit(ctx, in.ID); err != nil {
+			return Result{}, err
+		}
+		if n.Checked++; n.Checked == limit {
 			break
 		}
 	}
-	for _, id := range slices.Backward(ids) {
+	for _, id := range slices.Backward(children) {
 		if err := n.visit(ctx, id); err != nil {
 			return Result{}, err
 		}
@@ -36,7 +42,7 @@ type counter struct {
 	client *client.Client
 	change history.Change
 	todo   map[history.InstanceID]history.InstanceID // with their parents
-	// planned has the instances in the accepted plans. True: the plan is too long to name all their children.
+	// planned has the children that the accepted plans name as rewound.
 	planned map[history.InstanceID]bool
 }
 
@@ -50,9 +56,7 @@ func (n *counter) visit(ctx context.Context, id history.InstanceID) error {
 	if err := n.visit(ctx, parent); err != nil {
 		return err
 	}
-	n.Checked++
-	if cut, named := n.planned[id]; named || n.planned[parent] {
-		n.planned[id] = cut || n.planned[parent]
+	if n.planned[id] {
 		n.WithParent++
 		return nil
 	}
@@ -69,21 +73,21 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 	}
 	n.add(p, n.change.Guard)
 	switch {
-	case p.Plan != nil && p.Plan.Stage == history.PlanProposed && !isRefused(p):
+	case p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p):
 		for _, s := range p.Plan.Steps {
-			if n.planned[s.Instance] = p.Plan.MoreSteps > 0; s.Reason == history.ReasonRewound {
-				n.planned[s.Target] = p.Plan.MoreSteps > 0
+			if s.Instance != id {
+				n.planned[s.Instance] = true
+			}
+			if s.Reason == history.ReasonRewound {
+				n.planned[s.Target] = true
 			}
 		}
-	case p.Plan == nil && isRefused(p) && !n.change.Undone.AllowsRepeats(): // release 0.5 has no objections
+	case p.Plan == nil && rewindways.Refused(p) && !n.change.Undone.AllowsRepeats(): // release 0.5 has no objections
 		repeating := n.change
 		repeating.Undone = repeating.Undone.AllowRepeats()
-		if p, err = n.client.Preview(ctx, id, repeating); !isRefused(p) {
+		if p, err = n.client.Preview(ctx, id, repeating); err == nil && !rewindways.Refused(p) {
 			n.NeedRepeats++
 		}
 	}
 	return err
 }
-
-// isRefused is false for a caller who only lacks the role.
-func isRefused(p history.Preview) bool { return len(p.Consequences) == 0 }

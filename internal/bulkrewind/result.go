@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // Result is the answer of [Count]. Its numbers count orchestrations, except those of steps.
@@ -24,6 +25,8 @@ type Result struct {
 	MayPark int64 `json:"mayPark,omitempty"`
 	// Unguarded counts the plans without a guard.
 	Unguarded int64 `json:"-"`
+	// Parked is set if any of the runs is parked.
+	Parked bool `json:"-"`
 	// Steps has up to [history.MaxPlannedSteps] groups: those that need a decision, that run, and that are kept, each
 	// with the largest first. MoreSteps counts the steps that are in none.
 	Steps     []Steps `json:"steps,omitempty"`
@@ -55,7 +58,7 @@ func (g Steps) Step() history.PlannedStep {
 
 func (n *Result) add(preview history.Preview, g *history.Guard) {
 	if len(preview.Undone) > 0 {
-		if n.Undone++; isRefused(preview) {
+		if n.Undone++; rewindways.Refused(preview) {
 			n.Refused++
 		}
 	}
@@ -67,6 +70,7 @@ func (n *Result) add(preview history.Preview, g *history.Guard) {
 		n.Unused, n.Objections = slices.Clone(p.Unused), make(map[history.Objection]int64)
 	}
 	n.Unused = slices.DeleteFunc(n.Unused, func(d history.Decision) bool { return !slices.Contains(p.Unused, d) })
+	n.Parked = n.Parked || p.Stage == history.PlanParked
 	if !p.Guarded {
 		n.Unguarded++
 	}
