@@ -25,7 +25,7 @@ type Job struct {
 	Created   time.Time
 	Completed time.Time // zero: it has not ended
 	// Matched is how many orchestrations matched when the job was started. Skipped ones were gone when
-	// their turn came, had another status, or were changed with their parents.
+	// their turn came, had another status, or were left to their parents.
 	// Failures describes the first of those that Failed.
 	Matched, Done, Skipped, Failed int64
 	Failures                       []string

@@ -35,7 +35,7 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 	t := newPlanTable(v)
 	p.Rewind.Table, p.Rewind.Decided, t.Summed, t.More = t, v.decided(n.Unused), true, n.MoreSteps
 	for _, g := range n.Steps {
-		t.add(planRow{PlannedStep: g.Step(), Count: g.Count, In: &link{string(g.Example), v.Of(g.Example)}})
+		t.add(planRow{PlannedStep: g.Step(), Count: g.Count, In: &link{string(g.Example), v.Of(g.Example)}, parked: n.Parked})
 	}
 	p.sayIf(total > maxCheckedRewinds, "The numbers below are those of the newest %s.", number(n.Checked))
 	for _, d := range change.Guard.With().Decisions {
@@ -46,7 +46,7 @@ func (p *plan) showRewinds(ctx context.Context, v *visit, f history.Filter, chan
 		p.askForDecision()
 		return nil
 	}
-	p.sayIf(n.WithParent > 0, "The rewinds of their parents include %s of them.", number(n.WithParent))
+	p.sayIf(n.WithParent > 0, "The job leaves %s of them to the rewinds of their parents. Check afterwards which are still failed.", number(n.WithParent))
 	p.sayIf(n.MayPark > 0, "%s may stop and need your decision.", count(n.MayPark, "instance"))
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
 		p.sayIf(o != history.ObjectionUndone, "Refused for %s: %s", count(n.Objections[o], "instance"), objectionText(o))

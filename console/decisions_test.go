@@ -75,6 +75,7 @@ func TestDecide(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
 		s.confirm(s.dialog(s.clickOn(payout, "Rewind…", "Rewind with a guard"), "unless the code asks for it again"), ">Parked<")
 		s.dialog(s.clickOn(payout, "Go on, even if it acts twice", "Take back"), "Choose a decision")
+		s.expect(s.ask(payout, nil), http.StatusOK, "the code does not ask for it again")
 		early := s.dialog(s.clickOn(payout, "Go on, even if it acts twice"), `class="danger"`)
 		s.confirm(s.dialog(s.clickOn(payout, "Let it run again"), "Your decisions"), `"7 euros"`)
 		s.expect(s.ask(payout, nil), http.StatusOK, `"0 euros"`)

@@ -19,8 +19,8 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
 	history.ObjectionStreams:     "Activities would write the items of their streams again.",
 	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",
-	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since. Restart it instead.",
-	history.ObjectionTooLarge:    "The rewind would have to keep too much of the history. Restart the run instead.",
+	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since.",
+	history.ObjectionTooLarge:    "The rewind exceeds a limit. The run's own rewind dialog says which.",
 	history.ObjectionDisplaced:   "The run's queue would not take it back.",
 	history.ObjectionFrom:        "The run cannot go back to the chosen step. Choose one failed step or expired wait.",
 	history.ObjectionOldWorker:   "A Go worker of release 0.5 could not guard this rewind. Upgrade the workers first.",
@@ -30,14 +30,14 @@ var objectionTexts = map[history.Objection]string{
 func objectionText(o history.Objection) string { return cmp.Or(objectionTexts[o], sentence(string(o))) }
 
 // refusalOf says why the rewind of an instance is refused. The cluster's words stay where it gives no known code, and
-// where they name the run that has displaced this one.
+// where they name the run that has displaced this one, or the limit that is exceeded.
 func refusalOf(p history.Preview) string {
 	if p.Plan == nil || len(p.Plan.Objections) == 0 || slices.Equal(p.Plan.Objections, []history.Objection{history.ObjectionDisplaced}) {
 		return p.Refusal
 	}
 	var all []string
 	for _, o := range p.Plan.Objections {
-		if objectionTexts[o] == "" {
+		if objectionTexts[o] == "" || o == history.ObjectionTooLarge {
 			return p.Refusal
 		}
 		all = append(all, objectionTexts[o])

@@ -2,6 +2,7 @@ package console
 
 import (
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // planTable shows the plan of a rewind, or the sum of several.
@@ -21,6 +22,7 @@ type planRow struct {
 	In        *link  // the sub-orchestration that has the step; in a sum, an example
 	From      string // the URL of the rewind from here
 	Decisions []option
+	parked    bool
 }
 
 func newPlanTable(dialog *visit) *planTable {
@@ -32,7 +34,7 @@ func tableOf(dialog *visit, plan *history.Plan) *planTable {
 	t := newPlanTable(dialog)
 	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0
 	for _, s := range plan.Steps {
-		r := planRow{PlannedStep: s}
+		r := planRow{PlannedStep: s, parked: plan.Stage == history.PlanParked}
 		if s.Instance != dialog.id() {
 			r.In = &link{string(s.Instance), dialog.Of(s.Instance)}
 		} else if there := plan.From != nil && *plan.From == s.Number && s.Fate != history.FateKeep; s.MayBeFrom && !there {
@@ -56,6 +58,9 @@ func (t *planTable) add(r planRow) {
 	t.Rows = append(t.Rows, r)
 }
 
+// PlanText says what becomes of the step.
+func (r planRow) PlanText() string { return rewindways.StepText(r.PlannedStep, r.parked) }
+
 // Tone returns the class for the colour and the shape of the step's fate.
 func (r planRow) Tone() string {
 	if r.Reason == history.ReasonSameInput { // it may act twice, and nobody would be asked
@@ -67,10 +72,8 @@ func (r planRow) Tone() string {
 // Shown returns one of the two inputs for people.
 func (r planRow) Shown(input history.Payload) string {
 	switch {
-	case len(input) == 0 && r.Excerpt:
-		return "(too large to show)"
 	case len(input) == 0:
-		return "(none)"
+		return rewindways.NoInputText(r.PlannedStep)
 	case r.Excerpt:
 		return "…" + payload(input) + "…"
 	}

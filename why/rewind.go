@@ -49,6 +49,7 @@ func (a advisor) dryRun(f Facts) Advice {
 // addRewinds adds the plan, and the rewinds that it allows.
 func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if f.Preview == nil {
+		answer.Sentences = append(answer.Sentences, aboutUndone(f.Undone)...)
 		if f.Displaced || f.NeedsRepeats || f.MissingChild != "" || len(f.Undone)+len(f.Dated)+len(f.Handled)+len(f.Unrepeatable) > 0 {
 			answer.Sentences = append(answer.Sentences, "A plain rewind is refused.")
 		}
@@ -60,6 +61,7 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if err != nil {
 		return err
 	}
+	answer.Sentences = append(answer.Sentences, aboutUndone(p.Undone)...)
 	if answer.Plan = p.Plan; p.Plan == nil {
 		answer.Advice = append(answer.Advice, a.dryRun(f))
 		return nil
@@ -139,6 +141,13 @@ func (a advisor) childThatFailsAgain(f Facts, w rewindways.Way) (history.Instanc
 	return "", nil
 }
 
+func aboutUndone(steps []history.UndoneStep) []string {
+	if len(steps) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("A saga has run the undo of %s.", history.UndoneText(steps))}
+}
+
 // aboutPlan says what the table of a plan does not.
 func aboutPlan(p history.Preview) (all []string) {
 	switch p.Plan.Point {
@@ -146,9 +155,6 @@ func aboutPlan(p history.Preview) (all []string) {
 		all = append(all, "Its own code has raised the error.")
 	case history.PointTimeout:
 		all = append(all, "A time limit has passed, and stays expired in a plain rewind.")
-	}
-	if len(p.Undone) > 0 {
-		all = append(all, fmt.Sprintf("A saga has run the undo of %s.", history.UndoneText(p.Undone)))
 	}
 	for _, o := range p.Plan.Objections {
 		all = append(all, fmt.Sprintf("A plain rewind is refused: %s.", rewindways.ObjectionText(o)))
@@ -188,10 +194,7 @@ func (a advisor) onDecision(c history.Cause, f Facts) (*history.Plan, []Advice) 
 
 func (a advisor) onWays(ways []rewindways.Way) (all []Advice) {
 	for _, w := range ways {
-		text, flags := w.Text(), rewindways.Flags(w.Change)
-		if w.Change.Undone.AllowsRepeats() {
-			text, flags = text+". See first what would run", append(flags, "--dry-run")
-		}
+		text, flags := w.Advice()
 		all = append(all, Advice{text, a.command("rewind", []string{string(a.id)}, flags...)})
 	}
 	return all

@@ -75,3 +75,29 @@ func TestAPanicIsNoLostWorker(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestUpgradeIsAdvisedBeforeRepeats(t *testing.T) {
+	for want, guarded := range map[string]*history.Plan{"Upgrade the cluster first": nil, "Go workers are too old": {Objections: []history.Objection{"old-worker"}}} {
+		preview := func(_ history.InstanceID, c history.Change) (history.Preview, error) {
+			switch {
+			case c.Guard != nil:
+				return history.Preview{Refusal: "no", Plan: guarded}, nil
+			case c.Undone.AllowsRepeats():
+				return history.Preview{}, nil
+			}
+			return history.Preview{Refusal: "no", Plan: &history.Plan{Objections: []history.Objection{"unguarded"}}}, nil
+		}
+		if a := (advisor{id: "a"}).onFailed(Facts{Failure: &history.Failure{}, Preview: preview}); !strings.Contains(a.Advice[1].Text, want) {
+			t.Errorf("%v lacks %q", a.Advice, want)
+		}
+	}
+}
+
+func TestUndoneStepsAreNamedWithoutAPlan(t *testing.T) {
+	preview := func(history.InstanceID, history.Change) (history.Preview, error) {
+		return history.Preview{Refusal: "no", Undone: []history.UndoneStep{{Step: "pay"}}}, nil
+	}
+	if a := (advisor{id: "a"}).onFailed(Facts{Failure: &history.Failure{}, Preview: preview}); !strings.Contains(a.String(), "A saga has run the undo") {
+		t.Error(a)
+	}
+}

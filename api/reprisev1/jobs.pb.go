@@ -266,7 +266,7 @@ type Job struct {
 	// matched is how many orchestrations matched when the job was started.
 	Matched int64 `protobuf:"varint,7,opt,name=matched,proto3" json:"matched,omitempty"`
 	Done    int64 `protobuf:"varint,8,opt,name=done,proto3" json:"done,omitempty"`
-	// skipped orchestrations were gone, had a status that does not fit the change, or were changed with their parents.
+	// skipped orchestrations were gone, had a status that does not fit the change, or were left to their parents.
 	Skipped int64 `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	Failed  int64 `protobuf:"varint,10,opt,name=failed,proto3" json:"failed,omitempty"`
 	// failures are the first ones, for people.

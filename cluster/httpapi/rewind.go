@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/eventjson"
+	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -20,7 +20,7 @@ func (h *Handler) rewind(ctx context.Context, c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	c.about.Change = preview.Choices(change.Undone, change.Guard)
+	c.about.Change = rewindways.Choices(change.Undone, change.Guard)
 	if err := h.refuseEnded(ctx, c, history.Failed); err != nil {
 		return answer{}, err
 	}

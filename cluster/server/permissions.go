@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-run/reprise/api/reprisev1"
 	"github.com/reprise-run/reprise/api/wire"
 	"github.com/reprise-run/reprise/cluster/access"
-	"github.com/reprise-run/reprise/cluster/internal/preview"
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/actions"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // What calls need. The task hub of a call is in its metadata, except that a call about an attempt of
@@ -307,15 +307,15 @@ func subjectOf(req, answer any) (about access.Subject) {
 		return access.Subject{Job: m.GetJobId()}
 	case *reprisev1.StartJobRequest:
 		change := wire.Change(m.GetChange())
-		about = access.Subject{Job: m.GetChange().GetAction(), Change: preview.Choices(change.Undone, change.Guard)}
+		about = access.Subject{Job: m.GetChange().GetAction(), Change: rewindways.Choices(change.Undone, change.Guard)}
 		if started, ok := answer.(*reprisev1.StartJobResponse); ok && started != nil { // otherwise it was refused
 			about.Job = fmt.Sprintf("%s: %s %d instances", started.GetJobId(), about.Job, started.GetMatched())
 		}
 		return about
 	case *durabletask.RewindInstanceRequest:
-		about.Change = preview.Choices(history.Undone(m.GetUndone()), wire.Guard(m.GetGuard()))
+		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), wire.Guard(m.GetGuard()))
 	case *reprisev1.ForkInstanceRequest:
-		about.Change = preview.Choices(history.Undone(m.GetUndone()), nil)
+		about.Change = rewindways.Choices(history.Undone(m.GetUndone()), nil)
 	}
 	for _, m := range []any{answer, req} {
 		switch m := m.(type) {

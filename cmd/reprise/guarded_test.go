@@ -105,10 +105,11 @@ func TestGuardedRewind(t *testing.T) {
 	const table = "# STEP BEFORE PLAN"
 	s.says(cli.ExitOK, "why apology1", table, "reprise rewind apology1 --guarded", "!--allow-repeats")
 	s.says(cli.ExitRefused, "rewind apology1", table, "reprise rewind apology1 --guarded")
-	s.says(cli.ExitRefused, "rewind apology1 -o json", `"unguarded"`)
+	s.says(cli.ExitRefused, "rewind apology1 -o json", "!{")
+	s.says(cli.ExitRefused, "rewind apology1 --from nothing -o json", `"objections"`)
 	s.says(cli.ExitRefused, "rewind apology1 --from nothing", "reprise rewind apology1 --from")
 	s.says(cli.ExitOK, "rewind apology1 --ignore male --dry-run", table, `--ignore "male" names no step`, "--ignore mail")
-	s.says(cli.ExitOK, "fork apology1 --event 5 --id copy --allow-repeats --dry-run", table, "new key")
+	s.says(cli.ExitOK, "fork apology1 --event 5 --id copy --allow-repeats --dry-run", table, "new key", "!In ")
 	s.says(cli.ExitNotFound, "status copy")
 
 	t.Setenv("REPRISE_IGNORE", "mail")
@@ -119,7 +120,7 @@ func TestGuardedRewind(t *testing.T) {
 	s.says(cli.ExitOK, "why parent1 -o json", `"stage": "parked"`)
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" needs a decision`, "Filter --name order --waits-for decision")
 	s.says(cli.ExitOK, "list", "waits for a decision")
-	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "--ignore mail")
+	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "the code does not ask for it again", "--ignore mail")
 	s.hasDone("")
 	s.says(cli.ExitOK, "rewind apology1 --ignore mail -o json", `"outcome": "ended"`, "Completed")
 	s.says(cli.ExitOK, "history apology1", "guarded")
@@ -129,11 +130,12 @@ func TestGuardedRewind(t *testing.T) {
 
 func TestGuardedBulkRewind(t *testing.T) {
 	s := newOutage(t, 2)
-	s.fail("apology1", "apology2", "sleep1")
+	s.fail("apology1", "apology2", "own1")
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" has failed`, `1 × orchestrator "order" has failed`, "Filter --status failed --name order --failure")
 	s.says(cli.ExitOK, "rewind --failure ship --dry-run", "2 mail completed needs your decision", "--ignore mail")
 	s.says(cli.ExitEnded, "rewind --failure ship --from nothing", "apology1 was refused: the chosen point")
-	s.says(cli.ExitDecision, "rewind --failure ship", "2 that fit the filter are parked", "--waits-for decision")
+	s.says(cli.ExitDecision, "rewind --failure ship", "2 of them are parked", "--waits-for decision", "--changed-after")
+	s.says(cli.ExitOK, "rewind --failure stock", "Done 1", "!parked")
 	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail", "rewind --ignore mail")
 	s.hasDone("ship ship")
 }
@@ -146,6 +148,7 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 	s.says(cli.ExitEnded, "rewind own1", "own1 has ended: Failed", "no stock")
 	s.says(cli.ExitOK, "why late1", "reprise rewind late1 --from", "!Then rewind")
 	s.says(cli.ExitOK, "rewind late1 --dry-run", "reprise rewind late1 --from")
+	s.says(cli.ExitOK, "rewind late1 --from 1 --dry-run", "!deploy the fix")
 	s.says(cli.ExitOK, "rewind late1 --observe 0", "not known yet")
 }
 
@@ -157,4 +160,19 @@ func TestAHandlerIsNoWait(t *testing.T) {
 	s.says(cli.ExitOK, "list", "waits for timer", "!update", "!more")
 	s.says(cli.ExitOK, "now", "Waiting: 1 for timer Accepting: 1 × update:change")
 	s.says(cli.ExitOK, "why sleep1", `accepts: update "change"`, "!also waits")
+}
+
+func TestForkIgnoresTheVariablesOfDryRuns(t *testing.T) {
+	s := newOutage(t, 1)
+	s.fail("own1")
+	t.Setenv("REPRISE_TASK_HUB", "")
+	t.Setenv("REPRISE_DRY_RUN", "1")
+	s.says(cli.ExitOK, "fork own1 --event 5 --id copy --allow-repeats", "REPRISE_DRY_RUN has no effect")
+	s.says(cli.ExitOK, "status copy")
+}
+
+func TestBulkRewindSaysWhatItLeavesToParents(t *testing.T) {
+	s := newOutage(t, 1)
+	s.fail("own-parent1")
+	s.says(cli.ExitOK, "rewind --name order", "left to their parents", "reprise list --status failed --name order")
 }

@@ -18,8 +18,11 @@ func (b *backend) Rewind(_ context.Context, r leader.RewindRequest) error {
 	return err
 }
 
-// Preview has no plan, as that of release 0.5.
-func (*backend) Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error) {
+// Preview has no plan, as that of release 0.5, unless the reason asks for one with a guarded child.
+func (*backend) Preview(_ context.Context, _ leader.InstanceRef, c history.Change) (history.Preview, error) {
+	if c.Reason == "child" {
+		return history.Preview{Plan: &history.Plan{Steps: []history.PlannedStep{{Instance: "child", Fate: history.FateDecide}}}}, nil
+	}
 	return history.Preview{}, nil
 }
 
@@ -34,6 +37,7 @@ func TestRewind(t *testing.T) {
 		{"rewind i --reason mended", 5, "it has not failed; it is Completed (mended)"},
 		{"rewind failed --undone keep", 0, ""},
 		{"rewind failed --undone again", 2, "use redo or keep"},
+		{"rewind failed --reason child", 0, "may park"},
 		{"rewind none", 3, "no such instance"},
 		{"rewind failed --from=", 2, "--from is empty"},
 		{"rewind failed --ignore=", 2, "needs the name"},

@@ -3,6 +3,8 @@ package rewindways
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -14,7 +16,35 @@ var risks = map[history.Objection]string{
 	history.ObjectionChildGone:   "The purged sub-orchestration repeats all that it has done, so that must do no harm",
 	history.ObjectionInterrupted: "Steps from before the last rewind may act twice, so that must do no harm",
 	history.ObjectionStreams:     "Activities run again, and write their items twice, so that must do no harm",
-	history.ObjectionUnguarded:   "No guard is possible now, so check first that no step would act twice",
+	history.ObjectionUnguarded:   "Without a guard, check first that no step would act twice",
+}
+
+// upgradeText says which upgrade a guard needs, or "". refused is the plan of the guarded rewind.
+func upgradeText(refused *history.Plan) string {
+	const rest = " first, and ask again. Go on without a guard only if that cannot wait"
+	switch {
+	case refused == nil:
+		return "The format level is too low for a guard. Upgrade the cluster" + rest
+	case slices.Contains(refused.Objections, history.ObjectionOldWorker):
+		return "The Go workers are too old for a guard. Upgrade them" + rest
+	}
+	return ""
+}
+
+// StepText is [history.PlannedStep.PlanText]. For a parked run, it is known what the code asks for.
+func StepText(s history.PlannedStep, parked bool) string {
+	if parked && s.Reason == history.ReasonUnclaimed {
+		return "needs your decision: the code does not ask for it again"
+	}
+	return s.PlanText()
+}
+
+// NoInputText stands for an empty input of a step whose inputs differ.
+func NoInputText(s history.PlannedStep) string {
+	if s.Excerpt && len(s.Input)+len(s.NewInput) == 0 {
+		return "(encrypted, and too large to show)"
+	}
+	return "(none)"
 }
 
 func fromText(s history.PlannedStep) string {
@@ -55,4 +85,24 @@ var objections = map[history.Objection]string{
 	history.ObjectionDisplaced:   "a newer run has taken its place in its queue",
 	history.ObjectionFrom:        "the chosen point is no single failed step or expired wait",
 	history.ObjectionOldWorker:   "a Go worker of release 0.5 could not guard it",
+}
+
+// Choices returns what an operator has chosen for a rewind or a fork, for the audit log and the history.
+func Choices(undone history.Undone, g *history.Guard) string {
+	var words []string
+	if undone.Choice() != "" {
+		words = append(words, fmt.Sprintf("undone=%s", undone.Choice()))
+	}
+	if undone.AllowsRepeats() {
+		words = append(words, "allow-repeats")
+	}
+	if g != nil {
+		if words = append(words, "guarded"); g.From != "" {
+			words = append(words, fmt.Sprintf("from=%q", g.From))
+		}
+		for _, d := range g.Decisions {
+			words = append(words, fmt.Sprintf("%s=%q", d.Choice, d.Step))
+		}
+	}
+	return strings.Join(words, " ")
 }

@@ -28,6 +28,11 @@ func FailsAgain(p *history.Plan) bool {
 	return p != nil && (p.Point == history.PointOwnError || p.Point == history.PointTimeout)
 }
 
+// MayPark reports whether a step of an accepted plan may need a decision.
+func MayPark(p *history.Plan) bool {
+	return slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Fate == history.FateDecide })
+}
+
 // Accepted returns w if its preview p accepts it. Otherwise it returns the accepted rewinds that add choices to w.
 // It allows repeats only where a guard does not help.
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
@@ -37,14 +42,20 @@ func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
 	if p.Plan == nil || len(p.Plan.Objections) == 0 {
 		return nil, nil
 	}
+	upgrade := ""
 	if !p.Plan.Guarded && w.Change.Guard == nil {
 		guarded := w.with("With a guard, the run parks before it repeats or replaces a step that has acted")
 		guarded.Change.Guard = &history.Guard{}
-		if all, err := Check([]Way{guarded}, try); err != nil || len(all) > 0 {
+		g, err := try(guarded.Change)
+		if err != nil {
+			return nil, err
+		}
+		if all, err := guarded.Accepted(g, try); err != nil || len(all) > 0 {
 			return all, err
 		}
+		upgrade = upgradeText(g.Plan)
 	}
-	return Check(w.answers(p.Plan), try)
+	return Check(w.answers(p.Plan, upgrade), try)
 }
 
 // Check previews ways, and returns what [Way.Accepted] makes of them.
@@ -66,7 +77,8 @@ func Check(ways []Way, try Try) (all []Way, err error) {
 }
 
 // answers returns ways that may overcome an objection. Each makes a choice that w has not, so the search ends.
-func (w Way) answers(p *history.Plan) (all []Way) {
+// upgrade says what a guard needs first, if anything.
+func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
 	choice := w.Change.Undone
 	undone := func(u history.Undone, text string) Way {
 		next := w.with(text)
@@ -83,6 +95,9 @@ func (w Way) answers(p *history.Plan) (all []Way) {
 		return []Way{undone(history.RedoUndone, "The undone steps act again, under new keys: a refunded payment is charged anew"), keep}
 	case choice.AllowsRepeats() || slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }):
 		return nil
+	}
+	if upgrade != "" {
+		w = w.with(upgrade)
 	}
 	for _, o := range p.Objections {
 		w = w.with(risks[o])
@@ -116,7 +131,7 @@ const maxDecisions = 12
 
 // Decisions returns a way for each decision that would change a plan in which some step needs one.
 func (w Way) Decisions(p *history.Plan) (all []Way) {
-	if p.Stage != history.PlanParked && !slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Fate == history.FateDecide }) {
+	if p.Stage != history.PlanParked && !MayPark(p) {
 		return nil
 	}
 	offered := w.Change.Guard
@@ -135,6 +150,14 @@ func (w Way) Decisions(p *history.Plan) (all []Way) {
 
 // Text returns the texts as one.
 func (w Way) Text() string { return strings.Join(w.Texts, ". ") }
+
+// Advice returns the text and the flags to suggest. A rewind that allows repeats is suggested as a dry run.
+func (w Way) Advice() (text string, flags []string) {
+	if w.Change.Undone.AllowsRepeats() {
+		return w.Text() + ". See first what would run", append(Flags(w.Change), "--dry-run")
+	}
+	return w.Text(), Flags(w.Change)
+}
 
 func (w Way) with(text string) Way {
 	w.Texts = append(slices.Clip(w.Texts), text)

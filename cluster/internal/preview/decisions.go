@@ -1,9 +1,7 @@
 package preview
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -50,24 +48,4 @@ func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {
 			s.add(choiceEffects[d.Choice], d.Step)
 		}
 	}
-}
-
-// Choices returns what an operator has chosen for a rewind or a fork, for the audit log.
-func Choices(undone history.Undone, g *history.Guard) string {
-	var words []string
-	if undone.Choice() != "" {
-		words = append(words, fmt.Sprintf("undone=%s", undone.Choice()))
-	}
-	if undone.AllowsRepeats() {
-		words = append(words, "allow-repeats")
-	}
-	if g != nil {
-		if words = append(words, "guarded"); g.From != "" {
-			words = append(words, fmt.Sprintf("from=%q", g.From))
-		}
-		for _, d := range g.Decisions {
-			words = append(words, fmt.Sprintf("%s=%q", d.Choice, d.Step))
-		}
-	}
-	return strings.Join(words, " ")
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/stepnames"
@@ -16,6 +17,9 @@ import (
 
 // maxEvents bounds the histories that the preview of a rewind reads.
 const maxEvents = 500_000
+
+// refusedPatience is how long a refusal waits for the plans of further children.
+const refusedPatience = 500 * time.Millisecond
 
 // Source reads what the plan of a rewind needs.
 type Source struct {
@@ -46,8 +50,8 @@ type RewindPlan struct {
 	Reached []history.InstanceID
 }
 
-// Rewind returns the plan of a rewind. It reads each child that the rewind reaches, also after the first objection.
-// guard may be nil.
+// Rewind returns the plan of a rewind. It reads each child that the rewind reaches; after the first objection,
+// only those that answer soon. guard may be nil.
 func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, guard *history.Guard, from Source) (RewindPlan, error) {
 	if claims(root) {
 		return RewindPlan{Preview: ofDecisions(root, guard)}, nil
@@ -57,15 +61,17 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 	if err := t.addRoot(ctx, req, root); err != nil {
 		return RewindPlan{}, err
 	}
-	next := 0
-	for ; next < len(t.sum.Children) && t.events < maxEvents; next++ {
-		child := t.sum.Children[next]
-		req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guards[child.Parent]
-		if err := t.addChild(ctx, req); err != nil {
-			return RewindPlan{}, fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
+	for t.hasUnread() && t.out.Refusal == "" {
+		if err := t.addNext(ctx, req); err != nil {
+			return RewindPlan{}, err
 		}
 	}
-	if t.sum.MoreChildren += len(t.sum.Children) - next; t.sum.MoreChildren > 0 {
+	ctx, cancel := context.WithTimeout(ctx, refusedPatience)
+	defer cancel()
+	for t.hasUnread() && !t.out.Incomplete {
+		t.out.Incomplete = t.addNext(ctx, req) != nil // the refusal holds without this child
+	}
+	if t.sum.MoreChildren += len(t.sum.Children) - t.read; t.sum.MoreChildren > 0 {
 		t.plan.Unused = nil // they may apply to the others
 	}
 	t.plan.shorten()
@@ -93,6 +99,7 @@ type rewoundTree struct {
 	plan      treePlan
 	sum       partition.RewindForecast // its lists have the same bounds as for one instance
 	events    int64                    // that were read
+	read      int                      // of sum.Children
 	unchecked bool                     // a history lacks notes, and no code can replay it; or that of a parent is gone
 	// These count children by what happens to them.
 	running, purged, refused int
@@ -168,6 +175,18 @@ func (t *rewoundTree) complete(ctx context.Context, req leader.ForecastRequest, 
 	undone := f.Rewind.Undone
 	t.out.Undone = append(t.out.Undone, undone[:min(len(undone), history.MaxReruns-len(t.out.Undone))]...)
 	return req.Found, nil
+}
+
+func (t *rewoundTree) hasUnread() bool { return t.read < len(t.sum.Children) && t.events < maxEvents }
+
+func (t *rewoundTree) addNext(ctx context.Context, req leader.ForecastRequest) error {
+	child := t.sum.Children[t.read]
+	req.Instance.ID, req.Child, req.Guard = child.ID, &child, t.guards[child.Parent]
+	if err := t.addChild(ctx, req); err != nil {
+		return fmt.Errorf("read its sub-orchestration %q: %w", child.ID, err)
+	}
+	t.read++
+	return nil
 }
 
 func (t *rewoundTree) addChild(ctx context.Context, req leader.ForecastRequest) error {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/partition"
@@ -103,4 +104,17 @@ func TestLongPlanKeepsTheStepsThatNeedADecision(t *testing.T) {
 			t.Errorf("it ends with %+v and %d more; unused: %v", last, p.Plan.MoreSteps, p.Plan.Unused)
 		}
 	}
+}
+
+func TestRefusalOutlastsAChildThatDoesNotAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := failed("root", history.Plan{Objections: []history.Objection{history.ObjectionLock}}, "child")
+		p, err := Rewind(t.Context(), root, "", nil, Source{Forecast: func(ctx context.Context, _ leader.ForecastRequest) (leader.Forecast, error) {
+			<-ctx.Done()
+			return leader.Forecast{}, ctx.Err()
+		}})
+		if err != nil || p.Refusal == "" || !p.Incomplete {
+			t.Errorf("%+v, %v", p, err)
+		}
+	})
 }

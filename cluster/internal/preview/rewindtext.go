@@ -47,7 +47,7 @@ func (t *rewoundTree) consequences(root leader.Instance) (s consequences) {
 	if t.unchecked {
 		s.add("The history does not say whether a saga has undone steps. Check that first, because their results are kept.")
 	}
-	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes {
+	if sum.Activities+sum.Calls+sum.MoreChildren+t.purged == 0 && !redoes && t.plan.Point != history.PointChosen {
 		s.add("No activity runs again. If the code itself has failed, deploy the fix first.")
 	}
 	if !guarded || t.plan.MoreSteps > 0 { // otherwise the plan says it all

@@ -32,7 +32,9 @@ var (
 // clientEnvironment sets the flags of a client command that are not on the command line from their variables,
 // and writes a note about each one that filters or confirms. It never drops a filter: it refuses instead.
 func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
-	changes := flags.Lookup("yes") != nil || flags.Lookup("dry-run") != nil
+	// In release 0.5, a fork has no --dry-run, and its scripts must keep working.
+	forks := flags.Lookup("event") != nil && flags.Lookup("undone") != nil
+	changes := flags.Lookup("yes") != nil || flags.Lookup("dry-run") != nil && !forks
 	// Only a filter on the command line makes a command change many instances.
 	byID := flags.Lookup("expect") != nil && !slices.ContainsFunc(Given(flags), settings.IsFilter)
 	var errs []error
@@ -50,7 +52,7 @@ func clientEnvironment(flags *pflag.FlagSet, notes io.Writer) error {
 			Printf(notes, "reprise: %s has no effect on archives; put --encrypt-to on the command line\n", s.Name)
 		case name == "data" && flags.Lookup("raise") != nil && !flags.Changed("raise"): // a plain start has no event
 		case name == "expect", name == "raise", name == "message-id", // the last would make all messages one
-			slices.Contains(stepFlags, name) && flags.Lookup("guarded") != nil:
+			name == "dry-run" && forks, slices.Contains(stepFlags, name) && flags.Lookup("guarded") != nil:
 			Printf(notes, "reprise: %s has no effect; put --%s on the command line\n", s.Name, name)
 		case slices.Contains(AmbiguousFlags, name) && nodeVariable() != "":
 			errs = append(errs, Usage("environment variable %s=%s would act as --%s of this command, but %s is set too, so it may describe the node\n"+

@@ -67,7 +67,7 @@ them, and the other does not learn of that. With reprise.Recommended, each fork 
 			if err != nil {
 				return err
 			}
-			return showPreview(p, &t, preview)
+			return showPreviewWith(p, &t, id, preview, "")
 		}
 		fork, err := c.ForkWith(ctx, id, event, options)
 		if errors.Is(err, client.ErrExists) {

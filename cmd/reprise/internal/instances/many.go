@@ -21,8 +21,8 @@ type many struct {
 	dryRun, yes bool
 	expect      int
 	expects     bool // also if expect is 0
-	// afterJob reports what has become of the orchestrations. It may be nil.
-	afterJob func(context.Context, client.Job) error
+	// watchJob is called before a job. Its result reports what has become of the orchestrations. It may be nil.
+	watchJob func(context.Context, client.Filter) func(client.Job) error
 }
 
 // manyHelp explains the flags at the end of a command's help.
@@ -123,6 +123,10 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		lost = cli.Suffix(": ", countsText(counts))
 		noteArchive(ctx, p, c)
 	}
+	var report func(client.Job) error
+	if m.watchJob != nil {
+		report = m.watchJob(ctx, filter)
+	}
 	id, matched, err := c.StartJob(ctx, filter, change, options...)
 	if errors.Is(err, client.ErrUnconfirmed) {
 		return fmt.Errorf("%w; look at them with --dry-run, and then repeat the command with --yes or --expect N", err)
@@ -144,8 +148,8 @@ func (m *many) change(ctx context.Context, p *cli.Program, c *client.Client, t *
 		err = printJob(p, job)
 	}
 	var after error
-	if err == nil && m.afterJob != nil {
-		if after = m.afterJob(ctx, job); after != nil && (job.Status != history.Completed || job.Failed > 0) {
+	if err == nil && report != nil {
+		if after = report(job); after != nil && (job.Status != history.Completed || job.Failed > 0) {
 			p.PrintError(after) // the exit code is that of the job
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
-// planText returns the table of a plan, and the inputs that differ. It is empty without steps.
-func planText(plan *history.Plan) cli.Layout {
+// planText returns the table of a plan, and the inputs that differ. It names each instance other than id.
+// It is empty without steps.
+func planText(id history.InstanceID, plan *history.Plan) cli.Layout {
 	if plan == nil || len(plan.Steps) == 0 {
 		return ""
 	}
@@ -20,7 +21,7 @@ func planText(plan *history.Plan) cli.Layout {
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for i, s := range plan.Steps {
 		if i == 0 || s.Instance != plan.Steps[i-1].Instance {
-			if i > 0 {
+			if s.Instance != id {
 				cli.Printf(w, "\nIn %s:", s.Instance)
 			}
 			cli.Printf(w, "\n#\tSTEP\tBEFORE\tPLAN\n")
@@ -29,7 +30,7 @@ func planText(plan *history.Plan) cli.Layout {
 		if s.Number != history.NoID {
 			number = fmt.Sprint(s.Number)
 		}
-		cli.Printf(w, "%s\t%s\t%s\t%s\n", number, cli.OrDash(s.Name)+cli.Suffix(" → ", string(s.Target)), s.BeforeText(), s.PlanText())
+		cli.Printf(w, "%s\t%s\t%s\t%s\n", number, cli.OrDash(s.Name)+cli.Suffix(" → ", string(s.Target)), s.BeforeText(), rewindways.StepText(s, plan.Stage == history.PlanParked))
 	}
 	if plan.MoreSteps > 0 {
 		cli.Printf(w, "and %d more\n", plan.MoreSteps)
@@ -37,18 +38,21 @@ func planText(plan *history.Plan) cli.Layout {
 	w.Flush()
 	for _, s := range plan.Steps {
 		if s.Reason == history.ReasonOtherInput {
-			cli.Printf(&text, "\n#%d %s\n  before  %s\n  now     %s\n", s.Number, s.Name, inputText(s.Input, s.Excerpt, s.Target), inputText(s.NewInput, s.Excerpt, s.NewTarget))
+			cli.Printf(&text, "\n#%d %s\n  before  %s\n  now     %s\n", s.Number, s.Name, inputText(s, s.Input, s.Target), inputText(s, s.NewInput, s.NewTarget))
 		}
 	}
 	return cli.Layout(text.String())
 }
 
 // inputText shows all that a plan has of an input, because the difference may be at its end.
-func inputText(input history.Payload, excerpt bool, target history.InstanceID) string {
-	text := cli.OrDash(string(input))
-	if input.Encrypted() || excerpt && len(input) == 0 {
+func inputText(s history.PlannedStep, input history.Payload, target history.InstanceID) string {
+	text := string(input)
+	switch {
+	case len(input) == 0:
+		text = rewindways.NoInputText(s)
+	case input.Encrypted():
 		text = history.EncryptedText
-	} else if excerpt {
+	case s.Excerpt:
 		text = "…" + text + "…"
 	}
 	return text + cli.Suffix(" → ", string(target))
@@ -60,7 +64,8 @@ func waysText(p *cli.Program, c *client.Client, id history.InstanceID, title str
 		text = cli.Sprintf("\n%s:\n", title)
 	}
 	for _, w := range ways {
-		text += cli.Sprintf("* %s:\n    %s\n", w.Text(), p.HintWith(c, "rewind", []string{string(id)}, rewindways.Flags(w.Change)))
+		when, flags := w.Advice()
+		text += cli.Sprintf("* %s:\n    %s\n", when, p.HintWith(c, "rewind", []string{string(id)}, flags))
 	}
 	return text
 }

@@ -37,15 +37,15 @@ func previewRestart(ctx context.Context, p *cli.Program, c *client.Client, t *cl
 
 // showPreview prints a preview. A refusal is also an error, so that scripts can test the exit code.
 func showPreview(p *cli.Program, t *cli.Target, preview history.Preview) error {
-	return showPreviewWith(p, t, preview, "")
+	return showPreviewWith(p, t, "", preview, "")
 }
 
-// showPreviewWith is showPreview with advice below the text.
-func showPreviewWith(p *cli.Program, t *cli.Target, preview history.Preview, advice cli.Layout) (err error) {
+// showPreviewWith is showPreview for the plan of an instance, with advice below the text.
+func showPreviewWith(p *cli.Program, t *cli.Target, id history.InstanceID, preview history.Preview, advice cli.Layout) (err error) {
 	if t.Output == "json" {
 		err = p.PrintJSON(preview)
 	} else {
-		err = errors.Join(printPreview(p, preview), cli.Printf(p.Stdout, "%s", advice))
+		err = errors.Join(printPreview(p, id, preview), cli.Printf(p.Stdout, "%s", advice))
 	}
 	if err != nil {
 		return err
@@ -57,13 +57,13 @@ func showPreviewWith(p *cli.Program, t *cli.Target, preview history.Preview, adv
 	return nil
 }
 
-func printPreview(p *cli.Program, preview history.Preview) error {
+func printPreview(p *cli.Program, id history.InstanceID, preview history.Preview) error {
 	w := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 	for _, sentence := range preview.Consequences {
 		cli.Printf(w, "%s\n", sentence)
 	}
 	if preview.Plan != nil { // nodes of release 0.5 send none
-		cli.Printf(w, "%s", planText(preview.Plan))
+		cli.Printf(w, "%s", planText(id, preview.Plan))
 		return w.Flush()
 	}
 	if len(preview.RunsAgain) > 0 {

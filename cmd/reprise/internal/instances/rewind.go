@@ -69,7 +69,7 @@ Only "reprise wait" waits for the end.`,
 		case *patience < 0:
 			return cli.Usage("--observe %v is negative", *patience)
 		case len(args) == 0:
-			m.afterJob = r.reportJob
+			m.watchJob = r.watchJob
 			return m.change(ctx, p, c, &t, change)
 		case m.dryRun:
 			return r.preview(ctx, history.InstanceID(args[0]))
@@ -129,7 +129,7 @@ func (r rewind) preview(ctx context.Context, id history.InstanceID) error {
 	if preview.Plan != nil {
 		warnUnused(r.p, preview.Plan.Unused)
 	}
-	return showPreviewWith(r.p, r.t, preview, r.choices(ctx, id, preview))
+	return showPreviewWith(r.p, r.t, id, preview, r.choices(ctx, id, preview))
 }
 
 // run rewinds one orchestration. Only the plan from before tells whether its edition guards it.
@@ -143,14 +143,17 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 		warnUnused(r.p, plan.Unused)
 	}
 	err := r.c.RewindWith(ctx, id, client.RewindOptions{Reason: r.change.Reason, Undone: r.change.Undone, Guard: r.change.Guard})
+	guarded := r.change.Guard != nil || plan != nil && plan.Guarded
 	switch refused := errors.Is(err, client.ErrRefused) && plan != nil && rewindways.Refused(preview); {
-	case refused && r.t.Output == "json":
+	case refused && guarded && r.t.Output == "json": // scripts of release 0.5 expect no output
 		return errors.Join(err, r.p.PrintJSON(preview))
 	case refused:
-		cli.Printf(r.p.Stderr, "%s%s\n", planText(plan), r.choices(ctx, id, preview))
+		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, plan), r.choices(ctx, id, preview))
 	case err != nil:
-	case r.change.Guard != nil || plan != nil && plan.Guarded:
+	case guarded:
 		return r.report(ctx, id)
+	case plan != nil && rewindways.MayPark(plan):
+		r.p.Note("%s was rewound. A sub-orchestration is guarded, and may park for a decision; \"%s\" shows if it does", id, r.p.Hint(r.c, "why", string(id)))
 	case unread != nil:
 		r.p.Note("%s was rewound, but its plan could not be read: %v", id, unread)
 	}
@@ -165,7 +168,7 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	}
 	try := func(change client.Change) (history.Preview, error) {
 		p, err := r.c.Preview(ctx, id, change)
-		if errors.Is(err, client.ErrRefused) || errors.Is(err, client.ErrNotSupported) {
+		if errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrShed) { // the cluster is not upgraded yet
 			return history.Preview{Refusal: err.Error()}, nil
 		}
 		return p, err
@@ -211,21 +214,6 @@ func printEvent(p *cli.Program, position int, e history.Event) error {
 			line("-", *s.Outcome, before+history.Describe(*s.Outcome))
 		}
 	}
-	line(fmt.Sprint(position), e, history.Describe(e)+cli.Suffix(" undone=", string(note.Undone))+guardText(note.Guard))
+	line(fmt.Sprint(position), e, history.Describe(e)+cli.Suffix(" undone=", string(note.Undone))+cli.Suffix(" ", rewindways.Choices("", note.Guard)))
 	return err
-}
-
-// guardText continues the line of a rewind.
-func guardText(g *history.Guard) string {
-	if g == nil {
-		return ""
-	}
-	text := " guarded"
-	if g.From != "" {
-		text += fmt.Sprintf(" from=%q", g.From)
-	}
-	for _, d := range g.Decisions {
-		text += fmt.Sprintf(" %s=%q", d.Choice, d.Step)
-	}
-	return text
 }

@@ -32,10 +32,19 @@ func TestHistoryShowsRemovedSteps(t *testing.T) {
 
 func TestPlanShowsBothInputsAsText(t *testing.T) {
 	long := strings.Repeat("x", cli.ShownBytes)
-	got := string(planText(&history.Plan{Steps: []history.PlannedStep{{
+	got := string(planText("", &history.Plan{Steps: []history.PlannedStep{{
 		Name: "pay\n\x1b", Reason: history.ReasonOtherInput, Input: []byte(long + "1"), NewInput: []byte(long + "2\x1b"),
 	}}}))
 	if !strings.Contains(got, "x1\n") || !strings.Contains(got, "x2") || strings.Contains(got, "\x1b") || strings.Contains(got, "pay\n") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestPlanNamesAChildAndExplainsEmptyInputs(t *testing.T) {
+	for want, input := range map[string]string{"(none)": "x", "encrypted, and too large": ""} {
+		step := history.PlannedStep{Instance: "child", Reason: history.ReasonOtherInput, Excerpt: true, Input: []byte(input)}
+		if got := string(planText("root", &history.Plan{Steps: []history.PlannedStep{step}})); !strings.Contains(got, "In child:") || !strings.Contains(got, want) {
+			t.Error(got)
+		}
 	}
 }

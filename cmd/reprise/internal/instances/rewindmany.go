@@ -2,6 +2,7 @@ package instances
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,7 +20,7 @@ import (
 // printPlans shows the summed plans of a bulk rewind. They go to standard error, because the output is a list.
 func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) error {
 	if n.WithParent > 0 {
-		p.Note("%d of them are rewound with their parents", n.WithParent)
+		p.Note("%d of them would be left to the rewinds of their parents", n.WithParent)
 	}
 	noteUndone(p, n, change.Undone)
 	for _, o := range slices.Sorted(maps.Keys(n.Objections)) {
@@ -42,7 +43,7 @@ func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) erro
 		if sum.Steps = append(sum.Steps, g.Step()); i == 0 {
 			cli.Printf(w, "\nCOUNT\tSTEP\tBEFORE\tPLAN\tEXAMPLE\n")
 		}
-		cli.Printf(w, "%d\t%s\t%s\t%s\t%s\n", g.Count, cli.OrDash(g.Name), g.Step().BeforeText(), g.Step().PlanText(), g.Example)
+		cli.Printf(w, "%d\t%s\t%s\t%s\t%s\n", g.Count, cli.OrDash(g.Name), g.Step().BeforeText(), rewindways.StepText(g.Step(), n.Parked), g.Example)
 	}
 	if n.MoreSteps > 0 {
 		cli.Printf(w, "and %d more\n", n.MoreSteps)
@@ -74,49 +75,78 @@ func refusedText(plans map[history.InstanceID]*history.Plan) (text cli.Layout) {
 		for _, o := range plans[id].Objections {
 			objections = append(objections, rewindways.ObjectionText(o))
 		}
-		text += cli.Sprintf("\n%s was refused%s.\n%s", id, cli.Because(strings.Join(objections, "; ")), planText(plans[id]))
+		text += cli.Sprintf("\n%s was refused%s.\n%s", id, cli.Because(strings.Join(objections, "; ")), planText(id, plans[id]))
 	}
 	return text
 }
 
-// reportJob says how many orchestrations need a decision after a bulk rewind.
-func (r rewind) reportJob(ctx context.Context, job client.Job) error {
-	if job.Done == 0 {
-		return nil
-	}
-	// What selected the failed runs does not select them any more.
-	running := job.Filter
-	running.Status, running.WaitsFor, running.Failure = []history.Status{history.Running}, "", ""
-	running.Changed, running.Completed = client.Period{}, client.Period{}
-	parked, inHub := running, client.Filter{WaitsFor: history.WaitsForDecision.String()}
-	parked.Status, parked.WaitsFor = nil, inHub.WaitsFor
+// maxWatched is how many orchestrations of a bulk rewind the command remembers.
+const maxWatched = 1000
 
-	guarded, err := r.mayBeGuarded(ctx, job.Filter)
-	var open, own, all int64
-	if guarded {
-		err = observe(ctx, r.patience, func(ctx context.Context) (done bool, err error) {
-			if open, err = r.c.Count(ctx, running); err == nil {
-				own, err = r.c.Count(ctx, parked)
-			}
-			if err == nil {
-				all, err = r.c.Count(ctx, inHub)
-			}
-			return open == own, err
-		})
+// watchJob implements [many].watchJob. What selects the failed runs does not select them after their rewind, so only
+// their IDs tell them from other parked runs.
+func (r rewind) watchJob(ctx context.Context, f client.Filter) func(client.Job) error {
+	page, err := readPage(ctx, r.c, f, maxWatched, nil)
+	matched := make(map[history.InstanceID]bool)
+	for _, in := range page.Instances {
+		matched[in.ID] = true
 	}
+	return func(job client.Job) error {
+		if job.Skipped > 0 && f.WaitsFor == "" {
+			r.p.Note("a child that was left to its parent may stay failed; when the parents have ended, list what is still failed:\n  %s %s", r.p.Hint(r.c, "list"), filterText(job.Filter))
+		}
+		if job.Done == 0 {
+			return nil
+		}
+		if err == nil {
+			err = r.reportParked(ctx, job, matched)
+		}
+		if err != nil && !errors.Is(err, cli.ErrNeedsDecision) { // the job is done, so a script must not repeat it
+			r.p.Note("could not count the orchestrations that need a decision: %v", err)
+			return nil
+		}
+		return err
+	}
+}
+
+// reportParked says how many orchestrations have parked since a job began. If it has matched any of them, the error
+// is [cli.ErrNeedsDecision].
+func (r rewind) reportParked(ctx context.Context, job client.Job, matched map[history.InstanceID]bool) error {
+	if guarded, err := r.mayBeGuarded(ctx, job.Filter); err != nil || !guarded {
+		return err
+	}
+	inHub := client.Filter{Status: []history.Status{history.Running}, WaitsFor: history.WaitsForDecision.String(), Changed: client.Period{From: job.Created}}
+	running := job.Filter
+	running.Status, running.Changed, running.Completed, running.WaitsFor, running.Failure = inHub.Status, inHub.Changed, client.Period{}, "", ""
+	parked := running
+	parked.WaitsFor = inHub.WaitsFor
+
+	count := func(ctx context.Context, f client.Filter) (int64, error) {
+		page, err := readPage(ctx, r.c, f, maxWatched, nil)
+		return int64(len(slices.DeleteFunc(page.Instances, func(in client.Instance) bool { return !matched[in.ID] }))), err
+	}
+	var open, own, all int64
+	err := observe(ctx, r.patience, func(ctx context.Context) (done bool, err error) {
+		if open, err = count(ctx, running); err == nil {
+			own, err = count(ctx, parked)
+		}
+		if err == nil {
+			all, err = r.c.Count(ctx, inHub)
+		}
+		return open == own, err
+	})
 	if err != nil {
-		r.p.Note("could not count the orchestrations that need a decision: %v", err)
-		return nil
+		return err
 	}
 	choices := func(f client.Filter) string { return r.p.Hint(r.c, "rewind") + " " + filterText(f) + " --dry-run" }
 	if open > own {
-		r.p.Note("%d that fit the filter are running, and have not parked so far; \"%s\" shows if they do", open-own, r.p.Hint(r.c, "now"))
+		r.p.Note("%d of them are running, and have not parked so far; \"%s\" shows if they do", open-own, r.p.Hint(r.c, "now"))
 	}
 	if all > own {
-		r.p.Note("%d that do not fit the filter, such as sub-orchestrations, need a decision; see the choices:\n  %s", all-own, choices(inHub))
+		r.p.Note("%d others, such as sub-orchestrations, have parked since the job began, perhaps not because of it; see them:\n  %s", all-own, choices(inHub))
 	}
 	if own > 0 {
-		return fmt.Errorf("%d that fit the filter are parked, and each %w; see the choices for all:\n%s", own, cli.ErrNeedsDecision, choices(parked))
+		return fmt.Errorf("%d of them are parked, and each %w; see the choices:\n%s", own, cli.ErrNeedsDecision, choices(parked))
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (r rewind) report(ctx context.Context, id history.InstanceID) error {
 		if now.Instance != id {
 			text = cli.Sprintf("%s waits for its sub-orchestration %s, which is parked.\n", id, now.Instance)
 		}
-		text += planText(now.Plan) + decisionsText(r.p, r.c, now.Instance, client.Change{}, now.Plan)
+		text += planText(now.Instance, now.Plan) + decisionsText(r.p, r.c, now.Instance, client.Change{}, now.Plan)
 		now.failure = fmt.Errorf("%s %w", now.Instance, cli.ErrNeedsDecision)
 	default:
 		text = cli.Sprintf("%s was rewound. It is not known yet whether it needs a decision. Ask later:\n    %s\n", id, r.p.Hint(r.c, "why", string(id)))

@@ -39,7 +39,7 @@ For a run that has failed or needs a decision, it shows the plan of the rewind.`
 		for _, sentence := range answer.Sentences {
 			text += cli.Sprintf("%s\n", cli.Indented(sentence, "  "))
 		}
-		if text += planText(answer.Plan); len(answer.Advice) > 0 {
+		if text += planText(history.InstanceID(args[0]), answer.Plan); len(answer.Advice) > 0 {
 			text += "\nWhat to do:\n"
 		}
 		for _, a := range answer.Advice {
