@@ -18,6 +18,7 @@ import (
 // guard is the state of that. It needs [history.EditionLevel].
 type guard struct {
 	choices *history.Guard
+	decided bool // the choices have changed since the last turn
 	// claims is nil once all is claimed, and nothing is held. The choices still apply then.
 	claims *rewind.Claims
 	reason string // of the rewind, for the children that are held
@@ -30,7 +31,7 @@ type guard struct {
 }
 
 func guardField(c *pack.Codec, v **guard) {
-	rows.NestedField(c, *v != nil, 7, func() {
+	rows.NestedField(c, *v != nil, 8, func() {
 		g := rows.OrNew(v)
 		rows.ValueField(c, &g.choices)
 		rewind.ClaimsField(c, &g.claims)
@@ -39,6 +40,7 @@ func guardField(c *pack.Codec, v **guard) {
 		pack.Number(c, &g.held)
 		pack.Number(c, &g.heldAgain)
 		c.Time(&g.stopped)
+		c.Bool(&g.decided)
 	})
 }
 
@@ -184,6 +186,7 @@ func Decide(s Store, a Address, r *Record, choices *history.Guard, now time.Time
 	if err != nil {
 		return err
 	}
+	r.guard.decided = r.guard.decided || !slices.Equal(choices.Decisions, r.guard.choices.Decisions)
 	r.guard.choices, r.Updated = choices, now
 	r.guard.claims.Recount(marks, choices)
 	if r.Parked.Cause == NeedsDecision {

@@ -41,6 +41,8 @@ type Turn struct {
 	Caller uint64
 	// KeepExecutions is that of the task hub, if the episode continues as new. It needs format level 6.
 	KeepExecutions int
+
+	choices *history.Guard // set if an operator has decided since the last turn
 }
 
 // Effects are what the caller of [ApplyTurn] must do.
@@ -124,6 +126,9 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		if err := newGuarded(s, a, r, t, nil).begin(); err != nil {
 			return Effects{}, err
 		}
+		if r.guard.decided {
+			t.choices, r.guard.decided = r.guard.choices, false
+		}
 	}
 	if end := t.Episode.Completion(); end != nil && end.Status == history.ContinuedAsNew {
 		fx, err := applyContinued(s, a, r, t, end)
@@ -200,8 +205,8 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 func recordedEvents(t Turn) []history.Event {
 	events := make([]history.Event, 0, 1+len(t.Messages)+len(t.Episode.Decided))
 	events = append(events, arrivedEvent(t.Began, history.OrchestratorStarted{}))
-	if (t.Episode.Left != nil || t.Episode.Guarded) && !t.Ended.IsZero() {
-		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded}.Extra()
+	if (t.Episode.Left != nil || t.Episode.Guarded || t.choices != nil) && !t.Ended.IsZero() {
+		events[0].Extra = history.Note{Left: t.Episode.Left, Guarded: t.Episode.Guarded, Guard: t.choices}.Extra()
 	}
 	for _, m := range t.Messages {
 		if !m.EndsPause() {

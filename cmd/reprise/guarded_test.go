@@ -123,7 +123,7 @@ func TestGuardedRewind(t *testing.T) {
 	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "the code does not ask for it again", "--ignore mail")
 	s.hasDone("")
 	s.says(cli.ExitOK, "rewind apology1 --ignore mail -o json", `"outcome": "ended"`, "Completed")
-	s.says(cli.ExitOK, "history apology1", "guarded")
+	s.says(cli.ExitOK, "history apology1", `guarded ignore="mail"`)
 	s.says(cli.ExitOK, "history apology1 -o json", `"guard"`)
 	s.hasDone("ship")
 }
