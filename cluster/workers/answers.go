@@ -69,10 +69,13 @@ func (p *Pool) Answer(ctx context.Context, a Answer) error {
 			unreached = fmt.Errorf("%w: pass the answer on: %w", rpc.ErrUnavailable, err)
 		}
 	}
-	if hasWitnesses && p.tellWitnesses(ctx, f, nodes) && p.passOnLater(f) {
-		return nil
+	if !hasWitnesses || !p.tellWitnesses(ctx, f, nodes) {
+		return unreached
 	}
-	return unreached
+	if !p.passOnLater(f) {
+		return fmt.Errorf("%w: too many answers wait to be passed on", rpc.ErrUnavailable)
+	}
+	return nil
 }
 
 // AnswerRefused tells the node of an item that its answer came with an expired access token. SDKs do not send it
