@@ -21,29 +21,9 @@ func (x *Execution) stopsAtGate(task *LocalTask) bool {
 		return false
 	}
 	next := &history.NextLocal{Name: task.Name, Allowed: task.Attempt > 1 && task.call.triedAfter == x.identity.Execution}
-	if _, next.Input, _ = task.recordedInput(); task.call.found != nil {
+	if next.Digest, next.Input, _ = task.recordedInput(); task.call.found != nil {
 		next.Ref = task.call.found.Ref
 	}
 	x.gate.next = next
 	return true
-}
-
-// withAnyInput returns the oldest kept call of a local activity, if it has an outcome and the operator has chosen
-// [history.KeepResult].
-func (x *Execution) withAnyInput(activity string) (oldest *keptDecision) {
-	for _, mark := range []string{"", digestName} {
-		group := x.kept.groups[history.LocalIntent(activity, mark)]
-		if group == nil || !group.all[0].AnyInput {
-			continue
-		}
-		for _, d := range group.all {
-			if !d.repeated && (oldest == nil || d.ID < oldest.ID) {
-				oldest = d
-			}
-		}
-	}
-	if oldest == nil || !oldest.Done {
-		return nil
-	}
-	return oldest
 }

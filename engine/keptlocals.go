@@ -93,10 +93,7 @@ func (h *Handle) findLocal(task *LocalTask) *keptDecision {
 	if d := find(task.call.name, nil, nil); d != nil || task.Attempt > 1 {
 		return d
 	}
-	if d := find(task.recordedInput()); d != nil {
-		return d
-	}
-	return h.x.withAnyInput(task.Name)
+	return find(task.recordedInput())
 }
 
 // digestName says in a note that its input is a digest. It is stored.

@@ -56,24 +56,24 @@ type KeptDecision struct {
 	Outcome []byte `msgpack:",omitempty"`
 	// Unclear says that it may have acted, although it is not done.
 	Unclear bool `msgpack:",omitempty"`
-	// AnyInput is set for a local activity with the choice [KeepResult].
-	AnyInput bool `msgpack:",omitempty"`
 }
 
 // NextLocal is the attempt of a local activity before which an episode has paused after a guarded rewind. The leader
 // records that episode only if the attempt may run.
 type NextLocal struct {
-	Name  string
-	Input Payload // as in its [LocalNote]
-	Ref   []byte  // of the [KeptDecision] that it repeats, if there is one
+	Name   string
+	Input  Payload // as in its [LocalNote]
+	Digest string  // likewise
+	Ref    []byte  // of the [KeptDecision] that it repeats, if there is one
 	// Allowed is set if an earlier attempt of the call has run since the rewind.
 	Allowed bool
 }
 
 func (l *NextLocal) fields(c *pack.Codec) {
-	c.Array(4)
+	c.Array(5)
 	pack.Text(c, &l.Name)
 	pack.Binary(c, &l.Input)
+	pack.Text(c, &l.Digest)
 	pack.Binary(c, &l.Ref)
 	c.Bool(&l.Allowed)
 }

@@ -62,7 +62,8 @@ type Note struct {
 	// The other fields are for [ExecutionRewound].
 
 	Undone Undone
-	// Guard is set if the rewind is guarded. It needs [EditionLevel].
+	// Guard is set if the rewind is guarded, and on the first [OrchestratorStarted] after further decisions. It needs
+	// [EditionLevel].
 	Guard *Guard
 	// Removed are the steps that the rewind has taken out of the history, oldest first, and the earlier rewinds
 	// between them. MoreRemoved counts those for which there was no room.

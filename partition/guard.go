@@ -26,12 +26,15 @@ type guard struct {
 	firstNew uint64
 	// held counts the steps that are held back, and heldAgain those of them that are not new.
 	held, heldAgain int64
+	unsentBytes     int64 // the sum of [holding].Bytes
+	// hadSections is set if the code may need a critical section to claim its steps.
+	hadSections bool
 	// stopped is since when time stands still for the run; zero: it does not. See guardclock.go.
 	stopped time.Time
 }
 
 func guardField(c *pack.Codec, v **guard) {
-	rows.NestedField(c, *v != nil, 8, func() {
+	rows.NestedField(c, *v != nil, 10, func() {
 		g := rows.OrNew(v)
 		rows.ValueField(c, &g.choices)
 		rewind.ClaimsField(c, &g.claims)
@@ -41,6 +44,8 @@ func guardField(c *pack.Codec, v **guard) {
 		pack.Number(c, &g.heldAgain)
 		c.Time(&g.stopped)
 		c.Bool(&g.decided)
+		pack.Number(c, &g.unsentBytes)
+		c.Bool(&g.hadSections)
 	})
 }
 
@@ -101,7 +106,7 @@ func (w *rewinding) raiseGuard() error {
 	if w.r.guard = g; g.claims == nil {
 		return nil
 	}
-	g.reason = w.reason
+	g.reason, g.hadSections = w.reason, g.hadSections || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	return w.keepReruns()
 }
 

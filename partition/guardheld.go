@@ -21,6 +21,8 @@ type holding struct {
 	Again, Resumed bool
 	// Abandoned is set for the call of an entity whose answer the code does not await any more.
 	Abandoned bool
+	// Bytes is what a new step adds to an entry, if even the last turn must send it.
+	Bytes int64
 	// Limit is the ScheduleToClose of a resumed activity.
 	Limit time.Duration
 	// Due is when a timer would fire if time had not stood still from Since on.
@@ -28,7 +30,7 @@ type holding struct {
 }
 
 func holdingField(c *pack.Codec, v **holding) {
-	rows.NestedField(c, *v != nil, 8, func() {
+	rows.NestedField(c, *v != nil, 9, func() {
 		h := rows.OrNew(v)
 		pack.Number(c, &h.Episode)
 		pack.Text(c, &h.Target)
@@ -38,6 +40,7 @@ func holdingField(c *pack.Codec, v **holding) {
 		pack.Number(c, &h.Limit)
 		c.Time(&h.Due)
 		c.Time(&h.Since)
+		pack.Number(c, &h.Bytes)
 	})
 }
 
@@ -74,8 +77,9 @@ type guarded struct {
 	awaitsLock   bool // it waits to enter a critical section
 	undecided    bool // a held step is overtaken
 	// local is the mark of [history.Episode].NextLocal, and localKey its kept row, if it has one.
-	local    *rewind.Mark
-	localKey []byte
+	local       *rewind.Mark
+	localKey    []byte
+	localIsDone bool // it gets an old outcome
 }
 
 func newGuarded(s Store, a Address, r *Record, t Turn, fx *Effects) *guarded {
@@ -124,7 +128,12 @@ func (g *guarded) holdAs(e history.Event, m *rewind.Mark, target history.Instanc
 	case g.claims == nil:
 		return false, nil
 	}
-	return true, g.hold(e.ID, m, holding{Episode: g.r.Episodes, Target: target})
+	h := holding{Episode: g.r.Episodes, Target: target}
+	if !m.Again && target != "" {
+		const keys = 256
+		h.Bytes = int64(SentBytes(e.Body) + len(e.Extra) + len(g.a.ID) + len(target) + keys)
+	}
+	return true, g.hold(e.ID, m, h)
 }
 
 // Beyond littleHeldBytes of failures in one entry, only briefHeld bytes of a row are in it. The rest is written ahead.
@@ -136,6 +145,7 @@ const (
 // hold writes the row of a step, with what [Effects].again has for it.
 func (g *guarded) hold(id int32, m *rewind.Mark, h holding) error {
 	k := kept{Mark: m.Claimed(), Held: &h}
+	g.unsentBytes += h.Bytes
 	if old := g.fx.again; old != nil {
 		h.Again, k.TaskKey, k.Unclear, k.UnclearChild = true, old.TaskKey, old.Unclear, old.UnclearChild
 	}
@@ -150,6 +160,7 @@ func (g *guarded) hold(id int32, m *rewind.Mark, h holding) error {
 // drop deletes the row of a step.
 func (g *guarded) drop(h heldStep) error {
 	g.count(h.Mark, -1)
+	g.unsentBytes -= h.Held.Bytes
 	return deleteKept(g, g.r, heldKey(g.a, heldGroup, h.id))
 }
 

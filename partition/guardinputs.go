@@ -35,20 +35,24 @@ func (g *guarded) pairs(asked []heldStep, most int) (all []pair, err error) {
 	if inOrder {
 		prefix = intentPrefix(g.a, history.Intent{Kind: history.KindTaskScheduled, Name: first.name})
 	}
-	old := make(map[name][][]byte)
-	err = scanOldSteps(g, prefix, g.claims, func(s oldStep) bool {
-		if s.hasInput() {
-			old[nameOf(s.Mark)] = append(old[nameOf(s.Mark)], s.key)
+	old, reruns := make(map[name][]oldStep), rerunsPrefix(g.a, g.r.Execution)
+	add := func(s oldStep) bool {
+		if s.hasInput() || bytes.HasPrefix(s.key, reruns) {
+			old[nameOf(s.Mark)] = append(old[nameOf(s.Mark)], oldStep{s.key, &kept{Mark: s.Mark}})
 		}
-		return !inOrder || len(old[first]) < len(asked)
-	})
-	for n, keys := range old {
-		slices.SortStableFunc(keys, func(x, y []byte) int { return cmp.Compare(keptID(x), keptID(y)) })
-		old[n] = keys[:min(len(keys), most)]
+		return true
+	}
+	err = scanOldSteps(g, prefix, g.claims, func(s oldStep) bool { return add(s) && (!inOrder || len(old[first]) < len(asked)) })
+	if inOrder && err == nil {
+		err = scanOldSteps(g, reruns, g.claims, add)
+	}
+	for n, steps := range old {
+		slices.SortStableFunc(steps, func(x, y oldStep) int { return cmp.Compare(x.Mark.Step.Number, y.Mark.Step.Number) })
+		old[n] = steps[:min(len(steps), most)]
 	}
 	for _, h := range asked {
-		if keys := old[nameOf(h.Mark)]; len(keys) > 0 {
-			all, old[nameOf(h.Mark)] = append(all, pair{h, keys[0]}), keys[1:]
+		if steps := old[nameOf(h.Mark)]; len(steps) > 0 {
+			all, old[nameOf(h.Mark)] = append(all, pair{h, steps[0].key}), steps[1:]
 		}
 	}
 	return all, err
@@ -82,8 +86,8 @@ func (g *guarded) reuseResults() (reused bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if !old.isDone() && old.Mark.InForce {
-			continue // it has no result, and must not act twice
+		if !g.mayReuse(old) {
+			continue
 		}
 		if err := g.reuse(p, old); err != nil {
 			return false, err
@@ -93,12 +97,37 @@ func (g *guarded) reuseResults() (reused bool, err error) {
 	return reused, nil
 }
 
+// mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.
+func (g *guarded) mayReuse(old *kept) bool {
+	return old.isDone() || !old.Mark.InForce || old.Mark.KeepsFailure(g.choices) || g.choices.Has(history.RunAgain, old.Mark.Step.Name)
+}
+
+// reuseLocal is [guarded.reuseResults] for the next local activity. The old row gets the new input, so that the host finds it.
+func (g *guarded) reuseLocal(next *history.NextLocal) error {
+	pairs, err := g.pairs([]heldStep{{kept: &kept{Mark: g.local}}}, 1)
+	if len(pairs) == 0 || err != nil {
+		return err
+	}
+	key := pairs[0].old
+	old, err := g.oldOf(pairs[0])
+	if err != nil || !g.mayReuse(old) {
+		return err
+	}
+	if g.local = old.Mark; old.hasInput() {
+		old.Intent, old.Input, g.localIsDone = history.LocalIntent(next.Name, next.Digest), next.Input, old.isDone()
+		err = keepBeside(g, g.r, intentPrefix(g.a, old.Intent), keptID(key), *old, rows.UnsplitBytes)
+	}
+	return cmp.Or(err, deleteKept(g, g.r, key))
+}
+
 func (g *guarded) reuse(p pair, old *kept) error {
 	if err := cmp.Or(deleteKept(g, g.r, p.old), g.drop(p.heldStep)); err != nil {
 		return err
 	}
-	if g.r.claim(old); !old.isDone() { // it has failed clearly, and runs with the new input
-		g.fx.again = nil
+	if g.r.claim(old); !old.isDone() { // it runs with the new input
+		if g.fx.again = nil; old.Unclear { // only its key keeps it from acting twice
+			g.fx.again = old
+		}
 		return g.hold(p.id, old.Mark, *p.Held)
 	}
 	if len(old.Outcome) == 0 || p.Held.Abandoned {

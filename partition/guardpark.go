@@ -128,8 +128,9 @@ func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]
 			return nil, err
 		}
 		line := &t.Steps[i]
-		if line.Reason = history.ReasonOtherInput; old.isDone() {
-			line.Choices = []history.Choice{history.KeepResult, history.Ignore}
+		line.Reason, line.Choices = history.ReasonOtherInput, []history.Choice{history.KeepResult, history.Ignore}
+		if !old.isDone() && g.choices.Has(history.KeepResult, line.Name) {
+			line.Choices = []history.Choice{history.KeepFailure, history.RunAgain}
 		}
 		if showInputs(line, old.Input, input); p.Held.Target != line.Target {
 			line.NewTarget = p.Held.Target

@@ -15,6 +15,10 @@ const (
 	releasedStepBytes = 1 << 10
 )
 
+// maxUnsentBytes bounds the new messages, calls and children that are held. They are released all at once, because the
+// run may end in that turn. Beyond it, the run parks.
+const maxUnsentBytes = 2 << 20
+
 // begin is called before the decisions of a turn.
 func (g *guarded) begin() error {
 	if slices.ContainsFunc(g.t.Messages, func(m *InboxMessage) bool { return isSent(m) && !g.isReturned(m) }) {
@@ -33,24 +37,37 @@ func (g *guarded) isReturned(m *InboxMessage) bool { return m.Number != 0 && m.N
 // finish is called after the decisions of a turn that does not end the execution. It reports whether the run can go on.
 func (g *guarded) finish() (goesOn bool, err error) {
 	local := g.t.Episode.NextLocal
-	if local == nil && g.hasNews() {
+	now := local != nil || g.unsentBytes > maxUnsentBytes
+	if !now && g.hasNews() {
 		return true, g.setClock(g.held > 0)
 	}
-	if err := g.settle(local != nil); err != nil {
+	if err := g.settle(now); err != nil {
 		return false, err
-	}
-	if goesOn = g.held == 0 || g.hasNews() || g.stepRuns(); local != nil {
-		if goesOn, err = g.allowsLocal(local); err != nil {
-			return false, err
-		}
 	}
 	if err := g.setClock(g.held > 0); err != nil {
 		return false, err
 	}
-	if g.held == 0 && g.claims.AllClaimed() && goesOn {
+	switch {
+	case g.unsentBytes > maxUnsentBytes, g.locksInVain():
+	case local != nil:
+		goesOn, err = g.allowsLocal(local)
+	default: // the timers that have not stopped belong to steps that run
+		goesOn = g.held == 0 || g.hasNews() || g.stepRuns() || g.r.Timers > 0
+	}
+	if goesOn && g.held == 0 && g.claims.AllClaimed() {
 		g.claims, g.reason = nil, ""
 	}
-	return goesOn || local == nil && g.r.Timers > 0, nil // those that are left belong to steps that run
+	return goesOn, err
+}
+
+// locksInVain reports whether all that is left to the code is a new critical section. It would park in there, and block
+// the entities.
+func (g *guarded) locksInVain() bool {
+	return !g.hadSections && !g.claims.AllClaimed() && g.r.Activities+g.r.Children+g.r.Calls == 0 && requestsLock(g.t.Episode.Decided)
+}
+
+func requestsLock(episode []history.Event) bool {
+	return slices.ContainsFunc(episode, func(e history.Event) bool { return e.Body.Kind() == history.KindEntityLockRequested })
 }
 
 // end is called before the end of the execution. If the server decides that, the next rewind goes on from here.
@@ -58,7 +75,7 @@ func (g *guarded) end(e history.Event) error {
 	if g.t.ByServer || e.ID == history.NoID {
 		return nil
 	}
-	defer func() { g.r.guard = nil }()
+	defer func() { g.r.guard = &guard{choices: &history.Guard{}} }() // so the next rewind is guarded, too
 	if g.claims == nil {
 		return nil
 	}
@@ -125,16 +142,20 @@ func (g *guarded) releaseAllowed(now bool) error {
 	onlyFailures := !now && slices.ContainsFunc(all, keepsFailure)
 	g.undecided = !ends && slices.ContainsFunc(all, overtaken)
 	waits := make(map[history.InstanceID]bool) // messages to one receiver keep their order
+	postponed := false
 	for _, h := range all {
-		bytes := 0
+		bytes, tooMuch := 0, g.settledBytes > maxReleasedBytes && h.Held.Bytes == 0
 		switch target := h.Held.Target; {
-		case !ends && g.settledBytes > maxReleasedBytes:
-			g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
-			return nil
 		case ends && !g.claims.AllClaimed():
 			continue
-		case ends && (h.Mark.Step.Kind == history.StepActivity || keepsFailure(h) || overtaken(h)):
-			err = g.drop(h)
+		case ends && (h.Mark.Step.Kind == history.StepActivity || keepsFailure(h) || overtaken(h) || tooMuch): // nothing awaits it
+			if err := g.drop(h); err != nil {
+				return err
+			}
+			continue
+		case tooMuch:
+			waits[target], postponed = target != "", true
+			continue
 		case keepsFailure(h):
 			g.fail(h.id, h.Mark, oldFailure(h.Mark))
 			bytes, err = h.Mark.Failure.Bytes(), g.drop(h)
@@ -147,7 +168,12 @@ func (g *guarded) releaseAllowed(now bool) error {
 		if err != nil {
 			return err
 		}
-		g.settledBytes += bytes + releasedStepBytes
+		if h.Held.Bytes == 0 {
+			g.settledBytes += bytes + releasedStepBytes
+		}
+	}
+	if postponed { // this gives it another turn
+		g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
 	}
 	return nil
 }
@@ -163,7 +189,8 @@ func (g *guarded) holds(m *rewind.Mark) bool {
 	return g.claims.Holds(m, g.choices) || g.undecided && !m.Again
 }
 
-// allowsLocal reports whether the attempt of a local activity may run. It claims its step only when it has.
+// allowsLocal reports whether the attempt of a local activity may go on. It claims its step only when it has. If it
+// is to keep an old outcome, the host must read the kept rows anew.
 func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
 	if next.Allowed {
 		return true, nil
@@ -179,6 +206,9 @@ func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
 		g.local = k.Mark
 	} else if err == nil {
 		g.local, err = takeRerun(g, g.a, g.r, rewind.NewStep(history.StepLocal, next.Name, ""), next.Input)
+		if err == nil && !g.local.Again && g.choices.Has(history.KeepResult, next.Name) {
+			err = g.reuseLocal(next)
+		}
 	}
 	if err != nil {
 		return false, err
@@ -186,5 +216,5 @@ func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
 	before := *g.claims
 	defer func() { *g.claims = before }()
 	g.claims.Claim(g.local, g.choices)
-	return !g.holds(g.local) && !g.local.KeepsFailure(g.choices), nil
+	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.holds(g.local), nil
 }

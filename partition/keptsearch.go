@@ -32,7 +32,7 @@ func ReadKeptWith(r Reader, a Address, g *history.Guard) (all []history.KeptDeci
 			})
 			d := &all[len(all)-1]
 			if k.Intent.Kind == history.KindLocalTaskRun {
-				d.Key, d.Outcome, d.AnyInput = k.TaskKey, slices.Clone(k.Outcome), g.Has(history.KeepResult, k.Intent.Name)
+				d.Key, d.Outcome = k.TaskKey, slices.Clone(k.Outcome)
 				if err = k.updateMark(nil, d.ID); err == nil && k.Mark.KeepsFailure(g) {
 					failed := &history.LocalTaskRun{Name: k.Intent.Name, Failure: oldFailure(k.Mark)}
 					d.Done, d.Outcome = true, history.EncodeEvents([]history.Event{{ID: d.ID, Body: failed}})

@@ -474,11 +474,12 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		if err := ep.recordTurn(in, partition.Turn{Began: j.began, Episode: j.episode}, j.messages); err != nil {
 			return err
 		}
+		ep.forgetOldOutcomes(in, j)
 		if err := ep.delivery.passToNextRun(in, passed); err != nil {
 			return err
 		}
 	} else if in.record.IsClaiming() {
-		if err := ep.settleGuard(in); err != nil {
+		if err := ep.ensureTurn(in); err != nil {
 			return err
 		}
 	}

@@ -35,6 +35,15 @@ func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (parked bool, err 
 	return true, partition.KeepImpasse(&ep.state, in.addr, in.record, impasse, ep.now)
 }
 
+// forgetOldOutcomes is called after a turn. If the next local activity may have to keep an old outcome, the host reads
+// the kept decisions anew, because it would run the activity otherwise.
+func (ep *episodes) forgetOldOutcomes(in *loadedInstance, j *job) {
+	next, g := j.episode.NextLocal, in.record.Guard()
+	if next != nil && (g.Has(history.KeepResult, next.Name) || g.Has(history.KeepFailure, next.Name)) {
+		ep.cfg.Executor.Forget(j.request.Key)
+	}
+}
+
 // moreDecisions returns the guard of a run that claims its steps after a further rewind, or an [ErrNotRewindable].
 func moreDecisions(r *partition.Record, more *history.Guard) (*history.Guard, error) {
 	if more = more.With(); more.From != "" {
@@ -63,15 +72,15 @@ func (r *RewindRequest) decide(l *loop, q *request, in *loadedInstance) error {
 	if err := partition.Decide(&l.state, in.addr, in.record, all, l.now); err != nil {
 		return err
 	}
-	if err := l.episodes.settleGuard(in); err != nil {
+	if err := l.episodes.ensureTurn(in); err != nil {
 		return err
 	}
 	l.answers.conclude(q, StartAnswer{}, nil)
 	return nil
 }
 
-// settleGuard makes sure that a run which claims its steps gets another turn, also after a failover.
-func (ep *episodes) settleGuard(in *loadedInstance) error {
+// ensureTurn makes sure that a run which claims its steps gets another turn, also after a failover.
+func (ep *episodes) ensureTurn(in *loadedInstance) error {
 	if in.record.Stored > 0 {
 		ep.instances.requestTurn(in)
 		return nil

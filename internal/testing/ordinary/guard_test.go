@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/reprise-run/reprise"
+	"github.com/reprise-run/reprise/client"
+	"github.com/reprise-run/reprise/history"
 )
 
 func payEitherWay(w *outage, o *orch) error {
@@ -37,6 +40,20 @@ func changeThePrice(w *outage, o *orch) error {
 
 func payAll(items ...string) func(*outage, *orch) error {
 	return func(w *outage, o *orch) error { return errorOf(reprise.Map(o, items, 2, w.start)) }
+}
+
+// hedge takes other steps, unless the first card has paid in time. It does not cancel that payment.
+func hedge(patience time.Duration, others ...string) func(*outage, *orch) error {
+	return func(w *outage, o *orch) error {
+		first := w.start(o, "pay:A!")
+		if err := o.Sleep(patience); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
+			return err
+		}
+		if err := w.do(o, others...); err != nil {
+			return errors.Join(errorOf(first.Await(o)), err)
+		}
+		return nil
+	}
 }
 
 func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
@@ -88,7 +105,11 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 				return err
 			}
 			return w.do(o, choose(w, "pay:5", "pay:6"), "ship:1!")
-		}, rewinds: []rewound{{"undone=redo", `parked: pay other-input "5" "6"`, "pay:5 pay:A pay:A refund:A"}}},
+		}, rewinds: []rewound{{"undone=redo keep-result=pay", "Completed", "pay:5 pay:A pay:A refund:A ship:1"}}},
+		"old results behind a failed step": {code: func(w *outage, o *orch) error {
+			x := choose(w, "old", "new")
+			return errors.Join(w.do(o, "ship:1!"), w.do(o, "pay:1"+x+"!"), w.do(o, "pay:2"+x), w.do(o, "pay:3"+x))
+		}, rewinds: []rewound{{"run-again=ship run-again=pay keep-result=pay", "Completed", "pay:1new pay:2old pay:3old ship:1"}}},
 		"a refund beside a step that fails later": {forms: parallelForms, code: func(w *outage, o *orch) error {
 			parcel := w.start(o, "ship:1!")
 			if err := w.do(o, "mail:1!"); err != nil {
@@ -133,19 +154,17 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
 			{"ignore=mail", "Failed", "mail:sorry pay:A ship:1"},
 		}},
-		"an old timer leads to the fallback": {code: func(w *outage, o *orch) error {
-			first := w.start(o, "pay:A!")
-			if err := o.Sleep(10 * time.Second); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
-				return err
-			}
-			if err := w.do(o, "pay:B", "ship:1!"); err != nil {
-				return errors.Join(errorOf(first.Await(o)), err)
-			}
-			return nil
-		}, rewinds: []rewound{
+		"an old timer leads to the fallback": {code: hedge(10*time.Second, "pay:B", "ship:1!"), rewinds: []rewound{
+			{"unrepaired", "parked: pay overtaken", "pay:B"},
+			{"unrepaired keep-failure=pay", "Failed", "pay:B"},
 			{"", "parked: pay overtaken", "pay:B ship:1"},
 			{"keep-failure=pay", "Completed", "pay:B ship:1"},
 		}},
+		"the step fails after its fallback began": {code: hedge(time.Second/2, "pay:B", "ship:1!"),
+			rewinds: []rewound{{"", "parked: pay overtaken", "pay:B ship:1"}}},
+		"both have failed, after another step": {code: func(w *outage, o *orch) error {
+			return errors.Join(w.do(o, "mail:1!"), hedge(10*time.Second, "pay:B!")(w, o))
+		}, rewinds: []rewound{{"run-again=mail", "Completed", "mail:1 pay:B"}}},
 		"a new event leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
 			event := approved.Receive(o)
@@ -200,4 +219,58 @@ func TestARewindGoesBackByIdentityOrByChoice(t *testing.T) {
 	} {
 		t.Run(name, s.run)
 	}
+}
+
+// rewindWith gives the run "a" one decision, and time to act on it.
+func rewindWith(t *testing.T, c *client.Client, choice history.Choice, step string) {
+	guard := &history.Guard{Decisions: []history.Decision{{Choice: choice, Step: step}}}
+	must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Guard: guard}))
+	time.Sleep(time.Minute)
+}
+
+func TestARewoundRunParksBeforeANewSection(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w, p := newOutage(r, asActivity), newPurses(r)
+		ann := p.of.Key("ann")
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			if err := apologize(w, o); err != nil {
+				return none{}, err
+			}
+			return none{}, reprise.Critical(o, reprise.Lock(ann), func(s *reprise.Section) error { return errorOf(reprise.Do(s, ann, p.Deposit, 1)) })
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(time.Minute)
+		w.repaired.Store(true)
+		rewindWith(t, c, history.RunAgain, "ship")
+		run(t, c, order, "b", none{})
+		time.Sleep(time.Minute)
+		expect(t, "the other run", describe(c, "b"), "Completed, 0 untaken")
+		rewindWith(t, c, history.Ignore, "mail")
+		expect(t, "deposits", p.total(t, c), "2")
+	})
+}
+
+func TestARewoundRunHoldsOnlySoManyBytes(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w := newOutage(r, asActivity)
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			err := w.do(o, "ship:1!")
+			for i := range 4 {
+				for j := 0; j < 10 && err == nil; j++ {
+					err = w.note(o, strings.Repeat("x", 100<<10))
+				}
+				err = cmp.Or(err, w.do(o, fmt.Sprint("pay:", i)))
+			}
+			return none{}, err
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(time.Minute)
+		w.repaired.Store(true)
+		rewindWith(t, c, history.RunAgain, "ship")
+		expect(t, "the run", stateOf(t, c), "parked: pay unclaimed")
+		rewindWith(t, c, history.Ignore, "pay")
+		expect(t, "the run and its effects", fmt.Sprint(stateOf(t, c), " ", len(w.effects.all())), "Completed 45")
+	})
 }

@@ -6,6 +6,7 @@ import "slices"
 type Draft struct {
 	below   Reader
 	written map[string][]byte // nil: deleted
+	keys    []string          // of written, sorted; only those that were set
 	err     error             // of DeleteRange; the next read returns it
 }
 
@@ -25,17 +26,14 @@ func (d *Draft) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 	if d.err != nil {
 		return d.err
 	}
-	var own []string
-	for key, value := range d.written {
-		if value != nil && key >= string(from) && key < string(to) {
-			own = append(own, key)
-		}
-	}
-	slices.Sort(own)
+	first, _ := slices.BinarySearch(d.keys, string(from))
+	own := d.keys[first:]
 	more := true
 	ownBefore := func(limit []byte) {
 		for ; more && len(own) > 0 && own[0] < string(limit); own = own[1:] {
-			more = fn([]byte(own[0]), d.written[own[0]])
+			if value := d.written[own[0]]; value != nil {
+				more = fn([]byte(own[0]), value)
+			}
 		}
 	}
 	err := d.below.Scan(from, to, func(key, value []byte) bool {
@@ -52,13 +50,18 @@ func (d *Draft) Scan(from, to []byte, fn func(key, value []byte) bool) error {
 }
 
 // Set implements [Store].
-func (d *Draft) Set(key, value []byte) { d.written[string(key)] = value }
+func (d *Draft) Set(key, value []byte) {
+	d.written[string(key)] = value
+	if i, found := slices.BinarySearch(d.keys, string(key)); !found {
+		d.keys = slices.Insert(d.keys, i, string(key))
+	}
+}
 
 // WriteAhead implements [Store].
 func (d *Draft) WriteAhead(key, value []byte) { d.Set(key, value) }
 
 // Delete implements [Store].
-func (d *Draft) Delete(key []byte) { d.Set(key, nil) }
+func (d *Draft) Delete(key []byte) { d.written[string(key)] = nil }
 
 // DeleteRange implements [Store].
 func (d *Draft) DeleteRange(from, to []byte) {
