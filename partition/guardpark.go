@@ -154,13 +154,19 @@ func ImpasseText(p *history.Plan) string {
 		reason history.StepReason
 		format string
 	}{
-		{history.ReasonOtherInput, "the code asks for %q with another input than in step %d, which may have acted"},
-		{history.ReasonUnclaimed, "the code does not ask again for %q (step %d), which may have acted"},
-		{history.ReasonOvertaken, "the code has gone on without %q (step %d), which would run again"},
+		{history.ReasonOtherInput, "the code asks for %q with another input than in step %d, which %s"},
+		{history.ReasonUnclaimed, "the code does not ask again for %q (step %d), which %s"},
+		{history.ReasonOvertaken, "the code has gone on without %q (step %d), which %s"},
 	}
 	for _, t := range texts {
 		if i := slices.IndexFunc(p.Steps, func(s history.PlannedStep) bool { return s.Reason == t.reason }); i >= 0 {
-			return fmt.Sprintf(t.format, p.Steps[i].Name, p.Steps[i].Number)
+			step, clause := p.Steps[i], "may have acted"
+			if t.reason == history.ReasonOvertaken {
+				clause = "would run again"
+			} else if step.Before == history.WasCompleted {
+				clause = "has acted"
+			}
+			return fmt.Sprintf(t.format, step.Name, step.Number, clause)
 		}
 	}
 	return "the code does not ask for its old steps"

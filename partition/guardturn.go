@@ -172,10 +172,15 @@ func (g *guarded) releaseAllowed(now bool) error {
 			g.settledBytes += bytes + releasedStepBytes
 		}
 	}
-	if postponed { // this gives it another turn
-		g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
+	if postponed {
+		g.addEmptyTurn()
 	}
 	return nil
+}
+
+// addEmptyTurn gives the run another turn, which its code does not notice.
+func (g *guarded) addEmptyTurn() {
+	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
 }
 
 // asksForMore reports whether the code asks for a step that it had not asked for before the rewind.

@@ -161,8 +161,11 @@ func ApplyTurn(s Store, a Address, r *Record, t Turn) (Effects, error) {
 		r.LastID = max(r.LastID, e.ID) // if the server ended the execution, there is no ID
 	}
 	if r.IsClaiming() {
-		if _, err := newGuarded(s, a, r, t, &fx).finish(); err != nil { // see FindImpasse
+		g := newGuarded(s, a, r, t, &fx)
+		if goesOn, err := g.finish(); err != nil {
 			return fx, err
+		} else if !goesOn { // it parks in that turn; see FindImpasse
+			g.addEmptyTurn()
 		}
 	}
 	if !fx.Ended {

@@ -457,7 +457,7 @@ func (ep *episodes) record(in *loadedInstance, j *job, reason string) error {
 		j.episode = failedTooLarge(reason)
 		ep.cfg.Executor.Forget(j.request.Key)
 	}
-	if parked, err := ep.parkAtImpasse(in, j); parked || err != nil {
+	if dropped, err := ep.parkAtImpasse(in, j); dropped || err != nil {
 		return err
 	}
 	ep.parking.trials.continued(in)

@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-run/reprise/partition"
 )
 
-// parkAtImpasse parks a guarded run instead of recording a turn after which it could not go on.
-func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (parked bool, err error) {
+// parkAtImpasse parks a guarded run instead of recording a turn after which it could not go on. It
+// reports whether it has dropped the turn.
+func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (dropped bool, err error) {
 	if !in.record.IsClaiming() || j.episode.Empty(j.request.Arrived) {
 		return false, nil
 	}
@@ -27,8 +28,18 @@ func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (parked bool, err 
 	if impasse == nil || err != nil {
 		return false, err
 	}
+	// The event of the rewind lists the old steps, which the operator needs now. So it gets a turn of its own first.
+	rewound := j.messages[0].Event.Body.Kind() == history.KindExecutionRewound
+	if rewound && len(j.messages) == 1 && len(j.episode.Decided) == 0 {
+		return false, nil
+	}
 	in.messages = append(j.messages, in.messages...)
 	ep.cfg.Executor.Forget(j.request.Key)
+	if rewound && len(j.messages) > 1 {
+		in.maxMessages = 1
+		ep.instances.requestTurn(in)
+		return true, nil
+	}
 	if err := ep.parking.parkAfter(j, parkedFor(in, partition.NeedsDecision, reason.Reason{}, partition.ImpasseText(impasse))); err != nil {
 		return false, err
 	}

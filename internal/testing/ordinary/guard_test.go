@@ -274,3 +274,22 @@ func TestARewoundRunHoldsOnlySoManyBytes(t *testing.T) {
 		expect(t, "the run and its effects", fmt.Sprint(stateOf(t, c), " ", len(w.effects.all())), "Completed 45")
 	})
 }
+
+func TestAParkedRunShowsItsOldSteps(t *testing.T) {
+	simulated(t, func(t *testing.T, r *registry) {
+		w := newOutage(r, asActivity)
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) { return none{}, payEitherWay(w, o) })
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(1500 * time.Millisecond)
+		raise(t, c, "a", approved, none{}) // the rewind gives it to the code again
+		time.Sleep(time.Minute)
+		rewindWith(t, c, history.RunAgain, "ship")
+		removed := 0
+		for e, err := range c.History(t.Context(), "a", "") {
+			must(t, err)
+			removed += len(get(e.Note())(t).Removed)
+		}
+		expect(t, "the run and its old steps", fmt.Sprint(stateOf(t, c), " ", removed), "parked: pay unclaimed 3")
+	})
+}
