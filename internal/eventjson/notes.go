@@ -5,10 +5,12 @@ import "github.com/reprise-run/reprise/history"
 // FieldsOf is [Fields] with what the note of the event says.
 func FieldsOf(e history.Event) map[string]any {
 	fields := Fields(e.Body)
-	if fields == nil {
+	note, err := e.Note()
+	if fields == nil && note.Guard != nil {
+		return map[string]any{"guard": note.Guard}
+	} else if fields == nil {
 		return nil
 	}
-	note, err := e.Note()
 	if err != nil {
 		fields["noteError"] = err.Error()
 	}

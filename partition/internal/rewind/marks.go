@@ -122,9 +122,9 @@ func (w *Plan) markSteps() {
 			continue // nothing else happens while it runs
 		}
 		switch next := s.first().Row + 1; {
-		case last.Void, last.Failed() && (blamed[last] || end == gaveUp): // the code has waited for it
+		case last.Void && s.completed(): // what came while it ran has not replaced it
 			m.woken = order.wokenFrom(end)
-		case last.Failed(): // the code may have gone past it, whatever has woken it
+		case last.Failed() && !blamed[last] && end != gaveUp: // the code may have gone past it, whatever has woken it
 			m.woken = order.first[next]
 		default:
 			m.woken = order.wokenFrom(next)
