@@ -164,17 +164,18 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 			rewinds: []rewound{{"", "parked: pay overtaken", "pay:B ship:1"}}},
 		"both have failed, after another step": {code: func(w *outage, o *orch) error {
 			return errors.Join(w.do(o, "mail:1!"), hedge(10*time.Second, "pay:B!")(w, o))
-		}, rewinds: []rewound{{"run-again=mail", "Completed", "mail:1 pay:B"}}},
+		}, rewinds: []rewound{{"run-again=mail", "parked: pay overtaken", "mail:1 pay:B"}}},
 		"a new event leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
+			_ = w.do(o, "mail:1", "mail:2") // the run parks in the turn of the last result, which the event then joins
 			event := approved.Receive(o)
 			if err := o.WaitUntil(func() bool { return first.Done() || event.Done() }); err != nil || first.Done() && errorOf(first.Await(o)) == nil {
 				return err
 			}
 			return errors.Join(w.do(o, "pay:B"), errorOf(first.Await(o)))
 		}, rewinds: []rewound{
-			{"", "parked: pay unclaimed", "pay:B"},
-			{"approve", "parked: pay overtaken", "pay:B"},
+			{"", "parked: pay unclaimed", "mail:1 mail:2 pay:B"},
+			{"approve", "parked: pay overtaken", "mail:1 mail:2 pay:B"},
 		}},
 		"another result leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
