@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -152,7 +153,11 @@ func (r *jobRunner) refusedRewind(ctx context.Context, c history.Change, ref lea
 	if !preview.Fits(c, leader.Forecast{Instance: in}) {
 		return jobs.ErrSkipped
 	}
-	return refusal
+	follows, err := r.node.trees.ParentWentFirst(ctx, in)
+	if follows {
+		return jobs.ErrSkipped
+	}
+	return cmp.Or(err, refusal)
 }
 
 // change does to one instance what a job does to many, except for a purge.

@@ -34,14 +34,12 @@ func (w *kiosk) changesAll(f client.Filter, change client.Change, done, skipped,
 }
 
 // A job has two pages here. If all are created at one time, the IDs decide whether parents or children come first.
-// A child on a later page than its parent is refused, and the job says so: it cannot know what the parent will do.
 func TestBulkRewindOfParentsAndChildren(t *testing.T) {
 	const orders = 55
 	for _, c := range []struct {
-		prefix  string
-		later   time.Duration
-		refused int64
-	}{{"a-", 0, 0}, {"z-", 0, 10}, {"later-", time.Second, 0}} {
+		prefix string
+		later  time.Duration
+	}{{"a-", 0}, {"z-", 0}, {"later-", time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
 			var repaired atomic.Bool
 			var shipped atomic.Int32
@@ -89,7 +87,7 @@ func TestBulkRewindOfParentsAndChildren(t *testing.T) {
 			if err != nil || n.Checked != 2*orders || n.WithParent != orders || n.Objected != 0 || n.Refused != 0 {
 				t.Errorf("dry run: %+v, %v", n, err)
 			}
-			w.changesAll(client.Filter{}, change, orders, orders-c.refused, c.refused)
+			w.changesAll(client.Filter{}, change, orders, orders, 0)
 			completed, err := w.Client().Count(t.Context(), client.Filter{Status: []history.Status{history.Completed}})
 			if err != nil || completed != 2*orders || shipped.Load() != orders {
 				t.Errorf("%s: %d have completed, with %d shipments: %v", c.prefix, completed, shipped.Load(), err)

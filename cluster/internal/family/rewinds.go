@@ -28,7 +28,7 @@ func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*lea
 		read[in.Ref.ID] = in
 	}
 	for _, child := range page {
-		reached, err := ts.anyAbove(ctx, child, read, func(above *leader.Instance) (bool, error) {
+		reached, err := ts.anyAbove(ctx, child, read, func(above, _ *leader.Instance) (bool, error) {
 			ids, err := ts.reachedFrom(ctx, job, above, slices.Contains(page, above))
 			return slices.Contains(ids, child.Ref.ID), err
 		})
@@ -42,8 +42,16 @@ func (ts *Trees) LeaveToParents(ctx context.Context, job BulkRewind, page []*lea
 	return rest, nil
 }
 
+// ParentWentFirst reports whether an instance above a child was rewound, and comes before it in lists. These begin with
+// the newest, so that needs clocks that differ. A job may then meet the child before its rewound parent has asked for it.
+func (ts *Trees) ParentWentFirst(ctx context.Context, child leader.Instance) (bool, error) {
+	return ts.anyAbove(ctx, &child, map[history.InstanceID]*leader.Instance{}, func(above, below *leader.Instance) (bool, error) {
+		return !above.Status.Ended() && above.Execution == history.RewoundExecution(below.Parent.Execution) && !above.Created.Before(child.Created), nil
+	})
+}
+
 // anyAbove tests the instances whose rewind could reach a child, the nearest first. read remembers them.
-func (ts *Trees) anyAbove(ctx context.Context, in *leader.Instance, read map[history.InstanceID]*leader.Instance, test func(above *leader.Instance) (bool, error)) (bool, error) {
+func (ts *Trees) anyAbove(ctx context.Context, in *leader.Instance, read map[history.InstanceID]*leader.Instance, test func(above, below *leader.Instance) (bool, error)) (bool, error) {
 	for range history.MaxDepth {
 		if in.Parent == nil || in.Parent.Instance.IsEntity() || !leader.RewoundWithParent(in.Status) {
 			break
@@ -56,7 +64,7 @@ func (ts *Trees) anyAbove(ctx context.Context, in *leader.Instance, read map[his
 			}
 			read[id] = &parent
 		}
-		if found, err := test(read[id]); found || err != nil {
+		if found, err := test(read[id], in); found || err != nil {
 			return found, err
 		}
 		in = read[id]
