@@ -60,6 +60,19 @@ func TestKeptDecisionsAreFoundByBytes(t *testing.T) {
 	}
 }
 
+// The code asks for a step again, and cancels it before it has the kept result. The next rewind must still have that.
+func TestKeptResultOutlastsItsCancellation(t *testing.T) {
+	s, r := rewoundCharges(t, WholeInputs, "a")
+	failure := &history.Failure{Message: "broken"}
+	apply(t, s, r, Turn{Began: at(4), Messages: []*InboxMessage{{Event: event(&history.TaskFailed{Failure: failure})}}, Episode: history.Episode{Decided: []history.Event{
+		charge(1, "a"), {ID: 2, Body: &history.TaskCanceled{TaskID: 1}}, {ID: 3, Body: &history.ExecutionCompleted{Status: history.Failed, Failure: failure}},
+	}}})
+	if _, err := RewindAs(WholeInputs, s, anAddress, r, "", at(4)); err != nil {
+		t.Fatal(err)
+	}
+	wantResults(t, s, r, history.Episode{Decided: []history.Event{charge(1, "a")}}, "a1")
+}
+
 func TestExecutorNamesKeptDecisions(t *testing.T) {
 	for _, form := range []RewindForm{HashedInputs, WholeInputs} {
 		s, r := rewoundCharges(t, form, "a", "b")

@@ -268,6 +268,11 @@ func carryOut(s Store, a Address, r *Record, e history.Event, t Turn, fx *Effect
 		if err := keepItemsForRewind(s, a, r, body.TaskID, t); err != nil {
 			return err
 		}
+		if r.HistoryOf != "" { // the result may be a kept one, whose row and key are gone
+			if err := keepCanceledReply(s, a, r, body.TaskID, t, fx); err != nil {
+				return err
+			}
+		}
 		return cancelActivity(s, a, r, body, t.Waiting, fx)
 	case *history.TaskCancelRequested:
 		return askActivityToEnd(s, a, body, cmp.Or(t.Ended, t.Began), fx)
