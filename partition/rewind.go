@@ -282,6 +282,8 @@ func (w *rewinding) resume(fx *Effects) error {
 			pause := w.pause
 			if d == w.WaitsAgain {
 				pause = w.now.Sub(d.Time)
+			} else if w.Guard != nil {
+				pause += w.Past.StoodStill(d)
 			}
 			createTimer(w, w.a, w.r, d.ID, &history.TimerCreated{FireAt: b.FireAt.Add(pause), Step: b.Step}, fx)
 		case *history.EntityOperationCalled:

@@ -27,6 +27,7 @@ type Past struct {
 	notes    history.Notes       // those that the rows lack
 	deadline time.Time           // of the run
 	expired  map[int64]*Decision // the first wait that has expired in an episode
+	pauses   []pause
 	locals   []*LocalCall
 	Undos    []*Undo
 	undoing  map[int32]*Undo // the newest of each saga, by [history.UndoNote].Since
@@ -46,6 +47,7 @@ func (p *Past) AddEpisode(events []history.Event) error {
 		case *history.ExecutionStarted:
 			p.Execution, p.deadline = b.ExecutionID, b.Deadline
 		case *history.ExecutionRewound:
+			p.addPause(row, e.Time)
 			if p.Execution = b.Execution; b.Fork != "" {
 				p.Fork(row, p.Execution)
 			}

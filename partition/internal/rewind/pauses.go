@@ -1,0 +1,40 @@
+package rewind
+
+import "time"
+
+// A history has only the time for which a timer was first set. If it went on from that, it could fire at once, and beat the
+// step that runs again.
+
+// pause is a time in which a run has stood still. A rewind or a fork has ended it in an episode.
+type pause struct {
+	row    int64
+	length time.Duration
+}
+
+// addPause notes a rewind. The end before it is gone, so the pause counts from the last event that is left.
+func (p *Past) addPause(row int64, rewound time.Time) {
+	if row == 0 {
+		return
+	}
+	from := p.Rows[row-1][0].Time
+	for _, e := range p.Rows[row] {
+		if e.Time.After(from) && e.Time.Before(rewound) {
+			from = e.Time
+		}
+	}
+	p.pauses = append(p.pauses, pause{row, p.Rows[row][0].Time.Sub(from)})
+}
+
+// StoodStill returns how long a timer has not run before the end: in pauses, and since its cancellation.
+func (p *Past) StoodStill(timer *Decision) (still time.Duration) {
+	last := int64(len(p.Rows) - 1)
+	if row := timer.CanceledRow; row >= 0 {
+		last, still = row, p.Rows[last][0].Time.Sub(p.Rows[row][0].Time)
+	}
+	for _, pause := range p.pauses {
+		if timer.Row < pause.row && pause.row <= last {
+			still += pause.length
+		}
+	}
+	return max(still, 0)
+}
