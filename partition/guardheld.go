@@ -154,6 +154,7 @@ func (g *guarded) hold(id int32, m *rewind.Mark, h holding) error {
 		inline = briefHeld
 	}
 	g.count(m, 1)
+	g.claims.Ask(m)
 	return keep(g, g.r, heldKey(g.a, heldGroup, id), k, inline)
 }
 
@@ -206,6 +207,9 @@ func oldFailure(m *rewind.Mark) *history.Failure {
 	f := &history.Failure{NonRetriable: true, Message: fmt.Sprintf("%q had no result before the rewind, and was not run again", m.Step.Name)}
 	if m.Step.Before == history.WasUnknown {
 		f.Type, f.MayHaveActed = history.FailureOutcomeUnknown, true
+	} else if m.Step.Before == history.WasCanceled {
+		f.Type = history.FailureCanceled
+		f = f.AsNotBegun()
 	}
 	return cmp.Or(m.Failure, f)
 }

@@ -133,6 +133,11 @@ func (g *guarded) reuse(p pair, old *kept) error {
 	if len(old.Outcome) == 0 || p.Held.Abandoned {
 		return nil
 	}
+	if old.Intent.Kind == history.KindTaskScheduled { // if the outcome is a failure, its further tries get it, too
+		if _, err := continueTries(g, g.a, g.r, p.id, &history.TaskScheduled{}, old); err != nil {
+			return err
+		}
+	}
 	return returnOutcome(old, p.id, g.fx)
 }
 

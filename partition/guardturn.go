@@ -183,10 +183,11 @@ func (g *guarded) addEmptyTurn() {
 	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
 }
 
-// asksForMore reports whether the code asks for a step that it had not asked for before the rewind.
+// asksForMore reports whether the code asks for a step that it had not asked for before the rewind, or for
+// a local activity, of which the claims do not know yet.
 func (g *guarded) asksForMore() bool {
 	local := g.t.Episode.NextLocal
-	return g.held > g.heldAgain || local != nil && len(local.Ref) == 0 && !local.Allowed
+	return g.held > g.heldAgain || local != nil && !local.Allowed
 }
 
 // holds reports whether a step must wait. A new one may be the fallback of one that is overtaken.
@@ -218,6 +219,7 @@ func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	g.claims.Ask(g.local)
 	before := *g.claims
 	defer func() { *g.claims = before }()
 	g.claims.Claim(g.local, g.choices)

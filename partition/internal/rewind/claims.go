@@ -29,13 +29,14 @@ type Claims struct {
 	earlier   int
 
 	reached int32 // the highest number of a step in force of which the code knows
+	asked   int32 // the highest number of a step that it wants to run again
 	// A new message has come when the decisions up to wokenAt were held. Those up to overtaken have seen a claim since.
 	wokenAt, overtaken int32
 }
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, 7, func() {
+	rows.NestedField(c, *v != nil, 8, func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		pack.Binary(c, &cl.unclaimed)
@@ -44,6 +45,7 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &cl.reached)
 		pack.Number(c, &cl.wokenAt)
 		pack.Number(c, &cl.overtaken)
+		pack.Number(c, &cl.asked)
 	})
 }
 
@@ -54,7 +56,7 @@ func (w *Plan) Claims() *Claims {
 	if w.Guard == nil {
 		return nil
 	}
-	c := &Claims{rewind: w.identity(), reached: history.NoID, wokenAt: history.NoID, overtaken: history.NoID}
+	c := &Claims{rewind: w.identity(), reached: history.NoID, asked: history.NoID, wokenAt: history.NoID, overtaken: history.NoID}
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
@@ -128,13 +130,21 @@ func (c *Claims) Claim(m *Mark, g *history.Guard) {
 	}
 }
 
+// Ask notes that the code wants a step to run. A fallback that has failed, too, must not run beside its first choice.
+func (c *Claims) Ask(m *Mark) {
+	if c.Knows(m) {
+		c.asked = max(c.asked, m.Step.Number)
+	}
+}
+
 // Wake notes that the code gets a message that it did not have before the rewind. last is its last decision so far.
 func (c *Claims) Wake(last int32) { c.wokenAt = last }
 
 // IsOvertaken reports whether the code may have replaced a step that runs again, although it still asks for it. id is
 // the decision that does, and asksForMore says that the code asks for a new step, too.
 func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
-	return m.Again && !g.Has(history.RunAgain, m.Step.Name) && (m.woken <= c.reached || id <= c.overtaken || m.reordered && asksForMore)
+	passed := m.woken <= c.reached || m.woken <= c.asked && m.Step.Before != history.WasUndone
+	return m.Again && !g.Has(history.RunAgain, m.Step.Name) && (passed || id <= c.overtaken || m.reordered && asksForMore)
 }
 
 // Holds reports whether a step must wait for unclaimed ones.

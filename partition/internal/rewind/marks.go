@@ -115,8 +115,10 @@ func (w *Plan) markSteps() {
 		}
 		// Whatever has followed the first failure may be the answer to any failure.
 		end := s.endedIn()
-		if m.after, m.Failure = order.first[min(end, w.failedIn)], last.failure(); last.Void {
-			m.after, m.Failure = u.Since, nil
+		if m.after, m.Failure = order.first[min(end, w.failedIn)], last.keptFailure(); last.Void && s.completed() {
+			m.after = u.Since
+		} else if last.Void { // its outcome was unknown, so the code may have replaced it long before the undo
+			m.after, m.Failure = min(m.after, u.Since), nil
 		}
 		if m.Step.Kind == history.StepLocal {
 			continue // nothing else happens while it runs
@@ -129,7 +131,11 @@ func (w *Plan) markSteps() {
 		default:
 			m.woken = order.wokenFrom(next)
 		}
-		m.reordered = (last.Void || last.Failed()) && order.wokenFrom(max(end, w.Cut)) != never
+		wokenLater := order.wokenFrom(max(end, w.Cut)) != never
+		m.reordered = (last.Void || last.Failed()) && wokenLater
+		if wokenLater && !s.completed() { // that comes first now, and may lead to the steps that have answered the failure
+			m.woken = min(m.woken, max(order.first[end], s.number()+1))
+		}
 	}
 }
 

@@ -75,6 +75,16 @@ func (w *Plan) joinTries(shared map[int32]SharedTries) {
 	}
 }
 
+// keptFailure returns the failure of a last try as that of all tries, so it says if an earlier one may have acted.
+func (d *Decision) keptFailure() *history.Failure {
+	f := d.failure()
+	if f != nil && d.Tries != nil && d.Tries.Unclear && !d.IsUnclear() {
+		f = new(*f)
+		f.MayHaveActed = true
+	}
+	return f
+}
+
 // scheduleToClose returns that limit of an activity's try, or 0.
 func (d *Decision) scheduleToClose() time.Duration {
 	if b, ok := d.Body.(*history.TaskScheduled); ok && b.Options != nil {

@@ -130,7 +130,9 @@ func (w *Plan) keepSettled() {
 		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.Guard.Has(history.KeepFailure, d.Name()))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
-				t.Failure = d.Outcome
+				if t.Failure = new(*d.Outcome); w.Guard != nil || w.Past.Guarded { // older formats cannot say more
+					t.Failure.Body = &history.TaskFailed{TaskID: d.ID, Failure: d.keptFailure()}
+				}
 			}
 			later[t], d.Settled = true, t.Failure != nil
 		}
