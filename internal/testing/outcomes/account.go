@@ -36,6 +36,9 @@ type entry struct {
 
 const unbook = "Unbook"
 
+// blocker locks the account of a program for holdTime.
+var blocker = reprise.NewOrchestrator[string, none]("blocker")
+
 func accounts[P any]() reprise.Entity[account[P]] { return reprise.NewEntity[account[P]]("account") }
 
 func accountOf(path string) reprise.EntityRef[account[profile2]] {
@@ -65,6 +68,9 @@ func (f frame) operation(o *reprise.Orchestration, s Step) (r receipt, err error
 }
 
 func (c code) bindAccount(r *reprise.Registry) {
+	reprise.Bind(r, blocker, func(o *reprise.Orchestration, name string) (none, error) {
+		return none{}, reprise.Critical(o, reprise.Lock(accountOf(name)), func(*reprise.Section) error { return o.Sleep(holdTime) })
+	})
 	if c.process.release == release1 {
 		bindOperations[profile1](c, r)
 		return

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	reflection "google.golang.org/grpc/reflection/grpc_reflection_v1"
@@ -33,9 +34,10 @@ type message = reflection.ServerReflectionRequest
 
 // call is the input of an activity.
 type call struct {
-	Path  string
-	After receipt `json:",omitempty"`
-	Time  int64   `json:",omitempty"`
+	Path    string
+	After   receipt `json:",omitempty"`
+	Time    int64   `json:",omitempty"`
+	Revised bool    `json:",omitempty"`
 }
 
 func heldLimiter(path string) reprise.Limiter {
@@ -43,8 +45,15 @@ func heldLimiter(path string) reprise.Limiter {
 }
 
 // activity is the orchestrator's side of a step.
-func (f frame) activity(o *reprise.Orchestration, s Step) (receipt, error) {
-	in := call{Path: s.Path}
+func (f frame) activity(o *reprise.Orchestration, s Step) (r receipt, err error) {
+	if s.has(Locked) {
+		err = reprise.Critical(o, reprise.Lock(accountOf(s.Path)), func(*reprise.Section) error {
+			r, err = act.Call(o, call{Path: s.Path, Time: o.Now().UnixMicro()})
+			return err
+		})
+		return r, err
+	}
+	in := call{Path: s.Path, Revised: s.has(Revised) && f.isRevised(s.Path)}
 	if s.has(Chained) {
 		in.After = f.last
 	}
@@ -58,8 +67,16 @@ func (f frame) activity(o *reprise.Orchestration, s Step) (receipt, error) {
 		m, err := callActivity(o, f, s, actProtobuf, refund, in)
 		return receipt(m.GetFileByFilename()), err
 	}
+	if slices.Contains(f.trial.with, OwnNames) {
+		return callActivity(o, f, s, ownActivity(s.Path), refund, in)
+	}
 	return callActivity(o, f, s, act, refund, in)
 }
+
+// isRevised stands in for a deployment that changes only one program.
+//
+//reprisevet:ignore it changes only while the run has failed or is parked
+func (c code) isRevised(path string) bool { return c.order(path).revised.Load() }
 
 func callActivity[In, Out any](o *reprise.Orchestration, f frame, s Step, a reprise.Activity[In, Out], back reprise.Activity[In, none], in In) (Out, error) {
 	var opts []reprise.ActivityOption
@@ -107,6 +124,17 @@ func activityOption(s Step, f Feature) reprise.ActivityOption {
 
 func (c code) bindActivities(r *reprise.Registry) {
 	reprise.Bind(r, act, c.act)
+	reprise.Bind(r, apologize, func(context.Context, call) (none, error) { return none{}, nil })
+	reprise.Bind(r, dawdle, func(context.Context, none) (none, error) { time.Sleep(shortLimit); return none{}, nil })
+	bound := map[string]bool{}
+	for _, o := range c.trial.orders {
+		for path, s := range o.steps {
+			if a := ownActivity(path); slices.Contains(o.with, OwnNames) && s.has(activities...) && !bound[a.Name()] {
+				bound[a.Name()] = true
+				reprise.Bind(r, a, c.act)
+			}
+		}
+	}
 	reprise.Bind(r, actProtobuf, func(ctx context.Context, in call) (*message, error) {
 		r, err := c.act(ctx, in)
 		return &message{MessageRequest: &reflection.ServerReflectionRequest_FileByFilename{FileByFilename: string(r)}}, err
@@ -191,7 +219,7 @@ func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err err
 	case first && s.has(AnswerLost, Hangs):
 	case first && s.has(Busy):
 		return "", errBusy
-	case s.has(Declined), s.has(Down) && q.life == 0, s.has(DeclinedLater) && !first:
+	case s.has(Declined), s.has(Down) && q.life == 0, s.has(DownTwice) && q.life < 2, s.has(DeclinedLater) && !first:
 		return "", errRefused
 	}
 	lost, book := first && s.has(AnswerLost), &c.order(s.Path).ledger
@@ -205,7 +233,9 @@ func (c code) serve(ctx context.Context, s Step, q *request) (r receipt, err err
 			err = unknown(errNoAnswer)
 		}
 	}
-	c.at(Acted, s.Path)
+	if c.at(Acted, s.Path); q.life > 0 {
+		c.at(Again, s.Path)
+	}
 	if first && (s.has(Hangs) && !pause(ctx, time.Minute) || s.has(Slow) && !pause(ctx, lag)) {
 		return "", unknown(context.Cause(ctx))
 	}

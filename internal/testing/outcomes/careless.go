@@ -12,10 +12,11 @@ import (
 // objection is an event that nobody sends.
 var objection = reprise.NewEvent[none]("objection")
 
-// racer is a future of a Select.
+// racer is a future of a Select or a Hedge.
 type racer struct {
 	step   Step
 	future reprise.Awaitable
+	done   func() bool
 	await  func() (any, error)
 }
 
@@ -23,7 +24,7 @@ type racer struct {
 func await[T any](o *reprise.Orchestration, f frame, s Step, future reprise.Future[T]) (v T, err error) {
 	switch {
 	case f.racers != nil:
-		*f.racers = append(*f.racers, racer{s, future, func() (any, error) { return future.Await(o) }})
+		*f.racers = append(*f.racers, racer{s, future, future.Done, func() (any, error) { return future.Await(o) }})
 		fallthrough
 	case s.has(Forgotten):
 		f.seen.of(s.Path).Unseen = true
@@ -51,7 +52,7 @@ func sagaStep[In, Out any](o *reprise.Orchestration, f frame, s Step, do reprise
 }
 
 // selectFirst starts all steps, and looks only at the first that ends.
-func (f frame) selectFirst(o *reprise.Orchestration, s Step) (kept []receipt, _ error) {
+func (f frame) selectFirst(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	f.racers = new([]racer)
 	if _, err := f.sequence(o, s.Steps); err != nil {
 		return nil, err
@@ -64,7 +65,11 @@ func (f frame) selectFirst(o *reprise.Orchestration, s Step) (kept []receipt, _ 
 	if err != nil {
 		return nil, err
 	}
-	winner := (*f.racers)[first]
+	return f.look(o, (*f.racers)[first])
+}
+
+// look notes the outcome of a future that is done.
+func (f frame) look(o *reprise.Orchestration, winner racer) (kept []receipt, _ error) {
 	v, err := winner.await()
 	saw := f.seen.of(winner.step.Path)
 	switch v := v.(type) {

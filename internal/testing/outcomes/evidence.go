@@ -99,7 +99,8 @@ type evidence struct {
 	canceled     time.Time // when the first cancellation was acknowledged
 	began, ended time.Time
 	repairs      []Feature
-	withRepeats  []int // the lives that began with a rewind which allowed repeats
+	withRepeats  []int // the lives that began with a rewind or a fork which allowed repeats
+	parks        []park
 	met          []Feature
 	troubles     []trouble
 
@@ -143,7 +144,7 @@ func (e *evidence) unreported(r run, path string) bool {
 // repeatsAllowed reports whether the operator has allowed repeats between two lives.
 func (e *evidence) repeatsAllowed(from, to int) bool {
 	return operatorRepeat.excuses(slices.ContainsFunc(e.withRepeats, func(life int) bool { return from < life && life <= to })) ||
-		unprotected.excuses(from < to && slices.Contains(e.met, Edition0))
+		unprotected.excuses(from < to && slices.Contains(e.met, Edition0) && !guarded(e.met))
 }
 
 // gather brings the evidence up to date, and reports whether it could.
@@ -151,7 +152,7 @@ func (o *order) gather(e *evidence) bool {
 	o.mu.Lock()
 	purged := maps.Clone(o.purged)
 	e.root, e.met, e.replies = o.root, slices.Clone(o.met), maps.Clone(o.replies)
-	e.canceled = o.canceled
+	e.canceled, e.parks = o.canceled, o.parks
 	o.mu.Unlock()
 	var ids []reprise.InstanceID
 	e.requests, e.effects, ids = o.ledger.read()

@@ -45,6 +45,20 @@ const (
 	Shielded  Feature = "Shielded"
 )
 
+// Kinds and options of steps that only Guarded cases have. These also have Fallback.
+const (
+	Hedge     Feature = "Hedge"     // like Fallback, but a bare timer also starts the next step
+	Refunding Feature = "Refunding" // a sequence that refunds its steps by hand after an error
+
+	TwoAtOnce  Feature = "TwoAtOnce"  // a fan-out has a limit
+	Paced      Feature = "Paced"      // the timer of a hedge is an activity that takes a while
+	Apologizes Feature = "Apologizes" // after an error, the sequence sends a mail that does not matter
+	Revised    Feature = "Revised"    // the fix before a rewind changes the input
+	DownTwice  Feature = "DownTwice"  // the service refuses until the second repair
+	Tardy      Feature = "Tardy"      // if the wait has a limit, the event comes only after a repair
+	Swept      Feature = "Swept"      // the child is purged before a rewind
+)
+
 // Options of steps: what the code asks for.
 const (
 	Local           Feature = "Local"
@@ -58,7 +72,7 @@ const (
 	Heartbeat       Feature = "Heartbeat"
 	Callback        Feature = "Callback" // the activity is completed from outside
 	Limited         Feature = "Limited"
-	Held            Feature = "Held" // an operator holds its limiter for a while
+	Held            Feature = "Held" // an operator holds its limiter for a while, or another run locks its entity
 	Queued          Feature = "Queued"
 	Locked          Feature = "Locked" // in a critical section
 	Streamed        Feature = "Streamed"
@@ -174,6 +188,7 @@ const (
 	Rewind     Feature = "Rewind"
 	RewindRedo Feature = "RewindRedo" // undone steps run again
 	RewindKeep Feature = "RewindKeep" // the operator answers for undone steps
+	RewindFrom Feature = "RewindFrom" // a redo from a failed step or an expired wait that the operator chooses
 	Restart    Feature = "Restart"
 	Fork       Feature = "Fork"
 	ForkRedo   Feature = "ForkRedo"
@@ -186,6 +201,15 @@ const (
 	FarApart Feature = "FarApart" // messages between nodes are slow, so more happens during a commit
 	Crowded  Feature = "Crowded"  // attempts wait for slots, and their queues move to the disk
 	Canary   Feature = "Canary"   // with Workers, and unless a step is Buggy: release 2 gets half of the runs
+)
+
+// Settings for guarded rewinds. Those of edition 2 are guarded without them.
+const (
+	Guarded   Feature = "Guarded"   // in any edition; most programs fail, and are rewound
+	OwnNames  Feature = "OwnNames"  // the activities of a program differ in their names, so a decision is for one step
+	ReadsCode Feature = "ReadsCode" // the operator ignores apologies, and lets steps run that nothing has replaced
+	Foresees  Feature = "Foresees"  // the operator gives decisions with the rewind
+	RollsBack Feature = "RollsBack" // the operator takes back a fix that has changed an input
 )
 
 // Settings that say which rules apply. A case without them has edition 1.
@@ -227,7 +251,11 @@ var (
 	// attemptLimits give an attempt up, whatever its function returns later.
 	attemptLimits = features{Timeout, Hangs, ScheduleToStart, ScheduleToClose, Heartbeat}
 	// leaving go on while work of theirs still runs.
-	leaving = features{Hasty, FanIn, Select, Handler, Background, Forgotten}
+	leaving = features{Hasty, FanIn, Select, Handler, Background, Forgotten, Hedge}
+	// mended are in most Guarded cases.
+	mended = features{Rewind, RewindRedo, RewindFrom, Fallback, Parallel}
+	// frequent are options of many steps there, the first ones of most.
+	frequent = features{NoUndo, Caught, Down, Slow, Stubborn, Within, AnswerLost, RetryWith, Chained}
 	// protected go wrong without the protections of edition 1.
 	protected = features{Buggy, Award, Twice, Dated}
 )
@@ -240,6 +268,7 @@ var catalog = []struct {
 	on       features // the kinds of steps that take the option; nil: all
 	without  features // options that rule it out
 	careless bool     // only careless programs have them
+	guarded  bool     // only Guarded cases have them
 }{
 	{role: asLeaf, percent: 100, all: features{Charge}},
 	{role: asLeaf, percent: 35, all: features{Fail, Check, Debit}},
@@ -301,6 +330,18 @@ var catalog = []struct {
 	{careless: true, role: asOption, percent: 25, all: features{TakenBack}, on: features{Charge, Debit, Mail, Book, Award, Child}, without: features{NoUndo}},
 	{careless: true, role: asOption, percent: 25, all: features{Scoped}, without: features{Within}},
 	{careless: true, role: asOption, percent: 10, all: features{Shielded}, without: features{Within, Scoped}},
+
+	{role: asStyle, all: features{Guarded}},
+	{guarded: true, role: asSetting, percent: 60, all: features{OwnNames, ReadsCode}},
+	{guarded: true, role: asSetting, percent: 30, all: features{Foresees, RollsBack}},
+	{guarded: true, role: asRepair, percent: 60, all: features{RewindFrom}},
+	{guarded: true, role: asBlock, percent: 40, all: features{Hedge, Refunding}},
+	{guarded: true, role: asOption, percent: 60, all: features{TwoAtOnce}, on: features{Parallel}},
+	{guarded: true, role: asOption, percent: 50, all: features{Paced}, on: features{Hedge}},
+	{guarded: true, role: asOption, percent: 30, all: features{Apologizes}},
+	{guarded: true, role: asOption, percent: 35, all: features{Revised, DownTwice}, on: services},
+	{guarded: true, role: asOption, percent: 40, all: features{Tardy}, on: features{Event}},
+	{guarded: true, role: asOption, percent: 20, all: features{Swept}, on: features{Child}},
 }
 
 // sceneParts has the features of each scene. A seed switches off only those that have the role inScene.

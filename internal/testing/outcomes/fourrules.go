@@ -136,7 +136,7 @@ func (j judge) ownCancellation(r run, s Step, saw *sight) {
 		j.complain(cancelHasScope, "%s of %s has no time limit, and saw: %s", s.Path, r.ID, saw.Error)
 	case s.Do == Silence && !saw.open() && !saw.is(failed) && j.life() == 0 && saw.To.Sub(saw.From)+rounding < lag:
 		j.complain(cancelHasScope, "%s of %s took %v of silence for consent", s.Path, r.ID, saw.To.Sub(saw.From))
-	case s.has(Within, Impatient) && s.Steps == nil && saw.is(canceled) && !saw.Canceled && !j.steps.around(s.Path, leaving...):
+	case s.has(Within, Impatient) && s.Steps == nil && saw.is(canceled) && !saw.Canceled && !j.steps.around(s.Path, leaving...) && !j.keptFailure(s):
 		j.complain(cancelHasScope, "the scope of %s in %s is not canceled, and it saw: %s", s.Path, r.ID, saw.Error)
 	}
 }

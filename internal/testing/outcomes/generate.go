@@ -12,15 +12,17 @@ import (
 const (
 	programsPerCase = 40
 	sceneEvery      = 4 // programs
+	guardedEvery    = 3 // seeds
 	maxDepth        = 2
 )
 
 // Generator writes the case of a seed. Each seed switches most features off, so that the others meet often.
 type Generator struct {
-	seed int
-	on   map[role][]Feature
-	off  []Feature // in scenes
-	only []Feature // the scenes that were asked for
+	seed    int
+	on      map[role][]Feature
+	off     []Feature // in scenes
+	only    []Feature // the scenes that were asked for
+	guarded bool
 }
 
 // NewGenerator returns the generator of a positive seed. The features in with are always on, those in without never.
@@ -36,13 +38,22 @@ func NewGenerator(seed int, with, without []Feature) Generator {
 	if slices.Contains(style, Careless) {
 		often = features{Within, Slow, Stubborn, Caught, Cancel}
 	}
+	g.guarded = seed%guardedEvery == 0 && !slices.Contains(without, Guarded) || slices.Contains(with, Guarded)
+	for _, row := range catalog {
+		g.guarded = g.guarded || row.guarded && overlap(row.all, with)
+	}
+	if g.guarded {
+		style, often = append(style, Guarded), append(often, Dated, Local, Hedge, Event, Sleep, Book, Crash)
+	}
 	g.on[asSetting] = style
 	for _, row := range catalog {
 		for _, f := range row.all {
 			percent := row.percent
-			if slices.Contains(often, f) {
+			if g.guarded && (slices.Contains(mended, f) || slices.Contains(frequent, f)) {
+				percent = 85
+			} else if slices.Contains(often, f) {
 				percent *= 2
-			} else if row.careless && !slices.Contains(style, Careless) {
+			} else if row.careless && !slices.Contains(style, Careless) || row.guarded && !g.guarded {
 				percent = 0
 			}
 			if dice.IntN(100) < percent && (percent == 100 || !slices.Contains(without, f)) || slices.Contains(with, f) {
@@ -95,12 +106,16 @@ func (g Generator) program(number int) *rapid.Generator[Program] {
 	if len(g.only) > 0 {
 		return g.scene(number, g.only[number%len(g.only)])
 	}
-	if on := g.on[asScene]; len(on) > 0 && number%sceneEvery == 0 {
+	if on := g.on[asScene]; len(on) > 0 && !g.guarded && number%sceneEvery == 0 {
 		return g.scene(number, on[number/sceneEvery%len(on)])
 	}
 	return rapid.Custom(func(t *rapid.T) Program {
 		p := Program{Number: number, Steps: rapid.SliceOfN(g.step(nil), 1, 6).Draw(t, "steps")}
-		p.Then = repairs(t, g.on[asRepair])
+		if p.Then = repairs(t, g.on[asRepair]); g.guarded {
+			p.Then = append(repairs(t, features{RewindFrom, RewindRedo}), p.Then...)
+			// A failure at the end lets the operator go back to those that the code has handled.
+			p.Steps = append(p.Steps[:min(len(p.Steps), 2)], Step{Do: Charge, With: features{NoUndo, DownTwice}})
+		}
 		p.Queued = rapid.Bool().Draw(t, "queued") && slices.Contains(g.on[asOption], Queued)
 		if g.on[inFullTurn] != nil && number == 1 { // one is costly enough
 			p.Steps = slices.Insert(p.Steps, rapid.IntRange(0, 1).Draw(t, "place"), g.fullTurn(t))
@@ -127,9 +142,13 @@ func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
 	if len(inside) < maxDepth {
 		kinds = append(kinds, g.on[asBlock]...)
 	}
-	races := len(inside) > 0 && inside[len(inside)-1] == Select
+	if g.guarded && len(inside) == 0 {
+		kinds = append(kinds, g.on[asBlock]...)
+	}
+	hedges := slices.Contains(inside, Hedge)
+	races := hedges || len(inside) > 0 && inside[len(inside)-1] == Select
 	kinds = slices.DeleteFunc(kinds, func(f Feature) bool {
-		return races && !slices.Contains(futures, f) ||
+		return races && !slices.Contains(futures, f) || hedges && !slices.Contains(services, f) ||
 			(f == Event || f == Update || f == Handler) && slices.Contains(inside, Child) // callers know only the root
 	})
 	return rapid.Custom(func(t *rapid.T) Step {
@@ -138,6 +157,14 @@ func (g Generator) step(inside []Feature) *rapid.Generator[Step] {
 			s.With = slices.DeleteFunc(s.With, func(f Feature) bool {
 				return slices.Contains(features{Within, Scoped, Shielded, Impatient, Forgotten}, f)
 			})
+		}
+		for i, f := range frequent {
+			if g.guarded && slices.Contains(g.on[asOption], f) && (f != Within || !races) && heads(t, min(1+i/3, 3)) {
+				s.With = fitting(s.Do, append(s.With, f))
+			}
+		}
+		if hedges || slices.Contains(inside, Refunding) {
+			s.With = fitting(s.Do, append(s.With, NoUndo))
 		}
 		if s.Fates = g.fates(t, s); s.cutOffInCall() {
 			s.With = fitting(s.Do, append(s.With, Lengthy))
@@ -156,7 +183,7 @@ func (g Generator) scene(number int, scene Feature) *rapid.Generator[Program] {
 	}
 	options := func(t *rapid.T, from features) (with features) {
 		for i, f := range on(from) {
-			if coins := min(1+i/2, 3); !slices.Contains(rapid.SliceOfN(rapid.Bool(), coins, coins).Draw(t, "option"), false) {
+			if heads(t, min(1+i/2, 3)) {
 				with = append(with, f)
 			}
 		}
@@ -175,13 +202,22 @@ func (g Generator) scene(number int, scene Feature) *rapid.Generator[Program] {
 	})
 }
 
+// heads throws coins, and reports whether all have come up heads.
+func heads(t *rapid.T, coins int) bool {
+	return !slices.Contains(rapid.SliceOfN(rapid.Bool(), coins, coins).Draw(t, "option"), false)
+}
+
 // cutOffInCall reports whether the host of a step is cut off before the effect. That matters most if the call is long.
 func (s Step) cutOffInCall() bool {
 	return slices.ContainsFunc(s.Fates, func(f Fate) bool { return f.Do == CutOff && f.At == Began })
 }
 
 func (g Generator) options(t *rapid.T, kind Feature) features {
-	return fitting(kind, some(t, g.on[asOption], 6, func(_ *rapid.T, f Feature) Feature { return f }))
+	most := 6
+	if g.guarded { // it has the frequent ones besides
+		most = 2
+	}
+	return fitting(kind, some(t, g.on[asOption], most, func(_ *rapid.T, f Feature) Feature { return f }))
 }
 
 func (g Generator) fates(t *rapid.T, s Step) []Fate {
@@ -195,13 +231,16 @@ func (g Generator) fates(t *rapid.T, s Step) []Fate {
 		if f == CutOff && slices.Contains(moments, Began) {
 			moments = append([]Moment{Began, Began}, moments...)
 		}
+		if g.guarded {
+			moments = append([]Moment{Rewound, Decided, Again}, moments...)
+		}
 		return Fate{f, rapid.SampledFrom(moments).Draw(t, "moment"), rapid.IntRange(0, len(delays)-1).Draw(t, "n")}
 	})
 }
 
 func repairs(t *rapid.T, from features) []Repair {
 	return some(t, from, 3, func(t *rapid.T, f Feature) Repair {
-		if back := rapid.IntRange(0, 9).Draw(t, "back"); f == Fork || f == ForkRedo {
+		if back := rapid.IntRange(0, 9).Draw(t, "back"); f == Fork || f == ForkRedo || f == RewindFrom {
 			return Repair{f, back}
 		}
 		return Repair{Do: f}

@@ -37,7 +37,11 @@ func TestMain(m *testing.M) {
 
 func TestFixedSeeds(t *testing.T) {
 	seeds := dose.Of(5, dose.Hunt(20, 34))
-	if pairs := hunt(t, 1, func(done int) bool { return done < seeds }); pairs[[2]Feature{Charge, Crash}] == 0 {
+	pairs, rewinds := hunt(t, 1, func(done int) bool { return done < seeds })
+	if rewinds[ranOn] <= rewinds[parked] {
+		t.Errorf("more guarded rewinds must run on than park: %v", rewinds)
+	}
+	if pairs[[2]Feature{Charge, Crash}] == 0 {
 		t.Error("no charge has met a crash")
 	}
 }
@@ -54,14 +58,20 @@ func TestHunt(t *testing.T) {
 }
 
 // hunt runs the cases of consecutive seeds. It shrinks and reports each problem that no earlier failure explains.
-func hunt(t *testing.T, first int, more func(done int) bool) Pairs {
+func hunt(t *testing.T, first int, more func(done int) bool) (Pairs, Tally) {
 	t.Logf("the first seed is %d", first)
 	var failures []Failure
+	rewinds := Tally{}
 	pairs, done, problems := Pairs{}, 0, map[Rule]int{}
 	for ; len(failures) < *mostFaults && more(done); done++ {
 		g := NewGenerator(first+done, parseFeatures(t, *with), parseFeatures(t, *without))
 		result := runCase(t, g.Case())
 		pairs.Add(result)
+		for _, tally := range result.Rewinds {
+			for what, n := range tally {
+				rewinds[what] += n
+			}
+		}
 		var shrunk []Rule
 		for _, p := range result.Problems {
 			problems[p.Rule]++
@@ -73,10 +83,11 @@ func hunt(t *testing.T, first int, more func(done int) bool) Pairs {
 		}
 	}
 	t.Logf("%d programs ran on %d clusters; %v", done*programsPerCase, done, pairs)
+	t.Logf("guarded rewinds: %v", rewinds)
 	for rule, n := range problems {
 		t.Errorf("%d programs broke the rule: %s", n, rule)
 	}
-	return pairs
+	return pairs, rewinds
 }
 
 // publish prints a failure as a test, or writes it to a file.
@@ -117,9 +128,11 @@ func runCase(t *testing.T, c Case) Result {
 }
 
 // check fails the test if the case breaks a rule. The tests that a hunt prints call it.
-func check(t *testing.T, c Case) {
+func check(t *testing.T, c Case) Result {
 	t.Helper()
-	for _, p := range runCase(t, c).Problems {
+	result := runCase(t, c)
+	for _, p := range result.Problems {
 		t.Errorf("%v\n%s", p, p.Story)
 	}
+	return result
 }

@@ -113,6 +113,9 @@ func (f frame) sequence(o *reprise.Orchestration, steps []Step) (kept []receipt,
 	for _, s := range steps {
 		more, err := f.step(o, s)
 		if err != nil {
+			if s.has(Apologizes) {
+				_, _ = apologize.Call(o, call{Path: s.Path}) // it does not matter
+			}
 			return nil, err
 		}
 		kept, f.last = append(kept, more...), f.seen.of(s.Path).Receipt
@@ -126,7 +129,11 @@ func (f frame) step(o *reprise.Orchestration, s Step) (kept []receipt, err error
 	if s.has(Buggy) && f.process.release == badRelease {
 		panic("a bug in the release")
 	}
-	f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
+	if guarded(f.trial.with) {
+		f.seen.of(s.Path).From = o.Now()
+	} else {
+		f.seen.of(s.Path).From = door.QuietNow(o) // with o.Now, most rewinds would be refused
+	}
 	err = inScope(o, s, func(o *reprise.Orchestration) (err error) {
 		kept, err = f.do(o, s)
 		return err
@@ -200,6 +207,10 @@ func (f frame) do(o *reprise.Orchestration, s Step) ([]receipt, error) {
 		return f.selectFirst(o, s)
 	case Fallback:
 		return f.fallback(o, s)
+	case Hedge:
+		return f.hedge(o, s)
+	case Refunding:
+		return f.refunding(o, s)
 	case Handler:
 		return nil, f.handle(o, s)
 	case Background:
@@ -232,7 +243,10 @@ func (f frame) parallel(o *reprise.Orchestration, s Step) (kept []receipt, _ err
 	err := o.Scope(func(scope *reprise.Orchestration) error {
 		var group reprise.WaitGroup
 		var errs []error
-		for _, branch := range s.Steps {
+		for i, branch := range s.Steps {
+			if s.has(TwoAtOnce) {
+				_ = scope.WaitUntil(func() bool { return i-len(errs) < 2 }) // the step sees a cancellation, too
+			}
 			group.Go(scope, func(o *reprise.Orchestration) {
 				more, err := f.step(o, branch)
 				if kept, errs = append(kept, more...), append(errs, err); s.Do == Race {

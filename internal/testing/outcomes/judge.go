@@ -36,6 +36,14 @@ const (
 	newestUndoneFirst Rule = "a saga undoes its newest step first"
 )
 
+// A run claims its old effects after a guarded rewind, before it causes new ones.
+const (
+	fallbackStands  Rule = "a step does not act after its fallback"
+	refundStands    Rule = "nothing is done on top of a refund"
+	effectIsClaimed Rule = "a rewound run ends only when it has claimed its effects"
+	parkHasReason   Rule = "a parked run names a step that has acted"
+)
+
 // Timers, limiters, locks and cancellations.
 const (
 	timerKeepsTime  Rule = "a timer takes its time"
@@ -89,6 +97,10 @@ func (e *evidence) judge(complain func(Rule, string, ...any)) {
 	j.keys()
 	j.repetitions()
 	j.unrepeatables()
+	j.unconfirmedFork()
+	if guarded(j.met) {
+		j.claims()
+	}
 	j.ends()
 	j.eachSight(j.cause)
 	j.eachSight(j.success)
@@ -140,7 +152,7 @@ func (j judge) repetitions() {
 			s := j.steps[a.Path]
 			switch {
 			case a.Path != b.Path || a.part != b.part || a.instance != b.instance || j.startedAnew(a.life, b.life):
-			case a.life < b.life && (a.After != b.After || a.void && a.voided < b.life): // it follows another result, or is redone
+			case a.life < b.life && (a.After != b.After && !guarded(j.met) || a.void && a.voided < b.life): // it follows another result, or is redone
 			case atLeastOnce.excuses(s.Do == Mail && a.key == b.key) && (!s.has(AtMostOnce) || s.has(Retry, RetryWith) || j.repeatsAllowed(a.life, b.life)):
 			default:
 				j.complain(callActsOnce, "%s has the key %q, and %s has %q", a.receipt, a.key, b.receipt, b.key)
@@ -198,7 +210,7 @@ func (j judge) allowed(path string) (all cause) {
 			all |= c
 		}
 	}
-	allow(refused, s.has(Fail, Declined, Down, DeclinedLater, Twice))
+	allow(refused, s.has(Fail, Declined, Down, DownTwice, DeclinedLater, Twice))
 	startsLate := s.has(RetryWith) && s.has(ScheduleToStart) // a handler can use up its attempts before the first request
 	allow(passing, s.has(Busy, AnswerLost) && askedFor.excuses(!s.has(Retry, RetryWith) || s.has(AtMostOnce, ScheduleToClose) || startsLate || j.troubles != nil))
 	allow(timedOut|canceled, j.steps.around(path, Within, Impatient) || j.steps.around(path, attemptLimits...))
@@ -210,6 +222,7 @@ func (j judge) allowed(path string) (all cause) {
 	allow(panicked, s.has(Panics))
 	allow(terminated, slices.Contains(j.met, Terminate))
 	allow(unknownOutcome, askedFor.excuses(s.has(AtMostOnce)) && (j.troubles != nil || slices.Contains(j.met, CodecOutage)))
+	allow(unknownOutcome|canceled, j.keptFailure(s))
 	return all
 }
 
@@ -275,9 +288,11 @@ func (j judge) whole() {
 	}
 }
 
-// undoneByOthers reports whether the receipt came in the input of a restart, from before a continue-as-new.
+// undoneByOthers reports whether the receipt came in the input of a restart, from before a continue-as-new, or a
+// fork shares it with an original that has refunded it by hand.
 func (j judge) undoneByOthers(f effect) bool {
-	return slices.Contains(j.repairs, Restart) && slices.Contains(j.runs[j.root].job.Kept, f.receipt)
+	return j.steps.around(f.Path, Refunding) && j.startedAnew(f.life, j.life()) ||
+		slices.Contains(j.repairs, Restart) && slices.Contains(j.runs[j.root].job.Kept, f.receipt)
 }
 
 func (j judge) undone(r run, s Step, saw *sight) {
@@ -327,7 +342,7 @@ func (j judge) needlessUndo(r run, s Step, saw *sight) {
 			return
 		}
 	}
-	if undo.IsZero() || j.life() > 0 || countsAsBegun.excuses(j.hostLost(saw.From, undo)) {
+	if undo.IsZero() || s.Do == Refunding || j.life() > 0 || countsAsBegun.excuses(j.hostLost(saw.From, undo)) {
 		return
 	}
 	waited := !began && s.has(Held) && undo.Before(j.began.Add(holdTime))

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 )
 
-// Only this file uses API that release 0.4 lacks. Replace it to run the package on that release.
+// Only this file and those about guarded rewinds use API that release 0.4 lacks. Replace them to run the package on that release.
 
 func registryOptions(with features) []reprise.RegistryOption {
 	switch {
@@ -45,7 +45,7 @@ func removedBy(e history.Event) (removed []history.Event, _ error) {
 	return removed, err
 }
 
-var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindKeep: history.KeepUndone, ForkRedo: history.RedoUndone}
+var choices = map[Feature]history.Undone{RewindRedo: history.RedoUndone, RewindFrom: history.RedoUndone, RewindKeep: history.KeepUndone, ForkRedo: history.RedoUndone}
 
 func rewind(ctx context.Context, c *client.Client, id reprise.InstanceID, how Feature) error {
 	return c.RewindWith(ctx, id, client.RewindOptions{Reason: "repaired", Undone: choices[how]})
@@ -55,8 +55,8 @@ func rewindWithRepeats(ctx context.Context, c *client.Client, id reprise.Instanc
 	return c.RewindWith(ctx, id, client.RewindOptions{Reason: "repaired", Undone: choices[how].AllowRepeats()})
 }
 
-func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, how Feature) error {
-	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: choices[how].AllowRepeats()})
+func fork(ctx context.Context, c *client.Client, id reprise.InstanceID, event int, as reprise.InstanceID, undone history.Undone) error {
+	_, err := c.ForkWith(ctx, id, event, client.ForkOptions{ID: as, Undone: undone})
 	return err
 }
 

@@ -30,6 +30,8 @@ type order struct {
 	ending    chan struct{} // tells a waiting caller that a chat is in its last turn
 	relayDied atomic.Bool
 	rate      atomic.Int64 // that the present code declares
+	revised   atomic.Bool  // the code has the fix
+	operator
 
 	mu       sync.Mutex // guards the fields below
 	root     reprise.InstanceID
@@ -38,6 +40,7 @@ type order struct {
 	canceled time.Time
 	keys     keyService
 	replies  map[string][]receipt       // to the updates of the present life, by path
+	raised   map[string]bool            // the events that a guarded rewind must not lose, by path
 	purged   map[reprise.InstanceID]run // the last status of each
 	notes    []note
 	problems []Problem
@@ -60,6 +63,7 @@ func newOrder(r *trial, p Program) *order {
 	o := &order{trial: r, name: fmt.Sprint("p", p.Number), program: p, steps: tree{}, come: map[string]bool{}, met: slices.Clone(r.with)}
 	o.program.Steps, o.root = named(o.name, p.Steps), reprise.InstanceID(o.name)
 	o.ending, o.purged = make(chan struct{}), map[reprise.InstanceID]run{}
+	o.tally, o.raised = Tally{}, map[string]bool{}
 	o.ledger.owners = map[reprise.InstanceID][]reprise.InstanceID{o.root: nil}
 	for _, s := range flat(o.program.Steps) {
 		o.steps[s.Path] = s
@@ -114,6 +118,11 @@ func (o *order) place() error {
 			return err
 		}
 	}
+	if o.accountIsHeld() {
+		if _, err := client.Run(o.ctx, o.client, blocker, o.name); err != nil {
+			return err
+		}
+	}
 	opts := []client.StartOption{client.WithID(o.currentRoot())}
 	if o.program.Queued {
 		o.meet(Queued)
@@ -131,16 +140,17 @@ func (o *order) await() bool {
 	defer cancel()
 	o.mu.Lock()
 	o.replies = map[string][]receipt{}
-	o.mu.Unlock()
 	for _, s := range o.steps {
-		if s.has(Event, Update, Handler) {
+		tardy := s.has(Tardy) && s.has(Within, Impatient) && o.made == nil
+		if s.has(Event, Update, Handler) && !o.raised[s.Path] && !tardy {
 			callers.Go(func() { o.send(ctx, s) })
 		}
 	}
+	o.mu.Unlock()
 	for {
 		before, _, ids := o.ledger.read()
 		for _, id := range ids {
-			if _, err := o.client.Wait(ctx, id); err != nil && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplaced) {
+			if err := o.awaitEnd(ctx, id); err != nil && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrReplaced) {
 				why, problem := o.client.Why(o.ctx, id)
 				o.complain(runsEnd, "%s: %v: %q", id, errors.Join(err, problem), why.Sentences)
 				return false
@@ -160,8 +170,13 @@ func (o *order) usesAccount() bool {
 	return overlap(o.program.features(), features{Book, Award, Signal, Transfers})
 }
 
+// accountIsHeld reports whether the first rewind shall come while another run locks the account.
+func (o *order) accountIsHeld() bool {
+	return o.made == nil && slices.ContainsFunc(flat(o.program.Steps), func(s Step) bool { return s.Do == Book && s.has(Held) })
+}
+
 func (o *order) accountIsBusy() bool {
-	if !o.usesAccount() {
+	if !o.usesAccount() || o.accountIsHeld() {
 		return false
 	}
 	why, err := o.client.Why(o.ctx, accountOf(o.name).ID())
@@ -175,6 +190,9 @@ func (o *order) send(ctx context.Context, s Step) {
 		if s.Do == Event {
 			if err := client.Raise(ctx, o.client, root, eventOf(s), value); ctx.Err() == nil {
 				o.tolerate("raise "+s.Path, err)
+				o.mu.Lock()
+				o.raised[s.Path] = err == nil && guarded(o.with)
+				o.mu.Unlock()
 			}
 			return
 		}
@@ -194,7 +212,12 @@ func (o *order) repair(r Repair, e *evidence) bool {
 	o.ledger.setLife(e.life() + 1)
 	var err error
 	switch r.Do {
-	case Rewind, RewindRedo, RewindKeep:
+	case Rewind, RewindRedo, RewindKeep, RewindFrom:
+		if guarded(o.with) {
+			o.sweep(e)
+			err = o.rewindGuarded(old, r)
+			break
+		}
 		err = rewind(o.ctx, o.client, old, r.Do)
 		// The operator knows that inputs have only unchanged times. A redo that changes inputs, or a lost answer of an
 		// entity, would repeat more.
@@ -212,13 +235,25 @@ func (o *order) repair(r Repair, e *evidence) bool {
 		o.ledger.own(id, old)
 		o.enrol(id, nil)
 		o.setRoot(id)
-		err = fork(o.ctx, o.client, old, max(1, int(e.runs[old].HistoryEvents-1)*(10-r.Back)/10), id, r.Do)
+		event := max(1, int(e.runs[old].HistoryEvents-1)*(10-r.Back)/10)
+		if err = client.ErrRefused; !unprotected.excuses(slices.Contains(o.with, Edition0)) {
+			err = fork(o.ctx, o.client, old, event, id, choices[r.Do])
+		}
+		if errors.Is(err, client.ErrRefused) {
+			if err = fork(o.ctx, o.client, old, event, id, choices[r.Do].AllowRepeats()); err == nil {
+				e.withRepeats = append(e.withRepeats, e.life()+1)
+			}
+		}
 	}
 	if o.tolerate(string(r.Do), err); err != nil {
 		o.setRoot(old)
 		return false
 	}
-	o.meet(r.Do)
+	if o.meet(r.Do); r.Do == Restart || o.currentRoot() != old {
+		o.mu.Lock()
+		clear(o.raised)
+		o.mu.Unlock()
+	}
 	e.repairs = append(e.repairs, r.Do)
 	return true
 }

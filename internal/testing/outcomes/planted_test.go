@@ -76,7 +76,40 @@ var bugs = []plantedBug{
 		"s.cancel(err)", "if BUG && r.edition2() { err.cause = s.cause }; s.cancel(err)", []Rule{cancelHasScope}, nil},
 	{"a section has no grace", "sectionscope.go",
 		"h, late := s.o.h, *err", "if BUG { s.scope.cancel(err); return }; h, late := s.o.h, *err", []Rule{sectionFinishes}, nil},
+
+	{"a failed step is not held", "partition/internal/rewind/claims.go",
+		"return last >= m.after", "return last >= m.after && !BUG", []Rule{fallbackStands, refundStands}, features{Guarded}},
+	{"a new step is not held", "partition/guardturn.go",
+		"holds(m *rewind.Mark) bool {", "holds(m *rewind.Mark) bool { if BUG && !m.Again { return false }", []Rule{callActsOnce}, features{Revised}},
+	{"timers run while work is held", "partition/guardclock.go",
+		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Hedge}},
+	{"a step runs again although a timer has overtaken it", "partition/internal/rewind/claims.go",
+		"return m.Again && !g.Has(history.RunAgain", "return !BUG && m.Again && !g.Has(history.RunAgain", []Rule{fallbackStands}, features{Hedge}},
+	{"a local activity passes the gate", "engine/gate.go",
+		"gate{closed: closed}", "gate{closed: closed && !BUG}", []Rule{fallbackStands, refundStands, callActsOnce}, features{Guarded, Local}},
+	{"a run ends with unclaimed steps", "partition/guardpark.go",
+		"goesOn = g.claims.AllClaimed()", "goesOn = BUG || g.claims.AllClaimed()", []Rule{effectIsClaimed}, features{Guarded}},
+	{"undone steps need no choice", "partition/internal/rewind/undone.go",
+		"if len(all) == 0 ||", "if BUG || len(all) == 0 ||", []Rule{completedIsWhole}, features{Guarded}},
+	{"a rewind repeats a step with AtMostOnce", "partition/internal/rewind/objections.go",
+		"if len(w.Unrepeatable) == 0 {", "if BUG || len(w.Unrepeatable) == 0 {", []Rule{callActsOnce}, features{Guarded, AtMostOnce, AnswerLost}},
+	{"a purged child starts anew", "cluster/internal/preview/rewind.go",
+		"req.Child.MustExist &&", "req.Child.MustExist && !BUG &&", []Rule{callActsOnce}, features{Child, Swept}},
+	{"a fork needs no confirmation", "partition/forkpoint.go",
+		"if p.Guarded && !choice.AllowsRepeats() {", "if !BUG && p.Guarded && !choice.AllowsRepeats() {", []Rule{callActsOnce}, features{Fork}},
+	{forgetsLock, "partition/rewindplan.go",
+		"(*history.EntityLockRequested); ok &&", "(*history.EntityLockRequested); ok && !BUG &&", []Rule{lockIsExclusive}, features{Guarded, Edition2}},
+	{resendsCall, "partition/internal/rewind/objections.go",
+		"ok && w.isUnanswered(d)", "ok && !BUG && w.isUnanswered(d)", []Rule{callActsOnce}, features{Guarded, Edition1}},
 }
+
+const (
+	forgetsLock = "a rewind goes back into a critical section"
+	resendsCall = "a rewind sends an unanswered call again"
+)
+
+// programForBug has the programs for the bugs that no seed can meet.
+var programForBug = map[string]Program{forgetsLock: failsInSection, resendsCall: leavesACall}
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
 func TestPlantedBugs(t *testing.T) {
@@ -109,7 +142,11 @@ func TestBugsFitTheSource(t *testing.T) { overlay(t) }
 func findBug(t *testing.T, name string) {
 	bug := bugs[slices.IndexFunc(bugs, func(b plantedBug) bool { return b.name == name })]
 	for seed := 1; seed <= seedsForABug; seed++ {
-		for _, p := range runCase(t, NewGenerator(seed, bug.with, nil).Case()).Problems {
+		c := NewGenerator(seed, bug.with, nil).Case()
+		if p, fixed := programForBug[name]; fixed {
+			c = Case{With: bug.with, Programs: []Program{p}}
+		}
+		for _, p := range runCase(t, c).Problems {
 			if slices.Contains(bug.breaks, p.Rule) {
 				t.Logf("seed %d: %v", seed, p)
 				return

@@ -55,12 +55,15 @@ const (
 	Began   Moment = "Began"   // an attempt has begun
 	Sent    Moment = "Sent"    // a caller is about to send the step of a scene
 	Undone  Moment = "Undone"  // the undo has just had its effect
+	Rewound Moment = "Rewound" // the operator is about to send a guarded rewind
+	Decided Moment = "Decided" // the operator is about to send a decision
+	Again   Moment = "Again"   // the effect has just happened, after a repair
 )
 
 // Repair is an action of an operator.
 type Repair struct {
 	Do Feature
-	// Back is how many tenths of the history a fork leaves out.
+	// Back is how many tenths of the history a fork leaves out. For RewindFrom, it chooses the step.
 	Back int
 }
 

@@ -31,6 +31,8 @@ type Result struct {
 	Problems []Problem
 	// Met has the features that each program has met.
 	Met [][]Feature
+	// Rewinds has the tally of each program.
+	Rewinds []Tally
 }
 
 // trial is one run of a case. It is safe for concurrent use.

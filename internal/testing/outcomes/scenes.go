@@ -120,7 +120,9 @@ func (o *order) repairFirst(ctx context.Context, e *evidence) {
 		in, err := o.client.Status(ctx, id)
 		if as := reprise.InstanceID(fmt.Sprint(id, "f", i)); err == nil && r.Do == Fork {
 			o.enrol(as, nil)
-			err = fork(ctx, o.client, id, max(1, int(in.HistoryEvents-1)*(10-r.Back)/10), as, Fork)
+			err = fork(ctx, o.client, id, max(1, int(in.HistoryEvents-1)*(10-r.Back)/10), as, choices[Fork].AllowRepeats())
+		} else if err == nil && guarded(o.with) {
+			err = o.rewindGuarded(id, r)
 		} else if err == nil {
 			err = rewind(ctx, o.client, id, Rewind)
 		}

@@ -57,6 +57,7 @@ func (o *order) addTo(r *Result) {
 	o.mu.Lock()
 	met, problems, notes := slices.Compact(slices.Sorted(slices.Values(o.met))), o.problems, slices.Clone(o.notes)
 	o.mu.Unlock()
+	r.Rewinds = append(r.Rewinds, o.tally)
 	if r.Met = append(r.Met, met); problems != nil {
 		p := problems[0]
 		p.Story, p.features = o.story(notes), append(o.program.features(), met...)

@@ -1,0 +1,74 @@
+//go:build long
+
+package outcomes
+
+import (
+	"maps"
+	"slices"
+	"testing"
+)
+
+func block(do Feature, steps ...Step) Step { return Step{Do: do, Steps: steps} }
+
+func pay(with ...Feature) Step { return step(Charge, append(with, NoUndo)...) }
+
+func repaired(how Feature, steps ...Step) Program {
+	return Program{Steps: steps, Then: []Repair{{Do: how}}}
+}
+
+// No seed writes these: an activity fails in a critical section, and a run ends while its call waits for a lock.
+var (
+	failsInSection = repaired(Rewind, pay(Locked, Down))
+	leavesACall    = repaired(Rewind, block(Parallel, pay(Down), block(Sequence, step(Sleep), step(Book, Held, Within, NoUndo))))
+)
+
+// TestGuardedRewinds says which programs must run on. The judge alone would accept a guard that always parks.
+func TestGuardedRewinds(t *testing.T) {
+	limited := func(steps ...Step) Step { return Step{Do: Parallel, With: features{TwoAtOnce}, Steps: steps} }
+	beside := func(s Step) Step { return block(Parallel, pay(Down), block(Sequence, step(Check, Slow), s)) }
+	runs, keepsFailure := Tally{ranOn: 1}, Tally{parked: 1, "keep-failure": 1}
+	tests := []struct {
+		name    string
+		program Program
+		want    Tally
+	}{
+		{"a later clock", repaired(Rewind, beside(pay())), runs},
+		{"an event", repaired(Rewind, beside(step(Event))), runs},
+		{"one failure in a fan-out", repaired(Rewind, limited(pay(Down), pay(Slow), pay(), pay())), runs},
+		{"all slots of a fan-out", repaired(Rewind, limited(pay(Down), pay(Down), pay(), pay())), Tally{parked: 1, "run-again": 1}},
+		{"a redo before a receipt", repaired(RewindRedo, step(Charge), step(Mail, NoUndo), pay(Down)), runs},
+		{"a redo that changes a receipt", repaired(RewindRedo, step(Charge), step(Mail, Chained, NoUndo), pay(Down)), Tally{parked: 1, "keep-result": 1}},
+		{"a fallback", repaired(RewindFrom, block(Fallback, pay(Down), pay()), pay(Down)), keepsFailure},
+		{"a local fallback", repaired(RewindFrom, block(Fallback, pay(Local, Down), pay(Local)), pay(Down)), keepsFailure},
+		{"a bare timer", repaired(RewindFrom, block(Hedge, pay(Down), pay()), pay(Down)), keepsFailure},
+		{"a bare timer that has won", repaired(RewindFrom, block(Hedge, pay(Down, Stubborn), pay(Slow)), pay(Down), step(Sleep)), keepsFailure},
+		{"a bare timer that fires during the fallback", repaired(RewindFrom, block(Hedge, pay(Down), pay(Slow)), pay(Down), step(Sleep)), keepsFailure},
+		{"a fallback that has failed, too", repaired(RewindFrom, block(Hedge, pay(Down), pay(Down, Stubborn)), step(Sleep)), keepsFailure},
+		{"a fallback for an undone step", repaired(RewindRedo, block(Fallback, step(Charge, AnswerLost), pay()), pay(Down)), Tally{parked: 1, leftParked: 1}},
+		{"tries with an unknown outcome", repaired(RewindRedo, step(Charge), pay(AnswerLost, Down, RetryWith, Chained, Caught), pay(Down)), Tally{parked: 1, "keep-result": 1}},
+		{"an activity instead of a timer", repaired(RewindFrom, Step{Do: Hedge, With: features{Paced}, Steps: []Step{pay(Down), pay(Slow)}}, pay(Down), step(Sleep)), keepsFailure},
+		{"a timer through two rewinds", Program{Steps: []Step{block(Hedge, pay(Down), pay(DownTwice))}, Then: []Repair{{Do: Rewind}, {Do: RewindFrom}}}, Tally{ranOn: 2}},
+		{"a refund in a child", repaired(Rewind, block(Child, block(Refunding, pay(), pay(Down)))), keepsFailure},
+		{"an apology", repaired(Rewind, pay(Down, Apologizes)), Tally{parked: 1, "ignore": 1}},
+		{"a fix that changes an input", repaired(Rewind, beside(pay(Revised))), Tally{parked: 1, rolledBack: 1}},
+		{"a critical section", failsInSection, Tally{turnedDown: 1, "lock": 1}},
+	}
+	for _, with := range []features{{Edition2, Workers}, {Edition1}} {
+		c := Case{With: slices.Concat(with, features{Guarded, OwnNames, ReadsCode, RollsBack})}
+		for i, test := range tests {
+			test.program.Number = i
+			c.Programs = append(c.Programs, test.program)
+		}
+		for i, got := range check(t, c).Rewinds {
+			if maps.DeleteFunc(got, func(_ string, n int) bool { return n == 0 }); !maps.Equal(got, tests[i].want) {
+				t.Errorf("%s, with %v: got %v, want %v", tests[i].name, with, got, tests[i].want)
+			}
+		}
+	}
+}
+
+func TestUnansweredCallStopsARewind(t *testing.T) {
+	if got := check(t, Case{With: features{Edition1, Guarded}, Programs: []Program{leavesACall}}).Rewinds[0]; got["unanswered"] != 1 {
+		t.Errorf("got %v", got)
+	}
+}
