@@ -277,6 +277,7 @@ func (l *ledger) code(node peer.NodeID) *reprise.Registry {
 	l.transcript.bind(r)
 	bindLimiters(r, func(ctx context.Context, done bool) { l.note(ctx, node, done) })
 	reprise.Bind(r, keepBook, runBook)
+	bindPurchases(r, l.workshop)
 	reprise.Bind(r, breakable, runFragile)
 	reprise.Bind(r, delicate, l.workshop.work)
 	reprise.Bind(r, stuck, runStuck)

@@ -128,6 +128,12 @@ func (w *workshop) repair(token uint64) {
 	delete(w.broken, token)
 }
 
+func (w *workshop) did(token uint64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.deeds[token]) > 0
+}
+
 // repairOne repairs one broken thing, if there is any.
 func (w *workshop) repairOne(f *fragile) {
 	w.mu.Lock()

@@ -68,6 +68,7 @@ func TestSimulation(t *testing.T) {
 		sum.Canceled += r.Canceled
 		sum.Books += r.Books
 		sum.Rewound += r.Rewound
+		sum.Decided += r.Decided
 		sum.Freed += r.Freed
 		sum.OnWorkers += r.OnWorkers
 		sum.OnGoWorkers += r.OnGoWorkers

@@ -22,6 +22,7 @@ type manager interface {
 	Restart(context.Context, cluster.RestartRequest) (leader.StartAnswer, error)
 	Purge(ctx context.Context, req leader.PurgeRequest, children bool) (int64, error)
 	Rewind(context.Context, leader.RewindRequest) error
+	Preview(context.Context, leader.InstanceRef, history.Change) (history.Preview, error)
 	Fork(context.Context, cluster.ForkRequest) (int64, error)
 	RetryNow(context.Context, leader.RetryNowRequest) error
 	Resolve(context.Context, leader.ResolveRequest) error

@@ -48,6 +48,7 @@ type workload struct {
 	restamped atomic.Int64 // requests that expired and got a new time
 	followed  atomic.Int64 // orchestrations that were watched to their end
 	rewound   atomic.Int64 // rewinds that were acknowledged
+	decided   atomic.Int64 // decisions for runs that had parked after a guarded rewind
 	listed    atomic.Int64 // lists that were compared with what they must have
 	explained atomic.Int64 // answers to why an open orchestration does not move
 	beacons   beacons
@@ -67,6 +68,7 @@ type workload struct {
 	books     []bookkeeping
 	stocks    []*stock
 	repaired  []repairing
+	purchases []purchasing
 	freed     []*freeing
 	errands   []startedErrand
 	journals  []journaling
@@ -158,7 +160,9 @@ func (c *client) run(ctx context.Context) {
 		case n >= 10:
 			c.bank(ctx)
 		case n == 9 && c.managed.Load() && c.rng.IntN(2) == 0:
-			c.repair()
+			if c.repair(); c.rng.IntN(2) == 0 {
+				c.purchase()
+			}
 		case n == 9 && c.managed.Load() && c.rng.IntN(2) == 0:
 			c.free(ctx)
 		default:
