@@ -22,6 +22,9 @@ var (
 	leavesACall    = repaired(Rewind, block(Parallel, pay(Down), block(Sequence, step(Sleep), step(Book, Held, Within, NoUndo))))
 )
 
+// hedgeWaits holds its first step until the operator has ignored the apology. Its timer must wait, too.
+var hedgeWaits = repaired(Rewind, Step{Do: Hedge, With: features{Apologizes}, Steps: []Step{pay(Down), pay(Down)}})
+
 // TestGuardedRewinds says which programs must run on. The judge alone would accept a guard that always parks.
 func TestGuardedRewinds(t *testing.T) {
 	limited := func(steps ...Step) Step { return Step{Do: Parallel, With: features{TwoAtOnce}, Steps: steps} }
@@ -47,7 +50,8 @@ func TestGuardedRewinds(t *testing.T) {
 		{"a fallback for an undone step", repaired(RewindRedo, block(Fallback, step(Charge, AnswerLost), pay()), pay(Down)), Tally{parked: 1, leftParked: 1}},
 		{"tries with an unknown outcome", repaired(RewindRedo, step(Charge), pay(AnswerLost, Down, RetryWith, Chained, Caught), pay(Down)), Tally{parked: 1, "keep-result": 1}},
 		{"an activity instead of a timer", repaired(RewindFrom, Step{Do: Hedge, With: features{Paced}, Steps: []Step{pay(Down), pay(Slow)}}, pay(Down), step(Sleep)), keepsFailure},
-		{"a timer through two rewinds", Program{Steps: []Step{block(Hedge, pay(Down), pay(DownTwice))}, Then: []Repair{{Do: Rewind}, {Do: RewindFrom}}}, Tally{ranOn: 2}},
+		{"a timer through two rewinds", Program{Steps: []Step{block(Hedge, pay(DownTwice), pay(DownTwice))}, Then: []Repair{{Do: Rewind}, {Do: RewindFrom}}}, Tally{ranOn: 2}},
+		{"a timer beside a held step", hedgeWaits, Tally{parked: 1, "ignore": 1}},
 		{"a refund in a child", repaired(Rewind, block(Child, block(Refunding, pay(), pay(Down)))), keepsFailure},
 		{"an apology", repaired(Rewind, pay(Down, Apologizes)), Tally{parked: 1, "ignore": 1}},
 		{"a fix that changes an input", repaired(Rewind, beside(pay(Revised))), Tally{parked: 1, rolledBack: 1}},

@@ -3,6 +3,7 @@
 package outcomes
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/reprise-run/reprise"
@@ -32,6 +33,7 @@ func pathOf(program, activity string) (path string, ok bool) {
 func (f frame) hedge(o *reprise.Orchestration, s Step) ([]receipt, error) {
 	last, racing := len(s.Steps)-1, f
 	racing.racers = new([]racer)
+	var failures []error
 	for i, next := range s.Steps[:last] {
 		if _, err := racing.step(o, next); err != nil {
 			return nil, err
@@ -49,10 +51,16 @@ func (f frame) hedge(o *reprise.Orchestration, s Step) ([]receipt, error) {
 		if r.done() {
 			if kept, err := f.look(o, r); err == nil {
 				return kept, nil
+			} else if !s.has(Paced) { // otherwise its history would be that of a fan-out with a limit
+				failures = append(failures, err)
 			}
 		}
 	}
-	return f.step(o, s.Steps[last])
+	kept, err := f.step(o, s.Steps[last])
+	if err != nil {
+		err = errors.Join(append(failures, err)...)
+	}
+	return kept, err
 }
 
 // refunding takes the effects of its steps back after an error, without a saga.

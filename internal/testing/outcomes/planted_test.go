@@ -81,8 +81,8 @@ var bugs = []plantedBug{
 		"return last >= m.after", "return last >= m.after && !BUG", []Rule{fallbackStands, refundStands}, features{Guarded}},
 	{"a new step is not held", "partition/guardturn.go",
 		"holds(m *rewind.Mark) bool {", "holds(m *rewind.Mark) bool { if BUG && !m.Again { return false }", []Rule{callActsOnce}, features{Revised}},
-	{"timers run while work is held", "partition/guardclock.go",
-		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Hedge}},
+	{runsTimers, "partition/guardclock.go",
+		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Guarded, Edition1, ReadsCode}},
 	{"a step runs again although a timer has overtaken it", "partition/internal/rewind/claims.go",
 		"return m.Again && !g.Has(history.RunAgain", "return !BUG && m.Again && !g.Has(history.RunAgain", []Rule{fallbackStands}, features{Hedge}},
 	{"a local activity passes the gate", "engine/gate.go",
@@ -104,12 +104,13 @@ var bugs = []plantedBug{
 }
 
 const (
+	runsTimers  = "timers run while work is held"
 	forgetsLock = "a rewind goes back into a critical section"
 	resendsCall = "a rewind sends an unanswered call again"
 )
 
-// programForBug has the programs for the bugs that no seed can meet.
-var programForBug = map[string]Program{forgetsLock: failsInSection, resendsCall: leavesACall}
+// programForBug has the programs for the bugs that hardly any seed meets.
+var programForBug = map[string]Program{runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall}
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
 func TestPlantedBugs(t *testing.T) {
