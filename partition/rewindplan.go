@@ -50,6 +50,9 @@ func planRewind(s Reader, a Address, r *Record, o RewindOptions) (*rewinding, er
 	if !objects {
 		repeatsErr = nil
 	}
+	if refusal != nil { // a node of release 0.5 would take them for its cause, and refuse the rewind of the parent, too
+		w.AfterClock, w.Handled, w.Unrepeatable = nil, nil, nil
+	}
 	if err := cmp.Or(refusal, repeatsErr, itemsErr, w.findProgress(s, allowed)); err != nil {
 		w.needsRepeats = refusal == nil && objects && errors.Is(err, ErrNotRewindable) && !errors.Is(err, errItemsOutOfReach)
 		return w, err

@@ -25,19 +25,22 @@ func identityOf(f *history.Failure) identity {
 	return identity{class: f.Type, words: f.Message}
 }
 
-// wrapped returns the failures that the final error wraps. Of several equal ones, the newest count.
+// wrapped returns the failures that the final error wraps. Of several equal ones, the newest count, but those that a
+// retry has overcome come last.
 func (p *Past) wrapped(failures []*Decision) map[*Decision]bool {
 	inError := make(map[identity]int)
 	for f := range p.End.Failure.All() {
 		inError[identityOf(f)]++
 	}
-	found := make(map[*Decision]bool)
-	for _, d := range slices.Backward(failures) {
-		for f := range d.failure().All() { // a child passes the failure of its activity on
-			if id := identityOf(f); inError[id] > 0 && (f == d.failure() || f.Activity != nil) {
-				inError[id]--
-				found[d] = true
-				break
+	found, overcome := make(map[*Decision]bool), p.overcome(failures)
+	for _, retried := range []bool{false, true} {
+		for _, d := range slices.Backward(failures) {
+			for f := range d.failure().All() { // a child passes the failure of its activity on
+				if id := identityOf(f); overcome[d] == retried && inError[id] > 0 && (f == d.failure() || f.Activity != nil) {
+					inError[id]--
+					found[d] = true
+					break
+				}
 			}
 		}
 	}

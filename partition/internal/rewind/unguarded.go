@@ -21,8 +21,9 @@ import (
 
 // staysDone reports whether a decision must not act again under a new key, and has an input that might change.
 func (w *Plan) staysDone(d *Decision) bool {
-	return !d.Void && w.Past.RowOf(d.ID) >= w.Cut && d.hasInput() &&
-		(d.MayHaveActed() || d.failure() != nil && d.lastTry().EndedIn() < w.failedIn)
+	last := d.lastTry()
+	staysFailed := d.failure() != nil && d.EndedIn() < w.failedIn && (last.EndedIn() < w.failedIn || last.MayHaveActed())
+	return !d.Void && w.Past.RowOf(d.ID) >= w.Cut && d.hasInput() && (d.MayHaveActed() || staysFailed)
 }
 
 // mayChange reports whether a decision must not act again, and has an input or a receiver that might change.
@@ -306,4 +307,22 @@ func (w *Plan) whyReordered(left []history.KeptDecision) string {
 	}
 	return fmt.Sprintf("%q may have acted, and events and results may arrive in another order now, so the code might run another step in its place; "+
 		"add --allow-repeats if it would decide the same, or do the remaining work by hand", name)
+}
+
+// unexplained returns the text of the final error without that of the failures outside the chains of tries. An error of
+// the code may equal a try's failure, and without a guard nothing would stop that step from acting twice.
+func (p *Past) unexplained(chains [][]*Decision) string {
+	if p.End.Failure == nil {
+		return ""
+	}
+	text, retried := p.End.Failure.Message, make(map[*Decision]bool)
+	for _, d := range slices.Concat(chains...) {
+		retried[d] = true
+	}
+	for _, d := range p.InDecidedOrder() {
+		if d.Failed() && !retried[d] {
+			text = strings.Replace(text, d.failureText(), "", 1)
+		}
+	}
+	return text
 }
