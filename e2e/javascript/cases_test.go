@@ -4,6 +4,7 @@ package javascript
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -83,6 +84,18 @@ func operate(c *testcluster.Cluster, w http.ResponseWriter, r *http.Request) err
 		return client.Attach(api, reprise.NewOrchestrator[any, any]("waits"), id).Cancel(ctx)
 	case "let-fail":
 		return api.LetFail(ctx, id)
+	case "rewind":
+		guard := &history.Guard{}
+		for choice, steps := range r.URL.Query() {
+			guard = guard.With(history.Decision{Choice: history.Choice(choice), Step: steps[0]})
+		}
+		return api.RewindWith(ctx, id, client.RewindOptions{Guard: guard})
+	case "plan":
+		preview, err := api.Preview(ctx, id, client.Change{Action: history.Rewind, Guard: &history.Guard{}})
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(w).Encode(preview.Plan)
 	}
 	answer, err := api.Why(ctx, id)
 	if err == nil {
