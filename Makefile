@@ -6,7 +6,7 @@ DIR ?=
 BENCH = $(GO) test -run '^$$' -timeout 60m
 ON = ./bench $(if $(DIR),-dir=$(DIR))
 
-.PHONY: help check fmt test test-long hunt proofs deployment compat old-examples race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
+.PHONY: help check fmt test test-long hunt proofs deployment compat old-examples old-plans race exact sim quiet planted outcomes outcomes-planted fuzz e2e e2e-long life javascript bench bench-short failover long-history eternal armed waiting lists purge retention aged schedules preflight workers console journeys backup demo arm64 dist vuln proto compare
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -27,7 +27,7 @@ hunt: ## look for bugs with new seeds, large doses and the race detector; failur
 	scripts/hunt.sh $(value ARGS)
 
 proofs: TIME = 2h
-proofs: outcomes planted exact sim e2e-long aged life old-examples deployment ## run the long proofs of a release; it takes hours, so add -k
+proofs: outcomes planted exact sim e2e-long aged life old-examples old-plans deployment ## run the long proofs of a release; it takes hours, so add -k
 
 deployment: ## test the packages, the Helm chart and the proxies, which CI does only after their files have changed
 	ALWAYS=1 bash .ci/run packaging chart proxies
@@ -37,6 +37,9 @@ compat: ## compare API, commands, routes, metrics and forms with each release fr
 
 old-examples: ## run the examples of each release from 0.3 on, with their own tests, against this code
 	$(GO) test -count=1 -v -timeout 60m -tags=long -run TestExamplesOfEveryRelease ./e2e/olddata -examples
+
+old-plans: ## compare the unguarded rewinds of 100,000 generated histories with those of release 0.5
+	$(GO) test -count=1 -v -timeout 60m -tags=long ./internal/testing/oldplans -plans.histories=100000
 
 race: ## test concurrent packages with the race detector
 	bash .ci/run race
