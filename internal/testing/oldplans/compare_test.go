@@ -29,6 +29,9 @@ var (
 // lanes is how many programs run at the same time. It is fixed, so that all machines get the same histories.
 const lanes = 4
 
+// hardSeeds have shown faults. They are always compared, but not counted.
+var hardSeeds = []uint64{165, 532, 1563, 10607, 11624, 22425}
+
 func TestPlansAgreeWithRelease05(t *testing.T) {
 	each, program := (dose.Hunt(1200, *historiesFlag)+lanes-1)/lanes, buildOldPlanner(t)
 	results := make(chan map[string]int)
@@ -46,6 +49,12 @@ func TestPlansAgreeWithRelease05(t *testing.T) {
 			}
 			results <- counts
 		}()
+	}
+	old := startOldPlanner(t, program)
+	for _, seed := range hardSeeds {
+		for q := range histories(seed) {
+			old.count(t, seed, q, map[string]int{})
+		}
 	}
 	sums := make(map[string]int)
 	for range lanes {

@@ -169,17 +169,20 @@ func (p *Past) looksIn(row int64) bool { return history.Episode{Decided: p.Rows[
 // Then it did not help to go back so little.
 func (p *Past) failedAtOnce() bool {
 	rewound, first := false, p.windsDownFrom()
-	if p.rewoundIn() > first { // that rewind was for an undo
+	if row := p.rewoundIn(); row < 0 || row > first { // there was no rewind, or it was for an undo
 		return false
 	}
 	for first > 0 && p.looksIn(first-1) {
 		first--
 	}
+	failures, _ := p.failures()
+	overcome, wrapped := p.overcome(failures), p.wrapped(failures)
+	selected := func(c *LocalCall) bool { return p.isNamed(c) && (!overcome[c.Last] || wrapped[c.Last]) }
 	for _, e := range slices.Concat(p.Rows[first:]...) {
 		if of, ok := history.OutcomeOf(e.Body); ok && p.Decisions[of] != nil && p.Decisions[of].Failed() {
 			return false
 		}
-		if d := p.Decisions[e.ID]; d != nil && d.Local != nil && (d.Undo != nil || p.isNamed(d.Local)) {
+		if d := p.Decisions[e.ID]; d != nil && d.Local != nil && (d.Undo != nil || selected(d.Local)) {
 			return false
 		}
 		rewound = rewound || e.Body.Kind() == history.KindExecutionRewound
