@@ -41,6 +41,9 @@ func (g *guarded) finish() (goesOn bool, err error) {
 	if !now && g.hasNews() {
 		return true, g.setClock(g.held > 0)
 	}
+	if err := g.noteLocal(local); err != nil {
+		return false, err
+	}
 	if err := g.settle(now); err != nil {
 		return false, err
 	}
@@ -183,16 +186,28 @@ func (g *guarded) addEmptyTurn() {
 	g.fx.Returned = append(g.fx.Returned, &InboxMessage{Event: arrivedEvent(g.t.Began, history.OrchestratorStarted{})})
 }
 
-// asksForMore reports whether the code asks for a step that it had not asked for before the rewind, or for
-// a local activity, of which the claims do not know yet.
+// asksForMore reports whether the code asks for a step that it had not asked for before the rewind.
 func (g *guarded) asksForMore() bool {
 	local := g.t.Episode.NextLocal
-	return g.held > g.heldAgain || local != nil && !local.Allowed
+	return g.held > g.heldAgain || local != nil && len(local.Ref) == 0 && !local.Allowed
 }
 
 // holds reports whether a step must wait. A new one may be the fallback of one that is overtaken.
 func (g *guarded) holds(m *rewind.Mark) bool {
 	return g.claims.Holds(m, g.choices) || g.undecided && !m.Again
+}
+
+// noteLocal tells the claims of a local activity that the code wants to run again, before a step that it may replace is
+// released. next may be nil.
+func (g *guarded) noteLocal(next *history.NextLocal) error {
+	if next == nil || len(next.Ref) == 0 {
+		return nil
+	}
+	k, err := readKept(g, append(rows.Key(g.a, TableKept, len(next.Ref)), next.Ref...))
+	if k != nil && err == nil {
+		g.claims.Ask(k.Mark)
+	}
+	return err
 }
 
 // allowsLocal reports whether the attempt of a local activity may go on. It claims its step only when it has. If it

@@ -79,9 +79,9 @@ func (j judge) failedBefore(path string) bool {
 // together reports whether a rewind has started a step of a hedge and its fallback, without the time between them.
 func (j judge) together(f, fallback effect) bool {
 	s := j.steps[f.Path]
-	mayWait := s.has(Held, Limited, Retry, RetryWith, Stubborn, Lengthy, Hangs) || s.has(Slow) && s.has(AnswerLost) ||
-		slices.Contains(j.met, Crowded) || j.delayed(j.began, f.to)
-	return fallback.life == f.life && j.rewoundSince(0) && j.failedBefore(f.Path) && f.succeeded() && !mayWait && fallback.from.Sub(f.from).Abs() < shortLimit/4
+	mayWait := s.has(Held, Limited, Retry, RetryWith, Stubborn, Lengthy, Hangs) ||
+		slices.Contains(j.met, Crowded) || j.delayed(j.began, f.at)
+	return fallback.life == f.life && j.rewoundSince(0) && j.failedBefore(f.Path) && !s.has(AnswerLost, Panics, Twice) && !mayWait && fallback.from.Sub(f.from).Abs() < shortLimit/4
 }
 
 // refunded checks that no step of a block acts after an earlier life has refunded that block by hand.

@@ -12,6 +12,9 @@ func block(do Feature, steps ...Step) Step { return Step{Do: do, Steps: steps} }
 
 func pay(with ...Feature) Step { return step(Charge, append(with, NoUndo)...) }
 
+// beside returns a block in which a step begins after another has failed.
+func beside(s Step) Step { return block(Parallel, pay(Down), block(Sequence, step(Check, Slow), s)) }
+
 func repaired(how Feature, steps ...Step) Program {
 	return Program{Steps: steps, Then: []Repair{{Do: how}}}
 }
@@ -19,7 +22,12 @@ func repaired(how Feature, steps ...Step) Program {
 // No seed writes these: an activity fails in a critical section, and a run ends while its call waits for a lock.
 var (
 	failsInSection = repaired(Rewind, pay(Locked, Down))
-	leavesACall    = repaired(Rewind, block(Parallel, pay(Down), block(Sequence, step(Sleep), step(Book, Held, Within, NoUndo))))
+	leavesACall    = repaired(Rewind, step(Sleep), step(Book, Held, Forgotten, NoUndo), pay(Down))
+)
+
+var (
+	changesInput = repaired(Rewind, beside(pay(Revised)))
+	losesChild   = repaired(Rewind, Step{Do: Child, With: features{Swept, NoUndo}, Steps: []Step{pay(), pay(Down)}})
 )
 
 // hedgeWaits holds its first step until the operator has ignored the apology. Its timer must wait, too.
@@ -28,7 +36,6 @@ var hedgeWaits = repaired(Rewind, Step{Do: Hedge, With: features{Apologizes}, St
 // TestGuardedRewinds says which programs must run on. The judge alone would accept a guard that always parks.
 func TestGuardedRewinds(t *testing.T) {
 	limited := func(steps ...Step) Step { return Step{Do: Parallel, With: features{TwoAtOnce}, Steps: steps} }
-	beside := func(s Step) Step { return block(Parallel, pay(Down), block(Sequence, step(Check, Slow), s)) }
 	runs, keepsFailure := Tally{ranOn: 1}, Tally{parked: 1, "keep-failure": 1}
 	tests := []struct {
 		name    string
@@ -54,7 +61,11 @@ func TestGuardedRewinds(t *testing.T) {
 		{"a timer beside a held step", hedgeWaits, Tally{parked: 1, "ignore": 1}},
 		{"a refund in a child", repaired(Rewind, block(Child, block(Refunding, pay(), pay(Down)))), keepsFailure},
 		{"an apology", repaired(Rewind, pay(Down, Apologizes)), Tally{parked: 1, "ignore": 1}},
-		{"a fix that changes an input", repaired(Rewind, beside(pay(Revised))), Tally{parked: 1, rolledBack: 1}},
+		{"a fix that changes an input", changesInput, Tally{parked: 1, rolledBack: 1}},
+		{"a local fallback that has failed, too", Program{Then: []Repair{{Do: RewindFrom, Back: 2}}, Steps: []Step{
+			block(Hedge, pay(Down, Stubborn), pay(Local, Down, Caught)), pay(Down, Stubborn), step(Sleep),
+		}}, keepsFailure},
+		{"a purged child", losesChild, Tally{turnedDown: 1, "child-gone": 1}},
 		{"a critical section", failsInSection, Tally{turnedDown: 1, "lock": 1}},
 	}
 	for _, with := range []features{{Edition2, Workers}, {Edition1}} {

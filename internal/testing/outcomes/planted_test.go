@@ -79,8 +79,8 @@ var bugs = []plantedBug{
 
 	{"a failed step is not held", "partition/internal/rewind/claims.go",
 		"return last >= m.after", "return last >= m.after && !BUG", []Rule{fallbackStands, refundStands}, features{Guarded}},
-	{"a new step is not held", "partition/guardturn.go",
-		"holds(m *rewind.Mark) bool {", "holds(m *rewind.Mark) bool { if BUG && !m.Again { return false }", []Rule{callActsOnce}, features{Revised}},
+	{passesNewStep, "partition/guardturn.go",
+		"holds(m *rewind.Mark) bool {", "holds(m *rewind.Mark) bool { if BUG && !m.Again { return false }", []Rule{callActsOnce}, features{Edition2}},
 	{runsTimers, "partition/guardclock.go",
 		"stopTimers() error {", "stopTimers() error { if BUG { return nil }", []Rule{fallbackStands}, features{Guarded, Edition1, ReadsCode}},
 	{"a step runs again although a timer has overtaken it", "partition/internal/rewind/claims.go",
@@ -93,8 +93,8 @@ var bugs = []plantedBug{
 		"if len(all) == 0 ||", "if BUG || len(all) == 0 ||", []Rule{completedIsWhole}, features{Guarded}},
 	{"a rewind repeats a step with AtMostOnce", "partition/internal/rewind/objections.go",
 		"if len(w.Unrepeatable) == 0 {", "if BUG || len(w.Unrepeatable) == 0 {", []Rule{callActsOnce}, features{Guarded, AtMostOnce, AnswerLost}},
-	{"a purged child starts anew", "cluster/internal/preview/rewind.go",
-		"req.Child.MustExist &&", "req.Child.MustExist && !BUG &&", []Rule{callActsOnce}, features{Child, Swept}},
+	{restartsChild, "cluster/internal/preview/rewind.go",
+		"req.Child.MustExist &&", "req.Child.MustExist && !BUG &&", []Rule{callActsOnce}, features{Edition2}},
 	{"a fork needs no confirmation", "partition/forkpoint.go",
 		"if p.Guarded && !choice.AllowsRepeats() {", "if !BUG && p.Guarded && !choice.AllowsRepeats() {", []Rule{callActsOnce}, features{Fork}},
 	{forgetsLock, "partition/rewindplan.go",
@@ -104,13 +104,17 @@ var bugs = []plantedBug{
 }
 
 const (
-	runsTimers  = "timers run while work is held"
-	forgetsLock = "a rewind goes back into a critical section"
-	resendsCall = "a rewind sends an unanswered call again"
+	runsTimers    = "timers run while work is held"
+	passesNewStep = "a new step is not held"
+	restartsChild = "a purged child starts anew"
+	forgetsLock   = "a rewind goes back into a critical section"
+	resendsCall   = "a rewind sends an unanswered call again"
 )
 
-// programForBug has the programs for the bugs that hardly any seed meets.
-var programForBug = map[string]Program{runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall}
+// programForBug has the programs for the bugs that few seeds meet, or none.
+var programForBug = map[string]Program{
+	passesNewStep: changesInput, restartsChild: losesChild, runsTimers: hedgeWaits, forgetsLock: failsInSection, resendsCall: leavesACall,
+}
 
 // TestPlantedBugs builds this package again with the bugs, and runs itself in that build for each of them.
 func TestPlantedBugs(t *testing.T) {
