@@ -29,7 +29,8 @@ func TestEpisodesTravelWhole(t *testing.T) {
 		Refused:        true, Worker: &WorkerState{Span: "00f067aa0ba902b7"},
 		Published: []Published{{"tokens", Payload(`"a"`)}, {Stream: "steps"}},
 		Unread:    21, OldestUnread: []Untaken{{Name: "paid"}}, Left: &LeftEvents{23, []EventNumber{0, 4}}, Guarded: true,
-		ToCheck: []StepToCheck{{Step: "pay", TaskID: 3, Cause: OutcomeUnknown}, {More: 2}}, InForce: []StepToCheck{{Step: "book", TaskID: NoID, Cause: NotUndone}},
+		NextLocal: &NextLocal{Name: "pay", Input: Payload("1"), Digest: "sha256", Ref: []byte{2}, Allowed: true},
+		ToCheck:   []StepToCheck{{Step: "pay", TaskID: 3, Cause: OutcomeUnknown}, {More: 2}}, InForce: []StepToCheck{{Step: "book", TaskID: NoID, Cause: NotUndone}},
 		UnseenResults: 2, Compared: true, Repeats: []Repeat{{ID: 3, Ref: []byte{0, 4}}},
 	}
 	v := reflect.ValueOf(whole)

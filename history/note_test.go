@@ -32,17 +32,18 @@ func TestGoldenNote(t *testing.T) {
 
 func TestGoldenNotesOfEvents(t *testing.T) {
 	for stored, note := range map[string]Note{
-		"a2bb180e01009bc0c0a090009090c200c2c3":                                 {MoreEvents: true},
-		"a2bb181701009ec0c0a090009090c200c2c2c0c092159291009104":               {Left: &LeftEvents{21, []EventNumber{0, 4}}},
-		"a2bb18150100dc0010c0c0a090009090c200c2c2c0c0c0a007":                   {Caller: 7},
-		"a2bb18160100dc0011c0c0a090009090c200c2c2c0c0c0a00009":                 {ClockRead: 9},
-		"a2bb18170100dc0012c0c0a090009090c200c2c2c0c0c0a00000c3":               {Recalled: true},
-		"a2bb181c0100dc0013c0c0a090009090c200c2c2c0c0c0a00000c29200c40135":     {Begins: &LocalNote{Input: Payload("5")}},
-		"a2bb181d0100dc0014c0c0a090009090c200c2c2c0c0c0a00000c2c0a430306161":   {Unclear: "00aa"},
-		"a2bb181a0100dc0015c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c3":         {Guarded: true},
-		"a2bb181b0100dc0016c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c205":       {GaveUp: 5},
-		"a2bb181e01009dc0c0a090009090c200c2c2c0c40d010091919511ff00c092a165c0": {With: &EventRaised{Name: "e"}},
-		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                       {Timer: "t"},
+		"a2bb180e01009bc0c0a090009090c200c2c3":                                                       {MoreEvents: true},
+		"a2bb181701009ec0c0a090009090c200c2c2c0c092159291009104":                                     {Left: &LeftEvents{21, []EventNumber{0, 4}}},
+		"a2bb18150100dc0010c0c0a090009090c200c2c2c0c0c0a007":                                         {Caller: 7},
+		"a2bb18160100dc0011c0c0a090009090c200c2c2c0c0c0a00009":                                       {ClockRead: 9},
+		"a2bb18170100dc0012c0c0a090009090c200c2c2c0c0c0a00000c3":                                     {Recalled: true},
+		"a2bb181c0100dc0013c0c0a090009090c200c2c2c0c0c0a00000c29200c40135":                           {Begins: &LocalNote{Input: Payload("5")}},
+		"a2bb181d0100dc0014c0c0a090009090c200c2c2c0c0c0a00000c2c0a430306161":                         {Unclear: "00aa"},
+		"a2bb181a0100dc0015c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c3":                               {Guarded: true},
+		"a2bb181b0100dc0016c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c205":                             {GaveUp: 5},
+		"a2bb18290100dc0017c0c0a090009090c200c2c2c0c0c0a00000c2c0a0c20092a1349192a669676e6f7265a16d": {Guard: &Guard{From: "4", Decisions: []Decision{{Ignore, "m"}}}},
+		"a2bb181e01009dc0c0a090009090c200c2c2c0c40d010091919511ff00c092a165c0":                       {With: &EventRaised{Name: "e"}},
+		"a2bb181301009fc0c0a090009090c200c2c2c0c0c0a174":                                             {Timer: "t"},
 	} {
 		e := Event{Extra: note.Extra()}
 		if got, err := e.Note(); err != nil || !reflect.DeepEqual(got, note) || hex.EncodeToString(e.Extra) != stored {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-run/reprise/history"
 	"github.com/reprise-run/reprise/internal/freeze"
 	"github.com/reprise-run/reprise/internal/reason"
+	"github.com/reprise-run/reprise/partition/internal/rewind"
 	"github.com/reprise-run/reprise/partition/internal/rows"
 )
 
@@ -178,11 +179,19 @@ func stored() map[string][2][]byte {
 		"adopted":     {anAddress.RecordKey(), (&Record{Name: "order", AdoptedInFirst: true}).Encode()},
 		"unread":      {anAddress.RecordKey(), (&Record{Name: "order", unlistedUpdates: 2, Unread: 1, OldestUnread: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}).Encode()},
 		"untaken-end": {anAddress.RecordKey(), (&Record{Name: "order", Status: history.Completed, Buffered: 1, Untaken: []history.Untaken{{Name: "a", Arrived: at(1), Bytes: 2}}}).Encode()},
-		"kept-child":  {rows.PieceKey(keptKey(intentPrefix(anAddress, history.Intent{Kind: history.KindSubOrchestrationInstanceCreated, Name: "pay"}), 3), 0), rows.PieceValue(1, (&kept{UnclearChild: "00aa"}).encode())},
-		"kept-tries":  {rows.PieceKey(keptKey(triesPrefix(anAddress, "ff"), 3), 0), rows.PieceValue(1, (&kept{TaskKey: "fe/2"}).encode())},
-		"restored":    {restoredKey, restored},
-		"continued":   {restoredKey, continued},
-		"unfinished":  {rows.UnfinishedKey(7, inboxKey(anAddress, 259)), []byte{1, 0}},
+		"guarded": {anAddress.RecordKey(), (&Record{Name: "order", guard: &guard{
+			choices: &history.Guard{Decisions: []history.Decision{{Choice: history.Ignore, Step: "mail"}}}, decided: true, claims: &rewind.Claims{},
+			reason: "fixed", firstNew: 4, held: 3, heldAgain: 2, unsentBytes: 300, stopped: at(5),
+		}}).Encode()},
+		"kept-held": {rows.PieceKey(heldKey(anAddress, heldGroup, 3), 0), rows.PieceValue(1, (&kept{
+			Mark: rewind.NewStep(history.StepChild, "pay", "p-1"),
+			Held: &holding{Episode: 2, Target: "p-1", Again: true, Bytes: 300, Limit: time.Second, Due: at(6), Since: at(5)},
+		}).encode())},
+		"kept-child": {rows.PieceKey(keptKey(intentPrefix(anAddress, history.Intent{Kind: history.KindSubOrchestrationInstanceCreated, Name: "pay"}), 3), 0), rows.PieceValue(1, (&kept{UnclearChild: "00aa"}).encode())},
+		"kept-tries": {rows.PieceKey(keptKey(triesPrefix(anAddress, "ff"), 3), 0), rows.PieceValue(1, (&kept{TaskKey: "fe/2"}).encode())},
+		"restored":   {restoredKey, restored},
+		"continued":  {restoredKey, continued},
+		"unfinished": {rows.UnfinishedKey(7, inboxKey(anAddress, 259)), []byte{1, 0}},
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 type guard struct {
 	choices *history.Guard
 	decided bool // the choices have changed since the last turn
-	// claims is nil once all is claimed, and nothing is held. The choices still apply then.
+	// claims is nil once they are done, and nothing is held. The choices still apply then.
 	claims *rewind.Claims
 	reason string // of the rewind, for the children that are held
 	// firstNew is the first number in the inbox behind the messages that the code has had before.

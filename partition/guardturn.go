@@ -57,7 +57,7 @@ func (g *guarded) finish() (goesOn bool, err error) {
 	default: // the timers that have not stopped belong to steps that run
 		goesOn = g.held == 0 || g.hasNews() || g.stepRuns() || g.r.Timers > 0
 	}
-	if goesOn && g.held == 0 && g.claims.AllClaimed() {
+	if goesOn && g.held == 0 && g.claims.Done() {
 		g.claims, g.reason = nil, ""
 	}
 	return goesOn, err

@@ -30,13 +30,14 @@ type Claims struct {
 
 	reached int32 // the highest number of a step in force of which the code knows
 	asked   int32 // the highest number of a step that it wants to run again
+	watched int32 // the highest number of a step that may be overtaken
 	// A new message has come when the decisions up to wokenAt were held. Those up to overtaken have seen a claim since.
 	wokenAt, overtaken int32
 }
 
 // ClaimsField stores claims that may be nil.
 func ClaimsField(c *pack.Codec, v **Claims) {
-	rows.NestedField(c, *v != nil, 8, func() {
+	rows.NestedField(c, *v != nil, 9, func() {
 		cl := rows.OrNew(v)
 		pack.Number(c, &cl.rewind)
 		pack.Binary(c, &cl.unclaimed)
@@ -46,6 +47,7 @@ func ClaimsField(c *pack.Codec, v **Claims) {
 		pack.Number(c, &cl.wokenAt)
 		pack.Number(c, &cl.overtaken)
 		pack.Number(c, &cl.asked)
+		pack.Number(c, &cl.watched)
 	})
 }
 
@@ -56,12 +58,15 @@ func (w *Plan) Claims() *Claims {
 	if w.Guard == nil {
 		return nil
 	}
-	c := &Claims{rewind: w.identity(), reached: history.NoID, asked: history.NoID, wokenAt: history.NoID, overtaken: history.NoID}
+	c := &Claims{rewind: w.identity(), reached: history.NoID, asked: history.NoID, watched: history.NoID, wokenAt: history.NoID, overtaken: history.NoID}
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
 		if marks = append(marks, m); s.first().Row < w.Cut && s.mayHaveActed() {
 			c.reached = s.number()
+		}
+		if m.Again && m.woken != never && s.first().Row >= w.Cut {
+			c.watched = s.number()
 		}
 		// The code may cancel it again, when it gets the result that has won the race.
 		mayLose := m.woken != never || max(s.last().askedRow, s.last().CanceledRow) >= w.Cut
@@ -109,6 +114,9 @@ func (c *Claims) Knows(m *Mark) bool { return c != nil && m != nil && m.rewind =
 
 // AllClaimed reports whether the run may end, or do something new.
 func (c *Claims) AllClaimed() bool { return len(c.unclaimed) == 0 && c.earlier == 0 }
+
+// Done reports whether the rule will hold no further step back.
+func (c *Claims) Done() bool { return c.AllClaimed() && c.asked >= c.watched }
 
 // Claim notes that the code has asked for a step. Earlier copies of c stay as they are.
 func (c *Claims) Claim(m *Mark, g *history.Guard) {

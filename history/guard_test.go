@@ -1,0 +1,29 @@
+package history
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestLaterDecisionsReplaceThoseThatContradictThem(t *testing.T) {
+	first := (*Guard)(nil).With(Decision{RunAgain, "pay"}, Decision{Ignore, "pay"}, Decision{RunAgain, "ship"})
+	second := first.With(Decision{KeepFailure, "pay"}, Decision{Ignore, "pay"})
+	const want = "[{run-again pay} {ignore pay} {run-again ship}] [{run-again ship} {keep-failure pay} {ignore pay}]"
+	if got := fmt.Sprint(first.Decisions, second.Decisions); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestInvalidDecisions(t *testing.T) {
+	for want, decisions := range map[string][]Decision{
+		`no choice "skip"`: {{"skip", "pay"}},
+		"needs the name":   {{Ignore, ""}},
+		"contradict":       {{Ignore, "pay"}, {KeepResult, "pay"}},
+		"at most 2048":     {{Ignore, strings.Repeat("x", maxGuardBytes)}},
+	} {
+		if err := (&Guard{Decisions: decisions}).Validate(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
