@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/reprise-run/reprise/internal/pack"
 )
@@ -16,14 +17,20 @@ type Guard struct {
 	// From is the failed step or expired wait to which the run goes back: its number in the [Plan], or its name. Empty:
 	// the failure with which the run has ended. It does not apply to sub-orchestrations.
 	From string `json:"from,omitempty" msgpack:",omitempty"`
-	// Decisions also apply to the sub-orchestrations that are rewound with the run.
+	// Decisions with names also apply to the sub-orchestrations that are rewound with the run.
 	Decisions []Decision `json:"decisions,omitempty" msgpack:",omitempty"`
 }
 
-// Decision is what an operator has chosen for all steps with a name.
+// Decision is what an operator has chosen for all steps with a name, or for the one with a number in the [Plan].
 type Decision struct {
 	Choice Choice `json:"choice"`
 	Step   string `json:"step"`
+}
+
+// HasNumber reports whether the decision is for one step.
+func (d Decision) HasNumber() bool {
+	n, err := strconv.ParseUint(d.Step, 10, 31)
+	return err == nil && d.Step == strconv.FormatUint(n, 10)
 }
 
 // Choice is the kind of a [Decision]. The names are stored, and are those of the command's flags.
@@ -35,7 +42,7 @@ const (
 	RunAgain Choice = "run-again"
 	// KeepFailure gives the code the old failure of a step, which does not run again.
 	KeepFailure Choice = "keep-failure"
-	// KeepResult gives the code the old result of a step, even if it asks with another input.
+	// KeepResult gives the code the old result of a step, even if it asks with another input. It needs a name.
 	KeepResult Choice = "keep-result"
 	// Ignore lets the run go on, whatever becomes of a step that has acted. The step keeps its result if the code asks
 	// with the same input, and acts a second time if it asks with another.
@@ -54,9 +61,18 @@ const (
 	decisionBytes = 16
 )
 
-// Has reports whether a choice was made for a step. g may be nil, as in all its methods.
+// Has reports whether it has exactly this decision. g may be nil, as in all its methods.
 func (g *Guard) Has(c Choice, step string) bool {
 	return g != nil && slices.Contains(g.Decisions, Decision{c, step})
+}
+
+// Chooses reports whether a choice holds for a step. A decision for its number beats one for its name.
+func (g *Guard) Chooses(c Choice, number int32, name string) bool {
+	if g == nil || len(g.Decisions) == 0 {
+		return false
+	}
+	n := strconv.Itoa(int(number))
+	return g.Has(c, n) || g.Has(c, name) && !g.Has(opposites[c], n)
 }
 
 // With returns a copy with more decisions. Each replaces an earlier one that contradicts it.
@@ -77,7 +93,7 @@ func (g *Guard) ForChildren() *Guard {
 	if g == nil {
 		return nil
 	}
-	return &Guard{Decisions: g.Decisions}
+	return &Guard{Decisions: slices.DeleteFunc(slices.Clone(g.Decisions), Decision.HasNumber)}
 }
 
 // Validate reports what is wrong with a guard.
@@ -96,7 +112,7 @@ func (g *Guard) Validate() error {
 		switch opposite, known := opposites[d.Choice]; {
 		case !known:
 			return fmt.Errorf("there is no choice %q for a step; use one of %s", Shorten(string(d.Choice), 100), Choices())
-		case d.Step == "":
+		case d.Step == "", d.Choice == KeepResult && d.HasNumber():
 			return fmt.Errorf("%s needs the name of a step", d.Choice)
 		case g.Has(opposite, d.Step):
 			return fmt.Errorf("%s and %s contradict each other for %q; choose one", d.Choice, opposite, d.Step)

@@ -16,6 +16,8 @@ type Plan struct {
 	MoreSteps int           `json:"moreSteps,omitempty"`
 	// Objections say why the rewind is refused; none: it is not.
 	Objections []Objection `json:"objections,omitempty"`
+	// Recorded is set for a parked run whose history has a new step that is held back. Other code cannot change that step.
+	Recorded bool `json:"recorded,omitempty"`
 	// Unused are the decisions that name no step to which they could apply.
 	Unused []Decision `json:"unused,omitempty"`
 }
@@ -180,6 +182,10 @@ func (o Objection) Overrulable() bool {
 	}
 	return false
 }
+
+// ObjectionParent refuses the guarded rewind of a child alone: its parent has got the failure, and may have replaced the
+// child. [RunAgain] for the name of the child's orchestrator overrules it.
+const ObjectionParent Objection = "parent"
 
 // No choice overcomes these.
 const (

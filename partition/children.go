@@ -140,7 +140,7 @@ func sendStart(a Address, r *Record, taskID int32, child Child, b *history.SubOr
 		note.Caller = r.Writer
 	}
 	if fx.again != nil { // the child may exist
-		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard()
+		start, note.Undone, note.Guard = &history.ExecutionRewound{Reason: fx.again.Reason, Start: started}, r.Undone, r.Guard().ForChildren()
 	}
 	m := messageTo(a, r, child.Instance, child.Execution, start)
 	rows.SetAgain(&m, fx.resumed || slices.ContainsFunc(fx.retries, func(c history.CodeRetry) bool { return c.Decision == taskID }))

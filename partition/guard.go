@@ -102,7 +102,7 @@ func (w *rewinding) raiseGuard() error {
 		g = w.r.guard
 		g.stopped = g.stopped.Add(w.pause) // the rewind itself moves the deadline by that
 	}
-	g.choices, g.claims, g.firstNew = w.Guard.ForChildren(), w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
+	g.choices, g.claims, g.firstNew = &history.Guard{Decisions: w.Guard.Decisions}, w.Claims(), w.r.NextMessage-uint64(len(w.untaken))
 	if w.r.guard = g; g.claims == nil {
 		return nil
 	}

@@ -99,7 +99,7 @@ func (g *guarded) reuseResults() (reused bool, err error) {
 
 // mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.
 func (g *guarded) mayReuse(old *kept) bool {
-	return old.isDone() || !old.Mark.InForce || old.Mark.KeepsFailure(g.choices) || g.choices.Has(history.RunAgain, old.Mark.Step.Name)
+	return old.isDone() || !old.Mark.InForce || old.Mark.KeepsFailure(g.choices) || old.Mark.Has(history.RunAgain, g.choices)
 }
 
 // reuseLocal is [guarded.reuseResults] for the next local activity. The old row gets the new input, so that the host finds it.

@@ -17,10 +17,10 @@ import (
 // An impasse is the plan of a guarded run that cannot go on: nothing runs while work is held, the code would end with
 // unclaimed steps, or its next local activity must wait. The turn that leads there is not recorded, so a row has the plan.
 
-// An impasse has at most maxImpasseSteps, and the inputs of maxShownPairs for each name. So its row has one piece.
+// An impasse has the inputs of maxPairsOfName steps with one name, and maxShownPairs in all. So its row has one piece.
 const (
-	maxImpasseSteps = 24
-	maxShownPairs   = 5
+	maxPairsOfName = 5
+	maxShownPairs  = 20
 )
 
 // FindImpasse tries a turn of an instance that [Record.IsClaiming], and changes nothing. It returns nil if the turn may be recorded.
@@ -76,10 +76,14 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 		held = append(held, heldStep{math.MaxInt32, &kept{Mark: g.local, Held: &holding{}}})
 	}
 	var keys [][]byte
-	var marks []*rewind.Mark
+	var marks, later []*rewind.Mark // later ones run again, and the code has not asked for them yet
+	reruns := rerunsPrefix(g.a, g.r.Execution)
 	err = scanOldSteps(g, rows.Key(g.a, TableKept, 0), g.claims, func(old oldStep) bool {
 		if !bytes.Equal(old.key, g.localKey) {
 			keys, marks = append(keys, old.key), append(marks, old.Mark)
+			if old.Mark.Again && !old.Mark.MustBeClaimed(g.choices) && (old.hasInput() || bytes.HasPrefix(old.key, reruns)) {
+				later = append(later, old.Mark)
+			}
 		}
 		return true
 	})
@@ -93,6 +97,9 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 			unclaimed[string(keys[i])], t.Steps = len(t.Steps), append(t.Steps, m.Unclaimed())
 		}
 	}
+	for _, m := range later { // a decision for their name reaches them, too
+		t.Steps = append(t.Steps, lines.Held(m, false))
+	}
 	if stage == history.PlanParked {
 		if held, err = g.showPairs(t, held, unclaimed); err != nil {
 			return nil, err
@@ -104,17 +111,17 @@ func (g *guarded) table(stage history.PlanStage, more *history.Guard) (*history.
 	}
 	slices.SortStableFunc(t.Steps, func(x, y history.PlannedStep) int { return cmp.Compare(uint32(x.Number), uint32(y.Number)) }) // new ones last
 	t.Unused = rewind.UnusedDecisions(more, marks)
-	rewind.Finish(t, g.a.ID, maxImpasseSteps)
+	rewind.Finish(t, g.a.ID, history.MaxPlannedSteps)
 	return t, nil
 }
 
 // showPairs adds the new inputs to the lines of unclaimed steps, and returns the other held steps.
 func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]int) ([]heldStep, error) {
-	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxShownPairs)
+	pairs, err := g.pairs(slices.DeleteFunc(slices.Clone(held), func(h heldStep) bool { return h.Mark.Again }), maxPairsOfName)
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range pairs[:min(len(pairs), maxImpasseSteps)] {
+	for _, p := range pairs[:min(len(pairs), maxShownPairs)] {
 		i, isUnclaimed := lineOf[string(p.old)]
 		if !isUnclaimed {
 			continue
@@ -203,7 +210,7 @@ func ReadClaims(s Reader, a Address, r *Record, more *history.Guard) (*history.P
 		return t, err
 	}
 	c := pack.OpenRecord(k.Outcome)
-	t.Stage, t.Steps = history.PlanParked, nil
+	t.Stage, t.Steps, t.Recorded = history.PlanParked, nil, r.guard.held > r.guard.heldAgain
 	impasseFields(c, t)
 	return t, c.Close()
 }

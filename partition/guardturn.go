@@ -88,8 +88,8 @@ func (g *guarded) end(e history.Event) error {
 	return g.setClock(false)
 }
 
-// hasNews reports whether the code is about to get an outcome, or a message that it had before the rewind. It may claim
-// or cancel steps then, so nothing is released before that.
+// hasNews reports whether the code is about to get an outcome, a cancellation, or a message that it had before the
+// rewind. It may claim or cancel steps then, so nothing is released before that.
 func (g *guarded) hasNews() bool {
 	if g.t.Episode.Paused() || len(g.fx.Returned) > 0 {
 		return true
@@ -99,7 +99,8 @@ func (g *guarded) hasNews() bool {
 		dropped[i] = true
 	}
 	for i, m := range g.t.Waiting {
-		if _, isOutcome := history.OutcomeOf(m.Event.Body); (isOutcome || g.isReturned(m)) && !dropped[i] {
+		_, isOutcome := history.OutcomeOf(m.Event.Body)
+		if (isOutcome || m.Event.Body.Kind() == history.KindExecutionCancelRequested || g.isReturned(m)) && !dropped[i] {
 			return true
 		}
 	}

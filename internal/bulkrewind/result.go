@@ -78,7 +78,7 @@ func (n *Result) add(preview history.Preview, g *history.Guard) {
 		n.Objections[code]++
 	}
 	undecided := func(s history.PlannedStep) bool { // the plan of a parked run is from before the decisions
-		return s.Fate == history.FateDecide && !slices.ContainsFunc(s.Choices, func(c history.Choice) bool { return g.Has(c, s.Name) })
+		return s.Fate == history.FateDecide && !slices.ContainsFunc(s.Choices, func(c history.Choice) bool { return g.Chooses(c, s.Number, s.Name) })
 	}
 	switch {
 	case len(p.Objections) > 0:

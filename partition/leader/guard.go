@@ -50,7 +50,10 @@ func (ep *episodes) parkAtImpasse(in *loadedInstance, j *job) (dropped bool, err
 // the kept decisions anew, because it would run the activity otherwise.
 func (ep *episodes) forgetOldOutcomes(in *loadedInstance, j *job) {
 	next, g := j.episode.NextLocal, in.record.Guard()
-	if next != nil && (g.Has(history.KeepResult, next.Name) || g.Has(history.KeepFailure, next.Name)) {
+	keeps := func(d history.Decision) bool {
+		return (d.Choice == history.KeepResult || d.Choice == history.KeepFailure) && (d.Step == next.Name || d.HasNumber())
+	}
+	if next != nil && g != nil && slices.ContainsFunc(g.Decisions, keeps) {
 		ep.cfg.Executor.Forget(j.request.Key)
 	}
 }

@@ -63,6 +63,15 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 			{"keep-failure=pay", "Completed", "pay:B ship:1"},
 		}},
 		"a second card, decided beforehand": {code: payEitherWay, rewinds: []rewound{{"keep-failure=pay", "Completed", "pay:B ship:1"}}},
+		"two customers with two cards": {forms: []string{asActivity, asCall}, code: func(w *outage, o *orch) (err error) {
+			for _, cards := range [][]string{{"pay:A1!", "pay:B1!"}, {"pay:A2!", "pay:B2"}} {
+				if w.do(o, cards[0]) != nil {
+					err = errors.Join(err, w.do(o, cards[1]))
+				}
+			}
+			return err
+		}, rewinds: []rewound{{"", "parked: pay unclaimed", "pay:B2"}, {"run-again=pay keep-failure=3", "Completed", "pay:B1 pay:B2"}}},
+		"a cancellation comes before a held step": {forms: []string{asActivity}, code: apologize, rewinds: []rewound{{"", "parked: mail unclaimed", "mail:sorry pay:A"}, {"cancel ignore=mail", "Canceled", "mail:sorry pay:A"}}},
 		"an apology": {code: apologize, rewinds: []rewound{
 			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
 			{"run-again=ship", "parked: mail unclaimed", "mail:sorry pay:A ship:1"},
@@ -163,8 +172,8 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 		"the step fails after its fallback began": {code: hedge(time.Second/2, "pay:B", "ship:1!"),
 			rewinds: []rewound{{"", "parked: pay overtaken", "pay:B ship:1"}}},
 		"both have failed, after another step": {code: func(w *outage, o *orch) error {
-			return errors.Join(w.do(o, "mail:1!"), hedge(10*time.Second, "pay:B!")(w, o))
-		}, rewinds: []rewound{{"run-again=mail", "parked: pay overtaken", "mail:1 pay:B"}}},
+			return errors.Join(w.do(o, "mail:1!"), hedge(10*time.Second, "ship:unpaid!")(w, o))
+		}, rewinds: []rewound{{"run-again=mail", "parked: pay overtaken", "mail:1 ship:unpaid"}}},
 		"a new event leads to the fallback": {code: func(w *outage, o *orch) error {
 			first := w.start(o, "pay:A!")
 			_ = w.do(o, "mail:1", "mail:2") // the run parks in the turn of the last result, which the event then joins

@@ -143,6 +143,8 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 				change.Undone = change.Undone.AllowRepeats()
 			case "from":
 				change.Guard = &history.Guard{From: value}
+			case "cancel":
+				must(t, client.Attach(c, order, "a").Cancel(t.Context(), ""))
 			case "approve":
 				raise(t, c, "a", approved, none{})
 			default:

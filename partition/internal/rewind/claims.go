@@ -106,7 +106,7 @@ func (c *Claims) Recount(marks []*Mark, g *history.Guard) {
 
 // MustBeClaimed reports whether other steps wait for this one.
 func (m *Mark) MustBeClaimed(g *history.Guard) bool {
-	return m.InForce && !g.Has(history.Ignore, m.Step.Name)
+	return m.InForce && !m.Has(history.Ignore, g)
 }
 
 // Knows reports whether a mark is from this rewind. Both may be nil.
@@ -152,13 +152,13 @@ func (c *Claims) Wake(last int32) { c.wokenAt = last }
 // the decision that does, and asksForMore says that the code asks for a new step, too.
 func (c *Claims) IsOvertaken(m *Mark, id int32, asksForMore bool, g *history.Guard) bool {
 	passed := m.woken <= c.reached || m.woken <= c.asked && m.Step.Before != history.WasUndone
-	return m.Again && !g.Has(history.RunAgain, m.Step.Name) && (passed || id <= c.overtaken || m.reordered && asksForMore)
+	return m.Again && !m.Has(history.RunAgain, g) && (passed || id <= c.overtaken || m.reordered && asksForMore)
 }
 
 // Holds reports whether a step must wait for unclaimed ones.
 func (c *Claims) Holds(m *Mark, g *history.Guard) bool {
 	switch {
-	case c.AllClaimed(), m.Again && g.Has(history.RunAgain, m.Step.Name):
+	case c.AllClaimed(), m.Again && m.Has(history.RunAgain, g):
 		return false
 	case c.earlier > 0 || !c.Knows(m):
 		return true

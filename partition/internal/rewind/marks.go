@@ -69,9 +69,14 @@ func (m *Mark) Claimed() *Mark {
 	return &claimed
 }
 
+// Has reports whether the operator has made a choice for the step.
+func (m *Mark) Has(c history.Choice, g *history.Guard) bool {
+	return g.Chooses(c, m.Step.Number, m.Step.Name)
+}
+
 // KeepsFailure reports whether the operator has chosen not to run the step again. m may be nil.
 func (m *Mark) KeepsFailure(g *history.Guard) bool {
-	return m != nil && m.Again && m.Step.Before != history.WasUndone && g.Has(history.KeepFailure, m.Step.Name)
+	return m != nil && m.Again && m.Step.Before != history.WasUndone && m.Has(history.KeepFailure, g)
 }
 
 // MarkOf returns the mark of the step to which a decision belongs; nil if the rewind is not guarded.

@@ -99,7 +99,7 @@ func (w *Plan) isUnrepeatable(d *Decision) bool {
 	}
 	b, ok := d.Body.(*history.TaskScheduled)
 	return ok && b.Options != nil && b.Options.AtMostOnce && d.Tries.Unclear && !d.Void && !d.Skipped && w.RunsAgain(d) &&
-		!w.Held[d.ID] && !w.Guard.Has(history.KeepFailure, b.Name)
+		!w.Held[d.ID] && !w.keepsFailure(d)
 }
 
 func (w *Plan) whyUnrepeatable() string {

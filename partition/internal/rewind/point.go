@@ -2,6 +2,7 @@ package rewind
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -62,8 +63,8 @@ func (p *Past) wayToFailure(o Options) Way {
 		return Way{Cut: int64(len(p.Rows) - 1), point: history.PointInterrupted}
 	}
 	w := Way{Cut: p.gaveUpIn(), point: history.PointOwnError}
-	if wait := p.expired[w.Cut]; wait != nil && p.timedOut() {
-		w.point, w.from = history.PointTimeout, wait
+	if p.timedOut() && len(p.expired) > 0 {
+		w.point, w.from = history.PointTimeout, p.expired[slices.Max(slices.Collect(maps.Keys(p.expired)))]
 	}
 	goTo := func(row int64, point history.PlanPoint, d *Decision) {
 		if row <= w.Cut {

@@ -3,6 +3,7 @@ package rewind
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/reprise-run/reprise/history"
 )
@@ -130,7 +131,11 @@ func (m *Mark) Unclaimed() history.PlannedStep {
 func (l *Lines) Held(m *Mark, overtaken bool) history.PlannedStep {
 	line := *m.Step
 	line.Fate, line.Reason = history.FateRun, m.whyRun()
-	if l.guard == nil || m.Again && l.guard.Has(history.RunAgain, line.Name) {
+	if m.KeepsFailure(l.guard) {
+		line.Fate, line.Reason = history.FateKeep, history.ReasonStaysFailed
+		return line
+	}
+	if l.guard == nil || m.Again && m.Has(history.RunAgain, l.guard) {
 		return line
 	}
 	i, _ := slices.BinarySearch(l.numbers, m.after)
@@ -169,10 +174,11 @@ func (m *Mark) whyRun() history.StepReason {
 func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision) {
 	for _, d := range g.With().Decisions {
 		applies := func(m *Mark) bool {
+			named := m.Step.Name == d.Step || strconv.Itoa(int(m.Step.Number)) == d.Step
 			if d.Choice == history.Ignore || d.Choice == history.KeepResult {
-				return m.Step.Name == d.Step && m.InForce
+				return named && m.InForce
 			}
-			return m.Step.Name == d.Step && m.Step.Before != history.WasCompleted && m.Step.Before != history.WasNotAsked
+			return named && m.Step.Before != history.WasCompleted && m.Step.Before != history.WasNotAsked
 		}
 		if !slices.ContainsFunc(marks, applies) {
 			unused = append(unused, d)
@@ -182,7 +188,7 @@ func UnusedDecisions(g *history.Guard, marks []*Mark) (unused []history.Decision
 }
 
 // Finish names the instance of a table's steps, and leaves at most so many. The first step of each name and reason
-// stays, because decisions go by name. Then come the steps that change, and the newest.
+// stays, because decisions go by name. Then come the steps that run, those to be claimed, and the newest.
 func Finish(t *history.Plan, of history.InstanceID, most int) {
 	type group struct {
 		name   string
@@ -194,10 +200,12 @@ func Finish(t *history.Plan, of history.InstanceID, most int) {
 		switch g := (group{s.Name, s.Reason}); {
 		case s.Fate != history.FateKeep && !seen[g], t.From != nil && s.Number == *t.From:
 			seen[g] = true
+		case s.Reason == history.ReasonUnclaimed:
+			rank[i] = 2
 		case s.Fate != history.FateKeep:
 			rank[i] = 1
 		default:
-			rank[i] = 1 + len(t.Steps) - i
+			rank[i] = 2 + len(t.Steps) - i
 		}
 		s.Instance, order[i] = of, i
 	}

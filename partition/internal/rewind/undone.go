@@ -127,7 +127,7 @@ func (w *Plan) voidUndone(choice history.Undone) {
 func (w *Plan) keepSettled() {
 	later := make(map[*Tries]bool)
 	for _, d := range slices.Backward(w.Past.InDecidedOrder()) {
-		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.Guard.Has(history.KeepFailure, d.Name()))
+		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.keepsFailure(d))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
 				if t.Failure = new(*d.Outcome); w.Guard != nil || w.Past.Guarded { // older formats cannot say more
@@ -137,4 +137,8 @@ func (w *Plan) keepSettled() {
 			later[t], d.Settled = true, t.Failure != nil
 		}
 	}
+}
+
+func (w *Plan) keepsFailure(d *Decision) bool {
+	return w.Guard.Chooses(history.KeepFailure, d.firstTry().ID, d.Name())
 }
