@@ -18,7 +18,7 @@ import (
 // guard is the state of that. It needs [history.EditionLevel].
 type guard struct {
 	choices *history.Guard
-	decided bool // the choices have changed since the last turn
+	decided bool // the choices have changed since the last turn, or the run was parked for them
 	// claims is nil once they are done, and nothing is held. The choices still apply then.
 	claims *rewind.Claims
 	reason string // of the rewind, for the children that are held
@@ -29,12 +29,14 @@ type guard struct {
 	unsentBytes     int64 // the sum of [holding].Bytes
 	// hadSections is set if the code may need a critical section to claim its steps.
 	hadSections bool
+	// interrupted is set if the server has ended the run while messages from before the rewind still waited.
+	interrupted bool
 	// stopped is since when time stands still for the run; zero: it does not. See guardclock.go.
 	stopped time.Time
 }
 
 func guardField(c *pack.Codec, v **guard) {
-	rows.NestedField(c, *v != nil, 10, func() {
+	rows.NestedField(c, *v != nil, 11, func() {
 		g := rows.OrNew(v)
 		rows.ValueField(c, &g.choices)
 		rewind.ClaimsField(c, &g.claims)
@@ -46,6 +48,7 @@ func guardField(c *pack.Codec, v **guard) {
 		c.Bool(&g.decided)
 		pack.Number(c, &g.unsentBytes)
 		c.Bool(&g.hadSections)
+		c.Bool(&g.interrupted)
 	})
 }
 
@@ -79,7 +82,7 @@ func guardOptions(s Reader, a Address, r *Record, o RewindOptions) (rewind.Optio
 	if r.guard == nil {
 		return options, nil
 	}
-	options.Held = make(map[int32]bool)
+	options.Held, options.LostMessages = make(map[int32]bool), r.guard.interrupted
 	for _, group := range []uint64{heldGroup, stoppedGroup} {
 		all, err := readHeld(s, a, group)
 		if err != nil {
@@ -106,7 +109,7 @@ func (w *rewinding) raiseGuard() error {
 	if w.r.guard = g; g.claims == nil {
 		return nil
 	}
-	g.reason, g.hadSections = w.reason, g.hadSections || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
+	g.reason, g.hadSections = w.reason, w.HasEarlierSteps() || slices.ContainsFunc(w.Past.Rows[w.Cut:], requestsLock)
 	return w.keepReruns()
 }
 

@@ -75,6 +75,7 @@ type guarded struct {
 	read         heldDecisions[history.Body]
 	settledBytes int  // see [maxReleasedBytes]
 	awaitsLock   bool // it waits to enter a critical section
+	reused       bool // a new step was taken for an old one
 	undecided    bool // a held step is overtaken
 	// local is the mark of [history.Episode].NextLocal, and localKey its kept row, if it has one.
 	local       *rewind.Mark

@@ -67,34 +67,35 @@ func (g *guarded) oldOf(p pair) (*kept, error) {
 	return k, k.updateMark(g.claims, keptID(p.old))
 }
 
-// reuseResults gives new steps the outcomes of old ones, where the operator has said so. It reports whether it has changed any.
-func (g *guarded) reuseResults() (reused bool, err error) {
+// reuseResults gives new steps the outcomes of old ones, where the operator has said so.
+func (g *guarded) reuseResults() error {
 	all, err := readHeld(g, g.a, heldGroup)
 	if err != nil {
-		return false, err
+		return err
 	}
 	all = slices.DeleteFunc(all, func(h heldStep) bool { return h.Mark.Again || !g.choices.Has(history.KeepResult, h.Mark.Step.Name) })
 	pairs, err := g.pairs(all, len(all))
 	if err != nil {
-		return false, err
+		return err
 	}
 	for _, p := range pairs {
 		if g.settledBytes > maxReleasedBytes && g.t.Episode.Completion() == nil {
+			g.addEmptyTurn()
 			break
 		}
 		old, err := g.oldOf(p)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if !g.mayReuse(old) {
 			continue
 		}
 		if err := g.reuse(p, old); err != nil {
-			return false, err
+			return err
 		}
-		reused, g.settledBytes = true, g.settledBytes+len(old.Outcome)+old.Mark.Failure.Bytes()+releasedStepBytes
+		g.settledBytes += len(old.Outcome) + old.Mark.Failure.Bytes() + releasedStepBytes
 	}
-	return reused, nil
+	return nil
 }
 
 // mayReuse is false for a step without a result that may have acted, until the operator has decided on that, too.
@@ -124,19 +125,21 @@ func (g *guarded) reuse(p pair, old *kept) error {
 	if err := cmp.Or(deleteKept(g, g.r, p.old), g.drop(p.heldStep)); err != nil {
 		return err
 	}
-	if g.r.claim(old); !old.isDone() { // it runs with the new input
-		if g.fx.again = nil; old.Unclear { // only its key keeps it from acting twice
-			g.fx.again = old
+	g.r.claim(old)
+	g.fx.again, g.reused = nil, true
+	if old.Intent.Kind == history.KindTaskScheduled {
+		if g.fx.again = old; !old.isDone() && !old.Unclear { // otherwise only its key keeps it from acting twice
+			old.TaskKey = history.TaskKey(g.r.Execution, p.id)
 		}
-		return g.hold(p.id, old.Mark, *p.Held)
-	}
-	if len(old.Outcome) == 0 || p.Held.Abandoned {
-		return nil
-	}
-	if old.Intent.Kind == history.KindTaskScheduled { // if the outcome is a failure, its further tries get it, too
-		if _, err := continueTries(g, g.a, g.r, p.id, &history.TaskScheduled{}, old); err != nil {
+		if _, err := continueTries(g, g.a, g.r, p.id, &history.TaskScheduled{}, old); err != nil { // its further tries get the same
 			return err
 		}
+	}
+	switch {
+	case !old.isDone(): // it runs with the new input
+		return g.hold(p.id, old.Mark, *p.Held)
+	case len(old.Outcome) == 0 || p.Held.Abandoned:
+		return nil
 	}
 	return returnOutcome(old, p.id, g.fx)
 }

@@ -188,6 +188,7 @@ func impasseFields(c *pack.Codec, p *history.Plan) {
 
 // KeepImpasse notes why an instance was parked with [NeedsDecision], and stops its timers.
 func KeepImpasse(s Store, a Address, r *Record, p *history.Plan, now time.Time) error {
+	r.guard.decided = true
 	c := pack.NewRecord(1<<10, 2)
 	impasseFields(c, p)
 	if err := keep(s, r, impasseKey(a), kept{Outcome: c.W.Bytes()}, rows.UnsplitBytes); err != nil {

@@ -44,6 +44,9 @@ func (g *guarded) finish() (goesOn bool, err error) {
 	if err := g.noteLocal(local); err != nil {
 		return false, err
 	}
+	if err := g.findLocal(local); err != nil {
+		return false, err
+	}
 	if err := g.settle(now); err != nil {
 		return false, err
 	}
@@ -51,16 +54,16 @@ func (g *guarded) finish() (goesOn bool, err error) {
 		return false, err
 	}
 	switch {
-	case g.unsentBytes > maxUnsentBytes, g.locksInVain():
+	case g.unsentBytes > maxUnsentBytes && !g.reused, g.locksInVain():
 	case local != nil:
-		goesOn, err = g.allowsLocal(local)
+		goesOn = local.Allowed || g.allowsLocal()
 	default: // the timers that have not stopped belong to steps that run
 		goesOn = g.held == 0 || g.hasNews() || g.stepRuns() || g.r.Timers > 0
 	}
 	if goesOn && g.held == 0 && g.claims.Done() {
 		g.claims, g.reason = nil, ""
 	}
-	return goesOn, err
+	return goesOn, nil
 }
 
 // locksInVain reports whether all that is left to the code is a new critical section. It would park in there, and block
@@ -76,6 +79,7 @@ func requestsLock(episode []history.Event) bool {
 // end is called before the end of the execution. If the server decides that, the next rewind goes on from here.
 func (g *guarded) end(e history.Event) error {
 	if g.t.ByServer || e.ID == history.NoID {
+		g.interrupted = slices.ContainsFunc(g.t.Waiting, g.isReturned)
 		return nil
 	}
 	defer func() { g.r.guard = &guard{choices: &history.Guard{}} }() // so the next rewind is guarded, too
@@ -126,7 +130,7 @@ func (g *guarded) settle(now bool) error {
 		return err
 	}
 	// Only now is it certain that the code does not ask with the old inputs, too.
-	if reused, err := g.reuseResults(); err != nil || !reused || !now && g.hasNews() {
+	if err := g.reuseResults(); err != nil || !g.reused || !now && g.hasNews() {
 		return err
 	}
 	return g.releaseAllowed(now)
@@ -211,11 +215,10 @@ func (g *guarded) noteLocal(next *history.NextLocal) error {
 	return err
 }
 
-// allowsLocal reports whether the attempt of a local activity may go on. It claims its step only when it has. If it
-// is to keep an old outcome, the host must read the kept rows anew.
-func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
-	if next.Allowed {
-		return true, nil
+// findLocal finds the mark of the next local activity, if the turn has paused before one that must be allowed.
+func (g *guarded) findLocal(next *history.NextLocal) (err error) {
+	if next == nil || next.Allowed {
+		return nil
 	}
 	var k *kept
 	if len(next.Ref) > 0 {
@@ -232,12 +235,17 @@ func (g *guarded) allowsLocal(next *history.NextLocal) (_ bool, err error) {
 			err = g.reuseLocal(next)
 		}
 	}
-	if err != nil {
-		return false, err
+	if err == nil {
+		g.claims.Ask(g.local)
 	}
-	g.claims.Ask(g.local)
+	return err
+}
+
+// allowsLocal reports whether the attempt of a local activity may go on. It claims its step only when it has. If it
+// is to keep an old outcome, the host must read the kept rows anew.
+func (g *guarded) allowsLocal() bool {
 	before := *g.claims
 	defer func() { *g.claims = before }()
 	g.claims.Claim(g.local, g.choices)
-	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.holds(g.local), nil
+	return g.localIsDone || g.local.KeepsFailure(g.choices) || !g.holds(g.local)
 }

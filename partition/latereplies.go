@@ -50,7 +50,8 @@ func (r *Record) hasRoomFor(reply *InboxMessage) bool {
 }
 
 func keepReply(s Store, a Address, r *Record, m *InboxMessage, inline int) error {
-	if !r.hasRoomFor(m) {
+	// While a run claims its steps, outcomes mostly come from kept rows, and only take their place.
+	if !r.hasRoomFor(m) && !r.IsClaiming() {
 		return nil
 	}
 	if err := RestorePayload(s, a, m); err != nil {

@@ -152,6 +152,13 @@ func TestNoTimerOrMessageBeatsAHeldStep(t *testing.T) {
 			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
 			{"ignore=mail", "Completed", "mail:sorry pay:A ship:1"},
 		}},
+		"also for the next rewind": {code: func(w *outage, o *orch) error {
+			return o.Within(time.Minute, func(o *orch) error { return apologize(w, o) })
+		}, rewinds: []rewound{
+			{"unrepaired", "parked: mail unclaimed", "mail:sorry pay:A"},
+			{"unrepaired ignore=mail", "Failed", "mail:sorry pay:A"},
+			{"ignore=mail", "Completed", "mail:sorry pay:A ship:1"},
+		}},
 		"and then goes on": {code: func(w *outage, o *orch) error {
 			return o.Within(time.Minute, func(o *orch) error {
 				if err := apologize(w, o); err != nil {

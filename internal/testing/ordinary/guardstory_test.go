@@ -144,7 +144,7 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 			case "from":
 				change.Guard = &history.Guard{From: value}
 			case "cancel":
-				must(t, client.Attach(c, order, "a").Cancel(t.Context(), ""))
+				must(t, client.Attach(c, order, "a").Cancel(t.Context()))
 			case "approve":
 				raise(t, c, "a", approved, none{})
 			default:

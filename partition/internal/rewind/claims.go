@@ -65,7 +65,9 @@ func (w *Plan) Claims() *Claims {
 		if marks = append(marks, m); s.first().Row < w.Cut && s.mayHaveActed() {
 			c.reached = s.number()
 		}
-		if m.Again && m.woken != never && s.first().Row >= w.Cut {
+		if m.Again && slices.ContainsFunc(s, w.IsResumed) {
+			c.Ask(m)
+		} else if m.Again && m.woken != never && s.first().Row >= w.Cut {
 			c.watched = s.number()
 		}
 		// The code may cancel it again, when it gets the result that has won the race.

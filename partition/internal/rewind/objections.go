@@ -60,7 +60,7 @@ func (r *refusal) add(code history.Objection, text string) {
 // whyInterrupted objects to a rewind if the server has ended the last one before its first turn. That end has dropped
 // the updates and failures that were returned to the inbox, and the steps that waited for a place.
 func (w *Plan) whyInterrupted() string {
-	if w.point != history.PointInterrupted && !w.Past.WasInterrupted() {
+	if !w.LostMessages && !w.Past.WasInterrupted() {
 		return ""
 	}
 	return "it was ended after its last rewind, before its code went on, so a step may act twice, and an update may be missing; " +

@@ -51,6 +51,12 @@ func (p *Past) AddEpisode(events []history.Event) error {
 			if p.Execution = b.Execution; b.Fork != "" {
 				p.Fork(row, p.Execution)
 			}
+		case history.OrchestratorStarted:
+			if note, err := e.Note(); err != nil {
+				return err
+			} else if note.Guard != nil && !slices.ContainsFunc(events, isRewind) { // it has waited for a decision
+				p.addPause(row, e.Time)
+			}
 		case *history.ExecutionCompleted:
 			p.End = b
 		}

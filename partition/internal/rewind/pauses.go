@@ -5,13 +5,13 @@ import "time"
 // A history has only the time for which a timer was first set. If it went on from that, it could fire at once, and beat the
 // step that runs again.
 
-// pause is a time in which a run has stood still. A rewind or a fork has ended it in an episode.
+// pause is a time in which a run has stood still. A rewind, a fork or a decision has ended it in an episode.
 type pause struct {
 	row    int64
 	length time.Duration
 }
 
-// addPause notes a rewind. The end before it is gone, so the pause counts from the last event that is left.
+// addPause notes one. The end before a rewind is gone, so the pause counts from the last event that is left.
 func (p *Past) addPause(row int64, rewound time.Time) {
 	if row == 0 {
 		return

@@ -16,6 +16,8 @@ type Options struct {
 	OnWorker bool
 	// Held are the decisions that an earlier guarded rewind still held back when the server ended the run.
 	Held map[int32]bool
+	// LostMessages is set if that end has dropped messages which the code was to get again.
+	LostMessages bool
 }
 
 // readsText reports whether the text of the final error selects failures. SDKs record nothing else of them.
@@ -121,3 +123,6 @@ func (w *Plan) RunsAgain(d *Decision) bool {
 
 // reruns reports whether a step runs again, if the code decides the same again.
 func (w *Plan) reruns(s step) bool { return slices.ContainsFunc(s, w.RunsAgain) }
+
+// HasEarlierSteps reports whether earlier rewinds have left steps for which the code has not asked again.
+func (w *Plan) HasEarlierSteps() bool { return len(w.earlier) > 0 }

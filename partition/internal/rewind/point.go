@@ -224,9 +224,11 @@ func (p *Past) failedIn(d *Decision) int64 {
 // rewoundIn returns the episode to which the last rewind has gone back, or -1.
 func (p *Past) rewoundIn() int64 {
 	for row, events := range slices.Backward(p.Rows) {
-		if slices.ContainsFunc(events, func(e history.Event) bool { return e.Body.Kind() == history.KindExecutionRewound }) {
+		if slices.ContainsFunc(events, isRewind) {
 			return int64(row)
 		}
 	}
 	return -1
 }
+
+func isRewind(e history.Event) bool { return e.Body.Kind() == history.KindExecutionRewound }
