@@ -70,7 +70,7 @@ func TestARewoundRunClaimsItsOldEffectsFirst(t *testing.T) {
 				}
 			}
 			return err
-		}, rewinds: []rewound{{"", "parked: pay unclaimed", "pay:B2"}, {"run-again=pay keep-failure=3", "Completed", "pay:B1 pay:B2"}}},
+		}, rewinds: []rewound{{"from=2", "parked: pay unclaimed", "pay:B2"}, {"run-again=pay keep-failure=3", "Completed", "pay:B1 pay:B2"}}},
 		"a cancellation comes before a held step": {forms: []string{asActivity}, code: apologize, rewinds: []rewound{{"", "parked: mail unclaimed", "mail:sorry pay:A"}, {"cancel ignore=mail", "Canceled", "mail:sorry pay:A"}}},
 		"an apology": {code: apologize, rewinds: []rewound{
 			{"", "parked: mail unclaimed", "mail:sorry pay:A"},
