@@ -153,8 +153,11 @@ func (o *order) attend(id reprise.InstanceID) error {
 		o.tally[ranOn]--
 		o.tally[parked]++
 	}
-	open := slices.DeleteFunc(o.harmless(plan, history.Ignore, history.RunAgain, history.KeepResult, history.KeepFailure),
-		func(d history.Decision) bool { return slices.Contains(o.made[id], d) })
+	open := o.harmless(plan, history.Ignore, history.KeepResult)
+	for i := range plan.Steps { // the first failure first: the code may not have reached the others
+		open = append(open, o.harmless(history.Plan{Steps: plan.Steps[i : i+1]}, history.RunAgain, history.KeepFailure)...)
+	}
+	open = slices.DeleteFunc(open, func(d history.Decision) bool { return slices.Contains(o.made[id], d) })
 	otherInput := slices.ContainsFunc(plan.Steps, func(s history.PlannedStep) bool { return s.Reason == history.ReasonOtherInput })
 	switch {
 	case otherInput && o.program.has(Revised) && slices.Contains(o.with, RollsBack) && o.revised.Swap(false):
