@@ -140,7 +140,7 @@ func (r *jobRunner) bulkRewind(id history.InstanceID, j jobs.Job) family.BulkRew
 		if errors.Is(jobError(ctx, err), jobs.ErrAgain) {
 			return nil, err
 		}
-		return plan.Reached, nil // the job reports any other error when it comes to this instance
+		return append(plan.Reached, plan.KeptFailed...), nil // the job reports any other error when it comes to this instance
 	}}
 }
 

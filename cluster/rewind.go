@@ -65,7 +65,8 @@ func (n *Node) planRewind(ctx context.Context, ref leader.InstanceRef, choice hi
 
 func (n *Node) rewindSource() preview.Source {
 	return preview.Source{
-		Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, Displacement: n.displacement, OnlyOldWorkers: n.onlyOldWorkers,
+		Forecast: n.forecast, Notes: n.missingNotes, UndoneAbove: n.undoneAbove, WentOnAbove: n.wentOnAbove,
+		Displacement: n.displacement, OnlyOldWorkers: n.onlyOldWorkers,
 	}
 }
 
@@ -130,6 +131,34 @@ func (n *Node) undoneAbove(ctx context.Context, child leader.Instance) (_ []hist
 		}
 	}
 	return nil, clause, nil
+}
+
+// wentOnAbove implements [preview.Source].WentOnAbove. A parent that has completed may have passed the failure on, too.
+func (n *Node) wentOnAbove(ctx context.Context, child leader.Instance) (_ history.InstanceID, clause string, _ error) {
+	for range history.MaxDepth {
+		if child.Parent == nil || child.Parent.Instance.IsEntity() {
+			break
+		}
+		ref, saga := leader.InstanceRef{Hub: child.Ref.Hub, ID: child.Parent.Instance}, &partition.ParentSaga{Child: child.Ref.ID}
+		parent, err := n.Status(ctx, leader.StatusRequest{Instance: ref})
+		if err == nil {
+			err = n.readEpisodes(ctx, ref, saga.Add)
+		}
+		switch {
+		case errors.Is(err, leader.ErrNotFound):
+			return ref.ID, "whose history is gone", nil
+		case err != nil:
+			return "", "", fmt.Errorf("read its parent %q: %w", ref.ID, err)
+		case saga.IsUndo():
+			return "", "", nil
+		case !parent.Status.Ended():
+			return ref.ID, "which has not ended", nil
+		case saga.MayHaveReplaced():
+			return ref.ID, "which has gone on without it", nil
+		}
+		child = parent
+	}
+	return "", "", nil
 }
 
 // mayHaveUndone reports whether a status is one with which sagas end after their undo steps.

@@ -75,7 +75,7 @@ func TestDecide(t *testing.T) {
 	withPayouts(t, func(s *site, paid *atomic.Int32) {
 		s.confirm(s.dialog(s.clickOn(payout, "Rewind…", "Rewind with a guard"), "unless the code asks for it again"), ">Parked<")
 		s.dialog(s.clickOn(payout, "Go on, even if it acts twice", "Take back"), "Choose a decision")
-		s.expect(s.ask(payout, nil), http.StatusOK, "the code does not ask for it again")
+		s.expect(s.ask(payout, nil), http.StatusOK, "the code has not asked for it again")
 		early := s.dialog(s.clickOn(payout, "Go on, even if it acts twice"), `class="danger"`)
 		s.confirm(s.dialog(s.clickOn(payout, "Let it run again"), "Your decisions"), `"7 euros"`)
 		s.expect(s.ask(payout, nil), http.StatusOK, `"0 euros"`)
@@ -109,5 +109,25 @@ func TestRewindFromAStep(t *testing.T) {
 		s.dialog(s.clickOn(payout, "price", "Rewind from here"), "runs again with the same key")
 		s.dialog(s.clickOn(payout, "Rewind…", "Rewind from here"), "waits its whole time again")
 		s.confirm(s.dialog(s.clickOn(payout, "timer", "Rewind from here"), "waits its whole time again"), "before the rewind")
+	})
+}
+
+func TestRewindAChildAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := reprise.NewRegistry(reprise.Edition(2))
+		reprise.Bind(r, order, func(o *reprise.Orchestration, in string) (string, error) {
+			if in != "" {
+				return "", errors.New(in)
+			}
+			_, _ = order.Call(o, "declined", reprise.ChildID("a"))
+			return "", o.Sleep(24 * time.Hour)
+		})
+		c := reprisetest.Start(t, r).Client()
+		s := &site{t, c.InTaskHub("shop"), console.New(c)}
+		s.start("parent", `""`)
+		if to := s.clickOn(payout, "Rewind…", "Open the run above"); !strings.Contains(to, "id=parent") {
+			t.Errorf("the link leads to %s", to)
+		}
+		s.dialog(s.clickOn(payout, "Rewind…", "Rewind it alone"), "even if a later step has replaced it")
 	})
 }

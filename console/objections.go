@@ -19,6 +19,7 @@ var objectionTexts = map[history.Objection]string{
 	history.ObjectionInterrupted: "The run was ended before it went on from its last rewind, so a step might act twice.",
 	history.ObjectionStreams:     "Activities would write the items of their streams again.",
 	history.ObjectionUnguarded:   "A step might act twice. A guard prevents that.",
+	history.ObjectionParent:      "An orchestration above this one may have replaced it, or still may. Look at that one first.",
 	history.ObjectionLock:        "The run has failed in a critical section, and its entities may have changed since.",
 	history.ObjectionTooLarge:    "The rewind exceeds a limit. The run's own rewind dialog says which.",
 	history.ObjectionDisplaced:   "The run's queue would not take it back.",

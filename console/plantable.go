@@ -11,6 +11,7 @@ type planTable struct {
 	More int64
 	// Summed is set for many instances. Urgent unfolds the decisions.
 	Summed, Urgent bool
+	Recorded       bool // see [history.Plan]
 
 	dialog  *visit // to which the buttons lead
 	offered map[history.Decision]bool
@@ -32,6 +33,7 @@ func newPlanTable(dialog *visit) *planTable {
 // tableOf returns the table for the instance of a dialog.
 func tableOf(dialog *visit, plan *history.Plan) *planTable {
 	t := newPlanTable(dialog)
+	t.Recorded = plan.Recorded
 	t.More, t.Urgent = int64(plan.MoreSteps), plan.Stage == history.PlanParked && len(dialog.decided(nil)) == 0
 	for _, s := range plan.Steps {
 		r := planRow{PlannedStep: s, parked: plan.Stage == history.PlanParked}
@@ -50,7 +52,7 @@ func (t *planTable) add(r planRow) {
 	guard := t.dialog.rewindGuard()
 	for _, c := range r.Choices {
 		d := history.Decision{Choice: c, Step: r.Name}
-		if text, known := choiceTexts[c]; known && !t.offered[d] && !guard.Has(c, r.Name) {
+		if text, known := choiceTexts[c]; known && !t.offered[d] && !guard.Chooses(c, r.Number, r.Name) {
 			t.offered[d] = true
 			r.Decisions = append(r.Decisions, option{link{text.button, t.dialog.withDecisions(guard.With(d).Decisions)}, text.effect})
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 )
 
 // rewindView is what the dialog of a rewind has besides the parts of all dialogs.
@@ -32,6 +33,10 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 	if p.Plan != nil && !found.Guarded {
 		p.offerGuard(v)
 	}
+	above := rewindways.Above(found)
+	if above != nil {
+		p.offer("Open the run above", v.Of(above.Instance), rewindways.AboveText(above)+".")
+	}
 	if len(p.Undone) > 0 {
 		keepOnly := slices.Contains(found.Objections, history.ObjectionKeepOnly)
 		if other := p.Undone[0].Instance; keepOnly && other != v.id() {
@@ -51,6 +56,10 @@ func (p *plan) showRewind(ctx context.Context, v *visit, change history.Change) 
 	}
 	if needsRepeats {
 		p.offerRepeats(v, change.Undone)
+	}
+	if above != nil {
+		alone := change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
+		p.offer("Rewind it alone", v.withDecisions(alone.Decisions), rewindways.AloneText+".")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"math"
 	"slices"
 
 	"github.com/reprise-run/reprise/history"
@@ -20,6 +21,9 @@ type ParentSaga struct {
 	removed []*rewind.Undo
 	// named is set if the history names the child, and inSaga if a saga had begun a step before it.
 	named, inSaga bool
+	// woken is the first episode since start with a timer or a message. rewound is set if a rewind has followed start.
+	woken   int64
+	rewound bool
 }
 
 // Add takes the next episode.
@@ -29,6 +33,12 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 		return err
 	}
 	for _, e := range episode {
+		switch e.Body.Kind() {
+		case history.KindTimerFired, history.KindEventRaised:
+			s.woken = min(s.woken, s.point.rows-1)
+		case history.KindExecutionRewound:
+			s.rewound = true
+		}
 		switch {
 		case s.starts(e):
 			s.start, s.removed = s.point.past.Decisions[e.ID], nil
@@ -36,7 +46,7 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 			if err != nil {
 				return err
 			}
-			s.named, s.inSaga = true, note.InSaga
+			s.named, s.inSaga, s.woken, s.rewound = true, note.InSaga, math.MaxInt64, false
 		case e.Body.Kind() == history.KindExecutionRewound && s.start == nil:
 			note, err := e.Note()
 			if err != nil {
@@ -64,6 +74,12 @@ func (s *ParentSaga) KnowsChild() bool { return s.named }
 
 // MayUndo reports whether the parent has steps that it undoes if it fails.
 func (s *ParentSaga) MayUndo() bool { return s.inSaga }
+
+// MayHaveReplaced reports whether the parent may have acted since it stopped waiting for the child. A timer or a message
+// may have ended that wait, and a rewind may have removed what followed.
+func (s *ParentSaga) MayHaveReplaced() bool {
+	return s.start == nil || s.rewound || s.point.past.ActedSince(min(s.start.EndedIn(), s.woken))
+}
 
 // IsUndo reports whether the child itself undoes a step. Then it is right to let it finish.
 func (s *ParentSaga) IsUndo() bool { return s.start != nil && s.start.Undo != nil }

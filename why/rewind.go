@@ -70,6 +70,8 @@ func (a advisor) addRewinds(answer *Answer, f Facts) error {
 	if len(p.Undone) > 0 && p.Undone[0].Instance != a.id && slices.Contains(p.Plan.Objections, history.ObjectionKeepOnly) {
 		owner := advisor{a.hub, p.Undone[0].Instance}
 		answer.Advice = append(answer.Advice, Advice{fmt.Sprintf("That saga is in %s. See whether its rewind can redo the steps", owner.id), owner.about("why")})
+	} else if above := rewindways.Above(p.Plan); above != nil {
+		answer.Advice = append(answer.Advice, Advice{rewindways.AboveText(above), advisor{a.hub, above.Instance}.about("why")})
 	}
 	ways, err := first.Accepted(p, try)
 	if err != nil {
@@ -157,7 +159,11 @@ func aboutPlan(p history.Preview) (all []string) {
 		all = append(all, "A time limit has passed, and stays expired in a plain rewind.")
 	}
 	for _, o := range p.Plan.Objections {
-		all = append(all, fmt.Sprintf("A plain rewind is refused: %s.", rewindways.ObjectionText(o)))
+		kind := "plain"
+		if o == history.ObjectionParent {
+			kind = "guarded"
+		}
+		all = append(all, fmt.Sprintf("A %s rewind is refused: %s.", kind, rewindways.ObjectionText(o)))
 	}
 	return all
 }
@@ -187,6 +193,9 @@ func (a advisor) onDecision(c history.Cause, f Facts) (*history.Plan, []Advice) 
 	if err != nil {
 		all = append(all, Advice{fmt.Sprintf("Its plan could not be read (%v). Ask for it again", err), a.command("rewind", []string{string(a.id)}, "--dry-run")})
 	} else if p.Plan != nil && p.Plan.Stage == history.PlanParked {
+		if p.Plan.Recorded {
+			all[0].Text = "Decide. Other code would not help, because the history has the step that is held back"
+		}
 		all = append(all, a.onWays(plain.Decisions(p.Plan))...)
 	}
 	return p.Plan, all

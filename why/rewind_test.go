@@ -101,3 +101,14 @@ func TestUndoneStepsAreNamedWithoutAPlan(t *testing.T) {
 		t.Error(a)
 	}
 }
+
+func TestNoDeploymentIsAdvisedForARecordedStep(t *testing.T) {
+	for _, recorded := range []bool{false, true} {
+		_, advice := advisor{id: "a"}.onDecision(history.Cause{}, Facts{Preview: func(history.InstanceID, history.Change) (history.Preview, error) {
+			return history.Preview{Plan: &history.Plan{Stage: history.PlanParked, Recorded: recorded}}, nil
+		}})
+		if strings.Contains(advice[0].Text, "deploy") == recorded {
+			t.Errorf("recorded: %t, advice: %v", recorded, advice)
+		}
+	}
+}

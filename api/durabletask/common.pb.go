@@ -790,7 +790,7 @@ func (x *RewindGuard) GetDecisions() []*StepDecision {
 	return nil
 }
 
-// StepDecision is what an operator has chosen for all steps with a name. It exists only in Reprise.
+// StepDecision is what an operator has chosen for all steps with a name, or for one with a number. It exists only in Reprise.
 type StepDecision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// choice is run-again, keep-failure, keep-result or ignore.

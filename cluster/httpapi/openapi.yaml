@@ -378,6 +378,7 @@ components:
         from: {type: integer, description: The step to which the run goes back.}
         steps: {type: array, items: {$ref: "#/components/schemas/PlannedStep"}}
         moreSteps: {type: integer}
+        recorded: {type: boolean, description: The history of the parked run has a step that is held back. Other code cannot change it.}
         objections: {<<: *texts, description: Why the rewind is refused.}
         unused: {type: array, description: Decisions that apply to no step., items: {type: object, properties: {choice: {type: string}, step: {type: string}}}}
     PlannedStep:

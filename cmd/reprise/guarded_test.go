@@ -51,6 +51,24 @@ func newOutage(t *testing.T, edition int) *outage {
 			return order.Call(o, "apology")
 		case "own-parent":
 			return order.Call(o, "own")
+		case "declined":
+			err = card(o, "bad")
+		case "passes":
+			return order.Call(o, "declined", reprise.ChildID("passed"))
+		case "middle":
+			return order.Call(o, "declined", reprise.ChildID("deep"))
+		case "refunds":
+			_, err = order.Call(o, "middle")
+			err = errors.Join(err, mail(o, "refund"))
+		case "fallback":
+			if _, err = order.Call(o, "declined", reprise.ChildID("first")); err != nil {
+				err = errors.Join(card(o, "other"), ship(o, "bad"))
+			}
+		case "loop":
+			for range 8 {
+				err = errors.Join(err, mail(o, ""))
+			}
+			err = errors.Join(err, card(o, "bad"), card(o, "bad"), ship(o, ""))
 		case "own":
 			err = errors.Join(card(o, ""), errors.New("no stock"))
 		case "late":
@@ -116,11 +134,12 @@ func TestGuardedRewind(t *testing.T) {
 	s.says(cli.ExitDecision, "rewind apology1 --guarded", "REPRISE_IGNORE has no effect", table, "reprise rewind apology1 --ignore mail")
 	t.Setenv("REPRISE_IGNORE", "")
 	s.says(cli.ExitDecision, "rewind parent1 --guarded", "waits for its sub-orchestration")
+	s.says(cli.ExitRefused, "rewind parent1 --ignore mail", "--parent parent1", "--waits-for decision")
 	s.says(cli.ExitOK, "why parent1", table, "--keep-failure ship", "!rewind parent1 ")
 	s.says(cli.ExitOK, "why parent1 -o json", `"stage": "parked"`)
 	s.says(cli.ExitOK, "now", `2 × orchestrator "order" needs a decision`, "Filter --name order --waits-for decision")
 	s.says(cli.ExitOK, "list", "waits for a decision")
-	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "the code does not ask for it again", "--ignore mail")
+	s.says(cli.ExitOK, "rewind apology1 --dry-run", table, "the code has not asked for it again", `wait for it then run: "ship"`, "--ignore mail")
 	s.hasDone("")
 	s.says(cli.ExitOK, "rewind apology1 --ignore mail -o json", `"outcome": "ended"`, "Completed")
 	s.says(cli.ExitOK, "history apology1", `guarded ignore="mail"`)
@@ -136,7 +155,8 @@ func TestGuardedBulkRewind(t *testing.T) {
 	s.says(cli.ExitEnded, "rewind --failure ship --from nothing", "apology1 was refused: the chosen point")
 	s.says(cli.ExitDecision, "rewind --failure ship", "2 of them are parked", "--waits-for decision", "--changed-after")
 	s.says(cli.ExitOK, "rewind --failure stock", "Done 1", "!parked")
-	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail", "rewind --ignore mail")
+	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --dry-run", "!--ignore mail")
+	s.says(cli.ExitOK, "rewind --waits-for decision --ignore mail --ignore mial", "rewind --ignore mail", `"mial" names no step`, `!"mail" names`)
 	s.hasDone("ship ship")
 }
 
@@ -149,7 +169,7 @@ func TestAdviceForRunsThatWouldFailAgain(t *testing.T) {
 	s.says(cli.ExitOK, "why late1", "reprise rewind late1 --from", "!Then rewind")
 	s.says(cli.ExitOK, "rewind late1 --dry-run", "reprise rewind late1 --from")
 	s.says(cli.ExitOK, "rewind late1 --from 1 --dry-run", "!deploy the fix")
-	s.says(cli.ExitOK, "rewind late1 --observe 0", "not known yet")
+	s.says(cli.ExitOK, "rewind late1 --observe 0", "not known yet", "reprise why late1")
 }
 
 func TestAHandlerIsNoWait(t *testing.T) {
@@ -175,4 +195,39 @@ func TestBulkRewindSaysWhatItLeavesToParents(t *testing.T) {
 	s := newOutage(t, 1)
 	s.fail("own-parent1")
 	s.says(cli.ExitOK, "rewind --name order", "left to their parents", "reprise list --status failed --name order")
+}
+
+func TestAChildAloneIsGuardedAgainstItsParents(t *testing.T) {
+	s := newOutage(t, 1)
+	s.fail("refunds1", "passes1")
+	s.says(cli.ExitOK, "why deep", "reprise why refunds1", "reprise rewind deep --run-again order", "!--guarded")
+	s.says(cli.ExitRefused, "rewind deep --guarded --allow-repeats", "gone on without it", "reprise why refunds1")
+	s.says(cli.ExitEnded, "rewind --id-prefix deep --guarded", "deep was refused: an orchestration above")
+	s.says(cli.ExitOK, "rewind deep --dry-run")
+	s.says(cli.ExitDecision, "rewind --id-prefix refunds1 --top-level --guarded", "1 of them is parked")
+	s.says(cli.ExitRefused, "rewind deep --guarded", "has not ended")
+	s.says(cli.ExitOK, "terminate refunds1")
+	s.says(cli.ExitEnded, "wait refunds1")
+	s.says(cli.ExitRefused, "rewind deep --guarded")
+	s.says(cli.ExitOK, "rewind passed --guarded --dry-run")
+	s.says(cli.ExitOK, "purge passes1 --recursive=false")
+	s.says(cli.ExitRefused, "rewind passed --guarded", "history is gone")
+	s.hasDone("")
+	s.says(cli.ExitOK, "rewind deep --run-again order", "Completed", "!names no step")
+	s.hasDone("card")
+}
+
+func TestBulkRewindLeavesAReplacedChildFailed(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("fallback1")
+	s.says(cli.ExitOK, "rewind --name order --dry-run", "1 of them would be left", "!refused")
+	s.says(cli.ExitOK, "rewind --name order", "Done 1", "left to their parents")
+	s.says(cli.ExitRefused, "rewind first", "reprise why fallback1")
+	s.hasDone("ship")
+}
+
+func TestPlanOfALoop(t *testing.T) {
+	s := newOutage(t, 2)
+	s.fail("loop1")
+	s.says(cli.ExitOK, "rewind loop1 --dry-run", "… 6 more", "give its number")
 }

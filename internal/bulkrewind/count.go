@@ -14,6 +14,7 @@ import (
 // limit orchestrations; 0: all.
 func Count(ctx context.Context, c *client.Client, f client.Filter, change history.Change, limit int64) (Result, error) {
 	n := counter{client: c, change: change, todo: make(map[history.InstanceID]history.InstanceID), planned: make(map[history.InstanceID]bool)}
+	n.kept = make(map[history.InstanceID]bool)
 	var children []history.InstanceID // only they are held, because lists have them before their parents
 	for in, err := range c.List(ctx, f) {
 		if err != nil {
@@ -42,8 +43,8 @@ type counter struct {
 	client *client.Client
 	change history.Change
 	todo   map[history.InstanceID]history.InstanceID // with their parents
-	// planned has the children that the accepted plans name as rewound.
-	planned map[history.InstanceID]bool
+	// planned has the children that the accepted plans name as rewound, and kept those that they keep failed.
+	planned, kept map[history.InstanceID]bool
 }
 
 // visit counts an instance after its parent, whose plan may include it.
@@ -71,9 +72,16 @@ func (n *counter) preview(ctx context.Context, id history.InstanceID) error {
 	if err != nil {
 		return err
 	}
+	if n.kept[id] && p.Plan != nil && (len(p.Plan.Objections) == 0 || rewindways.Above(p.Plan) != nil) {
+		n.WithParent++
+		return nil
+	}
 	n.add(p, n.change.Guard)
 	switch {
 	case p.Plan != nil && p.Plan.Stage == history.PlanProposed && !rewindways.Refused(p):
+		for _, child := range rewindways.KeptFailed(p.Plan) {
+			n.kept[child] = true
+		}
 		for _, s := range p.Plan.Steps {
 			if s.Instance != id {
 				n.planned[s.Instance] = true

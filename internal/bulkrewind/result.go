@@ -11,7 +11,7 @@ import (
 // Result is the answer of [Count]. Its numbers count orchestrations, except those of steps.
 type Result struct {
 	Checked int64 `json:"checked"`
-	// WithParent counts those that are rewound with a parent that fits the filter, too. Below, only that parent counts.
+	// WithParent counts those that are left to a parent that fits the filter, too. Below, only that parent counts.
 	WithParent int64 `json:"withParent,omitempty"`
 	// Undone counts the orchestrations with undone steps, and Refused those of them whose rewind would be refused.
 	Undone  int64 `json:"undone"`

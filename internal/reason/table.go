@@ -115,7 +115,7 @@ var table = []row{
 	{code: CodecFails, decodes: true, label: "codec", person: true,
 		advice: []Advice{{Text: "Repair what the codec needs, such as its key service, or deploy a program that can read the payload. The instance is tried again by itself"}}},
 	{code: NeedsDecision, label: "decision", person: true,
-		advice: []Advice{{"Deploy code that asks for the old steps again, or decide. See the choices", "why"}}},
+		advice: []Advice{{"See the choices, and whether other code would help", "why"}}},
 	{code: NoRoom, label: "crowded"},
 	// Hosts send it as a kind of LacksLocal, because leaders of release 0.5 park an instance for that.
 	{code: NeedsUpgrade, within: LacksLocal, label: "crowded", texts: []string{"*edition %s needs a newer format level: upgrade all nodes of the cluster"}},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/stepnames"
 )
 
 // risks say what to check before an objection is overruled.
@@ -34,7 +35,7 @@ func upgradeText(refused *history.Plan) string {
 // StepText is [history.PlannedStep.PlanText]. For a parked run, it is known what the code asks for.
 func StepText(s history.PlannedStep, parked bool) string {
 	if parked && s.Reason == history.ReasonUnclaimed {
-		return "needs your decision: the code does not ask for it again"
+		return "needs your decision: the code has not asked for it again"
 	}
 	return s.PlanText()
 }
@@ -52,6 +53,31 @@ func fromText(s history.PlannedStep) string {
 		return fmt.Sprintf("Go back to the expired wait #%d, which gets its whole time again", s.Number)
 	}
 	return fmt.Sprintf("If the failure of #%d, %q, has led to the error, go back to that step", s.Number, s.Name)
+}
+
+// ReleasedText says what else runs if a step is ignored. step is its name or its number.
+func ReleasedText(p *history.Plan, step string) string {
+	var names stepnames.List
+	for _, s := range p.Steps {
+		if s.Awaits != nil && slices.ContainsFunc(p.Steps, func(o history.PlannedStep) bool {
+			return o.Instance == s.Instance && o.Number == *s.Awaits && (o.Name == step || fmt.Sprint(o.Number) == step)
+		}) {
+			names = names.With(s.Name)
+		}
+	}
+	text := "The failed and new steps that wait for it then run"
+	if len(names) > 0 {
+		text += fmt.Sprintf(": %s", names)
+	}
+	return text + ". If it was their fallback, that pays twice"
+}
+
+// AloneText says when a child may be rewound in spite of [history.ObjectionParent].
+const AloneText = "Only if nothing replaces this sub-orchestration, rewind it alone. After a fallback that pays twice, and after a refund it goes unpaid"
+
+// AboveText advises a look at the result of [Above].
+func AboveText(s *history.PlannedStep) string {
+	return fmt.Sprintf("It is a part of %s. See first what that has done since, and rewind or decide there if you can", s.Instance)
 }
 
 func decisionText(c history.Choice, s history.PlannedStep) string {
@@ -80,6 +106,7 @@ var objections = map[history.Objection]string{
 	history.ObjectionInterrupted: "the run was ended before it went on from its last rewind",
 	history.ObjectionStreams:     "activities would write the items of their streams again",
 	history.ObjectionUnguarded:   "without a guard, a step might act twice",
+	history.ObjectionParent:      "an orchestration above it may have replaced it, or still may",
 	history.ObjectionLock:        "the run has failed in a critical section",
 	history.ObjectionTooLarge:    "the history is too large",
 	history.ObjectionDisplaced:   "a newer run has taken its place in its queue",

@@ -33,6 +33,31 @@ func MayPark(p *history.Plan) bool {
 	return slices.ContainsFunc(p.Steps, func(s history.PlannedStep) bool { return s.Fate == history.FateDecide })
 }
 
+// Above returns the step that explains [history.ObjectionParent], or nil. Its Instance is the orchestration above, and
+// its Name that of the child's orchestrator.
+func Above(p *history.Plan) *history.PlannedStep {
+	i := slices.IndexFunc(p.Steps, func(s history.PlannedStep) bool {
+		return s.Number == history.NoID && s.Reason == history.ReasonOvertaken
+	})
+	if i < 0 || !slices.Contains(p.Objections, history.ObjectionParent) {
+		return nil
+	}
+	return &p.Steps[i]
+}
+
+// KeptFailed returns the children that stay failed in a guarded plan. p may be nil.
+func KeptFailed(p *history.Plan) (ids []history.InstanceID) {
+	if p == nil || !p.Guarded {
+		return nil
+	}
+	for _, s := range p.Steps {
+		if s.Kind == history.StepChild && s.Reason == history.ReasonStaysFailed {
+			ids = append(ids, s.Target)
+		}
+	}
+	return ids
+}
+
 // Accepted returns w if its preview p accepts it. Otherwise it returns the accepted rewinds that add choices to w.
 // It allows repeats only where a guard does not help.
 func (w Way) Accepted(p history.Preview, try Try) ([]Way, error) {
@@ -79,7 +104,7 @@ func Check(ways []Way, try Try) (all []Way, err error) {
 // answers returns ways that may overcome an objection. Each makes a choice that w has not, so the search ends.
 // upgrade says what a guard needs first, if anything.
 func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
-	choice := w.Change.Undone
+	choice, above := w.Change.Undone, Above(p)
 	undone := func(u history.Undone, text string) Way {
 		next := w.with(text)
 		if next.Change.Undone = u; choice.AllowsRepeats() {
@@ -93,6 +118,9 @@ func (w Way) answers(p *history.Plan, upgrade string) (all []Way) {
 		return []Way{keep}
 	case has(history.ObjectionUndone) && choice.Choice() == "":
 		return []Way{undone(history.RedoUndone, "The undone steps act again, under new keys: a refunded payment is charged anew"), keep}
+	case above != nil && !w.Change.Guard.Has(history.RunAgain, above.Name):
+		w.Change.Guard = w.Change.Guard.With(history.Decision{Choice: history.RunAgain, Step: above.Name})
+		return []Way{w.with(AloneText)}
 	case choice.AllowsRepeats() || slices.ContainsFunc(p.Objections, func(o history.Objection) bool { return !o.Overrulable() }):
 		return nil
 	}
@@ -137,15 +165,27 @@ func (w Way) Decisions(p *history.Plan) (all []Way) {
 	offered := w.Change.Guard
 	for _, choice := range []history.Choice{history.KeepFailure, history.KeepResult, history.RunAgain, history.Ignore} { // the safe ones first
 		for _, s := range p.Steps {
-			if !slices.Contains(s.Choices, choice) || offered.Has(choice, s.Name) || len(all) == maxDecisions {
+			if !slices.Contains(s.Choices, choice) || offered.Has(choice, s.Name) || offered.Chooses(choice, s.Number, s.Name) || len(all) == maxDecisions {
 				continue
 			}
 			d, next := history.Decision{Choice: choice, Step: s.Name}, w.with(decisionText(choice, s))
+			if choice == history.Ignore {
+				next = next.with(ReleasedText(p, s.Name))
+			} else if choice != history.KeepResult && sharesName(p, s) {
+				next = next.with("Several failed steps have that name. To decide for one, give its number instead, in a rewind of its own orchestration")
+			}
 			offered, next.Change.Guard = offered.With(d), w.Change.Guard.With(d)
 			all = append(all, next)
 		}
 	}
 	return all
+}
+
+// sharesName reports whether another step of the same run has the name of s, and no result.
+func sharesName(p *history.Plan, s history.PlannedStep) bool {
+	return slices.ContainsFunc(p.Steps, func(o history.PlannedStep) bool {
+		return o.Instance == s.Instance && o.Name == s.Name && o.Number != s.Number && (o.Before == history.WasFailed || o.Before == history.WasUnknown)
+	})
 }
 
 // Text returns the texts as one.

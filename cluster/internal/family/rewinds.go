@@ -16,7 +16,7 @@ import (
 type BulkRewind struct {
 	ID     history.InstanceID
 	Filter history.Filter
-	// Reaches returns the instances that are rewound with this one; none if its rewind is refused.
+	// Reaches returns the instances that are rewound with this one, or that its guarded plan keeps failed; none if its rewind is refused.
 	Reaches func(context.Context, leader.InstanceRef) ([]history.InstanceID, error)
 }
 

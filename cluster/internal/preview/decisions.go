@@ -2,8 +2,10 @@ package preview
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
 	"github.com/reprise-run/reprise/partition/leader"
 )
 
@@ -34,18 +36,24 @@ func ofDecisions(f leader.Forecast, g *history.Guard) history.Preview {
 	return history.Preview{Consequences: s, Plan: f.Rewind.Plan}
 }
 
-// choiceEffects have a %q for the step.
+// choiceEffects have a %s for the step.
 var choiceEffects = map[history.Choice]string{
-	history.RunAgain:    "%q runs again, even if a later step has replaced it.",
-	history.KeepFailure: "%q does not run again. The code gets its old failure.",
-	history.KeepResult:  "%q keeps its old result, even if the code asks with another input.",
-	history.Ignore:      "The run goes on whatever becomes of %q. That step acts a second time if its input changes.",
+	history.RunAgain:    "%s runs again, even if a later step has replaced it.",
+	history.KeepFailure: "%s does not run again. The code gets its old failure.",
+	history.KeepResult:  "%s keeps its old result, even if the code asks with another input.",
+	history.Ignore:      "The run goes on whatever becomes of %s. That step acts a second time if its input changes.",
 }
 
 func (s *consequences) ofGuard(g *history.Guard, p *history.Plan) {
 	for _, d := range g.With().Decisions {
 		if p != nil && !slices.Contains(p.Unused, d) {
-			s.add(choiceEffects[d.Choice], d.Step)
+			step := strconv.Quote(d.Step)
+			if d.HasNumber() {
+				step = "#" + d.Step
+			}
+			if s.add(choiceEffects[d.Choice], step); d.Choice == history.Ignore {
+				s.add("%s.", rewindways.ReleasedText(p, d.Step))
+			}
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/reprise-run/reprise/history"
+	"github.com/reprise-run/reprise/internal/rewindways"
+	"github.com/reprise-run/reprise/internal/shell"
 	"github.com/reprise-run/reprise/internal/stepnames"
 	"github.com/reprise-run/reprise/partition"
 	"github.com/reprise-run/reprise/partition/leader"
@@ -29,6 +31,8 @@ type Source struct {
 	// UndoneAbove returns the steps that the nearest parent has undone after it gave up the instance, or may have.
 	// clause follows the name of that parent in the refusal. Without steps, it says that a parent's history is gone.
 	UndoneAbove func(context.Context, leader.Instance) (steps []history.UndoneStep, clause string, err error)
+	// WentOnAbove returns the nearest orchestration above a failed child that may have replaced it, or still may; or "".
+	WentOnAbove func(context.Context, leader.Instance) (above history.InstanceID, clause string, err error)
 	// Displacement returns why the queue of an instance would not take it back, or "".
 	Displacement func(context.Context, leader.Instance, history.QueueAge) (string, error)
 	// OnlyOldWorkers reports whether the code of an instance is only on Go workers that cannot guard it.
@@ -46,8 +50,8 @@ const (
 type RewindPlan struct {
 	history.Preview
 	Found *leader.RewindFindings
-	// Reached are the instances below it that are rewound, too.
-	Reached []history.InstanceID
+	// Reached are the instances below it that are rewound, too. KeptFailed are the children whose failures guarded runs keep.
+	Reached, KeptFailed []history.InstanceID
 }
 
 // Rewind returns the plan of a rewind. It reads each child that the rewind reaches; after the first objection,
@@ -80,7 +84,7 @@ func Rewind(ctx context.Context, root leader.Forecast, choice history.Undone, gu
 		p.Plan = &t.plan.Plan
 	}
 	if p.Refusal != "" {
-		p.Reached = nil
+		p.Reached, p.KeptFailed = nil, nil
 		return p, nil
 	}
 	p.Consequences, p.RunsAgain, p.MoreRunAgain = t.consequences(root.Instance), t.sum.Reruns, t.sum.Activities-len(t.sum.Reruns)
@@ -139,10 +143,36 @@ func (t *rewoundTree) addRoot(ctx context.Context, req leader.ForecastRequest, f
 		}
 		t.unchecked = t.unchecked || clause != ""
 	}
+	if err := t.guardAlone(ctx, f.Instance); err != nil {
+		return err
+	}
 	if f.Obstacle != "" {
 		t.refuse(f.Obstacle)
 	}
 	t.addRewound(f, false)
+	return nil
+}
+
+// guardAlone refuses the guarded rewind of a child that may have been replaced. Its own guard cannot see that.
+// The plan then has the child as a step of the orchestration above; see rewindways.Above.
+func (t *rewoundTree) guardAlone(ctx context.Context, in leader.Instance) error {
+	if !t.plan.Guarded || in.Parent == nil || in.Status != history.Failed {
+		return nil
+	}
+	above, clause, err := t.from.WentOnAbove(ctx, in)
+	if above == "" {
+		return err
+	}
+	if t.guard.Has(history.RunAgain, in.Name) {
+		t.plan.Unused = slices.DeleteFunc(t.plan.Unused, func(d history.Decision) bool { return d.Choice == history.RunAgain && d.Step == in.Name })
+		return nil
+	}
+	t.plan.Steps = append(t.plan.Steps, history.PlannedStep{
+		Instance: above, Number: history.NoID, Kind: history.StepChild, Name: in.Name, Target: in.Ref.ID,
+		Before: history.WasFailed, Fate: history.FateDecide, Reason: history.ReasonOvertaken,
+	})
+	t.refuse(fmt.Sprintf("it is a part of %q, %s; look at that orchestration first; only if nothing replaces this one, add --run-again %s",
+		above, clause, shell.Join([]string{in.Name})), history.ObjectionParent)
 	return nil
 }
 
@@ -276,6 +306,7 @@ func (t *rewoundTree) addRewound(f leader.Forecast, conditional bool) {
 		t.refuse(fmt.Sprintf("the Go workers of %q are too old for a guarded rewind; start one that was built with the release of the nodes",
 			f.Instance.Name), history.ObjectionOldWorker)
 	}
+	t.out.KeptFailed = append(t.out.KeptFailed, rewindways.KeptFailed(one.Plan)...)
 	sum.Unrepeatable = stepnames.List(sum.Unrepeatable).With(one.Unrepeatable...)
 	for _, r := range one.Reruns[:min(len(one.Reruns), history.MaxReruns-len(sum.Reruns))] {
 		r.Conditional = r.Conditional || conditional

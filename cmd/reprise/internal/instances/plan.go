@@ -19,7 +19,8 @@ func planText(id history.InstanceID, plan *history.Plan) cli.Layout {
 	}
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for i, s := range plan.Steps {
+	for i := 0; i < len(plan.Steps); i++ {
+		s := plan.Steps[i]
 		if i == 0 || s.Instance != plan.Steps[i-1].Instance {
 			if s.Instance != id {
 				cli.Printf(w, "\nIn %s:", s.Instance)
@@ -31,6 +32,10 @@ func planText(id history.InstanceID, plan *history.Plan) cli.Layout {
 			number = fmt.Sprint(s.Number)
 		}
 		cli.Printf(w, "%s\t%s\t%s\t%s\n", number, cli.OrDash(s.Name)+cli.Suffix(" → ", string(s.Target)), s.BeforeText(), rewindways.StepText(s, plan.Stage == history.PlanParked))
+		if n := equalRows(plan, i); n >= minFolded {
+			cli.Printf(w, "…\t%d more\tthe same\tthe same\n", n-2)
+			i += n - 2
+		}
 	}
 	if plan.MoreSteps > 0 {
 		cli.Printf(w, "and %d more\n", plan.MoreSteps)
@@ -42,6 +47,20 @@ func planText(id history.InstanceID, plan *history.Plan) cli.Layout {
 		}
 	}
 	return cli.Layout(text.String())
+}
+
+// minFolded is the number of equal rows from which a table shows only the first and the last.
+const minFolded = 6
+
+// equalRows counts the rows from first on that differ only in their numbers.
+func equalRows(plan *history.Plan, first int) (n int) {
+	row := func(s history.PlannedStep) [5]string {
+		return [5]string{string(s.Instance), s.Name, string(s.Target), s.BeforeText(), s.PlanText()}
+	}
+	for first+n < len(plan.Steps) && row(plan.Steps[first+n]) == row(plan.Steps[first]) {
+		n++
+	}
+	return n
 }
 
 // inputText shows all that a plan has of an input, because the difference may be at its end.
@@ -73,7 +92,9 @@ func waysText(p *cli.Program, c *client.Client, id history.InstanceID, title str
 // decisionsText lists the decisions that could be added to a rewind.
 func decisionsText(p *cli.Program, c *client.Client, id history.InstanceID, change client.Change, plan *history.Plan) cli.Layout {
 	title := "It parks if it needs a decision. You can also decide beforehand, for all steps with a name"
-	if plan.Stage == history.PlanParked {
+	if plan.Recorded {
+		title = "Other code would not help, because the history has the step that is held back. Decide for all steps with a name"
+	} else if plan.Stage == history.PlanParked {
 		title = "Deploy code that asks for the old steps, or decide for all steps with a name"
 	}
 	return waysText(p, c, id, title, rewindways.Way{Change: change}.Decisions(plan))

@@ -32,7 +32,8 @@ reason for the failure is gone, for example after you have deployed a fix.
 After a guarded rewind, the run parks before it repeats or replaces a step that has
 acted. Then deploy a fix, or rewind it again with a decision. Runs of edition 2 are always
 guarded. For others, give --guarded, --from or a decision. A decision holds for all steps
-with that name, also in sub-orchestrations, and you can give several.
+with that name, also in sub-orchestrations, and you can give several. With its number in
+the plan, it holds for one step of this orchestration; --keep-result needs a name.
 
 If a saga has undone steps, you must choose: --undone redo runs them again under new
 keys. --undone keep keeps their results, after you have restored their effects by hand.
@@ -106,10 +107,10 @@ func guardFlags(cmd *cobra.Command) func() (*history.Guard, error) {
 }
 
 var choiceHelp = map[history.Choice]string{
-	history.RunAgain:    "let the failed steps with this `name` run, although a later step may have replaced them",
-	history.KeepFailure: "give the code the old failure of the steps with this `name`",
+	history.RunAgain:    "let the failed steps with this `name` or number run, although a later step may have replaced them",
+	history.KeepFailure: "give the code the old failure of the steps with this `name` or number",
 	history.KeepResult:  "give the code the old result of the steps with this `name`, even for another input",
-	history.Ignore:      "go on, whatever becomes of the steps with this `name`; with another input they act twice",
+	history.Ignore:      "go on, whatever becomes of the steps with this `name` or number: the failed and new steps that wait for them run, and with another input they act twice",
 }
 
 // rewind is one use of the command.
@@ -128,6 +129,8 @@ func (r rewind) preview(ctx context.Context, id history.InstanceID) error {
 	}
 	if preview.Plan != nil {
 		warnUnused(r.p, preview.Plan.Unused)
+	} else if rewindways.Refused(preview) {
+		r.noteParkedChildren(ctx, id)
 	}
 	return showPreviewWith(r.p, r.t, id, preview, r.choices(ctx, id, preview))
 }
@@ -149,6 +152,8 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 		return errors.Join(err, r.p.PrintJSON(preview))
 	case refused:
 		cli.Printf(r.p.Stderr, "%s%s\n", planText(id, plan), r.choices(ctx, id, preview))
+	case errors.Is(err, client.ErrRefused):
+		r.noteParkedChildren(ctx, id)
 	case err != nil:
 	case guarded:
 		return r.report(ctx, id)
@@ -158,6 +163,19 @@ func (r rewind) run(ctx context.Context, id history.InstanceID) error {
 		r.p.Note("%s was rewound, but its plan could not be read: %v", id, unread)
 	}
 	return err
+}
+
+// noteParkedChildren says how to reach the children for which a refused decision may have been meant.
+func (r rewind) noteParkedChildren(ctx context.Context, id history.InstanceID) {
+	if len(r.change.Guard.With().Decisions) == 0 {
+		return
+	}
+	f := client.Filter{Parent: id, WaitsFor: history.WaitsForDecision.String()}
+	if page, err := readPage(ctx, r.c, f, 1, nil); err != nil {
+		r.p.Note("could not look for parked sub-orchestrations: %v", err)
+	} else if len(page.Instances) > 0 {
+		r.p.Note("a decision for %s does not reach its parked sub-orchestrations; see their choices:\n  %s %s --dry-run", id, r.p.Hint(r.c, "rewind"), filterText(f))
+	}
 }
 
 // choices lists the commands that overcome a refusal, or that decide for the steps of a plan.
@@ -183,6 +201,9 @@ func (r rewind) choices(ctx context.Context, id history.InstanceID, preview hist
 	}
 	if err != nil {
 		r.p.Note("could not check the other choices: %v", err)
+	}
+	if above := rewindways.Above(plan); above != nil {
+		return cli.Sprintf("\n%s:\n    %s\n", rewindways.AboveText(above), r.p.Hint(r.c, "why", string(above.Instance))) + waysText(r.p, r.c, id, "Otherwise", ways)
 	}
 	if refused {
 		return waysText(r.p, r.c, id, "Possible instead", ways)

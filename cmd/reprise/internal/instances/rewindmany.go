@@ -48,7 +48,13 @@ func printPlans(p *cli.Program, n *bulkrewind.Result, change client.Change) erro
 	if n.MoreSteps > 0 {
 		cli.Printf(w, "and %d more\n", n.MoreSteps)
 	}
-	for i, way := range (rewindways.Way{}).Decisions(&sum) {
+	var ways []rewindways.Way
+	if n.MayPark+n.Objected > n.Objections[history.ObjectionParent] { // otherwise all is decided
+		ways = slices.DeleteFunc(rewindways.Way{}.Decisions(&sum), func(w rewindways.Way) bool {
+			return slices.Contains(change.Guard.With().Decisions, w.Change.Guard.Decisions[0])
+		})
+	}
+	for i, way := range ways {
 		if i == 0 {
 			cli.Printf(w, "\nTo decide for all steps with a name, add a flag:\n")
 		}
@@ -87,6 +93,7 @@ const maxWatched = 1000
 // their IDs tell them from other parked runs.
 func (r rewind) watchJob(ctx context.Context, f client.Filter) func(client.Job) error {
 	page, err := readPage(ctx, r.c, f, maxWatched, nil)
+	r.warnUnusedInAll(ctx, page.Instances)
 	matched := make(map[history.InstanceID]bool)
 	for _, in := range page.Instances {
 		matched[in.ID] = true
@@ -107,6 +114,34 @@ func (r rewind) watchJob(ctx context.Context, f client.Filter) func(client.Job) 
 		}
 		return err
 	}
+}
+
+// warnUnusedInAll names the decisions that apply to none of the runs. It reads plans only until each has applied.
+func (r rewind) warnUnusedInAll(ctx context.Context, runs []client.Instance) {
+	unused, planned := r.change.Guard.With().Decisions, false
+	for i := 0; i < len(runs) && len(unused) > 0; i++ {
+		switch p, err := r.c.Preview(ctx, runs[i].ID, r.change); {
+		case err != nil && !errors.Is(err, client.ErrNotFound):
+			r.p.Note("could not check the names in the decisions: %v", err)
+			return
+		case p.Plan != nil:
+			unused, planned = slices.DeleteFunc(unused, func(d history.Decision) bool { return !slices.Contains(p.Plan.Unused, d) }), true
+		}
+	}
+	if !planned {
+		return
+	}
+	if warnUnused(r.p, unused); len(unused) > 0 && len(runs) == maxWatched {
+		r.p.Note("only the newest %d orchestrations were checked for that", maxWatched)
+	}
+}
+
+// counted puts a number before the words that fit it.
+func counted(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
 }
 
 // reportParked says how many orchestrations have parked since a job began. If it has matched any of them, the error
@@ -140,13 +175,14 @@ func (r rewind) reportParked(ctx context.Context, job client.Job, matched map[hi
 	}
 	choices := func(f client.Filter) string { return r.p.Hint(r.c, "rewind") + " " + filterText(f) + " --dry-run" }
 	if open > own {
-		r.p.Note("%d of them are running, and have not parked so far; \"%s\" shows if they do", open-own, r.p.Hint(r.c, "now"))
+		r.p.Note("%s not parked so far; \"%s\" shows if that changes", counted(open-own, "of them is running, and has", "of them are running, and have"), r.p.Hint(r.c, "now"))
 	}
 	if all > own {
-		r.p.Note("%d others, such as sub-orchestrations, have parked since the job began, perhaps not because of it; see them:\n  %s", all-own, choices(inHub))
+		r.p.Note("%s parked since the job began, perhaps not because of it; see the choices:\n  %s",
+			counted(all-own, "other, such as a sub-orchestration, has", "others, such as sub-orchestrations, have"), choices(inHub))
 	}
 	if own > 0 {
-		return fmt.Errorf("%d of them are parked, and each %w; see the choices:\n%s", own, cli.ErrNeedsDecision, choices(parked))
+		return fmt.Errorf("%s %w; see the choices:\n%s", counted(own, "of them is parked, and", "of them are parked, and each"), cli.ErrNeedsDecision, choices(parked))
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (r rewind) report(ctx context.Context, id history.InstanceID) error {
 		text += planText(now.Instance, now.Plan) + decisionsText(r.p, r.c, now.Instance, client.Change{}, now.Plan)
 		now.failure = fmt.Errorf("%s %w", now.Instance, cli.ErrNeedsDecision)
 	default:
-		text = cli.Sprintf("%s was rewound. It is not known yet whether it needs a decision. Ask later:\n    %s\n", id, r.p.Hint(r.c, "why", string(id)))
+		text = cli.Sprintf("%s was rewound. It is not known yet whether it needs a decision. See what it waits for:\n    %s\n", id, r.p.Hint(r.c, "why", string(id)))
 	}
 	if r.t.Output == "json" {
 		return errors.Join(now.failure, r.p.PrintJSON(now))
