@@ -114,6 +114,8 @@ func (g *Guard) Validate() error {
 			return fmt.Errorf("there is no choice %q for a step; use one of %s", Shorten(string(d.Choice), 100), Choices())
 		case d.Step == "", d.Choice == KeepResult && d.HasNumber():
 			return fmt.Errorf("%s needs the name of a step", d.Choice)
+		case d.Choice == Ignore && d.HasNumber() && slices.ContainsFunc(g.Decisions, func(d Decision) bool { return d.Choice == KeepResult }):
+			return fmt.Errorf("%s goes by the order of steps, so %s needs a name beside it, and not a number", KeepResult, Ignore)
 		case g.Has(opposite, d.Step):
 			return fmt.Errorf("%s and %s contradict each other for %q; choose one", d.Choice, opposite, d.Step)
 		}

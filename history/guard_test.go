@@ -20,6 +20,7 @@ func TestInvalidDecisions(t *testing.T) {
 		`no choice "skip"`: {{"skip", "pay"}},
 		"needs the name":   {{Ignore, ""}},
 		"contradict":       {{Ignore, "pay"}, {KeepResult, "pay"}},
+		"not a number":     {{KeepResult, "pay"}, {Ignore, "5"}},
 		"at most 2048":     {{Ignore, strings.Repeat("x", maxGuardBytes)}},
 	} {
 		if err := (&Guard{Decisions: decisions}).Validate(); !strings.Contains(fmt.Sprint(err), want) {

@@ -16,7 +16,7 @@ type Plan struct {
 	MoreSteps int           `json:"moreSteps,omitempty"`
 	// Objections say why the rewind is refused; none: it is not.
 	Objections []Objection `json:"objections,omitempty"`
-	// Recorded is set for a parked run whose history has a new step that is held back. Other code cannot change that step.
+	// Recorded is set for a parked run whose history has a step with another input already. Other code cannot change that.
 	Recorded bool `json:"recorded,omitempty"`
 	// Unused are the decisions that name no step to which they could apply.
 	Unused []Decision `json:"unused,omitempty"`

@@ -134,6 +134,7 @@ func (g *guarded) showPairs(t *history.Plan, held []heldStep, lineOf map[string]
 		if err != nil {
 			return nil, err
 		}
+		t.Recorded = t.Recorded || p.Mark != g.local && p.Held.Episode < g.r.Episodes
 		line := &t.Steps[i]
 		line.Reason, line.Choices = history.ReasonOtherInput, []history.Choice{history.KeepResult, history.Ignore}
 		if !old.isDone() && g.choices.Has(history.KeepResult, line.Name) {
@@ -184,12 +185,13 @@ func impasseKey(a Address) []byte { return heldKey(a, impasseGroup, 0) }
 func impasseFields(c *pack.Codec, p *history.Plan) {
 	rows.ValuesField(c, &p.Steps)
 	pack.Number(c, &p.MoreSteps)
+	c.Bool(&p.Recorded)
 }
 
 // KeepImpasse notes why an instance was parked with [NeedsDecision], and stops its timers.
 func KeepImpasse(s Store, a Address, r *Record, p *history.Plan, now time.Time) error {
 	r.guard.decided = true
-	c := pack.NewRecord(1<<10, 2)
+	c := pack.NewRecord(1<<10, 3)
 	impasseFields(c, p)
 	if err := keep(s, r, impasseKey(a), kept{Outcome: c.W.Bytes()}, rows.UnsplitBytes); err != nil {
 		return err
@@ -211,7 +213,7 @@ func ReadClaims(s Reader, a Address, r *Record, more *history.Guard) (*history.P
 		return t, err
 	}
 	c := pack.OpenRecord(k.Outcome)
-	t.Stage, t.Steps, t.Recorded = history.PlanParked, nil, r.guard.held > r.guard.heldAgain
+	t.Stage, t.Steps = history.PlanParked, nil
 	impasseFields(c, t)
 	return t, c.Close()
 }

@@ -16,8 +16,11 @@ const (
 )
 
 // maxUnsentBytes bounds the new messages, calls and children that are held. They are released all at once, because the
-// run may end in that turn. Beyond it, the run parks.
-const maxUnsentBytes = 2 << 20
+// run may end in that turn. Beyond it, the run parks. While they get old results, turn by turn, maxUnpairedBytes applies.
+const (
+	maxUnsentBytes   = 2 << 20
+	maxUnpairedBytes = 16 << 20
+)
 
 // begin is called before the decisions of a turn.
 func (g *guarded) begin() error {
@@ -54,7 +57,7 @@ func (g *guarded) finish() (goesOn bool, err error) {
 		return false, err
 	}
 	switch {
-	case g.unsentBytes > maxUnsentBytes && !g.reused, g.locksInVain():
+	case g.unsentBytes > maxUnsentBytes && !g.reused, g.unsentBytes > maxUnpairedBytes, g.locksInVain():
 	case local != nil:
 		goesOn = local.Allowed || g.allowsLocal()
 	default: // the timers that have not stopped belong to steps that run

@@ -34,7 +34,7 @@ func (s *ParentSaga) Add(episode []history.Event) error {
 	}
 	for _, e := range episode {
 		switch e.Body.Kind() {
-		case history.KindTimerFired, history.KindEventRaised:
+		case history.KindTimerFired, history.KindEventRaised, history.KindUpdateRequested:
 			s.woken = min(s.woken, s.point.rows-1)
 		case history.KindExecutionRewound:
 			s.rewound = true

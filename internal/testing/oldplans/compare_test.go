@@ -30,7 +30,7 @@ var (
 const lanes = 4
 
 // hardSeeds have shown faults. They are always compared, but not counted.
-var hardSeeds = []uint64{165, 532, 1563, 10607, 11624, 22425}
+var hardSeeds = []uint64{165, 532, 1563, 6496, 10607, 11624, 22425}
 
 func TestPlansAgreeWithRelease05(t *testing.T) {
 	each, program := (dose.Hunt(1200, *historiesFlag)+lanes-1)/lanes, buildOldPlanner(t)

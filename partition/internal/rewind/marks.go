@@ -71,6 +71,9 @@ func (m *Mark) Claimed() *Mark {
 
 // Has reports whether the operator has made a choice for the step.
 func (m *Mark) Has(c history.Choice, g *history.Guard) bool {
+	if m.rewind == 0 && c != history.KeepFailure { // its number may be that of another step, too
+		return g.Has(c, m.Step.Name)
+	}
 	return g.Chooses(c, m.Step.Number, m.Step.Name)
 }
 

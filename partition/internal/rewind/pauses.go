@@ -1,6 +1,10 @@
 package rewind
 
-import "time"
+import (
+	"time"
+
+	"github.com/reprise-run/reprise/history"
+)
 
 // A history has only the time for which a timer was first set. If it went on from that, it could fire at once, and beat the
 // step that runs again.
@@ -11,14 +15,14 @@ type pause struct {
 	length time.Duration
 }
 
-// addPause notes one. The end before a rewind is gone, so the pause counts from the last event that is left.
+// addPause notes one. The end before a rewind is gone, so the pause counts from the last outcome that is left.
 func (p *Past) addPause(row int64, rewound time.Time) {
 	if row == 0 {
 		return
 	}
 	from := p.Rows[row-1][0].Time
 	for _, e := range p.Rows[row] {
-		if e.Time.After(from) && e.Time.Before(rewound) {
+		if _, isOutcome := history.OutcomeOf(e.Body); isOutcome && e.Time.After(from) && e.Time.Before(rewound) {
 			from = e.Time
 		}
 	}

@@ -64,7 +64,10 @@ func (p *Past) wayToFailure(o Options) Way {
 	}
 	w := Way{Cut: p.gaveUpIn(), point: history.PointOwnError}
 	if p.timedOut() && len(p.expired) > 0 {
-		w.point, w.from = history.PointTimeout, p.expired[slices.Max(slices.Collect(maps.Keys(p.expired)))]
+		w.point, w.from = history.PointTimeout, p.expired[w.Cut]
+		if waits := slices.Collect(maps.Values(p.expired)); len(waits) == 1 {
+			w.from = waits[0]
+		}
 	}
 	goTo := func(row int64, point history.PlanPoint, d *Decision) {
 		if row <= w.Cut {

@@ -130,7 +130,7 @@ func (w *Plan) keepSettled() {
 		d.Settled = d.Failed() && d.OutcomeRow >= w.Cut && (d.OutcomeRow < w.failedIn || !d.Void && w.keepsFailure(d))
 		if t := d.Tries; t != nil { // its last try decides
 			if !later[t] && d.Settled {
-				if t.Failure = new(*d.Outcome); w.Guard != nil || w.Past.Guarded { // older formats cannot say more
+				if t.Failure = new(*d.Outcome); w.Guard != nil { // others write what release 0.5 does
 					t.Failure.Body = &history.TaskFailed{TaskID: d.ID, Failure: d.keptFailure()}
 				}
 			}
