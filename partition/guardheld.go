@@ -127,7 +127,9 @@ func (g *guarded) holdAs(e history.Event, m *rewind.Mark, target history.Instanc
 		g.fail(e.ID, m, oldFailure(m))
 		return true, nil
 	case g.claims == nil:
-		return false, nil
+		if g.claims = m.Reopen(g.choices); g.claims == nil {
+			return false, nil
+		}
 	}
 	h := holding{Episode: g.r.Episodes, Target: target}
 	if !m.Again && target != "" {

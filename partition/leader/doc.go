@@ -28,7 +28,7 @@
 //   - All requests: request.go, validate.go, answers.go, receipts.go, largerequests.go
 //   - Starts and messages: start.go, send.go, nextrun.go, raise.go, eventbytes.go, looks.go, updates.go,
 //     refusals.go, replies.go, queries.go
-//   - Requests of operators: cancel.go, terminate.go, suspend.go, restart.go, rewind.go, kept.go, fork.go,
+//   - Requests of operators: cancel.go, terminate.go, suspend.go, restart.go, rewind.go, guard.go, kept.go, fork.go,
 //     repair.go, letfail.go, forecast.go, strayturns.go
 //   - Reading one instance: readers.go, payloadreads.go, status.go, history.go, timeline.go, waiters.go,
 //     watch.go, sentstarts.go

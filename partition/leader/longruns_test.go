@@ -82,8 +82,8 @@ func TestBoundScans(t *testing.T) {
 		if turns := l.Stats().Turns; turns != waiting {
 			t.Errorf("%d of %d ran", turns, waiting)
 		}
-		// One scan for the inbox of each instance, and a few for the pages.
-		if scans := log.scans - before; scans > waiting+20 {
+		// One scan for the inbox of each instance, one for each cause that other code may end, and a few for the pages.
+		if scans := log.scans - before; scans > waiting+len(codeCauses)+14 {
 			t.Errorf("%d scans of the state for %d instances", scans, waiting)
 		}
 		cancel()

@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -308,5 +309,32 @@ func TestAParkedRunShowsItsOldSteps(t *testing.T) {
 			removed += len(get(e.Note())(t).Removed)
 		}
 		expect(t, "the run and its old steps", fmt.Sprint(stateOf(t, c), " ", removed), "parked: pay unclaimed 3")
+	})
+}
+
+func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
+	again := reprise.RetryWith(func(reprise.RetryContext) (time.Duration, bool) { return 10 * time.Second, true })
+	simulated(t, func(t *testing.T, r *registry) {
+		w := newOutage(r, asActivity)
+		card := activity(r, "card", func(context.Context, none) (none, error) {
+			if time.Sleep(time.Second / 2); !w.repaired.Load() {
+				return none{}, errors.New("unavailable")
+			}
+			w.effects.add("card")
+			return none{}, nil
+		})
+		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) {
+			card.Start(o, none{}, again)
+			return none{}, cmp.Or(o.Sleep(time.Second), w.do(o, "pay:B", "ship:1!"))
+		})
+		c := start(t, r)
+		run(t, c, order, "a", none{})
+		time.Sleep(time.Minute)
+		w.repaired.Store(true)
+		must(t, c.Rewind(t.Context(), "a", ""))
+		time.Sleep(time.Minute)
+		expect(t, "without a decision", fmt.Sprint(stateOf(t, c), w.effects.all()), "parked: card overtaken[pay:B ship:1]")
+		rewindWith(t, c, history.RunAgain, "card")
+		expect(t, "with one", fmt.Sprint(stateOf(t, c), w.effects.all()), "Completed[pay:B ship:1 card]")
 	})
 }

@@ -165,3 +165,17 @@ func TestRepeatedAttemptKeepsThePlaceInWithoutPlace(t *testing.T) {
 		check(t, Case{With: features{Edition2}, Programs: []Program{{Number: 16, Scene: Line, With: policy, Steps: []Step{cutOff, step(Start)}}}})
 	}
 }
+
+func TestKeptFailureOfACanceledStepIsUnknown(t *testing.T) {
+	check(t, Case{With: []Feature{Edition2, Careless, Guarded}, Programs: []Program{
+		{Then: []Repair{{Do: RewindFrom}}, Steps: []Step{
+			{Do: Sequence, Steps: []Step{
+				{Do: Hedge, Steps: []Step{
+					{Do: Debit, With: []Feature{Stubborn, NoUndo}},
+					{Do: Charge, With: []Feature{NoUndo}},
+				}},
+			}},
+			{Do: Charge, With: []Feature{NoUndo, DownTwice}},
+		}},
+	}})
+}

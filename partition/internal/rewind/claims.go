@@ -58,7 +58,7 @@ func (w *Plan) Claims() *Claims {
 	if w.Guard == nil {
 		return nil
 	}
-	c := &Claims{rewind: w.identity(), reached: history.NoID, asked: history.NoID, watched: history.NoID, wokenAt: history.NoID, overtaken: history.NoID}
+	c := newClaims(w.identity())
 	needed, marks := len(w.Held) > 0, slices.Clone(w.earlier)
 	for _, s := range w.steps {
 		m := w.marks[s.first()]
@@ -80,6 +80,21 @@ func (w *Plan) Claims() *Claims {
 	if c.Recount(marks, w.Guard); !needed && c.AllClaimed() {
 		return nil
 	}
+	return c
+}
+
+func newClaims(rewind uint64) *Claims {
+	const none = history.NoID
+	return &Claims{rewind: rewind, reached: none, asked: none, watched: none, wokenAt: none, overtaken: none}
+}
+
+// Reopen is for a step for which the code asks after its claims were done. It returns new ones if the step is overtaken.
+func (m *Mark) Reopen(g *history.Guard) *Claims {
+	if !m.dormant || m.Has(history.RunAgain, g) {
+		return nil
+	}
+	c := newClaims(m.rewind)
+	c.reached = m.woken
 	return c
 }
 

@@ -26,6 +26,9 @@ type Mark struct {
 	after, woken int32
 	// reordered is set if a timer or a message has followed its outcome. Now it comes first.
 	reordered bool
+	// dormant is set for an overtaken activity that has failed before the cut. The history does not say whether a timer
+	// is its back-off, so the claims do not wait for it; see [Mark.Reopen].
+	dormant bool
 }
 
 // never is beyond the numbers of all steps.
@@ -33,7 +36,7 @@ const never = math.MaxInt32
 
 // MarkField stores a mark that may be nil.
 func MarkField(c *pack.Codec, v **Mark) {
-	rows.NestedField(c, *v != nil, 8, func() {
+	rows.NestedField(c, *v != nil, 9, func() {
 		m := rows.OrNew(v)
 		rows.ValueField(c, &m.Step)
 		c.Bool(&m.InForce)
@@ -43,6 +46,7 @@ func MarkField(c *pack.Codec, v **Mark) {
 		pack.Number(c, &m.after)
 		pack.Number(c, &m.woken)
 		c.Bool(&m.reordered)
+		c.Bool(&m.dormant)
 	})
 }
 
@@ -144,6 +148,7 @@ func (w *Plan) markSteps() {
 		if wokenLater && !s.completed() { // that comes first now, and may lead to the steps that have answered the failure
 			m.woken = min(m.woken, max(order.first[end], s.number()+1))
 		}
+		m.dormant = !w.reruns(s) && m.woken <= w.steps[len(w.steps)-1].number()
 	}
 }
 

@@ -75,8 +75,12 @@ func (w *Plan) joinTries(shared map[int32]SharedTries) {
 	}
 }
 
-// keptFailure returns the failure of a last try as that of all tries, so it says if an earlier one may have acted.
+// keptFailure returns the failure of a last try as that of all tries, so it says if an earlier one may have acted. It
+// returns nil if that failure only answers a cancellation, of which the code may not know any more.
 func (d *Decision) keptFailure() *history.Failure {
+	if d.isCanceledActivity() && !d.Failed() {
+		return nil
+	}
 	f := d.failure()
 	if f != nil && d.Tries != nil && d.Tries.Unclear && !d.IsUnclear() {
 		f = new(*f)
