@@ -128,7 +128,7 @@ func TestGuardedRewindAfterAnotherCardHasPaid(t *testing.T) {
 		s.plans(history.PlanProposed, "pay same-key, pay unclaimed, ship same-key")
 		s.undone = s.undone.AllowRepeats() // that does not switch the guard off
 		s.rewind()
-		s.parks("pay same-key, pay unclaimed", "pay B")
+		s.parks("pay same-key, pay unclaimed, ship same-key", "pay B")
 		s.rewind(history.Decision{Choice: history.KeepFailure, Step: "pay"})
 		s.completes("pay B, ship 1")
 	})
