@@ -8,17 +8,18 @@ import (
 )
 
 func TestTimersWhileABlockFinishes(t *testing.T) {
-	// besideMail replies to an update, calls setUp, and returns while a mail takes a minute.
+	// replyAndMail replies to an update, calls setUp, and returns while a mail takes a minute.
+	replyAndMail := func(o *orch, setUp func(*orch)) error {
+		asked, err := Pay.Receive(o).Await(o)
+		if err == nil {
+			asked.Reply(none{}, nil)
+			setUp(o)
+			Deaf.Start(o, "mail")
+		}
+		return err
+	}
 	besideMail := func(effects, toCheck string, setUp func(*orch)) story {
-		return story{func(o *orch) error {
-			asked, err := Pay.Receive(o).Await(o)
-			if err == nil {
-				asked.Reply(none{}, nil)
-				setUp(o)
-				Deaf.Start(o, "mail")
-			}
-			return err
-		}, pays, "Completed 1m1s", effects, toCheck}
+		return story{func(o *orch) error { return replyAndMail(o, setUp) }, pays, "Completed 1m1s", effects, toCheck}
 	}
 	fee := func(o *orch) { _ = steps(o, "late-fee") }
 	const named = `the work of update "pay" was canceled before it had finished`
@@ -90,7 +91,7 @@ func TestTimersWhileABlockFinishes(t *testing.T) {
 				late := false
 				o.Go(func(o *orch) { late = o.Within(30*time.Second, (*orch).WaitUntilCanceled) != nil })
 				feeIf(o, func() bool { return late })
-				return besideMail("", "", func(*orch) {}).code(o)
+				return replyAndMail(o, func(*orch) {})
 			},
 			meanwhile: pays, end: "Completed 1m1s", effects: "mail",
 		},
