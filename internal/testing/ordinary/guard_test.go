@@ -243,7 +243,7 @@ func TestARewindGoesBackByIdentityOrByChoice(t *testing.T) {
 func rewindWith(t *testing.T, c *client.Client, choice history.Choice, step string) {
 	guard := &history.Guard{Decisions: []history.Decision{{Choice: choice, Step: step}}}
 	must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Guard: guard}))
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // of simulated time, until the run ends or parks
 }
 
 func TestARewoundRunParksBeforeANewSection(t *testing.T) {
@@ -258,11 +258,11 @@ func TestARewoundRunParksBeforeANewSection(t *testing.T) {
 		})
 		c := start(t, r)
 		run(t, c, order, "a", none{})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
 		w.repaired.Store(true)
 		rewindWith(t, c, history.RunAgain, "ship")
 		run(t, c, order, "b", none{})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
 		expect(t, "the other run", describe(c, "b"), "Completed, 0 untaken")
 		rewindWith(t, c, history.Ignore, "mail")
 		expect(t, "deposits", p.total(t, c), "2")
@@ -284,7 +284,7 @@ func TestARewoundRunHoldsOnlySoManyBytes(t *testing.T) {
 		})
 		c := start(t, r)
 		run(t, c, order, "a", none{})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
 		w.repaired.Store(true)
 		rewindWith(t, c, history.RunAgain, "ship")
 		expect(t, "the run", stateOf(t, c), "parked: pay unclaimed")
@@ -299,9 +299,9 @@ func TestAParkedRunShowsItsOldSteps(t *testing.T) {
 		order := orchestrator(r, "order", func(o *orch, _ none) (none, error) { return none{}, payEitherWay(w, o) })
 		c := start(t, r)
 		run(t, c, order, "a", none{})
-		time.Sleep(1500 * time.Millisecond)
-		raise(t, c, "a", approved, none{}) // the rewind gives it to the code again
-		time.Sleep(time.Minute)
+		time.Sleep(1500 * time.Millisecond) // of simulated time, until the first card has failed
+		raise(t, c, "a", approved, none{})  // the rewind gives it to the code again
+		time.Sleep(time.Minute)             // of simulated time, until the run ends or parks
 		rewindWith(t, c, history.RunAgain, "ship")
 		removed := 0
 		for e, err := range c.History(t.Context(), "a", "") {
@@ -317,7 +317,7 @@ func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
 	simulated(t, func(t *testing.T, r *registry) {
 		w := newOutage(r, asActivity)
 		card := activity(r, "card", func(context.Context, none) (none, error) {
-			if time.Sleep(time.Second / 2); !w.repaired.Load() {
+			if time.Sleep(time.Second / 2); !w.repaired.Load() { // so it fails before the timer
 				return none{}, errors.New("unavailable")
 			}
 			w.effects.add("card")
@@ -329,10 +329,10 @@ func TestAReplacedStepIsNotRetriedUnasked(t *testing.T) {
 		})
 		c := start(t, r)
 		run(t, c, order, "a", none{})
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
 		w.repaired.Store(true)
 		must(t, c.Rewind(t.Context(), "a", ""))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of simulated time, until the run ends or parks
 		expect(t, "without a decision", fmt.Sprint(stateOf(t, c), w.effects.all()), "parked: card overtaken[pay:B ship:1]")
 		rewindWith(t, c, history.RunAgain, "card")
 		expect(t, "with one", fmt.Sprint(stateOf(t, c), w.effects.all()), "Completed[pay:B ship:1 card]")

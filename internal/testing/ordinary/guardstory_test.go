@@ -54,6 +54,7 @@ func newOutage(r *registry, form string) *outage {
 		if form == asLocal {
 			opts = append(opts, reprise.Local())
 		}
+		// A step takes a simulated second, so that timers can fire while it is open.
 		a := activity(r, name, func(_ context.Context, in string) (none, error) { time.Sleep(time.Second); return act(in) }, opts...)
 		operation := reprise.NewOperation[string, none](service, name)
 		reprise.Bind(r, operation, func(_ *reprise.EntityContext, _ *int, in string) (none, error) { return act(in) })
@@ -128,7 +129,7 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 	order := orchestrator(r, "order", func(o *orch, _ none) (none, error) { return none{}, s.code(w, o) })
 	c := start(t, r)
 	run(t, c, order, "a", none{})
-	time.Sleep(2 * time.Minute)
+	time.Sleep(2 * time.Minute) // of simulated time, until the run ends or parks
 	expect(t, "at first", stateOf(t, c), "Failed")
 	for i, step := range s.rewinds {
 		change := client.Change{Action: history.Rewind}
@@ -155,7 +156,7 @@ func (s rewindStory) play(t *testing.T, r *registry, form string) {
 			expect(t, "the plan", tableOf(get(c.Preview(t.Context(), "a", change))(t).Plan), s.plan)
 		}
 		must(t, c.RewindWith(t.Context(), "a", client.RewindOptions{Undone: change.Undone, Guard: change.Guard}))
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // of simulated time, until the run ends or parks
 		expect(t, fmt.Sprintf("after %q: %s", step.with, describe(c, "a")), stateOf(t, c), step.state)
 		expect(t, fmt.Sprintf("effects after %q", step.with), strings.Join(sorted(w.effects.all()), " "), step.effects)
 	}
